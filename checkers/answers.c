@@ -2,8 +2,6 @@
  * a string such as "empty" in place of an element. `false` means that the operation had no effect. A string is
  * ambiguous, so the history is invalid only if it is invalid whatever the string means. */
 
-#include <stdlib.h>
-
 #include "checkers/key_check.h"
 
 enum { ROLE_PUT = 1, ROLE_TAKE, ROLE_DRAIN, ROLE_GRANT, ROLE_RELEASE };
@@ -24,8 +22,7 @@ struct answers {
 };
 
 static void answers_start(struct answers *a, const struct history *h) {
-    static const char *const names[] = {"enqueue", "push",    "insert",   "dequeue", "pop", "delete-min",
-                                        "drain",   "acquire", "generate", "release", NULL};
+    static const char names[] = "enqueue push insert dequeue pop delete-min drain acquire generate release";
     static const uint8_t roles[] = {ROLE_PUT,  ROLE_PUT,   ROLE_PUT,   ROLE_TAKE,  ROLE_TAKE,
                                     ROLE_TAKE, ROLE_DRAIN, ROLE_GRANT, ROLE_GRANT, ROLE_RELEASE};
     *a = (struct answers){
@@ -116,12 +113,17 @@ uint32_t answers_to_statuses(const struct history *h, uint8_t *status, bool doub
     return ambiguous;
 }
 
+struct history with_own_statuses(const struct history *h) {
+    struct history copy = *h;
+    copy.status = xmalloc_large(h->count);
+    if (h->count) memcpy(copy.status, h->status, h->count);
+    return copy;
+}
+
 void check_answered(const struct history *h, const struct evidence *e, const struct check_options *o,
                     struct check_result *out) {
     struct budget whole = budget_of(o);
-    struct history answered = *h;
-    answered.status = xmalloc_large(h->count);
-    if (h->count) memcpy(answered.status, h->status, h->count);
+    struct history answered = with_own_statuses(h);
     uint32_t ambiguous = answers_to_statuses(h, answered.status, false);
     check_with_evidence(&answered, e, o, out);
     if (ambiguous != NONE && out->verdict != VERDICT_VALID) {
@@ -133,11 +135,8 @@ void check_answered(const struct history *h, const struct evidence *e, const str
 }
 
 static bool only_writes(const struct history *h, struct value steps) {
-    for (uint32_t i = 0; steps.kind == VALUE_LIST && i < steps.size; i++) {
-        struct value step = h->pool[steps.first + i];
-        bool named = step.kind == VALUE_LIST && step.size && h->pool[step.first].kind == VALUE_STRING;
-        if (!named || !is_word_of("w write append", history_text(h, h->pool[step.first].string))) return false;
-    }
+    for (uint32_t i = 0; i < list_size(steps); i++)
+        if (!is_word_of("w write append", step_name(h, h->pool[steps.first + i]))) return false;
     return steps.kind == VALUE_LIST;
 }
 
@@ -167,10 +166,9 @@ static uint64_t count_unread(const struct history *h, const uint8_t *blind, bool
 }
 
 void result_require_reads(const struct history *h, const struct check_options *o, struct check_result *out) {
-    static const char *const names[] = {"write", "delete", "add", "append", "enqueue", "push", "insert", NULL};
     if (out->verdict != VERDICT_VALID || !out->judged || strcmp(out->judged_what, ALL_SUCCESSES) != 0) return;
     uint8_t blind[FUNCTIONS_MAX];
-    roles_find(h, names, blind);
+    roles_find(h, "write delete add append enqueue push insert", blind);
     bool any_read;
     uint64_t unread = count_unread(h, blind, &any_read);
     result_left_out_quietly(out, unread, "changes", NEVER_READ);

@@ -2,8 +2,6 @@
  * coarse one: that keeps the price of a step far below a nanosecond, and the overshoot at some milliseconds. */
 #include "checkers/internal.h"
 
-#include <stdlib.h>
-
 #include "base/clock.h"
 #include "checkers/work_clock.h"
 
@@ -145,21 +143,23 @@ void budget_release(struct budget *b, uint64_t bytes) {
     b->memory_bytes -= bytes;
 }
 
-static void **memory_claim(struct memory *m, uint64_t bytes) {
-    if (m->budget && !budget_claim(m->budget, bytes)) return NULL;
+bool memory_claim(struct memory *m, uint64_t bytes) {
+    if (m->budget && !budget_claim(m->budget, bytes)) return false;
     m->claimed_bytes += bytes;
+    return true;
+}
+
+static void *memory_keep(struct memory *m, void *block) {
     ARRAY_ROOM(m->blocks, m->count, m->capacity);
-    return &m->blocks[m->count++];
+    return m->blocks[m->count++] = block;
 }
 
 void *memory_take(struct memory *m, uint64_t count, size_t size) {
-    void **block = memory_claim(m, (count + 1) * size);
-    return block ? *block = xmalloc_large((count + 1) * size) : NULL;
+    return memory_claim(m, (count + 1) * size) ? memory_keep(m, xmalloc_large((count + 1) * size)) : NULL;
 }
 
 void *memory_zeros(struct memory *m, uint64_t count, size_t size) {
-    void **block = memory_claim(m, (count + 1) * size);
-    return block ? *block = xcalloc(count + 1, size) : NULL;
+    return memory_claim(m, (count + 1) * size) ? memory_keep(m, xcalloc(count + 1, size)) : NULL;
 }
 
 void *memory_nones(struct memory *m, uint64_t count, size_t size) {
@@ -167,11 +167,22 @@ void *memory_nones(struct memory *m, uint64_t count, size_t size) {
     return block ? memset(block, 0xff, (count + 1) * size) : NULL;
 }
 
+uint32_t *memory_indexes(struct memory *m, uint32_t count) {
+    uint32_t *indexes = memory_take(m, count, sizeof *indexes);
+    for (uint32_t i = 0; indexes && i < count; i++) indexes[i] = i;
+    return indexes;
+}
+
 void memory_free(struct memory *m) {
     for (uint32_t i = 0; i < m->count; i++) free(m->blocks[i]);
     free(m->blocks);
     if (m->budget) budget_release(m->budget, m->claimed_bytes);
     *m = (struct memory){.budget = m->budget};
+}
+
+uint64_t strings_bytes(const struct history *h) {
+    const struct strings *s = &h->strings;
+    return s->arena.held_bytes + map64_bytes(&s->by_hash, 1) + 2 * (uint64_t)s->capacity * sizeof *s->texts;
 }
 
 void result_set_budget_spent(const struct budget *b, struct check_result *out) {

@@ -1,9 +1,6 @@
 /* Results: their making, merging and freeing, and the question whether a history is fit to be judged at all. */
 #include "checkers/explanations/explanations.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 void check_result_free(struct check_result *r) {
     free(r->name);
     free(r->detail);
@@ -81,7 +78,7 @@ void result_judged_successes(struct check_result *out, const struct history *h) 
 
 bool history_has_success(const struct history *h, struct check_result *out) {
     if (h->count && memchr(h->status, OP_OK, h->count)) return true;
-    result_judged_successes(out, h);
+    result_judged(out, 0, ALL_SUCCESSES);
     result_set(out, VERDICT_VALID, "no operation succeeded");
     return false;
 }
@@ -111,38 +108,22 @@ void result_require_evidence(struct check_result *out) {
 
 void result_explain(struct check_result *out, struct buffer *text) {
     free(out->explanation);
-    buffer_text(text);
-    out->explanation = (char *)text->data;
+    out->explanation = buffer_text(text);
     *text = (struct buffer){0};
 }
 
-void unknown_note(struct buffer *unknown, const struct history *h, uint32_t key, const char *format, ...) {
-    if (unknown->size) return;
-    va_list args;
-    va_start(args, format);
-    char *why = xvformat(format, args);
-    va_end(args);
-    buffer_printf(unknown, "%s: %s", show_key(h, key).text, why);
-    free(why);
-}
-
-void unread_note(struct buffer *unread, const struct history *h, uint32_t key, const char *what) {
-    unknown_note(unread, h, key,
-                 "no read started after the last acknowledged %s, so nothing shows whether they persisted", what);
-}
-
-void result_set_read(struct check_result *out, const struct check_options *o, struct buffer *unread, const char *format,
+void result_set_read(struct check_result *out, const struct check_options *o, const char *unread, const char *format,
                      ...) {
     va_list args;
     va_start(args, format);
     char *account = xvformat(format, args);
     va_end(args);
-    if (!unread->size)
+    if (!*unread)
         result_set(out, VERDICT_VALID, "%s", account);
     else if (o && o->unread_is_valid)
-        result_set(out, VERDICT_VALID, "%s; %s", account, buffer_text(unread));
+        result_set(out, VERDICT_VALID, "%s; %s", account, unread);
     else
-        result_set(out, VERDICT_UNKNOWN, "%s", buffer_text(unread));
+        result_set(out, VERDICT_UNKNOWN, "%s", unread);
     free(account);
 }
 
@@ -153,7 +134,8 @@ void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count) {
     qsort(out->ops, count, sizeof *out->ops, order_u32);
     out->ops_count = 0;
     for (uint32_t i = 0; i < count; i++)
-        if (i == 0 || out->ops[i] != out->ops[out->ops_count - 1]) out->ops[out->ops_count++] = out->ops[i];
+        if (out->ops[i] != NONE && (i == 0 || out->ops[i] != out->ops[out->ops_count - 1]))
+            out->ops[out->ops_count++] = out->ops[i];
 }
 
 void result_show_ops(struct check_result *out, const struct history *h, const uint32_t *ops, uint32_t count) {

@@ -153,7 +153,8 @@ struct step_model {
     const char *name;
     void *context; /* passed to the functions below */
     bool by_process;
-    /* Called once, first. Sets the initial state of every object and returns 0, or -1. The model must keep its steps
+    uint32_t initial_state; /* of every object */
+    /* May be NULL. Called once, first. Sets another initial state and returns 0, or -1. The model must keep its steps
      * and states within the two limits. */
     int (*initial)(void *context, uint64_t deadline_ns, uint64_t memory_bytes_max, uint32_t *state, struct error *e);
     enum step_answer (*step)(void *context, uint32_t state, const struct history *h, uint32_t op, uint32_t *next,
@@ -175,6 +176,10 @@ void check_steps(const struct history *h, const struct step_model *m, const stru
 /* Registers that transactions read and write together: check_steps with knossos' multi-register. */
 void check_multi_register(const struct history *h, const struct check_options *o, struct check_result *out);
 
+/* One function for several checks. It gets the name of the row. */
+typedef void named_check(const char *name, const struct history *h, const struct check_options *o,
+                         struct check_result *out);
+
 #define CHECKERS_MAX 64u
 /* A row of the registry of checks. */
 struct checker {
@@ -188,8 +193,9 @@ struct checker {
     bool depends_on_time;                  /* a slow machine can make it fail */
     bool measures_time;                    /* it compares times with timeouts, so their unit matters */
     const struct model_option *options[MODEL_OPTIONS_MAX];
-    /* NULL for a built-in model of linearizability. */
+    /* A row has one of these two, or neither for a built-in model of linearizability. */
     void (*check)(const struct history *h, const struct check_options *o, struct check_result *out);
+    named_check *check_named;
 };
 void checker_check(const struct checker *c, const struct history *h, const struct check_options *o,
                    struct check_result *out);

@@ -4,11 +4,10 @@
  * stands, so that a weaker model never excuses a system.
  *
  * A file also leaves open what a register held at first, and whether operations are missing. */
-#include <stdlib.h>
 
 #include "base/clock.h"
 #include "checkers/key_check.h"
-#include "checkers/transactions/patterns.h"
+#include "checkers/transactions/transactions.h"
 
 /* Keys and values that were written, and when that first began. A write that failed counts: it may have been seen. */
 struct writes {
@@ -205,7 +204,7 @@ static bool returns_tokens(const struct history *h) {
     for (uint32_t op = 0; op < h->count && (!differ || only_flags); op++) {
         struct value v = h->result[op];
         if (h->status[op] != OP_OK || v.kind == VALUE_NIL || history_value_equal(h, v, h->argument[op])) continue;
-        if (strcmp(history_function_name(h, h->f[op]), "acquire") != 0) continue;
+        if (!has_name(h, op, "acquire")) continue;
         if (first == NONE) first = op;
         differ |= !history_value_equal(h, v, h->result[first]);
         only_flags &= v.kind == VALUE_INT && (v.integer == 0 || v.integer == 1);
@@ -216,15 +215,12 @@ static bool returns_tokens(const struct history *h) {
 /* A quick test that spares most large histories a second check: integer tokens that grow in the order in which their
  * acquires completed are in order. */
 static bool tokens_may_fall(const struct history *h) {
-    static const char *const names[] = {"acquire", NULL};
     if (!returns_tokens(h)) return false;
-    uint8_t acquires[FUNCTIONS_MAX];
     struct budget b = budget_of(NULL);
     struct map64 last = {0}; /* by key */
     uint32_t *ops = xmalloc_large(h->count * sizeof *ops), count = 0;
-    roles_find(h, names, acquires);
     for (uint32_t op = 0; op < h->count; op++)
-        if (acquires[h->f[op]] && h->status[op] == OP_OK) ops[count++] = op;
+        if (has_name(h, op, "acquire") && h->status[op] == OP_OK) ops[count++] = op;
     bool grow = sort_numbers(ops, count, completes_before, h, &b), first;
     for (uint32_t i = 0; i < count && grow; i++) {
         struct value token = h->result[ops[i]];

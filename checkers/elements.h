@@ -1,40 +1,37 @@
-/* A table that gives dense ids to values, such as the elements of a queue or the names of clients. */
+/* A table that numbers values from 0 in order of first use: the elements of a queue, the names of clients, keys, or
+ * pairs of a key and a value. It claims its memory a little ahead. If the budget does not allow that, it marks the
+ * budget as spent, but still numbers a value that is not a list. */
 #pragma once
 
 #include "checkers/internal.h"
 
 struct element_table {
-    int64_t lowest; /* if the integers are close together, integer i has the slot dense[i - lowest] */
-    uint32_t *dense;
-    uint64_t dense_size;
-    struct map64 sparse;
-    uint32_t *by_string;
-    uint32_t strings;
-    const struct history *lists_of; /* NULL if lists cannot be elements */
-    struct values lists;            /* gives equal lists the same id */
-    struct map64 by_list;           /* element ids by that id */
-    struct map64 by_place;          /* element ids by the position of the list in the history's pool */
-    struct value *values;           /* by id; owned */
+    const struct history *h;
+    struct budget *budget;
+    struct value *values; /* by element, as first used */
     uint32_t count, capacity;
+    struct values ids;
+    /* Most values have one key, so the first pair of each value is found by its id alone. */
+    struct first_pair {
+        uint32_t key, element; /* NONE if there is none */
+    } * by_id;
+    uint32_t ids_count, ids_capacity;
+    struct map64 other_pairs;
+    uint64_t room, claimed_bytes; /* the claim lasts for this many ids and elements together */
 };
-struct element_range { /* summarises the values that a table will hold; zero-initialise */
-    int64_t lowest, highest;
-    uint64_t integers, strings;
-    uint64_t lists, in_lists; /* the number of lists and of values in them */
-};
-static inline void element_range_add(struct element_range *r, struct value v) {
-    if (v.kind == VALUE_STRING) r->strings++;
-    if (v.kind != VALUE_INT) return;
-    if (r->integers == 0 || v.integer < r->lowest) r->lowest = v.integer;
-    if (r->integers == 0 || v.integer > r->highest) r->highest = v.integer;
-    r->integers++;
+void element_table_start(struct element_table *t, const struct history *h, struct budget *b);
+void element_table_free(struct element_table *t); /* t may be all zero */
+
+uint32_t pair_find(struct element_table *t, uint32_t key, struct value v);   /* NONE if absent */
+uint32_t pair_number(struct element_table *t, uint32_t key, struct value v); /* NONE if the budget is spent */
+static inline uint32_t element_find(struct element_table *t, struct value v) {
+    return pair_find(t, 0, v);
 }
-/* Like element_range_add, but also counts lists. */
-void element_range_add_any(struct element_range *r, const struct history *h, struct value v);
-/* Returns false if the budget does not allow the table. */
-bool element_table_make(struct element_table *t, const struct history *h, const struct element_range *r,
-                        struct budget *b);
-uint32_t element_find(const struct element_table *t, struct value v); /* NONE if absent */
-/* NONE for nil, and for lists unless the range had some. */
-uint32_t element_intern(struct element_table *t, struct value v);
-void element_table_free(struct element_table *t);
+static inline uint32_t element_number(struct element_table *t, struct value v) { /* NONE for nil */
+    return v.kind == VALUE_NIL ? NONE : pair_number(t, 0, v);
+}
+/* Like element_number, but NONE for lists. JSON has only strings as keys of maps, so "3" and 3 are the same key. */
+uint32_t key_number(struct element_table *t, struct value key);
+
+/* map64_put within the budget; *claimed is what the map has claimed so far. Returns NULL if the budget is spent. */
+uint64_t *map_put(struct map64 *m, uint64_t key, bool *fresh, struct budget *b, uint64_t *claimed);

@@ -1,32 +1,40 @@
 /* What all checks share: budgets, results, interned values, and the order of the events of a key. */
 #pragma once
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "checkers/anomalies.h"
 #include "checkers/checkers.h"
+#include "history/lists.h"
 
 #define NONE UINT32_MAX
-
-static inline struct value string_of(uint32_t id) {
-    return (struct value){.kind = VALUE_STRING, .string = id};
-}
-
-static inline bool is_pair(struct value v) {
-    return v.kind == VALUE_LIST && v.size == 2;
-}
-
-static inline uint32_t list_size(struct value v) { /* 0 if it is no list */
-    return v.kind == VALUE_LIST ? v.size : 0;
-}
-
-/* Returns the elements of a list. A history without elements has no pool, and C forbids adding even 0 to NULL. */
-static inline const struct value *list_items(const struct history *h, struct value v) {
-    return list_size(v) ? &h->pool[v.first] : NULL;
-}
 
 static inline bool is_ok_read(const struct history *h, uint32_t op) {
     return h->f[op] == OP_READ && h->status[op] == OP_OK;
 }
 
+static inline bool has_name(const struct history *h, uint32_t op, const char *name) {
+    return strcmp(history_function_name(h, h->f[op]), name) == 0;
+}
+
+/* Whether the operation is info or pending. */
+static inline bool is_unknown_outcome(const struct history *h, uint32_t op) {
+    return h->status[op] != OP_OK && h->status[op] != OP_FAIL;
+}
+
 bool has_function(const struct history *h, enum op_function f);
+bool uses_function(const struct history *h, const char *names); /* one of these custom functions */
+uint32_t word_index(const char *words, const char *word);       /* the words are separated by spaces; NONE if absent */
+
+/* These return a history that shares most of its memory with h. The first has no operations yet, and the caller frees
+ * its `columns`. The second has a copy of the statuses, and the caller frees `status`. */
+struct history history_view(const struct history *h, uint32_t capacity);
+struct history with_own_statuses(const struct history *h);
+
+/* Passes some operations to a function as an array and its length. */
+#define OPS(...) (const uint32_t[]){__VA_ARGS__}, sizeof((const uint32_t[]){__VA_ARGS__}) / sizeof(uint32_t)
 
 /* Returns the root of an item in a forest of disjoint sets (Tarjan 1975), and shortens the path to it. */
 static inline uint32_t find_root(uint32_t *parent, uint32_t item) {
@@ -87,12 +95,15 @@ struct memory {
     uint32_t count, capacity;
     uint64_t claimed_bytes;
 };
+bool memory_claim(struct memory *m, uint64_t bytes); /* for memory that is allocated elsewhere */
 /* These allocate count + 1 items. If the budget does not allow it, they mark it as spent and return NULL. */
 void *memory_take(struct memory *m, uint64_t count, size_t size);               /* not cleared */
 void *memory_zeros(struct memory *m, uint64_t count, size_t size);              /* zeroed lazily */
 void *memory_nones(struct memory *m, uint64_t count, size_t size);              /* filled with NONE */
+uint32_t *memory_indexes(struct memory *m, uint32_t count);                     /* 0, 1, 2, ... */
 void memory_free(struct memory *m);                                             /* m can be used again */
 void result_set_budget_spent(const struct budget *b, struct check_result *out); /* sets the verdict to unknown */
+uint64_t strings_bytes(const struct history *h); /* for searches that intern their states as the strings of a history */
 
 /* Like qsort. Returns false if the budget ran out; the array is then garbage, with some items lost or duplicated. */
 bool sort_within(struct budget *b, void *items, uint64_t count, size_t size, int (*order)(const void *, const void *));
@@ -107,13 +118,12 @@ bool sort_numbers(uint32_t *numbers, uint32_t count, before_function *before, co
 before_function completes_before; /* for operations; the context is their history */
 
 void result_start(struct check_result *out, const char *name);
-/* Sets verdict and detail. */
 struct rule_text {
     const char *name, *anomaly; /* as the detail calls the rule, and as result_anomaly describes its violation */
 };
 void result_set(struct check_result *out, enum verdict v, const char *format, ...) PRINTF_LIKE(3, 4);
 void result_explain(struct check_result *out, struct buffer *text);             /* takes over the text */
-void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count); /* sorted, each once */
+void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count); /* sorted, each once, without NONE */
 /* Like result_ops, and makes a table of these operations the explanation. */
 void result_show_ops(struct check_result *out, const struct history *h, const uint32_t *ops, uint32_t count);
 /* Sets an unknown verdict that is caused by one operation. */
@@ -134,17 +144,12 @@ bool history_has_success(const struct history *h, struct check_result *out);
  * becomes unknown if no cas succeeded, although one of them must have found the value that it expected. */
 void result_review_refusals(const struct history *h, const struct check_options *o, struct check_result *out);
 
-/* Records why the verdict on a key is unknown. Only the first reason is kept. */
-void unknown_note(struct buffer *unknown, const struct history *h, uint32_t key, const char *format, ...)
-    PRINTF_LIKE(4, 5);
-/* Records that no read followed the last changes (`what`: "adds", ...) of a key. Only the first key is kept. */
-void unread_note(struct buffer *unread, const struct history *h, uint32_t key, const char *what);
 /* Sets a valid verdict with this detail. If `unread` is not empty, the verdict is unknown instead, or has a remark if
  * unread_is_valid is set. */
-void result_set_read(struct check_result *out, const struct check_options *o, struct buffer *unread, const char *format,
+void result_set_read(struct check_result *out, const struct check_options *o, const char *unread, const char *format,
                      ...) PRINTF_LIKE(4, 5);
 
-const char *buffer_text(struct buffer *b); /* NUL-terminated; valid until the buffer changes */
+char *buffer_text(struct buffer *b); /* NUL-terminated; valid until the buffer changes */
 
 /* Returns whether the history is well-formed. If not, sets an unknown result that names the operation. */
 bool history_trusted(const struct history *h, struct check_result *out);
@@ -217,5 +222,12 @@ uint32_t order_events(const struct history *h, const uint32_t *ops, uint32_t cou
 uint32_t order_events_into(const struct history *h, const uint32_t *ops, uint32_t count, uint32_t *invoked,
                            uint32_t *returned, size_t stride, uint32_t *order);
 
-/* The scratch memory that order_events needs. */
-#define ORDER_SCRATCH_WORDS(count) (2 * (size_t)(count) + 1)
+#define EVENT_RETURN 0x80000000u
+struct timeline { /* the order of the events of some operations, which are known by their index in `ops` */
+    const uint32_t *ops;
+    uint32_t count, positions;
+    uint32_t *invoked, *returned; /* by index, as from order_events */
+    uint32_t *events;             /* by position: an index, with EVENT_RETURN for a completion */
+};
+/* Returns false if the budget of m is spent. */
+bool timeline_make(struct timeline *t, const struct history *h, const uint32_t *ops, uint32_t count, struct memory *m);

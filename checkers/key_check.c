@@ -1,14 +1,10 @@
 /* The common driver of checks that judge each key separately (key_check.h). */
 #include "checkers/key_check.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
-void roles_find(const struct history *h, const char *const *names, uint8_t roles[FUNCTIONS_MAX]) {
+void roles_find(const struct history *h, const char *names, uint8_t roles[FUNCTIONS_MAX]) {
     memset(roles, ROLE_NONE, FUNCTIONS_MAX);
     for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count; f++)
-        for (uint8_t i = 0; names[i]; i++)
-            if (strcmp(history_function_name(h, f), names[i]) == 0) roles[f] = (uint8_t)(i + 1);
+        roles[f] = (uint8_t)(word_index(names, history_function_name(h, f)) + 1);
 }
 
 bool roles_cover(const struct history *h, const uint8_t roles[FUNCTIONS_MAX], struct check_result *out) {
@@ -20,11 +16,13 @@ bool roles_cover(const struct history *h, const uint8_t roles[FUNCTIONS_MAX], st
     return history_has_success(h, out);
 }
 
-void finding_clear(struct finding *f) {
-    f->line.size = 0;
-    f->ops_count = 0;
-    f->violations = 0;
-    f->anomaly = NULL;
+struct buffer *finding_start(struct finding *f, uint32_t violations, const char *anomaly, const uint32_t *ops,
+                             size_t count) {
+    finding_free(f);
+    f->violations = violations;
+    f->anomaly = anomaly;
+    for (size_t i = 0; i < count; i++) finding_op(f, ops[i]);
+    return &f->line;
 }
 
 void finding_op(struct finding *f, uint32_t op) {
@@ -76,11 +74,35 @@ void finding_report(struct finding *f, const struct history *h, struct check_res
     result_explain(out, &text);
 }
 
-bool key_check_start(struct key_check *k, const char *name, const char *const *names, const struct history *h,
+void key_unknown(struct key_check *k, const char *format, ...) {
+    if (k->unknown.size) return;
+    va_list args;
+    va_start(args, format);
+    char *why = xvformat(format, args);
+    va_end(args);
+    buffer_printf(&k->unknown, "%s: %s", show_key(k->h, k->key).text, why);
+    free(why);
+}
+
+void key_unfit(struct key_check *k, uint32_t op, const char *does) {
+    if (k->unknown.size) return;
+    k->unfit_op = op;
+    buffer_printf(&k->unknown, "operation %u %s", op, does);
+}
+
+void key_unread(struct key_check *k, uint64_t count, const char *what) {
+    if (count && !k->unread_count)
+        k->unread = show("%s: no read started after the last acknowledged %s, so nothing shows whether they persisted",
+                         show_key(k->h, k->key).text, what);
+    k->unread_count += count;
+}
+
+bool key_check_start(struct key_check *k, const char *name, const char *names, const struct history *h,
                      const struct check_options *o, struct check_result *out) {
     result_start(out, name);
     if (names) roles_find(h, names, k->roles);
     k->h = h;
+    k->unfit_op = NONE;
     k->budget = budget_of(o);
     k->memory.budget = &k->budget;
     return history_trusted(h, out) && (!names || roles_cover(h, k->roles, out));
@@ -92,7 +114,9 @@ bool key_check_all(struct key_check *k, void (*judge)(struct key_check *k, const
     (void)groups_make(&groups, k->h, &k->budget); /* else there is no group, and the budget is spent */
     for (uint32_t g = 0; g < groups.count && !k->finding.line.size && !budget_spent_now(&k->budget); g++) {
         uint64_t claimed = k->budget.memory_bytes;
+        k->key = groups.key[g];
         judge(k, groups.ops + groups.first[g], groups.first[g + 1] - groups.first[g]);
+        if (k->finding.line.size) finding_name_key(&k->finding, k->h, k->key);
         memory_free(&k->memory);
         budget_release(&k->budget, k->budget.memory_bytes - claimed);
     }
@@ -109,7 +133,7 @@ bool key_check_end(struct key_check *k, struct check_result *out) {
     else if (k->budget.state != BUDGET_LEFT)
         result_set_budget_spent(&k->budget, out);
     else if (k->unknown.size)
-        result_set(out, VERDICT_UNKNOWN, "%s", buffer_text(&k->unknown));
+        result_blame(out, k->unfit_op, "%s", buffer_text(&k->unknown));
     else
         result_judged_successes(out, k->h);
     finding_free(&k->finding);

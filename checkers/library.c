@@ -2,8 +2,6 @@
  * history. Nothing is decided here. */
 #include "checkers/harrow-check.h"
 
-#include <stdlib.h>
-
 #include "checkers/explanations/explanations.h"
 #include "checkers/internal.h"
 #include "checkers/transactions/transactions.h"

@@ -1,5 +1,4 @@
 /* Reads and checks the options of a model. They stay in the text that the user wrote, so nothing is allocated. */
-#include <stdlib.h>
 
 #include "checkers/explanations/explanations.h"
 #include "checkers/transactions/transactions.h"
@@ -44,13 +43,8 @@ static bool parse_value(const struct model_option *option, const char *text, uin
         *value = (uint32_t)number;
         return size && strspn(text, "0123456789") == size && number >= option->min && number <= option->max;
     }
-    const char *word = option->words;
-    for (*value = 0; *word; (*value)++) {
-        size_t word_size = strcspn(word, " ");
-        if (word_size == size && memcmp(word, text, size) == 0) return true;
-        word += word_size + (word[word_size] == ' ');
-    }
-    return false;
+    *value = word_index(option->words, show("%.*s", (int)size, text).text);
+    return *value != NONE;
 }
 
 bool option_given(const struct check_options *o, const struct model_option *option) {

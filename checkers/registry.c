@@ -1,22 +1,11 @@
 /* Every check that judges the operations of a history, by name: what `harrow models` lists, what `harrow check --model`
  * takes, what the library offers. To add one: a row, where the order is that of guessing (the smallest first). */
-#include <stdio.h>
 
 #include "checkers/collections/collections.h"
 #include "checkers/coordination/coordination.h"
-#include "checkers/explanations/explanations.h"
-#include "checkers/key_check.h"
+#include "checkers/internal.h"
 #include "checkers/streams/streams.h"
-#include "checkers/transactions/patterns.h"
 #include "checkers/transactions/transactions.h"
-
-static void by_list_append(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_transactions(h, TRANSACTIONS_LIST_APPEND, o ? o->consistency : NULL, o, out);
-}
-
-static void by_rw_register(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_transactions(h, TRANSACTIONS_RW_REGISTER, o ? o->consistency : NULL, o, out);
-}
 
 /* Whether a row fits, where the names of the operations do not tell. */
 
@@ -26,11 +15,16 @@ bool has_function(const struct history *h, enum op_function f) {
     return false;
 }
 
+bool uses_function(const struct history *h, const char *names) {
+    for (uint32_t f = 0; f < h->custom_count; f++)
+        if (is_word_of(names, history_text(h, h->custom[f]))) return true;
+    return false;
+}
+
 /* Did an ok read return a list, or (lists is false) a number or a word? */
 static bool reads_return(const struct history *h, bool lists) {
     for (uint32_t op = 0; op < h->count; op++)
-        if (h->f[op] == OP_READ && h->status[op] == OP_OK && h->result[op].kind != VALUE_NIL &&
-            (h->result[op].kind == VALUE_LIST) == lists)
+        if (is_ok_read(h, op) && h->result[op].kind != VALUE_NIL && (h->result[op].kind == VALUE_LIST) == lists)
             return true;
     return false;
 }
@@ -66,9 +60,15 @@ static bool is_plain_queue(const struct history *h) {
 }
 
 static bool is_queue_without_acks(const struct history *h) {
-    for (uint32_t f = 0; f < h->custom_count; f++)
-        if (is_word_of("ack nack extend", history_text(h, h->custom[f]))) return false;
-    return is_plain_queue(h);
+    return !uses_function(h, "ack nack extend") && is_plain_queue(h);
+}
+
+static bool is_broadcast(const struct history *h) {
+    return uses_function(h, "broadcast");
+}
+
+static bool has_leases(const struct history *h) {
+    return uses_function(h, "grant");
 }
 
 static bool is_list(const struct history *h) {
@@ -97,27 +97,12 @@ static bool is_store(const struct history *h) {
     return others && !has_key_with_set(h);
 }
 
-static bool is_broadcast(const struct history *h) {
-    for (uint32_t f = 0; f < h->custom_count; f++)
-        if (strcmp(history_text(h, h->custom[f]), "broadcast") == 0) return true;
-    return false;
-}
-
-static bool is_micro(const struct history *h, struct value micro, uint32_t name) {
-    if (micro.kind != VALUE_LIST || micro.size == 0) return false;
-    struct value f = h->pool[micro.first];
-    return f.kind == VALUE_STRING && f.string == name;
-}
-
 /* Is there a micro-operation of this name? */
 static bool has_micro(const struct history *h, const char *name) {
-    uint32_t id = history_find_string(h, name);
-    for (uint32_t op = 0; op < h->count && id != NO_STRING; op++) {
-        struct value list = h->argument[op];
-        if (h->f[op] != OP_TXN || list.kind != VALUE_LIST) continue;
-        for (uint32_t i = 0; i < list.size; i++)
-            if (is_micro(h, h->pool[list.first + i], id)) return true;
-    }
+    if (history_find_string(h, name) == NO_STRING) return false;
+    for (uint32_t op = 0; op < h->count; op++)
+        for (uint32_t i = 0; h->f[op] == OP_TXN && i < list_size(h->argument[op]); i++)
+            if (strcmp(step_name(h, list_element(h, h->argument[op], i)), name) == 0) return true;
     return false;
 }
 
@@ -136,13 +121,10 @@ static bool has_spelled_writes(const struct history *h) {
 /* Did a transaction read a number or a word? */
 static bool transactions_read_scalars(const struct history *h) {
     for (uint32_t op = 0; op < h->count; op++) {
-        struct value list = h->result[op];
-        if (h->f[op] != OP_TXN || h->status[op] != OP_OK || list.kind != VALUE_LIST) continue;
-        for (uint32_t i = 0; i < list.size; i++) {
-            struct value micro = h->pool[list.first + i];
-            if (micro.kind != VALUE_LIST || micro.size != 3) continue;
-            enum value_kind kind = (enum value_kind)h->pool[micro.first + 2].kind;
-            if (kind == VALUE_INT || kind == VALUE_STRING) return true;
+        struct value steps = h->f[op] == OP_TXN && h->status[op] == OP_OK ? h->result[op] : VALUE_OF_NIL;
+        for (uint32_t i = 0; i < list_size(steps); i++) {
+            struct value step = h->pool[steps.first + i];
+            if (list_size(step) == 3 && value_is_scalar(h->pool[step.first + 2])) return true;
         }
     }
     return false;
@@ -162,6 +144,13 @@ static bool are_on_registers(const struct history *h) {
 
 static bool is_priority_queue(const struct history *h) {
     return !is_write_skew(h);
+}
+
+static void by_transactions(const char *name, const struct history *h, const struct check_options *o,
+                            struct check_result *out) {
+    bool lists = strcmp(name, "list-append") == 0;
+    check_transactions(h, lists ? TRANSACTIONS_LIST_APPEND : TRANSACTIONS_RW_REGISTER, o ? o->consistency : NULL, o,
+                       out);
 }
 
 static void by_sessions(const struct history *h, const struct check_options *o, struct check_result *out) {
@@ -205,14 +194,14 @@ static const struct checker checkers[] = {
      .functions = "txn read append",
      .takes_consistency = true,
      .fits = are_on_lists,
-     .check = by_list_append},
+     .check_named = by_transactions},
     {.name = "rw-register",
      .doc = "transactions over registers, checked as in Elle (--consistency)",
      .also = "wr",
      .functions = "txn read write cas",
      .takes_consistency = true,
      .fits = are_on_registers,
-     .check = by_rw_register},
+     .check_named = by_transactions},
     {.name = "multi-register",
      .doc = "transactions over registers, linearizable, values may repeat",
      .functions = "txn",
@@ -233,36 +222,36 @@ static const struct checker checkers[] = {
      .doc = "a set: checks all reads for lost and stale elements (as in Jepsen)",
      .functions = "add read",
      .fits = is_plain_set,
-     .check = check_set_full},
+     .check_named = check_sets},
     {.name = "set",
      .doc = "a set: the last read contains every added element (as in Jepsen)",
      .functions = "add read",
      .fits = is_set,
      .by_name_only = true,
-     .check = check_set},
+     .check_named = check_sets},
     {.name = "linearizable-set",
      .doc = "a set that grows, linearizable, linear time",
      .functions = "add read",
      .fits = is_set,
      .by_name_only = true,
-     .check = check_linearizable_set},
+     .check_named = check_sets},
     {.name = "queue",
      .doc = "a queue without order, linearizable, near-linear",
      .also = "unordered-queue",
      .functions = "enqueue dequeue",
      .fits = is_plain_queue,
-     .check = check_bag},
+     .check_named = check_collection},
     {.name = "fifo",
      .doc = "a queue, first in, first out, linearizable, near-linear",
      .also = "fifo-queue",
      .functions = "enqueue dequeue",
      .by_name_only = true,
-     .check = check_fifo},
+     .check_named = check_collection},
     {.name = "fifo-at-least-once",
      .doc = "a first-in, first-out queue that may deliver an element again",
      .functions = "enqueue dequeue",
      .by_name_only = true,
-     .check = check_fifo_at_least_once},
+     .check_named = check_collection},
     {.name = "total-queue",
      .doc = "a queue: every enqueued element is dequeued (as in Jepsen)",
      .functions = "enqueue dequeue drain ack nack extend",
@@ -271,21 +260,21 @@ static const struct checker checkers[] = {
     {.name = "stack",
      .doc = "last in, first out, linearizable, near-linear",
      .functions = "push pop",
-     .check = check_stack},
+     .check_named = check_collection},
     {.name = "priority-queue",
      .doc = "numbers, the smallest first, linearizable, near-linear",
      .functions = "insert delete-min",
      .fits = is_priority_queue,
-     .check = check_priority_queue},
+     .check_named = check_collection},
     {.name = "mutex",
      .doc = "a lock with one holder at a time, linearizable, near-linear",
      .functions = "acquire release",
-     .check = check_mutex},
+     .check_named = check_lock},
     {.name = "fenced-lock",
      .doc = "a lock that its holder can lose; fencing tokens must increase",
      .functions = "acquire release",
      .by_name_only = true,
-     .check = check_fenced_lock},
+     .check_named = check_lock},
     {.name = "unique-ids",
      .doc = "all generated ids are different",
      .functions = "generate",
@@ -295,24 +284,24 @@ static const struct checker checkers[] = {
      .functions = "add read",
      .fits = is_sum,
      .by_name_only = true,
-     .check = check_g_counter},
+     .check_named = check_eventual_counter},
     {.name = "pn-counter",
      .doc = "like g-counter, but the sum can also decrease (as in Maelstrom)",
      .functions = "add read",
      .fits = is_sum,
      .by_name_only = true,
-     .check = check_pn_counter},
+     .check_named = check_eventual_counter},
     {.name = "g-set",
      .doc = "a set that grows; reads may be stale, but final reads have all elements (as in Maelstrom)",
      .functions = "add read",
      .fits = is_set,
      .by_name_only = true,
-     .check = check_g_set},
+     .check_named = check_eventual_set},
     {.name = "broadcast",
      .doc = "messages sent to all nodes; final reads contain all of them (as in Maelstrom)",
      .functions = "broadcast read",
      .fits = is_broadcast,
-     .check = check_broadcast},
+     .check_named = check_eventual_set},
     {.name = "stable-latency",
      .doc = "how long reads of a set may lack an acknowledged element (as in Maelstrom)",
      .functions = "add broadcast read",
@@ -326,9 +315,106 @@ static const struct checker checkers[] = {
      .doc = "each request is answered with its own value (as in Maelstrom)",
      .functions = "echo",
      .check = check_echo},
-#include "checkers/coordination/coordination.def"
-#include "checkers/streams/streams.def"
-#include "checkers/transactions/patterns.def"
+    {.name = "owned-mutex",
+     .doc = "a lock with one holder at a time, which only the holder can release",
+     .functions = "acquire release",
+     .by_name_only = true,
+     .check_named = check_lock},
+    {.name = "reentrant-mutex",
+     .doc = "like owned-mutex, but the holder may acquire the lock again",
+     .functions = "acquire release",
+     .by_name_only = true,
+     .options = {&depth_option},
+     .check_named = check_lock},
+    {.name = "semaphore",
+     .doc = "a number of permits, which only their holders can release",
+     .functions = "acquire release",
+     .by_name_only = true,
+     .options = {&permits_option, &amounts_option},
+     .check_named = check_lock},
+    {.name = "fenced-mutex",
+     .doc = "owned-mutex with fencing tokens, which grow from holder to holder",
+     .functions = "acquire release",
+     .by_name_only = true,
+     .check_named = check_lock},
+    {.name = "reentrant-fenced-mutex",
+     .doc = "reentrant-mutex with fencing tokens",
+     .functions = "acquire release",
+     .by_name_only = true,
+     .options = {&depth_option},
+     .check_named = check_lock},
+    {.name = "fencing",
+     .doc = "fenced-lock with a resource that rejects tokens older than one it has accepted",
+     .functions = "acquire release use",
+     .check_named = check_lock},
+    {.name = "leases",
+     .measures_time = true,
+     .doc = "keys that live as long as their lease, and vanish together",
+     .functions = "grant keepalive revoke read",
+     .fits = has_leases,
+     .check = check_leases},
+    {.name = "kept-alive",
+     .measures_time = true,
+     .doc = "no lease expires while its holder keeps asking to renew it",
+     .functions = "grant keepalive revoke read",
+     .fits = has_leases,
+     .by_name_only = true,
+     .depends_on_time = true,
+     .check = check_kept_alive},
+    {.name = "tasks",
+     .measures_time = true,
+     .doc = "a queue with acknowledgements, a visibility timeout and a dead-letter queue",
+     .functions = "enqueue dequeue ack nack extend dead-letter drain",
+     .options = {&visibility_option, &final_ack_option, &counts_option, &outdated_ack_option},
+     .check = check_tasks},
+    {.name = "watch",
+     .measures_time = true,
+     .doc = "watches of a store with revisions: each returns all matching changes, in order (etcd's rules)",
+     .functions = "put remove put-all register compact watch list get read delete",
+     .fits = is_watched_store,
+     .options = {&watch_keys_option, &watch_streams_option},
+     .check = check_watch},
+    {.name = "watchers",
+     .doc = "watchers of one key all see the same values in the same order (Jepsen's etcd test)",
+     .functions = "write watch final-watch",
+     .check = check_watchers},
+    {.name = "revisions",
+     .doc = "a store with revisions: conditions, branches, versions, ranges and old values (etcd's data model)",
+     .functions = "update list read-at compact",
+     .check = check_revisions},
+    {.name = "old-reads",
+     .doc = "registers whose writes also read an old revision: each returns the value of that revision",
+     .functions = "read write",
+     .by_name_only = true,
+     .check = check_old_reads},
+    {.name = "log",
+     .doc = "Kafka's logs: no message is lost, duplicated or skipped (Jepsen's anomalies)",
+     .functions = "send poll txn assign subscribe crash debug-topic-partitions",
+     .fits = is_log,
+     .options = {&unseen_option, &exactly_once_option},
+     .check = check_log},
+    {.name = "write-skew",
+     .doc = "two inserts per key, of which at most one may succeed (Adya's G2)",
+     .functions = "insert",
+     .fits = is_write_skew,
+     .check_named = check_pattern},
+    {.name = "monotonic",
+     .doc = "inserts of the greatest value plus 1: values grow with the database's time",
+     .functions = "read add",
+     .fits = is_monotonic,
+     .check_named = check_pattern},
+    {.name = "sequential-writes",
+     .doc = "rows inserted in order: a read that finds a row also finds all earlier rows",
+     .functions = "read write add",
+     .fits = is_sequential_writes,
+     .by_name_only = true,
+     .check_named = check_pattern},
+    {.name = "causal-reverse",
+     .doc = "a read that sees an insert also sees all inserts that ended before that one began",
+     .functions = "read write",
+     .fits = is_causal_reverse,
+     .by_name_only = true,
+     .check_named = check_pattern},
 };
 #define CHECKERS_COUNT (sizeof checkers / sizeof *checkers)
 _Static_assert(CHECKERS_COUNT <= CHECKERS_MAX, "raise CHECKERS_MAX");
@@ -338,14 +424,17 @@ const struct checker *checkers_all(size_t *count) {
     return checkers;
 }
 
-/* Is it one of the words? */
-bool is_word_of(const char *words, const char *word) {
-    size_t size = strlen(word);
-    for (const char *at = words; size && (at = strstr(at, word)) != NULL; at += size) {
-        bool begins = at == words || at[-1] == ' ', ends = at[size] == 0 || at[size] == ' ';
-        if (begins && ends) return true;
+uint32_t word_index(const char *words, const char *word) {
+    for (uint32_t index = 0; *words; index++) {
+        size_t size = strcspn(words, " ");
+        if (strncmp(words, word, size) == 0 && word[size] == 0) return index;
+        words += size + (words[size] == ' ');
     }
-    return false;
+    return NONE;
+}
+
+bool is_word_of(const char *words, const char *word) {
+    return word_index(words, word) != NONE;
 }
 
 const struct checker *checker_find(const char *model) {
@@ -387,13 +476,12 @@ const struct checker *checker_guess(const struct history *h, bool consistency) {
 
 void checker_check(const struct checker *c, const struct history *h, const struct check_options *o,
                    struct check_result *out) {
-    if (c->measures_time) {
+    if (c->measures_time)
         check_in_time_unit(c, h, o, out);
-    } else if (c->check) {
+    else if (c->check)
         c->check(h, o, out);
-    } else {
-        check_model(c->name, h, o, out);
-    }
+    else
+        (c->check_named ? c->check_named : check_model)(c->name, h, o, out);
     result_require_reads(h, o, out);
     result_require_evidence(out);
     result_name_options(c, h, o, out);

@@ -2,9 +2,6 @@
  * did it get. */
 #include "checkers/explanations/explanations.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "base/clock.h"
 #include "checkers/lease_limits.h"
 

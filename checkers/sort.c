@@ -1,8 +1,6 @@
 /* Sorting within a budget: items by qsort in runs, which are merged; and numbers that stand for something. */
 #include "checkers/internal.h"
 
-#include <stdlib.h>
-
 #define RUN 65536u /* items that are sorted without a look at the clock: some milliseconds */
 
 typedef int order_function(const void *a, const void *b);

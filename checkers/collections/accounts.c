@@ -7,9 +7,6 @@
  * must not come out. */
 #include "checkers/collections/internal.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
 enum { TOTAL_PUT = 1, TOTAL_TAKE, TOTAL_DRAIN, TOTAL_ACK /* and later ones: they change no account */ };
 
 struct account { /* of an element: how often */
@@ -17,80 +14,65 @@ struct account { /* of an element: how often */
     uint32_t put, take; /* the last operations */
 };
 
-struct total {
-    const struct history *h;
-    const uint8_t *roles;
-    const uint32_t *ops;
-    uint32_t count;
-    struct element_table elements;
-    struct account *accounts;
-    uint64_t unknown_takes; /* UINT64_MAX after a drain of unknown result */
-    bool drained;
-    bool receipts; /* the history has acks, so a delivery may be [element, receipt, ...] */
-    uint64_t lost, missing, unexpected, duplicated, recovered, taken; /* lost: how many different ones are missing */
+struct totals {
+    struct key_check k;
+    uint64_t taken, duplicated, recovered;
 };
 
-static struct value delivered(const struct total *t, struct value v) {
-    return t->receipts && v.kind == VALUE_LIST && v.size ? t->h->pool[v.first] : v;
+struct queue {
+    struct totals *all;
+    struct element_table elements;
+    struct account *accounts; /* by element */
+    uint32_t accounts_capacity;
+    uint64_t unknown_takes; /* UINT64_MAX after a drain of unknown result */
+    bool receipts;          /* the history has acks, so a delivery may be [element, receipt, ...] */
+    uint64_t lost, missing, unexpected, duplicated, recovered; /* lost: how many different ones are missing */
+};
+
+/* Books an enqueue or a delivery. Returns false if the element is malformed or the budget is spent. */
+static bool book(struct queue *q, uint32_t op, struct value element) {
+    struct key_check *k = &q->all->k;
+    bool put = k->roles[k->h->f[op]] == TOTAL_PUT;
+    uint32_t known = q->elements.count;
+    if (!put && q->receipts && list_size(element)) element = k->h->pool[element.first];
+    if (!value_is_scalar(element)) key_unfit(k, op, "has an element that is neither an integer nor a string");
+    if (!value_is_scalar(element) || !BUDGET_ROOM(&k->budget, q->accounts, known, q->accounts_capacity)) return false;
+    q->accounts[known] = (struct account){0};
+    struct account *a = &q->accounts[element_number(&q->elements, element)];
+    *(put ? &a->put : &a->take) = op;
+    a->tried += put;
+    a->sure += put && k->h->status[op] == OP_OK;
+    a->taken += !put;
+    return !budget_spent(&k->budget);
 }
 
-/* Adds all elements to the range; false: one cannot be counted. */
-static bool total_fit(const struct total *t, struct element_range *range, uint32_t *bad_op) {
-    for (uint32_t i = 0; i < t->count; i++) {
-        uint32_t op = *bad_op = t->ops[i];
-        struct value v = t->roles[t->h->f[op]] == TOTAL_PUT ? t->h->argument[op] : t->h->result[op];
-        bool list = t->roles[t->h->f[op]] == TOTAL_DRAIN && v.kind == VALUE_LIST;
-        if (t->h->status[op] == OP_FAIL || t->roles[t->h->f[op]] >= TOTAL_ACK) continue;
-        if (t->roles[t->h->f[op]] != TOTAL_PUT && (t->h->status[op] != OP_OK || v.kind == VALUE_NIL)) continue;
-        for (uint32_t k = 0; k < (list ? v.size : 1); k++) {
-            struct value element = list ? t->h->pool[v.first + k] : v;
-            if (t->roles[t->h->f[op]] != TOTAL_PUT) element = delivered(t, element);
-            if (!value_is_scalar(element)) return false;
-            element_range_add(range, element);
-        }
-    }
+static bool book_operation(struct queue *q, uint32_t op) {
+    const struct history *h = q->all->k.h;
+    uint8_t role = q->all->k.roles[h->f[op]];
+    struct value result = h->result[op];
+    if (role >= TOTAL_ACK || h->status[op] == OP_FAIL) return true;
+    if (role == TOTAL_PUT) return book(q, op, h->argument[op]);
+    if (h->status[op] != OP_OK && q->unknown_takes != UINT64_MAX)
+        q->unknown_takes = role == TOTAL_DRAIN ? UINT64_MAX : q->unknown_takes + 1;
+    if (h->status[op] != OP_OK || result.kind == VALUE_NIL) return true;
+    if (role != TOTAL_DRAIN || result.kind != VALUE_LIST) return book(q, op, result);
+    for (uint32_t i = 0; i < result.size; i++)
+        if (!book(q, op, h->pool[result.first + i])) return false;
     return true;
 }
 
-static void see_taken(struct total *t, uint32_t op, struct value v) {
-    struct account *a = &t->accounts[element_intern(&t->elements, delivered(t, v))];
-    a->taken++;
-    a->take = op;
-    t->taken++;
-}
-
-static void account_op(struct total *t, uint32_t op) {
-    const struct history *h = t->h;
-    uint8_t role = t->roles[h->f[op]];
-    struct value result = h->result[op];
-    if (role >= TOTAL_ACK) return;
-    if (role == TOTAL_PUT) {
-        if (h->status[op] == OP_FAIL) return;
-        struct account *a = &t->accounts[element_intern(&t->elements, h->argument[op])];
-        a->tried++;
-        a->sure += h->status[op] == OP_OK;
-        a->put = op;
-    } else if (h->status[op] == OP_OK) {
-        bool list = role == TOTAL_DRAIN && result.kind == VALUE_LIST;
-        if (!list && result.kind != VALUE_NIL) see_taken(t, op, result);
-        for (uint32_t i = 0; list && i < result.size; i++) see_taken(t, op, h->pool[result.first + i]);
-    } else if (h->status[op] != OP_FAIL && t->unknown_takes != UINT64_MAX) {
-        t->unknown_takes = role == TOTAL_DRAIN ? UINT64_MAX : t->unknown_takes + 1;
-    }
-}
-
 /* Did somebody, after all that was acknowledged, find nothing more? */
-static bool seen_empty(const struct total *t) {
-    const struct history *h = t->h;
+static bool seen_empty(const struct key_check *k, const uint32_t *ops, uint32_t count) {
+    const struct history *h = k->h;
     uint64_t last_ns = 0;
-    for (uint32_t i = 0; i < t->count; i++) {
-        uint32_t op = t->ops[i];
-        if (t->roles[h->f[op]] == TOTAL_PUT && h->status[op] == OP_OK && h->complete_ns[op] > last_ns)
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t op = ops[i];
+        if (k->roles[h->f[op]] == TOTAL_PUT && h->status[op] == OP_OK && h->complete_ns[op] > last_ns)
             last_ns = h->complete_ns[op];
     }
-    for (uint32_t i = 0; i < t->count; i++) {
-        uint32_t op = t->ops[i];
-        uint8_t role = t->roles[h->f[op]];
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t op = ops[i];
+        uint8_t role = k->roles[h->f[op]];
         bool nothing = h->status[op] == OP_FAIL || (h->status[op] == OP_OK && h->result[op].kind == VALUE_NIL);
         bool all = role == TOTAL_DRAIN && h->status[op] == OP_OK;
         if (role != TOTAL_PUT && role < TOTAL_ACK && (nothing || all) && h->invoke_ns[op] >= last_ns) return true;
@@ -98,89 +80,65 @@ static bool seen_empty(const struct total *t) {
     return false;
 }
 
-static bool account_all(struct total *t, const struct element_range *range, struct key_check *k) {
-    struct budget *b = &k->budget;
-    t->accounts = memory_zeros(&k->memory, range->integers + range->strings, sizeof *t->accounts);
-    if (!t->accounts || !element_table_make(&t->elements, t->h, range, b)) return false;
-    for (uint32_t i = 0; i < t->count && !budget_spent(b); i++) account_op(t, t->ops[i]);
-    t->drained = seen_empty(t);
-    return b->state == BUDGET_LEFT;
-}
-
-static void name_element(const struct total *t, uint32_t e, uint64_t nth, const char *what, struct finding *f) {
-    if (!finding_name(f, t->h, t->elements.values[e], nth, what)) return;
-    const struct account *a = &t->accounts[e];
+static void name_element(const struct queue *q, uint32_t e, uint64_t nth, const char *what, struct finding *f) {
+    if (!finding_name(f, q->all->k.h, q->elements.values[e], nth, what)) return;
+    const struct account *a = &q->accounts[e];
     if (a->tried) finding_op(f, a->put);
     if (a->taken) finding_op(f, a->take);
 }
 
-/* Totals, and the names of the first of each kind. */
-static void balance(struct total *t, struct finding *f) {
-    for (uint32_t e = 0; e < t->elements.count; e++) {
-        const struct account *a = &t->accounts[e];
-        if (a->taken && !a->tried) name_element(t, e, ++t->unexpected, "never enqueued, but dequeued", f);
+/* Computes the totals, and names the first elements of each kind. */
+static void balance(struct queue *q, struct finding *f) {
+    for (uint32_t e = 0; e < q->elements.count; e++) {
+        const struct account *a = &q->accounts[e];
+        if (a->taken && !a->tried) name_element(q, e, ++q->unexpected, "never enqueued, but dequeued", f);
     }
-    for (uint32_t e = 0; e < t->elements.count; e++) {
-        const struct account *a = &t->accounts[e];
+    for (uint32_t e = 0; e < q->elements.count; e++) {
+        const struct account *a = &q->accounts[e];
         uint32_t least = a->taken < a->tried ? a->taken : a->tried;
         if (a->sure > a->taken) {
-            name_element(t, e, ++t->lost, "lost", f);
-            t->missing += a->sure - a->taken;
+            name_element(q, e, ++q->lost, "lost", f);
+            q->missing += a->sure - a->taken;
         }
-        if (a->tried && a->taken > a->tried) t->duplicated += a->taken - a->tried;
-        if (least > a->sure) t->recovered += least - a->sure;
+        if (a->tried && a->taken > a->tried) q->duplicated += a->taken - a->tried;
+        if (least > a->sure) q->recovered += least - a->sure;
+        q->all->taken += a->taken;
     }
+    q->all->duplicated += q->duplicated;
+    q->all->recovered += q->recovered;
 }
 
-struct totals {
-    struct key_check k;
-    uint64_t taken, duplicated, recovered;
-};
-
-static void judge_total(struct total *t, struct totals *all) {
-    struct finding f = {0};
-    struct element_range range = {0};
-    uint32_t op = NONE;
-    if (!total_fit(t, &range, &op)) {
-        if (!all->k.unknown.size)
-            buffer_printf(&all->k.unknown, "operation %u has an element that is neither an integer nor a string", op);
-        return;
-    }
-    if (!account_all(t, &range, &all->k)) return;
-    balance(t, &f);
-    all->taken += t->taken;
-    all->duplicated += t->duplicated;
-    all->recovered += t->recovered;
-    bool excused = t->missing <= t->unknown_takes || !t->drained;
-    if (t->unexpected || (t->lost && !excused)) {
-        finding_name_key(&f, t->h, t->h->key[t->ops[0]]);
-        f.anomaly = t->unexpected ? "an element came out without being added" : "an acknowledged element was lost";
-        buffer_printf(&f.line,
+static void judge_accounts(struct queue *q, bool drained) {
+    struct finding *f = &q->all->k.finding;
+    balance(q, f);
+    if (q->unexpected || (drained && q->missing > q->unknown_takes)) {
+        f->anomaly = q->unexpected ? "an element came out without being added" : "an acknowledged element was lost";
+        buffer_printf(&f->line,
                       " (%" PRIu64 " lost, %" PRIu64 " unexpected, %" PRIu64 " duplicated, %" PRIu64 " recovered)",
-                      t->lost, t->unexpected, t->duplicated, t->recovered);
-        finding_free(&all->k.finding);
-        all->k.finding = f;
-        return;
+                      q->lost, q->unexpected, q->duplicated, q->recovered);
+    } else if (q->lost) {
+        finding_free(f);
+        key_unknown(&q->all->k, "%" PRIu64 " missing, but %s", q->missing,
+                    drained ? "dequeues with an unknown outcome may have taken them"
+                            : "the queue was not drained after the last enqueue");
     }
-    if (t->lost)
-        unknown_note(&all->k.unknown, t->h, t->h->key[t->ops[0]], "%" PRIu64 " missing, but %s", t->missing,
-                     t->drained ? "dequeues with an unknown outcome may have taken them"
-                                : "the queue was not drained after the last enqueue");
-    finding_free(&f);
 }
 
 static void judge_queue(struct key_check *k, const uint32_t *ops, uint32_t count) {
-    struct total t = {.h = k->h, .roles = k->roles, .ops = ops, .count = count};
-    for (uint16_t f = 0; f < OP_CUSTOM + k->h->custom_count; f++) t.receipts |= k->roles[f] >= TOTAL_ACK;
-    judge_total(&t, (struct totals *)k);
-    element_table_free(&t.elements);
+    struct queue q = {.all = (struct totals *)k, .receipts = uses_function(k->h, "ack nack extend")};
+    uint32_t booked = 0;
+    element_table_start(&q.elements, k->h, &k->budget);
+    while (booked < count && book_operation(&q, ops[booked])) booked++;
+    if (booked == count) judge_accounts(&q, seen_empty(k, ops, count));
+    element_table_free(&q.elements);
+    free(q.accounts);
 }
 
 static void judge_totals(const void *what, const struct history *h, const struct check_options *o,
                          struct check_result *out) {
-    static const char *const names[] = {"enqueue", "dequeue", "drain", "ack", "nack", "extend", NULL};
     struct totals all = {.taken = 0};
-    if (!key_check_start(&all.k, "total-queue", names, h, o, out) || !key_check_all(&all.k, judge_queue, out)) return;
+    if (!key_check_start(&all.k, "total-queue", "enqueue dequeue drain ack nack extend", h, o, out)) return;
+    if (!key_check_all(&all.k, judge_queue, out)) return;
     result_set(out, VERDICT_VALID,
                "%" PRIu64 " dequeued; none lost or unexpected, %" PRIu64 " duplicated, %" PRIu64 " recovered",
                all.taken, all.duplicated, all.recovered);
@@ -191,51 +149,38 @@ void check_total_queue(const struct history *h, const struct check_options *o, s
     check_answered(h, &e, o, out);
 }
 
-/* Returns how many ids were generated. */
-static uint32_t find_duplicate_ids(struct key_check *k, struct element_table *ids) {
+static void find_duplicate_ids(struct key_check *k) {
     const struct history *h = k->h;
-    struct element_range range = {0};
-    uint32_t count = 0;
-    for (uint32_t op = 0; op < h->count; op++)
-        if (h->status[op] == OP_OK) element_range_add(&range, h->result[op]);
-    uint32_t *first = memory_take(&k->memory, range.integers + range.strings, sizeof *first); /* by id: who got it */
-    if (!first || !element_table_make(ids, h, &range, &k->budget)) return 0;
+    struct element_table ids;
+    uint32_t *first = memory_take(&k->memory, h->count, sizeof *first); /* by id: the operation that got it */
+    element_table_start(&ids, h, &k->budget);
     for (uint32_t op = 0; op < h->count && !budget_spent(&k->budget); op++) {
         if (h->status[op] != OP_OK) continue;
-        uint32_t before = ids->count, id = element_intern(ids, h->result[op]);
-        count++;
-        if (ids->count > before) {
+        uint32_t before = ids.count, id = element_number(&ids, h->result[op]);
+        k->judged++;
+        if (ids.count > before)
             first[id] = op;
-        } else if (k->finding.line.size) {
+        else if (k->finding.line.size)
             k->finding.more++;
-        } else {
-            buffer_printf(&k->finding.line, "%s was generated twice, by client %u and client %u",
-                          show_value(h, h->result[op]).text, (unsigned)h->process[first[id]], (unsigned)h->process[op]);
-            finding_op(&k->finding, first[id]);
-            k->finding.anomaly = "an id was generated twice";
-            finding_op(&k->finding, op);
-        }
+        else
+            buffer_printf(finding_start(&k->finding, 0, "an id was generated twice", OPS(first[id], op)),
+                          "%s was generated twice, by client %u and client %u", show_value(h, h->result[op]).text,
+                          (unsigned)h->process[first[id]], (unsigned)h->process[op]);
     }
-    return count;
+    element_table_free(&ids);
 }
 
 static void judge_ids(const void *what, const struct history *h, const struct check_options *o,
                       struct check_result *out) {
-    static const char *const names[] = {"generate", NULL};
     struct key_check k = {.keys = 0};
-    struct element_table ids = {.count = 0};
-    if (!key_check_start(&k, "unique-ids", names, h, o, out)) return;
-    for (uint32_t op = 0; op < h->count; op++) {
-        if (h->status[op] != OP_OK || value_is_scalar(h->result[op])) continue;
-        result_blame(out, op, "operation %u returned an id that is neither an integer nor a string", op);
-        return;
-    }
-    uint32_t count = find_duplicate_ids(&k, &ids);
-    if (key_check_end(&k, out)) {
-        if (count == 1 && !memchr(h->status, OP_FAIL, h->count)) result_judged(out, 0, "pairs of ids");
-        result_set(out, VERDICT_VALID, "%u id%s, all different", count, plural(count));
-    }
-    element_table_free(&ids);
+    if (!key_check_start(&k, "unique-ids", "generate", h, o, out)) return;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (h->status[op] == OP_OK && !value_is_scalar(h->result[op]))
+            key_unfit(&k, op, "returned an id that is neither an integer nor a string");
+    if (!k.unknown.size) find_duplicate_ids(&k);
+    if (!key_check_end(&k, out)) return;
+    if (k.judged == 1 && !memchr(h->status, OP_FAIL, h->count)) result_judged(out, 0, "pairs of ids");
+    result_set(out, VERDICT_VALID, "%" PRIu64 " id%s, all different", k.judged, plural(k.judged));
 }
 
 void check_unique_ids(const struct history *h, const struct check_options *o, struct check_result *out) {
@@ -251,11 +196,10 @@ static bool is_echoed(const struct history *h, uint32_t op) {
 }
 
 void check_echo(const struct history *h, const struct check_options *o, struct check_result *out) {
-    static const char *const names[] = {"echo", NULL};
     struct key_check k = {.keys = 0};
     uint32_t answered = 0;
-    if (!key_check_start(&k, "echo", names, h, o, out)) return;
-    for (uint32_t op = 0; op < h->count && !k.finding.line.size && !budget_spent(&k.budget); op++) {
+    if (!key_check_start(&k, "echo", "echo", h, o, out)) return;
+    for (uint32_t op = 0; op < h->count && key_continues(&k); op++) {
         if (h->status[op] != OP_OK) continue;
         answered++;
         if (is_echoed(h, op)) continue;

@@ -5,10 +5,6 @@
  * tells. */
 #include "checkers/collections/internal.h"
 
-#include <stdlib.h>
-
-#include "checkers/anomalies.h"
-
 enum anomaly_kind { /* the worst first: the first of the worst kind is what the one-line detail tells */
                     APPEND_LOST,
                     APPEND_TWICE,
@@ -47,22 +43,19 @@ struct append_check {
     struct anomaly anomalies[ANOMALIES_MAX];
     uint32_t anomalies_count;
     uint64_t counts[ANOMALY_KINDS], appends, reads;
-    uint64_t unread_count;
-    struct buffer unread;
 };
 
 /* One key. */
 struct lists {
     const uint32_t *ops;
     uint32_t count;
-    uint32_t *invoked, *returned; /* positions of events, by index into ops */
-    uint32_t *appender;           /* by value id: index of the append that did not fail */
-    uint32_t *failed;             /* by value id: index of an append that failed */
-    uint32_t ids;                 /* value ids that the two cover: all that were ever appended */
-    uint32_t longest;             /* index of the longest read; NONE */
-    uint32_t *reads_of_length;    /* reads that are prefixes of the longest, by length: first[l] .. first[l + 1] */
-    uint32_t *first;
-    struct memory memory; /* claimed before */
+    uint32_t *invoked, *returned;     /* positions of events, by index into ops */
+    uint32_t *appender;               /* by value id: index of the append that did not fail */
+    uint32_t *failed;                 /* by value id: index of an append that failed */
+    uint32_t ids;                     /* value ids that the two cover: all that were ever appended */
+    uint32_t longest;                 /* index of the longest read; NONE */
+    uint32_t *first_read, *next_read; /* the prefixes of the longest read: the first by length, the next by index */
+    struct memory memory;             /* claimed before */
 };
 
 static void note(struct append_check *a, enum anomaly_kind kind, uint32_t op, uint32_t other, struct value element) {
@@ -79,10 +72,6 @@ static void note(struct append_check *a, enum anomaly_kind kind, uint32_t op, ui
     if (kind < mildest->kind) *mildest = new;
 }
 
-static uint32_t work_of(uint64_t values) {
-    return values < BUDGET_WORK_MAX ? (uint32_t)values : BUDGET_WORK_MAX;
-}
-
 /* Is this key a list, and only that? Keys of other kinds are left to other checks. */
 static bool is_list(struct append_check *a, const struct lists *l) {
     uint32_t appends = 0, others = 0, lists_read = 0;
@@ -93,8 +82,7 @@ static bool is_list(struct append_check *a, const struct lists *l) {
         lists_read += is_ok_read(a->k.h, op) && list_size(a->k.h->result[op]) > 0;
     }
     if (appends && others)
-        unknown_note(&a->k.unknown, a->k.h, a->k.h->key[l->ops[0]],
-                     "this check supports only append and read, but the history has other operations");
+        key_unknown(&a->k, "this check supports only append and read, but the history has other operations");
     return others == 0 && (appends || lists_read);
 }
 
@@ -115,9 +103,7 @@ static bool index_appends(struct append_check *a, struct lists *l) {
         if (slot == l->appender && slot[id_of[i]] != NONE) unique = false;
         slot[id_of[i]] = i;
     }
-    if (!unique)
-        unknown_note(&a->k.unknown, a->k.h, a->k.h->key[l->ops[0]],
-                     "the workload appended an element twice; this check needs unique elements");
+    if (!unique) key_unknown(&a->k, "the workload appended an element twice; this check needs unique elements");
     return unique;
 }
 
@@ -138,34 +124,24 @@ static void find_longest(struct append_check *a, struct lists *l) {
     }
 }
 
-/* Buckets the reads that are prefixes of the longest by length; the others diverge. False if the time is up. */
-static bool sort_reads(struct append_check *a, struct lists *l) {
+/* Lists the reads that are prefixes of the longest by their length; the others diverge. */
+static void sort_reads(struct append_check *a, struct lists *l) {
     const struct history *h = a->k.h;
     struct value all = h->result[l->ops[l->longest]];
-    uint32_t size = list_size(all), kept = 0;
-    uint32_t *prefixes = memory_take(&l->memory, l->count, sizeof *prefixes);
-    l->first = memory_zeros(&l->memory, (uint64_t)size + 1, sizeof *l->first);
-    bool in_time = true;
-    for (uint32_t i = 0; i < l->count && in_time; i++) {
+    uint32_t *last = memory_take(&l->memory, list_size(all), sizeof *last);
+    l->first_read = memory_nones(&l->memory, list_size(all), sizeof *l->first_read);
+    l->next_read = memory_nones(&l->memory, l->count, sizeof *l->next_read);
+    for (uint32_t i = 0, same = 0; i < l->count && !budget_spent_by(&a->k.budget, same + 8); i++) {
         struct value read = h->result[l->ops[i]];
-        if (!is_ok_read(h, l->ops[i]) || (read.kind != VALUE_LIST && read.kind != VALUE_NIL)) continue;
-        uint32_t length = list_size(read), same = 0;
-        while (same < length && history_value_equal(h, h->pool[read.first + same], h->pool[all.first + same])) same++;
-        if (same < length) {
+        if (!is_ok_read(h, l->ops[i]) || value_is_scalar(read)) continue;
+        same = list_size(read) ? history_list_common(h, read, all) : 0;
+        if (same < list_size(read)) {
             note(a, READ_DIVERGES, l->ops[i], l->ops[l->longest], h->pool[read.first + same]);
         } else {
-            l->first[length + 1]++;
-            prefixes[kept++] = i;
+            *(l->first_read[same] == NONE ? &l->first_read[same] : &l->next_read[last[same]]) = i;
+            last[same] = i;
         }
-        in_time = !budget_spent_by(&a->k.budget, work_of(same) + 8);
     }
-    for (uint32_t i = 0; i <= size; i++) l->first[i + 1] += l->first[i];
-    l->reads_of_length = memory_take(&l->memory, kept, sizeof *l->reads_of_length);
-    for (uint32_t k = 0; k < kept; k++)
-        l->reads_of_length[l->first[list_size(h->result[l->ops[prefixes[k]]])]++] = prefixes[k];
-    for (uint32_t i = size + 1; i > 0; i--) l->first[i] = l->first[i - 1]; /* the filling moved each start to its end */
-    l->first[0] = 0;
-    return in_time;
 }
 
 /* Of what stands in the sequence so far: the append and the read that began last. */
@@ -230,27 +206,24 @@ static void judge_unseen(struct append_check *a, const struct lists *l, const st
             unread++;
         }
     }
-    a->unread_count += unread;
-    if (unread) unread_note(&a->unread, a->k.h, a->k.h->key[l->ops[0]], "appends");
+    key_unread(&a->k, unread, "appends");
 }
 
 static void judge_key(struct append_check *a, struct lists *l) {
     struct front front = {NONE, NONE};
     uint8_t *seen = memory_zeros(&l->memory, l->count, 1);
     find_longest(a, l);
-    if (l->longest != NONE && !sort_reads(a, l))
-        unknown_note(&a->k.unknown, a->k.h, a->k.h->key[l->ops[0]], "the time limit was reached");
     if (l->longest != NONE) {
+        sort_reads(a, l);
         struct value all = a->k.h->result[l->ops[l->longest]];
         for (uint32_t length = 0; length <= list_size(all); length++) {
             uint32_t append = NONE;
             if (length) append = appender_of(a, l, a->k.h->pool[all.first + length - 1], seen);
             if (append != NONE) judge_append(a, l, &front, append);
-            for (uint32_t i = l->first[length]; i < l->first[length + 1]; i++)
-                judge_read(a, l, &front, l->reads_of_length[i]);
+            for (uint32_t i = l->first_read[length]; i != NONE; i = l->next_read[i]) judge_read(a, l, &front, i);
         }
     }
-    judge_unseen(a, l, &front, seen);
+    if (a->k.budget.state == BUDGET_LEFT) judge_unseen(a, l, &front, seen);
 }
 
 static void print_anomaly(const struct append_check *a, const struct anomaly *n, struct buffer *out) {
@@ -306,7 +279,7 @@ static void report_anomalies(const struct append_check *a, bool verdict_only) {
         const struct anomaly *n = &a->anomalies[i];
         if (n->kind < worst->kind) worst = n;
         ops[ops_count++] = n->op;
-        if (n->other != NONE) ops[ops_count++] = n->other;
+        ops[ops_count++] = n->other;
         if (verdict_only) continue;
         print_anomaly(a, n, &text);
         buffer_printf(&text, "\n");
@@ -332,7 +305,7 @@ static void report_anomalies(const struct append_check *a, bool verdict_only) {
 
 /* Positions, the order that they are made from, the reads twice, and what was seen. */
 #define BYTES_PER_OP (uint64_t)(8 * sizeof(uint32_t) + 1)
-#define BYTES_PER_VALUE (uint64_t)(3 * sizeof(uint32_t)) /* beside the table of values: who appended, reads by length */
+#define BYTES_PER_VALUE (uint64_t)(4 * sizeof(uint32_t)) /* beside the table of values: who appended, reads by length */
 
 /* What a key takes at most; false if the budget is spent. */
 static bool claim_key(struct append_check *a, const struct lists *l) {
@@ -343,7 +316,7 @@ static bool claim_key(struct append_check *a, const struct lists *l) {
         uint64_t values = values_in(h, h->f[op] == OP_APPEND ? h->argument[op] : h->result[op]);
         if (h->f[op] == OP_APPEND) appended += values;
         if (h->f[op] == OP_READ && values > longest) longest = values;
-        if (budget_spent_by(&a->k.budget, work_of(values))) return false;
+        if (budget_spent_by(&a->k.budget, (uint32_t)values)) return false;
     }
     uint64_t bytes = l->count * BYTES_PER_OP + (appended + longest) * BYTES_PER_VALUE;
     return budget_claim(&a->k.budget, bytes + values_bytes_with(&a->values, appended + longest));
@@ -368,11 +341,10 @@ static void judge(const void *what, const struct history *h, const struct check_
         report_anomalies(&a, o && o->verdict_only);
     } else if (known) {
         result_judged(out, a.appends ? a.reads : 0, a.appends ? "successful reads" : "appends");
-        result_left_out_quietly(out, a.unread_count, "appends", NEVER_READ);
-        result_set_read(out, o, &a.unread, "%llu append%s, %llu read%s, %u key%s", (unsigned long long)a.appends,
+        result_left_out_quietly(out, a.k.unread_count, "appends", NEVER_READ);
+        result_set_read(out, o, a.k.unread.text, "%llu append%s, %llu read%s, %u key%s", (unsigned long long)a.appends,
                         plural(a.appends), (unsigned long long)a.reads, plural(a.reads), a.k.keys, plural(a.k.keys));
     }
-    buffer_free(&a.unread);
     values_free(&a.values);
 }
 

@@ -1,9 +1,9 @@
 /* Checks bags, queues, stacks and priority queues, one key at a time. It tries the fast decisions first, and then the
- * search. It reduces a violation to a few elements. */
+ * search. It reduces a violation to a few elements.
+ *
+ * It ignores failed operations, and unacknowledged puts whose element nobody took: neither they nor a take of unknown
+ * outcome that removed them can be missed. */
 #include "checkers/collections/internal.h"
-
-#include <inttypes.h>
-#include <stdlib.h>
 
 static const struct discipline disciplines[] = {
     [BAG] = {BAG, "queue", "enqueue", "dequeue", "enqueued", "dequeued", "in any order", bag_decide},
@@ -15,12 +15,120 @@ static const struct discipline disciplines[] = {
                         "the least first", priority_queue_decide},
 };
 
+enum { ROLE_PUT = 1 };
+
 struct judgement {
     struct key_check k;
     const struct discipline *d;
     uint64_t taken;
     uint32_t elements;
 };
+
+/* Of several puts or takes of one element the first to begin stays; and the first end, as of a delivery that was
+ * repeated: the first of the deliveries is over when any of them is. */
+static void index_item(struct collection *c, uint32_t index) {
+    const struct action *a = &c->actions[index];
+    struct item *item = &c->items[a->element];
+    if (a->kind == ACTION_PUT) {
+        c->repeated |= item->puts > 0;
+        if (item->puts++ > 0) return;
+        item->put = index;
+        item->put_invoked = a->invoked;
+        item->put_returned = a->returned;
+    } else if (item->takes++ == 0) {
+        item->take = index;
+        item->take_invoked = a->invoked;
+        item->take_returned = a->returned;
+    } else if (a->returned < item->take_returned) {
+        item->take_returned = a->returned;
+    }
+}
+
+/* Orders the actions, and fills the items. */
+static bool collection_index(struct collection *c, struct budget *b) {
+    struct timeline t;
+    uint32_t *ops = memory_take(&c->memory, c->count, sizeof *ops);
+    c->items = memory_take(&c->memory, c->elements, sizeof *c->items);
+    for (uint32_t i = 0; ops && i < c->count; i++) ops[i] = c->actions[i].op;
+    if (!timeline_make(&t, c->h, ops, c->count, &c->memory)) return false;
+    c->events = t.events;
+    c->positions = t.positions;
+    for (uint32_t e = 0; e < c->elements; e++)
+        c->items[e] = (struct item){NONE, NONE, NONE, NONE, FOREVER(c), NONE, 0, 0};
+    for (uint32_t i = 0; i < c->count && !budget_spent(b); i++) {
+        struct action *a = &c->actions[i];
+        a->invoked = t.invoked[i];
+        a->returned = t.returned[i];
+        if (a->element != NONE) index_item(c, i);
+        c->empties += a->kind == ACTION_EMPTY;
+        c->unknowns += a->kind == ACTION_UNKNOWN;
+    }
+    return b->state == BUDGET_LEFT;
+}
+
+static enum action_kind kind_of(const struct key_check *k, uint32_t op) {
+    if (k->roles[k->h->f[op]] == ROLE_PUT) return ACTION_PUT;
+    return k->h->status[op] != OP_OK ? ACTION_UNKNOWN : k->h->result[op].kind == VALUE_NIL ? ACTION_EMPTY : ACTION_TAKE;
+}
+
+/* Makes an action of each operation that did not fail, and numbers the elements of the ok ones. */
+static bool read_actions(struct collection *c, struct key_check *k, struct element_table *elements, const uint32_t *ops,
+                         uint32_t count) {
+    const struct history *h = c->h;
+    bool integers = c->d->kind == PRIORITY_QUEUE;
+    c->actions = memory_take(&c->memory, count, sizeof *c->actions);
+    for (uint32_t i = 0; i < count && !budget_spent(&k->budget); i++) {
+        if (h->status[ops[i]] == OP_FAIL) continue;
+        struct action *a = &c->actions[c->count++];
+        *a = (struct action){.op = ops[i], .element = NONE, .kind = kind_of(k, ops[i])};
+        if (a->kind != ACTION_PUT && a->kind != ACTION_TAKE) continue;
+        struct value v = a->kind == ACTION_PUT ? h->argument[a->op] : h->result[a->op];
+        if (integers ? v.kind != VALUE_INT : !value_is_scalar(v)) {
+            key_unknown(k, "operation %u has an element that is %s", a->op,
+                        integers ? "not an integer" : "neither an integer nor a string");
+            return false;
+        }
+        if (h->status[a->op] == OP_OK) a->element = element_number(elements, v);
+    }
+    c->values = elements->values;
+    c->elements = elements->count;
+    return k->budget.state == BUDGET_LEFT;
+}
+
+/* This also drops an unacknowledged put whose element another put added for certain. It would only make the element a
+ * repeated one, which needs a search. */
+static bool drop_untaken(struct collection *c, struct element_table *elements) {
+    uint8_t *taken = memory_zeros(&c->memory, c->elements, 1);
+    uint32_t kept = 0;
+    if (!taken) return false;
+    for (uint32_t i = 0; i < c->count; i++)
+        if (c->actions[i].kind == ACTION_TAKE) taken[c->actions[i].element] = 1;
+    for (uint32_t i = 0; i < c->count; i++) {
+        struct action a = c->actions[i];
+        bool doubtful = a.kind == ACTION_PUT && a.element == NONE;
+        if (doubtful) a.element = element_find(elements, c->h->argument[a.op]);
+        if (!doubtful || (a.element != NONE && taken[a.element])) c->actions[kept++] = a;
+    }
+    c->count = kept;
+    return true;
+}
+
+/* Copies the actions selected by `keep`, which is indexed by element and then by empty take. Takes of unknown outcome
+ * are always copied. */
+static bool collection_subset(const struct collection *c, const uint8_t *keep, struct collection *into,
+                              struct budget *b) {
+    *into = (struct collection){.h = c->h, .d = c->d, .values = c->values, .memory = {.budget = b}};
+    into->actions = memory_take(&into->memory, c->count, sizeof *into->actions);
+    if (!into->actions) return false;
+    uint32_t empties = 0;
+    for (uint32_t i = 0; i < c->count && !budget_spent(b); i++) {
+        const struct action *a = &c->actions[i];
+        uint32_t unit = a->kind == ACTION_EMPTY ? c->elements + empties++ : a->element;
+        if (unit == NONE || keep[unit]) into->actions[into->count++] = *a;
+    }
+    into->elements = c->elements;
+    return b->state == BUDGET_LEFT && collection_index(into, b);
+}
 
 static void find_takes(const struct collection *c, uint32_t element, struct finding *f) {
     for (uint32_t i = 0; i < c->count; i++)
@@ -126,26 +234,23 @@ static enum decision decide_items(const struct collection *c, struct budget *b, 
     return UNDECIDED;
 }
 
-static enum decision decide_all(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept,
-                                bool *too_wide) {
-    *too_wide = false;
+static enum decision decide_all(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept) {
     enum decision d = decide_fabricated(c, b, f);
     if (d != DECIDED_VALID) return d;
     if (!c->repeated) {
         d = decide_items(c, b, f, kept);
         if (d != UNDECIDED || b->state != BUDGET_LEFT) return d;
     }
-    if (f) finding_clear(f);
+    if (f) finding_free(f);
     if (kept) memset(kept, 1, c->elements);
-    return collection_search(c, b, too_wide);
+    return collection_search(c, b);
 }
 
 #define SHRINK_NS_MAX (2 * NS_PER_S)
 
 static bool still_wrong(const struct collection *c, const uint8_t *keep, struct budget *b) {
     struct collection part;
-    bool too_wide,
-        wrong = collection_subset(c, keep, &part, b) && decide_all(&part, b, NULL, NULL, &too_wide) == DECIDED_INVALID;
+    bool wrong = collection_subset(c, keep, &part, b) && decide_all(&part, b, NULL, NULL) == DECIDED_INVALID;
     memory_free(&part.memory);
     return wrong;
 }
@@ -187,47 +292,37 @@ static void report_few_elements(const struct collection *c, uint8_t *keep, struc
                   elements, plural(elements), c->d->order);
 }
 
-static void judge_collection(struct judgement *j, const struct collection *c, uint32_t key) {
-    bool too_wide;
-    struct finding f = {0};
+static void judge_collection(struct judgement *j, const struct collection *c) {
+    struct finding *f = &j->k.finding;
     uint8_t *keep = xcalloc((size_t)c->elements + c->empties + 1, 1);
-    enum decision d = decide_all(c, &j->k.budget, &f, keep, &too_wide);
+    enum decision d = decide_all(c, &j->k.budget, f, keep);
+    if (d != DECIDED_INVALID) finding_free(f);
     if (d == DECIDED_INVALID) {
-        if (f.line.size == 0) {
+        if (f->line.size == 0) {
             bool structure = !c->repeated && c->unknowns == 0;
             memset(keep + c->elements, !structure, c->empties);
-            report_few_elements(c, keep, &j->k.budget, &f);
+            report_few_elements(c, keep, &j->k.budget, f);
         }
-        finding_name_key(&f, j->k.h, key);
-        if (!f.anomaly) f.anomaly = "an element was lost or overtaken";
-        if (c->unknowns) buffer_printf(&f.line, "; %ss with an unknown outcome cannot explain it", c->d->take);
-        j->k.finding = f;
-        f = (struct finding){0};
+        if (!f->anomaly) f->anomaly = "an element was lost or overtaken";
+        if (c->unknowns) buffer_printf(&f->line, "; %ss with an unknown outcome cannot explain it", c->d->take);
     } else if (d == UNDECIDED && j->k.budget.state == BUDGET_LEFT) {
-        unknown_note(&j->k.unknown, j->k.h, key,
-                     c->repeated ? "some elements are not unique, and too many operations are concurrent for the search"
-                     : too_wide
-                         ? "the verdict depends on operations with an unknown outcome, and there are too many to try"
-                         : "could not be decided");
+        key_unknown(&j->k,
+                    c->repeated
+                        ? "some elements are not unique, and too many operations are concurrent for the search"
+                        : "the verdict depends on operations with an unknown outcome, and there are too many to try");
     }
     j->elements += c->elements;
     for (uint32_t e = 0; e < c->elements; e++) j->taken += c->items[e].takes;
-    finding_free(&f);
     free(keep);
 }
 
 static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) {
     struct judgement *j = (struct judgement *)k;
-    struct collection c;
+    struct collection c = {.h = k->h, .d = j->d, .memory = {.budget = &k->budget}};
     struct element_table elements;
-    const char *why = NULL;
-    uint32_t op = NONE;
-    memset(&elements, 0, sizeof elements);
-    if (collection_read(&c, j->k.h, j->d, k->roles, &elements, ops, count, &j->k.budget, &why, &op)) {
-        judge_collection(j, &c, j->k.h->key[ops[0]]);
-    } else if (why) {
-        unknown_note(&j->k.unknown, j->k.h, j->k.h->key[ops[0]], "operation %u %s", op, why);
-    }
+    element_table_start(&elements, k->h, &k->budget);
+    if (read_actions(&c, k, &elements, ops, count) && drop_untaken(&c, &elements) && collection_index(&c, &k->budget))
+        judge_collection(j, &c);
     memory_free(&c.memory);
     element_table_free(&elements);
 }
@@ -235,36 +330,17 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
 static void judge_history(const void *discipline, const struct history *h, const struct check_options *o,
                           struct check_result *out) {
     const struct discipline *d = discipline;
-    const char *const names[] = {d->put, d->take, NULL};
     struct judgement j = {.d = d};
-    if (!key_check_start(&j.k, d->name, names, h, o, out) || !key_check_all(&j.k, judge_key, out)) return;
+    if (!key_check_start(&j.k, d->name, show("%s %s", d->put, d->take).text, h, o, out)) return;
+    if (!key_check_all(&j.k, judge_key, out)) return;
     result_set(out, VERDICT_VALID, "%u element%s, %" PRIu64 " of them %s, %u key%s", j.elements, plural(j.elements),
                j.taken, d->taken, j.k.keys, plural(j.k.keys));
 }
 
-static void check_collection(const struct history *h, enum discipline_kind kind, const struct check_options *o,
-                             struct check_result *out) {
-    const struct discipline *d = &disciplines[kind];
-    const struct evidence e = {.check = judge_history, .what = d, .object = d->name};
+void check_collection(const char *name, const struct history *h, const struct check_options *o,
+                      struct check_result *out) {
+    const struct discipline *d = disciplines;
+    while (strcmp(d->name, name) != 0) d++;
+    const struct evidence e = {.check = judge_history, .what = d, .object = name};
     check_answered(h, &e, o, out);
-}
-
-void check_bag(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_collection(h, BAG, o, out);
-}
-
-void check_fifo(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_collection(h, FIFO, o, out);
-}
-
-void check_fifo_at_least_once(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_collection(h, FIFO_AT_LEAST_ONCE, o, out);
-}
-
-void check_stack(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_collection(h, STACK, o, out);
-}
-
-void check_priority_queue(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_collection(h, PRIORITY_QUEUE, o, out);
 }

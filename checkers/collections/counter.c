@@ -5,9 +5,6 @@
  * rejected. */
 #include "checkers/collections/internal.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
 struct sums { /* of deltas: all, the positive ones, the negative ones */
     int64_t all, positive, negative;
 };
@@ -20,21 +17,12 @@ struct wrong_read {
 
 struct counter_check {
     struct key_check k;
-    struct check_result *out;
     uint64_t adds, reads, wrong;
-    bool found;
     struct wrong_read first;
-    uint64_t unread_count;
-    struct buffer unread;
 };
 
-/* One key. Positions are those of order_events. */
-struct counter {
-    const uint32_t *ops;
-    uint32_t count;
-    uint32_t *invoked, *returned;
-    uint32_t *event; /* by position: the index, plus `count` for a return */
-    uint32_t events;
+struct counter { /* one key */
+    struct timeline t;
     struct sums *begun;   /* adds that may happen and began before the position */
     struct sums *done;    /* adds that were acknowledged before the position */
     struct sums *fenwick; /* adds acknowledged so far in the sweep, by the position of their invocation */
@@ -62,7 +50,7 @@ static int64_t read_value(const struct history *h, uint32_t op) {
 }
 
 static void fenwick_add(struct counter *c, uint32_t position, int64_t delta) {
-    for (uint32_t i = position + 1; i <= c->events; i += i & (~i + 1)) sums_add(&c->fenwick[i], delta);
+    for (uint32_t i = position + 1; i <= c->t.positions; i += i & (~i + 1)) sums_add(&c->fenwick[i], delta);
 }
 
 /* The sums below a position. */
@@ -76,38 +64,19 @@ static struct sums fenwick_sum(const struct counter *c, uint32_t position) {
     return s;
 }
 
-static bool lay_out_events(const struct history *h, struct counter *c, struct memory *m) {
-    uint64_t events_max = 2 * (uint64_t)c->count;
-    c->invoked = memory_take(m, c->count, sizeof *c->invoked);
-    c->returned = memory_take(m, c->count, sizeof *c->returned);
-    c->event = memory_take(m, events_max, sizeof *c->event);
-    c->begun = memory_zeros(m, events_max, sizeof *c->begun);
-    c->done = memory_zeros(m, events_max, sizeof *c->done);
-    c->fenwick = memory_zeros(m, events_max, sizeof *c->fenwick);
+static bool sum_up(const struct history *h, struct counter *c, struct memory *m) {
+    c->begun = memory_zeros(m, c->t.positions, sizeof *c->begun);
+    c->done = memory_zeros(m, c->t.positions, sizeof *c->done);
+    c->fenwick = memory_zeros(m, c->t.positions, sizeof *c->fenwick);
     if (m->budget->state != BUDGET_LEFT) return false;
-    c->events = order_events(h, c->ops, c->count, c->invoked, c->returned) + c->count;
-    for (uint32_t i = 0; i < c->count; i++) {
-        c->event[c->invoked[i]] = i;
-        if (c->returned[i] != NONE) c->event[c->returned[i]] = i + c->count;
-    }
-    for (uint32_t at = 0; at < c->events; at++) {
-        bool ends = c->event[at] >= c->count;
-        uint32_t op = c->ops[c->event[at] - (ends ? c->count : 0)];
+    for (uint32_t at = 0; at < c->t.positions; at++) {
+        bool ends = c->t.events[at] & EVENT_RETURN;
+        uint32_t op = c->t.ops[c->t.events[at] & ~EVENT_RETURN];
         c->begun[at + 1] = c->begun[at];
         c->done[at + 1] = c->done[at];
         if (is_add(h, op)) sums_add(ends ? &c->done[at + 1] : &c->begun[at + 1], h->argument[op].integer);
     }
     return true;
-}
-
-static void judge(struct counter_check *k, const struct counter *c, uint32_t read, uint32_t earlier, int64_t low,
-                  int64_t high) {
-    int64_t value = read_value(k->k.h, c->ops[read]);
-    if (value >= low && value <= high) return;
-    k->wrong++;
-    if (k->found) return;
-    k->found = true;
-    k->first = (struct wrong_read){c->ops[read], earlier == NONE ? NONE : c->ops[earlier], low, high, c->grows};
 }
 
 /* Adds that may or may not be in a difference: begun before the read's end, neither surely in the base nor surely in
@@ -116,33 +85,36 @@ static void judge_since(struct counter_check *k, const struct counter *c, uint32
     struct sums sure = since->between, base = {0};
     int64_t start = 0;
     if (since->read == NONE) {
-        sure = c->done[c->invoked[read]];
+        sure = c->done[c->t.invoked[read]];
     } else {
-        base = c->done[c->invoked[since->read]];
-        start = read_value(k->k.h, c->ops[since->read]);
+        base = c->done[c->t.invoked[since->read]];
+        start = read_value(k->k.h, c->t.ops[since->read]);
     }
-    struct sums open = sums_minus(sums_minus(c->begun[c->returned[read]], base), sure);
+    struct sums open = sums_minus(sums_minus(c->begun[c->t.returned[read]], base), sure);
     int64_t low, high;
     if (__builtin_add_overflow(start, sure.all + open.negative, &low)) low = start < 0 ? INT64_MIN : INT64_MAX;
     if (__builtin_add_overflow(start, sure.all + open.positive, &high)) high = start < 0 ? INT64_MIN : INT64_MAX;
-    judge(k, c, read, since->read, low, high);
+    int64_t value = read_value(k->k.h, c->t.ops[read]);
+    if ((value < low || value > high) && k->wrong++ == 0)
+        k->first = (struct wrong_read){c->t.ops[read], since->read == NONE ? NONE : c->t.ops[since->read], low, high,
+                                       c->grows};
 }
 
 static struct since since_read(const struct counter *c, uint32_t earlier) {
     struct since s = {.read = earlier};
-    if (earlier != NONE) s.between = sums_minus(fenwick_sum(c, c->events), fenwick_sum(c, c->returned[earlier]));
+    if (earlier != NONE) s.between = sums_minus(fenwick_sum(c, c->t.positions), fenwick_sum(c, c->t.returned[earlier]));
     return s;
 }
 
 static void sweep(struct counter_check *k, struct counter *c) {
     const struct history *h = k->k.h;
-    struct since *latest = memory_take(&k->k.memory, c->count, sizeof *latest);
-    struct since *greatest = memory_take(&k->k.memory, c->count, sizeof *greatest);
+    struct since *latest = memory_take(&k->k.memory, c->t.count, sizeof *latest);
+    struct since *greatest = memory_take(&k->k.memory, c->t.count, sizeof *greatest);
     uint32_t last = NONE, most = NONE; /* of the reads that have ended: the last to end, the one that returned most */
-    for (uint32_t at = 0; at < c->events && !budget_spent(&k->k.budget); at++) {
-        bool ends = c->event[at] >= c->count;
-        uint32_t i = c->event[at] - (ends ? c->count : 0), op = c->ops[i];
-        if (is_add(h, op) && ends) fenwick_add(c, c->invoked[i], h->argument[op].integer);
+    for (uint32_t at = 0; at < c->t.positions && !budget_spent(&k->k.budget); at++) {
+        bool ends = c->t.events[at] & EVENT_RETURN;
+        uint32_t i = c->t.events[at] & ~EVENT_RETURN, op = c->t.ops[i];
+        if (is_add(h, op) && ends) fenwick_add(c, c->t.invoked[i], h->argument[op].integer);
         if (!is_ok_read(h, op)) continue;
         if (!ends) {
             latest[i] = since_read(c, last);
@@ -154,14 +126,14 @@ static void sweep(struct counter_check *k, struct counter *c) {
         if (latest[i].read != NONE) judge_since(k, c, i, &latest[i]);
         if (greatest[i].read != NONE) judge_since(k, c, i, &greatest[i]);
         last = i;
-        if (most == NONE || read_value(h, op) > read_value(h, c->ops[most])) most = i;
+        if (most == NONE || read_value(h, op) > read_value(h, c->t.ops[most])) most = i;
     }
 }
 
 /* What nobody touched is no counter, unless a read found something there. */
 static bool anything_was_read(const struct history *h, const struct counter *c) {
-    for (uint32_t i = 0; i < c->count; i++)
-        if (is_ok_read(h, c->ops[i]) && read_value(h, c->ops[i]) != 0) return true;
+    for (uint32_t i = 0; i < c->t.count; i++)
+        if (is_ok_read(h, c->t.ops[i]) && read_value(h, c->t.ops[i]) != 0) return true;
     return false;
 }
 
@@ -171,8 +143,8 @@ static bool is_counter(struct counter_check *k, struct counter *c) {
     uint64_t adds = 0, others = 0, total = 0;
     c->grows = true;
     const char *wrong = NULL;
-    for (uint32_t i = 0; i < c->count; i++) {
-        uint32_t op = c->ops[i];
+    for (uint32_t i = 0; i < c->t.count; i++) {
+        uint32_t op = c->t.ops[i];
         if (h->f[op] == OP_ADD) {
             adds++;
             int64_t delta = h->argument[op].integer;
@@ -188,10 +160,7 @@ static bool is_counter(struct counter_check *k, struct counter *c) {
         }
     }
     if (adds && others) wrong = "operations other than add and read";
-    if (adds && wrong) {
-        unknown_note(&k->k.unknown, k->k.h, k->k.h->key[c->ops[0]], "%s", wrong);
-        buffer_printf(&k->k.unknown, "; this check cannot judge them");
-    }
+    if (adds && wrong) key_unknown(&k->k, "%s; this check cannot judge them", wrong);
     k->adds += adds;
     return (adds && !wrong) || (adds + others == 0 && anything_was_read(h, c));
 }
@@ -199,21 +168,20 @@ static bool is_counter(struct counter_check *k, struct counter *c) {
 /* Without a read that began after it, an acknowledged add may have been lost unnoticed. */
 static void look_for_final_read(struct counter_check *k, const struct counter *c) {
     uint32_t last_read = 0;
-    for (uint32_t i = 0; i < c->count; i++)
-        if (is_ok_read(k->k.h, c->ops[i])) last_read = c->invoked[i];
-    for (uint32_t i = 0; i < c->count; i++) {
-        uint32_t op = c->ops[i];
-        if (!is_add(k->k.h, op) || c->returned[i] == NONE || c->returned[i] < last_read) continue;
-        if (k->k.h->argument[op].integer == 0) continue;
-        k->unread_count++;
-        unread_note(&k->unread, k->k.h, k->k.h->key[op], "adds");
+    for (uint32_t i = 0; i < c->t.count; i++)
+        if (is_ok_read(k->k.h, c->t.ops[i])) last_read = c->t.invoked[i];
+    for (uint32_t i = 0; i < c->t.count; i++) {
+        uint32_t op = c->t.ops[i];
+        if (!is_add(k->k.h, op) || c->t.returned[i] == NONE || c->t.returned[i] < last_read) continue;
+        key_unread(&k->k, k->k.h->argument[op].integer != 0, "adds");
     }
 }
 
 static void check_key(struct key_check *check, const uint32_t *ops, uint32_t count) {
     struct counter_check *k = (struct counter_check *)check;
-    struct counter c = {.ops = ops, .count = count};
-    if (!is_counter(k, &c) || !lay_out_events(check->h, &c, &check->memory)) return;
+    struct counter c = {.t = {ops, count}};
+    if (!is_counter(k, &c) || !timeline_make(&c.t, check->h, ops, count, &check->memory)) return;
+    if (!sum_up(check->h, &c, &check->memory)) return;
     sweep(k, &c);
     look_for_final_read(k, &c);
 }
@@ -237,7 +205,7 @@ static uint32_t list_adds(const struct history *h, const struct wrong_read *f, u
     return count;
 }
 
-static void report_finding(const struct counter_check *k) {
+static void report_finding(const struct counter_check *k, struct check_result *out) {
     const struct history *h = k->k.h;
     const struct wrong_read *f = &k->first;
     struct buffer line = {0}, text = {0};
@@ -257,33 +225,32 @@ static void report_finding(const struct counter_check *k) {
                       too_low ? "least" : "most", too_low ? f->low : f->high);
     }
     if (k->wrong > 1) buffer_printf(&line, " (%" PRIu64 " contradictions in all)", k->wrong);
-    result_set(k->out, VERDICT_INVALID, "%s", buffer_text(&line));
-    result_anomaly(k->out, "a read %s", too_low ? "missed an add" : "returned more than was added");
+    result_set(out, VERDICT_INVALID, "%s", buffer_text(&line));
+    result_anomaly(out, "a read %s", too_low ? "missed an add" : "returned more than was added");
     uint32_t ops[2 + ADDS_NAMED_MAX] = {f->op, f->other}, reads = f->other == NONE ? 1 : 2;
     uint32_t adds = list_adds(h, f, ops + reads);
-    result_ops(k->out, ops, adds == NONE ? reads : reads + adds);
+    result_ops(out, ops, adds == NONE ? reads : reads + adds);
     buffer_printf(&text, "%s\n\n", buffer_text(&line));
-    check_print_ops(h, k->out->ops, k->out->ops_count, &text);
+    check_print_ops(h, out->ops, out->ops_count, &text);
     if (adds == NONE) buffer_printf(&text, "... and more than %u adds\n", ADDS_NAMED_MAX);
-    result_explain(k->out, &text);
+    result_explain(out, &text);
     buffer_free(&line);
 }
 
 static void judge_all(const void *what, const struct history *h, const struct check_options *o,
                       struct check_result *out) {
-    struct counter_check k = {.out = out};
+    struct counter_check k = {.adds = 0};
     if (!key_check_start(&k.k, "counter", NULL, h, o, out)) return;
     bool known = key_check_all(&k.k, check_key, out);
-    if (k.found) {
-        report_finding(&k);
+    if (k.wrong) {
+        report_finding(&k, out);
     } else if (known) {
         result_judged(out, k.adds ? k.reads : 0, k.adds ? "successful reads" : "adds");
-        result_left_out_quietly(out, k.unread_count, "adds", NEVER_READ);
-        result_set_read(out, o, &k.unread,
+        result_left_out_quietly(out, k.k.unread_count, "adds", NEVER_READ);
+        result_set_read(out, o, k.k.unread.text,
                         "%" PRIu64 " add%s, %" PRIu64 " read%s, %u key%s; only the bounds of each read were checked",
                         k.adds, plural(k.adds), k.reads, plural(k.reads), k.k.keys, plural(k.k.keys));
     }
-    buffer_free(&k.unread);
 }
 
 void check_counter(const struct history *h, const struct check_options *o, struct check_result *out) {

@@ -1,15 +1,7 @@
-/* Counters, sets and broadcasts that are only eventually consistent, by the names and rules of Maelstrom's workloads
- * (jepsen-io/maelstrom, src/maelstrom/workload: g_counter, pn_counter, g_set, broadcast). A read may be behind; a final
- * one, made after everything has recovered, must have all that was acknowledged before it began.
- *
- * Counters: a final read is the sum of the acknowledged adds and of any of those whose outcome is unknown; no other
- * read matters. Sets: set-full, and beyond that each final read by itself: set-full forgives one that lacks an element
- * if a read that began later has it. */
-#include "checkers/collections/set_internal.h"
-
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
+/* Counters that are only eventually consistent, by the rules of Maelstrom's workloads g_counter and pn_counter
+ * (jepsen-io/maelstrom, src/maelstrom/workload). A read may be behind. A final read, made after everything has
+ * recovered, is the sum of the acknowledged adds and of any of those whose outcome is unknown. */
+#include "checkers/collections/internal.h"
 
 struct span { /* of sums, both ends included */
     int64_t low, high;
@@ -20,17 +12,10 @@ struct sums { /* what a final read may return: spans in order, apart from each o
     size_t count;
 };
 
-struct eventual_counter { /* one key */
-    const struct history *h;
-    const uint32_t *ops;
-    uint32_t *invoked, *returned; /* positions, by index into ops */
-    uint32_t count;
-};
-
 struct eventual_check {
     struct key_check k;
-    uint64_t adds, final_reads, unread_count;
-    struct buffer unread;
+    struct timeline t; /* the adds and final reads of the current key */
+    uint64_t adds, final_reads;
 };
 
 static bool is_final_read(const struct history *h, uint32_t op) {
@@ -68,17 +53,20 @@ static bool sums_maybe(struct sums *s, int64_t delta, struct budget *b) {
 
 /* What the read may return: adds that had ended before it began are in it; of the others that began before its end,
  * each may be. */
-static bool sums_for(struct sums *s, const struct eventual_counter *c, uint32_t read, struct budget *b) {
+static bool sums_for(struct sums *s, struct eventual_check *k, uint32_t read) {
+    const struct history *h = k->k.h;
+    const struct timeline *c = &k->t;
+    struct budget *b = &k->k.budget;
     int64_t sure = 0;
     for (uint32_t i = 0; i < c->count; i++)
-        if (is_add(c->h, c->ops[i]) && c->returned[i] < c->invoked[read]) sure += c->h->argument[c->ops[i]].integer;
+        if (is_add(h, c->ops[i]) && c->returned[i] < c->invoked[read]) sure += h->argument[c->ops[i]].integer;
     if (!budget_claim(b, sizeof *s->spans)) return false;
     s->spans = xmalloc(sizeof *s->spans);
     s->spans[0] = (struct span){sure, sure};
     s->count = 1;
     for (uint32_t i = 0; i < c->count; i++) {
         bool maybe = c->returned[i] >= c->invoked[read] && c->invoked[i] < c->returned[read];
-        if (maybe && is_add(c->h, c->ops[i]) && !sums_maybe(s, c->h->argument[c->ops[i]].integer, b)) return false;
+        if (maybe && is_add(h, c->ops[i]) && !sums_maybe(s, h->argument[c->ops[i]].integer, b)) return false;
     }
     return true;
 }
@@ -108,37 +96,35 @@ static void report_sum(struct eventual_check *k, uint32_t read, const struct sum
         if (s->spans[i].high > s->spans[i].low) buffer_printf(line, " to %" PRId64, s->spans[i].high);
     }
     if (s->count > SPANS_SHOWN_MAX) buffer_printf(line, " or more");
-    finding_name_key(&k->k.finding, h, h->key[read]);
 }
 
 /* Names the read and every add that it must have. */
-static void find_short_read(struct eventual_check *k, const struct eventual_counter *c, uint32_t read,
-                            const struct sums *s) {
+static void find_short_read(struct eventual_check *k, const struct timeline *c, uint32_t read, const struct sums *s) {
     report_sum(k, c->ops[read], s);
     finding_op(&k->k.finding, c->ops[read]);
     for (uint32_t i = 0; i < c->count; i++)
-        if (is_add(c->h, c->ops[i]) && c->returned[i] < c->invoked[read]) finding_op(&k->k.finding, c->ops[i]);
+        if (is_add(k->k.h, c->ops[i]) && c->returned[i] < c->invoked[read]) finding_op(&k->k.finding, c->ops[i]);
 }
 
 /* Reads that the same adds precede and overlap may return the same: mostly that is all of them. */
-static void judge_final_reads(struct eventual_check *k, const struct eventual_counter *c) {
+static void judge_final_reads(struct eventual_check *k, const struct timeline *c) {
     struct sums s = {0};
     uint32_t sure = NONE, begun = NONE;
     for (uint32_t read = 0; read < c->count && !k->k.finding.line.size && !budget_spent_now(&k->k.budget); read++) {
-        if (!is_final_read(c->h, c->ops[read])) continue;
+        if (!is_final_read(k->k.h, c->ops[read])) continue;
         uint32_t sure_now = 0, begun_now = 0;
         for (uint32_t i = 0; i < c->count; i++) {
-            if (!is_add(c->h, c->ops[i])) continue;
+            if (!is_add(k->k.h, c->ops[i])) continue;
             sure_now += c->returned[i] < c->invoked[read];
             begun_now += c->invoked[i] < c->returned[read];
         }
         if (sure_now != sure || begun_now != begun) {
             sums_free(&s, &k->k.budget);
-            if (!sums_for(&s, c, read, &k->k.budget)) break;
+            if (!sums_for(&s, k, read)) break;
             sure = sure_now;
             begun = begun_now;
         }
-        struct value v = c->h->result[c->ops[read]];
+        struct value v = k->k.h->result[c->ops[read]];
         if (!sums_have(&s, v.kind == VALUE_INT ? v.integer : 0)) find_short_read(k, c, read, &s);
     }
     sums_free(&s, &k->k.budget);
@@ -159,37 +145,33 @@ static bool are_sums(struct eventual_check *k, const uint32_t *ops, uint32_t cou
             if (v.kind != VALUE_INT && v.kind != VALUE_NIL) why = "is a read that did not return a number";
             k->final_reads++;
         }
-        if (why && !k->k.unknown.size) buffer_printf(&k->k.unknown, "operation %u %s", ops[i], why);
+        if (why) key_unfit(&k->k, ops[i], why);
     }
     return !why;
 }
 
-static void count_unread_adds(struct eventual_check *k, const struct eventual_counter *c) {
+static void count_unread_adds(struct eventual_check *k, const struct timeline *c) {
     uint32_t last_read = NONE;
     uint64_t unread = 0;
     for (uint32_t i = 0; i < c->count; i++)
-        if (is_final_read(c->h, c->ops[i])) last_read = c->invoked[i];
+        if (is_final_read(k->k.h, c->ops[i])) last_read = c->invoked[i];
     for (uint32_t i = 0; i < c->count; i++)
         unread +=
-            is_add(c->h, c->ops[i]) && c->returned[i] != NONE && (last_read == NONE || c->returned[i] > last_read);
-    k->unread_count += unread;
-    if (unread && last_read == NONE)
-        unknown_note(&k->unread, c->h, c->h->key[c->ops[0]], "no final read shows whether the adds persisted");
+            is_add(k->k.h, c->ops[i]) && c->returned[i] != NONE && (last_read == NONE || c->returned[i] > last_read);
+    k->k.unread_count += unread;
+    if (unread && last_read == NONE && !*k->k.unread.text)
+        k->k.unread = show("%s: no final read shows whether the adds persisted", show_key(k->k.h, k->k.key).text);
 }
 
 static void judge_counter(struct key_check *check, const uint32_t *ops, uint32_t count) {
     struct eventual_check *k = (struct eventual_check *)check;
-    uint64_t bytes = (3 + ORDER_SCRATCH_WORDS(1)) * (uint64_t)count * sizeof(uint32_t);
-    if (!are_sums(k, ops, count) || !budget_claim(&k->k.budget, bytes)) return;
-    uint32_t *kept = xmalloc(3 * (size_t)count * sizeof *kept);
-    struct eventual_counter c = {
-        .h = k->k.h, .ops = kept, .invoked = kept + count, .returned = kept + 2 * (size_t)count};
+    uint32_t *kept = memory_take(&check->memory, count, sizeof *kept), kept_count = 0;
+    if (!are_sums(k, ops, count) || !kept) return;
     for (uint32_t i = 0; i < count; i++)
-        if (is_add(k->k.h, ops[i]) || is_final_read(k->k.h, ops[i])) kept[c.count++] = ops[i];
-    order_events(k->k.h, c.ops, c.count, c.invoked, c.returned);
-    judge_final_reads(k, &c);
-    count_unread_adds(k, &c);
-    free(kept);
+        if (is_add(check->h, ops[i]) || is_final_read(check->h, ops[i])) kept[kept_count++] = ops[i];
+    if (!timeline_make(&k->t, check->h, kept, kept_count, &check->memory)) return;
+    judge_final_reads(k, &k->t);
+    count_unread_adds(k, &k->t);
 }
 
 /* Only the author of a file can mark reads. In a run, the workload does that. */
@@ -211,78 +193,20 @@ static void report_counters(struct eventual_check *k, const struct check_options
     result_judged(out, k->final_reads, "final reads");
     result_left_out(out, reads - k->final_reads, "reads", "not final, and so allowed to be stale");
     if (k->final_reads == 0) explain_missing_final_reads(h, o, out);
-    if (k->final_reads == 0) k->unread.size = 0; /* no key has one, so nothing was judged */
-    result_left_out_quietly(out, k->unread_count, "adds", "no final read began after them");
-    result_set_read(out, o, &k->unread, "%" PRIu64 " add%s, %" PRIu64 " final read%s", k->adds, plural(k->adds),
-                    k->final_reads, plural(k->final_reads));
+    result_left_out_quietly(out, k->k.unread_count, "adds", "no final read began after them");
+    result_set_read(out, o, k->final_reads ? k->k.unread.text : "", "%" PRIu64 " add%s, %" PRIu64 " final read%s",
+                    k->adds, plural(k->adds), k->final_reads, plural(k->final_reads));
 }
 
 static void judge_counters(const void *name, const struct history *h, const struct check_options *o,
                            struct check_result *out) {
-    static const char *const names[] = {"add", "read", NULL};
     struct eventual_check k = {.adds = 0};
-    if (key_check_start(&k.k, name, names, h, o, out) && key_check_all(&k.k, judge_counter, out))
+    if (key_check_start(&k.k, name, "add read", h, o, out) && key_check_all(&k.k, judge_counter, out))
         report_counters(&k, o, out);
-    buffer_free(&k.unread);
 }
 
-void check_g_counter(const struct history *h, const struct check_options *o, struct check_result *out) {
-    const struct evidence e = {.check = judge_counters, .what = "g-counter", .words = KEEP_ALL};
+void check_eventual_counter(const char *name, const struct history *h, const struct check_options *o,
+                            struct check_result *out) {
+    const struct evidence e = {.check = judge_counters, .what = name, .words = KEEP_ALL};
     check_with_evidence(h, &e, o, out);
-}
-
-void check_pn_counter(const struct history *h, const struct check_options *o, struct check_result *out) {
-    const struct evidence e = {.check = judge_counters, .what = "pn-counter", .words = KEEP_ALL};
-    check_with_evidence(h, &e, o, out);
-}
-
-static void judge_final_sets(struct set_history *s, struct budget *b, struct set_verdict *v) {
-    for (uint32_t r = 0; r < s->reads_count && !v->k.finding.line.size && !budget_spent_now(b); r++) {
-        const struct set_read *read = &s->reads[r];
-        uint64_t missing = 0;
-        if (!s->h->final_phase[read->op]) continue;
-        char what[64] = "acknowledged, but missing from a final read";
-        if (s->h->node[read->op] != NODE_NONE)
-            snprintf(what, sizeof what, "acknowledged, but missing from the final read on n%u",
-                     s->h->node[read->op] + 1u);
-        set_read_duplicate(s, read, r + 1);
-        for (uint32_t e = 0; e < s->table.count; e++)
-            if (s->members[e].returned < read->invoked && s->stamps[e] != r + 1)
-                set_name(s, e, ++missing, what, &v->k.finding);
-        if (!missing) continue;
-        finding_op(&v->k.finding, read->op);
-        v->k.finding.more = missing - 1;
-        v->k.finding.violations |= SET_LOST;
-    }
-}
-
-static void judge_all_sets(struct set_history *s, struct budget *b, struct set_verdict *v) {
-    v->repeats_allowed = true;
-    judge_set_full(s, b, v);
-}
-
-/* First what set-full finds, then what it forgives. A final read is also the clearest evidence of a loss. */
-static void check_eventual_set(const struct history *h, const char *name, const struct check_options *o,
-                               struct check_result *out) {
-    struct budget b = budget_of(o);
-    check_sets(h, "set-full", o, out, judge_all_sets);
-    if (out->verdict != VERDICT_INVALID || out->violations == SET_LOST) {
-        struct check_options left = budget_left_as_options(&b, o);
-        struct check_result final;
-        check_sets(h, name, &left, &final, judge_final_sets);
-        bool decides = final.verdict > out->verdict || final.verdict == VERDICT_INVALID;
-        struct check_result other = decides ? *out : final;
-        if (decides) *out = final;
-        check_result_free(&other);
-    }
-    free(out->name);
-    out->name = xstrdup(name);
-}
-
-void check_g_set(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_eventual_set(h, "g-set", o, out);
-}
-
-void check_broadcast(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_eventual_set(h, "broadcast", o, out);
 }

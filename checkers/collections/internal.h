@@ -1,11 +1,10 @@
 /* What the checks of collections share.
  *
- * collection_check.c drives the check of a queue or stack. read_actions.c builds a `collection` from the operations of
- * one key, and its discipline decides it (queue.c, stack.c). Cases that the discipline cannot decide go to search.c. */
+ * collection_check.c drives the check of a queue or stack. It builds a `collection` from the operations of one key, and
+ * its discipline decides it (queue.c, stack.c). Cases that the discipline cannot decide go to search.c. */
 #pragma once
 
 #include "checkers/collections/collections.h"
-#include "checkers/elements.h"
 #include "checkers/key_check.h"
 
 #define SUM_MAX (INT64_MAX / 4) /* of a counter, so that no difference of sums overflows */
@@ -62,16 +61,6 @@ struct collection {
     bool repeated; /* an element is put more than once */
     struct memory memory;
 };
-#define EVENT_RETURN 0x80000000u
-
-/* Reads the operations of one key. Returns false if the budget runs out, or if the operation *op makes the verdict
- * unknown for the reason *why. The caller frees c->memory in either case. */
-bool collection_read(struct collection *c, const struct history *h, const struct discipline *d,
-                     const uint8_t roles[FUNCTIONS_MAX], struct element_table *elements, const uint32_t *ops,
-                     uint32_t count, struct budget *b, const char **why, uint32_t *op);
-/* Copies the actions selected by `keep`, which is indexed by element and then by empty take. Takes of unknown outcome
- * are always copied. */
-bool collection_subset(const struct collection *c, const uint8_t *keep, struct collection *into, struct budget *b);
 
 /* Checks that each take that found nothing overlaps a gap in which the collection may be empty. Gap g lies between the
  * events at positions g - 1 and g. */
@@ -83,5 +72,5 @@ enum decision fifo_decide(const struct collection *c, struct budget *b, struct f
 enum decision stack_decide(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept);
 enum decision priority_queue_decide(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept);
 /* Tries all orders, within the limits of the budget and SEARCH_OPEN_MAX. */
-enum decision collection_search(const struct collection *c, struct budget *b, bool *too_wide);
+enum decision collection_search(const struct collection *c, struct budget *b);
 #define SEARCH_OPEN_MAX 64u

@@ -17,8 +17,6 @@
  * they are kept as disjoint sets (Tarjan 1975). */
 #include "checkers/collections/internal.h"
 
-#include <stdlib.h>
-
 struct phrase show_element(const struct collection *c, uint32_t element) {
     return show_value(c->h, c->values[element]);
 }
@@ -182,17 +180,13 @@ static enum decision decide_ranked(const struct collection *c, const struct rank
 }
 
 enum decision priority_queue_decide(const struct collection *c, struct budget *b, struct finding *f, uint8_t *kept) {
-    uint64_t bytes =
-        ((uint64_t)c->positions + 2) * sizeof(uint32_t) + (uint64_t)c->elements * sizeof(struct ranked_index);
-    if (!budget_claim(b, bytes)) return UNDECIDED;
-    uint32_t *next = xmalloc_large(((size_t)c->positions + 2) * sizeof *next);
-    struct ranked_index *ranked = xmalloc_large(c->elements * sizeof *ranked);
-    for (uint32_t gap = 0; gap < c->positions + 2; gap++) next[gap] = gap;
-    for (uint32_t e = 0; e < c->elements; e++) ranked[e] = (struct ranked_index){c->values[e].integer, e};
-    bool sorted = sort_within(b, ranked, c->elements, sizeof *ranked, order_ranks);
+    struct memory memory = {.budget = b};
+    uint32_t *next = memory_take(&memory, (uint64_t)c->positions + 1, sizeof *next);
+    struct ranked_index *ranked = memory_take(&memory, c->elements, sizeof *ranked);
+    for (uint32_t gap = 0; next && gap < c->positions + 2; gap++) next[gap] = gap;
+    for (uint32_t e = 0; ranked && e < c->elements; e++) ranked[e] = (struct ranked_index){c->values[e].integer, e};
+    bool sorted = next && ranked && sort_within(b, ranked, c->elements, sizeof *ranked, order_ranks);
     enum decision d = sorted ? decide_ranked(c, ranked, next, b, f) : UNDECIDED;
-    free(ranked);
-    free(next);
-    budget_release(b, bytes);
+    memory_free(&memory);
     return d;
 }

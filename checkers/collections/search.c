@@ -7,8 +7,6 @@
  * remove any element of a bag. It also keeps all its states, which for a long queue takes quadratic memory. */
 #include "checkers/collections/internal.h"
 
-#include <stdlib.h>
-
 /* A configuration has WORDS_HEAD words, then the elements inside, and for FIFO_AT_LEAST_ONCE the delivered ones. */
 enum { WORD_DONE_LOW, WORD_DONE_HIGH, WORD_TOTAL, WORD_INSIDE, WORDS_HEAD };
 
@@ -23,15 +21,10 @@ struct frontier {
 
 #define WORDS_PER_WORK 4u /* words that are copied in the time of one access to memory */
 
-static uint64_t generation_bytes(const struct history *g) {
-    const struct strings *s = &g->strings;
-    return s->arena.held_bytes + map64_bytes(&s->by_hash, 1) + 2 * (uint64_t)s->capacity * sizeof *s->texts;
-}
-
 /* Adds the configuration if it is new. Returns false if the budget is spent. */
 static bool add_config(struct frontier *s, struct history *generation, const uint32_t *config) {
     history_intern_bytes(generation, bytes_of(config, (WORDS_HEAD + config[WORD_TOTAL]) * sizeof *config));
-    return budget_claim_up_to(s->budget, &s->claimed_bytes, generation_bytes(s->now) + generation_bytes(s->next));
+    return budget_claim_up_to(s->budget, &s->claimed_bytes, strings_bytes(s->now) + strings_bytes(s->next));
 }
 
 static uint32_t *inside_of(uint32_t *config) {
@@ -155,34 +148,30 @@ static enum decision advance(struct frontier *s, uint32_t slot) {
     return s->now->strings.count ? DECIDED_VALID : DECIDED_INVALID;
 }
 
-static enum decision walk(struct frontier *s, bool *too_wide) {
+static enum decision walk(struct frontier *s) {
     const struct collection *c = s->c;
     enum decision d = DECIDED_VALID;
     for (uint32_t at = 0; at < c->positions && d == DECIDED_VALID; at++) {
         uint32_t action = c->events[at] & ~EVENT_RETURN, slot = 0;
         bool returns = c->events[at] & EVENT_RETURN;
         while (slot < SEARCH_OPEN_MAX && s->open[slot] != (returns ? action : NONE)) slot++;
-        if (slot == SEARCH_OPEN_MAX) {
-            *too_wide = true;
-            return UNDECIDED;
-        }
+        if (slot == SEARCH_OPEN_MAX) return UNDECIDED;
         if (returns) d = advance(s, slot);
         s->open[slot] = returns ? NONE : action;
     }
     return d;
 }
 
-enum decision collection_search(const struct collection *c, struct budget *b, bool *too_wide) {
+enum decision collection_search(const struct collection *c, struct budget *b) {
     struct memory memory = {.budget = b};
     uint64_t words = (uint64_t)c->count + WORDS_HEAD + 1;
     uint32_t *scratch = memory_zeros(&memory, 2 * words, sizeof *scratch);
-    *too_wide = false;
     if (!scratch) return UNDECIDED;
     struct frontier s = {c, b, history_new(), history_new(), .scratch = scratch, .before = scratch + words};
     /* A block holds several of the largest configurations, so that it can be reused when they have grown. */
     s.now->strings.arena.block_size = s.next->strings.arena.block_size = 4 * words * sizeof *scratch;
     memset(s.open, 0xff, sizeof s.open);
-    enum decision d = add_config(&s, s.now, scratch) ? walk(&s, too_wide) : UNDECIDED;
+    enum decision d = add_config(&s, s.now, scratch) ? walk(&s) : UNDECIDED;
     history_free(s.now);
     history_free(s.next);
     budget_release(b, s.claimed_bytes);

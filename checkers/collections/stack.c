@@ -15,8 +15,6 @@
  * pop. A part only ever shrinks, so who can come first once always can. That makes O(n log n). */
 #include "checkers/collections/internal.h"
 
-#include <stdlib.h>
-
 struct node {
     int32_t inside, add; /* the least of the range; what is to be added to all of it, and is in `inside` already */
     uint32_t push_begin; /* the earliest, of those that cannot come first yet; NONE */

@@ -13,10 +13,6 @@
  * ever since the last successful renewal. */
 #include "checkers/coordination/coordination.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
-#include "checkers/anomalies.h"
 #include "checkers/key_check.h"
 #include "checkers/lease_limits.h"
 
@@ -26,7 +22,7 @@ static inline uint8_t lease_role_of(const struct key_check *k, uint32_t op) {
     return k->roles[k->h->f[op]];
 }
 
-static const char *const lease_functions[] = {"grant", "keepalive", "revoke", "read", NULL};
+static const char lease_functions[] = "grant keepalive revoke read";
 
 /* A keepalive counts as declined if it returns `false` or a TTL of at most 0, which means that the lease has ended. */
 static bool lease_declined(const struct key_check *k, uint32_t op) {
@@ -92,7 +88,7 @@ static uint32_t lease_find_grant(struct key_check *k, const uint32_t *ops, uint3
         if (grant != NONE) why = "is a second grant for its key, but each key must identify a single lease";
         grant = at;
     }
-    if (why) unknown_note(&k->unknown, k->h, k->h->key[at], "operation %u %s", at, why);
+    if (why) key_unknown(k, "operation %u %s", at, why);
     return !why && grant != NONE && lease_succeeded(k, grant) ? grant : NONE;
 }
 
@@ -108,8 +104,6 @@ struct leases {
     uint64_t leases, reads;
     uint64_t unbounded; /* leases that may live forever, because a renewal or a fault never ended */
     bool imported;      /* a file may lack its faults, and the marks of its final reads */
-    uint64_t unread_count;
-    struct buffer unread;
 };
 
 struct renewal { /* a grant or keepalive that succeeded */
@@ -180,14 +174,7 @@ static void collect_renewals(struct lease *l) {
 
 /* Starts a finding with the grant, `other` and `op` as evidence. Returns the line, for the caller to finish. */
 static struct buffer *begin_finding(struct lease *l, enum lease_violation violation, uint32_t other, uint32_t op) {
-    struct finding *f = &l->all->k.finding;
-    f->violations = violation;
-    f->anomaly = anomalies[__builtin_ctz(violation)];
-    finding_op(f, l->grant);
-    finding_op(f, other);
-    finding_op(f, op);
-    buffer_printf(&f->line, "%s: ", show_key(l->h, l->h->key[op]).text);
-    return &f->line;
+    return finding_start(&l->all->k.finding, violation, anomalies[__builtin_ctz(violation)], OPS(l->grant, other, op));
 }
 
 static void report_early_expiry(struct lease *l, const struct renewal *r, uint32_t op) {
@@ -230,16 +217,16 @@ static void judge_read(struct lease *l, uint32_t op, const struct renewal *longe
     else if (overdue && h->final_phase[op])
         report_endless_lease(l, since_ns, op);
     else if (overdue && l->all->imported)
-        unknown_note(&l->all->k.unknown, h, h->key[op],
-                     "a read found keys long after the lease should have ended; if no fault explains that, mark the "
-                     "read with \"final\": true");
+        key_unknown(&l->all->k,
+                    "a read found keys long after the lease should have ended; if no fault explains that, mark the "
+                    "read with \"final\": true");
 }
 
 static void judge_reads_and_keepalives(struct lease *l) {
     struct key_check *k = &l->all->k;
     const struct renewal *longest = NULL;
     uint32_t ended = 0;
-    for (uint32_t i = 0; i < l->count && !k->finding.line.size && !budget_spent(&k->budget); i++) {
+    for (uint32_t i = 0; i < l->count && key_continues(k); i++) {
         uint32_t op = l->ops[i];
         uint8_t role = lease_role_of(&l->all->k, op);
         if (!lease_succeeded(&l->all->k, op) || !began_after(l, op, l->grant)) continue;
@@ -266,15 +253,8 @@ static void judge_lease(struct key_check *k, const uint32_t *ops, uint32_t count
     judge_reads_and_keepalives(&l);
     all->leases++;
     all->unbounded += l.gone == NONE && (l.last_ns == UINT64_MAX || all->faults_end_ns == UINT64_MAX);
-    all->unread_count += l.gone == NONE;
-    if (l.gone == NONE)
-        unknown_note(&all->unread, k->h, k->h->key[l.grant], "no read shows that its keys vanished with the lease");
-}
-
-bool has_leases(const struct history *h) {
-    for (uint32_t f = 0; f < h->custom_count; f++)
-        if (strcmp(history_text(h, h->custom[f]), "grant") == 0) return true;
-    return false;
+    if (l.gone == NONE && k->unread_count++ == 0)
+        k->unread = show("%s: no read shows that its keys vanished with the lease", show_key(k->h, k->key).text);
 }
 
 void check_leases(const struct history *h, const struct check_options *o, struct check_result *out) {
@@ -286,19 +266,13 @@ void check_leases(const struct history *h, const struct check_options *o, struct
                    "the history has no times, so nothing shows how long a lease lived; the other rules hold");
     } else if (valid) {
         result_judged(out, all.reads, "reads of granted leases");
-        result_left_out_quietly(out, all.unread_count, "ends of a lease", "no read shows that the keys vanished");
-        result_set_read(out, o, &all.unread,
+        result_left_out_quietly(out, all.k.unread_count, "ends of a lease", "no read shows that the keys vanished");
+        result_set_read(out, o, all.k.unread.text,
                         "%" PRIu64 " read%s of %" PRIu64 " lease%s found no keys that vanished early or came back",
                         all.reads, plural(all.reads), all.leases, plural(all.leases));
         result_left_out(out, all.unbounded, "deadlines of a lease", "a renewal or a fault never ended");
     }
-    buffer_free(&all.unread);
 }
-
-struct kept_alive {
-    struct key_check k;
-    uint64_t kept; /* leases that were renewed after their first TTL had passed */
-};
 
 struct holder { /* the renewal requests for one lease */
     uint64_t ttl_ns;
@@ -349,23 +323,17 @@ static bool harrow_was_late(struct key_check *k, uint64_t from_ns, uint64_t to_n
 
 static void report_lost_lease(struct key_check *k, const struct holder *s, uint32_t end) {
     const struct history *h = k->h;
-    struct finding *f = &k->finding;
     if (harrow_was_late(k, h->invoke_ns[s->renewed], h->complete_ns[end])) {
-        unknown_note(&k->unknown, h, h->key[end],
-                     "the lease expired, but harrow itself was late at that time; use a less busy machine");
+        key_unknown(k, "the lease expired, but harrow itself was late at that time; use a less busy machine");
         return;
     }
-    const uint32_t ops[] = {s->grant, s->renewed, s->last_request, end};
-    for (size_t i = 0; i < sizeof ops / sizeof *ops; i++) finding_op(f, ops[i]);
-    f->violations = 1;
-    f->anomaly = RENEWED_LEASE_EXPIRED;
+    struct buffer *line =
+        finding_start(&k->finding, 1, RENEWED_LEASE_EXPIRED, OPS(s->grant, s->renewed, s->last_request, end));
     buffer_printf(
-        &f->line,
-        "%s: the lease had expired by %s, although its holder kept asking to renew it; it was last %s at %s for %s",
-        show_key(h, h->key[end]).text, show_duration(h->complete_ns[end]).text,
-        s->renewed == s->grant ? "granted" : "renewed", show_duration(h->invoke_ns[s->renewed]).text,
-        show_duration(s->ttl_ns).text);
-    if (s->tries) buffer_printf(&f->line, ", and %u later request%s did not renew it", s->tries, plural(s->tries));
+        line, "the lease had expired by %s, although its holder kept asking to renew it; it was last %s at %s for %s",
+        show_duration(h->complete_ns[end]).text, s->renewed == s->grant ? "granted" : "renewed",
+        show_duration(h->invoke_ns[s->renewed]).text, show_duration(s->ttl_ns).text);
+    if (s->tries) buffer_printf(line, ", and %u later request%s did not renew it", s->tries, plural(s->tries));
 }
 
 /* Returns whether renewals failed for longer than the TTL, and no later operation found the lease alive. */
@@ -393,25 +361,26 @@ static void judge_renewals(struct key_check *k, const uint32_t *ops, uint32_t co
         revoked = role == LEASE_REVOKE && !lease_declined(k, ops[i]);
         if (role == LEASE_KEEPALIVE && ops[i] > grant) apply_keepalive(k, &s, ops[i]);
     }
-    ((struct kept_alive *)k)->kept += h->invoke_ns[s.renewed] > time_after(h->complete_ns[grant], ttl_ns);
+    /* A lease is evidence if it was renewed after its first TTL had passed. */
+    k->judged += h->invoke_ns[s.renewed] > time_after(h->complete_ns[grant], ttl_ns);
     if (end != NONE && !revoked && end_ns <= s.due_ns)
         report_lost_lease(k, &s, end);
     else if (outcome_is_unknown(k, &s, ops, count))
-        unknown_note(&k->unknown, h, h->key[grant],
-                     "its holder asked in vain for longer than the TTL, and nothing shows whether the lease survived");
+        key_unknown(k,
+                    "its holder asked in vain for longer than the TTL, and nothing shows whether the lease survived");
 }
 
 void check_kept_alive(const struct history *h, const struct check_options *o, struct check_result *out) {
-    struct kept_alive all = {.kept = 0};
-    if (!key_check_start(&all.k, "kept-alive", lease_functions, h, o, out)) return;
+    struct key_check k = {.judged = 0};
+    if (!key_check_start(&k, "kept-alive", lease_functions, h, o, out)) return;
     if (h->untimed) {
         result_set(out, VERDICT_UNKNOWN, "the history has no times, so nothing shows how long a lease lived");
         return;
     }
-    if (!key_check_all(&all.k, judge_renewals, out)) return;
-    result_judged(out, all.kept, "leases renewed beyond their TTL");
+    if (!key_check_all(&k, judge_renewals, out)) return;
+    result_judged(out, k.judged, "leases renewed beyond their TTL");
     result_set(out, VERDICT_VALID,
                "renewals kept %" PRIu64 " lease%s alive for longer than the TTL; none expired while its holder "
                "asked to renew it",
-               all.kept, plural(all.kept));
+               k.judged, plural(k.judged));
 }

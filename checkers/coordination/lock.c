@@ -1,18 +1,13 @@
-/* Checks locks and semaphores that anyone may release, and fencing tokens.
+/* Reads the operations of locks, and checks locks that anyone may release, and fencing tokens.
  *
- * A semaphore is a number between zero and its permits. All acquires are interchangeable, and so are all releases, so
- * one sweep over the events decides it. Each operation takes effect as late as possible, at its completion. If it is
- * blocked there, the open operation of the other kind that completes first takes effect before it. This choice is safe:
- * in any valid order, that operation can be swapped with the one that the order used.
+ * All acquires are interchangeable, and so are all releases, so one sweep over the events decides a mutex. Each
+ * operation takes effect as late as possible, at its completion. If it is blocked there, the open operation of the
+ * other kind that completes first takes effect before it. This choice is safe: in any valid order, that operation can
+ * be swapped with the one that the order used.
  *
  * The holder of a lease can lose it at any time, so only the tokens can be checked. A token granted before another
  * acquire began must be smaller, and a resource must not accept a smaller token after a greater one. */
 #include "checkers/coordination/lock_internal.h"
-
-#include <inttypes.h>
-#include <stdlib.h>
-
-static const char *const functions[] = {"acquire", "release", NULL};
 
 static bool is_pair_with_key(const struct history *h, struct value v, const char *name) {
     return is_pair(v) && history_value_is(h, h->pool[v.first], name);
@@ -43,124 +38,83 @@ bool lock_parse_token(const struct history *h, uint32_t op, bool acquires, int64
 static bool lock_read(struct lock *l, struct lock_check *c, const uint32_t *ops, uint32_t count) {
     const struct history *h = c->k.h;
     struct memory *m = &c->k.memory;
-    *l = (struct lock){.h = h};
-    l->ops = memory_take(m, count, sizeof *l->ops);
-    l->roles = memory_take(m, count, 1);
+    uint32_t *kept = memory_take(m, count, sizeof *kept), n = 0;
+    *l = (struct lock){.h = h, .roles = memory_take(m, count, 1)};
     l->tokens = c->kind->tokens ? memory_zeros(m, count, sizeof *l->tokens) : NULL;
-    l->invoked = memory_take(m, count, sizeof *l->invoked);
-    l->returned = memory_take(m, count, sizeof *l->returned);
-    l->event = memory_take(m, 2 * (uint64_t)count, sizeof *l->event);
     if (c->k.budget.state != BUDGET_LEFT) return false;
     for (uint32_t i = 0; i < count; i++) {
         uint32_t op = ops[i];
         uint8_t role = c->k.roles[h->f[op]];
         if (h->status[op] == OP_FAIL || (role == LOCK_USE && history_value_is(h, h->result[op], "false"))) continue;
         if (l->tokens && role != LOCK_RELEASE && h->status[op] == OP_OK)
-            lock_parse_token(h, op, role == LOCK_ACQUIRE, &l->tokens[l->count]);
-        l->roles[l->count] = role;
-        l->ops[l->count++] = op;
+            lock_parse_token(h, op, role == LOCK_ACQUIRE, &l->tokens[n]);
+        l->roles[n] = role;
+        kept[n++] = op;
     }
-    l->positions = l->count + order_events(h, l->ops, l->count, l->invoked, l->returned);
-    for (uint32_t i = 0; i < l->count; i++) {
-        l->event[l->invoked[i]] = i;
-        if (l->returned[i] != NONE) l->event[l->returned[i]] = i + l->count;
-    }
-    return true;
+    return timeline_make(&l->t, h, kept, n, m);
 }
 
-struct semaphore {
+struct mutex {
     const struct lock *l;
     struct heap open[2]; /* open releases [0] and acquires [1], by completion; may include applied ones */
     uint8_t *done;
-    uint32_t permits, held;
-    uint32_t *granted; /* acquires that have taken effect, in order */
-    uint32_t granted_count;
+    uint32_t holder; /* the acquire that holds the lock, or NONE */
 };
 
-static void apply_to_semaphore(struct semaphore *s, uint32_t i) {
-    s->done[i] = 1;
-    if (lock_acquires(s->l, i)) {
-        s->held++;
-        s->granted[s->granted_count++] = i;
-    } else {
-        s->held--;
-    }
+static void apply_to_mutex(struct mutex *m, uint32_t i) {
+    m->done[i] = 1;
+    m->holder = lock_acquires(m->l, i) ? m->l->t.ops[i] : NONE;
 }
 
 /* Applies the open acquire (or release) that completes first. Returns false if there is none. */
-static bool apply_earliest_open(struct semaphore *s, bool acquires) {
-    while (s->open[acquires].count) {
-        uint32_t i = (uint32_t)heap_pop(&s->open[acquires]).payload;
-        if (s->done[i]) continue;
-        apply_to_semaphore(s, i);
+static bool apply_earliest_open(struct mutex *m, bool acquires) {
+    while (m->open[acquires].count) {
+        uint32_t i = (uint32_t)heap_pop(&m->open[acquires]).payload;
+        if (m->done[i]) continue;
+        apply_to_mutex(m, i);
         return true;
     }
     return false;
 }
 
-static void report_blocked_operation(const struct semaphore *s, uint32_t i, struct finding *f) {
-    const struct lock *l = s->l;
-    bool acquires = lock_acquires(l, i);
-    f->anomaly = acquires ? ACQUIRED_WHILE_HELD : RELEASED_UNHELD;
-    buffer_printf(&f->line, "%s: client %u %s, but ", show_key(l->h, l->h->key[l->ops[i]]).text,
-                  (unsigned)l->h->process[l->ops[i]], acquires ? "acquired" : "released");
-    if (acquires && s->permits == 1)
-        buffer_printf(&f->line, "the lock was held, and no release could have taken effect by then");
-    else if (acquires)
-        buffer_printf(&f->line, "all %u permits were taken, and no release could have taken effect by then",
-                      s->permits);
+static void complete_on_mutex(struct mutex *m, uint32_t i, struct finding *f) {
+    uint32_t op = m->l->t.ops[i];
+    bool acquires = lock_acquires(m->l, i), blocked = acquires == (m->holder != NONE);
+    if (!blocked || apply_earliest_open(m, !acquires))
+        apply_to_mutex(m, i);
     else
-        buffer_printf(&f->line, "nobody could have held the lock");
-    for (uint32_t k = 0; acquires && k < s->permits; k++) finding_op(f, l->ops[s->granted[s->granted_count - 1 - k]]);
-    finding_op(f, l->ops[i]);
+        buffer_printf(finding_start(f, 0, acquires ? ACQUIRED_WHILE_HELD : RELEASED_UNHELD, OPS(m->holder, op)),
+                      "client %u %s", (unsigned)m->l->h->process[op],
+                      acquires ? "acquired, but the lock was held, and no release could have taken effect by then"
+                               : "released, but nobody could have held the lock");
 }
 
-static void sweep_semaphore_events(struct semaphore *s, struct budget *b, struct finding *f) {
-    const struct lock *l = s->l;
-    for (uint32_t at = 0; at < l->positions; at++) {
-        uint32_t i = l->event[at];
-        if (budget_spent(b)) return;
-        if (i < l->count) {
-            heap_push(&s->open[lock_acquires(l, i)],
-                      (struct heap_item){.time_ns = l->returned[i], .sequence = i, .payload = i});
-            continue;
-        }
-        i -= l->count;
-        if (s->done[i]) continue;
-        bool blocked = lock_acquires(l, i) ? s->held == s->permits : s->held == 0;
-        if (blocked && !apply_earliest_open(s, !lock_acquires(l, i))) {
-            report_blocked_operation(s, i, f);
-            return;
-        }
-        apply_to_semaphore(s, i);
-    }
-}
-
-static void check_permits(const struct lock *l, struct lock_check *c) {
+static void check_exclusion(const struct lock *l, struct lock_check *c) {
     struct key_check *k = &c->k;
-    struct semaphore s = {.l = l, .permits = c->kind->permits};
-    s.done = memory_zeros(&k->memory, l->count, 1);
-    s.granted = memory_take(&k->memory, l->count, sizeof *s.granted);
-    if (!s.done || !s.granted || !budget_claim(&k->budget, 2 * sizeof(struct heap_item) * (uint64_t)l->count)) return;
-    sweep_semaphore_events(&s, &k->budget, &k->finding);
-    heap_free(&s.open[0]);
-    heap_free(&s.open[1]);
+    struct mutex m = {.l = l, .done = memory_zeros(&k->memory, l->t.count, 1), .holder = NONE};
+    if (!memory_claim(&k->memory, 2 * sizeof(struct heap_item) * (uint64_t)l->t.count)) return;
+    for (uint32_t at = 0; at < l->t.positions && key_continues(k); at++) {
+        uint32_t i = l->t.events[at] & ~EVENT_RETURN;
+        if (!(l->t.events[at] & EVENT_RETURN))
+            heap_push(&m.open[lock_acquires(l, i)],
+                      (struct heap_item){.time_ns = l->t.returned[i], .sequence = i, .payload = i});
+        else if (!m.done[i])
+            complete_on_mutex(&m, i, &k->finding);
+    }
+    heap_free(&m.open[0]);
+    heap_free(&m.open[1]);
 }
 
 void lock_report_tokens(const struct lock *l, uint32_t first, uint32_t second, struct finding *f) {
-    const struct history *h = l->h;
-    uint32_t a = l->ops[first], b = l->ops[second];
+    uint32_t a = l->t.ops[first], b = l->t.ops[second];
     const char *done = lock_acquires(l, first) ? "granted" : "accepted by the resource";
-    buffer_printf(&f->line, "%s: ", show_key(h, h->key[a]).text);
-    f->anomaly = "a fencing token did not grow";
+    const char *to = lock_acquires(l, first) ? "to" : "from";
+    struct buffer *line = finding_start(f, 0, "a fencing token did not grow", OPS(a, b));
     if (l->tokens[first] == l->tokens[second])
-        buffer_printf(&f->line, "token %" PRId64 " was %s twice", l->tokens[first], done);
+        buffer_printf(line, "token %" PRId64 " was %s twice", l->tokens[first], done);
     else
-        buffer_printf(&f->line, "token %" PRId64 " was %s after %" PRId64, l->tokens[second], done, l->tokens[first]);
-    buffer_printf(&f->line, ", %s client %u and then %s client %u", lock_acquires(l, first) ? "to" : "from",
-                  (unsigned)h->process[a], lock_acquires(l, first) ? "to" : "from", (unsigned)h->process[b]);
-    finding_op(f, a);
-    finding_op(f, b);
+        buffer_printf(line, "token %" PRId64 " was %s after %" PRId64, l->tokens[second], done, l->tokens[first]);
+    buffer_printf(line, ", %s client %u and then %s client %u", to, l->h->process[a], to, l->h->process[b]);
 }
 
 /* The rank of a grant is its token. */
@@ -176,12 +130,12 @@ static void find_duplicate_token(const struct lock *l, struct ranked_index *gran
 
 /* Checks the tokens of one role. An acquire needs a new token, but a use may repeat one. */
 static void check_tokens_increase(const struct lock *l, enum lock_role role, struct key_check *k) {
-    struct ranked_index *grants = memory_take(&k->memory, l->count, sizeof *grants);
+    struct ranked_index *grants = memory_take(&k->memory, l->t.count, sizeof *grants);
     uint32_t count = 0, greatest = NONE;
-    for (uint32_t at = 0; at < l->positions && grants && !budget_spent(&k->budget); at++) {
-        bool ends = l->event[at] >= l->count;
-        uint32_t i = l->event[at] - (ends ? l->count : 0);
-        if (l->roles[i] != role || l->returned[i] == NONE || l->tokens[i] == NO_TOKEN) continue;
+    for (uint32_t at = 0; at < l->t.positions && grants && !budget_spent(&k->budget); at++) {
+        bool ends = l->t.events[at] & EVENT_RETURN;
+        uint32_t i = l->t.events[at] & ~EVENT_RETURN;
+        if (l->roles[i] != role || l->t.returned[i] == NONE || l->tokens[i] == NO_TOKEN) continue;
         int64_t token = l->tokens[i], most = greatest == NONE ? 0 : l->tokens[greatest];
         if (ends) {
             grants[count++] = (struct ranked_index){token, i};
@@ -197,12 +151,6 @@ static void check_tokens_increase(const struct lock *l, enum lock_role role, str
 static void check_tokens(const struct lock *l, struct lock_check *c) {
     check_tokens_increase(l, LOCK_ACQUIRE, &c->k);
     if (!c->k.finding.line.size) check_tokens_increase(l, LOCK_USE, &c->k);
-}
-
-static void judge_lock(struct key_check *k, const uint32_t *ops, uint32_t count) {
-    struct lock_check *c = (struct lock_check *)k;
-    struct lock l;
-    if (lock_read(&l, c, ops, count)) c->kind->decide(&l, c);
 }
 
 /* Counts the ok acquires. Returns false, and sets an unknown result, if an operation lacks a token that it needs. */
@@ -228,28 +176,30 @@ static bool count_acquires(const struct lock_check *c, uint64_t *acquired, struc
 }
 
 /* An acquire by itself cannot be wrong. A refusal of another shows that the lock excludes. */
-static void count_and_judge(struct key_check *k, const uint32_t *ops, uint32_t count) {
+static void judge_lock(struct key_check *k, const uint32_t *ops, uint32_t count) {
+    struct lock_check *c = (struct lock_check *)k;
+    struct lock l;
     uint32_t answers = 0, last = 0;
     for (uint32_t i = 0; i < count; i++) {
-        if (k->h->status[ops[i]] != OP_OK && k->h->status[ops[i]] != OP_FAIL) continue;
+        if (is_unknown_outcome(k->h, ops[i])) continue;
         answers++;
         last = ops[i];
     }
-    ((struct lock_check *)k)->lone_acquires +=
-        answers == 1 && k->h->status[last] == OP_OK && k->roles[k->h->f[last]] == LOCK_ACQUIRE;
-    judge_lock(k, ops, count);
+    c->lone_acquires += answers == 1 && k->h->status[last] == OP_OK && k->roles[k->h->f[last]] == LOCK_ACQUIRE;
+    if (lock_read(&l, c, ops, count)) c->kind->decide(&l, c);
 }
 
 static void judge_locks(const void *what, const struct history *h, const struct check_options *o,
                         struct check_result *out) {
-    static const char *const functions_with_use[] = {"acquire", "release", "use", NULL};
     struct lock_check c = {.kind = what};
     uint64_t acquired = 0;
-    if (!key_check_start(&c.k, c.kind->name, c.kind->uses ? functions_with_use : functions, h, o, out)) return;
+    if (!key_check_start(&c.k, c.kind->name, c.kind->uses ? "acquire release use" : "acquire release", h, o, out))
+        return;
     if (!count_acquires(&c, &acquired, out)) return;
-    bool ready = !c.kind->by_owner || owners_find(&c, out);
-    bool valid = ready && key_check_all(&c.k, count_and_judge, out) && owners_search(&c, o, out);
-    owners_free(&c.owners);
+    bool ready = c.kind->decide != check_ownership || owners_find(&c, out);
+    bool valid = ready && key_check_all(&c.k, judge_lock, out) && owners_search(&c, o, out);
+    element_table_free(&c.owners.names);
+    memory_free(&c.owners.memory);
     if (!valid) return;
     result_judged(out, acquired - c.lone_acquires,
                   c.lone_acquires == acquired && acquired ? "locks with two answered operations"
@@ -264,13 +214,11 @@ static void judge_locks(const void *what, const struct history *h, const struct 
 
 /* Returns whether the acquires answer 1 for yes and 0 for no, as GET_LOCK and SETNX do, and not with tokens. */
 static bool lock_answers_one_or_zero(const struct history *h) {
-    uint8_t roles[FUNCTIONS_MAX];
     uint32_t first[2] = {NONE, NONE}, holder = NONE; /* the first acquire that may have got the lock */
     bool repeats_argument = true;
-    roles_find(h, functions, roles);
     for (uint32_t op = 0; op < h->count; op++) {
         int64_t answer;
-        if (roles[h->f[op]] != LOCK_ACQUIRE || h->status[op] == OP_FAIL) continue;
+        if (!has_name(h, op, "acquire") || h->status[op] == OP_FAIL) continue;
         if (h->status[op] != OP_OK && holder == NONE) holder = op;
         if (h->status[op] != OP_OK || h->result[op].kind == VALUE_NIL) continue;
         if (!history_integer(h, h->result[op], &answer) || answer < 0 || answer > 1) return false;
@@ -299,36 +247,58 @@ static uint32_t fail_zero_answers(const struct history *h, uint8_t *status) {
     return failed;
 }
 
-void check_lock(const struct history *h, const struct lock_kind *kind, const struct check_options *o,
-                struct check_result *out) {
-    const struct evidence e = {.check = judge_locks, .what = kind, .object = kind->by_owner ? NULL : kind->name};
-    if (kind->tokens || !lock_answers_one_or_zero(h)) {
-        check_answered(h, &e, o, out);
-        return;
-    }
-    struct history answered = *h;
-    answered.status = memcpy(xmalloc_large(h->count), h->status, h->count);
-    uint32_t failed = fail_zero_answers(h, answered.status);
+const struct model_option permits_option = {
+    .name = "permits", .doc = "the number of permits", .min = 1, .max = 1000000, .fallback = "2", .always_named = true};
+const struct model_option amounts_option = {
+    .name = "amounts",
+    .doc = "whether a number as the value of an acquire or release says how many permits it takes or returns",
+    .words = YES_OR_NO,
+    .fallback = "yes"};
+const struct model_option depth_option = {
+    .name = "depth",
+    .doc = "how many times the owner may hold the lock; no limit, or 2 if results name clients as in Hazelcast's test",
+    .min = 1,
+    .max = 1000000000};
+
+static const struct lock_kind kinds[] = {
+    {"mutex", check_exclusion},
+    {"fenced-lock", check_tokens, .tokens = true},
+    {"fencing", check_tokens, .tokens = true, .uses = true},
+    {"owned-mutex", check_ownership},
+    {"fenced-mutex", check_ownership, .tokens = true},
+    {"reentrant-mutex", check_ownership, .reentrant = true},
+    {"reentrant-fenced-mutex", check_ownership, .reentrant = true, .tokens = true},
+    {"semaphore", check_ownership, .shared = true},
+};
+
+static uint32_t permits_of(const struct lock_kind *kind, const struct history *h, const struct check_options *o) {
+    if (!kind->reentrant) return kind->shared ? option_value(o, &permits_option) : 1;
+    if (option_given(o, &depth_option)) return option_value(o, &depth_option);
+    return results_name_clients(h) ? 2 : DEPTH_UNLIMITED;
+}
+
+/* In Hazelcast's test, a value identifies its operation instead. */
+static bool values_are_amounts(const struct history *h, const struct check_options *o) {
+    int64_t amount;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (history_integer(h, h->argument[op], &amount) && amount != 1)
+            return option_given(o, &amounts_option) ? option_value(o, &amounts_option) : !results_name_clients(h);
+    return false;
+}
+
+void check_lock(const char *name, const struct history *h, const struct check_options *o, struct check_result *out) {
+    const struct lock_kind *row = kinds;
+    while (strcmp(row->name, name) != 0) row++;
+    struct lock_kind kind = *row;
+    kind.permits = permits_of(row, h, o);
+    kind.amounts = kind.shared && values_are_amounts(h, o);
+    const struct evidence e = {
+        .check = judge_locks, .what = &kind, .object = kind.decide == check_ownership ? NULL : name};
+    struct history answered = with_own_statuses(h);
+    uint32_t failed = !kind.tokens && lock_answers_one_or_zero(h) ? fail_zero_answers(h, answered.status) : 0;
     check_answered(&answered, &e, o, out);
-    if (failed) result_caveat(out, "%u result%s of 0 or null taken to mean \"no\"", failed, plural(failed));
     free(answered.status);
-}
-
-void check_mutex(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_lock(h, &(const struct lock_kind){.name = "mutex", .decide = check_permits, .permits = 1}, o, out);
-}
-
-void check_semaphore(const struct history *h, uint32_t permits, const struct check_options *o,
-                     struct check_result *out) {
-    assert(permits > 0);
-    check_lock(h, &(const struct lock_kind){.name = "semaphore", .decide = check_permits, .permits = permits}, o, out);
-}
-
-void check_fenced_lock(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_lock(h, &(const struct lock_kind){.name = "fenced-lock", .decide = check_tokens, .tokens = true}, o, out);
-}
-
-void check_fencing(const struct history *h, const struct check_options *o, struct check_result *out) {
-    static const struct lock_kind kind = {.name = "fencing", .decide = check_tokens, .tokens = true, .uses = true};
-    check_lock(h, &kind, o, out);
+    if (failed) result_caveat(out, "%u result%s of 0 or null taken to mean \"no\"", failed, plural(failed));
+    if (kind.amounts && !option_given(o, &amounts_option))
+        result_caveat(out, "values are taken as numbers of permits, unless amounts=no is set");
 }

@@ -1,9 +1,7 @@
 /* Declarations shared by the lock checks: the ordered operations of one lock, and their owners. */
 #pragma once
 
-#include "checkers/anomalies.h"
 #include "checkers/coordination/coordination.h"
-#include "checkers/elements.h"
 #include "checkers/key_check.h"
 
 #define RELEASED_UNHELD "a client released a lock that it did not hold"
@@ -13,13 +11,11 @@ enum lock_role { LOCK_ACQUIRE = 1, LOCK_RELEASE, LOCK_USE };
 #define NO_TOKEN INT64_MIN
 #define DEPTH_UNLIMITED UINT32_MAX
 
-struct lock { /* the arrays are indexed like `ops` */
+struct lock {
     const struct history *h;
-    uint32_t *ops;  /* the operations that did not fail */
-    uint8_t *roles; /* enum lock_role */
-    int64_t *tokens;
-    uint32_t *invoked, *returned, *event; /* event[position] is an index into `ops`, plus `count` for a completion */
-    uint32_t count, positions;
+    struct timeline t; /* of the operations that did not fail */
+    uint8_t *roles;    /* by index: enum lock_role */
+    int64_t *tokens;   /* by index */
 };
 static inline bool lock_acquires(const struct lock *l, uint32_t i) {
     return l->roles[i] == LOCK_ACQUIRE;
@@ -53,7 +49,7 @@ struct lock_kind {
     uint32_t permits; /* the most acquires that may be unreleased at a time */
     bool shared;      /* several owners may hold it at a time */
     bool amounts;     /* the value of an operation is a number of permits */
-    bool by_owner, tokens, uses;
+    bool reentrant, tokens, uses;
 };
 struct lock_check {
     struct key_check k;
@@ -61,8 +57,6 @@ struct lock_check {
     struct owners owners;
     uint64_t lone_acquires;
 };
-void check_lock(const struct history *h, const struct lock_kind *kind, const struct check_options *o,
-                struct check_result *out);
 
 /* Parses the result that Hazelcast's clients record: client, fence and uid, as a list or a map (a list of pairs). A map
  * needs only the client. Returns false for any other value. */
@@ -78,8 +72,9 @@ static inline int64_t lock_amount(const struct lock_check *c, uint32_t op) {
 /* Reports two tokens that are equal or in the wrong order. */
 void lock_report_tokens(const struct lock *l, uint32_t first, uint32_t second, struct finding *f);
 
+bool results_name_clients(const struct history *h);
 /* Finds the owner of each operation. Returns false, and sets the result, if it cannot. */
 bool owners_find(struct lock_check *c, struct check_result *out);
+void check_ownership(const struct lock *l, struct lock_check *c);
 /* Returns true if the undecided locks are valid, and otherwise sets the result. */
 bool owners_search(struct lock_check *c, const struct check_options *o, struct check_result *out);
-void owners_free(struct owners *o);

@@ -9,10 +9,6 @@
  * count finds no violation, but its order is not a valid one either, owners_search decides. */
 #include "checkers/coordination/lock_internal.h"
 
-#include <inttypes.h>
-#include <stddef.h>
-#include <stdlib.h>
-
 /* Returns the operation's process. If `named` is set, returns the client that its result names instead, or nil. */
 static struct value owner_of(const struct history *h, uint32_t op, bool named) {
     struct value client;
@@ -22,7 +18,7 @@ static struct value owner_of(const struct history *h, uint32_t op, bool named) {
     return answered ? client : VALUE_OF_NIL;
 }
 
-static bool results_name_clients(const struct history *h) {
+bool results_name_clients(const struct history *h) {
     for (uint32_t op = 0; op < h->count; op++)
         if (owner_of(h, op, true).kind != VALUE_NIL) return true;
     return false;
@@ -45,14 +41,13 @@ static bool infer_missing_owners(struct owners *o, const struct history *h, stru
 bool owners_find(struct lock_check *c, struct check_result *out) {
     const struct history *h = c->k.h;
     struct owners *o = &c->owners;
-    struct element_range range = {0};
     bool named = o->named = results_name_clients(h);
     o->memory.budget = &c->k.budget;
     o->of = memory_take(&o->memory, h->count, sizeof *o->of);
-    for (uint32_t op = 0; op < h->count; op++) element_range_add(&range, owner_of(h, op, named));
-    bool fits = o->of && element_table_make(&o->names, h, &range, &c->k.budget);
-    for (uint32_t op = 0; fits && op < h->count; op++) o->of[op] = element_intern(&o->names, owner_of(h, op, named));
-    fits = fits && (!named || infer_missing_owners(o, h, &c->k.budget));
+    element_table_start(&o->names, h, &c->k.budget);
+    for (uint32_t op = 0; op < h->count && !budget_spent(&c->k.budget); op++)
+        o->of[op] = element_number(&o->names, owner_of(h, op, named));
+    bool fits = c->k.budget.state == BUDGET_LEFT && (!named || infer_missing_owners(o, h, &c->k.budget));
     for (uint32_t op = 0; fits && op < h->count; op++) {
         if (o->of[op] != NONE || h->status[op] != OP_OK) continue;
         result_blame(out, op, "operation %u does not name its client, but others do", op);
@@ -62,11 +57,6 @@ bool owners_find(struct lock_check *c, struct check_result *out) {
     o->all = fits && o->undecided ? memory_zeros(&o->memory, o->names.count, sizeof *o->all) : NULL;
     if (!o->all) result_set_budget_spent(&c->k.budget, out);
     return o->all;
-}
-
-void owners_free(struct owners *o) {
-    element_table_free(&o->names);
-    memory_free(&o->memory);
 }
 
 struct lock_state {
@@ -83,7 +73,7 @@ struct lock_state {
 
 static struct owner *owner_at(const struct lock_state *s, uint32_t i) {
     struct owners *o = &s->c->owners;
-    uint32_t number = o->of[s->l->ops[i]];
+    uint32_t number = o->of[s->l->t.ops[i]];
     if (number == NONE) return NULL;
     struct owner *owner = &o->all[number];
     if (owner->lock != o->locks) *owner = (struct owner){.lock = o->locks, .last = NONE};
@@ -103,7 +93,8 @@ static const struct owner *add_holders_to_finding(const struct lock_state *s, co
         if (owner->lock != o->locks || owner->held <= 0) continue;
         if (owner != acquirer) other = owner;
         uint32_t i = owner->last;
-        for (uint32_t left = owner->acquires_while_held; left; left--, i = s->before[i]) finding_op(s->f, s->l->ops[i]);
+        for (uint32_t left = owner->acquires_while_held; left; left--, i = s->before[i])
+            finding_op(s->f, s->l->t.ops[i]);
     }
     return other;
 }
@@ -113,8 +104,8 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
     const struct owner *other = add_holders_to_finding(s, owner);
     struct buffer *line = &s->f->line;
     s->f->anomaly = ACQUIRED_WHILE_HELD;
-    buffer_printf(line, "%s: %s", show_key(s->l->h, s->l->h->key[s->l->ops[i]]).text, show_owner(s, owner).text);
-    int64_t amount = lock_amount(s->c, s->l->ops[i]);
+    buffer_printf(line, "%s", show_owner(s, owner).text);
+    int64_t amount = lock_amount(s->c, s->l->t.ops[i]);
     if (amount != 1) {
         buffer_printf(line, " acquired %" PRId64 " permits, but %" PRId64 " of %u were held", amount, s->taken - amount,
                       kind->permits);
@@ -131,12 +122,9 @@ static void report_acquire_while_held(const struct lock_state *s, uint32_t i, co
 }
 
 static void report_release_without_hold(const struct lock_state *s, uint32_t i, const struct owner *owner) {
-    s->f->anomaly = RELEASED_UNHELD;
-    buffer_printf(&s->f->line, "%s: %s%s", show_key(s->l->h, s->l->h->key[s->l->ops[i]]).text,
+    buffer_printf(finding_start(s->f, 0, RELEASED_UNHELD, OPS(s->l->t.ops[i])), "%s released %s",
                   show_owner(s, owner).text,
-                  s->c->kind->shared ? " released more permits than it can have held"
-                                     : " released the lock, but cannot have held it");
-    finding_op(s->f, s->l->ops[i]);
+                  s->c->kind->shared ? "more permits than it can have held" : "the lock, but cannot have held it");
 }
 
 static void change_held(struct lock_state *s, struct owner *owner, int64_t change) {
@@ -150,7 +138,7 @@ static void change_held(struct lock_state *s, struct owner *owner, int64_t chang
 
 static void begin_operation(struct lock_state *s, uint32_t i) {
     const struct lock *l = s->l;
-    bool acquires = lock_acquires(l, i), known = l->returned[i] != NONE;
+    bool acquires = lock_acquires(l, i), known = l->t.returned[i] != NONE;
     struct owner *owner = owner_at(s, i);
     if (s->greatest_at_invocation) s->greatest_at_invocation[i] = s->greatest;
     if (!owner) {
@@ -159,7 +147,7 @@ static void begin_operation(struct lock_state *s, uint32_t i) {
     }
     owner->overlapped |= owner->open > 0;
     owner->open += known;
-    int64_t amount = lock_amount(s->c, l->ops[i]);
+    int64_t amount = lock_amount(s->c, l->t.ops[i]);
     if (acquires) {
         owner->acquires_begun += amount;
         return;
@@ -198,7 +186,7 @@ static void end_acquire(struct lock_state *s, uint32_t i, struct owner *owner) {
     owner->last = i;
     owner->acquires_while_held = owner->held > 0 ? owner->acquires_while_held + 1 : 1;
     s->needs_search |= owner->held < 0;
-    change_held(s, owner, lock_amount(s->c, s->l->ops[i]));
+    change_held(s, owner, lock_amount(s->c, s->l->t.ops[i]));
     int64_t excess = s->taken - kind->permits;
     if (!kind->shared && s->holders - 1 > excess) excess = s->holders - 1;
     s->needs_search |= excess > 0;
@@ -209,27 +197,26 @@ static void end_acquire(struct lock_state *s, uint32_t i, struct owner *owner) {
 }
 
 static void end_release(struct lock_state *s, uint32_t i, struct owner *owner) {
-    owner->releases_ended += lock_amount(s->c, s->l->ops[i]);
+    owner->releases_ended += lock_amount(s->c, s->l->t.ops[i]);
     if (owner->releases_ended > owner->acquires_begun + s->anonymous_acquires)
         report_release_without_hold(s, i, owner);
     else if (owner->held < 0 && !may_have_released(s, owner))
         owner->held = 0; /* an acquire of unknown outcome had taken effect */
 }
 
-static void check_ownership(const struct lock *l, struct lock_check *c) {
+void check_ownership(const struct lock *l, struct lock_check *c) {
     struct lock_state s = {.l = l, .c = c, .f = &c->k.finding, .greatest = NONE};
-    s.before = memory_take(&c->k.memory, l->count, sizeof *s.before);
+    s.before = memory_take(&c->k.memory, l->t.count, sizeof *s.before);
     s.greatest_at_invocation =
-        c->kind->tokens ? memory_take(&c->k.memory, l->count, sizeof *s.greatest_at_invocation) : NULL;
+        c->kind->tokens ? memory_take(&c->k.memory, l->t.count, sizeof *s.greatest_at_invocation) : NULL;
     if (c->k.budget.state != BUDGET_LEFT) return;
     c->owners.locks++;
-    for (uint32_t at = 0; at < l->positions && !s.f->line.size && !budget_spent(&c->k.budget); at++) {
-        uint32_t i = l->event[at];
-        if (i < l->count) {
+    for (uint32_t at = 0; at < l->t.positions && key_continues(&c->k); at++) {
+        uint32_t i = l->t.events[at] & ~EVENT_RETURN;
+        if (!(l->t.events[at] & EVENT_RETURN)) {
             begin_operation(&s, i);
             continue;
         }
-        i -= l->count;
         struct owner *owner = owner_at(&s, i);
         owner->open--;
         if (lock_acquires(l, i))
@@ -238,58 +225,7 @@ static void check_ownership(const struct lock *l, struct lock_check *c) {
             end_release(&s, i, owner);
     }
     c->owners.any_undecided |= s.needs_search;
-    for (uint32_t i = 0; i < l->count && s.needs_search; i++) c->owners.undecided[l->ops[i]] = true;
-}
-
-const struct model_option permits_option = {
-    .name = "permits", .doc = "the number of permits", .min = 1, .max = 1000000, .fallback = "2", .always_named = true};
-const struct model_option amounts_option = {
-    .name = "amounts",
-    .doc = "whether a number as the value of an acquire or release says how many permits it takes or returns",
-    .words = YES_OR_NO,
-    .fallback = "yes"};
-const struct model_option depth_option = {
-    .name = "depth",
-    .doc = "how many times the owner may hold the lock; no limit, or 2 if results name clients as in Hazelcast's test",
-    .min = 1,
-    .max = 1000000000};
-
-static uint32_t depth_of(const struct history *h, const struct check_options *o) {
-    if (option_given(o, &depth_option)) return (uint32_t)option_value(o, &depth_option);
-    return results_name_clients(h) ? 2 : DEPTH_UNLIMITED;
-}
-
-#define BY_OWNER .decide = check_ownership, .by_owner = true
-
-void check_owned_mutex(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_lock(h, &(struct lock_kind){"owned-mutex", BY_OWNER, .permits = 1}, o, out);
-}
-
-void check_reentrant_mutex(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_lock(h, &(struct lock_kind){"reentrant-mutex", BY_OWNER, .permits = depth_of(h, o)}, o, out);
-}
-
-void check_owned_semaphore(const struct history *h, const struct check_options *o, struct check_result *out) {
-    struct lock_kind kind = {"semaphore", BY_OWNER, .shared = true};
-    int64_t amount;
-    kind.permits = (uint32_t)option_value(o, &permits_option);
-    for (uint32_t op = 0; op < h->count && !kind.amounts; op++)
-        kind.amounts = history_integer(h, h->argument[op], &amount) && amount != 1;
-    /* In Hazelcast's test, the value identifies the operation. */
-    if (kind.amounts)
-        kind.amounts = option_given(o, &amounts_option) ? option_value(o, &amounts_option) : !results_name_clients(h);
-    check_lock(h, &kind, o, out);
-    if (kind.amounts && !option_given(o, &amounts_option))
-        result_caveat(out, "values are taken as numbers of permits, unless amounts=no is set");
-}
-
-void check_fenced_mutex(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_lock(h, &(struct lock_kind){"fenced-mutex", BY_OWNER, .permits = 1, .tokens = true}, o, out);
-}
-
-void check_reentrant_fenced_mutex(const struct history *h, const struct check_options *o, struct check_result *out) {
-    const struct lock_kind kind = {"reentrant-fenced-mutex", BY_OWNER, .permits = depth_of(h, o), .tokens = true};
-    check_lock(h, &kind, o, out);
+    for (uint32_t i = 0; i < l->t.count && s.needs_search; i++) c->owners.undecided[l->t.ops[i]] = true;
 }
 
 /* The search's states list the owner of each permit. An operation of unknown outcome may have an unknown owner, too.
@@ -314,12 +250,6 @@ struct owner_search {
 static uint32_t intern_holding(struct owner_search *s, const struct holding *x) {
     return history_intern_bytes(
         s->states, (struct bytes){(const uint8_t *)x, offsetof(struct holding, owners) + x->count * sizeof *x->owners});
-}
-
-static int initial_holding(void *context, uint64_t deadline_ns, uint64_t memory_bytes_max, uint32_t *state,
-                           struct error *e) {
-    *state = intern_holding(context, &(struct holding){.token = NO_TOKEN});
-    return 0;
 }
 
 /* Removes the owner's newest permit, because the marks have fewer claims on it than on older ones. */
@@ -394,7 +324,7 @@ static void note_stuck(void *context, const struct history *h, uint32_t op, stru
 }
 
 static uint64_t holdings_bytes(void *context) {
-    return ((const struct owner_search *)context)->states->strings.arena.held_bytes;
+    return strings_bytes(((const struct owner_search *)context)->states);
 }
 
 /* The search treats equal operations as interchangeable, so each gets only its amount, owner and token as values. */
@@ -422,13 +352,14 @@ static void report_stuck(const struct lock_check *c, uint32_t stuck, struct chec
     struct finding f = {.violations = 1}; /* the count reports 0, so a counterexample keeps the unknown outcomes */
     f.anomaly = c->k.roles[h->f[stuck]] == LOCK_ACQUIRE ? ACQUIRED_WHILE_HELD : RELEASED_UNHELD;
     buffer_printf(&f.line,
-                  "%s: client %s %s, but no order allows that, whatever the operations with an unknown outcome did",
-                  show_key(h, h->key[stuck]).text, show_value(h, c->owners.names.values[c->owners.of[stuck]]).text,
+                  "client %s %s, but no order allows that, whatever the operations with an unknown outcome did",
+                  show_value(h, c->owners.names.values[c->owners.of[stuck]]).text,
                   c->k.roles[h->f[stuck]] == LOCK_ACQUIRE ? "acquired" : "released");
     for (uint32_t op = h->count; op-- > 0 && f.ops_count < EVIDENCE_OPS_MAX;)
         if (c->owners.undecided[op] && h->key[op] == h->key[stuck] && h->invoke_ns[op] <= h->complete_ns[stuck])
             finding_op(&f, op);
     finding_op(&f, stuck);
+    finding_name_key(&f, h, h->key[stuck]);
     finding_report(&f, h, out);
     finding_free(&f);
 }
@@ -443,7 +374,7 @@ bool owners_search(struct lock_check *c, const struct check_options *o, struct c
     struct owner_search s = {c, history_new(), NONE};
     const struct step_model model = {.name = c->kind->name,
                                      .context = &s,
-                                     .initial = initial_holding,
+                                     .initial_state = intern_holding(&s, &(struct holding){.token = NO_TOKEN}),
                                      .step = step_holding,
                                      .describe = note_stuck,
                                      .memory_bytes = holdings_bytes};

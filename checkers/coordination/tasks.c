@@ -9,10 +9,6 @@
  * earlier delivery that hides the message longest. */
 #include "checkers/coordination/coordination.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
-#include "checkers/elements.h"
 #include "checkers/key_check.h"
 #include "checkers/lease_limits.h"
 
@@ -72,8 +68,6 @@ struct task_queue {
 };
 
 enum task_role { TASK_ENQUEUE = 1, TASK_DEQUEUE, TASK_ACK, TASK_NACK, TASK_EXTEND, TASK_DEAD_LETTER, TASK_DRAIN };
-static const char *const task_functions[] = {"enqueue", "dequeue",     "ack",   "nack",
-                                             "extend",  "dead-letter", "drain", NULL};
 
 /* Returns the message in a result, which is either the message itself or a list that starts with it. */
 static struct value message_of(const struct history *h, struct value v) {
@@ -149,29 +143,21 @@ static const char *operation_error(const struct task_queue *q, uint32_t op) {
     return value_is_scalar(receipt_of(q, op)) ? NULL : "has a receipt that is neither an integer nor a string";
 }
 
-/* Counts messages, receipts and deliveries. Returns why the operation *bad is malformed, or NULL. */
-static const char *count_elements(struct task_queue *q, struct element_range *names, struct element_range *receipts,
-                                  uint32_t *bad) {
-    const struct history *h = q->h;
+/* Counts the deliveries. Returns why the operation *bad is malformed, or NULL. */
+static const char *count_deliveries(const struct task_queue *q, uint64_t *deliveries, uint32_t *bad) {
     for (uint32_t i = 0; i < q->count; i++) {
         uint32_t op = *bad = q->ops[i];
-        uint8_t role = q->roles[h->f[op]];
-        struct value result = h->result[op];
+        uint8_t role = q->roles[q->h->f[op]];
         const char *why = operation_error(q, op);
         if (why) return why;
-        if (role == TASK_ENQUEUE) element_range_add(names, h->argument[op]);
-        if (status_of(h, op) != OP_OK || result.kind == VALUE_NIL) continue;
-        if (role == TASK_DEQUEUE || role == TASK_DEAD_LETTER) element_range_add(names, message_of(h, result));
-        if (role == TASK_DEQUEUE) element_range_add(receipts, receipt_in(h, result));
-        for (uint32_t k = 0; role == TASK_DRAIN && k < result.size; k++)
-            element_range_add(names, message_of(h, h->pool[result.first + k]));
-        q->deliveries_count += role == TASK_DEQUEUE ? 1 : role == TASK_DRAIN ? result.size : 0;
+        if (status_of(q->h, op) == OP_OK)
+            *deliveries += role == TASK_DRAIN ? list_size(q->h->result[op]) : role == TASK_DEQUEUE;
     }
     return NULL;
 }
 
 static struct message *intern_message(struct task_queue *q, struct value name) {
-    uint32_t before = q->names.count, id = element_intern(&q->names, name);
+    uint32_t before = q->names.count, id = element_number(&q->names, name);
     struct message *m = &q->messages[id];
     if (id == before)
         *m = (struct message){.enqueue = NONE, .ack.op = NONE, .outdated_ack.op = NONE, .latest = NONE, .dead = NONE};
@@ -319,7 +305,7 @@ static const char *apply_operation(struct task_queue *q, uint32_t op) {
     if (role == TASK_ENQUEUE) apply_enqueue(q, op, status);
     if (role == TASK_ACK || role == TASK_NACK || role == TASK_EXTEND) return apply_receipt_operation(q, op, status);
     if (role == TASK_ENQUEUE) return NULL;
-    if (status != OP_OK && status != OP_FAIL && q->unknown_takes != UINT64_MAX)
+    if (is_unknown_outcome(h, op) && q->unknown_takes != UINT64_MAX)
         q->unknown_takes = role == TASK_DRAIN ? UINT64_MAX : q->unknown_takes + 1;
     if (status != OP_OK || h->result[op].kind == VALUE_NIL) return NULL;
     if (role == TASK_DRAIN) apply_drain(q, op);
@@ -336,7 +322,7 @@ static bool find_receipts(struct task_queue *q, uint64_t deliveries, struct key_
         uint32_t op = q->ops[i], before = q->receipt_names.count;
         if (q->roles[h->f[op]] != TASK_DEQUEUE || status_of(h, op) != OP_OK || h->result[op].kind == VALUE_NIL)
             continue;
-        uint32_t id = element_intern(&q->receipt_names, receipt_in(h, h->result[op]));
+        uint32_t id = element_number(&q->receipt_names, receipt_in(h, h->result[op]));
         if (id == before)
             first[id] = op;
         else
@@ -365,35 +351,25 @@ static void find_last_empty_results(struct task_queue *q) {
 
 /* Builds q in k->memory. Returns false if the budget runs out, or if an operation is malformed (see k->unknown). */
 static bool task_queue_read(struct task_queue *q, struct key_check *k, const uint32_t *ops, uint32_t count) {
-    struct element_range names = {0}, receipts = {0};
+    uint64_t deliveries = 0;
     uint32_t op = NONE;
     *q = (struct task_queue){.h = k->h, .roles = k->roles, .ops = ops, .count = count};
     for (uint32_t i = 0; i < count && !q->string_messages; i++)
         q->string_messages = k->roles[k->h->f[ops[i]]] == TASK_ENQUEUE && k->h->argument[ops[i]].kind == VALUE_STRING;
-    const char *why = count_elements(q, &names, &receipts, &op);
-    if (!why) {
-        q->messages = memory_take(&k->memory, names.integers + names.strings, sizeof *q->messages);
-        q->receipts = memory_zeros(&k->memory, q->deliveries_count, sizeof *q->receipts);
-        q->deliveries = memory_take(&k->memory, q->deliveries_count, sizeof *q->deliveries);
-        q->deliveries_count = 0;
-        if (k->budget.state != BUDGET_LEFT || !element_table_make(&q->names, k->h, &names, &k->budget) ||
-            !element_table_make(&q->receipt_names, k->h, &receipts, &k->budget) ||
-            !find_receipts(q, receipts.integers + receipts.strings, k))
-            return false;
-    }
+    const char *why = count_deliveries(q, &deliveries, &op);
+    element_table_start(&q->names, k->h, &k->budget);
+    element_table_start(&q->receipt_names, k->h, &k->budget);
+    q->messages = memory_take(&k->memory, count + deliveries, sizeof *q->messages);
+    q->receipts = memory_zeros(&k->memory, deliveries, sizeof *q->receipts);
+    q->deliveries = memory_take(&k->memory, deliveries, sizeof *q->deliveries);
+    if (!why && (k->budget.state != BUDGET_LEFT || !find_receipts(q, deliveries, k))) return false;
     for (uint32_t i = 0; i < count && !why && !budget_spent(&k->budget); i++) why = apply_operation(q, op = ops[i]);
     if (why) {
-        unknown_note(&k->unknown, k->h, k->h->key[op], "operation %u (%s) %s", op, show_function(k->h, op).text, why);
+        key_unknown(k, "operation %u (%s) %s", op, show_function(k->h, op).text, why);
         return false;
     }
     find_last_empty_results(q);
     return k->budget.state == BUDGET_LEFT;
-}
-
-static void task_queue_free(struct task_queue *q) {
-    element_table_free(&q->names);
-    element_table_free(&q->receipt_names);
-    map64_free(&q->receipt_by_process);
 }
 
 enum task_violation { TASK_UNEXPECTED = 1, TASK_LOST = 2, TASK_AFTER_END = 4, TASK_HIDDEN = 8, TASK_COUNT = 16 };
@@ -426,13 +402,8 @@ struct tasks {
 /* Starts a finding with the enqueue, `first` and `second` as evidence. Returns the line, for the caller to finish. */
 static struct buffer *begin_finding(const struct task_queue *q, uint32_t message, enum task_violation violation,
                                     uint32_t first, uint32_t second, struct finding *f) {
-    f->violations = violation;
-    f->anomaly = anomalies[__builtin_ctz(violation)];
-    finding_op(f, q->messages[message].enqueue);
-    finding_op(f, first);
-    finding_op(f, second);
-    buffer_printf(&f->line, "%s: %s", show_key(q->h, q->h->key[q->ops[0]]).text,
-                  show_value(q->h, q->names.values[message]).text);
+    finding_start(f, violation, anomalies[__builtin_ctz(violation)], OPS(q->messages[message].enqueue, first, second));
+    print_value(q->h, q->names.values[message], &f->line);
     return &f->line;
 }
 
@@ -465,16 +436,16 @@ static void check_not_redelivered(const struct task_queue *q, const struct deliv
     bool outdated = m->outdated_ack.op != NONE && d->begin_ns > q->h->complete_ns[m->outdated_ack.op];
     if (acked || (outdated && all->outdated_ack == OUTDATED_DELETES)) {
         struct ack ack = acked ? m->ack : m->outdated_ack;
-        finding_op(f, q->deliveries[ack.delivery].op);
         buffer_printf(begin_finding(q, d->message, TASK_AFTER_END, ack.op, d->op, f),
                       " was delivered again after it had been acknowledged");
+        finding_op(f, q->deliveries[ack.delivery].op);
     } else if (m->dead != NONE && d->begin_ns > q->h->complete_ns[m->dead]) {
         buffer_printf(begin_finding(q, d->message, TASK_AFTER_END, m->dead, d->op, f),
                       " was delivered again after it had been taken from the dead-letter queue");
     } else if (outdated && all->outdated_ack == OUTDATED_NOT_KNOWN) {
-        unknown_note(&all->k.unknown, q->h, q->h->key[d->op],
-                     "a message was delivered again after an ack whose receipt may have been outdated: valid as in SQS "
-                     "(tasks:outdated-ack=ignored), but invalid with tasks:outdated-ack=deletes");
+        key_unknown(&all->k,
+                    "a message was delivered again after an ack whose receipt may have been outdated: valid as in SQS "
+                    "(tasks:outdated-ack=ignored), but invalid with tasks:outdated-ack=deletes");
     }
 }
 
@@ -504,13 +475,13 @@ static void add_extensions_to_finding(const struct task_queue *q, const struct d
 static void report_delivery_while_hidden(const struct task_queue *q, const struct delivery *a, const struct delivery *b,
                                          struct finding *f) {
     const struct delivery *first = a->begin_ns <= b->begin_ns ? a : b, *second = first == a ? b : a;
-    add_extensions_to_finding(q, a, f);
-    add_extensions_to_finding(q, b, f);
     struct buffer *line = begin_finding(q, a->message, TASK_HIDDEN, first->op, second->op, f);
     buffer_printf(line, " was delivered twice within %s, but %s hid it for %s",
                   show_duration(second->end_ns - first->begin_ns).text,
                   first->extension == NONE ? "the first delivery" : "an extension",
                   show_duration(first->hidden_until_ns - first->begin_ns).text);
+    add_extensions_to_finding(q, a, f);
+    add_extensions_to_finding(q, b, f);
 }
 
 /* Checks that the deliveries of one message respect its visibility timeouts. `longest` is scratch space. */
@@ -522,9 +493,9 @@ static void check_visibility(const struct task_queue *q, struct delivery *d, uin
         const struct delivery *other = others ? &d[longest[others - 1]] : NULL;
         if (other && other->hidden_until_ns > d[i].end_ns) {
             if (q->h->untimed)
-                unknown_note(&k->unknown, q->h, q->h->key[d->op],
-                             "a message was delivered twice, but the history has no times to show whether its timeout "
-                             "had passed (tasks:visibility=no skips this rule)");
+                key_unknown(k,
+                            "a message was delivered twice, but the history has no times to show whether its timeout "
+                            "had passed (tasks:visibility=no skips this rule)");
             else
                 report_delivery_while_hidden(q, other, &d[i], &k->finding);
             return;
@@ -567,7 +538,7 @@ static void check_redeliveries(const struct task_queue *q, struct tasks *rules) 
         const struct delivery *d = &q->deliveries[i];
         if (q->messages[d->message].deliveries > 1) all[first[d->message]++] = *d;
     }
-    for (uint32_t at = 0; at < total && !k->finding.line.size && !budget_spent(&k->budget);) {
+    for (uint32_t at = 0; at < total && key_continues(k);) {
         const struct message *m = &q->messages[all[at].message];
         if (!m->repeated && rules->visibility) check_visibility(q, all + at, m->deliveries, longest, k);
         if (!m->repeated && rules->counts && !k->finding.line.size)
@@ -579,13 +550,13 @@ static void check_redeliveries(const struct task_queue *q, struct tasks *rules) 
 static void check_deliveries(const struct task_queue *q, struct tasks *all) {
     struct key_check *k = &all->k;
     struct finding *f = &k->finding;
-    for (uint32_t i = 0; i < q->deliveries_count && !f->line.size && !budget_spent(&k->budget); i++) {
+    for (uint32_t i = 0; i < q->deliveries_count && key_continues(k); i++) {
         const struct delivery *d = &q->deliveries[i];
         if (q->messages[d->message].repeated) continue;
         check_enqueued(q, d->op, d->message, f);
         if (!f->line.size && all->final_ack) check_not_redelivered(q, d, all);
     }
-    for (uint32_t m = 0; m < q->names.count && !f->line.size && !budget_spent(&k->budget); m++)
+    for (uint32_t m = 0; m < q->names.count && key_continues(k); m++)
         if (q->messages[m].dead != NONE && !q->messages[m].repeated) check_enqueued(q, q->messages[m].dead, m, f);
 }
 
@@ -618,26 +589,23 @@ static void check_missing_messages(const struct task_queue *q, struct key_check 
         finding_op(&f, m->deliveries ? q->dead_empty : NONE);
     }
     if (lost > q->unknown_takes) {
-        finding_name_key(&f, q->h, q->h->key[q->ops[0]]);
         buffer_printf(&f.line, " (%" PRIu64 " of %u messages)", lost, q->names.count);
         k->finding = f;
         return;
     }
     finding_free(&f);
     if (!missing) return;
-    unknown_note(&k->unknown, q->h, q->h->key[q->ops[0]], "%" PRIu64 " message%s missing, but %s", missing,
-                 missing == 1 ? " is" : "s are",
-                 lost     ? "operations with an unknown outcome may have removed that many"
-                 : hidden ? "no client found the queue empty late enough to prove a loss"
-                          : "no client found the dead-letter queue empty at the end");
+    key_unknown(k, "%" PRIu64 " message%s missing, but %s", missing, missing == 1 ? " is" : "s are",
+                lost     ? "operations with an unknown outcome may have removed that many"
+                : hidden ? "no client found the queue empty late enough to prove a loss"
+                         : "no client found the dead-letter queue empty at the end");
 }
 
 static void note_repeated_enqueue(const struct task_queue *q, struct key_check *k) {
-    for (uint32_t m = 0; m < q->names.count && !k->unknown.size; m++) {
-        if (!q->messages[m].repeated) continue;
-        buffer_printf(&k->unknown, "%s: %s was enqueued more than once, so its deliveries cannot be told apart",
-                      show_key(q->h, q->h->key[q->ops[0]]).text, show_value(q->h, q->names.values[m]).text);
-    }
+    for (uint32_t m = 0; m < q->names.count && !k->unknown.size; m++)
+        if (q->messages[m].repeated)
+            key_unknown(k, "%s was enqueued more than once, so its deliveries cannot be told apart",
+                        show_value(q->h, q->names.values[m]).text);
 }
 
 static void judge_queue(struct key_check *k, const uint32_t *ops, uint32_t count) {
@@ -653,7 +621,9 @@ static void judge_queue(struct key_check *k, const uint32_t *ops, uint32_t count
         all->untimed_deliveries += q.untimed_deliveries;
         all->by_process |= q.by_process;
     }
-    task_queue_free(&q);
+    element_table_free(&q.names);
+    element_table_free(&q.receipt_names);
+    map64_free(&q.receipt_by_process);
 }
 
 void check_tasks(const struct history *h, const struct check_options *o, struct check_result *out) {
@@ -663,7 +633,7 @@ void check_tasks(const struct history *h, const struct check_options *o, struct 
                         .outdated_ack = (enum outdated_ack)option_value(o, &outdated_ack_option)};
     /* harrow's own clients report a refused ack as failed. A file may come from any client. */
     if (o && o->unread_is_valid && !option_given(o, &outdated_ack_option)) all.outdated_ack = OUTDATED_NOT_KNOWN;
-    if (!key_check_start(&all.k, "tasks", task_functions, h, o, out)) return;
+    if (!key_check_start(&all.k, "tasks", "enqueue dequeue ack nack extend dead-letter drain", h, o, out)) return;
     bool valid = key_check_all(&all.k, judge_queue, out);
     if (all.by_process) result_caveat(out, "receipts repeat, so each is taken to belong to its client");
     if (!valid) return;

@@ -5,8 +5,6 @@
  * expected value. That operation is put back if few are needed. Otherwise the cas is shown as a write. */
 #include "checkers/explanations/explanations.h"
 
-#include <stdlib.h>
-
 #include "base/clock.h"
 
 #define ADDED_MAX 16u
@@ -100,49 +98,29 @@ static enum verdict ask(void *context, const struct history *part, uint64_t limi
     return verdict;
 }
 
-static struct asked asked_of(const struct evidence *e, const struct check_options *o) {
-    struct asked a = {.evidence = e};
-    if (o) a.options = *o;
-    a.options.verdict_only = true;
-    return a;
-}
-
-/* The few operations of a history, under their numbers; all others failed and say nothing. */
+/* Returns a history in which all operations but these have failed, so that the few keep their numbers. */
 static struct history masked(const struct history *h, const uint32_t *ops, uint32_t count) {
-    struct history m = *h;
-    m.status = xmalloc_large(h->count * sizeof *m.status);
-    m.f = xmalloc_large(h->count * sizeof *m.f);
-    m.argument = xmalloc_large(h->count * sizeof *m.argument);
-    m.result = xmalloc_large(h->count * sizeof *m.result);
-    for (uint32_t op = 0; op < h->count; op++) {
-        m.status[op] = OP_FAIL;
-        m.f[op] = OP_READ;
-        m.argument[op] = m.result[op] = VALUE_OF_NIL;
+    struct history m = history_view(h, h->count);
+    for (; m.count < h->count; m.count++) {
+        history_copy_op(&m, m.count, h, m.count);
+        m.status[m.count] = OP_FAIL;
+        m.f[m.count] = OP_READ;
+        m.argument[m.count] = m.result[m.count] = VALUE_OF_NIL;
     }
-    for (uint32_t i = 0; i < count; i++) {
-        m.status[ops[i]] = h->status[ops[i]];
-        m.f[ops[i]] = h->f[ops[i]];
-        m.argument[ops[i]] = h->argument[ops[i]];
-        m.result[ops[i]] = h->result[ops[i]];
-    }
+    for (uint32_t i = 0; i < count; i++) history_copy_op(&m, ops[i], h, ops[i]);
     return m;
 }
-
-#define MASKED_BYTES_PER_OP (sizeof(uint8_t) + sizeof(uint16_t) + 2 * sizeof(struct value))
 
 /* Has the check tell of those operations alone, if the budget allows it. */
 static void describe_subset(const struct history *h, const struct evidence *e, const struct asked *a,
                             struct check_result *out, struct budget *b) {
     struct check_result r;
-    if (budget_spent_now(b) || !budget_claim(b, h->count * MASKED_BYTES_PER_OP)) return;
+    if (budget_spent_now(b) || !budget_claim(b, history_reserve_bytes(h->count))) return;
     struct check_options o = budget_left_as_options(b, &a->options);
     o.verdict_only = false;
     struct history part = masked(h, out->ops, out->ops_count);
     e->check(e->what, &part, &o, &r);
-    free(part.status);
-    free(part.f);
-    free(part.argument);
-    free(part.result);
+    free(part.columns);
     if (r.verdict == VERDICT_INVALID && r.explanation) {
         struct check_result original = *out;
         out->explanation = r.explanation;
@@ -187,13 +165,6 @@ static enum cut cut_down(const struct history *h, const struct judge *judge, str
     return !found ? CUT_NOT_FOUND : others ? CUT_OTHERS : CUT_SAME;
 }
 
-static void add_text(struct check_result *out, const struct buffer *text) {
-    struct buffer all = {0};
-    if (out->explanation) buffer_append(&all, out->explanation, strlen(out->explanation));
-    buffer_append(&all, text->data, text->size);
-    result_explain(out, &all);
-}
-
 #define CAS_NOTE                                                                                                       \
     "\nIf no operation above wrote what a cas expected, the cas counts as a plain write; the violation still holds.\n"
 
@@ -202,9 +173,7 @@ static void show_orders(const struct history *h, const struct evidence *e, struc
     struct object *object = object_make(e->object, e->model, h);
     if (!object) return;
     const struct step_model *m = object_steps(object);
-    struct error ignored;
-    uint32_t initial;
-    if (m->initial(m->context, 0, 0, &initial, &ignored) == 0) picture_orders(out, h, m, initial, b);
+    picture_orders(out, h, m, m->initial_state, b);
     picture_print(out->picture, h, m, text);
     object_free(object);
 }
@@ -226,6 +195,7 @@ void add_evidence(const struct history *h, const struct evidence *e, const struc
     } else if (cut == CUT_OTHERS && complete && e->words != KEEP_ALL) {
         describe_subset(h, e, judge->context, out, b);
     }
+    if (out->explanation) buffer_printf(&text, "%s", out->explanation);
     if (!complete) buffer_printf(&text, CAS_NOTE);
     if (partial)
         buffer_printf(&text, "\nThe violation also depends on operations that are not shown.\n");
@@ -236,8 +206,7 @@ void add_evidence(const struct history *h, const struct evidence *e, const struc
         free(shown.f);
         free(shown.argument);
     }
-    if (text.size) add_text(out, &text);
-    buffer_free(&text);
+    if (text.size) result_explain(out, &text);
 }
 
 void check_with_evidence(const struct history *h, const struct evidence *e, const struct check_options *o,
@@ -245,7 +214,8 @@ void check_with_evidence(const struct history *h, const struct evidence *e, cons
     struct budget whole = budget_of(o);
     e->check(e->what, h, o, out);
     if (out->verdict != VERDICT_INVALID || (o && o->verdict_only)) return;
-    struct asked a = asked_of(e, o);
+    struct asked a = {e, budget_left_as_options(&whole, o)};
+    a.options.verdict_only = true;
     const struct judge judge = {ask, &a, out->violations};
     struct budget b = budget_to_explain(&whole);
     add_evidence(h, e, &judge, &b, NULL, out);

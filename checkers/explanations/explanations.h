@@ -14,7 +14,9 @@ struct phrase {
     char text[6144];
 };
 struct phrase show(const char *format, ...) PRINTF_LIKE(1, 2);
+struct phrase show_buffer(struct buffer *text); /* frees the buffer */
 struct phrase show_value(const struct history *h, struct value v);
+struct phrase show_value_id(const struct values *v, const struct history *h, uint32_t id);
 struct phrase show_key(const struct history *h, uint32_t key); /* `key k3` */
 struct phrase show_text(const struct history *h, uint32_t id); /* always a single line */
 struct phrase show_function(const struct history *h, uint32_t op);
@@ -74,9 +76,9 @@ struct object *object_make(const char *name, const struct model *model, const st
 const struct step_model *object_steps(const struct object *o);
 void object_free(struct object *o); /* o may be NULL */
 
-/* These print an operation as the model describes it; m may be NULL. print_op_of adds the client: `write 5 by client 2`. */
-void print_step(const struct step_model *m, const struct history *h, uint32_t op, struct buffer *out);
-void print_op_of(const struct step_model *m, const struct history *h, uint32_t op, struct buffer *out);
+/* These show an operation as the model describes it; m may be NULL. show_op_of adds the client: `write 5 by client 2`. */
+struct phrase show_step(const struct step_model *m, const struct history *h, uint32_t op);
+struct phrase show_op_of(const struct step_model *m, const struct history *h, uint32_t op);
 /* Adds the longest valid orders of the result's operations to its picture, unless there are too many operations. */
 void picture_orders(struct check_result *out, const struct history *h, const struct step_model *m, uint32_t initial,
                     struct budget *b);

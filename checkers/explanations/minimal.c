@@ -15,12 +15,9 @@
  * wrong in another way: a read of what nobody wrote. So the rest has to be invalid in the way in which the whole is. */
 #include "checkers/explanations/explanations.h"
 
-#include <stdlib.h>
-
 #include "base/clock.h"
 
-/* Columns of its own, to be freed; strings and values are those of the whole. */
-static struct history part_make(const struct history *h, uint32_t capacity) {
+struct history history_view(const struct history *h, uint32_t capacity) {
     struct history p = *h;
     p.columns = NULL;
     p.count = p.capacity = 0;
@@ -56,8 +53,8 @@ struct minimizer {
     const uint32_t *all;
     uint8_t *rests, *keep, *named; /* by index: enum rests; a trial has it; goes last */
     uint8_t *every;                /* by index: 1 */
-    uint32_t *
-        stays; /* by index: twice how many were left when it could not go by itself; plus 1 if not even with !for_all */
+    /* By index: twice how many were left when it could not be removed alone; plus 1 if not even without for_all. */
+    uint32_t *stays;
     uint8_t **support; /* by index: what it was seen to rest on, a byte for each index; NULL: not looked for */
     uint32_t count, all_count;
     uint64_t work_left; /* operations that may still be judged, in all trials together */
@@ -240,7 +237,7 @@ static struct minimizer minimizer_make(const struct history *h, const struct jud
                                        uint32_t count, struct budget *b) {
     struct minimizer k = {.h = h, .judge = judge, .budget = b, .all = all, .count = count, .all_count = count};
     k.work_left = WORK_MAX;
-    k.part = part_make(h, count + 1);
+    k.part = history_view(h, count + 1);
     k.ops = memory_take(&k.memory, count, sizeof *k.ops);
     k.rests = memory_zeros(&k.memory, count, 1);
     k.keep = memory_take(&k.memory, count, 1);

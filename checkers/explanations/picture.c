@@ -2,8 +2,6 @@
  * left over cannot come next. All orders are tried; a counterexample is small. */
 #include "checkers/explanations/explanations.h"
 
-#include <stdlib.h>
-
 static void free_steps(struct picture_step *steps, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) free(steps[i].text);
     free(steps);
@@ -24,12 +22,6 @@ void picture_free(struct picture *p) {
     for (uint32_t i = 0; i < p->edges_count; i++) free(p->edges[i].text);
     free(p->edges);
     free(p);
-}
-
-/* Takes over the text. */
-static char *text_of(struct buffer *b) {
-    buffer_text(b);
-    return (char *)b->data;
 }
 
 void result_edge(struct check_result *out, uint32_t from, uint32_t to, const char *kind, const char *text) {
@@ -126,29 +118,28 @@ static void explore(struct orders *s) {
 static char *state_text(const struct orders *s, uint32_t state) {
     struct buffer text = {0};
     s->m->print_state(s->m->context, state, &text);
-    return text_of(&text);
+    return buffer_text(&text);
 }
 
-void print_step(const struct step_model *m, const struct history *h, uint32_t op, struct buffer *out) {
-    if (m && m->describe) {
-        m->describe(m->context, h, op, out);
-    } else {
-        print_op(h, op, out);
-    }
+struct phrase show_step(const struct step_model *m, const struct history *h, uint32_t op) {
+    struct buffer text = {0};
+    if (m && m->describe)
+        m->describe(m->context, h, op, &text);
+    else
+        print_op(h, op, &text);
+    return show_buffer(&text);
 }
 
-void print_op_of(const struct step_model *m, const struct history *h, uint32_t op, struct buffer *out) {
-    print_step(m, h, op, out);
-    buffer_printf(out, " by client %u", (unsigned)h->process[op]);
+struct phrase show_op_of(const struct step_model *m, const struct history *h, uint32_t op) {
+    return show("%s by client %u", show_step(m, h, op).text, (unsigned)h->process[op]);
 }
 
 static char *why_left(struct orders *s, const struct path *p, uint32_t i) {
     struct buffer text = {0};
     uint32_t state = p->state[p->count], next = state, before = awaited(s, p->placed, i);
     if (before != NONE) {
-        buffer_printf(&text, "must follow ");
-        print_op_of(s->m, s->h, s->ops[before], &text);
-        buffer_printf(&text, ", which ended before it began");
+        buffer_printf(&text, "must follow %s, which ended before it began",
+                      show_op_of(s->m, s->h, s->ops[before]).text);
     } else if (try_step(s, state, i, &next) != STEP_TAKEN) {
         if (s->m->print_refusal) s->m->print_refusal(s->m->context, state, s->h, s->ops[i], &text);
         if (text.size == 0) buffer_printf(&text, "is not possible in this state");
@@ -159,7 +150,7 @@ static char *why_left(struct orders *s, const struct path *p, uint32_t i) {
         s->m->print_state(s->m->context, next, &text);
         buffer_printf(&text, " does not allow the other operations either");
     }
-    return text_of(&text);
+    return buffer_text(&text);
 }
 
 static void take_path(struct orders *s, const struct path *p, struct picture_order *out) {
@@ -208,10 +199,7 @@ void picture_orders(struct check_result *out, const struct history *h, const str
 
 static void print_line(const struct step_model *m, const struct history *h, const struct picture_step *step,
                        struct buffer *out) {
-    struct buffer op = {0};
-    print_op_of(m, h, step->op, &op);
-    buffer_printf(out, "  %-*s  %s\n", OP_COLUMN, buffer_text(&op), step->text);
-    buffer_free(&op);
+    buffer_printf(out, "  %-*s  %s\n", OP_COLUMN, show_op_of(m, h, step->op).text, step->text);
 }
 
 void picture_print(const struct picture *p, const struct history *h, const struct step_model *m, struct buffer *out) {

@@ -8,14 +8,10 @@
  * at any time. */
 #include "checkers/explanations/explanations.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-const char *buffer_text(struct buffer *b) {
+char *buffer_text(struct buffer *b) {
     buffer_reserve(b, 1);
     b->data[b->size] = 0;
-    return (const char *)b->data;
+    return (char *)b->data;
 }
 
 struct phrase show(const char *format, ...) {
@@ -24,6 +20,12 @@ struct phrase show(const char *format, ...) {
     va_start(args, format);
     vsnprintf(p.text, sizeof p.text, format, args);
     va_end(args);
+    return p;
+}
+
+struct phrase show_buffer(struct buffer *text) {
+    struct phrase p = show("%s", buffer_text(text));
+    buffer_free(text);
     return p;
 }
 
@@ -57,10 +59,6 @@ static struct phrase show_line(const struct history *h, uint32_t id, bool spaces
 
 struct phrase show_text(const struct history *h, uint32_t id) {
     return show_line(h, id, true);
-}
-
-static void print_plain(const char *text, struct buffer *out) {
-    buffer_append(out, text, strlen(text));
 }
 
 struct phrase show_function(const struct history *h, uint32_t op) {
@@ -122,9 +120,7 @@ void print_value(const struct history *h, struct value v, struct buffer *out) {
 struct phrase show_value(const struct history *h, struct value v) {
     struct buffer text = {0};
     print_value(h, v, &text);
-    struct phrase p = show("%s", buffer_text(&text));
-    buffer_free(&text);
-    return p;
+    return show_buffer(&text);
 }
 
 /* Of other functions the result is the argument again, or nothing. */
@@ -135,7 +131,7 @@ static bool shows_result(const struct history *h, uint32_t op) {
 
 void print_op(const struct history *h, uint32_t op, struct buffer *out) {
     struct value argument = h->argument[op];
-    print_plain(show_function(h, op).text, out);
+    buffer_printf(out, "%s", show_function(h, op).text);
     if (h->f[op] == OP_CAS && is_pair(argument)) {
         buffer_printf(out, " %s to %s", show_value(h, h->pool[argument.first]).text,
                       show_value(h, h->pool[argument.first + 1]).text);
@@ -146,83 +142,45 @@ void print_op(const struct history *h, uint32_t op, struct buffer *out) {
     if (h->status[op] == OP_FAIL) buffer_printf(out, " failed");
 }
 
-enum {
-    COLUMN_TIME,
-    COLUMN_TOOK,
-    COLUMN_PROCESS,
-    COLUMN_NODE,
-    COLUMN_F,
-    COLUMN_KEY,
-    COLUMN_ARGUMENT,
-    COLUMN_RESULT,
-    COLUMN_STATUS,
-    COLUMNS
-};
+enum { COLUMN_TOOK = 1, COLUMN_NODE = 3, COLUMNS = 9 };
 static const char *const headings[COLUMNS] = {"time s", "took",     "client", "node",  "f",
                                               "key",    "argument", "result", "status"};
 
-static void print_cell(const struct history *h, uint32_t op, uint32_t column, struct buffer *out) {
+/* Appends the cells of an operation's row, each followed by a NUL. */
+static void print_cells(const struct history *h, uint32_t op, struct buffer *out) {
     uint64_t at = h->invoke_ns[op];
-    switch (column) {
-    case COLUMN_TIME: buffer_printf(out, "%" PRIu64 ".%06" PRIu64, at / NS_PER_S, at % NS_PER_S / NS_PER_US); break;
-    case COLUMN_TOOK:
-        if (h->status[op] != OP_PENDING) print_plain(show_duration(h->complete_ns[op] - at).text, out);
-        break;
-    case COLUMN_PROCESS: buffer_printf(out, "%" PRIu32, h->process[op]); break;
-    case COLUMN_NODE:
-        if (h->node[op] != NODE_NONE) buffer_printf(out, "n%u", h->node[op] + 1u);
-        break;
-    case COLUMN_F: print_plain(show_function(h, op).text, out); break;
-    case COLUMN_KEY:
-        if (h->key[op] != NO_STRING) print_plain(show_text(h, h->key[op]).text, out);
-        break;
-    case COLUMN_ARGUMENT:
-        if (h->argument[op].kind != VALUE_NIL || h->f[op] == OP_WRITE) print_value(h, h->argument[op], out);
-        break;
-    case COLUMN_RESULT:
-        if (h->result[op].kind != VALUE_NIL || (h->status[op] == OP_OK && h->f[op] == OP_READ))
-            print_value(h, h->result[op], out);
-        break;
-    case COLUMN_STATUS:
-        print_plain(h->status[op] == OP_INFO ? "unknown outcome" : history_status_names[h->status[op]], out);
-        if (h->error[op] != NO_STRING) buffer_printf(out, " (%s)", show_text(h, h->error[op]).text);
-        break;
-    default: break;
-    }
-}
-
-static void print_spaces(size_t count, struct buffer *out) {
-    buffer_reserve(out, count + 1);
-    memset(out->data + out->size, ' ', count);
-    out->size += count;
+    uint8_t status = h->status[op];
+    bool has_argument = h->argument[op].kind != VALUE_NIL || h->f[op] == OP_WRITE;
+    bool has_result = h->result[op].kind != VALUE_NIL || is_ok_read(h, op);
+    const char *outcome = status == OP_INFO ? "unknown outcome" : history_status_names[status];
+    buffer_printf(out, "%" PRIu64 ".%06" PRIu64 "%c", at / NS_PER_S, at % NS_PER_S / NS_PER_US, 0);
+    buffer_printf(out, "%s%c", status == OP_PENDING ? "" : show_duration(h->complete_ns[op] - at).text, 0);
+    buffer_printf(out, "%" PRIu32 "%c", h->process[op], 0);
+    buffer_printf(out, "%s%c", h->node[op] == NODE_NONE ? "" : show("n%u", h->node[op] + 1u).text, 0);
+    buffer_printf(out, "%s%c", show_function(h, op).text, 0);
+    buffer_printf(out, "%s%c", h->key[op] == NO_STRING ? "" : show_text(h, h->key[op]).text, 0);
+    buffer_printf(out, "%s%c", has_argument ? show_value(h, h->argument[op]).text : "", 0);
+    buffer_printf(out, "%s%c", has_result ? show_value(h, h->result[op]).text : "", 0);
+    buffer_printf(out, "%s%s%c", outcome,
+                  h->error[op] == NO_STRING ? "" : show(" (%s)", show_text(h, h->error[op]).text).text, 0);
 }
 
 void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out) {
-    size_t cells = ((size_t)count + 1) * COLUMNS, widths[COLUMNS] = {0};
-    size_t *begin = xmalloc((cells + 1) * sizeof *begin);
-    struct buffer text = {0};
-    for (size_t cell = 0; cell < cells; cell++) {
-        size_t row = cell / COLUMNS, column = cell % COLUMNS;
-        begin[cell] = text.size;
-        if (row == 0) {
-            print_plain(headings[column], &text);
-        } else {
-            print_cell(h, ops[row - 1], (uint32_t)column, &text);
-        }
-        if (text.size - begin[cell] > widths[column]) widths[column] = text.size - begin[cell];
+    int widths[COLUMNS] = {0};
+    struct buffer cells = {0};
+    for (size_t column = 0; column < COLUMNS; column++) buffer_printf(&cells, "%s%c", headings[column], 0);
+    for (uint32_t i = 0; i < count; i++) print_cells(h, ops[i], &cells);
+    const char *text = buffer_text(&cells), *end = text + cells.size;
+    size_t column = 0;
+    for (const char *cell = text; cell < end; cell += strlen(cell) + 1, column = (column + 1) % COLUMNS)
+        if ((int)strlen(cell) > widths[column]) widths[column] = (int)strlen(cell);
+    for (const char *cell = text; cell < end; cell += strlen(cell) + 1, column = (column + 1) % COLUMNS) {
+        if (column == COLUMNS - 1)
+            buffer_printf(out, "%s\n", cell);
+        else if (!h->untimed || column > COLUMN_TOOK)
+            buffer_printf(out, column <= COLUMN_NODE ? "%*s  " : "%-*s  ", widths[column], cell);
     }
-    begin[cells] = text.size;
-    for (size_t cell = 0; cell < cells; cell++) {
-        size_t column = cell % COLUMNS, size = begin[cell + 1] - begin[cell], pad = widths[column] - size;
-        bool number = column <= COLUMN_NODE, ends = column == COLUMNS - 1;
-        if (h->untimed && column <= COLUMN_TOOK) continue;
-        print_spaces(number ? pad : 0, out);
-        buffer_append(out, text.data + begin[cell], size);
-        print_spaces(ends ? 0 : number ? 2 : pad + 2, out);
-        if (ends) buffer_append(out, "\n", 1);
-    }
-    buffer_free(&text);
-    free(begin);
+    buffer_free(&cells);
 }
 
 #define LANES_OPS_MAX 24u

@@ -3,18 +3,14 @@
 #include "checkers/explanations/explanations.h"
 #include "checkers/linearizability/internal.h"
 
-#include <stdlib.h>
-
-#include "checkers/anomalies.h"
-
 /* What the last call observed, as a clause: `read by client 7 returned 4`. */
-static void print_observation(const struct history *h, uint32_t op, struct buffer *out) {
+static struct phrase show_observation(const struct history *h, uint32_t op) {
     struct value argument = h->argument[op];
     bool cas = h->f[op] == OP_CAS;
     bool swapped = cas && h->status[op] == OP_OK;
     const char *verb = swapped ? "succeeded on" : cas ? "failed because it saw" : "returned";
-    buffer_printf(out, "%s by client %u %s %s", history_function_name(h, h->f[op]), (unsigned)h->process[op], verb,
-                  show_value(h, swapped ? h->pool[argument.first] : h->result[op]).text);
+    return show("%s by client %u %s %s", history_function_name(h, h->f[op]), (unsigned)h->process[op], verb,
+                show_value(h, swapped ? h->pool[argument.first] : h->result[op]).text);
 }
 
 static bool sets_value(const struct call *c, uint32_t value) {
@@ -67,7 +63,7 @@ static bool explain_unwritten(const struct partition *whole, const struct call *
     const struct history *h = whole->h;
     if (first_set(whole, last->guard) <= last->returned) return false;
     uint32_t setter = missed_setter(whole, last);
-    print_observation(h, last->op, out);
+    buffer_printf(out, "%s", show_observation(h, last->op).text);
     if (setter == NONE) {
         buffer_printf(out, ", which nobody had written");
     } else if (h->status[setter] == OP_FAIL) {
@@ -78,6 +74,10 @@ static bool explain_unwritten(const struct partition *whole, const struct call *
                       show_gap(h, last->op, setter).text);
     }
     return true;
+}
+
+static uint32_t value_after(const struct call *c) {
+    return c->effect == EFFECT_SET ? c->value : c->guard;
 }
 
 #define LOOKS_MAX 64u /* each takes linear time */
@@ -91,26 +91,19 @@ static bool explain_stale(const struct partition *whole, const struct partition 
     for (uint32_t i = from; i < least->returns_count; i++) {
         const struct call *c = &least->calls[least->returns[i]];
         if (c->returned > last->invoked) break;
-        uint32_t value = c->effect == EFFECT_SET ? c->value : c->guard;
+        uint32_t value = value_after(c);
         uint32_t since = c->effect == EFFECT_SET ? c->invoked : first_set(whole, value);
         if (value == GUARD_ANY || value == last->guard || value == whole->initial || since == NONE) continue;
         if (set_only_before(whole, last->guard, since, last->returned)) newest = c;
     }
     if (!newest) return false;
     bool set = newest->effect == EFFECT_SET;
-    print_observation(h, last->op, out);
-    buffer_printf(out, ", but ");
-    values_print(whole->values, h, set ? newest->value : newest->guard, out);
-    buffer_printf(
-        out, set ? " had been written by client %u and acknowledged " : ", which is newer, had been read by client %u ",
-        (unsigned)h->process[newest->op]);
-    buffer_printf(out, "%s before the %s began", show_gap(h, newest->op, last->op).text,
+    buffer_printf(out, "%s, but %s%s by client %u %s%s before the %s began", show_observation(h, last->op).text,
+                  show_value_id(whole->values, h, value_after(newest)).text,
+                  set ? " had been written" : ", which is newer, had been read", (unsigned)h->process[newest->op],
+                  set ? "and acknowledged " : "", show_gap(h, newest->op, last->op).text,
                   history_function_name(h, h->f[last->op]));
     return true;
-}
-
-static uint32_t value_after(const struct call *c) {
-    return c->effect == EFFECT_SET ? c->value : c->guard;
 }
 
 /* The call that returned first, or was invoked last, among those that saw or set the value. */
@@ -138,21 +131,12 @@ static bool explain_crossed(const struct partition *whole, const struct partitio
         if (value == GUARD_ANY || value == last->guard) continue;
         const struct call *between = call_on(least, value, false), *seen = call_on(least, value, true);
         if (before->returned >= between->invoked || seen->returned >= last->invoked) continue;
-        print_observation(h, last->op, out);
-        buffer_printf(out, ", but ");
-        values_print(whole->values, h, value, out);
-        buffer_printf(out, " had come after that: ");
-        print_op_of(NULL, h, before->op, out);
-        buffer_printf(out, " ended before ");
-        print_op_of(NULL, h, between->op, out);
-        buffer_printf(out, " began, and ");
-        if (seen == between) {
-            buffer_printf(out, "that");
-        } else {
-            print_op_of(NULL, h, seen->op, out);
-        }
-        buffer_printf(out, " ended %s before the %s began", show_gap(h, seen->op, last->op).text,
-                      history_function_name(h, h->f[last->op]));
+        buffer_printf(out,
+                      "%s, but %s had come after that: %s ended before %s began, and %s ended %s before the %s began",
+                      show_observation(h, last->op).text, show_value_id(whole->values, h, value).text,
+                      show_op_of(NULL, h, before->op).text, show_op_of(NULL, h, between->op).text,
+                      seen == between ? "that" : show_op_of(NULL, h, seen->op).text,
+                      show_gap(h, seen->op, last->op).text, history_function_name(h, h->f[last->op]));
         return true;
     }
     return false;
@@ -168,14 +152,11 @@ static void print_could_be(const struct counterexample *ce, struct buffer *out) 
 
 static void explain_otherwise(const struct counterexample *ce, const struct call *last, struct buffer *out) {
     const struct history *h = ce->least.h;
-    if (last->guard == GUARD_ANY) {
-        print_op_of(NULL, h, last->op, out);
-        buffer_printf(out, " was acknowledged, but");
-    } else {
-        print_observation(h, last->op, out);
-        buffer_printf(out, ", but");
-    }
-    buffer_printf(out, " no order of %u operations allows it", ce->least.count);
+    if (last->guard == GUARD_ANY)
+        buffer_printf(out, "%s was acknowledged", show_op_of(NULL, h, last->op).text);
+    else
+        buffer_printf(out, "%s", show_observation(h, last->op).text);
+    buffer_printf(out, ", but no order of %u operations allows it", ce->least.count);
     if (!ce->could_be_known) return;
     buffer_printf(out, "; valid values: ");
     print_could_be(ce, out);
@@ -183,26 +164,22 @@ static void explain_otherwise(const struct counterexample *ce, const struct call
 
 #define ROWS_MAX 50u
 
-struct extent counterexample_extent(const struct counterexample *ce, const struct partition *whole) {
-    struct extent x = {.calls = whole->count, .returns = whole->returns_count};
-    while (whole->calls[whole->returns[x.position]].op != ce->stuck) x.position++;
-    return x;
-}
-
 /* for_all: the other operations cannot make it right. Otherwise one of them may have written the same value again. */
-static void print_evidence(const struct counterexample *ce, const struct extent *whole, const struct model *m,
+static void print_evidence(const struct counterexample *ce, const struct partition *whole, const struct model *m,
                            bool for_all, const struct check_result *out, struct buffer *text) {
     const struct history *h = ce->least.h;
     const struct call *last = &ce->least.calls[ce->last];
     struct phrase object = ce->least.key == NO_STRING ? show("The history") : show_key(h, ce->least.key);
     buffer_printf(text, "%s is not linearizable as a %s.\n\n", object.text, m->name);
-    if (whole->position) {
+    uint32_t position = 0;
+    while (whole->calls[whole->returns[position]].op != ce->stuck) position++;
+    if (position) {
         buffer_printf(text,
                       "Of its %u completed operations, %s the first %u to end are linearizable. The next one is not:\n",
-                      whole->returns, ce->prefix_exact ? "exactly" : "perhaps", whole->position);
+                      whole->returns_count, ce->prefix_exact ? "exactly" : "perhaps", position);
     } else {
         buffer_printf(text, "Of its %u completed operations, even the first to end is not linearizable:\n",
-                      whole->returns);
+                      whole->returns_count);
     }
     check_print_ops(h, &ce->stuck, 1, text);
     if (ce->could_be_known && last->op == ce->stuck) {
@@ -210,7 +187,7 @@ static void print_evidence(const struct counterexample *ce, const struct extent 
         print_could_be(ce, text);
         buffer_printf(text, "\n");
     }
-    uint32_t others = whole->calls - ce->least.count;
+    uint32_t others = whole->count - ce->least.count;
     if (ce->least.count == 1) {
         buffer_printf(text, "\nIt is impossible, whatever the other %u operations did:\n", others);
     } else if (for_all) {
@@ -252,8 +229,8 @@ static void name_anomaly(const struct partition *p, const struct call *last, boo
     result_anomaly(out, "%s %s %s", article_for(function), function, did);
 }
 
-void counterexample_explain(const struct counterexample *ce, const struct partition *p, const struct extent *whole,
-                            const struct model *m, struct check_result *out) {
+void counterexample_explain(const struct counterexample *ce, const struct partition *p, const struct model *m,
+                            struct check_result *out) {
     const struct partition *least = &ce->least;
     const struct call *last = &least->calls[ce->last];
     struct buffer line = {0}, text = {0};
@@ -266,7 +243,7 @@ void counterexample_explain(const struct counterexample *ce, const struct partit
     if (!named) explain_otherwise(ce, last, &line);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&line));
     name_anomaly(p, last, named, out);
-    print_evidence(ce, whole, m, for_all, out, &text);
+    print_evidence(ce, p, m, for_all, out, &text);
     result_explain(out, &text);
     buffer_free(&line);
 }

@@ -1,7 +1,6 @@
 /* The proof of a valid verdict: operations in an order that the model allows. Most checks decide without one, so it is
  * looked for afterwards, object by object, by the search over steps (steps.c), and the orders are merged (Herlihy and
  * Wing, theorem 1): each operation takes effect right behind the latest invocation among those that stand before it. */
-#include <stdlib.h>
 
 #include "checkers/key_check.h"
 #include "checkers/linearizability/search_internal.h"
@@ -44,21 +43,15 @@ void found_order_merge(struct found_order *f, const struct history *h) {
     free(all);
 }
 
-/* The checks whose objects have another name than they. */
-static const char *object_of(const struct checker *c) {
-    return strcmp(c->name, "append") == 0 ? "list" : c->name;
-}
-
 /* By the object that explains counterexamples of the check; false: it has none. */
 static bool judge_steps(const struct checker *c, const struct history *h, const struct check_options *o,
                         struct check_result *out) {
     struct model model = {0};
-    struct history answered = *h; /* an acquire that returned false took no lock */
-    answered.status = xmalloc_large((size_t)h->count + 1);
-    if (h->count) memcpy(answered.status, h->status, h->count);
+    struct history answered = with_own_statuses(h); /* an acquire that returned false took no lock */
     answers_to_statuses(h, answered.status, false);
     if (c->takes_initial) model = model_with_initial(c->name, o->initial);
-    struct object *object = object_make(object_of(c), c->takes_initial ? &model : NULL, &answered);
+    struct object *object =
+        object_make(strcmp(c->name, "append") == 0 ? "list" : c->name, c->takes_initial ? &model : NULL, &answered);
     if (object) check_steps(&answered, object_steps(object), o, out);
     bool judged = object;
     object_free(object);

@@ -1,8 +1,7 @@
-/* How the linearizability check decides a history: register_scan.c decides ordinary registers straight from the
- * columns. Otherwise partition.c groups the operations by key, order.c orders their events, and model.c translates each
- * into a `call`. linearizable.c gives each partition to a list of deciders; register.c is linear, and search.c comes
- * last. If the history is invalid, narrow_violation.c narrows it down to a few calls, explanations/minimal.c leaves out
- * what is not needed, and explain_violation.c describes the rest. */
+/* How the linearizability check decides a history: partition.c groups the operations by key, order.c orders their
+ * events, and model.c translates each into a `call`. linearizable.c gives each partition to a list of deciders;
+ * register.c is linear, and search.c comes last. If the history is invalid, narrow_violation.c narrows it down to a few
+ * calls, explanations/minimal.c leaves out what is not needed, and explain_violation.c describes the rest. */
 #pragma once
 
 #include "checkers/internal.h"
@@ -32,7 +31,6 @@ struct model {
 /* Returns false if the model does not know the operation; *why then says what is wrong with it. */
 bool model_encode(const struct model *m, const struct history *h, uint32_t op, struct values *values, struct call *c,
                   const char **why);
-uint32_t model_initial(const struct model *m, const struct history *h, struct values *values);
 /* Returns the state after the call's effect, or NONE for a type error. May intern a new value. */
 uint32_t call_apply(const struct call *c, struct values *values, uint32_t state);
 /* Returns a copy of the named model with this initial value. NIL keeps the model's default. */
@@ -52,12 +50,6 @@ struct partition {
     bool sets_only;          /* every change has EFFECT_SET */
     bool grows;              /* the state never comes back to a value that it left, and every order is possible */
     bool appends;            /* every change has EFFECT_AT_END */
-};
-
-/* The size of the partition that a counterexample comes from. */
-struct extent {
-    uint32_t calls, returns;
-    uint32_t position; /* returns before that of the call that cannot be placed */
 };
 
 /* The most memory that partition_make needs. */
@@ -95,21 +87,6 @@ enum decision register_sources_decide(struct search *search, struct partition *p
 enum decision lists_decide(struct search *s, struct partition *p, struct budget *b);
 /* The general case: Wing and Gong (1993), Lowe (2017). UNDECIDED means that the budget is spent. */
 enum decision search_decide(struct search *s, struct partition *p, struct budget *b);
-uint32_t search_progress(const struct search *s); /* how many returns the last search could order */
-
-/* Like register_decide for all keys at once, but straight from the history, in a fifth of the memory and time. Returns
- * UNDECIDED for functions other than read and write, for values that are not unique integers, and for findings that
- * depend on simultaneous events. */
-struct scan_finding {
-    uint32_t keys; /* the number of keys in the history */
-    /* If invalid: the key, and its operations on the offending values, which alone are not linearizable. */
-    uint32_t key;
-    struct extent whole;
-    uint32_t *ops; /* owned */
-    uint32_t ops_count;
-};
-enum decision register_scan(const struct model *m, const struct history *h, struct budget *b,
-                            struct scan_finding *found);
 
 /* Asks each decider in turn. */
 enum decision partition_decide(struct search *s, struct partition *p, struct budget *b);
@@ -131,7 +108,6 @@ void counterexample_name(const struct counterexample *ce, const struct partition
 void counterexample_describe(struct counterexample *ce, struct search *s, const struct partition *p,
                              const struct history *shown, const struct check_result *out, struct budget *b);
 void counterexample_free(struct counterexample *ce);
-struct extent counterexample_extent(const struct counterexample *ce, const struct partition *whole);
-/* Fills detail and explanation of an invalid result. The partition has all calls on the values in `least`. */
-void counterexample_explain(const struct counterexample *ce, const struct partition *p, const struct extent *whole,
-                            const struct model *m, struct check_result *out);
+/* Fills detail and explanation of an invalid result. */
+void counterexample_explain(const struct counterexample *ce, const struct partition *p, const struct model *m,
+                            struct check_result *out);

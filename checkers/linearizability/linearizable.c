@@ -2,8 +2,6 @@
  * its share of the budget is put off until the others are done, so that one hard key hides no violation on another. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
 #include "base/clock.h"
 
 /* A decider says valid or invalid where it is sure and leaves the rest to the next. It must respect the budget. */
@@ -53,8 +51,7 @@ static void describe(void *context, const struct history *shown, struct budget *
     struct linearizability *l = context;
     struct counterexample *ce = &l->counterexample;
     counterexample_describe(ce, l->search, &l->partition, shown, l->out, b);
-    struct extent whole = l->found.ops ? l->found.whole : counterexample_extent(ce, &l->partition);
-    counterexample_explain(ce, &l->partition, &whole, l->model, l->out);
+    counterexample_explain(ce, &l->partition, l->model, l->out);
 }
 
 /* Explaining may take a while, but a verdict must not wait for it longer than the whole check may. */
@@ -72,15 +69,15 @@ static void explain(struct linearizability *l) {
 }
 
 /* UNDECIDED also where the model does not know an operation; that is noted apart. */
-static enum decision decide_ops(struct linearizability *l, uint32_t key, const uint32_t *ops, uint32_t count,
-                                struct budget *b) {
-    uint32_t bad_op;
+static enum decision decide_group(struct linearizability *l, uint32_t g, struct budget *b) {
+    const uint32_t *ops = l->groups.ops + l->groups.first[g];
+    uint32_t count = l->groups.first[g + 1] - l->groups.first[g], bad_op;
     const char *why;
     l->partition.count = l->partition.returns_count = 0;
     values_clear(&l->values);
     if (!budget_claim(b, count * PARTITION_BYTES_PER_OP)) return UNDECIDED;
     enum decision decision = UNDECIDED;
-    if (partition_make(&l->partition, l->model, l->h, key, ops, count, b, &bad_op, &why)) {
+    if (partition_make(&l->partition, l->model, l->h, l->groups.key[g], ops, count, b, &bad_op, &why)) {
         decision = partition_decide(l->search, &l->partition, b);
     } else if (why && (l->bad_op == NONE || bad_op < l->bad_op)) {
         l->bad_op = bad_op;
@@ -88,17 +85,6 @@ static enum decision decide_ops(struct linearizability *l, uint32_t key, const u
     }
     budget_release(b, count * PARTITION_BYTES_PER_OP);
     return decision;
-}
-
-static enum decision decide_group(struct linearizability *l, uint32_t g, struct budget *b) {
-    uint32_t begin = l->groups.first[g], count = l->groups.first[g + 1] - begin;
-    return decide_ops(l, l->groups.key[g], l->groups.ops + begin, count, b);
-}
-
-static void report_valid(struct linearizability *l, uint32_t keys) {
-    uint32_t count = l->h->count;
-    result_judged_returns(l->out, l->h);
-    result_set(l->out, VERDICT_VALID, "%u operation%s on %u key%s", count, plural(count), keys, plural(keys));
 }
 
 /* Decides the given groups, each within limit_ns (or, if zero, within an equal share of what is left). Those that would
@@ -118,29 +104,11 @@ static uint32_t decide_groups(struct linearizability *l, uint32_t *list, uint32_
             list[again++] = list[i];
         } else {
             uint32_t returns = tried ? l->partition.returns_count : 0;
-            struct undecided u = {1, list[i], returns, returns ? search_progress(l->search) : 0, share.state};
+            struct undecided u = {1, list[i], returns, returns ? l->search->first_max : 0, share.state};
             if (l->undecided.count++ == 0) l->undecided = u;
         }
     }
     return again;
-}
-
-#define SCAN_OPS_MIN 4096u /* below, there is nothing to save */
-
-/* True if the scan told. */
-static bool decide_by_scan(struct linearizability *l) {
-    if (l->h->count < SCAN_OPS_MIN) return false;
-    struct scan_finding *f = &l->found;
-    enum decision decision = register_scan(l->model, l->h, &l->budget, f);
-    if (decision == DECIDED_INVALID) {
-        decision = decide_ops(l, f->key, f->ops, f->ops_count, &l->budget);
-        if (decision == DECIDED_INVALID) explain(l);
-    } else if (decision == DECIDED_VALID) {
-        report_valid(l, f->keys);
-    }
-    free(f->ops);
-    f->ops = NULL;
-    return decision != UNDECIDED;
 }
 
 #define SHARES_OF_FIRST_ROUND 16
@@ -172,13 +140,16 @@ void report_undecided(struct linearizability *l, const char *which, const char *
 }
 
 static void conclude(struct linearizability *l) {
-    if (l->undecided.count)
+    uint32_t count = l->h->count, keys = l->groups.count;
+    if (l->undecided.count) {
         report_undecided(l, show_key(l->h, l->groups.key[l->undecided.which]).text, "keys");
-    else if (l->bad_op != NONE)
+    } else if (l->bad_op != NONE) {
         result_blame(l->out, l->bad_op, "bad history for the model \"%s\": operation %u, a %s, %s", l->model->name,
                      l->bad_op, show_function(l->h, l->bad_op).text, l->bad_why);
-    else
-        report_valid(l, l->groups.count);
+    } else {
+        result_judged_returns(l->out, l->h);
+        result_set(l->out, VERDICT_VALID, "%u operation%s on %u key%s", count, plural(count), keys, plural(keys));
+    }
 }
 
 void linearizability_start(struct linearizability *l, const struct history *h, const struct check_options *o,
@@ -205,7 +176,7 @@ void check_linearizable(const struct history *h, const struct model *m, const st
     if (!history_trusted(h, out)) return;
     linearizability_start(&l, h, o, out);
     l.model = m;
-    if (!decide_by_scan(&l) && decide_all(&l, h)) conclude(&l);
+    if (decide_all(&l, h)) conclude(&l);
     linearizability_free(&l);
     if (out->verdict == VERDICT_VALID) result_review_refusals(h, o, out);
 }
@@ -220,13 +191,7 @@ struct model model_with_initial(const char *name, struct value initial) {
 
 void check_model(const char *name, const struct history *h, const struct check_options *o, struct check_result *out) {
     struct model m = model_with_initial(name, o ? o->initial : VALUE_OF_NIL);
-    struct buffer text = {0};
-    if (m.never_nil) {
-        buffer_printf(&text, "%s that holds ", name);
-        history_value_print(h, o->initial, &text);
-        buffer_printf(&text, " at first");
-        m.name = buffer_text(&text);
-    }
+    struct phrase with_initial = show("%s that holds %s at first", name, show_value(h, m.nil).text);
+    if (m.never_nil) m.name = with_initial.text;
     check_linearizable(h, &m, o, out);
-    buffer_free(&text);
 }

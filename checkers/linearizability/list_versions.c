@@ -8,8 +8,6 @@
  * register, and if each list is made in one way, register.c decides it in linear time. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
 /* Both are a list without elements. */
 static bool is_bare(uint32_t value) {
     return value == VALUE_ID_NIL || value == VALUE_ID_EMPTY;
@@ -30,8 +28,6 @@ struct versions {
     uint32_t *writes;        /* by value: calls that set just this list */
     uint32_t *seldom;        /* by value: not zero if it was there once at most, in one piece of time */
 };
-#define WORDS_PER_CALL 2u
-#define WORDS_PER_VALUE 5u
 
 static void later(uint32_t *time, uint32_t other) {
     if (other > *time) *time = other;
@@ -166,22 +162,17 @@ static enum decision decide_versions(struct search *s, const struct versions *v,
 
 enum decision lists_decide(struct search *s, struct partition *p, struct budget *b) {
     if (p->sets_only || p->returns_count == 0) return UNDECIDED;
-    size_t calls = p->count, values = p->values->count;
-    size_t words = WORDS_PER_CALL * calls + WORDS_PER_VALUE * values;
-    uint64_t bytes = words * sizeof(uint32_t) + calls * COPY_BYTES_PER_CALL;
-    if (!budget_claim(b, bytes)) return UNDECIDED;
-    uint32_t *memory = xmalloc_large(words * sizeof *memory);
-    struct versions v = {.p = p, .next_appender = memory};
-    v.version = v.next_appender + calls;
-    v.appender = v.version + calls;
-    v.by = v.appender + values;
-    v.since = v.by + values;
-    v.writes = v.since + values;
-    v.seldom = v.writes + values;
-    memset(memory, 0xff, (size_t)(v.by - memory) * sizeof *memory);
-    memset(v.by, 0, (size_t)(memory + words - v.by) * sizeof *memory);
-    enum decision decision = collect(&v) && name_all(&v, b) ? decide_versions(s, &v, b) : UNDECIDED;
-    free(memory);
-    budget_release(b, bytes);
+    struct memory m = {.budget = b};
+    struct versions v = {.p = p,
+                         .next_appender = memory_nones(&m, p->count, sizeof *v.next_appender),
+                         .version = memory_nones(&m, p->count, sizeof *v.version),
+                         .appender = memory_nones(&m, p->values->count, sizeof *v.appender),
+                         .by = memory_zeros(&m, p->values->count, sizeof *v.by),
+                         .since = memory_zeros(&m, p->values->count, sizeof *v.since),
+                         .writes = memory_zeros(&m, p->values->count, sizeof *v.writes),
+                         .seldom = memory_zeros(&m, p->values->count, sizeof *v.seldom)};
+    bool fits = memory_claim(&m, p->count * COPY_BYTES_PER_CALL) && b->state == BUDGET_LEFT;
+    enum decision decision = fits && collect(&v) && name_all(&v, b) ? decide_versions(s, &v, b) : UNDECIDED;
+    memory_free(&m);
     return decision;
 }

@@ -4,8 +4,6 @@
  * appends are not looked at, because importers of other formats find the argument repeated there. */
 #include "checkers/linearizability/internal.h"
 
-#include <stdlib.h>
-
 #define KNOWS(f) (UINT32_C(1) << (f))
 
 static const struct model models[] = {
@@ -35,10 +33,6 @@ const struct model *const *models_all(size_t *count) {
 
 const char *model_name(const struct model *m) {
     return m->name;
-}
-
-uint32_t model_initial(const struct model *m, const struct history *h, struct values *values) {
-    return values_intern(values, h, m->nil);
 }
 
 static bool encode_cas(const struct history *h, struct value argument, struct values *values, struct call *c) {

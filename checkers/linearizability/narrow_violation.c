@@ -12,8 +12,6 @@
  * Mostly the last few calls and what they observed are enough. Of these, calls go one by one. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
 #define TRIAL_SHARE 4 /* no single trial takes more than this part of the time left */
 #define COULD_BE_CALLS_MAX 64
 
@@ -60,7 +58,7 @@ static bool is_exact(const struct search *s, const struct partition *p) {
 static void find_prefix(struct counterexample *ce, struct search *s, const struct partition *p,
                         struct partition *scratch, struct budget *b) {
     struct prefixes x = {.valid = 0, .invalid = p->returns_count};
-    uint32_t guess = search_progress(s) + 1;
+    uint32_t guess = s->first_max + 1;
     ce->prefix_exact = true;
     if (is_exact(s, p)) {
         partition_prefix(p, guess, &ce->least);

@@ -3,10 +3,6 @@
 #include "checkers/explanations/explanations.h"
 #include "checkers/linearizability/internal.h"
 
-#include <stdlib.h>
-
-struct rule; /* what an object does with an operation */
-
 struct object {
     const struct history *h;
     const struct rule *rule;
@@ -16,44 +12,43 @@ struct object {
     struct step_model steps;
 };
 
-static bool saw_a_value(const struct history *h, uint32_t op) {
-    return h->status[op] == OP_FAIL;
-}
-
 static bool call_of(struct object *o, uint32_t op, struct call *c) {
     const char *why;
     *c = (struct call){.op = op};
     if (!model_encode(o->model, o->h, op, &o->values, c, &why)) return false;
-    bool known = o->h->status[op] == OP_OK || saw_a_value(o->h, op);
-    if (saw_a_value(o->h, op)) {
+    if (o->h->status[op] == OP_FAIL) { /* a cas that saw another value */
         c->guard = values_intern(&o->values, o->h, o->h->result[op]);
         c->effect = EFFECT_NONE;
-    } else if (!known && o->h->f[op] == OP_READ) {
+    } else if (o->h->status[op] != OP_OK && o->h->f[op] == OP_READ) {
         c->guard = GUARD_ANY;
     }
     return true;
 }
 
-static enum step_answer model_step(struct object *o, uint32_t state, uint32_t op, uint32_t *next) {
+static enum step_answer model_step(void *context, uint32_t state, const struct history *h, uint32_t op, uint32_t *next,
+                                   struct error *e) {
+    struct object *o = context;
     struct call c;
     if (!call_of(o, op, &c) || (c.guard != GUARD_ANY && c.guard != state)) return STEP_REFUSED;
     *next = call_apply(&c, &o->values, state);
     return *next == NONE ? STEP_REFUSED : STEP_TAKEN;
 }
 
-static void model_refusal(struct object *o, uint32_t state, uint32_t op, struct buffer *out) {
+static void model_refusal(void *context, uint32_t state, const struct history *h, uint32_t op, struct buffer *out) {
+    struct object *o = context;
     struct call c;
     if (!call_of(o, op, &c)) return;
-    bool cas = operation_compares(o->h->f[op]);
-    if (c.guard == GUARD_ANY) {
-        buffer_printf(out, "cannot be done to ");
-        values_print(&o->values, o->h, state, out);
-        return;
-    }
-    buffer_printf(out, cas && c.effect != EFFECT_NONE ? "would find " : cas ? "would see " : "would return ");
+    const char *verb = !operation_compares(h->f[op]) ? "return" : c.effect == EFFECT_NONE ? "see" : "find";
+    struct phrase held = show_value_id(&o->values, h, state);
+    if (c.guard == GUARD_ANY)
+        buffer_printf(out, "cannot be done to %s", held.text);
+    else
+        buffer_printf(out, "would %s %s, not %s", verb, held.text, show_value_id(&o->values, h, c.guard).text);
+}
+
+static void model_print(void *context, uint32_t state, struct buffer *out) {
+    const struct object *o = context;
     values_print(&o->values, o->h, state, out);
-    buffer_printf(out, ", not ");
-    values_print(&o->values, o->h, c.guard, out);
 }
 
 struct content { /* a state, to be read and changed */
@@ -68,10 +63,6 @@ struct rule {
     enum order_of order;
     bool again; /* what was delivered may be delivered again: the first value counts the deliveries */
 };
-
-static bool is_function(const struct object *o, uint32_t op, const char *name) {
-    return strcmp(history_function_name(o->h, o->h->f[op]), name) == 0;
-}
 
 static void insert(struct content *c, uint32_t at, struct value v) {
     memmove(c->values + at + 1, c->values + at, (c->count - at) * sizeof v);
@@ -97,10 +88,7 @@ static uint32_t find(const struct history *h, const struct content *c, struct va
 }
 
 static bool refuse(const struct object *o, struct buffer *out, const char *what, struct value v, const char *more) {
-    if (!out) return false;
-    buffer_printf(out, "%s", what);
-    if (v.kind != VALUE_NIL) print_value(o->h, v, out);
-    buffer_printf(out, "%s", more);
+    if (out) buffer_printf(out, "%s%s%s", what, v.kind == VALUE_NIL ? "" : show_value(o->h, v).text, more);
     return false;
 }
 
@@ -120,7 +108,7 @@ static bool take(const struct object *o, struct content *c, struct value v, uint
 
 static bool apply_holder(const struct object *o, uint32_t op, struct content *c, struct buffer *out) {
     const struct history *h = o->h;
-    if (is_function(o, op, o->rule->put)) {
+    if (has_name(o->h, op, o->rule->put)) {
         if (o->rule->order == ORDER_ANY || o->rule->order == ORDER_LEAST) {
             insert_sorted(h, c, h->argument[op]);
         } else {
@@ -141,7 +129,7 @@ static bool apply_holder(const struct object *o, uint32_t op, struct content *c,
 static bool apply_set(const struct object *o, uint32_t op, struct content *c, struct buffer *out) {
     const struct history *h = o->h;
     struct value v = h->result[op];
-    if (is_function(o, op, "add")) {
+    if (has_name(o->h, op, "add")) {
         if (find(h, c, h->argument[op], 0, c->count) == NONE) insert_sorted(h, c, h->argument[op]);
         return true;
     }
@@ -161,7 +149,7 @@ static bool apply_set(const struct object *o, uint32_t op, struct content *c, st
 }
 
 static bool apply_mutex(const struct object *o, uint32_t op, struct content *c, struct buffer *out) {
-    bool acquire = is_function(o, op, "acquire");
+    bool acquire = has_name(o->h, op, "acquire");
     if (acquire == (c->count > 0))
         return refuse(o, out, acquire ? "would have to wait, because the lock is held" : "the lock is not held",
                       VALUE_OF_NIL, "");
@@ -176,7 +164,7 @@ static bool apply_mutex(const struct object *o, uint32_t op, struct content *c, 
 static bool apply_fenced(const struct object *o, uint32_t op, struct content *c, struct buffer *out) {
     struct value token = o->h->result[op];
     int64_t number;
-    if (!is_function(o, op, "acquire") || o->h->status[op] != OP_OK || !history_integer(o->h, token, &number))
+    if (!has_name(o->h, op, "acquire") || o->h->status[op] != OP_OK || !history_integer(o->h, token, &number))
         return true;
     token = VALUE_OF_INT(number);
     if (c->count && c->values[0].integer >= token.integer)
@@ -210,15 +198,25 @@ static uint32_t state_of(struct object *o, const struct content *c) {
     return history_intern_bytes(o->states, bytes_of(c->values, c->count * sizeof *c->values));
 }
 
-static enum step_answer rule_step(struct object *o, uint32_t state, uint32_t op, uint32_t *next, struct buffer *out) {
+static enum step_answer rule_step(void *context, uint32_t state, const struct history *h, uint32_t op, uint32_t *next,
+                                  struct error *e) {
+    struct object *o = context;
     struct content c = content_of(o, state);
-    bool taken = o->rule->apply(o, op, &c, out);
+    bool taken = o->rule->apply(o, op, &c, NULL);
     if (taken) *next = state_of(o, &c);
     free(c.values);
     return taken ? STEP_TAKEN : STEP_REFUSED;
 }
 
-static void rule_print(const struct object *o, uint32_t state, struct buffer *out) {
+static void rule_refusal(void *context, uint32_t state, const struct history *h, uint32_t op, struct buffer *out) {
+    const struct object *o = context;
+    struct content c = content_of(o, state);
+    o->rule->apply(o, op, &c, out);
+    free(c.values);
+}
+
+static void rule_print(void *context, uint32_t state, struct buffer *out) {
+    const struct object *o = context;
     struct content c = content_of(o, state);
     if (o->rule->apply == apply_mutex) {
         buffer_printf(out, c.count ? "held" : "free");
@@ -235,46 +233,9 @@ static void rule_print(const struct object *o, uint32_t state, struct buffer *ou
     free(c.values);
 }
 
-static int object_initial(void *context, uint64_t deadline_ns, uint64_t memory_bytes_max, uint32_t *state,
-                          struct error *e) {
-    struct object *o = context;
-    if (o->model) {
-        *state = model_initial(o->model, o->h, &o->values);
-    } else {
-        struct value delivered = VALUE_OF_INT(0);
-        *state = state_of(o, &(struct content){&delivered, o->rule->again});
-    }
-    return 0;
-}
-
-static enum step_answer object_step(void *context, uint32_t state, const struct history *h, uint32_t op, uint32_t *next,
-                                    struct error *e) {
-    struct object *o = context;
-    return o->model ? model_step(o, state, op, next) : rule_step(o, state, op, next, NULL);
-}
-
-static void object_refusal(void *context, uint32_t state, const struct history *h, uint32_t op, struct buffer *out) {
-    struct object *o = context;
-    uint32_t next;
-    if (o->model) {
-        model_refusal(o, state, op, out);
-    } else {
-        rule_step(o, state, op, &next, out);
-    }
-}
-
-static void object_print(void *context, uint32_t state, struct buffer *out) {
-    struct object *o = context;
-    if (o->model) {
-        values_print(&o->values, o->h, state, out);
-    } else {
-        rule_print(o, state, out);
-    }
-}
-
 static uint64_t object_bytes(void *context) {
     const struct object *o = context;
-    return values_bytes(&o->values) + (o->states ? o->states->strings.arena.held_bytes : 0);
+    return values_bytes(&o->values) + strings_bytes(o->states);
 }
 
 struct object *object_make(const char *name, const struct model *model, const struct history *h) {
@@ -284,19 +245,16 @@ struct object *object_make(const char *name, const struct model *model, const st
         if (strcmp(rules[i].name, name) == 0) rule = &rules[i];
     if (!model && !rule) return NULL;
     struct object *o = xcalloc(1, sizeof *o);
-    *o = (struct object){.h = h, .rule = rule, .model = model};
+    *o = (struct object){.h = h, .rule = rule, .model = model, .states = history_new()};
     o->steps = (struct step_model){.name = name,
                                    .context = o,
-                                   .initial = object_initial,
-                                   .step = object_step,
-                                   .print_state = object_print,
-                                   .print_refusal = object_refusal,
+                                   .step = model ? model_step : rule_step,
+                                   .print_state = model ? model_print : rule_print,
+                                   .print_refusal = model ? model_refusal : rule_refusal,
                                    .memory_bytes = object_bytes};
-    if (model) {
-        values_clear(&o->values);
-    } else {
-        o->states = history_new();
-    }
+    values_clear(&o->values);
+    o->steps.initial_state = model ? values_intern(&o->values, h, model->nil)
+                                   : state_of(o, &(struct content){&VALUE_OF_INT(0), rule->again});
     return o;
 }
 

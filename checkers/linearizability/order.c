@@ -2,26 +2,21 @@
  * distribution, and the two are merged. */
 #include "checkers/internal.h"
 
-#include <stdlib.h>
-
 struct events { /* of the operations of a key, which are known by their index among them */
     const struct history *h;
     const uint32_t *ops;
     uint32_t count;
 };
 
-static inline uint32_t op_at(const struct events *x, uint32_t index) {
-    return x->ops[index];
-}
-
 static inline uint64_t begin_ns(const struct events *x, uint32_t index) {
-    return x->h->invoke_ns[op_at(x, index)];
+    return x->h->invoke_ns[x->ops[index]];
 }
 
 static inline uint64_t end_ns(const struct events *x, uint32_t index) {
-    return x->h->complete_ns[op_at(x, index)];
+    return x->h->complete_ns[x->ops[index]];
 }
 
+#define ORDER_SCRATCH_WORDS(count) (2 * (size_t)(count) + 1)
 #define INSERTION_MAX 32u /* endings of one bucket that are left to the insertion sort */
 #define SMALL_MAX 128u    /* endings in all for which buckets do not pay */
 
@@ -111,7 +106,7 @@ static uint32_t order_returns(const struct history *h, const uint32_t *ops, uint
         __builtin_prefetch(&h->complete_ns[later]);
         __builtin_prefetch(&h->invoke_ns[later]);
         __builtin_prefetch(&h->status[later]);
-        if (!returns(h, op_at(&x, i))) continue;
+        if (!returns(h, ops[i])) continue;
         order[n++] = i;
         range_add(&range, ns);
         in_order &= last_ns <= ns;
@@ -129,93 +124,33 @@ static uint32_t order_returns(const struct history *h, const uint32_t *ops, uint
     return n;
 }
 
-#define BLOCK 512u /* times that are fetched at once, so that the merge need not wait for memory */
-
-struct merge {
-    struct events events;
-    const uint32_t *order;
-    uint32_t ends, i, j, position; /* the next invocation, the next ending */
-    uint32_t i_fetched, j_fetched; /* up to which: begins_ns[i % BLOCK], ends_ns[j % BLOCK] */
-    uint64_t begins_ns[BLOCK], ends_ns[BLOCK];
-    uint32_t *invoked, *returned;
-    size_t stride;
-};
-
-/* The instant in which both an invocation and an ending stand: invocations first, or if all events are of one process,
- * in its order. */
-static void merge_instant(struct merge *m, uint64_t now) {
-    const struct events *x = &m->events;
+/* Whether one process made all events of an instant. They start at invocation i and at order[j]. */
+static bool is_one_process(const struct events *x, uint32_t i, const uint32_t *order, uint32_t j, uint32_t ends) {
     const uint32_t *process_of = x->h->process;
-    uint32_t i_end = m->i, j_end = m->j, process = process_of[x->ops[m->i]];
+    uint32_t process = process_of[x->ops[i]];
+    uint64_t now_ns = begin_ns(x, i);
     bool alone = true;
-    for (; i_end < x->count && begin_ns(x, i_end) == now; i_end++) alone &= process_of[x->ops[i_end]] == process;
-    for (; j_end < m->ends && end_ns(x, m->order[j_end]) == now; j_end++)
-        alone &= process_of[x->ops[m->order[j_end]]] == process;
-    while (m->i < i_end || m->j < j_end) {
-        bool call_next = m->i < i_end && (m->j == j_end || !alone || m->order[m->j] >= m->i);
-        if (call_next) {
-            m->invoked[m->i++ * m->stride] = m->position++;
-        } else {
-            m->returned[m->order[m->j++] * m->stride] = m->position++;
-        }
-    }
-}
-
-static void fetch(struct merge *m) {
-    if (m->i >= m->i_fetched) {
-        uint32_t end = m->i + BLOCK - m->i % BLOCK;
-        m->i_fetched = end < m->events.count ? end : m->events.count;
-        for (uint32_t i = m->i; i < m->i_fetched; i++) m->begins_ns[i % BLOCK] = begin_ns(&m->events, i);
-    }
-    if (m->j >= m->j_fetched) {
-        uint32_t end = m->j + BLOCK - m->j % BLOCK;
-        m->j_fetched = end < m->ends ? end : m->ends;
-        for (uint32_t j = m->j; j < m->j_fetched; j++) m->ends_ns[j % BLOCK] = end_ns(&m->events, m->order[j]);
-    }
-}
-
-/* Up to the end of a block, or an instant that has both. Both positions are written, and one of them counts: which is
- * as good as random, so a branch would be slow. What is written too early is written again later. */
-static void merge_block(struct merge *m) {
-    uint32_t i = m->i, j = m->j, position = m->position;
-    while (i < m->i_fetched && j < m->j_fetched) {
-        uint64_t begin = m->begins_ns[i % BLOCK], end = m->ends_ns[j % BLOCK];
-        if (begin == end) break;
-        m->invoked[i * m->stride] = position;
-        m->returned[m->order[j] * m->stride] = position++;
-        bool call_next = begin < end;
-        i += call_next;
-        j += !call_next;
-    }
-    m->i = i;
-    m->j = j;
-    m->position = position;
-}
-
-static void merge_events(struct merge *m) {
-    while (m->i < m->events.count && m->j < m->ends) {
-        fetch(m);
-        merge_block(m);
-        if (m->i >= m->i_fetched || m->j >= m->j_fetched) continue;
-        merge_instant(m, m->begins_ns[m->i % BLOCK]);
-    }
-    while (m->i < m->events.count) m->invoked[m->i++ * m->stride] = m->position++;
-    while (m->j < m->ends) m->returned[m->order[m->j++] * m->stride] = m->position++;
+    for (; i < x->count && begin_ns(x, i) == now_ns; i++) alone &= process_of[x->ops[i]] == process;
+    for (; j < ends && end_ns(x, order[j]) == now_ns; j++) alone &= process_of[x->ops[order[j]]] == process;
+    return alone;
 }
 
 uint32_t order_events_into(const struct history *h, const uint32_t *ops, uint32_t count, uint32_t *invoked,
                            uint32_t *returned, size_t stride, uint32_t *order) {
-    struct merge m; /* its times are not cleared: that would cost more than to order a few events */
-    m.events = (struct events){h, ops, count};
-    m.i = m.j = m.position = m.i_fetched = m.j_fetched = 0;
-    m.invoked = invoked;
-    m.returned = returned;
-    m.stride = stride;
-    m.order = order;
-    m.ends = order_returns(h, ops, count, order);
-    for (uint32_t i = 0; i < count; i++) returned[i * stride] = NONE;
-    merge_events(&m);
-    return m.ends;
+    const struct events x = {h, ops, count};
+    uint32_t ends = order_returns(h, ops, count, order), i = 0, position = 0;
+    for (uint32_t k = 0; k < count; k++) returned[k * stride] = NONE;
+    bool alone = false; /* one process made all events at the time of the current ending */
+    for (uint32_t j = 0; j < ends; j++) {
+        uint64_t now_ns = end_ns(&x, order[j]);
+        while (i < count && begin_ns(&x, i) < now_ns) invoked[i++ * stride] = position++;
+        if (i < count && begin_ns(&x, i) == now_ns && (j == 0 || end_ns(&x, order[j - 1]) < now_ns))
+            alone = is_one_process(&x, i, order, j, ends);
+        while (i < count && begin_ns(&x, i) == now_ns && (!alone || i <= order[j])) invoked[i++ * stride] = position++;
+        returned[order[j] * stride] = position++;
+    }
+    while (i < count) invoked[i++ * stride] = position++;
+    return ends;
 }
 
 uint32_t order_events(const struct history *h, const uint32_t *ops, uint32_t count, uint32_t *invoked,
@@ -224,4 +159,20 @@ uint32_t order_events(const struct history *h, const uint32_t *ops, uint32_t cou
     uint32_t ends = order_events_into(h, ops, count, invoked, returned, 1, order);
     free(order);
     return ends;
+}
+
+bool timeline_make(struct timeline *t, const struct history *h, const uint32_t *ops, uint32_t count, struct memory *m) {
+    *t = (struct timeline){.ops = ops, .count = count};
+    t->invoked = memory_take(m, count, sizeof *t->invoked);
+    t->returned = memory_take(m, count, sizeof *t->returned);
+    t->events = memory_take(m, 2 * (uint64_t)count, sizeof *t->events);
+    uint64_t scratch_bytes = ORDER_SCRATCH_WORDS(count) * sizeof *ops;
+    if (m->budget->state != BUDGET_LEFT || !budget_claim(m->budget, scratch_bytes)) return false;
+    t->positions = count + order_events_into(h, ops, count, t->invoked, t->returned, 1, t->events);
+    budget_release(m->budget, scratch_bytes);
+    for (uint32_t i = 0; i < count; i++) {
+        t->events[t->invoked[i]] = i;
+        if (t->returned[i] != NONE) t->events[t->returned[i]] = i | EVENT_RETURN;
+    }
+    return true;
 }

@@ -2,70 +2,35 @@
  * Herlihy and Wing 1990, theorem 1), and the removal of what cannot matter. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
-/* Slot 0 is for operations without a key. */
-static uint32_t key_slot_of(const struct history *h, uint32_t op) {
-    return h->key[op] + 1;
+static bool is_smaller_group(const void *context, uint32_t a, uint32_t b) {
+    const uint32_t *sizes = context;
+    return sizes[a] < sizes[b];
 }
 
-static void count_keys(const struct history *h, uint32_t *sizes) {
-    for (uint32_t op = 0; op < h->count;) {
-        uint32_t begin = op, slot = key_slot_of(h, op);
-        while (op < h->count && key_slot_of(h, op) == slot) op++;
-        sizes[slot] += op - begin;
-    }
-}
-
-/* The slots that have operations, into `sorted`: by size, then by slot. Sizes are small, so they are counted, in
- * `begin`. */
-static void sort_slots(const uint32_t *sizes, uint32_t slots, uint32_t largest, uint32_t *sorted, uint32_t *begin) {
-    uint32_t total = 0;
-    for (uint32_t i = 0; i < slots; i++) begin[sizes[i]]++;
-    begin[0] = 0;
-    for (uint32_t size = 1; size <= largest; size++) {
-        uint32_t count = begin[size];
-        begin[size] = total;
-        total += count;
-    }
-    for (uint32_t i = 0; i < slots; i++)
-        if (sizes[i]) sorted[begin[sizes[i]]++] = i;
-}
-
-static void fill_groups(struct groups *g, const struct history *h, uint32_t *sizes, uint32_t slots, uint32_t *scratch) {
-    uint32_t largest = 0, total = 0;
-    for (uint32_t i = 0; i < slots; i++) {
-        g->count += sizes[i] > 0;
-        if (sizes[i] > largest) largest = sizes[i];
-    }
-    sort_slots(sizes, slots, largest, g->key, scratch);
-    for (uint32_t i = 0; i < g->count; i++) {
-        uint32_t slot = g->key[i], size = sizes[slot];
-        g->key[i] = slot == 0 ? NO_STRING : slot - 1;
-        g->first[i] = sizes[slot] = total; /* from now on the place of the next */
+/* `sizes` is indexed by slot: the id of a key plus 1, which is 0 for operations without a key. */
+static void fill_groups(struct groups *g, const struct history *h, uint32_t *sizes, struct budget *b) {
+    uint32_t count = 0, total = 0;
+    for (uint32_t op = 0; op < h->count; op++) sizes[h->key[op] + 1]++;
+    for (uint32_t slot = 0; slot <= h->strings.count; slot++)
+        if (sizes[slot]) g->key[count++] = slot;
+    if (!sort_numbers(g->key, count, is_smaller_group, sizes, b)) return;
+    for (; g->count < count; g->count++) {
+        uint32_t slot = g->key[g->count]--, size = sizes[slot];
+        g->first[g->count] = sizes[slot] = total; /* from now on, the place of the group's next operation */
         total += size;
     }
-    g->first[g->count] = total;
-    for (uint32_t op = 0; op < h->count; op++) {
-        uint32_t place = g->count == 1 ? op : sizes[key_slot_of(h, op)]++;
-        g->ops[place] = op;
-    }
+    g->first[count] = total;
+    for (uint32_t op = 0; op < h->count; op++) g->ops[sizes[h->key[op] + 1]++] = op;
 }
 
 bool groups_make(struct groups *g, const struct history *h, struct budget *b) {
     uint32_t slots = h->strings.count + 1, keys_max = slots < h->count ? slots : h->count;
-    struct memory passing = {.budget = b};
     *g = (struct groups){.memory = {.budget = b}};
     g->key = memory_take(&g->memory, keys_max, sizeof *g->key);
     g->first = memory_take(&g->memory, keys_max, sizeof *g->first);
     g->ops = memory_take(&g->memory, h->count, sizeof *g->ops);
-    uint32_t *sizes = memory_zeros(&passing, slots, sizeof *sizes);
-    uint32_t *scratch = memory_zeros(&passing, h->count, sizeof *scratch);
-    if (b->state == BUDGET_LEFT) {
-        count_keys(h, sizes);
-        fill_groups(g, h, sizes, slots, scratch);
-    }
-    memory_free(&passing);
+    uint32_t *sizes = memory_zeros(&g->memory, slots, sizeof *sizes);
+    if (b->state == BUDGET_LEFT) fill_groups(g, h, sizes, b);
     return !budget_spent_now(b);
 }
 
@@ -261,7 +226,7 @@ bool partition_make(struct partition *p, const struct model *m, const struct his
     p->h = h;
     p->key = key;
     p->count = count;
-    p->initial = p->steps ? p->steps->initial : model_initial(m, h, p->values);
+    p->initial = p->steps ? p->steps->initial : values_intern(p->values, h, m->nil);
     if (p->steps) steps_begin(p->steps, b);
     _Static_assert(sizeof(struct call) % sizeof(uint32_t) == 0, "calls are whole words apart");
     size_t stride = sizeof(struct call) / sizeof(uint32_t);

@@ -11,8 +11,6 @@
  * The tests compare the search with a brute-force one for each operation that harrow knows. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
 struct search *search_new(void) {
     return xcalloc(1, sizeof(struct search));
 }
@@ -184,11 +182,6 @@ static void mark_chain(struct search *s) {
     s->on_chain[VALUE_ID_EMPTY] = s->on_chain[VALUE_ID_NIL] = 1;
 }
 
-static int by_sum(const void *a, const void *b) {
-    const struct sum_read *x = a, *y = b;
-    return (x->sum > y->sum) - (x->sum < y->sum);
-}
-
 static void sort_sums_read(struct search *s) {
     const struct partition *p = s->p;
     s->sums_read_count = 0;
@@ -199,8 +192,8 @@ static void sort_sums_read(struct search *s) {
     s->sums_read = arena_alloc(&s->arena, s->tracked * sizeof *s->sums_read);
     for (uint32_t id = 0; id < s->tracked; id++)
         if (s->need_ok[id] && p->values->entries[id].kind == VALUE_INT)
-            s->sums_read[s->sums_read_count++] = (struct sum_read){p->values->entries[id].integer, invoked[id]};
-    qsort(s->sums_read, s->sums_read_count, sizeof *s->sums_read, by_sum);
+            s->sums_read[s->sums_read_count++] = (struct ranked_index){p->values->entries[id].integer, invoked[id]};
+    qsort(s->sums_read, s->sums_read_count, sizeof *s->sums_read, order_ranks);
 }
 
 #define BYTES_PER_CALL 128 /* of the arrays above */
@@ -242,18 +235,18 @@ static bool abandons_readers(const struct search *s, const struct call *call, ui
 }
 
 /* Returns the smallest sum above the present state that an ok call must see, or NULL. */
-static const struct sum_read *next_sum_read(const struct search *s) {
+static const struct ranked_index *next_sum_read(const struct search *s) {
     if (s->sums_read_count == 0) return NULL;
     const struct value_entry *state = &s->p->values->entries[s->state];
     if (state->kind != VALUE_INT) return NULL;
-    BISECT(uint32_t, at, 0, s->sums_read_count, s->sums_read[at].sum <= state->integer);
+    BISECT(uint32_t, at, 0, s->sums_read_count, s->sums_read[at].rank <= state->integer);
     return at < s->sums_read_count ? &s->sums_read[at] : NULL;
 }
 
 /* For a state that only grows: returns true if going to `to` would skip a sum that an ok call must see. */
 static bool skips_readers(const struct search *s, uint32_t to) {
-    const struct sum_read *next = next_sum_read(s);
-    return next && next->sum < s->p->values->entries[to].integer;
+    const struct ranked_index *next = next_sum_read(s);
+    return next && next->rank < s->p->values->entries[to].integer;
 }
 
 /* The bit of an ok call is set that was clear, or one more is counted of an optional call's class; and back. */
@@ -452,8 +445,8 @@ static bool leaves_chain(const struct search *s, const struct call *call) {
 /* For a state that only grows: an add that returned before a read of the next sum began is part of that sum. It is
  * the only choice then, because nobody sees the order of the adds up to that sum. Returns it, or NONE. */
 static uint32_t due_add(const struct search *s) {
-    const struct sum_read *next = next_sum_read(s);
-    if (!next || horizon(s) >= next->invoked) return NONE;
+    const struct ranked_index *next = next_sum_read(s);
+    if (!next || horizon(s) >= next->index) return NONE;
     uint32_t c = s->p->returns[s->first];
     return s->p->calls[c].effect == EFFECT_NONE ? NONE : c;
 }
@@ -579,31 +572,19 @@ static uint64_t moves_without_progress(struct search *s) {
     return s->moves++;
 }
 
-/* Depth first, with so many moves at most that bring no progress. */
-static enum decision search_run(struct search *s, uint64_t stall_max) {
-    uint64_t values_claimed = values_bytes(s->p->values);
-    enum arrival arrival = arrive(s);
-    while (moves_without_progress(s) < stall_max) {
-        if (arrival == ARRIVED_AT_END) return DECIDED_VALID;
-        if (arrival == ARRIVED_WITHOUT_BUDGET || budget_spent_by(s->budget, frame_work(s))) return UNDECIDED;
-        uint64_t values_now = values_bytes(s->p->values);
-        if (values_now > values_claimed && !budget_claim(s->budget, values_now - values_claimed)) return UNDECIDED;
-        values_claimed = values_now;
-        bool moved = false;
-        while (!moved && s->frames_count) {
-            struct frame *f = &s->frames[s->frames_count - 1];
-            take_back(s, f->undo_count);
-            if (f->next == s->choices_count) {
-                s->choices_count = f->begin;
-                s->frames_count--;
-            } else {
-                moved = place(s, s->choices[f->next++]);
-            }
+/* Makes the next move of a depth-first search. Returns false if none is left. */
+static bool move_depth_first(struct search *s) {
+    while (s->frames_count) {
+        struct frame *f = &s->frames[s->frames_count - 1];
+        take_back(s, f->undo_count);
+        if (f->next == s->choices_count) {
+            s->choices_count = f->begin;
+            s->frames_count--;
+        } else if (place(s, s->choices[f->next++])) {
+            return true;
         }
-        if (!moved) return s->budget->state == BUDGET_LEFT ? DECIDED_INVALID : UNDECIDED;
-        arrival = arrive(s);
     }
-    return UNDECIDED;
+    return false;
 }
 
 /* Depth first, optional calls are taken wherever they help out of a dead end; late in a long history none may be left
@@ -647,6 +628,8 @@ static void return_to_dead_end(struct search *s, struct dead_end *d) {
 
 /* The next move; false if there is none, or no memory. */
 static bool move_thriftily(struct search *s, struct dead_end *d) {
+    if (s->first > d->first) d->known = false;
+    d->moves++;
     while (s->frames_count) {
         struct frame *f = &s->frames[s->frames_count - 1];
         take_back(s, f->undo_count);
@@ -671,34 +654,31 @@ static bool move_thriftily(struct search *s, struct dead_end *d) {
     return false;
 }
 
-static enum decision thrifty_run(struct search *s, uint64_t stall_max) {
+/* Searches from the start, and gives up after stall_max moves without progress. */
+static enum decision search_run(struct search *s, struct partition *p, bool thrifty, uint64_t stall_max) {
     struct dead_end d = {.known = false};
-    enum arrival arrival = arrive(s);
-    while (moves_without_progress(s) < stall_max) {
+    uint64_t values_claimed = values_bytes(p->values);
+    search_start(s, p);
+    for (enum arrival arrival = arrive(s); moves_without_progress(s) < stall_max; arrival = arrive(s)) {
         if (arrival == ARRIVED_AT_END) return DECIDED_VALID;
         if (arrival == ARRIVED_WITHOUT_BUDGET || budget_spent_by(s->budget, frame_work(s))) return UNDECIDED;
-        if (s->first > d.first) d.known = false;
-        d.moves++;
-        if (!move_thriftily(s, &d)) return UNDECIDED;
-        arrival = arrive(s);
+        if (!budget_claim_up_to(s->budget, &values_claimed, values_bytes(p->values))) return UNDECIDED;
+        if (thrifty ? move_thriftily(s, &d) : move_depth_first(s)) continue;
+        return !thrifty && s->budget->state == BUDGET_LEFT ? DECIDED_INVALID : UNDECIDED;
     }
     return UNDECIDED;
 }
 
-#define STALL_MAX 4096u /* what a search that gets on well does not need */
+#define STALL_MAX 4096u /* a search that makes good progress needs fewer */
 #define THRIFTY_STALL_MAX (UINT64_C(1) << 20)
 
-/* Few histories need more than the first. */
+/* Few histories need more than the first turn. */
 static enum decision search_in_turns(struct search *s, struct partition *p) {
-    bool thrift = p->sets_only && p->returns_count < p->count;
-    search_start(s, p);
-    enum decision decision = search_run(s, thrift ? STALL_MAX : UINT64_MAX);
-    if (decision != UNDECIDED || s->budget->state != BUDGET_LEFT || !thrift) return decision;
-    search_start(s, p);
-    decision = thrifty_run(s, THRIFTY_STALL_MAX);
-    if (decision != UNDECIDED || s->budget->state != BUDGET_LEFT) return decision;
-    search_start(s, p);
-    return search_run(s, UINT64_MAX);
+    if (!p->sets_only || p->returns_count == p->count) return search_run(s, p, false, UINT64_MAX);
+    enum decision d = search_run(s, p, false, STALL_MAX);
+    if (d == UNDECIDED && s->budget->state == BUDGET_LEFT) d = search_run(s, p, true, THRIFTY_STALL_MAX);
+    if (d == UNDECIDED && s->budget->state == BUDGET_LEFT) d = search_run(s, p, false, UINT64_MAX);
+    return d;
 }
 
 enum decision search_decide(struct search *s, struct partition *p, struct budget *b) {
@@ -717,8 +697,4 @@ enum decision search_decide(struct search *s, struct partition *p, struct budget
     enum decision decision = search_in_turns(s, p);
     budget_release(b, b->memory_bytes - claimed_before);
     return decision;
-}
-
-uint32_t search_progress(const struct search *s) {
-    return s->first_max;
 }

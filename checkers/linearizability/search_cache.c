@@ -2,8 +2,6 @@
  * open-addressing tables of offsets into it. Entries are compared in full; a hash only says where to look. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
 #define TABLE_CAPACITY_MIN ((size_t)256)
 #define STORE_CAPACITY_MIN ((size_t)1024)
 #define GROUP_LOOKS_MAX 64 /* entries of a group that are asked whether they used fewer optional calls */
@@ -94,8 +92,7 @@ static bool store_grow(struct cache *k, size_t more, struct budget *b) {
 static bool used_no_more(const struct cache *k, const uint64_t *one, const uint64_t *other, uint32_t words) {
     uint64_t lost = 0;
     for (uint32_t i = k->ok_words; i < words; i++) {
-        uint64_t tops = k->field_tops ? k->field_tops[i] : 0;
-        lost |= k->field_tops ? 0 : one[ENTRY_BITS + i] & ~other[ENTRY_BITS + i];
+        uint64_t tops = k->field_tops[i];
         lost |= tops & ~((other[ENTRY_BITS + i] | tops) - one[ENTRY_BITS + i]);
     }
     return lost == 0;

@@ -47,11 +47,9 @@ struct cache {
     uint32_t *table;  /* by all of an entry: offsets into store, open addressing; 0 is free */
     uint32_t *groups; /* by all but the bits of optional calls: the youngest entry of each group */
     size_t table_capacity, count;
-    uint32_t ok_words;        /* words of bits of ok calls */
-    const uint32_t *words_at; /* by first return: words of bits in all */
-    const uint64_t
-        *field_tops; /* by word: the highest bit of each field, which no count reaches; NULL: no fields, but a
-                                 * bit for each optional call */
+    uint32_t ok_words;          /* words of bits of ok calls */
+    const uint32_t *words_at;   /* by first return: words of bits in all */
+    const uint64_t *field_tops; /* by word: the highest bit of each field, which no count reaches */
 };
 enum cache_answer { CACHE_NEW, CACHE_KNOWN, CACHE_FULL };
 /* Empties the cache. Keeps its memory, unless that is far more than this number of calls needs. */
@@ -66,11 +64,6 @@ struct undo {
 };
 struct frame { /* a configuration with choices: from `next` to the frame above */
     uint32_t undo_count, begin, next;
-};
-
-struct sum_read { /* a number that ok calls must see, and the last invocation among them */
-    int64_t sum;
-    uint32_t invoked;
 };
 
 struct search {
@@ -88,7 +81,7 @@ struct search {
     uint32_t *words_at;   /* by return: words of bits in use, of which ok_words for ok calls */
     uint64_t *field_tops; /* by word */
     uint32_t ok_words;
-    uint32_t first, first_max; /* the first return that is still open */
+    uint32_t first, first_max; /* the first return that is still open; the most returns that were ordered */
     uint32_t first_stuck;      /* the furthest when it was looked at last; and moves made since it was reached */
     uint64_t moves;
     uint32_t state; /* value id */
@@ -103,7 +96,8 @@ struct search {
     uint32_t optional_guards;            /* optional calls with a guard, in all */
     uint32_t *suppliers, *next_supplier; /* optional sets by value, in order of invocation */
     uint8_t *on_chain;
-    struct sum_read *sums_read; /* in ascending order; none unless the state only grows */
+    /* If the state only grows: the sums that ok calls must see, in order, each with the last invocation among them. */
+    struct ranked_index *sums_read;
     uint32_t sums_read_count;
 
     /* A stamp that equals `epoch` marks what was seen in the present look at the calls. */
@@ -160,7 +154,6 @@ struct linearizability {
     struct partition part;
     struct values part_values;
     struct counterexample counterexample;
-    struct scan_finding found; /* if this has operations, the partition holds only those */
     uint32_t valid_count;
     uint32_t bad_op; /* first operation that the model does not know; NONE */
     const char *bad_why;

@@ -5,8 +5,6 @@
  * return, and the model is asked about each operation that could come next. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
 void steps_begin(struct step_memo *m, struct budget *b) {
     m->budget = b;
     m->claimed_bytes = 0;
@@ -99,12 +97,9 @@ static struct phrase show_object(const struct linearizability *l, uint32_t group
 static void print_state_line(const struct linearizability *l, uint32_t op, const char *what, uint32_t state,
                              struct buffer *out) {
     const struct step_model *m = l->partition.steps->model;
-    struct buffer call = {0};
-    print_step(m, l->h, op, &call);
-    buffer_printf(out, "  %-*s  %s", STATE_COLUMN, buffer_text(&call), what);
+    buffer_printf(out, "  %-*s  %s", STATE_COLUMN, show_step(m, l->h, op).text, what);
     if (state != NONE) m->print_state(m->context, state, out);
     buffer_printf(out, "\n");
-    buffer_free(&call);
 }
 
 /* Shows the end of the order in hand; its operations go into `ops`. Returns how many. */
@@ -201,13 +196,12 @@ void steps_explain(struct linearizability *l, uint32_t group) {
     const struct partition *p = &l->partition;
     const struct step_model *m = p->steps->model;
     struct phrase object = show_object(l, group);
-    struct buffer call = {0}, text = {0};
-    uint32_t stuck_at = search_progress(l->search);
+    struct buffer text = {0};
+    uint32_t stuck_at = l->search->first_max;
     const struct call *stuck = &p->calls[p->returns[stuck_at]];
-    print_step(m, l->h, stuck->op, &call);
-    result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s by client %u", object.text, m->name,
-               buffer_text(&call), (unsigned)l->h->process[stuck->op]);
-    if (l->verdict_only) goto out;
+    result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s", object.text, m->name,
+               show_op_of(m, l->h, stuck->op).text);
+    if (l->verdict_only) return;
     buffer_printf(&text,
                   "%s does not follow the model %s.\n\nOf its %u completed operations, the first %u to end have a "
                   "valid order. No valid order includes the next one:\n",
@@ -221,17 +215,13 @@ void steps_explain(struct linearizability *l, uint32_t group) {
         explain_many(l, stuck_at, &b, &text);
     }
     result_explain(l->out, &text);
-out:
-    buffer_free(&call);
 }
 
 static void conclude(struct linearizability *l) {
     const struct step_memo *memo = l->partition.steps;
-    struct buffer text = {0};
     if (memo->failed) {
-        print_step(memo->model, l->h, memo->failed_op, &text);
         result_blame(l->out, memo->failed_op, "%s (asked about operation %u, %s)", memo->error.text, memo->failed_op,
-                     buffer_text(&text));
+                     show_step(memo->model, l->h, memo->failed_op).text);
     } else if (l->undecided.count) {
         report_undecided(l, show_object(l, l->undecided.which).text, "objects");
     } else {
@@ -239,7 +229,6 @@ static void conclude(struct linearizability *l) {
         result_set(l->out, VERDICT_VALID, "%u operation%s on %u object%s, by %s", l->h->count, plural(l->h->count),
                    l->groups.count, plural(l->groups.count), memo->model->name);
     }
-    buffer_free(&text);
 }
 
 void check_steps(const struct history *h, const struct step_model *m, const struct check_options *o,
@@ -249,13 +238,13 @@ void check_steps(const struct history *h, const struct step_model *m, const stru
     if (!history_trusted(h, out)) return;
     linearizability_start(&l, h, o, out);
     struct budget *b = &l.budget;
-    struct step_memo memo = {.model = m, .budget = b};
+    struct step_memo memo = {.model = m, .initial = m->initial_state, .budget = b};
     struct history by = *h;
     uint32_t *key = m->partition ? xmalloc_large(h->count * sizeof *key) : NULL;
     l.order = o ? o->order : NULL;
     l.partition.steps = l.part.steps = &memo;
     values_clear(&memo.values);
-    if (m->initial(m->context, b->deadline_ns, b->memory_bytes_max, &memo.initial, &memo.error)) {
+    if (m->initial && m->initial(m->context, b->deadline_ns, b->memory_bytes_max, &memo.initial, &memo.error)) {
         result_set(out, VERDICT_UNKNOWN, "%s", memo.error.text);
     } else {
         bool numbered = !key || number_objects(&l, key, &by);

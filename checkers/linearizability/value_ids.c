@@ -3,8 +3,6 @@
  * all prefixes of a list are there with it. */
 #include "checkers/explanations/explanations.h"
 
-#include <stdlib.h>
-
 static uint32_t values_add(struct values *v, struct value_entry entry) {
     ARRAY_ROOM(v->entries, v->count, v->capacity);
     assert(v->count < VALUE_ID_MAX);
@@ -229,4 +227,10 @@ void values_print(const struct values *v, const struct history *h, uint32_t id, 
     if (e->kind == VALUE_INT) x.integer = e->integer;
     if (e->kind == VALUE_STRING) x.string = e->string;
     print_value(h, x, out);
+}
+
+struct phrase show_value_id(const struct values *v, const struct history *h, uint32_t id) {
+    struct buffer text = {0};
+    values_print(v, h, id, &text);
+    return show_buffer(&text);
 }

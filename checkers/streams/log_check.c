@@ -1,8 +1,6 @@
 /* The check of logs like Kafka's: runs the steps in log_internal.h, and sets the result. */
 #include "checkers/streams/log_internal.h"
 
-#include <stdlib.h>
-
 static const struct rule_text rules[ANOMALIES] = {
     [INCONSISTENT_OFFSETS] = {"inconsistent-offsets", "one offset had two messages"},
     [DUPLICATE] = {"duplicate", "a message had two offsets"},
@@ -32,25 +30,24 @@ const struct model_option exactly_once_option = {
     .words = YES_OR_NO,
     .fallback = "no"};
 
-bool log_found(struct log *l, enum anomaly a, const uint32_t *ops, uint32_t count) {
+struct buffer *log_found(struct log *l, enum anomaly a, const uint32_t *ops, uint32_t count) {
     struct found *f = &l->found[a];
-    if (f->count++) return false;
+    if (f->count++) return NULL;
     assert(count <= FOUND_OPS_MAX);
     for (uint32_t i = 0; i < count; i++) {
         if (ops[i] == NONE) continue;
         f->ops[f->ops_count++] = ops[i];
         if (l->proofs && l->proofs[ops[i]] != NONE) f->ops[f->ops_count++] = l->proofs[ops[i]];
     }
-    return true;
+    return &f->why;
 }
 
 struct phrase show_message(const struct log *l, uint32_t message, const char *where) {
     const struct message *m = &l->messages[message];
-    return show("%s %s key %s", show_value(l->h, m->value).text, where, show_value(l->h, l->keys.keys[m->key]).text);
+    return show("%s %s key %s", show_value(l->h, m->value).text, where, show_value(l->h, l->keys.values[m->key]).text);
 }
 
 static void judge(struct log *l) {
-    if (!key_table_make(&l->keys, l->h, &l->budget)) return;
     log_read_sends(l);
     if (!log_stops(l)) log_read_polls(l);
     if (!log_stops(l)) log_read_committed(l);
@@ -106,7 +103,7 @@ static void conclude(struct log *l, const struct check_options *o) {
     } else {
         result_judged(l->out, l->answers_count, "polled messages");
         result_left_out_quietly(l->out, l->unseen_count, "messages", "acknowledged, but never polled");
-        result_set_read(l->out, o, &l->unseen, "%u message%s, polled %u time%s", l->messages_count,
+        result_set_read(l->out, o, buffer_text(&l->unseen), "%u message%s, polled %u time%s", l->messages_count,
                         plural(l->messages_count), l->answers_count, plural(l->answers_count));
         uint32_t resultless = 0;
         for (uint32_t op = 0; op < l->h->count; op++) resultless += log_lacks_result(l, op);
@@ -117,8 +114,8 @@ static void conclude(struct log *l, const struct check_options *o) {
 
 static void log_free(struct log *l) {
     for (uint32_t a = 0; a < ANOMALIES; a++) buffer_free(&l->found[a].why);
-    key_table_free(&l->keys);
-    pair_table_free(&l->pairs);
+    element_table_free(&l->keys);
+    element_table_free(&l->pairs);
     map64_free(&l->last_sent);
     free(l->messages);
     free(l->polled);
@@ -128,16 +125,15 @@ static void log_free(struct log *l) {
 }
 
 void check_log(const struct history *h, const struct check_options *o, struct check_result *out) {
-    static const char *const functions[] = {
-        "send", "poll", "txn", "assign", "subscribe", "crash", "debug-topic-partitions", NULL};
     struct log l = {.h = h, .out = out, .budget = budget_of(o), .send_name = NONE, .poll_name = NONE};
     l.memory.budget = &l.budget;
     l.resultless = NONE;
     l.unseen_is_lost = option_value(o, &unseen_option);
     result_start(out, "log");
-    roles_find(h, functions, l.roles);
+    roles_find(h, "send poll txn assign subscribe crash debug-topic-partitions", l.roles);
     if (!history_trusted(h, out) || !roles_cover(h, l.roles, out)) return;
-    pair_table_make(&l.pairs, h, &l.budget);
+    element_table_start(&l.keys, h, &l.budget);
+    element_table_start(&l.pairs, h, &l.budget);
     judge(&l);
     conclude(&l, o);
     log_free(&l);

@@ -3,7 +3,7 @@
  * reordered sends and cycles. log_polls.c follows each process through that order. */
 #pragma once
 
-#include "checkers/streams/internal.h"
+#include "checkers/key_check.h"
 
 enum log_role { ROLE_SEND = 1, ROLE_POLL, ROLE_TXN, ROLE_ASSIGN, ROLE_SUBSCRIBE, ROLE_CRASH, ROLE_DEBUG };
 
@@ -62,11 +62,11 @@ struct log {
     struct memory memory;
     uint8_t roles[FUNCTIONS_MAX];
     uint32_t send_name, poll_name; /* of steps, as numbers of strings; NONE until there is one */
-    struct key_table keys;
-    struct pair_table pairs;  /* numbers the messages by key and value */
-    struct map64 last_sent;   /* messages by process and key */
-    uint64_t last_sent_bytes; /* claimed */
-    struct message *messages; /* each key has a value once */
+    struct element_table keys;
+    struct element_table pairs; /* numbers the messages by key and value */
+    struct map64 last_sent;     /* messages by process and key */
+    uint64_t last_sent_bytes;   /* claimed */
+    struct message *messages;   /* each key has a value once */
     uint32_t messages_count, messages_capacity;
     struct polled *polled; /* in order */
     uint32_t polled_count, polled_capacity;
@@ -107,14 +107,14 @@ struct item {
     bool sent;
     struct value key, offset, value; /* offset: NIL if it is not known */
 };
-typedef void item_visitor(struct log *l, const struct item *item, void *context);
+typedef void item_visitor(struct log *l, const struct item *item);
 /* Visits what was sent, or what was polled; false: the operation has no steps that are understood. */
-bool log_visit(struct log *l, uint32_t op, bool sent, item_visitor *visit, void *context);
+bool log_visit(struct log *l, uint32_t op, bool sent, item_visitor *visit);
 /* Does the operation have a key and a plain value instead of steps? */
 bool log_is_plain(struct log *l, uint32_t op);
 /* Did it end ok with a poll that has no result, not even an empty one? Then nobody knows what it returned. */
 bool log_lacks_result(const struct log *l, uint32_t op);
 
-/* Counts an anomaly. Returns true for the first of its kind; the caller must then write its `why`. */
-bool log_found(struct log *l, enum anomaly a, const uint32_t *ops, uint32_t count);
+/* Counts an anomaly. For the first of its kind it returns the reason, which the caller must write; else NULL. */
+struct buffer *log_found(struct log *l, enum anomaly a, const uint32_t *ops, uint32_t count);
 struct phrase show_message(const struct log *l, uint32_t message, const char *where); /* `3 from key 1` */

@@ -6,8 +6,6 @@
  * What is left leads into a cycle. */
 #include "checkers/streams/log_internal.h"
 
-#include <inttypes.h>
-
 static bool comes_before(const void *context, uint32_t a, uint32_t b) {
     const struct message *x = (const struct message *)context + a, *y = (const struct message *)context + b;
     return x->key != y->key ? x->key < y->key : x->offset < y->offset;
@@ -15,9 +13,8 @@ static bool comes_before(const void *context, uint32_t a, uint32_t b) {
 
 static void report_inconsistent(struct log *l, uint32_t a, uint32_t b) {
     const struct message *x = &l->messages[a], *y = &l->messages[b];
-    if (!log_found(l, INCONSISTENT_OFFSETS, (const uint32_t[]){x->sender, x->offset_op, y->sender, y->offset_op}, 4))
-        return;
-    struct buffer *why = &l->found[INCONSISTENT_OFFSETS].why;
+    struct buffer *why = log_found(l, INCONSISTENT_OFFSETS, OPS(x->sender, x->offset_op, y->sender, y->offset_op));
+    if (!why) return;
     buffer_printf(why, "offset %" PRId64 " has %s (operation %u), and %s (operation %u)", x->offset,
                   show_message(l, a, "of").text, x->offset_op, show_value(l->h, y->value).text, y->offset_op);
 }
@@ -130,9 +127,8 @@ void log_compare_sends(struct log *l) {
         const struct message *m = &l->messages[i], *before = m->before == NONE ? NULL : &l->messages[m->before];
         if (!before || m->place == NONE || before->place == NONE || m->place > before->place) continue;
         enum anomaly kind = m->sender == before->sender ? INT_NONMONOTONIC_SEND : NONMONOTONIC_SEND;
-        if (!log_found(l, kind, (const uint32_t[]){before->sender, before->offset_op, m->sender, m->offset_op}, 4))
-            continue;
-        struct buffer *why = &l->found[kind].why;
+        struct buffer *why = log_found(l, kind, OPS(before->sender, before->offset_op, m->sender, m->offset_op));
+        if (!why) continue;
         buffer_printf(why, "client %u sent %s and then %s, which comes before it", l->h->process[m->sender],
                       show_message(l, m->before, "to").text, show_value(l->h, m->value).text);
     }
@@ -173,8 +169,8 @@ static void report_cycle(struct log *l, const uint32_t *next, uint32_t start) {
     uint32_t ops[FOUND_OPS_MAX], count = 0, op = start;
     do ops[count++] = op;
     while ((op = next[op]) != start && count < FOUND_OPS_MAX);
-    if (!log_found(l, G1C, ops, count)) return;
-    struct buffer *why = &l->found[G1C].why;
+    struct buffer *why = log_found(l, G1C, ops, count);
+    if (!why) return;
     for (uint32_t i = 1; i < count; i++)
         buffer_printf(why, "operation %u polled a message of operation %u, ", ops[i], ops[i - 1]);
     if (op == start)

@@ -3,8 +3,6 @@
  * until the group gives the key to another, which may be at any time. */
 #include "checkers/streams/log_internal.h"
 
-#include <stdlib.h>
-
 struct consumer {                /* a process */
     uint32_t assigned;           /* the operation that assigned its keys; NONE */
     uint32_t assignments;        /* counts the times that it lost its positions */
@@ -44,10 +42,9 @@ static void judge_step(struct log *l, const struct polled *a, const struct polle
     enum anomaly kind = skips ? (same ? INT_POLL_SKIP : POLL_SKIP) : same ? INT_NONMONOTONIC_POLL : NONMONOTONIC_POLL;
     uint32_t skipped = skips ? l->order[from->place + 1] : NONE;
     const struct message *s = skips ? &l->messages[skipped] : from;
-    const uint32_t ops[] = {a->op,      b->op,         from->sender, from->offset_op,
-                            to->sender, to->offset_op, s->sender,    s->offset_op};
-    if (!log_found(l, kind, ops, sizeof ops / sizeof *ops)) return;
-    struct buffer *why = &l->found[kind].why;
+    struct buffer *why = log_found(
+        l, kind, OPS(a->op, b->op, from->sender, from->offset_op, to->sender, to->offset_op, s->sender, s->offset_op));
+    if (!why) return;
     buffer_printf(why, "%s %u polled %s and then %s", same ? "operation" : "client",
                   same ? b->op : l->h->process[b->op], show_message(l, a->message, "from").text,
                   show_value(l->h, to->value).text);
@@ -70,10 +67,11 @@ static void note_taken(struct log *l, const struct polled *polled) {
     if (m->taken_by == polled->op) return;
     const uint32_t *process = l->h->process;
     bool first = l->found[PROCESSED_TWICE].count == 0;
-    const uint32_t ops[] = {m->sender, m->taken_by, polled->op, first ? subscribe_before(l, m->taken_by) : NONE,
-                            first ? subscribe_before(l, polled->op) : NONE};
-    if (!log_found(l, PROCESSED_TWICE, ops, sizeof ops / sizeof *ops)) return;
-    struct buffer *why = &l->found[PROCESSED_TWICE].why;
+    struct buffer *why =
+        log_found(l, PROCESSED_TWICE,
+                  OPS(m->sender, m->taken_by, polled->op, first ? subscribe_before(l, m->taken_by) : NONE,
+                      first ? subscribe_before(l, polled->op) : NONE));
+    if (!why) return;
     buffer_printf(why, "operations %u and %u of %s both consumed %s", m->taken_by, polled->op,
                   process[m->taken_by] == process[polled->op] ? "one subscriber" : "two subscribers",
                   show_message(l, polled->message, "of").text);

@@ -1,14 +1,12 @@
 /* Logs: the messages that were sent, and whether polls returned them as they were sent. */
 #include "checkers/streams/log_internal.h"
 
-#include <inttypes.h>
-
 #define OFFSET_UNKNOWN (-1) /* Kafka's producer returns it with acks=0 */
 
 static const char no_steps[] = "does not have a valid list of steps, nor a key and a plain value; "
                                "`harrow models log` shows a history that this check accepts";
 
-static bool visit_send(struct log *l, struct item *item, struct value step, item_visitor *visit, void *context) {
+static bool visit_send(struct log *l, struct item *item, struct value step, item_visitor *visit) {
     const struct value *parts = &l->h->pool[step.first];
     if (step.size != 3) return false;
     struct value payload = parts[2];
@@ -16,11 +14,11 @@ static bool visit_send(struct log *l, struct item *item, struct value step, item
     item->key = parts[1];
     item->offset = pair ? l->h->pool[payload.first] : VALUE_OF_NIL;
     item->value = pair ? l->h->pool[payload.first + 1] : payload;
-    visit(l, item, context);
+    visit(l, item);
     return true;
 }
 
-static bool visit_polled(struct log *l, struct item *item, struct value messages, item_visitor *visit, void *context) {
+static bool visit_polled(struct log *l, struct item *item, struct value messages, item_visitor *visit) {
     const struct value *pool = l->h->pool;
     if (messages.kind != VALUE_LIST) return messages.kind == VALUE_NIL;
     for (uint32_t i = 0; i < messages.size && !log_stops(l); i++) {
@@ -28,27 +26,27 @@ static bool visit_polled(struct log *l, struct item *item, struct value messages
         if (!is_pair(pair)) return false;
         item->offset = pool[pair.first];
         item->value = pool[pair.first + 1];
-        visit(l, item, context);
+        visit(l, item);
     }
     return true;
 }
 
 /* `keys` is a list of a key and its messages, for each key. */
-static bool visit_keys(struct log *l, struct item *item, struct value keys, item_visitor *visit, void *context) {
+static bool visit_keys(struct log *l, struct item *item, struct value keys, item_visitor *visit) {
     const struct value *pool = l->h->pool;
     if (keys.kind != VALUE_LIST) return keys.kind == VALUE_NIL;
     for (uint32_t i = 0; i < keys.size; i++) {
         struct value of_key = pool[keys.first + i];
         if (!is_pair(of_key)) return false;
         item->key = pool[of_key.first];
-        if (!visit_polled(l, item, pool[of_key.first + 1], visit, context)) return false;
+        if (!visit_polled(l, item, pool[of_key.first + 1], visit)) return false;
     }
     return true;
 }
 
-static bool visit_poll(struct log *l, struct item *item, struct value step, item_visitor *visit, void *context) {
+static bool visit_poll(struct log *l, struct item *item, struct value step, item_visitor *visit) {
     const struct history *h = l->h;
-    if (step.size > 1) return visit_keys(l, item, h->pool[step.first + 1], visit, context);
+    if (step.size > 1) return visit_keys(l, item, h->pool[step.first + 1], visit);
     bool later = l->resultless == NONE || h->complete_ns[item->op] > h->complete_ns[l->resultless];
     if (h->status[item->op] == OP_OK && later) l->resultless = item->op;
     return true;
@@ -62,24 +60,18 @@ bool log_lacks_result(const struct log *l, uint32_t op) {
 }
 
 /* A send returns [offset, message], the offset, or nothing new. A poll returns the messages of its key, or of all. */
-static bool visit_plain(struct log *l, struct item *item, item_visitor *visit, void *context) {
+static bool visit_plain(struct log *l, struct item *item, item_visitor *visit) {
     const struct history *h = l->h;
     struct value argument = h->argument[item->op], result = h->result[item->op];
     item->key = string_of(h->key[item->op]);
     if (!item->sent && argument.kind != VALUE_NIL)
         return false; /* perhaps an offset, which the positions would ignore */
-    if (!item->sent)
-        return (h->key[item->op] == NO_STRING ? visit_keys : visit_polled)(l, item, result, visit, context);
+    if (!item->sent) return (h->key[item->op] == NO_STRING ? visit_keys : visit_polled)(l, item, result, visit);
     bool pair = is_pair(result) && history_value_equal(h, h->pool[result.first + 1], argument);
     item->offset = pair ? h->pool[result.first] : history_value_equal(h, result, argument) ? VALUE_OF_NIL : result;
     item->value = argument;
-    visit(l, item, context);
+    visit(l, item);
     return true;
-}
-
-static bool is_step(const struct history *h, struct value step, const char *name) {
-    if (step.kind != VALUE_LIST || step.size == 0 || h->pool[step.first].kind != VALUE_STRING) return false;
-    return strcmp(history_text(h, h->pool[step.first].string), name) == 0;
 }
 
 /* ROLE_SEND, ROLE_POLL, or 0. Equal strings have equal numbers, so each is compared once. */
@@ -88,8 +80,8 @@ static uint8_t step_role(struct log *l, struct value step) {
     uint32_t name = l->h->pool[step.first].string;
     if (name == l->poll_name) return ROLE_POLL;
     if (name == l->send_name) return ROLE_SEND;
-    if (is_step(l->h, step, "poll")) l->poll_name = name;
-    if (is_step(l->h, step, "send")) l->send_name = name;
+    if (strcmp(step_name(l->h, step), "poll") == 0) l->poll_name = name;
+    if (strcmp(step_name(l->h, step), "send") == 0) l->send_name = name;
     return name == l->poll_name ? ROLE_POLL : name == l->send_name ? ROLE_SEND : 0;
 }
 
@@ -107,32 +99,31 @@ bool log_is_plain(struct log *l, uint32_t op) {
     return !begins_with_step(l, l->h->argument[op]) && !begins_with_step(l, l->h->result[op]);
 }
 
-bool log_visit(struct log *l, uint32_t op, bool sent, item_visitor *visit, void *context) {
+bool log_visit(struct log *l, uint32_t op, bool sent, item_visitor *visit) {
     const struct history *h = l->h;
     struct value steps = has_answer(h, op) ? h->result[op] : h->argument[op];
     uint8_t role = l->roles[h->f[op]];
     struct item item = {.op = op, .sent = sent};
     if (role == (sent ? ROLE_POLL : ROLE_SEND)) return true;
-    if (log_is_plain(l, op)) return visit_plain(l, &item, visit, context);
+    if (log_is_plain(l, op)) return visit_plain(l, &item, visit);
     if (steps.kind != VALUE_LIST) return false;
     for (; item.step < steps.size && !log_stops(l); item.step++) {
         struct value step = h->pool[steps.first + item.step];
         uint8_t kind = step_role(l, step);
         if (kind == 0 || (role != ROLE_TXN && role != kind)) return false;
         if ((kind == ROLE_SEND) != sent) continue;
-        if (!(sent ? visit_send : visit_poll)(l, &item, step, visit, context)) return false;
+        if (!(sent ? visit_send : visit_poll)(l, &item, step, visit)) return false;
     }
     return true;
 }
 
 bool is_log(const struct history *h) {
     for (uint32_t op = 0; op < h->count; op++) {
-        struct value steps = h->argument[op];
         const char *name = h->f[op] < OP_CUSTOM ? "" : history_function_name(h, h->f[op]);
+        const char *step = step_name(h, list_element(h, h->argument[op], 0));
         if (!strcmp(name, "assign") || !strcmp(name, "subscribe")) return true;
         if (!strcmp(name, "send") && h->key[op] != NO_STRING) return true;
-        if (steps.kind != VALUE_LIST || steps.size == 0) continue;
-        if (is_step(h, h->pool[steps.first], "send") || is_step(h, h->pool[steps.first], "poll")) return true;
+        if (!strcmp(step, "send") || !strcmp(step, "poll")) return true;
     }
     return false;
 }
@@ -157,8 +148,8 @@ static uint32_t message_of(struct log *l, const struct item *item, bool *fresh) 
 
 static void report_duplicate(struct log *l, uint32_t message, uint32_t op, int64_t offset) {
     const struct message *m = &l->messages[message];
-    if (!log_found(l, DUPLICATE, (const uint32_t[]){m->sender, m->offset_op, op}, 3)) return;
-    struct buffer *why = &l->found[DUPLICATE].why;
+    struct buffer *why = log_found(l, DUPLICATE, OPS(m->sender, m->offset_op, op));
+    if (!why) return;
     buffer_printf(why, "%s is at offset %" PRId64 " (operation %u) and at offset %" PRId64 " (operation %u)",
                   show_message(l, message, "of").text, m->offset, m->offset_op, offset, op);
 }
@@ -187,7 +178,7 @@ static void note_sent_before(struct log *l, uint32_t message, uint32_t op) {
     *last = message;
 }
 
-static void read_sent(struct log *l, const struct item *item, void *context) {
+static void read_sent(struct log *l, const struct item *item) {
     const uint8_t *status = l->h->status;
     bool fresh;
     uint32_t number = message_of(l, item, &fresh);
@@ -212,7 +203,7 @@ static bool has_steps(const struct log *l, uint32_t op) {
 void log_read_sends(struct log *l) {
     const struct history *h = l->h;
     for (uint32_t op = 0; op < h->count && !log_stops(l) && !budget_spent(&l->budget); op++)
-        if (has_steps(l, op) && !log_visit(l, op, true, read_sent, NULL)) unfit(l, op, no_steps);
+        if (has_steps(l, op) && !log_visit(l, op, true, read_sent)) unfit(l, op, no_steps);
 }
 
 /* Was it sent, and by somebody else? */
@@ -232,13 +223,13 @@ static void compare_with_sender(struct log *l, uint32_t message, uint32_t op) {
         a = PRECOMMITTED_READ;
         what = "which it sent itself";
     }
-    if (!what || !log_found(l, a, (const uint32_t[]){sender, op}, 2)) return;
+    if (!what || !log_found(l, a, OPS(sender, op))) return;
     struct buffer *why = &l->found[a].why;
     buffer_printf(why, "operation %u polled %s, %s", op, show_message(l, message, "from").text, what);
     if (sender != NONE && sender != op) buffer_printf(why, " operation %u%s", sender, a == G1A ? " failed" : "");
 }
 
-static void read_polled(struct log *l, const struct item *item, void *context) {
+static void read_polled(struct log *l, const struct item *item) {
     bool fresh;
     uint32_t number = message_of(l, item, &fresh);
     if (number == NONE || !BUDGET_ROOM(&l->budget, l->polled, l->polled_count, l->polled_capacity)) return;
@@ -255,11 +246,10 @@ static void read_polled(struct log *l, const struct item *item, void *context) {
 void log_read_polls(struct log *l) {
     const struct history *h = l->h;
     for (uint32_t op = 0; op < h->count && !log_stops(l) && !budget_spent(&l->budget); op++)
-        if (has_steps(l, op) && has_answer(h, op) && !log_visit(l, op, false, read_polled, NULL))
-            unfit(l, op, no_steps);
+        if (has_steps(l, op) && has_answer(h, op) && !log_visit(l, op, false, read_polled)) unfit(l, op, no_steps);
 }
 
-static void read_committed(struct log *l, const struct item *item, void *context) {
+static void read_committed(struct log *l, const struct item *item) {
     bool fresh;
     uint32_t number = message_of(l, item, &fresh);
     if (number != NONE && l->messages[number].sender == item->op) take_offset(l, number, item);
@@ -271,9 +261,9 @@ void log_read_committed(struct log *l) {
     l->proofs = memory_nones(&l->memory, h->count, sizeof *l->proofs);
     for (uint32_t i = 0; l->proofs && i < l->messages_count; i++) {
         const struct message *m = &l->messages[i];
-        if (m->sender != NONE && m->seen_by != NONE && h->status[m->sender] != OP_OK && h->status[m->sender] != OP_FAIL)
+        if (m->sender != NONE && m->seen_by != NONE && is_unknown_outcome(h, m->sender))
             l->proofs[m->sender] = m->seen_by;
     }
     for (uint32_t op = 0; l->proofs && op < h->count && !log_stops(l) && !budget_spent(&l->budget); op++)
-        if (l->proofs[op] != NONE) log_visit(l, op, true, read_committed, NULL);
+        if (l->proofs[op] != NONE) log_visit(l, op, true, read_committed);
 }

@@ -1,17 +1,10 @@
 /* Registers in a store with revisions, whose writers also read an older value. A read at a revision must return the
  * last write up to that revision. A write of unknown outcome can have any revision. */
-#include <inttypes.h>
 
-#include "checkers/anomalies.h"
-#include "checkers/streams/internal.h"
+#include "checkers/key_check.h"
 #include "checkers/streams/streams.h"
 
 enum answer_part { MADE, ASKED, FOUND, ANSWER_PARTS };
-
-struct old_reads {
-    struct key_check k;
-    uint64_t judged;
-};
 
 struct writes {                       /* of one key */
     uint32_t *acknowledged, *unknown; /* by revision; by value */
@@ -54,13 +47,8 @@ static void judge_read(struct key_check *k, const struct writes *w, uint32_t op)
     bool room = last == NONE || rank_of(h, last) < asked; /* for a later write */
     uint32_t other = found.kind == VALUE_INT ? last_up_to(h, w->unknown, w->unknown_count, found.integer) : NONE;
     if (room && other != NONE && rank_of(h, other) == found.integer) return;
-    struct buffer *line = &k->finding.line;
-    k->finding.violations = 1;
-    k->finding.anomaly = OLD_REVISION_MISREAD;
-    finding_op(&k->finding, op);
-    finding_op(&k->finding, last);
-    buffer_printf(line, "%s: operation %u read %s at revision %" PRId64 ", but ", show_key(h, h->key[op]).text, op,
-                  show_value(h, found).text, asked);
+    struct buffer *line = finding_start(&k->finding, 1, OLD_REVISION_MISREAD, OPS(op, last));
+    buffer_printf(line, "operation %u read %s at revision %" PRId64 ", but ", op, show_value(h, found).text, asked);
     if (last == NONE)
         buffer_printf(line, "the key was not written up to that revision");
     else
@@ -75,8 +63,7 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
     for (uint32_t i = 0; i < count && !budget_spent(&k->budget); i++) {
         if (h->f[ops[i]] != OP_WRITE || h->status[ops[i]] == OP_FAIL) continue;
         if (!is_well_formed(h, ops[i])) {
-            unknown_note(&k->unknown, h, h->key[ops[i]],
-                         "each write must write a number, and return [revision, older revision, older value]");
+            key_unknown(k, "each write must write a number, and return [revision, older revision, older value]");
             return;
         }
         if (h->status[ops[i]] == OP_OK)
@@ -88,18 +75,17 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
         !sort_numbers(w.acknowledged, w.acknowledged_count, ranks_lower, h, &k->budget) ||
         !sort_numbers(w.unknown, w.unknown_count, ranks_lower, h, &k->budget))
         return;
-    for (uint32_t i = 0; i < w.acknowledged_count && !k->finding.line.size && !budget_spent(&k->budget); i++) {
+    for (uint32_t i = 0; i < w.acknowledged_count && key_continues(k); i++) {
         if (answer_of(h, w.acknowledged[i])[ASKED].kind == VALUE_NIL) continue;
         judge_read(k, &w, w.acknowledged[i]);
-        ((struct old_reads *)k)->judged++;
+        k->judged++;
     }
 }
 
 void check_old_reads(const struct history *h, const struct check_options *o, struct check_result *out) {
-    static const char *const names[] = {"read", "write", NULL};
-    struct old_reads all = {.judged = 0};
-    if (!key_check_start(&all.k, "old-reads", names, h, o, out) || !key_check_all(&all.k, judge_key, out)) return;
-    result_judged(out, all.judged, "reads of old revisions");
+    struct key_check k = {0};
+    if (!key_check_start(&k, "old-reads", "read write", h, o, out) || !key_check_all(&k, judge_key, out)) return;
+    result_judged(out, k.judged, "reads of old revisions");
     result_set(out, VERDICT_VALID, "%" PRIu64 " read%s of old revisions returned the values of those revisions",
-               all.judged, plural(all.judged));
+               k.judged, plural(k.judged));
 }

@@ -6,12 +6,8 @@
  *
  * A range read returns the keys of the store as rows [key, value, changed, created, version], in order of their
  * keys. */
-#include "checkers/streams/internal.h"
+#include "checkers/key_check.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
-#include "checkers/anomalies.h"
 #include "checkers/streams/streams.h"
 
 enum row_field { ROW_KEY, ROW_VALUE, ROW_CHANGED, ROW_CREATED, ROW_VERSION, ROW_FIELDS };
@@ -26,8 +22,6 @@ static inline bool row_exists(const struct row *r) {
 static inline struct value key_at(const struct history *h, struct value list, uint32_t i) {
     return h->pool[h->pool[list.first + i].first];
 }
-
-static const char *const row_field_names[ROW_FIELDS] = {"key", "value", "changed", "created", "version"};
 
 /* Is it a list of lists that begin with a string and have from `least` to `most` elements? */
 static bool is_list_by_key(const struct history *h, struct value list, uint32_t least, uint32_t most,
@@ -91,18 +85,16 @@ static struct phrase show_row(const struct history *h, const struct row *r) {
                 r->of[ROW_CREATED].integer, r->of[ROW_VERSION].integer);
 }
 
-static int word_index(const struct history *h, struct value word, const char *const *words, size_t count) {
-    return word.kind == VALUE_STRING ? history_name_index(history_text_bytes(h, word.string), words, count) : -1;
+static uint32_t word_of(const struct history *h, struct value word, const char *words) {
+    return word.kind == VALUE_STRING ? word_index(words, history_text(h, word.string)) : NONE;
 }
 
 /* A condition is [key, field, comparison, operand]. 1: it holds, 0: it does not, -1: it is no condition. */
 static int condition_holds(const struct history *h, struct value condition, struct value rows) {
-    enum { EQUAL, UNEQUAL, LESS, GREATER, COMPARISONS };
-    static const char *const comparisons[COMPARISONS] = {"=", "!=", "<", ">"};
+    enum { EQUAL, UNEQUAL, LESS, GREATER };
     const struct value *parts = list_items(h, condition);
-    int field = word_index(h, parts[1], row_field_names, ROW_FIELDS);
-    int how = word_index(h, parts[2], comparisons, COMPARISONS);
-    if (field <= ROW_KEY || how < 0 || parts[3].kind == VALUE_LIST) return -1;
+    uint32_t field = word_of(h, parts[1], "key value changed created version"), how = word_of(h, parts[2], "= != < >");
+    if (field == ROW_KEY || field == NONE || how == NONE || parts[3].kind == VALUE_LIST) return -1;
     struct value found = row_find(h, rows, parts[0]).of[field];
     if (how == EQUAL || how == UNEQUAL) return history_value_equal(h, found, parts[3]) == (how == EQUAL);
     if (field == ROW_VALUE || parts[3].kind != VALUE_INT) return -1;
@@ -135,13 +127,13 @@ struct revisions {
     uint32_t *answered; /* updates and lists that succeeded */
     uint32_t answered_count;
     uint8_t *made; /* by operation: it made a revision */
-    struct key_table keys;
-    struct pair_table unknown_writes; /* the value of a deletion is nil */
+    struct element_table keys;
+    struct element_table unknown_writes; /* the value of a deletion is nil */
     uint32_t updates, second_branches, lists, old_reads, unjudged;
 };
 
 static bool goes_on(struct revisions *r) {
-    return !r->k.finding.line.size && !r->k.unknown.size && !budget_spent(&r->k.budget);
+    return !r->k.unknown.size && key_continues(&r->k);
 }
 
 static uint8_t role_of(const struct revisions *r, uint32_t op) {
@@ -156,19 +148,11 @@ static uint64_t revision_of(const struct revisions *r, uint32_t op) {
     return (uint64_t)parts_of(r, r->k.h->result[op])[0].integer;
 }
 
-static void unfit(struct revisions *r, uint32_t op, const char *why) {
-    buffer_printf(&r->k.unknown, "operation %u %s", op, why);
-}
-
 /* Begins the line of the finding; the caller completes it. */
 static struct buffer *violate(struct revisions *r, enum revisions_rule rule, uint32_t op, uint32_t other) {
-    struct finding *f = &r->k.finding;
-    f->violations = 1u << rule;
-    f->anomaly = rules[rule].anomaly;
-    finding_op(f, op);
-    finding_op(f, other);
-    buffer_printf(&f->line, "%s: operation %u ", rules[rule].name, op);
-    return &f->line;
+    struct buffer *line = finding_start(&r->k.finding, 1u << rule, rules[rule].anomaly, OPS(op, other));
+    buffer_printf(line, "%s: operation %u ", rules[rule].name, op);
+    return line;
 }
 
 /* `operation 7 found ROW at revision 5, but <why> ROW` */
@@ -210,7 +194,8 @@ static bool is_answer(struct revisions *r, uint32_t op, uint32_t numbers, uint32
             buffer_printf(violate(r, RANGE, op, NONE), "returned keys that are not in order, or one key twice");
     }
     if (!fits)
-        unfit(r, op, lists == 1 ? "did not return [revision, rows]" : "did not return [revision, branch, rows, rows]");
+        key_unfit(&r->k, op,
+                  lists == 1 ? "did not return [revision, rows]" : "did not return [revision, branch, rows, rows]");
     return goes_on(r);
 }
 
@@ -262,7 +247,7 @@ static void judge_branch(struct revisions *r, uint32_t op, struct value conditio
     uint32_t broken = NONE;
     for (uint32_t i = 0; i < list_size(conditions) && goes_on(r); i++) {
         int holds = condition_holds(r->k.h, parts_of(r, conditions)[i], rows);
-        if (holds < 0) unfit(r, op, "has a condition that is not [key, field, comparison, operand]");
+        if (holds < 0) key_unfit(&r->k, op, "has a condition that is not [key, field, comparison, operand]");
         if (holds == 0) broken = i;
     }
     if (!goes_on(r) || first == (broken == NONE)) return;
@@ -290,7 +275,7 @@ static void judge_update(struct revisions *r, uint32_t op) {
     bool made = changes_something(r, writes, answer[2]);
     struct state after = {revision_of(r, op), op, made, answer[3]};
     struct state before = {after.revision - (made && after.revision), op, false, answer[2]};
-    if (!first && answer[1].integer != 2) unfit(r, op, "returned a branch that is not 1 or 2");
+    if (!first && answer[1].integer != 2) key_unfit(&r->k, op, "returned a branch that is not 1 or 2");
     judge_branch(r, op, asked[0], before.rows, first);
     judge_effect(r, EFFECT, &before, writes, &after, "should have left");
     if (made) r->states[r->states_count++] = before;
@@ -306,14 +291,15 @@ static void read_operation(struct revisions *r, uint32_t op) {
     uint8_t role = role_of(r, op);
     bool ok = h->status[op] == OP_OK;
     if (role == UPDATE && !is_update(r, argument)) {
-        unfit(r, op, "is an update whose value is not [conditions, writes, writes], with the writes in order of keys");
+        key_unfit(&r->k, op,
+                  "is an update whose value is not [conditions, writes, writes], with the writes in order of keys");
     } else if (role == UPDATE && !ok) {
         note_unknown_writes(r, parts_of(r, argument)[1]);
         note_unknown_writes(r, parts_of(r, argument)[2]);
     } else if (role == READ_AT && ok && (!is_revision(argument) || h->key[op] == NO_STRING)) {
-        unfit(r, op, "needs a key, and a revision as its value");
+        key_unfit(&r->k, op, "needs a key, and a revision as its value");
     } else if (role == LIST && ok && !is_revision(argument)) {
-        unfit(r, op, "needs a limit as its value, or 0");
+        key_unfit(&r->k, op, "needs a limit as its value, or 0");
     } else if (ok && (role == UPDATE ? is_answer(r, op, 2, 2) : role == LIST && is_answer(r, op, 1, 1))) {
         if (role == UPDATE) judge_update(r, op);
         r->answered[r->answered_count++] = op;
@@ -430,7 +416,7 @@ static void judge(struct revisions *r) {
     r->states = memory_take(&r->k.memory, 2 * (uint64_t)h->count + 1, sizeof *r->states);
     r->answered = memory_take(&r->k.memory, h->count, sizeof *r->answered);
     r->made = memory_zeros(&r->k.memory, h->count, sizeof *r->made);
-    if (r->k.budget.state != BUDGET_LEFT || !key_table_make(&r->keys, h, &r->k.budget)) return;
+    if (r->k.budget.state != BUDGET_LEFT) return;
     r->states[r->states_count++] = (struct state){.op = NONE};
     for (uint32_t op = 0; op < h->count && goes_on(r); op++)
         if (h->status[op] != OP_FAIL) read_operation(r, op);
@@ -451,12 +437,12 @@ static void report_valid(const struct revisions *r, struct check_result *out) {
 }
 
 void check_revisions(const struct history *h, const struct check_options *o, struct check_result *out) {
-    static const char *const names[] = {"update", "list", "read-at", "compact", NULL};
     struct revisions r = {.updates = 0};
-    if (!key_check_start(&r.k, "revisions", names, h, o, out)) return;
-    pair_table_make(&r.unknown_writes, h, &r.k.budget);
+    if (!key_check_start(&r.k, "revisions", "update list read-at compact", h, o, out)) return;
+    element_table_start(&r.keys, h, &r.k.budget);
+    element_table_start(&r.unknown_writes, h, &r.k.budget);
     judge(&r);
     if (key_check_end(&r.k, out)) report_valid(&r, out);
-    key_table_free(&r.keys);
-    pair_table_free(&r.unknown_writes);
+    element_table_free(&r.keys);
+    element_table_free(&r.unknown_writes);
 }

@@ -1,9 +1,6 @@
 /* The check of watches of a store with revisions: runs the steps in watch_internal.h, and sets the result. */
 #include "checkers/streams/watch_internal.h"
 
-#include <stdlib.h>
-
-#include "checkers/anomalies.h"
 #include "checkers/streams/streams.h"
 
 const struct model_option watch_keys_option = {
@@ -40,40 +37,38 @@ void watches_unfit(struct watches *w, uint32_t op, const char *why) {
     w->decided = true;
 }
 
-void watches_violate(struct watches *w, enum watch_rule rule, const uint32_t *ops, uint32_t count, struct buffer *why) {
-    uint32_t named[WITNESSES_MAX + 2], named_count = 0;
-    assert(count <= sizeof named / sizeof *named);
-    for (uint32_t i = 0; i < count; i++)
-        if (ops[i] != NONE) named[named_count++] = ops[i];
-    result_set(w->out, VERDICT_INVALID, "%s: %s", rules[rule].name, buffer_text(why));
+void watches_violate(struct watches *w, enum watch_rule rule, const uint32_t *ops, uint32_t count, const char *format,
+                     ...) {
+    va_list args;
+    va_start(args, format);
+    char *rest = xvformat(format, args);
+    va_end(args);
+    result_set(w->out, VERDICT_INVALID, "%s: %s%s", rules[rule].name, buffer_text(&w->why), rest);
     result_anomaly(w->out, "%s", rules[rule].anomaly);
-    result_show_ops(w->out, w->h, named, named_count);
+    result_show_ops(w->out, w->h, ops, count);
     w->out->violations = 1u << rule;
-    buffer_free(why);
     w->decided = true;
+    buffer_free(&w->why);
+    free(rest);
 }
 
 /* The positions of all events. */
 static bool order_all(struct watches *w) {
-    const struct history *h = w->h;
-    uint32_t *ops = memory_take(&w->memory, h->count, sizeof *ops);
-    w->invoked = memory_take(&w->memory, h->count, sizeof *w->invoked);
-    w->returned = memory_take(&w->memory, h->count, sizeof *w->returned);
-    uint64_t scratch = ORDER_SCRATCH_WORDS(h->count) * sizeof *ops + h->count * sizeof *ops;
-    if (!w->returned || !budget_claim(&w->budget, scratch)) return false;
-    for (uint32_t op = 0; op < h->count; op++) ops[op] = op;
-    (void)order_events(h, ops, h->count, w->invoked, w->returned);
-    budget_release(&w->budget, scratch);
+    struct timeline t;
+    uint32_t *ops = memory_indexes(&w->memory, w->h->count);
+    if (!ops || !timeline_make(&t, w->h, ops, w->h->count, &w->memory)) return false;
+    w->invoked = t.invoked;
+    w->returned = t.returned;
     return true;
 }
 
 static void judge(struct watches *w) {
-    if (!order_all(w) || !key_table_make(&w->keys, w->h, &w->budget)) return;
+    if (!order_all(w)) return;
     watches_read(w);
     if (!watches_stop(w)) watches_read_answers(w);
     if (!watches_stop(w)) watches_read_events(w);
     if (!watches_stop(w)) watches_read_lists(w);
-    uint32_t *ranks = watches_stop(w) ? NULL : memory_take(&w->memory, w->revisions_count, sizeof *ranks);
+    uint32_t *ranks = watches_stop(w) ? NULL : memory_indexes(&w->memory, w->revisions_count);
     if (ranks) watches_order(w, ranks);
     if (ranks && !watches_stop(w)) watches_sweep(w, ranks);
     if (ranks && !watches_stop(w)) watches_complete(w, ranks);
@@ -122,17 +117,16 @@ static void conclude(struct watches *w) {
             "but nothing shows which");
     else if (w->doubt.size)
         result_set(w->out, VERDICT_UNKNOWN, "%s", buffer_text(&w->doubt));
-
     else
         conclude_valid(w);
 }
 
 static void watches_free(struct watches *w) {
-    key_table_free(&w->keys);
+    element_table_free(&w->keys);
     map64_free(&w->by_number);
     map64_free(&w->mortal);
     map64_free(&w->by_key);
-    pair_table_free(&w->pairs);
+    element_table_free(&w->pairs);
     free(w->revisions);
     free(w->changes);
     free(w->candidates);
@@ -145,9 +139,7 @@ static void watches_free(struct watches *w) {
 }
 
 static void find_roles(const struct history *h, uint8_t roles[FUNCTIONS_MAX]) {
-    static const char *const names[] = {"put",  "remove", "put-all", "register", "compact", "watch",
-                                        "list", "get",    "read",    "delete",   NULL};
-    roles_find(h, names, roles);
+    roles_find(h, "put remove put-all register compact watch list get read delete", roles);
     for (uint32_t f = 0; f < FUNCTIONS_MAX; f++)
         if (roles[f] > ROLE_GET) roles[f] = roles[f] == ROLE_GET + 1 ? ROLE_GET : ROLE_REMOVE;
 }
@@ -173,7 +165,8 @@ void check_watch(const struct history *h, const struct check_options *o, struct 
     if (w.plain_keys == KEYS_GUESS && !w.recorded) w.plain_keys = KEYS_PREFIX;
     find_roles(h, w.roles);
     if (!history_trusted(h, out) || !roles_cover(h, w.roles, out)) return;
-    pair_table_make(&w.pairs, h, &w.budget);
+    element_table_start(&w.keys, h, &w.budget);
+    element_table_start(&w.pairs, h, &w.budget);
     judge(&w);
     conclude(&w);
     watches_free(&w);

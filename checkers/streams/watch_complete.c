@@ -7,12 +7,8 @@
  * their counts are in a Fenwick tree (1994). */
 #include "checkers/streams/watch_internal.h"
 
-#include <inttypes.h>
-
-#include "checkers/anomalies.h"
-
 static struct bytes text_of(const struct watches *w, uint32_t key, char digits[24]) {
-    return key_text(w->h, w->keys.keys[key], digits);
+    return key_text(w->h, w->keys.values[key], digits);
 }
 
 static bool is_lower_key(const void *context, uint32_t a, uint32_t b) {
@@ -23,11 +19,10 @@ static bool is_lower_key(const void *context, uint32_t a, uint32_t b) {
 bool key_counts_make(struct key_counts *c, struct watches *w) {
     uint32_t count = w->keys.count;
     *c = (struct key_counts){.w = w};
-    c->keys = memory_take(&w->memory, count, sizeof *c->keys);
+    c->keys = memory_indexes(&w->memory, count);
     c->rank_of_key = memory_take(&w->memory, count, sizeof *c->rank_of_key);
     c->tree = memory_zeros(&w->memory, count, sizeof *c->tree);
     if (w->budget.state != BUDGET_LEFT) return false;
-    for (uint32_t i = 0; i < count; i++) c->keys[i] = i;
     if (!sort_numbers(c->keys, count, is_lower_key, w, &w->budget)) return false;
     for (uint32_t i = 0; i < count; i++) c->rank_of_key[c->keys[i]] = i;
     return true;
@@ -35,10 +30,10 @@ bool key_counts_make(struct key_counts *c, struct watches *w) {
 
 /* The keys of a scope follow all lower ones. */
 struct span keys_in(const struct key_counts *c, const struct scope *scope) {
-    const struct key_table *t = &c->w->keys;
+    const struct element_table *t = &c->w->keys;
     char digits[24];
     BISECT(uint32_t, begin, 0, t->count, text_order(text_of(c->w, c->keys[begin], digits), scope->key) < 0);
-    BISECT(uint32_t, end, begin, t->count, scope_has(t->h, scope, t->keys[c->keys[end]]));
+    BISECT(uint32_t, end, begin, t->count, scope_has(t->h, scope, t->values[c->keys[end]]));
     return (struct span){begin, end};
 }
 
@@ -63,9 +58,8 @@ static bool covers_earlier(const void *context, uint32_t a, uint32_t b) {
 
 static bool sort_answers(struct watches *w) {
     if (w->answers_by_from) return true;
-    w->answers_by_from = memory_take(&w->memory, w->watches_count, sizeof *w->answers_by_from);
+    w->answers_by_from = memory_indexes(&w->memory, w->watches_count);
     if (!w->answers_by_from) return false;
-    for (uint32_t i = 0; i < w->watches_count; i++) w->answers_by_from[i] = i;
     return sort_numbers(w->answers_by_from, w->watches_count, covers_earlier, w->answers, &w->budget);
 }
 
@@ -109,7 +103,7 @@ int64_t known_up_to(struct watches *w, const struct scope *s, int64_t from, int6
 
 bool is_known_since(struct watches *w, uint32_t key, uint32_t change, int64_t wanted, uint32_t *ops) {
     char digits[24];
-    struct scope s = {.kind = SCOPE_KEY, .key = key_text(w->h, w->keys.keys[key], digits)};
+    struct scope s = {.kind = SCOPE_KEY, .key = key_text(w->h, w->keys.values[key], digits)};
     int64_t since = change == NONE ? w->first_possible : w->revisions[w->changes[change].revision].number;
     if (change != NONE && since >= wanted) return true;
     return known_up_to(w, &s, since + (change != NONE), wanted, ops) >= wanted;
@@ -234,18 +228,16 @@ static uint32_t witness_of(const struct watches *w, const struct revision *r) {
     return c == NONE ? NONE : w->changes[c].watch;
 }
 
-static void report_missing(struct watches *w, uint32_t op, const struct answer *a, const struct change *missing,
-                           bool partly) {
+static void report_missing(struct watches *w, const struct answer *a, const struct change *missing, bool partly) {
     const struct revision *r = &w->revisions[missing->revision];
-    struct buffer why = {0};
-    struct phrase change = show_change(w->h, r->number, w->keys.keys[missing->key], missing->value);
     if (partly)
-        buffer_printf(&why, "operation %u did not return all changes of one revision: it lacks %s", op, change.text);
+        buffer_printf(&w->why, "operation %u did not return all changes of one revision: it lacks", a->op);
     else
-        buffer_printf(&why, "operation %u returned the changes from revision %" PRId64 " to %" PRId64 ", but not %s",
-                      op, a->from, a->upto, change.text);
-    if (r->op != NONE) buffer_printf(&why, ", which operation %u made", r->op);
-    watches_violate(w, partly ? RULE_ATOMIC : RULE_RELIABLE, (const uint32_t[]){op, r->op, witness_of(w, r)}, 3, &why);
+        buffer_printf(&w->why, "operation %u returned the changes from revision %" PRId64 " to %" PRId64 ", but not",
+                      a->op, a->from, a->upto);
+    watches_violate(w, partly ? RULE_ATOMIC : RULE_RELIABLE, OPS(a->op, r->op, witness_of(w, r)), " %s%s",
+                    show_known_change(w, missing).text,
+                    r->op == NONE ? "" : show(", which operation %u made", r->op).text);
     result_anomaly(w->out, "%s", missing->value.kind == VALUE_NIL ? WATCH_MISSED_DELETION : WATCH_MISSED_WRITE);
 }
 
@@ -269,7 +261,7 @@ static void find_missing(struct counting *c, const struct range *range) {
                 missing = &w->changes[i];
         }
         if (!missing) continue;
-        report_missing(w, a.op, &a, missing, partly);
+        report_missing(w, &a, missing, partly);
         return;
     }
 }

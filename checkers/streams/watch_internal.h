@@ -5,7 +5,7 @@
  * previous values, and watch_leases.c the lives of keys with their leases. */
 #pragma once
 
-#include "checkers/streams/internal.h"
+#include "checkers/key_check.h"
 
 enum watch_role {
     ROLE_PUT = 1,
@@ -101,12 +101,13 @@ struct watches {
     bool recorded;        /* the history is from a file, so the store may have older data */
     bool streams, hinted; /* the option; a caveat has pointed to it */
     enum plain_keys plain_keys;
+    struct buffer why;   /* the beginning of the reason for a violation */
     struct buffer doubt; /* why a history without a violation is unknown */
     struct budget budget;
     struct memory memory;
     uint8_t roles[FUNCTIONS_MAX];
     uint32_t *invoked, *returned; /* positions of events, by operation */
-    struct key_table keys;
+    struct element_table keys;
     struct revision *revisions;
     struct change *changes;
     struct candidate *candidates;
@@ -127,10 +128,10 @@ struct watches {
     uint32_t revisions_count, revisions_capacity, changes_count, changes_capacity, candidates_count,
         candidates_capacity;
     uint32_t contents_count, contents_capacity, compactions_count, compactions_capacity, lists_count, lists_capacity;
-    struct map64 by_number;  /* revisions */
-    struct map64 by_key;     /* changes, by revision and key: but for the first of each revision */
-    struct pair_table pairs; /* numbers the contents by key and value */
-    struct map64 mortal;     /* keys that may vanish without an operation */
+    struct map64 by_number;     /* revisions */
+    struct map64 by_key;        /* changes, by revision and key: but for the first of each revision */
+    struct element_table pairs; /* numbers the contents by key and value */
+    struct map64 mortal;        /* keys that may vanish without an operation */
     uint64_t number_bytes, key_bytes, mortal_bytes; /* claimed */
     bool compacts;                                  /* is there any compaction, of whatever outcome? */
     uint32_t repeated_op;                           /* where `repeated` left something open; NONE */
@@ -143,7 +144,7 @@ struct watches {
 void watches_read(struct watches *w);
 void watches_read_answers(struct watches *w);
 void watches_read_events(struct watches *w);
-void watches_order(struct watches *w, uint32_t *ranks);       /* ranks: receives the revisions in order */
+void watches_order(struct watches *w, uint32_t *ranks);       /* sorts `ranks`, which has all revisions */
 void watches_sweep(struct watches *w, const uint32_t *ranks); /* adds the removals of sweeps */
 void watches_judge_past(struct watches *w, const uint32_t *ranks);
 void watches_complete(struct watches *w, const uint32_t *ranks);
@@ -175,7 +176,7 @@ struct bytes key_text(const struct history *h, struct value key, char digits[24]
 /* The operation's key, as its fields "prefix" and "end" modify it. */
 struct scope scope_of(const struct history *h, uint32_t op, bool prefix_by_default);
 bool scope_has(const struct history *h, const struct scope *s, struct value key);
-bool has_only_fields(const struct history *h, struct value map, const char *const *names); /* names end with NULL */
+bool has_only_fields(const struct history *h, struct value map, const char *names); /* separated by spaces */
 /* A plain `remove` of a prefix of the key may have meant all such keys. If so, this makes the verdict unknown. */
 bool doubt_removal(struct watches *w, uint32_t op, struct value key);
 bool is_sweep(struct watches *w, uint32_t op);
@@ -204,8 +205,10 @@ uint32_t keys_counted(const struct key_counts *c, struct span keys);
 
 /* `"a" = 1 in revision 5` */
 struct phrase show_change(const struct history *h, int64_t revision, struct value key, struct value value);
+struct phrase show_known_change(const struct watches *w, const struct change *c);
 
 void watches_unfit(struct watches *w, uint32_t op, const char *why);
 #define WITNESSES_MAX 8u /* operations that a violation names to show that the sequence is complete */
-/* Operations that are NONE are left out. Frees `why`. */
-void watches_violate(struct watches *w, enum watch_rule rule, const uint32_t *ops, uint32_t count, struct buffer *why);
+/* Completes w->why with the text, and sets the result. Operations that are NONE are left out. */
+void watches_violate(struct watches *w, enum watch_rule rule, const uint32_t *ops, uint32_t count, const char *format,
+                     ...) PRINTF_LIKE(5, 6);

@@ -2,8 +2,6 @@
  * check of leases. A removal is judged only if the change before it is known, and no `remove` can have made it. */
 #include "checkers/streams/watch_internal.h"
 
-#include <inttypes.h>
-
 #include "checkers/lease_limits.h"
 
 struct registered { /* of one key */
@@ -23,8 +21,7 @@ static int64_t ttl_ms_of(const struct watches *w, uint32_t op) {
 static void count_unknown_removes(struct watches *w, struct registered *keys) {
     const struct history *h = w->h;
     for (uint32_t op = 0; op < h->count && !budget_spent(&w->budget); op++) {
-        if (w->roles[h->f[op]] != ROLE_REMOVE || h->status[op] == OP_OK || h->status[op] == OP_FAIL) continue;
-        if (h->key[op] == NO_STRING) continue;
+        if (w->roles[h->f[op]] != ROLE_REMOVE || !is_unknown_outcome(h, op) || h->key[op] == NO_STRING) continue;
         uint32_t key = key_number(&w->keys, string_of(h->key[op]));
         if (key != NONE) keys[key].unknown_removes++;
     }
@@ -43,12 +40,11 @@ static void judge_removal(struct watches *w, struct registered *key, uint32_t re
         key->unknown_removes--;
         return;
     }
-    struct buffer why = {0};
-    buffer_printf(&why,
-                  "%s vanished in revision %" PRId64 ", at most %s after operation %u registered it for %" PRId64 " ms",
-                  show_value(h, w->keys.keys[removal->key]).text, w->revisions[removal->revision].number,
-                  show_duration(lived_ns).text, registration, ttl_ms);
-    watches_violate(w, RULE_EARLY, (const uint32_t[]){registration, removal->watch, witness}, 3, &why);
+    watches_violate(w, RULE_EARLY, OPS(registration, removal->watch, witness),
+                    "%s vanished in revision %" PRId64 ", at most %s after operation %u registered it for %" PRId64
+                    " ms",
+                    show_value(h, w->keys.values[removal->key]).text, w->revisions[removal->revision].number,
+                    show_duration(lived_ns).text, registration, ttl_ms);
 }
 
 static void judge_listed(struct watches *w, const struct list *list, const struct registered *keys,
@@ -62,12 +58,10 @@ static void judge_listed(struct watches *w, const struct list *list, const struc
         if (ttl_ms <= 0 || !history_value_equal(h, h->argument[latest->op], pair[1])) continue;
         uint64_t since_ns = h->complete_ns[latest->op] > faults_end_ns ? h->complete_ns[latest->op] : faults_end_ns;
         if (h->invoke_ns[list->op] <= time_after(since_ns, lease_ends_within_ns(ttl_ms))) continue;
-        struct buffer why = {0};
-        buffer_printf(
-            &why,
+        watches_violate(
+            w, RULE_ENDLESS, OPS(latest->op, list->op),
             "operation %u listed %s %s after its registration and the last fault; it should live for %" PRId64 " ms",
             list->op, show_value(h, pair[0]).text, show_duration(h->invoke_ns[list->op] - since_ns).text, ttl_ms);
-        watches_violate(w, RULE_ENDLESS, (const uint32_t[]){latest->op, list->op}, 2, &why);
     }
 }
 

@@ -5,8 +5,6 @@
  * the list is wrong only if all changes from the first revision on are known. */
 #include "checkers/streams/watch_internal.h"
 
-#include <inttypes.h>
-
 struct listing {
     struct watches *w;
     struct key_counts existing;
@@ -17,7 +15,6 @@ struct listing {
 };
 
 static bool request_read(const struct history *h, uint32_t op, struct list *l) {
-    static const char *const fields[] = {"prefix", "end", "revision", "limit", "keys-only", "linearizable", NULL};
     struct value request = h->argument[op];
     *l = (struct list){.op = op, .scope = scope_of(h, op, true), .count = -1};
     l->detailed = request.kind == VALUE_LIST && request.size;
@@ -25,7 +22,7 @@ static bool request_read(const struct history *h, uint32_t op, struct list *l) {
     struct value revision = history_field(h, request, "revision"), limit = history_field(h, request, "limit");
     l->keys_only = history_value_is(h, history_field(h, request, "keys-only"), "true");
     l->linearizable = history_value_is(h, history_field(h, request, "linearizable"), "true");
-    return has_only_fields(h, request, fields) &&
+    return has_only_fields(h, request, "prefix end revision limit keys-only linearizable") &&
            (revision.kind == VALUE_NIL || history_integer(h, revision, &l->revision)) &&
            (limit.kind == VALUE_NIL || history_integer(h, limit, &l->limit));
 }
@@ -76,13 +73,11 @@ static bool is_shown(struct listing *l, const struct list *list) {
     return (int64_t)*upto >= list->revision && w->budget.state == BUDGET_LEFT;
 }
 
-static struct buffer begin_why(const struct watches *w, const struct list *list, const char *without, uint32_t key,
-                               struct value value) {
-    struct buffer why = {0};
-    buffer_printf(&why, "operation %u listed the keys at revision %" PRId64 " with%s %s", list->op, list->revision,
-                  without, show_value(w->h, w->keys.keys[key]).text);
-    if (value.kind != VALUE_NIL) buffer_printf(&why, " = %s", show_value(w->h, value).text);
-    return why;
+static void begin_why(struct watches *w, const struct list *list, const char *without, uint32_t key,
+                      struct value value) {
+    buffer_printf(&w->why, "operation %u listed the keys at revision %" PRId64 " with%s %s", list->op, list->revision,
+                  without, show_value(w->h, w->keys.values[key]).text);
+    if (value.kind != VALUE_NIL) buffer_printf(&w->why, " = %s", show_value(w->h, value).text);
 }
 
 /* `listed` is the value that the list has for the key; NIL: none. */
@@ -92,23 +87,20 @@ static void report_inconsistent(struct listing *l, const struct list *list, uint
     memset(ops, 0xff, sizeof ops);
     (void)known_up_to(w, &list->scope, w->first_possible, list->revision, ops);
     const struct change *c = l->latest[key] == NONE ? NULL : &w->changes[l->latest[key]];
-    struct buffer why = begin_why(w, list, l->listed[key] != list->op ? "out" : "", key, listed);
-    if (c) {
-        buffer_printf(&why, ", but the latest change of that key is %s",
-                      show_change(w->h, w->revisions[c->revision].number, w->keys.keys[key], c->value).text);
-        ops[WITNESSES_MAX] = w->revisions[c->revision].op;
-    } else {
-        buffer_printf(&why, ", but no watch returned a change of that key");
-    }
+    ops[WITNESSES_MAX] = c ? w->revisions[c->revision].op : NONE;
     ops[WITNESSES_MAX + 1] = list->op;
-    watches_violate(w, RULE_CONSISTENT, ops, WITNESSES_MAX + 2, &why);
+    begin_why(w, list, l->listed[key] != list->op ? "out" : "", key, listed);
+    if (c)
+        watches_violate(w, RULE_CONSISTENT, ops, WITNESSES_MAX + 2, ", but the latest change of that key is %s",
+                        show_known_change(w, c).text);
+    else
+        watches_violate(w, RULE_CONSISTENT, ops, WITNESSES_MAX + 2, ", but no watch returned a change of that key");
 }
 
 static void report_entry(struct listing *l, const struct list *list, enum watch_rule rule, uint32_t key,
                          struct value value, const char *what) {
-    struct buffer why = begin_why(l->w, list, "", key, value);
-    buffer_printf(&why, "%s", what);
-    watches_violate(l->w, rule, &list->op, 1, &why);
+    begin_why(l->w, list, "", key, value);
+    watches_violate(l->w, rule, OPS(list->op), "%s", what);
 }
 
 /* A key that exists, but is not in the list. */
@@ -134,14 +126,14 @@ static bool is_latest(const struct listing *l, const struct list *list, uint32_t
 
 /* `existing` is the number of keys in the scope, or NONE if the list contradicts itself. */
 static void report_count(struct watches *w, const struct list *list, uint32_t existing) {
-    struct buffer why = {0};
-    buffer_printf(&why, "operation %u listed %u key%s at revision %" PRId64, list->op, list->pairs.size,
+    buffer_printf(&w->why, "operation %u listed %u key%s at revision %" PRId64, list->op, list->pairs.size,
                   plural(list->pairs.size), list->revision);
-    if (list->limit > 0) buffer_printf(&why, " with the limit %" PRId64, list->limit);
-    if (list->count >= 0) buffer_printf(&why, ", but counted %" PRId64, list->count);
-    if (existing != NONE) buffer_printf(&why, "; there were %u", existing);
-    if (list->revision > list->current) buffer_printf(&why, "; the store was only at revision %" PRId64, list->current);
-    watches_violate(w, RULE_CONSISTENT, &list->op, 1, &why);
+    if (list->limit > 0) buffer_printf(&w->why, " with the limit %" PRId64, list->limit);
+    if (list->count >= 0) buffer_printf(&w->why, ", but counted %" PRId64, list->count);
+    if (existing != NONE) buffer_printf(&w->why, "; there were %u", existing);
+    watches_violate(
+        w, RULE_CONSISTENT, OPS(list->op), "%s",
+        list->revision > list->current ? show("; the store was only at revision %" PRId64, list->current).text : "");
 }
 
 static bool contradicts_itself(const struct list *list) {
@@ -204,11 +196,10 @@ static bool is_earlier_list(const void *context, uint32_t a, uint32_t b) {
 
 void watches_judge_lists(struct watches *w, const uint32_t *ranks) {
     struct listing l = {.w = w};
-    uint32_t *order = memory_take(&w->memory, w->lists_count, sizeof *order), rank = 0;
+    uint32_t *order = memory_indexes(&w->memory, w->lists_count), rank = 0;
     l.latest = memory_nones(&w->memory, w->keys.count, sizeof *l.latest);
     l.listed = memory_nones(&w->memory, w->keys.count, sizeof *l.listed);
     if (w->lists_count == 0 || w->budget.state != BUDGET_LEFT || !key_counts_make(&l.existing, w)) return;
-    for (uint32_t i = 0; i < w->lists_count; i++) order[i] = i;
     if (!sort_numbers(order, w->lists_count, is_earlier_list, w->lists, &w->budget)) return;
     for (uint32_t i = 0; i < w->lists_count && !watches_stop(w) && !budget_spent(&w->budget); i++) {
         const struct list *list = &w->lists[order[i]];

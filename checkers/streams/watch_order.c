@@ -4,8 +4,6 @@
  * takes the one that began first: if any choice agrees with real time, this one does. */
 #include "checkers/streams/watch_internal.h"
 
-#include <inttypes.h>
-
 struct request { /* a change, and an operation that asked for it: one that failed, if there is one */
     const struct change *change;
     uint32_t op;
@@ -29,35 +27,23 @@ static uint32_t find_request(struct watches *w, const struct change *c, uint32_t
     return r.op;
 }
 
-static struct buffer begin_why(const struct watches *w, const struct revision *r, const struct change *c) {
-    struct buffer why = {0};
-    buffer_printf(&why, "operation %u returned %s", c->watch,
-                  show_change(w->h, r->number, w->keys.keys[c->key], c->value).text);
-    return why;
-}
-
-static void report_not_written(struct watches *w, const struct revision *r, const struct change *c) {
+static void report_not_written(struct watches *w, const struct change *c) {
     for (uint32_t op = 0; c->value.kind == VALUE_NIL && op < w->h->count; op++)
-        if (w->h->status[op] != OP_OK && w->h->status[op] != OP_FAIL && doubt_removal(w, op, w->keys.keys[c->key]))
-            return;
+        if (is_unknown_outcome(w->h, op) && doubt_removal(w, op, w->keys.values[c->key])) return;
     uint32_t op = find_request(w, c, NONE);
-    struct buffer why = begin_why(w, r, c);
+    buffer_printf(&w->why, "operation %u returned %s, but ", c->watch, show_known_change(w, c).text);
     if (op == NONE)
-        buffer_printf(&why, ", but no operation requested that change");
-    else if (w->h->status[op] == OP_FAIL)
-        buffer_printf(&why, ", but operation %u, which requested that change, had failed", op);
+        watches_violate(w, RULE_RELIABLE, OPS(c->watch), "no operation requested that change");
     else
-        buffer_printf(&why, ", but operation %u, which requested that change, made a different revision", op);
-    watches_violate(w, RULE_RELIABLE, (const uint32_t[]){c->watch, op}, 2, &why);
+        watches_violate(w, RULE_RELIABLE, OPS(c->watch, op), "operation %u, which requested that change, %s", op,
+                        w->h->status[op] == OP_FAIL ? "had failed" : "made a different revision");
 }
 
-static void report_not_together(struct watches *w, const struct revision *r, const struct change *a,
-                                const struct change *b) {
-    struct buffer why = begin_why(w, r, a);
-    buffer_printf(&why,
-                  ", and operation %u a change of %s in the same revision, but no operation requested both changes",
-                  b->watch, show_value(w->h, w->keys.keys[b->key]).text);
-    watches_violate(w, RULE_RELIABLE, (const uint32_t[]){a->watch, b->watch}, 2, &why);
+static void report_not_together(struct watches *w, const struct change *a, const struct change *b) {
+    watches_violate(w, RULE_RELIABLE, OPS(a->watch, b->watch),
+                    "operation %u returned %s, and operation %u a change of %s in the same revision, but no operation "
+                    "requested both changes",
+                    a->watch, show_known_change(w, a).text, b->watch, show_value(w->h, w->keys.values[b->key]).text);
 }
 
 /* Does another change of the revision tell of another maker? */
@@ -68,7 +54,7 @@ static bool is_made_by(struct watches *w, const struct revision *r, const struct
         uint32_t content = pair_find(&w->pairs, w->changes[c].key, w->changes[c].value);
         const struct content *x = content == NONE ? NULL : &w->contents[content];
         if (x && (x->repeated || (x->first != NONE && w->candidates[x->first].op == maker))) continue;
-        if (w->budget.state == BUDGET_LEFT) report_not_together(w, r, telling, &w->changes[c]);
+        if (w->budget.state == BUDGET_LEFT) report_not_together(w, telling, &w->changes[c]);
         return false;
     }
     return true;
@@ -104,15 +90,16 @@ static bool may_be_swept(struct watches *w, const struct revision *r) {
 }
 
 /* The revision is lower than all that operations made. `first` is the lowest acknowledged one, or NULL. */
-static bool is_old(struct watches *w, const struct revision *r, const struct change *c, const struct content *x,
-                   const struct revision *first) {
+static bool is_old(struct watches *w, const struct change *c, const struct content *x, const struct revision *first) {
     uint32_t position = first ? w->returned[first->known_by] : NONE;
     if (x && x->first != NONE && w->invoked[w->candidates[x->first].op] < position) return false;
     if (w->doubt.size) return true;
     uint32_t op = find_request(w, c, position);
     if (first && (op == NONE || w->h->status[op] != OP_FAIL)) return true;
-    w->doubt = begin_why(w, r, c);
-    buffer_printf(&w->doubt, ", which no operation made: invalid, unless the store had it before the history began");
+    buffer_printf(
+        &w->doubt,
+        "operation %u returned %s, which no operation made: invalid, unless the store had it before the history began",
+        c->watch, show_known_change(w, c).text);
     return true;
 }
 
@@ -125,12 +112,12 @@ static void find_maker(struct watches *w, uint32_t revision, bool may_be_old, co
     uint32_t content = pair_find(&w->pairs, c->key, c->value);
     if (w->budget.state != BUDGET_LEFT) return;
     const struct content *x = content == NONE ? NULL : &w->contents[content];
-    if (may_be_old && is_old(w, r, c, x, first)) {
+    if (may_be_old && is_old(w, c, x, first)) {
         w->old_count++;
     } else if (x && x->repeated) {
         w->repeated_op = w->candidates[x->last].op;
     } else if (!x || x->first == NONE) {
-        report_not_written(w, r, c);
+        report_not_written(w, c);
     } else {
         uint32_t maker = w->candidates[x->first].op;
         if (!is_made_by(w, r, c, maker)) return;
@@ -142,15 +129,9 @@ static void find_maker(struct watches *w, uint32_t revision, bool may_be_old, co
 /* `late` was made by an operation that began after `r` was known. */
 static void report_real_time(struct watches *w, const struct revision *late, const struct revision *r) {
     bool acknowledged = w->h->status[late->op] == OP_OK;
-    const uint32_t ops[] = {late->op, acknowledged ? NONE : late->known_by, r->op, r->known_by};
-    struct buffer why = {0};
-    buffer_printf(&why, "operation %u made revision %" PRId64 ", but began after operation %u had returned ", late->op,
-                  late->number, r->known_by);
-    if (late == r)
-        buffer_printf(&why, "it");
-    else
-        buffer_printf(&why, "revision %" PRId64, r->number);
-    watches_violate(w, RULE_REAL_TIME, ops, sizeof ops / sizeof *ops, &why);
+    watches_violate(w, RULE_REAL_TIME, OPS(late->op, acknowledged ? NONE : late->known_by, r->op, r->known_by),
+                    "operation %u made revision %" PRId64 ", but began after operation %u had returned %s", late->op,
+                    late->number, r->known_by, late == r ? "it" : show("revision %" PRId64, r->number).text);
 }
 
 static bool is_lower(const void *context, uint32_t a, uint32_t b) {
@@ -160,7 +141,6 @@ static bool is_lower(const void *context, uint32_t a, uint32_t b) {
 
 void watches_order(struct watches *w, uint32_t *ranks) {
     const struct revision *latest = NULL; /* of those so far, the one whose operation began last */
-    for (uint32_t i = 0; i < w->revisions_count; i++) ranks[i] = i;
     if (!sort_numbers(ranks, w->revisions_count, is_lower, w->revisions, &w->budget)) return;
     const struct revision *first = NULL;
     for (uint32_t i = 0; i < w->revisions_count && !first; i++)

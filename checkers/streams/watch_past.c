@@ -4,8 +4,6 @@
  * after its end may see a lower one. */
 #include "checkers/streams/watch_internal.h"
 
-#include <inttypes.h>
-
 struct mark { /* a revision that the store had reached, and the operation that shows it */
     int64_t revision;
     uint32_t op;
@@ -39,18 +37,16 @@ static uint32_t place_after(const struct past *p, uint32_t key, int64_t revision
     return at;
 }
 
-/* Completes `why` with the latest change of the key. `ops` has the witnesses, and room for two more. */
-static void report(struct watches *w, enum watch_rule rule, uint32_t op, uint32_t latest, uint32_t *ops,
-                   struct buffer *why) {
+/* Completes w->why with the latest change of the key. `ops` has the witnesses, and room for two more. */
+static void report(struct watches *w, enum watch_rule rule, uint32_t op, uint32_t latest, uint32_t *ops) {
     const struct change *c = latest == NONE ? NULL : &w->changes[latest];
-    if (c)
-        buffer_printf(why, ", but the latest change before it is %s",
-                      show_change(w->h, w->revisions[c->revision].number, w->keys.keys[c->key], c->value).text);
-    else
-        buffer_printf(why, ", but the key was not written before");
     ops[WITNESSES_MAX] = !c ? NONE : c->watch != NONE ? c->watch : w->revisions[c->revision].op;
     ops[WITNESSES_MAX + 1] = op;
-    watches_violate(w, rule, ops, WITNESSES_MAX + 2, why);
+    if (c)
+        watches_violate(w, rule, ops, WITNESSES_MAX + 2, ", but the latest change before it is %s",
+                        show_known_change(w, c).text);
+    else
+        watches_violate(w, rule, ops, WITNESSES_MAX + 2, ", but the key was not written before");
 }
 
 static void judge_event(struct past *p, uint32_t op, const struct event *e) {
@@ -70,14 +66,13 @@ static void judge_event(struct past *p, uint32_t op, const struct event *e) {
         w->details_open++;
         return;
     }
-    struct buffer why = {0};
-    buffer_printf(&why, "operation %u returned %s%s", op, show_change(w->h, e->revision, e->key, e->value).text,
+    buffer_printf(&w->why, "operation %u returned %s%s", op, show_change(w->h, e->revision, e->key, e->value).text,
                   wrong_previous ? " with the previous value "
                   : existed      ? " as a new key"
                                  : " as a change of an existing key");
-    if (wrong_previous) print_value(w->h, e->previous, &why);
-    if (wrong_previous && e->previous_revision) buffer_printf(&why, " of revision %" PRId64, e->previous_revision);
-    report(w, wrong_previous ? RULE_PREVIOUS : RULE_CREATED, op, latest, ops, &why);
+    if (wrong_previous) print_value(w->h, e->previous, &w->why);
+    if (wrong_previous && e->previous_revision) buffer_printf(&w->why, " of revision %" PRId64, e->previous_revision);
+    report(w, wrong_previous ? RULE_PREVIOUS : RULE_CREATED, op, latest, ops);
 }
 
 static void mark(struct past *p, uint32_t op, int64_t revision) {
@@ -112,22 +107,22 @@ static void judge_get(struct past *p, uint32_t op, struct mark floor) {
     }
     w->gets_open += open;
     if (open || watches_stop(w)) return;
-    struct buffer why = {0};
-    buffer_printf(&why, "operation %u read %s", op, show_value(w->h, found).text);
+    buffer_printf(&w->why, "operation %u read %s", op, show_value(w->h, found).text);
     ops[WITNESSES_MAX - 1] = floor.op;
-    report(w, RULE_CONSISTENT, op, latest, ops, &why);
+    report(w, RULE_CONSISTENT, op, latest, ops);
 }
 
 static void judge_list(struct past *p, const struct list *l, struct mark floor) {
-    struct buffer why = {0};
+    struct watches *w = p->w;
     mark(p, l->op, l->current);
     if (l->current >= floor.revision && l->current <= ceiling_of(p, l->op)) return;
-    buffer_printf(&why, "operation %u found the store at revision %" PRId64 ", but ", l->op, l->current);
+    buffer_printf(&w->why, "operation %u found the store at revision %" PRId64 ", but ", l->op, l->current);
     if (l->current < floor.revision)
-        buffer_printf(&why, "began after operation %u had seen revision %" PRId64, floor.op, floor.revision);
+        watches_violate(w, RULE_REAL_TIME, OPS(floor.op, l->op), "began after operation %u had seen revision %" PRId64,
+                        floor.op, floor.revision);
     else
-        buffer_printf(&why, "ended before revision %" PRId64 " was requested", ceiling_of(p, l->op) + 1);
-    watches_violate(p->w, RULE_REAL_TIME, (const uint32_t[]){floor.op, l->op}, 2, &why);
+        watches_violate(w, RULE_REAL_TIME, OPS(floor.op, l->op), "ended before revision %" PRId64 " was requested",
+                        ceiling_of(p, l->op) + 1);
 }
 
 static void judge_reads(struct past *p) {

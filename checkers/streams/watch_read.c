@@ -2,9 +2,6 @@
  * and the revision that it made if it was acknowledged. */
 #include "checkers/streams/watch_internal.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 struct scope scope_of(const struct history *h, uint32_t op, bool prefix_by_default) {
     struct value prefix = history_field(h, h->argument[op], "prefix"), end = history_field(h, h->argument[op], "end");
     struct scope s = {.key = h->key[op] == NO_STRING ? bytes_of("", 0) : history_text_bytes(h, h->key[op])};
@@ -23,13 +20,10 @@ bool scope_has(const struct history *h, const struct scope *s, struct value key)
     return text_order(text, s->key) >= 0 && (endless || text_order(text, s->end) < 0);
 }
 
-bool has_only_fields(const struct history *h, struct value map, const char *const *names) {
+bool has_only_fields(const struct history *h, struct value map, const char *names) {
     for (uint32_t i = 0; i < map.size; i++) {
         struct value pair = h->pool[map.first + i];
-        const char *const *name = names;
-        if (!is_pair(pair)) return false;
-        while (*name && !history_value_is(h, h->pool[pair.first], *name)) name++;
-        if (!*name) return false;
+        if (!is_pair(pair) || word_index(names, step_name(h, pair)) == NONE) return false;
     }
     return true;
 }
@@ -53,12 +47,11 @@ static int64_t revision_after(int64_t revision) {
 
 /* `last` is the last answer that the process got, or NULL. Returns why the watch is malformed, or NULL. */
 static const char *answer_read(struct watches *w, struct answer *a, const struct answer *last) {
-    static const char *const fields[] = {"revision", "prefix", "end", "continues", NULL};
     const struct history *h = w->h;
     struct value request = h->argument[a->op], from = request;
     bool says_keys = history_field(h, request, "prefix").kind != VALUE_NIL;
     bool continues = history_value_is(h, history_field(h, request, "continues"), "true");
-    if (request.kind == VALUE_LIST && !has_only_fields(h, request, fields))
+    if (request.kind == VALUE_LIST && !has_only_fields(h, request, "revision prefix end continues"))
         return "has an argument that is not understood";
     if (request.kind == VALUE_LIST) from = history_field(h, request, "revision");
     if (from.kind != VALUE_NIL && !history_integer(h, from, &a->from)) return "names no first revision";
@@ -129,7 +122,7 @@ bool is_sweep(struct watches *w, uint32_t op) {
 bool may_sweep(struct watches *w, uint32_t op, uint32_t key) {
     if (w->roles[w->h->f[op]] == ROLE_PUT_ALL) return lists_removal(w, op, key);
     struct scope s = scope_of(w->h, op, false);
-    return is_sweep(w, op) && scope_has(w->h, &s, w->keys.keys[key]);
+    return is_sweep(w, op) && scope_has(w->h, &s, w->keys.values[key]);
 }
 
 bool doubt_removal(struct watches *w, uint32_t op, struct value key) {
@@ -152,6 +145,10 @@ struct phrase show_change(const struct history *h, int64_t revision, struct valu
     if (value.kind == VALUE_NIL)
         return show("the removal of %s in revision %" PRId64, show_value(h, key).text, revision);
     return show("%s = %s in revision %" PRId64, show_value(h, key).text, show_value(h, value).text, revision);
+}
+
+struct phrase show_known_change(const struct watches *w, const struct change *c) {
+    return show_change(w->h, w->revisions[c->revision].number, w->keys.values[c->key], c->value);
 }
 
 static void note_mortal(struct watches *w, struct value key) {
@@ -238,12 +235,6 @@ static bool add_candidate(struct watches *w, uint32_t op, uint32_t key, struct v
     return true;
 }
 
-static void report_made_twice(struct watches *w, uint32_t op, const struct revision *r) {
-    struct buffer why = {0};
-    buffer_printf(&why, "operations %u and %u both made revision %" PRId64, r->op, op, r->number);
-    watches_violate(w, RULE_UNIQUE, (const uint32_t[]){r->op, op}, 2, &why);
-}
-
 static void read_acknowledged(struct watches *w, uint32_t op) {
     struct value made = w->h->result[op];
     if (made.kind == VALUE_NIL && w->roles[w->h->f[op]] == ROLE_REMOVE) return;
@@ -258,7 +249,9 @@ static void read_acknowledged(struct watches *w, uint32_t op) {
     uint64_t *number = map_put(&w->by_number, (uint64_t)made_number, &fresh, &w->budget, &w->number_bytes);
     if (!number || !BUDGET_ROOM(&w->budget, w->revisions, w->revisions_count, w->revisions_capacity)) return;
     if (!fresh) {
-        report_made_twice(w, op, &w->revisions[*number]);
+        uint32_t other = w->revisions[*number].op;
+        watches_violate(w, RULE_UNIQUE, OPS(other, op), "operations %u and %u both made revision %" PRId64, other, op,
+                        made_number);
         return;
     }
     uint32_t revision = w->revisions_count++;

@@ -1,9 +1,7 @@
 /* The watch workload of Jepsen's etcd test: each process watches one key from its first revision, in several
  * operations. All processes must see the same values in the same order, and as many of them up to one revision. */
-#include <inttypes.h>
-#include <stdlib.h>
 
-#include "checkers/streams/internal.h"
+#include "checkers/key_check.h"
 #include "checkers/streams/streams.h"
 
 enum { WRITE = 1 };
@@ -23,12 +21,9 @@ struct watchers {
 };
 
 static struct buffer *violate(struct watchers *w, uint32_t op, uint32_t other) {
-    w->k.finding.violations = 1;
-    w->k.finding.anomaly = "watchers saw different changes";
-    finding_op(&w->k.finding, op);
-    finding_op(&w->k.finding, other);
-    buffer_printf(&w->k.finding.line, "client %u ", w->k.h->process[op]);
-    return &w->k.finding.line;
+    struct buffer *line = finding_start(&w->k.finding, 1, "watchers saw different changes", OPS(op, other));
+    buffer_printf(line, "client %u ", w->k.h->process[op]);
+    return line;
 }
 
 static bool judge_values(struct watchers *w, uint32_t op, struct value log, uint32_t place) {
@@ -52,7 +47,7 @@ static void judge_watch(struct watchers *w, uint32_t op) {
     int64_t revision;
     bool fresh;
     if (log.kind != VALUE_LIST || !history_integer(h, history_field(h, h->result[op], "revision"), &revision)) {
-        buffer_printf(&w->k.unknown, "operation %u did not return a map with a revision and a log", op);
+        key_unfit(&w->k, op, "did not return a map with a revision and a log");
         return;
     }
     uint64_t *last = map_put(&w->by_process, h->process[op], &fresh, &w->k.budget, &w->process_bytes);
@@ -73,8 +68,7 @@ static void judge(struct watchers *w) {
     const struct history *h = k->h;
     w->count_after = memory_take(&k->memory, h->count, sizeof *w->count_after);
     if (!w->count_after) return;
-    for (uint32_t op = 0; op < h->count && !k->finding.line.size && !k->unknown.size && !budget_spent(&k->budget);
-         op++) {
+    for (uint32_t op = 0; op < h->count && !k->unknown.size && key_continues(k); op++) {
         if (k->roles[h->f[op]] == WRITE) continue;
         if (strstr(history_text(h, h->error[op]), "nonmonotonic-watch")) /* the name of Jepsen's error */
             buffer_printf(violate(w, op, NONE), "got an event that was not newer than the one before");
@@ -94,9 +88,8 @@ static uint32_t find_behind(const struct watchers *w) {
 }
 
 void check_watchers(const struct history *h, const struct check_options *o, struct check_result *out) {
-    static const char *const names[] = {"write", "watch", "final-watch", NULL};
     struct watchers w = {.values = NULL};
-    if (!key_check_start(&w.k, "watchers", names, h, o, out)) return;
+    if (!key_check_start(&w.k, "watchers", "write watch final-watch", h, o, out)) return;
     judge(&w);
     uint32_t behind = w.k.budget.state == BUDGET_LEFT ? find_behind(&w) : NONE, count = (uint32_t)w.by_process.count;
     bool valid = key_check_end(&w.k, out);

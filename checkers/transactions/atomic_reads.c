@@ -4,8 +4,6 @@
  * older than the one that was read, and these orders must form no cycle (Biswas and Enea, OOPSLA 2019). */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 struct atomic_reads {
     struct tables *t;
     bool lists;

@@ -5,9 +5,6 @@
  * [[account, balance], ...] or in EDN as a map, and its transfers say nothing that the check needs. */
 #include "checkers/transactions/internal.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
 #define READ_NAME "r"
 
 static struct value copied(const struct history *h, struct value v, struct history *into) {

@@ -19,9 +19,6 @@
  * transaction precedes another. */
 #include "checkers/transactions/internal.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 enum causal_pattern {
     CYCLIC_CO,          /* a transaction is in its own causal past */
     WRITE_CO_INIT_READ, /* the initial value was read, with a write of the key in the causal past */

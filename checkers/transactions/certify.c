@@ -5,8 +5,6 @@
  * gives a definite answer for a counterexample that was reduced to a few. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 #define SMALL_MAX 48u
 #define TRIED_MAX 20000u
 

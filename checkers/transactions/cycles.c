@@ -6,8 +6,6 @@
  * beside it, and whether a cycle is the shortest of all, is an effort with a bound. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 #define TRIES_MAX 48u      /* edges from which a kind of cycle is looked for */
 #define STEPS_MAX 4000000u /* of all searches for a kind, once one is found */
 #define TARGETS_MAX 16u

@@ -1,9 +1,6 @@
 /* Writes the explanation of an anomaly: its transactions, and the reason for each edge of its cycle. */
 #include "checkers/transactions/internal.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #define CYCLE_SHOWN_MAX 12u
 #define MICROS_SHOWN_MAX 16u
 

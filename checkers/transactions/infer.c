@@ -4,8 +4,6 @@
  * time this is the saturation of Biswas and Enea, OOPSLA 2019.) */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 #define STEPS_MAX 256u             /* back from one transaction */
 #define STEPS_BY_PROCESS_MAX 1024u /* the same where each process leads back through all that it has done */
 

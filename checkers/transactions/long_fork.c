@@ -2,8 +2,6 @@
  * that were seen must form a chain. Sorted by size, each need only be compared with the next. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 struct seen { /* by one transaction; its keys and whether each was written stand in one array */
     uint32_t txn, first, count, written;
     uint64_t hash; /* of the keys */

@@ -55,11 +55,6 @@ static void load(const struct registers *r, uint32_t state, struct buffer *out) 
     buffer_append(out, text.data, text.size);
 }
 
-static bool is_named(const struct history *h, struct value f, const char *name, const char *initial) {
-    return f.kind == VALUE_STRING &&
-           (strcmp(history_text(h, f.string), name) == 0 || strcmp(history_text(h, f.string), initial) == 0);
-}
-
 /* Does a register with this content read so? An outcome that nobody knows constrains nothing; nor does a nil where
  * registers are never empty. */
 static bool reads(struct registers *r, const struct history *h, uint32_t op, const struct slot *slot, struct value v) {
@@ -76,9 +71,9 @@ static enum micro_end micro(struct registers *r, const struct history *h, uint32
     if (m.kind != VALUE_LIST || m.size != 3) return MICRO_UNKNOWN;
     const struct value *part = &h->pool[m.first];
     uint32_t key = text_id(r, h, part[1]);
-    if (is_named(h, part[0], "read", "r"))
+    if (word_index("read r", step_name(h, m)) != NONE)
         return reads(r, h, op, slot_find(state, key), part[2]) ? MICRO_DONE : MICRO_REFUSED;
-    if (!is_named(h, part[0], "write", "w")) return MICRO_UNKNOWN;
+    if (word_index("write w", step_name(h, m)) == NONE) return MICRO_UNKNOWN;
     slot_set(state, (struct slot){key, text_id(r, h, part[2])});
     return MICRO_DONE;
 }
@@ -90,12 +85,6 @@ static enum micro_end transaction(struct registers *r, const struct history *h, 
     enum micro_end end = h->f[op] == OP_TXN && list.kind == VALUE_LIST ? MICRO_DONE : MICRO_UNKNOWN;
     for (*at = 0; end == MICRO_DONE && *at < list.size; ++*at) end = micro(r, h, op, h->pool[list.first + *at], state);
     return end;
-}
-
-static int initial(void *context, uint64_t deadline_ns, uint64_t memory_bytes_max, uint32_t *state, struct error *e) {
-    struct registers *r = context;
-    *state = history_intern(r->texts, "");
-    return 0;
 }
 
 static enum step_answer step(void *context, uint32_t state, const struct history *h, uint32_t op, uint32_t *next,
@@ -146,16 +135,14 @@ static void print_refusal(void *context, uint32_t state, const struct history *h
 
 static uint64_t memory_bytes(void *context) {
     const struct registers *r = context;
-    const struct strings *s = &r->texts->strings;
-    uint64_t capacity = s->count < s->capacity ? s->capacity : 2 * (uint64_t)s->capacity;
-    return s->arena.held_bytes + capacity * sizeof *s->texts + map64_bytes(&s->by_hash, 1);
+    return strings_bytes(r->texts);
 }
 
 void check_multi_register(const struct history *h, const struct check_options *o, struct check_result *out) {
     struct registers r = {.texts = history_new(), .initially = o ? o->initial : VALUE_OF_NIL};
     const struct step_model steps = {.name = "multi-register",
                                      .context = &r,
-                                     .initial = initial,
+                                     .initial_state = history_intern(r.texts, ""),
                                      .step = step,
                                      .print_state = print_state,
                                      .print_refusal = print_refusal,

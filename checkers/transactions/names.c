@@ -11,7 +11,6 @@
  * - Snapshot isolation is the generalized one, which may read from an old snapshot; the strong one may not. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
 #include <strings.h>
 
 static const struct rule_text anomaly_texts[CYCLES_END] = {

@@ -3,8 +3,6 @@
  * the cache. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 struct reader_state {
     struct tables *t;
     uint32_t *key_slots; /* open-addressed; key + 1, or 0 */

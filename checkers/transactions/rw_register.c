@@ -10,8 +10,6 @@
  *   late read says nothing. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 /* What one transaction has seen and done of a key so far. */
 struct own {
     uint32_t txn;     /* + 1: so that nothing need be cleared between two */

@@ -4,8 +4,6 @@
  * the order of its attempts. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 #define STEPS_PER_TRANSACTION 64u /* in the first round; each further round allows four times as many */
 #define SMALL_MAX 64u             /* operations: more are not listed, and are first checked for linearizability */
 

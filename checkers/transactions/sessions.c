@@ -4,8 +4,6 @@
  * cycle; for then some order of the versions agrees with all. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 enum relation { KNOWN, MONOTONIC_READS, READ_YOUR_WRITES, MONOTONIC_WRITES, WRITES_FOLLOW_READS, RELATIONS };
 static const char *const relation_names[RELATIONS] = {
     "the order that is known anyway", "monotonic reads", "read your writes", "monotonic writes", "writes follow reads",

@@ -4,8 +4,6 @@
  * counts as info, and the history cannot be valid. */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 static bool asks_for_read(const struct history *h, struct value steps) {
     for (uint32_t i = 0; i < list_size(steps); i++) {
         struct value step = h->pool[steps.first + i];

@@ -7,8 +7,6 @@
  * the edge closes a cycle either way, it takes back the latest edge on those cycles (Prosser, Comput. Intell. 1993). */
 #include "checkers/transactions/internal.h"
 
-#include <stdlib.h>
-
 struct added_edge {
     uint32_t first, second; /* transactions: the first commits before the second starts */
     uint32_t sibling;       /* the edge that was added to the same commit before; NONE */

@@ -95,9 +95,8 @@ static bool try_op(const struct oracle *o, uint32_t i, uint32_t placed, const st
         next.token = h->result[op].integer;
         return next.token > at->token && try_orders(o, placed, &next);
     }
-    if (o->kind == OBJECT_MUTEX || o->kind == OBJECT_SEMAPHORE) {
-        uint32_t permits = o->kind == OBJECT_MUTEX ? 1 : 2;
-        if (is_put(h, op) ? at->held == permits : at->held == 0) return false;
+    if (o->kind == OBJECT_MUTEX) {
+        if (is_put(h, op) ? at->held == 1 : at->held == 0) return false;
         next.held += is_put(h, op) ? 1u : UINT32_MAX;
         return try_orders(o, placed, &next);
     }
@@ -159,10 +158,10 @@ struct maker {
     int64_t next_value, fresh[OPS_MAX];
 };
 
-static const char *const put_names[OBJECT_KINDS] = {"enqueue", "enqueue", "enqueue", "push",   "insert",
-                                                    "add",     "acquire", "acquire", "acquire"};
-static const char *const take_names[OBJECT_KINDS] = {"dequeue", "dequeue", "dequeue", "pop",    "delete-min",
-                                                     "read",    "release", "release", "release"};
+static const char *const put_names[OBJECT_KINDS] = {"enqueue", "enqueue", "enqueue", "push",
+                                                    "insert",  "add",     "acquire", "acquire"};
+static const char *const take_names[OBJECT_KINDS] = {"dequeue",    "dequeue", "dequeue", "pop",
+                                                     "delete-min", "read",    "release", "release"};
 
 static bool wrong(struct maker *m) {
     return prng_chance(m->p, m->shape->wrong_ppm);
@@ -206,7 +205,7 @@ static struct value happen(struct maker *m, uint32_t op) {
         if (put && !wrong(m)) o->token += 1 + (int64_t)prng_below(m->p, 2);
         return put ? VALUE_OF_INT(o->token) : VALUE_OF_NIL;
     }
-    if (kind == OBJECT_MUTEX || kind == OBJECT_SEMAPHORE) return VALUE_OF_NIL;
+    if (kind == OBJECT_MUTEX) return VALUE_OF_NIL;
     if (put) o->inside[o->size++] = m->h->argument[op].integer;
     if (put) return VALUE_OF_NIL;
     return kind == OBJECT_SET ? read_set(m, o) : take_any(m, o);
@@ -219,7 +218,7 @@ static void invoke(struct maker *m, struct client *c) {
     uint32_t key = (uint32_t)prng_below(m->p, s->keys);
     int64_t x = s->values ? (int64_t)prng_below(m->p, s->values) : m->fresh[h->count];
     uint16_t f = history_function(h, put ? put_names[s->kind] : take_names[s->kind]);
-    bool lock = s->kind == OBJECT_MUTEX || s->kind == OBJECT_SEMAPHORE || s->kind == OBJECT_FENCED;
+    bool lock = s->kind == OBJECT_MUTEX || s->kind == OBJECT_FENCED;
     c->op = history_invoke(h, m->now_ns, m->now_ns, c->process, NODE_NONE, f, m->keys[key],
                            put && !lock ? VALUE_OF_INT(x) : VALUE_OF_NIL);
     m->key_of[c->op] = key;
@@ -229,12 +228,11 @@ static void invoke(struct maker *m, struct client *c) {
 
 static bool lock_allows(struct maker *m, uint32_t op) {
     enum object_kind kind = m->shape->kind;
-    if (kind != OBJECT_MUTEX && kind != OBJECT_SEMAPHORE) return true;
+    if (kind != OBJECT_MUTEX) return true;
     struct object *o = &m->objects[m->key_of[op]];
     bool put = is_put(m->h, op);
-    uint32_t permits = kind == OBJECT_MUTEX ? 1 : 2;
-    if ((put ? o->held == permits : o->held == 0) && !wrong(m)) return false;
-    if (put) o->held += o->held < permits;
+    if ((put ? o->held == 1 : o->held == 0) && !wrong(m)) return false;
+    if (put) o->held += o->held < 1;
     if (!put) o->held -= o->held > 0;
     return true;
 }

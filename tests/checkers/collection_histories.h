@@ -12,7 +12,6 @@ enum object_kind {
     OBJECT_PRIORITY_QUEUE,
     OBJECT_SET,
     OBJECT_MUTEX,
-    OBJECT_SEMAPHORE, /* of two */
     OBJECT_FENCED,
     OBJECT_KINDS
 };

@@ -123,13 +123,13 @@ static const char *const consistencies[] = {
 struct choice {
     const char *name, *functions;
     const struct checker *checker; /* or */
-    const char *own;               /* or a semaphore */
+    const char *own;
 };
 
 static size_t choices_count(void) {
     size_t count;
     checkers_all(&count);
-    return count + OWN_MODELS + 1;
+    return count + OWN_MODELS;
 }
 
 static struct choice choice_at(size_t i) {
@@ -137,7 +137,6 @@ static struct choice choice_at(size_t i) {
     const struct checker *all = checkers_all(&count);
     if (i < count) return (struct choice){.name = all[i].name, .functions = all[i].functions, .checker = &all[i]};
     i -= count;
-    if (i == OWN_MODELS) return (struct choice){.name = "semaphore", .functions = "acquire release"};
     return (struct choice){.name = own_models[i].name, .functions = own_models[i].functions, .own = own_models[i].text};
 }
 
@@ -145,10 +144,8 @@ static void judge(const struct choice *c, struct script *own, const struct histo
                   struct check_result *r) {
     if (c->checker)
         checker_check(c->checker, h, o, r);
-    else if (own)
-        script_check_model(own, 0, h, o, r);
     else
-        check_semaphore(h, 3, o, r);
+        script_check_model(own, 0, h, o, r);
 }
 
 static void look_at(const struct choice *c, const struct history *h, struct check_result *r) {

@@ -79,20 +79,6 @@ static void look_at(const struct history *h, struct check_result *r) {
     check_result_free(r);
 }
 
-/* The scan is for long histories; it must bear short ones as well. */
-static void scan(const struct history *h, const struct model *m, const struct check_options *o) {
-    struct check_result r;
-    struct budget b = budget_of(o);
-    struct scan_finding found;
-    result_start(&r, "scan");
-    if (history_trusted(h, &r)) {
-        enum decision decision = register_scan(m, h, &b, &found);
-        assert(decision != DECIDED_INVALID || found.ops_count > 0);
-        free(found.ops);
-    }
-    check_result_free(&r);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
@@ -109,7 +95,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     for (size_t i = 0; i < count; i++) {
         check_linearizable(d.h, models[i], &o, &r);
         look_at(d.h, &r);
-        scan(d.h, models[i], &o);
     }
     check_append(d.h, &o, &r);
     look_at(d.h, &r);

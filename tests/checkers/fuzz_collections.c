@@ -2,6 +2,7 @@
  * and with a complete result. The first byte says whose operations; a log that lies comes out now and then, too. */
 #include "checkers/collections/collections.h"
 #include "checkers/coordination/coordination.h"
+#include "tests/checkers/named_checks.h"
 
 #include <stdlib.h>
 
@@ -97,7 +98,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         checks[i](d.h, &o, &r);
         look_at(d.h, &r);
     }
-    check_semaphore(d.h, 3, &o, &r);
+    check_owned_semaphore(d.h, &o, &r);
     look_at(d.h, &r);
     history_free(d.h);
     return 0;

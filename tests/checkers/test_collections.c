@@ -17,14 +17,11 @@
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/checkers/collection_histories.h"
+#include "tests/checkers/named_checks.h"
 #include "tests/support.h"
 
 #define I VALUE_OF_INT
 #define NIL VALUE_OF_NIL
-
-static void semaphore_of_two(const struct history *h, const struct check_options *o, struct check_result *out) {
-    check_semaphore(h, 2, o, out);
-}
 
 static check_function *const checks[OBJECT_KINDS] = {
     [OBJECT_BAG] = check_bag,
@@ -34,7 +31,6 @@ static check_function *const checks[OBJECT_KINDS] = {
     [OBJECT_PRIORITY_QUEUE] = check_priority_queue,
     [OBJECT_SET] = check_linearizable_set,
     [OBJECT_MUTEX] = check_mutex,
-    [OBJECT_SEMAPHORE] = semaphore_of_two,
     [OBJECT_FENCED] = check_fenced_lock,
 };
 
@@ -110,7 +106,6 @@ static void test_sets_agree_with_the_oracle(void **state) {
 
 static void test_locks_agree_with_the_oracle(void **state) {
     agrees(OBJECT_MUTEX, rounds(50000));
-    agrees(OBJECT_SEMAPHORE, rounds(50000));
     agrees(OBJECT_FENCED, rounds(50000));
 }
 
@@ -237,7 +232,8 @@ static void test_what_ended_with_false_did_nothing(void **state) {
          {"release", 0, "false"}, {"release", 0, "true"});
     SAID(check_mutex, VERDICT_INVALID, "but the lock was held", {"acquire", 0, "true"}, {"release", 0, "false"},
          {"acquire", 0, "true"});
-    SAID(semaphore_of_two, VERDICT_VALID, "", {"acquire", 0, "true"}, {"acquire", 0, "true"}, {"acquire", 0, "false"});
+    SAID(check_owned_semaphore, VERDICT_VALID, "", {"acquire", 0, "true"}, {"acquire", 0, "true"},
+         {"acquire", 0, "false"});
     SAID(check_fenced_lock, VERDICT_VALID, "", {"acquire", 0, "4"}, {"acquire", 0, "false"}, {"acquire", 0, "5"});
     SAID(check_fifo, VERDICT_VALID, "", {"enqueue", 1, "true"}, {"enqueue", 2, "false"}, {"dequeue", 0, "1"},
          {"dequeue", 0, "false"});

@@ -15,6 +15,7 @@
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/checkers/coordination_histories.h"
+#include "tests/checkers/named_checks.h"
 #include "tests/support.h"
 
 typedef struct history *make_function(const struct bench_shape *, uint64_t seed);

@@ -1,7 +1,7 @@
 /* Patterns that show a weak isolation: small random histories against the definitions taken literally, and what each
  * check has to reject, to accept and to leave open. */
 /* Tier: check */
-#include "checkers/transactions/patterns.h"
+#include "checkers/transactions/transactions.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,6 +14,7 @@
 #include "history/import.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
+#include "tests/checkers/named_checks.h"
 #include "tests/support.h"
 
 #define I VALUE_OF_INT

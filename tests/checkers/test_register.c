@@ -159,7 +159,7 @@ static bool is_set(const struct partition *p, const uint8_t *keep, uint32_t valu
 }
 
 struct tally {
-    uint32_t valid, invalid, undecided, scanned, by_kind[VIOLATION_CROSSING + 1];
+    uint32_t valid, invalid, undecided, by_kind[VIOLATION_CROSSING + 1];
 };
 
 struct trial {
@@ -198,7 +198,7 @@ static bool prefix_linearizable(struct trial *t, uint32_t returns) {
 
 /* The first wrong thing about an invalid verdict; NULL if there is none. */
 static const char *counterexample_wrong(struct trial *t) {
-    uint32_t returns = search_progress(t->search);
+    uint32_t returns = t->search->first_max;
     if (!prefix_linearizable(t, returns)) return "the prefix before is invalid already";
     if (prefix_linearizable(t, returns + 1)) return "the prefix is valid";
     const char *wrong = NULL;
@@ -219,34 +219,11 @@ static const char *counterexample_wrong(struct trial *t) {
     return wrong;
 }
 
-/* The scan of the history says the same, if it says anything. */
-static const char *scan_wrong(struct trial *t, enum decision decision, uint32_t returns, uint32_t *scanned) {
-    struct scan_finding found;
-    uint32_t bad;
-    const char *why, *wrong = NULL;
-    enum decision scan = register_scan(model_find("kv"), t->h, &t->budget, &found);
-    if (scan != UNDECIDED && scan != decision) wrong = "the scan says something else";
-    if (scan == DECIDED_INVALID && !wrong) {
-        const struct extent *x = &found.whole;
-        if (x->calls != t->p.count || x->returns != t->p.returns_count || x->position != returns)
-            wrong = "the scan found it elsewhere";
-        struct partition part = {.values = &t->values};
-        assert_true(partition_make(&part, model_find("kv"), t->h, t->p.key, found.ops, found.ops_count, &t->budget,
-                                   &bad, &why));
-        if (calls_linearizable(&part)) wrong = "the scan's operations prove nothing";
-        partition_free(&part);
-    }
-    *scanned += scan != UNDECIDED;
-    free(found.ops);
-    return wrong;
-}
-
 static void try_history(const struct history *h, uint64_t seed, struct tally *tally) {
     struct trial t;
     trial_start(&t, h);
     enum decision decision = register_decide(t.search, &t.p, &t.budget);
     enum violation kind = t.search->registers.violation;
-    uint32_t returns = search_progress(t.search);
     bool linearizable = calls_linearizable(&t.p);
     const char *wrong = NULL;
     if (decision == DECIDED_VALID) {
@@ -259,8 +236,6 @@ static void try_history(const struct history *h, uint64_t seed, struct tally *ta
     } else {
         tally->undecided++;
     }
-    const char *scan = scan_wrong(&t, decision, returns, &tally->scanned); /* last: it uses the values for itself */
-    wrong = wrong ? wrong : scan;
     /* The calls say the same as the history, as far as touching operations leave no doubt. */
     bool weak = oracle_linearizable(h, "kv", TOUCHING_IS_CONCURRENT);
     bool strong = oracle_linearizable(h, "kv", TOUCHING_OF_ONE_PROCESS);
@@ -283,12 +258,10 @@ static void agrees_with_the_oracle(void **state) {
         try_history(h, seed, &tally);
         history_free(h);
     }
-    print_message(
-        "%u valid, %u invalid (unwritten %u, fork %u, cycle %u, late %u, crossing %u), %u undecided, %u scanned\n",
-        tally.valid, tally.invalid, tally.by_kind[VIOLATION_UNWRITTEN], tally.by_kind[VIOLATION_FORK],
-        tally.by_kind[VIOLATION_CYCLE], tally.by_kind[VIOLATION_LATE], tally.by_kind[VIOLATION_CROSSING],
-        tally.undecided, tally.scanned);
-    assert_true(tally.scanned > count / 20);
+    print_message("%u valid, %u invalid (unwritten %u, fork %u, cycle %u, late %u, crossing %u), %u undecided\n",
+                  tally.valid, tally.invalid, tally.by_kind[VIOLATION_UNWRITTEN], tally.by_kind[VIOLATION_FORK],
+                  tally.by_kind[VIOLATION_CYCLE], tally.by_kind[VIOLATION_LATE], tally.by_kind[VIOLATION_CROSSING],
+                  tally.undecided);
     assert_true(tally.valid > count / 10 && tally.invalid > count / 10 && tally.undecided < count / 4);
     for (uint32_t kind = VIOLATION_UNWRITTEN; kind <= VIOLATION_CROSSING; kind++) assert_true(tally.by_kind[kind] > 0);
 }
@@ -332,27 +305,22 @@ static bool ops_linearizable(const struct history *h, const uint32_t *ops, uint3
     return linearizable;
 }
 
-static void scans_each_key_by_itself(void **state) {
+static void judges_each_key_by_itself(void **state) {
     uint32_t count = rounds(20000), valid = 0, invalid = 0;
     for (uint64_t seed = 0; seed < count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 901);
         struct history *h = draw_keys(&p, seed % 2, seed % 4 > 1);
-        struct scan_finding found;
-        struct budget budget = budget_of(NULL);
         struct check_result r;
-        enum decision decision = register_scan(model_find("register"), h, &budget, &found);
-        check_linearizable(h, model_find("register"), NULL, &r); /* so few operations are not scanned */
-        if (decision == DECIDED_VALID) assert_int_equal(r.verdict, VERDICT_VALID);
-        if (decision == DECIDED_INVALID) {
-            assert_int_equal(r.verdict, VERDICT_INVALID);
-            assert_false(ops_linearizable(h, found.ops, found.ops_count));
-            for (uint32_t i = 0; i < found.ops_count; i++) assert_int_equal(h->key[found.ops[i]], found.key);
+        check_linearizable(h, model_find("register"), NULL, &r);
+        if (r.verdict == VERDICT_VALID) assert_true(oracle_linearizable(h, "register", TOUCHING_IS_CONCURRENT));
+        if (r.verdict == VERDICT_INVALID) {
+            assert_false(ops_linearizable(h, r.ops, r.ops_count));
+            for (uint32_t i = 0; i < r.ops_count; i++) assert_int_equal(h->key[r.ops[i]], h->key[r.ops[0]]);
         }
-        valid += decision == DECIDED_VALID;
-        invalid += decision == DECIDED_INVALID;
+        valid += r.verdict == VERDICT_VALID;
+        invalid += r.verdict == VERDICT_INVALID;
         check_result_free(&r);
-        free(found.ops);
         history_free(h);
     }
     assert_true(valid > count / 5 && invalid > count / 20);
@@ -418,8 +386,7 @@ static void spread_values(struct history *h) {
     }
 }
 
-/* The scan looks at zones in no order of time; the chains go through the returns. They name the same return. */
-static void the_scan_finds_what_the_chains_find(void **state) {
+static void long_histories_have_short_proofs(void **state) {
     uint32_t count = rounds(4000), valid = 0, invalid = 0;
     for (uint64_t seed = 0; seed < count; seed++) {
         struct prng p;
@@ -433,16 +400,16 @@ static void the_scan_finds_what_the_chains_find(void **state) {
         if (prng_below(&p, 2)) spread_values(h);
         struct trial t;
         trial_start(&t, h);
-        struct scan_finding found;
+        struct check_result r;
         enum decision decision = register_decide(t.search, &t.p, &t.budget);
-        assert_int_equal(register_scan(model_find("register"), h, &t.budget, &found), decision);
-        if (decision == DECIDED_INVALID) {
-            assert_int_equal(found.whole.position, search_progress(t.search));
-            if (found.ops_count <= OPS_MAX) assert_false(ops_linearizable(h, found.ops, found.ops_count));
-        }
+        check_linearizable(h, model_find("register"), NULL, &r);
+        assert_int_not_equal(decision, UNDECIDED);
+        assert_int_equal(r.verdict, decision == DECIDED_VALID ? VERDICT_VALID : VERDICT_INVALID);
+        assert_true(r.ops_count <= OPS_MAX);
+        if (decision == DECIDED_INVALID) assert_false(ops_linearizable(h, r.ops, r.ops_count));
         valid += decision == DECIDED_VALID;
         invalid += decision == DECIDED_INVALID;
-        free(found.ops);
+        check_result_free(&r);
         trial_end(&t);
         history_free(h);
     }
@@ -568,9 +535,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(agrees_with_the_oracle),
         cmocka_unit_test(distinguishes_writes_of_the_same_value),
-        cmocka_unit_test(scans_each_key_by_itself),
+        cmocka_unit_test(judges_each_key_by_itself),
         cmocka_unit_test(agrees_with_the_search),
-        cmocka_unit_test(the_scan_finds_what_the_chains_find),
+        cmocka_unit_test(long_histories_have_short_proofs),
         cmocka_unit_test(finds_a_stale_read_among_many),
         cmocka_unit_test(finds_a_replaced_value_among_few),
         cmocka_unit_test(knows_the_ways_to_be_wrong),

@@ -6,6 +6,7 @@
 #include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
+#include "tests/checkers/named_checks.h"
 #include "tests/support.h"
 
 #include <setjmp.h>

@@ -24,8 +24,6 @@
  * at once as something to be covered, and asks only the one that covers it: linear in all. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
 #define SEVERAL (NONE - 1) /* setters of one value: which of them a reader saw is not told by the value */
 
 struct version {        /* a value that the register has once */

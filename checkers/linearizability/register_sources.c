@@ -11,8 +11,6 @@
  * Linear: groups are kept as disjoint sets of neighbours. */
 #include "checkers/linearizability/search_internal.h"
 
-#include <stdlib.h>
-
 #define INITIAL_RETURNED 1u /* on the scale of positions plus 2; 0: never */
 
 void newest_add(struct newest *n, uint32_t value, uint32_t invoked) {
@@ -39,8 +37,6 @@ struct sources { /* times are positions plus 2 */
     uint32_t *youngest; /* the set that was invoked last; NONE */
     uint32_t *whole;    /* not zero: all its sets are one group */
 };
-#define WORDS_PER_CALL 6u
-#define WORDS_PER_VALUE 2u
 
 static void set_invoked(struct sources *s, uint32_t set, uint32_t value, uint32_t returned) {
     uint32_t older = s->youngest[value];
@@ -130,37 +126,34 @@ static enum decision decide_named(struct search *search, const struct sources *s
     return decision;
 }
 
-static void sources_start(struct sources *s, const struct partition *p, uint32_t *memory) {
-    size_t calls = (size_t)p->count + 1, values = p->values->count;
-    *s = (struct sources){.p = p, .replaced = memory};
-    s->source = s->replaced + calls;
-    s->older = s->source + calls;
-    s->returned_max = s->older + calls;
-    s->group = s->returned_max + calls;
-    s->name = s->group + calls;
-    s->youngest = s->name + calls;
-    s->whole = s->youngest + values;
-    memset(s->youngest, 0xff, values * sizeof *s->youngest);
-    memset(s->whole, 0, values * sizeof *s->whole);
-    for (uint32_t c = 0; c < p->count; c++) /* whatever set it, and whenever */
+/* Returns false if the budget is spent. */
+static bool sources_start(struct sources *s, const struct partition *p, struct memory *m) {
+    *s = (struct sources){.p = p,
+                          .replaced = memory_take(m, p->count, sizeof *s->replaced),
+                          .source = memory_take(m, p->count, sizeof *s->source),
+                          .older = memory_take(m, p->count, sizeof *s->older),
+                          .returned_max = memory_take(m, p->count, sizeof *s->returned_max),
+                          .group = memory_take(m, p->count, sizeof *s->group),
+                          .name = memory_take(m, p->count, sizeof *s->name),
+                          .youngest = memory_nones(m, p->values->count, sizeof *s->youngest),
+                          .whole = memory_zeros(m, p->values->count, sizeof *s->whole)};
+    if (!memory_claim(m, values_tables_bytes(p->values)) || m->budget->state != BUDGET_LEFT) return false;
+    for (uint32_t c = 0; c < p->count; c++) /* an optional cas may have seen any set of its value */
         if (p->calls[c].optional && p->calls[c].guard != GUARD_ANY) s->whole[p->calls[c].guard] = 1;
+    return true;
 }
 
 enum decision register_sources_decide(struct search *search, struct partition *p, struct budget *b) {
     if (!p->sets_only || p->returns_count == 0) return UNDECIDED;
     partition_drop_unobserved(p);
-    size_t words = WORDS_PER_CALL * ((size_t)p->count + 1) + WORDS_PER_VALUE * (size_t)p->values->count;
-    uint64_t bytes = words * sizeof(uint32_t) + values_tables_bytes(p->values);
-    if (!budget_claim(b, bytes)) return UNDECIDED;
     struct sources s;
-    uint32_t *memory = xmalloc_large(words * sizeof *memory), values_count = p->values->count;
-    sources_start(&s, p, memory);
+    struct memory m = {.budget = b};
+    uint32_t values_count = p->values->count;
     search->first_max = 0;
-    enum decision decision = DECIDED_INVALID;
-    if (find_groups(&s, b, &search->first_max))
+    enum decision decision = sources_start(&s, p, &m) ? DECIDED_INVALID : UNDECIDED;
+    if (decision != UNDECIDED && find_groups(&s, b, &search->first_max))
         decision = name_groups(&s) && !budget_spent_now(b) ? decide_named(search, &s, b) : UNDECIDED;
     values_truncate(p->values, values_count);
-    free(memory);
-    budget_release(b, bytes);
+    memory_free(&m);
     return decision;
 }
