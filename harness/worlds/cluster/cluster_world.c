@@ -99,6 +99,7 @@ static void add_output(void *ctx, uint8_t node, int log, struct bytes text, uint
 
 static enum world_end run_until(struct world *w, uint64_t time_ns) {
     struct cluster *c = cluster_of(w);
+    if (w->caveats.halted && world_is_interrupted(w)) return WORLD_STOPPED; /* the nodes may never have been ready */
     w->stopping = false;
     c->host->ops->run(c->host, c->start_ns + time_ns, &w->stopping);
     inside_read(c);

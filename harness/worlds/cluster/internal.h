@@ -159,6 +159,7 @@ static inline const struct target *node_target(const struct cluster *c, uint8_t 
 
 /* supervisor.c */
 int supervisor_start_all(struct cluster *c, struct error *e); /* returns when all nodes answer requests */
+void supervisor_halt(struct cluster *c, const char *why);     /* ends the run, with this note */
 int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e);
 uint32_t programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
 void node_restart(struct cluster *c, uint8_t node);              /* soon starts the programs that no fault keeps down */

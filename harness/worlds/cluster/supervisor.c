@@ -325,13 +325,17 @@ static struct error describe_wait(const struct cluster *c, uint8_t node, uint64_
     return text;
 }
 
+void supervisor_halt(struct cluster *c, const char *why) {
+    struct history *h = c->world.caller.history;
+    world_warn(&c->world, history_text(h, history_intern(h, why)));
+    c->world.caveats.halted = true;
+}
+
 /* The run halts, as it does if the simulated kernel's watchdog sees the interrupt. */
 static void interrupt_start(struct cluster *c, uint8_t node, uint64_t waited_ns) {
-    struct history *h = c->world.caller.history;
     struct error text;
     error_set(&text, "interrupted before n%u answered requests, %s", node + 1u, describe_wait(c, node, waited_ns).text);
-    world_warn(&c->world, history_text(h, history_intern(h, text.text)));
-    c->world.caveats.halted = true;
+    supervisor_halt(c, text.text);
 }
 
 /* Checks a node that is not up yet. Returns -1 and sets e if it has exited or has taken too long to start. */
@@ -361,6 +365,7 @@ int supervisor_start_all(struct cluster *c, struct error *e) {
     uint64_t limit_ns = c->target->start_limit_ns ? c->target->start_limit_ns : c->driver->start_ns_max;
     struct start_wait wait = {host_now_ns(c), limit_ns, monotonic_ns(), START_SILENT_NS};
     for (uint8_t node = 0; node < c->config.nodes; node++) c->node[node].programs = 1;
+    if (c->world.caveats.halted) return 0;
     for (uint8_t node = 0; node < founders_count(c); node++) start_at(c, node, 0, c->host->node[node].start_ns);
     for (;;) {
         uint8_t node = 0;

@@ -398,6 +398,7 @@ static int prepare_on_host(struct host *h, struct error *e) {
     h->user.on_exit = on_command_exit;
     h->user.add_output = add_command_output;
     int failed = prepare_founders(w, NULL, e);
+    if (failed) h->ops->kill(h, first_nodes(w->config.nodes), ALL_PROGRAMS); /* a reboot would wait for a command */
     for (uint8_t node = 0; node < w->config.nodes; node++) {
         host_disk(h, node, (struct disk_request){DISK_REBOOT}, NULL);
         host_disk(h, node, (struct disk_request){DISK_SYNC}, NULL);
@@ -407,17 +408,29 @@ static int prepare_on_host(struct host *h, struct error *e) {
     return failed ? -1 : h->files->flush(h, e);
 }
 
+/* Takes the error of a failed preparation. After ^C it is no failure: the run halts before its nodes start. */
+static bool halt_if_interrupted(struct cluster *c, const struct error *e) {
+    if (!world_is_interrupted(&c->world)) return false;
+    supervisor_halt(c, e->text);
+    return true;
+}
+
 /* In simulated time, the commands fill the cache. On this machine, they run on a host of their own, whose disks the
  * run's host takes over. On other machines, they run on the run's host. */
 int prepare_and_open_host(struct cluster *c, host_maker *make_host, struct error *e) {
     struct cached_disk cached[NODES_MAX] = {0};
     bool caches = make_host == simulated_host_new;
     if (!third_party_has(c->target->file, "prepare")) return cluster_open_host(c, make_host, e);
-    if (!caches && make_host != local_host_new)
-        return cluster_open_host(c, make_host, e) ? -1 : prepare_on_host(c->host, e);
+    if (!caches && make_host != local_host_new) {
+        if (cluster_open_host(c, make_host, e)) return -1;
+        return prepare_on_host(c->host, e) && !halt_if_interrupted(c, e) ? -1 : 0;
+    }
     if (target_missing(c->target)) return cluster_open_host(c, make_host, e); /* which reports that */
-    int failed = prepare_on_own_host(c, make_host, caches ? cached : NULL, e) || cluster_open_host(c, make_host, e) ||
-                 cache_install(cached, c->host, e);
+    int failed = prepare_on_own_host(c, make_host, caches ? cached : NULL, e);
+    if (!failed)
+        failed = cluster_open_host(c, make_host, e) || cache_install(cached, c->host, e);
+    else if (halt_if_interrupted(c, e))
+        failed = cluster_open_host(c, make_host, e);
     cache_close(cached);
     return failed ? -1 : 0;
 }

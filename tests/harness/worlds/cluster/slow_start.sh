@@ -19,8 +19,9 @@ END
 echo 'return { nodes = 1, workload = register { mix = { read = 1 } } }' >reads.lua
 
 declare -A pids
+target=./slow.lua
 begin() { # NAME ARGUMENTS...
-    "$harrow" "${@:2}" reads.lua --target ./slow.lua --no-report --out "$1" >"$1.out" 2>"$1.err" </dev/null &
+    "$harrow" "${@:2}" reads.lua --target $target --no-report --out "$1" >"$1.out" 2>"$1.err" </dev/null &
     pids[$1]=$!
 }
 interrupt() { # NAME
@@ -45,9 +46,18 @@ await has_waited_twice local || true
 interrupt local
 expect_said "local: a slow start is shown, and after ^C the verdict is unknown, with the reason" 2 \
     '^waiting +up to 86400 s; n1 .*replaying the journal' '^note +interrupted before n1 .*replaying the journal'
+expect_says "local: no operation succeeds on nodes that were never ready" "$out" '^0 operations ok'
 for name in quiet hunt; do
     expect "$name: the start still waits" kill -0 "${pids[$name]}"
     interrupt $name
     expect "$name: a slow start is not shown" [ "$(grep -c '^waiting ' "$name.err")" = 0 ]
 done
+
+target=./prepared.lua
+sed 's/^  doc =/  prepare = function() return { commands = { { "sh", "-c", "echo begun; sleep 500" } } } end,\n&/' \
+    slow.lua >$target
+begin prepared run --world local
+await grep -rqs --include=log begun prepared || true
+interrupt prepared
+expect_said "local: ^C during prepare also gives the verdict unknown" 2 '^note +cannot prepare n1: sh was interrupted'
 finish

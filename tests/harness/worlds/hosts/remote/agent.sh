@@ -45,4 +45,15 @@ expect "an agent claims its folder" grep -qxF "beside the node: $claim" runs/s-*
 # shellcheck disable=SC2317 # await calls it
 left() { [ "$(cd folder && echo *)" = 'run-living run-mydata run-others' ]; }
 expect "and removes that of a crashed run, but no other" await left
+
+sed 's/^  node =/  prepare = function() return { commands = { { "sh", "-c", "echo begun; sleep 500" } } } end,\n&/' \
+    store.lua >prepared.lua
+"$harrow" run s.lua --target ./prepared.lua --hosts hosts --links controller --no-report --out prepared \
+    >out.txt 2>err.txt </dev/null &
+await grep -rqs --include=log begun prepared || true
+kill -TERM $!
+status=0
+wait $! || status=$?
+out=$(<out.txt) err=$(<err.txt)
+expect_said "SIGTERM ends a command of prepare on its host" 2 '^note +cannot prepare n1: sh was interrupted'
 finish
