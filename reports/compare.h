@@ -180,26 +180,5 @@ double *compare_values(const struct compare_row *row, const struct compared_targ
 double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_t b_count);
 
 /* These texts are temporary, like those of text_printf. */
-const char *figure_text(double value); /* at least three significant digits; "-" for NAN */
 const char *compare_marks(const struct compare_row *row, const struct compared_target *t); /* '+' and '*', of any run */
 const char *compare_row_label(const struct compare_row *row);
-
-#define AGREEMENT_PERCENT 20u /* two medians agree if the greater exceeds the smaller by at most this */
-#define AGREEMENT_FIGURES 4u  /* p50, p99, failover and messages */
-#define AGREEMENT_CELLS_MAX (AGREEMENT_FIGURES * COMPARE_TARGETS_MAX / 2)
-struct agreement { /* of the two worlds of a comparison */
-    struct agreement_cell {
-        const char *target;
-        struct compare_row row;
-        double medians[2], ratio; /* in each world, and the second divided by the first; NAN if there is none */
-        bool agrees;
-    } cells[AGREEMENT_CELLS_MAX];
-    uint32_t cells_count, agreeing;
-    uint32_t pairs; /* of cells with the same figure whose medians do not agree in at least one world */
-    struct agreement_pair {
-        struct compare_row row;
-        const char *targets[2];
-    } reversals[AGREEMENT_CELLS_MAX * COMPARE_TARGETS_MAX / 4]; /* those pairs that the worlds do not order alike */
-    uint32_t reversals_count;
-};
-void compare_agreement(const struct comparison *c, struct agreement *out);

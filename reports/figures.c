@@ -137,7 +137,7 @@ const char *compare_marks(const struct compare_row *row, const struct compared_t
         at_least |= l && l->at_least >> (row->permille == 500 ? 0 : row->permille == 990 ? 1 : 2) & 1;
         unsupported |= l && !latency_is_supported(l->count, row->permille);
     }
-    return latency_marks(at_least, unsupported);
+    return text_printf("%s%s", at_least ? "+" : "", unsupported ? "*" : "");
 }
 
 struct rows { /* in the order of the table */

@@ -1,12 +1,11 @@
 /*
- * Text for people: escaping, numbers, operations, and the atomic write of a file.
+ * Text for people: escaping, operations, and the atomic write of a file.
  *
  * Escaping decodes UTF-8 strictly. What a reader could not see or would be fooled by (control characters, bidirectional
  * overrides, broken bytes), and what XML forbids, is replaced by a visible sign.
  */
 #include <errno.h>
 #include <inttypes.h>
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -136,24 +135,6 @@ const char *csv_field(const char *text) {
     if (!strpbrk(text, ",;\"\t\n")) return text; /* some spreadsheets also split at semicolons and tabs */
     for (; *text; text++) buffer_printf(&out, "%s%c", *text == '"' ? "\"" : "", *text);
     return text_printf("\"%s\"", text_finish(&out));
-}
-
-const char *figure_text(double value) {
-    double size = fabs(value);
-    int decimals = size >= 99.95 || value == 0 ? 0 : size >= 9.995 ? 1 : size >= 0.9995 ? 2 : 3;
-    return isnan(value) ? "-" : text_printf("%.*f", decimals, value);
-}
-
-const char *duration_text(uint64_t ns) {
-    if (ns >= NS_PER_S) return text_printf("%s s", figure_text((double)ns / 1e9));
-    if (ns >= NS_PER_MS) return text_printf("%s ms", figure_text((double)ns / 1e6));
-    if (ns >= NS_PER_US) return text_printf("%s \u00b5s", figure_text((double)ns / 1e3));
-    return text_printf("%" PRIu64 " ns", ns);
-}
-
-const char *count_text(uint64_t count) {
-    if (count < 1000) return text_printf("%" PRIu64, count);
-    return text_printf("%s,%03" PRIu64, count_text(count / 1000), count % 1000);
 }
 
 /* The micro-operations of a transaction, with what was read if that is known; nil for any other operation. */

@@ -1,4 +1,4 @@
-/* What the files of reports/ share: text (escaping, numbers), latencies, and the figures of comparisons. */
+/* What the files of reports/ share: escaping, latencies, and the figures of comparisons. */
 #pragma once
 
 #include "base/version.h"
@@ -9,8 +9,6 @@ const char *text_or(const char *text, const char *fallback); /* fallback for NUL
 /* These return temporary strings, like text_printf. */
 struct bytes text_keep(struct buffer *b);  /* takes the contents of b, and adds a NUL */
 const char *text_finish(struct buffer *b); /* the same, as a string */
-const char *count_text(uint64_t count);    /* "1,234,567" */
-const char *duration_text(uint64_t ns);    /* "1.25 s", "3.4 ms" */
 /* Escapes text for HTML and quoted attributes, and makes control characters, bidirectional characters and invalid UTF-8
  * visible. If the text is longer than bytes_max, a note replaces its middle. */
 const char *html_clip(struct bytes text, size_t bytes_max);
@@ -73,7 +71,6 @@ void hdr_print_interval(struct buffer *out, const char *tag, struct span when, c
 /* latency_caveats.c */
 uint64_t report_main_ns(const struct report_input *in);
 bool latency_is_supported(uint64_t operations, uint32_t permille);
-const char *latency_marks(bool at_least, bool unsupported);       /* "+", "*", both or "" */
 json_t *latency_notes(const struct history *h, uint64_t main_ns); /* an array of sentences */
 
 /* Runs `gnuplot -d script` in the folder, and kills it after the timeout. */

@@ -33,6 +33,17 @@ local function explain_marks(groups)
   return list.present { has "at_least" and text.AT_LEAST_NOTE, has "unsupported" and text.UNSUPPORTED_NOTE }
 end
 
+function latency.notes(f)
+  return list.present {
+    f.in_start > 0 and ("The figures leave out the start: %s sent in the first %s.")
+      :format(text.plural(f.in_start, "operation"), text.duration(f.start_ns)),
+    f.unanswered > 0 and text.plural(f.unanswered, "operation") .. " failed or timed out.",
+    f.unsent > 0 and ("About %s operations were never sent, because all clients were busy.")
+      :format(text.count(f.unsent)),
+    f.late and ("The highest percentiles may be too high: %s."):format(f.late),
+  }
+end
+
 local function group_line(name, group)
   local cells = list.map(RANKS, function(rank)
     return ("%8s%-2s"):format(text.figure((group.ms or {})[rank]), marks(group, rank))

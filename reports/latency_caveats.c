@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "reports/internal.h"
+#include "reports/render.h"
 
 #define LATE_PERCENT_MAX 10u /* of the windows; with more, harrow's own delays can decide even the p90 */
 #define UNSENT_MIN 10u       /* a smaller estimate can be chance, since operations become due at random times */
@@ -65,40 +66,26 @@ const char *latency_worthless(const struct history *h, uint64_t main_ns) {
     return NULL;
 }
 
-static void add_note(json_t *notes, const char *text) {
-    json_array_append_new(notes, json_string(text));
-}
-
 json_t *latency_notes(const struct history *h, uint64_t main_ns) {
-    json_t *notes = json_array();
     struct late_share share = late_share_of(h, main_ns);
-    uint64_t start_ns = history_start_ns(h, main_ns), unsent = latency_unsent(h, main_ns);
-    uint64_t in_start = 0, unanswered = 0;
+    uint64_t start_ns = history_start_ns(h, main_ns);
+    json_int_t in_start = 0, unanswered = 0;
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->final_phase[op]) continue;
         bool early = h->intended_ns[op] < start_ns && h->invoke_ns[op] <= start_ns;
         in_start += early;
         unanswered += !early && !history_answered(h, op);
     }
-    if (in_start)
-        add_note(notes, text_printf("The figures leave out the start: %s operation%s sent in the first %s.",
-                                    count_text(in_start), plural(in_start), duration_text(start_ns)));
-    if (unanswered)
-        add_note(notes, text_printf("%s operation%s failed or timed out.", count_text(unanswered), plural(unanswered)));
-    if (unsent)
-        add_note(notes, text_printf("About %s operations were never sent, because all clients were busy.",
-                                    count_text(unsent)));
-    if (share.late && !latency_worthless(h, main_ns))
-        add_note(notes, text_printf("The highest percentiles may be too high: %s.", late_text(share)));
+    const char *late = share.late && !latency_worthless(h, main_ns) ? late_text(share) : NULL;
+    json_t *facts = json_pack("{s:I, s:I, s:I, s:I, s:s*}", "start_ns", (json_int_t)start_ns, "in_start", in_start,
+                              "unanswered", unanswered, "unsent", (json_int_t)latency_unsent(h, main_ns), "late", late);
+    json_t *notes = render_list("latency.notes", facts);
+    json_decref(facts);
     return notes;
 }
 
 bool latency_is_supported(uint64_t operations, uint32_t permille) {
     return permille == 1000 || operations * (1000 - permille) >= 1000 * TAIL_OPERATIONS_MIN;
-}
-
-const char *latency_marks(bool at_least, bool unsupported) {
-    return at_least ? (unsupported ? "+*" : "+") : unsupported ? "*" : "";
 }
 
 uint64_t report_main_ns(const struct report_input *in) {

@@ -1,6 +1,5 @@
-/* Writes reports: the report and the latency report of a run, the index of all runs, JUnit XML and a summary for a
- * suite, and comparisons (compare.h). Pages work offline. Without gnuplot they have no plots, but still show the
- * verdict. */
+/* Writes reports: the report and the latency report of a run, and JUnit XML and a summary for a suite. compare.h has
+ * the figures of comparisons, and render.h turns JSON into pages. Pages need no network and no gnuplot. */
 #pragma once
 
 #include <jansson.h>

@@ -9,50 +9,6 @@
 #include "targets/node/catalogue.h"
 
 #define MANY_OPERATIONS 2e7 /* several minutes of one processor */
-#define NOT_VALID_SHOWN_MAX 10u
-
-struct run_tally {
-    uint32_t runs, slow, not_valid;
-    const json_t *first_slow;
-    struct buffer lines; /* about the first runs that are not valid */
-};
-
-static void tally_runs(struct run_tally *t, const json_t *comparison, FILE *out) {
-    size_t i, n;
-    const json_t *target, *run;
-    json_array_foreach(json_object_get(comparison, "targets"), i, target) {
-        json_array_foreach(json_object_get(target, "runs"), n, run) {
-            const char *verdict = json_text_at(run, "verdict");
-            t->runs++;
-            if (json_true_at(run, "slow")) {
-                if (t->slow++ == 0) t->first_slow = run;
-            } else if (cli_parse_verdict(verdict) != VERDICT_VALID && t->not_valid++ < NOT_VALID_SHOWN_MAX) {
-                verdict = strcmp(verdict, "none") == 0 ? "no run" : cli_verdict_text(cli_parse_verdict(verdict), out);
-                buffer_printf(&t->lines, "  %s, seed %lld: %s: %s\n      %s\n", json_text_at(target, "name"),
-                              json_integer_at(run, "seed"), verdict, json_text_at(run, "why"),
-                              json_text_at(run, "replay"));
-            }
-        }
-    }
-}
-
-/* `root` is a comparison, or has an array of them under `key`. */
-static void print_runs_not_valid(FILE *out, const json_t *root, const char *key, bool with_slow) {
-    struct run_tally t = {0};
-    tally_runs(&t, root, out);
-    const json_t *comparisons = json_object_get(root, key);
-    for (size_t i = 0; i < json_array_size(comparisons); i++) tally_runs(&t, json_array_get(comparisons, i), out);
-    if (t.slow && with_slow)
-        fprintf(out,
-                "\nnote     %u run%s missed the scenario's limits on speed, which a sweep allows. The first:\n"
-                "         %s\n         %s\n",
-                t.slow, plural(t.slow), json_text_at(t.first_slow, "why"), json_text_at(t.first_slow, "replay"));
-    if (t.not_valid)
-        fprintf(out, "\nNOT A FAIR COMPARISON: %u of %u runs are not valid, so their figures are not comparable.\n%s",
-                t.not_valid, t.runs, (char *)t.lines.data);
-    if (t.not_valid > NOT_VALID_SHOWN_MAX) fprintf(out, "  and %u more\n", t.not_valid - NOT_VALID_SHOWN_MAX);
-    buffer_free(&t.lines);
-}
 
 /* Writing JSON removes its unprinted parts, so that comes last. */
 static int write_result_files(const struct cli *c, const struct grid *s, json_t *root, struct error *e) {
@@ -81,8 +37,7 @@ static int print_results(const struct cli *c, const struct grid *s) {
     if (whole && !c->json)
         fputs(render_text(text_printf("compare.%s.%s", s->sweeps_count ? "sweep" : "terminal", form), root), stdout);
     warnings_report(NULL, root);
-    fputs(render_text("compare.terminal.warnings", json_object_get(root, "warnings")), out);
-    print_runs_not_valid(out, root, "points", whole);
+    fputs(render_text("compare.terminal.problems", root), out);
     if (!whole) fprintf(out, "%lu run%s recorded%s\n", done, plural(done), interrupt_count ? ", interrupted" : "");
     if (whole && interrupt_count) fprintf(out, "interrupted\n");
     if (writes && write_result_files(c, s, root, &e)) status = cli_write_failed(status, c, &e);
@@ -161,7 +116,7 @@ static int print_answers(const struct cli *c, const struct study *s) {
     int status = compares_status(s->compares, s->count);
     if (!c->json && !c->quiet)
         fputs(render_text(c->verbose ? "compare.tradeoffs.whole" : "compare.tradeoffs.brief", root), stdout);
-    print_runs_not_valid(cli_out(c), root, "comparisons", false);
+    fputs(render_text("compare.terminal.problems", root), cli_out(c));
     if (render_file("compare.tradeoffs.write", root, text_printf("%s/tradeoffs.html", folder), NULL, &e) ||
         result_write_json(text_printf("%s/tradeoffs.json", folder), root, &e))
         status = cli_write_failed(status, c, &e);

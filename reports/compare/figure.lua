@@ -67,11 +67,22 @@ function figure.medians(targets, row)
   return figure.with_unit(least == most and least or least .. " to " .. most, figure.of(targets[1], row))
 end
 
-function figure.runs(targets) return list.flat(list.pluck(targets, "runs")) end
+-- Returns the runs that are not valid, apart from those that were only slow; then those; and the number of all runs.
+-- Each gets the name of its `target`.
+function figure.failed_runs(comparisons)
+  local failed, slow, count = {}, {}, 0
+  for _, t in ipairs(list.flat(list.pluck(comparisons, "targets"))) do
+    for _, run in ipairs(t.runs) do
+      run.target, count = t.name, count + 1
+      if run.verdict ~= "valid" then table.insert(run.slow and slow or failed, run) end
+    end
+  end
+  return failed, slow, count
+end
 
 -- The conditions of a comparison decide which figures can tell its targets apart.
 function figure.conditions(c)
-  local runs = list.filter(figure.runs(c.targets), function(run) return run.committed end)
+  local runs = list.filter(list.flat(list.pluck(c.targets, "runs")), function(run) return run.committed end)
   local busy = list.find(c.targets, function(t) return figure.median(t, "busiest_node") >= figure.SATURATED_PERCENT end)
   return {
     faults = list.find(runs, function(run) return run.faults[1] end) ~= nil,

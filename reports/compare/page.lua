@@ -16,34 +16,24 @@ local LEAST_TIME_MS = 1
 
 local compare = {}
 
--- Returns a row for each run that is not valid: either those that were only slow, or the others.
-function compare.failed_runs(comparisons, slow)
-  return list.flat(list.map(list.flat(list.pluck(comparisons, "targets")), function(t)
-    return list.map(t.runs, function(run)
-      local chip = run.verdict == "none" and page.chip("unknown", "no run") or page.chip(run.verdict)
-      return run.verdict ~= "valid" and run.slow == slow
-        and { t.name, run.seed, chip, { run.why, html.br {}, html.code(run.replay) }, verdict = run.verdict }
-    end)
-  end))
-end
-
-function compare.runs_table(rows)
+function compare.runs_table(runs)
   local columns = { { "target", class = "k" }, { "seed", class = "r" }, { "", class = "t" }, "reason and command" }
-  return html.div {
-    class = "stacked",
-    page.table(columns, list.slice(rows, 1, RUNS_SHOWN_MAX)),
-    #rows > RUNS_SHOWN_MAX and page.notes { ("And %d more."):format(#rows - RUNS_SHOWN_MAX) },
-  }
+  local rows = list.map(list.slice(runs, 1, RUNS_SHOWN_MAX), function(run)
+    local chip = run.verdict == "none" and page.chip("unknown", "no run") or page.chip(run.verdict)
+    return { run.target, run.seed, chip, { run.why, html.br {}, html.code(run.replay) } }
+  end)
+  local more = #runs > #rows and ("And %d more."):format(#runs - #rows)
+  return html.div { class = "stacked", page.table(columns, rows), page.notes { more } }
 end
 
 -- Like page.render, but adds the seeds and the verdict of the comparisons, and lists their runs that are not valid.
 function compare.render(comparisons, p)
-  local failed, runs = compare.failed_runs(comparisons), figure.runs(list.flat(list.pluck(comparisons, "targets")))
+  local failed, _, count = figure.failed_runs(comparisons)
   table.insert(p.about, ("seeds %d to %d"):format(table.unpack(comparisons[1].seeds)))
-  table.insert(p.about, text.plural(#runs, "checked run"))
+  table.insert(p.about, text.plural(count, failed[1] and "run" or "checked run"))
   if failed[1] then
     p.verdict = list.has(list.pluck(failed, "verdict"), "invalid") and "invalid" or "unknown"
-    p.headline = ("%d of %d runs are not valid"):format(#failed, #runs)
+    p.headline = ("%d of %d runs are not valid"):format(#failed, count)
     p.lead = "This is not a fair comparison: the figures of these runs are not comparable."
     table.insert(p, 1, page.section { id = "faulty", class = p.verdict, compare.runs_table(failed) })
   end

@@ -119,7 +119,7 @@ function sweep_page.write(s)
   local main = list.flat(list.map(rows, function(row) return charts_of(s, row, is_load) end))
   local others, constants = other_charts(s, is_load and {} or rows)
   local headline, cause = sweep.answer(s)
-  local slow = compare.failed_runs(s.points, true)
+  local _, slow = figure.failed_runs(s.points)
   return compare.render(s.points, {
     kind = "sweep of " .. text.list(s.sweep),
     about = { s.scenario, s.points[1].world .. " world" },

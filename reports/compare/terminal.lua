@@ -5,6 +5,14 @@ local figure = require "reports.compare.figure"
 local list = require "reports.list"
 local text = require "reports.text"
 
+local FAILED_SHOWN_MAX = 10
+local UNFAIR = "\nNOT A FAIR COMPARISON: %d of %d runs are not valid, so their figures are not comparable."
+local SLOW = [[
+
+note     %s missed the scenario's limits on speed, which a sweep allows. The first:
+         %s
+         %s]]
+
 local terminal = {}
 
 -- "19 valid, 1 invalid"
@@ -74,8 +82,19 @@ function terminal.brief(c)
   })
 end
 
-function terminal.warnings(warnings)
-  return text.lines(list.map(warnings, function(warning) return text.wrap("note     " .. warning) end))
+-- Returns the warnings and the runs that are not valid, of a comparison, a sweep or the tradeoffs.
+function terminal.problems(root)
+  local comparisons = root.points or root.comparisons or { root }
+  local failed, slow, count = figure.failed_runs(comparisons)
+  local lines = list.map(root.warnings, function(warning) return text.wrap("note     " .. warning) end)
+  if slow[1] then table.insert(lines, SLOW:format(text.plural(#slow, "run"), slow[1].why, slow[1].replay)) end
+  if failed[1] then table.insert(lines, UNFAIR:format(#failed, count)) end
+  for _, run in ipairs(list.slice(failed, 1, FAILED_SHOWN_MAX)) do
+    local verdict = run.verdict == "none" and "no run" or run.verdict
+    table.insert(lines, ("  %s, seed %d: %s: %s\n      %s"):format(run.target, run.seed, verdict, run.why, run.replay))
+  end
+  if #failed > FAILED_SHOWN_MAX then table.insert(lines, ("  and %d more"):format(#failed - FAILED_SHOWN_MAX)) end
+  return text.lines(lines)
 end
 
 -- A number is no formula, so only texts need protection.

@@ -6,7 +6,7 @@
 
 cat >text.lua <<'END'
 local text = "=1+1\n::error::one\n \u{a0}::error::two\r::error::three ##[error] ##vso[task.x] \27[31m\u{9b}\u{202e}"
-  .. "\255 [[ATTACHMENT|/etc/passwd]] caf\u{e9}\nverdict  valid"
+  .. "\255 [[ATTACHMENT|/etc/passwd]] <img src=x> caf\u{e9}\nverdict  valid"
 local broken = param("broken", false)
 return {
   doc = text, nodes = 3, time = 6, workload = register {},
@@ -39,11 +39,19 @@ expect_none "CSV has plain text" "$(harmful <"$csv" | cat -v)"
 expect_says "and no formula" "$(cat "$csv")" ",\"'=1\+1$"
 expect_plain run text.lua --seed 1 --set broken=true
 expect_plain hunt text.lua --seeds 1..1 --no-shrink
-expect_plain compare text.lua --targets raft,paxos --seeds 1..1
+expect_plain compare text.lua --targets raft,paxos --seeds 1..1 --out compared
+expect_plain compare text.lua --targets raft --seeds 1..1 --sweep nodes=3,5 --out swept
 expect_plain test text.lua --seeds 1 --junit junit.xml
 expect_none "only harrow names attachments" "$(grep -F '[[ATTACHMENT|' junit.xml || true)"
 expect_plain run text.lua --seed 1 --no-report --json
 expect "JSON stays JSON" is_json <out.txt
+
+run index
+for page in store/{index,hunt}.html store/*/latency/latency.html {compared,swept}/compare.html; do
+    expect "$page has the text" grep -q '&lt;img src=x&gt;' "$page"
+    expect_none "but no markup or control character of it" \
+        "$(LC_ALL=C grep -aoP '<img|[\x1b\r\xff]|\xe2\x80\xae' "$page" | cat -v || true)"
+done
 
 cp text.lua '@sum.lua'
 run compare '@sum.lua' --targets raft,paxos --seeds 1..1 --csv

@@ -442,28 +442,6 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
                                        target_is_overloaded(t), "latencies", k->in_sweep ? NULL : latencies_json(t)));
 }
 
-static json_t *cell_json(const struct comparison *c, const struct agreement_cell *cell) {
-    json_t *o = json_pack("{s:o, s:s, s:s, s:{s:o?, s:o?}, s:o?, s:b}", "target", result_text(cell->target), "metric",
-                          cell->row.metric, "unit", cell->row.unit, "medians", c->targets[0].world,
-                          json_real(cell->medians[0]), c->targets[1].world, json_real(cell->medians[1]), "ratio",
-                          json_real(cell->ratio), "agrees", cell->agrees);
-    return with_unprinted(o, json_pack("{s:o}", "label", result_text(compare_row_label(&cell->row))));
-}
-
-static json_t *agreement_json(const struct comparison *c) {
-    struct agreement a;
-    json_t *cells = json_array(), *reversals = json_array();
-    compare_agreement(c, &a);
-    for (uint32_t i = 0; i < a.cells_count; i++) json_array_append_new(cells, cell_json(c, &a.cells[i]));
-    for (const struct agreement_pair *pair = a.reversals; pair < a.reversals + a.reversals_count; pair++) {
-        json_t *o = json_pack("{s:s, s:[o, o]}", "metric", pair->row.metric, "targets", result_text(pair->targets[0]),
-                              result_text(pair->targets[1]));
-        json_array_append_new(reversals, with_unprinted(o, json_pack("{s:s}", "name", pair->row.label)));
-    }
-    return json_pack("{s:i, s:i, s:o, s:i, s:o}", "tolerance_percent", AGREEMENT_PERCENT, "agreeing", a.agreeing,
-                     "cells", cells, "differing_pairs", a.pairs, "reversals", reversals);
-}
-
 json_t *compare_json(const struct compare *k, bool with_details) {
     const struct comparison *c = &k->comparison;
     uint32_t count;

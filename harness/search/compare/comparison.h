@@ -2,6 +2,7 @@
  * target is there twice. Each file here prepares its runs, and sums them up as JSON.
  *
  *   comparison.c  turns the list of targets into the options of their runs, runs them, and collects the results
+ *   agreement.c   how well two worlds agree
  *   grid.c        a sweep: parses its values, and makes a comparison with a fitted scenario for each point
  *   questions.c   the comparisons that `harrow tradeoffs` runs
  *
@@ -117,6 +118,7 @@ void grid_free(struct grid *s);
 /* These leave out the runs of other shards. Without `with_details`, a single run has no figures. */
 json_t *compare_json(const struct compare *k, bool with_details);
 json_t *grid_json(const struct grid *s, bool with_details);
+json_t *agreement_json(const struct comparison *c);
 json_t *figure_json(const struct compare_row *row);        /* says which figure it is */
 json_t *with_unprinted(json_t *object, json_t *unprinted); /* returns `object` */
 

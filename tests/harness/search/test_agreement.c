@@ -14,7 +14,7 @@
 enum { COLUMNS = 6 };
 
 /* The targets a, b and c have one run in each world, whose only figure is the failover. */
-static const char *conclude(const double failovers_ms[COLUMNS], struct agreement *agreement) {
+static const char *conclude(const double failovers_ms[COLUMNS], json_t **agreement) {
     static const char *const names[] = {"a", "b", "c"};
     static struct measured measured[COLUMNS];
     struct compared_run runs[COLUMNS];
@@ -30,33 +30,33 @@ static const char *conclude(const double failovers_ms[COLUMNS], struct agreement
             names[i / 2], &runs[i], 1, .valid = 1, .plain_name = names[i / 2], .world = i % 2 ? "local" : "sim"};
     }
     k.comparison = (struct comparison){.world = k.worlds, .targets = k.targets, .targets_count = COLUMNS};
-    compare_agreement(&k.comparison, agreement);
     json_t *root = compare_json(&k, false), *lines = json_object_get(root, "conclusions");
     const char *text = "";
     for (size_t i = 0; i < json_array_size(lines); i++)
         text = text_printf("%s%s\n", text, json_string_value(json_array_get(lines, i)));
+    if (agreement) *agreement = json_incref(json_object_get(root, "agreement"));
     json_decref(root);
     return text;
 }
 
 static void a_cell_agrees_within_a_fifth_in_both_directions(void **state) {
-    struct agreement a;
+    json_t *a;
     conclude((double[]){100, 119, 100, 121, 121, 100}, &a);
-    assert_int_equal(a.cells_count, 3);
-    assert_int_equal(a.agreeing, 1);
-    assert_true(a.cells[0].agrees && a.cells[0].ratio == 1.19);
+    const json_t *cells = json_object_get(a, "cells"), *first = json_array_get(cells, 0);
+    assert_int_equal(json_array_size(cells), 3);
+    assert_int_equal(json_integer_at(a, "agreeing"), 1);
+    assert_true(json_true_at(first, "agrees") && json_number_at(first, "ratio") == 1.19);
+    json_decref(a);
 }
 
 static void a_figure_that_one_world_lacks_does_not_agree(void **state) {
-    struct agreement a;
-    assert_string_equal(conclude((double[]){100, NAN, NAN, NAN, 0, 0}, &a),
+    assert_string_equal(conclude((double[]){100, NAN, NAN, NAN, 0, 0}, NULL),
                         "The worlds agree within 20 % in 1 of 2 cells.\n"
                         "No two targets differ by more than 20 % in either world.\n");
 }
 
 static void only_targets_that_differ_can_be_reversed(void **state) {
-    struct agreement a;
-    assert_string_equal(conclude((double[]){100, 110, 110, 100, 300, 105}, &a),
+    assert_string_equal(conclude((double[]){100, 110, 110, 100, 300, 105}, NULL),
                         "The worlds agree within 20 % in 2 of 3 cells.\n"
                         "Where two targets differ by more than 20 %, the worlds rank them alike in 1 of 2 cases. "
                         "They disagree about a and c (failover, median).\n");
