@@ -1,6 +1,7 @@
 /* The figures of a latency report: percentiles of some runs as a whole, over time, and around each fault; for all
  * operations, for each kind and for each region. latency.lua shows them. An operation belongs to the time at which it
- * was due, and its latency counts from then. So a stall shows where it began, and delayed operations are not omitted. */
+ * was due, and its latency counts from then. So a stall shows where it began, and delayed operations are not
+ * omitted. */
 #include <math.h>
 #include <stdlib.h>
 #include <time.h>

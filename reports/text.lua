@@ -57,7 +57,7 @@ end
 -- Breaks a long line at spaces, and indents its continuations.
 function text.wrap(line)
   local used = 0
-  return (line:gsub(" ?[^ ]+", function(word)
+  return (line:gsub(" *[^ ]+", function(word)
     used = used + #word
     if used <= COLUMNS or used == #word then return word end
     used = #word + 1

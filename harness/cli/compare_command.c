@@ -1,5 +1,5 @@
-/* harrow compare and harrow tradeoffs: run comparisons, and give their JSON to the modules in reports/compare/. Runs that
- * are not valid are reported prominently, because the figures of an incorrect system are not comparable. */
+/* harrow compare and harrow tradeoffs: run comparisons, and give their JSON to the modules in reports/compare/. Runs
+ * that are not valid are reported prominently, because the figures of an incorrect system are not comparable. */
 #include "harness/cli/cli.h"
 
 #include <errno.h>

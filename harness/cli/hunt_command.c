@@ -179,7 +179,8 @@ static json_t *hunt_command_json(const struct cli *c, const struct hunt *h) {
     return command;
 }
 
-/* A hunt that has stored nothing creates no folder for its page. If it stopped at a failure, that run's page says more. */
+/* A hunt that has stored nothing creates no folder for its page. If it stopped at a failure, the output names
+ * only that run's page. */
 static void write_page(const struct cli *c, const struct hunt *h, json_t *hunt) {
     struct error e;
     const char *path = text_printf("%s/hunt.html", cli_rundb_path(c));
