@@ -68,7 +68,7 @@ end
 
 local function embedded(tag, first, others)
   local texts = list.map({ first, table.unpack(others or {}) }, function(path) return native.embedded(path) end)
-  return tag(html.raw("\n" .. table.concat(texts)))
+  return tag(html.raw((("\n" .. table.concat(texts)):gsub("\n *//[^\n]*", "")))) -- without the lines of comments
 end
 
 -- Returns the text of a whole page. `p` has the sections as its children, and:

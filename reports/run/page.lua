@@ -13,13 +13,12 @@ local promise = require "reports.run.promises"
 local timeline = require "reports.run.timeline"
 
 local CHECKS_MAX, DETAIL_BYTES_MAX = 200, 2000
-local STYLES = { "reports/run/run.css" }
 local DETAILS = { "faults", "changes", "latency", "losses", "findings", "late", "links", "run", "files" }
 
 local run_page = {}
 
-local function scripts(names)
-  return list.map(names, function(name) return "reports/run/" .. name .. ".js" end)
+local function files(suffix, names)
+  return list.map(names, function(name) return "reports/run/" .. name .. suffix end)
 end
 
 local function detail(reason) return html.clip(reason, DETAIL_BYTES_MAX) end
@@ -94,7 +93,8 @@ function run_page.of_run(data)
     lead = detail(verdict == "valid" and (run.doc or reason or "") or reason or "No reason was recorded."),
     facts = is_broken and failure.facts(data) or key_figures(data),
     command = run.command, command_label = run.real_time and "Replay (in real time, so it will differ)",
-    styles = STYLES, scripts = scripts { "pen", "scene", "data", "view", "lanes", "plots", "lists", "start" },
+    styles = files(".css", { "scene", "run" }),
+    scripts = files(".js", { "pen", "scene", "data", "view", "lanes", "plots", "lists", "start" }),
     data.is_span and { timeline.section(data), timeline.lists(data) } or {
       not is_broken and warnings(data), failure.sections(data), is_broken and warnings(data),
       is_broken and not run.real_time and explanation.section(data),
@@ -112,7 +112,7 @@ function run_page.of_history(data)
     about = { data.name, check.name, text.plural(data.ops_count, "operation") },
     headline = headline(check.verdict, check, { "The promise holds: ", html.value(promise(check)) }),
     lead = check.detail, facts = #check.ops > 0 and failure.facts(data) or nil,
-    styles = STYLES, scripts = scripts { "pen", "scene" },
+    styles = files(".css", { "scene" }), scripts = files(".js", { "pen", "scene" }),
     (#check.ops > 0 or check.explanation) and failure.sections(data),
   }
 end

@@ -120,7 +120,8 @@ function drawBar(pen, {look, colour}, box) {
   const {x, y, width, height} = box, middle = y + height / 2;
   if (look === 'stripe') return pen.use(colour).fillRect(x, y + height, width, 2.5);
   if (look === 'point') return pen.rounded({x: x - 6, y: middle - 6, width: 12, height: 12}, colour, 1, 6).fill();
-  for (let at = x + 3; look === 'trail' && at < x + width; at += 6) pen.use(colour).fillRect(at, middle, 2, 1.5);
+  for (let at = x + 3; look === 'trail' && at < x + width; at += 6)
+    pen.use(colour).fillRect(at, y + height - 3, 2, 1.5);
   if (look === 'trail') return;
   const inner = {...box, width: width > 4 ? width - 1 : width};
   pen.rounded(inner, 'card', 1).fill();
