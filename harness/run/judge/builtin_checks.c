@@ -220,6 +220,8 @@ struct check_result load_check(const struct runner *r, const struct lateness *la
     overload_note(r, &out);
     if (out.verdict == VERDICT_UNKNOWN && 2 * lateness_between(late, 0, r->main_end_ns) > r->main_end_ns)
         detail_append(&out, "; %s most of the time", late->cause);
+    if (out.verdict == VERDICT_UNKNOWN && r->scenario->world.clients_pinned)
+        detail_append(&out, "; pinned clients do not follow the leader, so raise the rate or --time");
     describe_unanswered(r, &unanswered);
     if (unanswered.size == 0) return out;
     free(out.detail);

@@ -32,6 +32,8 @@ for value in side true; do
     run run anything --seed 1 --no-report --set pinned=$value
     expect_status "the default hunt takes that, too" 0
 done
+run run s.lua --seed 1 --no-report --set pinned=true --set min_ops=500
+expect_said "too few successes are put down to pinning" 2 '^why +load: .*pinned clients do not follow the leader'
 write_scenario 'client = { timeout = 20, try_timeout = 20 },'
 expect_no_note "so do clients that keep waiting"
 write_scenario '' 'process.kill "leader"'
