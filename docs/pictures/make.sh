@@ -19,25 +19,27 @@ run() { # name, arguments...
     "$harrow" "${@:2}" --out "$1" >/dev/null || [ $? -eq 1 ]
 }
 
-photograph() { # name, height, page
+photograph() { # name, height, page, anchor
     local flags=(--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking
         --disable-component-update --disable-sync --host-resolver-rules='MAP * ~NOTFOUND' --hide-scrollbars)
     [ "$(id -u)" -ne 0 ] || flags+=(--no-sandbox)
+    # A screenshot always shows the top of a page, so scroll the page in a frame.
+    echo "<body style='margin:0'><iframe src='$3${4:-}' width=1280 height=$2 frameborder=0></iframe>" >frame.html
     chromium "${flags[@]}" --user-data-dir="$work/browser" --window-size="1280,$2" --screenshot=shot.png \
-        "file://$work/$3" >browser.log 2>&1
+        "file://$work/frame.html" >browser.log 2>&1
     pngquant --force --output "$pictures/$1.png" shot.png
 }
 
 save_block ../README.md first.lua
 run timeline run first.lua --seed 1
-photograph timeline 800 timeline/*/report.html
+photograph timeline 570 timeline/*/report.html '#time'
 
 run valid run leader-isolation --seed 7
 photograph valid 800 valid/*/report.html
 
 save_block guides/write-a-scenario.md split.lua
 run scenario run split.lua --seed 1
-photograph scenario 800 scenario/*/report.html
+photograph scenario 570 scenario/*/report.html '#time'
 
 run failure run stale-reads --mutant raft/leader-reads-locally --no-invariants --seed 1
 photograph failure 800 failure/*/report.html
@@ -47,11 +49,11 @@ save_block guides/your-own-system.md store.lua
 run your-own-system run leader-kill --target ./store.lua:flush=never --set nodes=1 --time 20 --seed 1
 photograph your-own-system 800 your-own-system/*/report.html
 
-run index test leader-kill leader-isolation power-loss --seeds 1..5 --mutant raft/no-append-fsync
-photograph index 600 index/index.html
+run index test leader-kill power-loss stale-reads --mutant raft/leader-reads-locally --no-invariants
+photograph index 480 index/index.html
 
-run hunt hunt --target etcd --seeds 1..12 --keep-going --no-shrink
-photograph hunt 800 hunt/hunt.html
+run hunt hunt lagging-leader --target etcd --seeds 1..6 --keep-going --no-shrink
+photograph hunt 640 hunt/hunt.html
 
 run compare compare leader-kill --targets raft,epaxos
 photograph compare 800 compare/compare.html
