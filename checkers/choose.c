@@ -5,7 +5,6 @@
  *
  * A file also leaves open what a register held at first, and whether operations are missing. */
 
-#include "base/clock.h"
 #include "checkers/key_check.h"
 #include "checkers/transactions/transactions.h"
 
@@ -116,15 +115,12 @@ static uint32_t write_step_name(const struct history *h) {
 /* Returns a copy of h that begins with a write of each value. It has its own columns and pool, and shares the rest. */
 static struct history with_first_writes(const struct history *h, const struct access *first, uint32_t count,
                                         bool transactions) {
-    struct history copy = *h;
+    struct history copy = history_view(h, h->count + count);
     uint32_t name = write_step_name(h), process = 0;
-    copy.count = copy.capacity = 0;
-    copy.columns = NULL;
     copy.overridden = NULL;
     copy.pool_capacity = h->pool_count + 4 * count;
     copy.pool = xmalloc_large(copy.pool_capacity * sizeof *copy.pool);
     if (h->pool_count) memcpy(copy.pool, h->pool, h->pool_count * sizeof *copy.pool);
-    history_reserve(&copy, h->count + count);
     for (uint32_t op = 0; op < h->count; op++) {
         history_copy_op(&copy, count + op, h, op);
         copy.invoke_ns[count + op]++; /* after the writes */
@@ -318,7 +314,6 @@ static void swap_results(struct check_result *a, struct check_result *b) {
 static bool try_suggested(struct choice *c, const struct rival *rival) {
     struct check_options left = budget_left_as_options(&c->budget, c->o);
     struct check_result r;
-    struct buffer valid = {0};
     left.verdict_only |= !(rival->relation & (STRICTER | BINDING));
     checker_check(checker_find(rival->model), c->h, &left, &r);
     bool decided = true;
@@ -326,15 +321,12 @@ static bool try_suggested(struct choice *c, const struct rival *rival) {
         swap_results(c->out, &r);
     } else if (r.verdict == VERDICT_INVALID && c->out->verdict == VERDICT_VALID) {
         swap_results(c->out, &r);
-        buffer_printf(&valid, "valid with --model %s", c->first->name);
-        doubt(buffer_text(&valid), rival->model, c->out);
+        doubt(show("valid with --model %s", c->first->name).text, rival->model, c->out);
     } else if (r.verdict == VERDICT_VALID && c->out->verdict == VERDICT_INVALID) {
-        buffer_printf(&valid, "valid for %s (--model %s)", rival->words, rival->model);
-        doubt(buffer_text(&valid), c->first->name, c->out);
+        doubt(show("valid for %s (--model %s)", rival->words, rival->model).text, c->first->name, c->out);
     } else {
         decided = false;
     }
-    buffer_free(&valid);
     check_result_free(&r);
     return decided;
 }

@@ -2,8 +2,6 @@
  * operation, so part of its work is done again under the new names. */
 #include "history/adapt.h"
 
-#include <stdlib.h>
-
 #include "history/import_internal.h"
 
 #define FUNCTIONS_MAX (OP_CUSTOM + 256)

@@ -1,7 +1,6 @@
 /* Numbers with a point or an exponent, and dates, as text (syntax_internal.h): exact, and the same in every locale. */
 #include "history/syntax_internal.h"
 
-#include <stdio.h>
 #include <time.h>
 
 #define EXPONENT_MAX 100000

@@ -4,9 +4,6 @@
  * a time that does not increase is adjusted. */
 #include "history/import_internal.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "history/adapt.h"
 
 static bool is_number(struct bytes raw) {

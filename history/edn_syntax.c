@@ -2,8 +2,6 @@
  * use the same walk, so a form that could be skipped can also be read. */
 #include "history/import_internal.h"
 
-#include <stdlib.h>
-
 #define KINDS_FIRST 256u
 #define DIGITS_SAFE 19u /* so many fit 64 bits */
 

@@ -1,9 +1,7 @@
 /* Reads a report of etcd's robustness tests as a history for the check `watch`. The report is a folder with
  * client-N/operations.json and client-N/watch.json, each a sequence of JSON objects. */
 #include <dirent.h>
-#include <errno.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "history/import_internal.h"

@@ -6,9 +6,6 @@
  * found again without hashing a string. */
 #include "history/import_internal.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #define PROCESSES_DENSE_MAX (UINT32_C(1) << 20) /* 16 MiB of states */
 #define PROCESSES_DENSE_FIRST 256u
 

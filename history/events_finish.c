@@ -6,8 +6,6 @@
  * of a list. The reads decide: if they return the values of the invocations, the ok values are replies. */
 #include "history/import_internal.h"
 
-#include <stdio.h>
-
 static bool is_boolean(const struct history *h, struct value v) {
     return history_value_is(h, v, "true") || history_value_is(h, v, "false");
 }

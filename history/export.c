@@ -4,7 +4,6 @@
  * The two notations differ in how a field is named and in what a name may be written as; the fields are the same. In
  * EDN the first line says, in a comment, what Jepsen's notation leaves open: that the times are meant, and whether
  * values are [key value]. */
-#include <errno.h>
 
 #include "history/import_internal.h"
 

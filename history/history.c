@@ -6,7 +6,6 @@
 #include "history/history.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 
 #include "history/syntax_internal.h"
 

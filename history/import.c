@@ -1,7 +1,6 @@
 /* Histories of any format (import.h): looks at how a file begins, and hands it to the reader of that format. */
 #include "history/import.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>

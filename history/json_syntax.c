@@ -1,9 +1,6 @@
 /* The JSON scanner and printer of history/. Strict about the grammar (RFC 8259) and about UTF-8; linear in the text;
  * recursion is bounded by VALUE_DEPTH_MAX. */
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "history/syntax_internal.h"
 
 void json_start(struct json *j, struct bytes text) {

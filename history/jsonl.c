@@ -1,8 +1,6 @@
 /* Imports JSON lines in one pass. Each line is parsed into a struct line, by jsonl_fast_path.c if possible and
  * otherwise by the strict parser in this file; line.c then interprets it. Rare fields stay raw JSON until they are
  * needed. */
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "history/import_internal.h"
 

@@ -5,8 +5,6 @@
  *     INFO  jepsen.util - 3 :invoke :write 4
  * and porcupine's logs of a key-value store, which are EDN maps but hold strings that grow. */
 #include <ctype.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "history/adapt.h"
 #include "history/import_internal.h"

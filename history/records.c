@@ -1,7 +1,6 @@
 /* Files with one record for each operation, which has both of its times:
  *     {"process":0,"type":"ok","f":"read","value":1,"start":50,"end":60}
  * The records may be in any order. They are collected, and then imported as invocations and completions. */
-#include <stdlib.h>
 
 #include "history/import_internal.h"
 

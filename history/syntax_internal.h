@@ -24,6 +24,10 @@
  * refused. */
 #pragma once
 
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
 #include "history/history.h"
 
 struct decimal { /* digits * 10^exponent, without zeros at the end */

@@ -3,9 +3,7 @@
 #include "history/import_internal.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <iconv.h>
-#include <stdlib.h>
 #include <unistd.h>
 #include <zlib.h>
 

@@ -23,16 +23,13 @@ static uint32_t version_in(const struct atomic_reads *a, const struct micro *m, 
 static void set_fractured(const struct tables *t, const uint32_t *txns, uint32_t count, const char *why,
                           struct check_result *out) {
     struct buffer text = {0};
-    uint32_t *ops = xmalloc(count * sizeof *ops);
-    for (uint32_t i = 0; i < count; i++) ops[i] = t->op[txns[i]];
     buffer_printf(&text, "fractured-read:\n");
     transactions_print_list(t, txns, count, &text);
     buffer_printf(&text, "  %s\n", why);
-    result_ops(out, ops, count);
+    result_ops(out, txns, count);
     result_explain(out, &text);
     out->violations = 1u << ANOMALIES_END;
     result_anomaly(out, "a read saw only some writes of a transaction");
-    free(ops);
 }
 
 /* Returns whether the read certainly misses a write of `writer`. Otherwise notes the order that the read needs. */

@@ -1,44 +1,9 @@
 /* The bank: transfers move money between accounts, and must neither create nor lose any. Every transaction that
  * reads all accounts sees the same total, in a serializable execution and also under snapshot isolation.
  *
- * Jepsen's bank (jepsen.tests.bank) is first converted to transactions. Its reads return all accounts at once, as
- * [[account, balance], ...] or in EDN as a map, and its transfers say nothing that the check needs. */
+ * Jepsen's bank (jepsen.tests.bank) has reads that return all accounts at once, as
+ * [[account, balance], ...] or in EDN as a map. */
 #include "checkers/transactions/internal.h"
-
-#define READ_NAME "r"
-
-static struct value copied(const struct history *h, struct value v, struct history *into) {
-    if (v.kind == VALUE_STRING) v.string = history_intern_bytes(into, history_text_bytes(h, v.string));
-    return v.kind == VALUE_LIST ? VALUE_OF_NIL : v;
-}
-
-/* Element i of a read is [account, balance], or only the balance of account i. The balance may be a number as text. */
-static bool account_in(const struct history *h, struct value read, uint32_t i, struct value *account,
-                       struct value *balance) {
-    struct value v = h->pool[read.first + i];
-    int64_t number;
-    *account = is_pair(v) ? h->pool[v.first] : VALUE_OF_INT(i);
-    *balance = is_pair(v) ? h->pool[v.first + 1] : v;
-    if (history_integer(h, *balance, &number)) *balance = VALUE_OF_INT(number);
-    return is_pair(v) || balance->kind == VALUE_INT;
-}
-
-/* [["r", account, balance], ...] */
-static struct value read_of(const struct history *h, struct value pairs, struct history *into) {
-    struct buffer micros = {0};
-    for (uint32_t i = 0; i < list_size(pairs); i++) {
-        struct value account, balance;
-        if (!account_in(h, pairs, i, &account, &balance)) continue;
-        struct value name = {.kind = VALUE_STRING, .string = history_intern(into, READ_NAME)};
-        const struct value parts[] = {name, copied(h, account, into), copied(h, balance, into)};
-        struct value micro = history_list(into, parts, 3);
-        buffer_append(&micros, &micro, sizeof micro);
-    }
-    const struct value *all = (const struct value *)(const void *)micros.data;
-    struct value list = history_list(into, all, (uint32_t)(micros.size / sizeof *all));
-    buffer_free(&micros);
-    return list;
-}
 
 /* [[account, balance], ...] of two accounts or more. */
 static bool are_balances(const struct history *h, struct value v) {
@@ -57,7 +22,7 @@ bool is_bank_of_balances(const struct history *h) {
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->f[op] == OP_TXN) return false;
         if (h->f[op] != OP_READ) {
-            transfers |= strcmp(history_function_name(h, h->f[op]), "transfer") == 0;
+            transfers |= has_name(h, op, "transfer");
             others = true;
         } else if (h->status[op] == OP_OK && h->result[op].kind != VALUE_NIL) {
             balances = are_balances(h, h->result[op]);
@@ -67,56 +32,16 @@ bool is_bank_of_balances(const struct history *h) {
     return transfers || (balances && !others);
 }
 
-static struct value read_by(const struct history *h, uint32_t op) {
-    bool read = h->f[op] == OP_READ && h->status[op] == OP_OK;
-    return read ? h->result[op] : VALUE_OF_NIL;
-}
-
 /* Whether no read asked for particular accounts, and all that they returned are integer balances. */
 static bool reads_ask_for_all(const struct history *h) {
     for (uint32_t op = 0; op < h->count; op++) {
-        struct value read = read_by(h, op), account, balance;
+        struct value read = is_ok_read(h, op) ? h->result[op] : VALUE_OF_NIL, account, balance;
         if (read.kind == VALUE_NIL) continue;
         if (read.kind != VALUE_LIST || h->argument[op].kind != VALUE_NIL || h->key[op] != NO_STRING) return false;
         for (uint32_t i = 0; i < read.size; i++)
             if (!account_in(h, read, i, &account, &balance) || balance.kind > VALUE_INT) return false;
     }
     return true;
-}
-
-#define VALUES_PER_PAIR 4u /* its three parts, and their place in the list */
-
-/* Blocks that grow are up to twice as large as what is in them. */
-static bool claim(const struct history *h, struct budget *b) {
-    uint64_t pairs = 0, texts = 0;
-    for (uint32_t op = 0; op < h->count; op++) {
-        if (budget_spent(b)) return false;
-        struct value v = read_by(h, op);
-        pairs += v.kind == VALUE_LIST ? v.size : 0;
-    }
-    for (uint32_t id = 0; id < h->strings.count; id++) texts += history_text_bytes(h, id).size + sizeof(char *) + 1;
-    struct map64 empty = {0};
-    return budget_claim(b, history_reserve_bytes(h->count) + 2 * VALUES_PER_PAIR * pairs * sizeof(struct value) +
-                               2 * texts + map64_bytes(&empty, h->strings.count));
-}
-
-/* Converts a history in Jepsen's bank format to transactions on registers, with the same operation numbers. Only reads
- * with a result succeed there. The caller frees it. Returns NULL if the budget does not allow it. */
-static struct history *balances_as_transactions(const struct history *h, struct budget *b) {
-    if (!claim(h, b)) return NULL;
-    struct history *into = history_new();
-    history_reserve(into, h->count);
-    into->untimed = h->untimed;
-    for (uint32_t op = 0; op < h->count && !budget_spent(b); op++) {
-        struct value list = read_of(h, read_by(h, op), into);
-        uint32_t same = history_invoke(into, h->invoke_ns[op], h->intended_ns[op], h->process[op], h->node[op], OP_TXN,
-                                       NO_STRING, list);
-        enum op_status status = read_by(h, op).kind == VALUE_NIL ? OP_FAIL : OP_OK;
-        if (h->status[op] != OP_PENDING) history_complete(into, same, h->complete_ns[op], status, list, NO_STRING);
-    }
-    if (b->state == BUDGET_LEFT) return into;
-    history_free(into);
-    return NULL;
 }
 
 const struct model_option total_option = {
@@ -153,13 +78,10 @@ static bool below_zero(const struct tables *t, uint32_t txn, struct check_result
     for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++) {
         const struct micro *m = &t->micros[i];
         if (m->kind != MICRO_READ || !m->known || m->value.kind != VALUE_INT || m->value.integer >= 0) continue;
-        struct buffer key = {0};
-        history_value_print(t->h, t->key_value[m->key], &key);
         result_anomaly(out, "a balance was negative");
-        result_set(out, VERDICT_INVALID, "operation %u read %" PRId64 " from account %s, which is negative", t->op[txn],
-                   m->value.integer, buffer_text(&key));
-        result_show_ops(out, t->h, &t->op[txn], 1);
-        buffer_free(&key);
+        result_set(out, VERDICT_INVALID, "operation %u read %" PRId64 " from account %s, which is negative", txn,
+                   m->value.integer, show_value(t->h, t->key_table.values[m->key]).text);
+        result_show_ops(out, t->h, OPS(txn));
         return true;
     }
     return false;
@@ -179,15 +101,13 @@ static bool differs(struct bank *b, uint32_t txn, struct check_result *out) {
     }
     if (total == b->total) return false;
     result_anomaly(out, "the total of the accounts changed");
-    if (b->given) {
-        result_set(out, VERDICT_INVALID, "the accounts held %" PRId64 " in operation %u", total, t->op[txn]);
-        result_show_ops(out, t->h, &t->op[txn], 1);
-        return true;
-    }
-    uint32_t ops[2] = {t->op[b->first], t->op[txn]};
-    result_set(out, VERDICT_INVALID, "the accounts held %" PRId64 " in operation %u, but %" PRId64 " in operation %u",
-               b->total, ops[0], total, ops[1]);
-    result_show_ops(out, t->h, ops, 2);
+    if (b->given)
+        result_set(out, VERDICT_INVALID, "the accounts held %" PRId64 " in operation %u", total, txn);
+    else
+        result_set(out, VERDICT_INVALID,
+                   "the accounts held %" PRId64 " in operation %u, but %" PRId64 " in operation %u", b->total, b->first,
+                   total, txn);
+    result_show_ops(out, t->h, OPS(b->first, txn));
     return true;
 }
 
@@ -215,7 +135,7 @@ static void judge_bank(const void *what, const struct history *h, const struct c
     if (!history_trusted(h, out)) return;
     struct budget budget = budget_of(o);
     struct tables t;
-    bool read = tables_read(&t, h, TRANSACTIONS_RW_REGISTER, false, &budget);
+    bool read = tables_read(&t, h, what ? TRANSACTIONS_BALANCES : TRANSACTIONS_RW_REGISTER, false, &budget);
     struct bank b = {.t = &t, .first = NONE, .read_by = memory_zeros(&t.memory, t.keys, sizeof *b.read_by)};
     b.given = option_given(o, &total_option);
     b.total = option_value(o, &total_option);
@@ -230,26 +150,8 @@ static void judge_bank(const void *what, const struct history *h, const struct c
     tables_free(&t);
 }
 
-static void judge_balances(const struct history *h, const struct check_options *o, struct check_result *out) {
-    struct budget b = budget_of(o);
-    struct history *same = NULL;
-    result_start(out, "bank");
-    if (history_trusted(h, out)) {
-        same = balances_as_transactions(h, &b);
-        if (!same) result_set_budget_spent(&b, out);
-    }
-    if (!same) return;
-    struct check_options left = budget_left_as_options(&b, o);
-    check_result_free(out);
-    bool all = reads_ask_for_all(h);
-    check_with_evidence(same, &(struct evidence){.check = judge_bank, .what = &all, .words = KEEP_ALL}, &left, out);
-    history_free(same);
-}
-
 void check_bank(const struct history *h, const struct check_options *o, struct check_result *out) {
-    const struct evidence e = {.check = judge_bank, .words = KEEP_ALL};
-    if (is_bank_of_balances(h))
-        judge_balances(h, o, out);
-    else
-        check_transactions_answered(h, &e, o, out);
+    bool balances = is_bank_of_balances(h), all = balances && reads_ask_for_all(h);
+    const struct evidence e = {.check = judge_bank, .what = balances ? &all : NULL, .words = KEEP_ALL};
+    check_transactions_answered(h, &e, o, out);
 }

@@ -181,7 +181,7 @@ static void describe_step(struct causal_description *x, const struct order_step 
     buffer_printf(&x->text, "  T%u before T%u: ", from, to);
     size_t begin = x->text.size;
     if (p->why.kind == CAUSE_PROCESS) {
-        buffer_printf(&x->text, "client %u did T%u first", t->h->process[t->op[p->from]], from);
+        buffer_printf(&x->text, "client %u did T%u first", t->h->process[p->from], from);
     } else if (p->why.kind == CAUSE_READ) {
         uint32_t i = t->first[p->to];
         while (!t->micros[i].external || t->writer[t->micros[i].version] != p->from) i++;
@@ -200,7 +200,7 @@ static void describe_step(struct causal_description *x, const struct order_step 
                           reader);
         }
     }
-    result_edge(out, t->op[p->from], t->op[p->to], kinds[p->why.kind], buffer_text(&x->text) + begin);
+    result_edge(out, p->from, p->to, kinds[p->why.kind], buffer_text(&x->text) + begin);
     buffer_printf(&x->text, "\n");
 }
 
@@ -251,7 +251,6 @@ static void causal_explain(const struct causal *s, const struct causal_finding *
     transactions_print_list(s->t, x.txns, x.txns_count, &x.text);
     for (uint32_t i = 0; i < x.steps_count; i++) describe_step(&x, &x.steps[i], out);
     describe_conclusion(&x, f);
-    for (uint32_t i = 0; i < x.txns_count; i++) x.txns[i] = s->t->op[x.txns[i]];
     result_ops(out, x.txns, x.txns_count);
     result_explain(out, &x.text);
     free(x.steps);

@@ -13,7 +13,7 @@ struct description {
 };
 
 struct phrase show_table_key(const struct tables *t, uint32_t key) {
-    struct value v = t->key_value[key];
+    struct value v = t->key_table.values[key];
     return v.kind == VALUE_STRING ? show_text(t->h, v.string) : show_value(t->h, v);
 }
 
@@ -25,9 +25,9 @@ static void print_micro(const struct tables *t, const struct micro *m, struct bu
 
 void transactions_print_list(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out) {
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t txn = txns[i], op = t->op[txn];
+        uint32_t txn = txns[i];
         static const char *const states[] = {"", "", " (failed)", " (unknown outcome)"};
-        buffer_printf(out, "  T%u = operation %u of client %u%s: ", i + 1, op, t->h->process[op],
+        buffer_printf(out, "  T%u = operation %u of client %u%s: ", i + 1, txn, t->h->process[txn],
                       states[t->status[txn]]);
         for (uint32_t m = t->first[txn]; m < t->first[txn + 1]; m++) {
             if (m - t->first[txn] == MICROS_SHOWN_MAX) {
@@ -78,8 +78,8 @@ static void describe_inferred(struct description *s, uint32_t v, uint32_t next) 
     find_first_and_last_access(t, NEXT_VERSION(next), &other, &began);
     if (ended == NONE || began == NONE) return;
     buffer_printf(&s->text,
-                  " (in that order: operation %u, which had %s, ended before operation %u began, which had %s)",
-                  t->op[ended], show_version(t, v).text, t->op[began], show_version(t, NEXT_VERSION(next)).text);
+                  " (in that order: operation %u, which had %s, ended before operation %u began, which had %s)", ended,
+                  show_version(t, v).text, began, show_version(t, NEXT_VERSION(next)).text);
 }
 
 static bool describe_ww(struct description *s, uint32_t a, uint32_t b, const char *from, const char *to) {
@@ -143,13 +143,13 @@ static void describe_edge(struct description *s, uint32_t i, uint32_t kind) {
                      : kind == EDGE_RW ? describe_rw(s, a, b, from, to)
                                        : false;
     if (!described && kind == EDGE_REALTIME) {
-        buffer_printf(&s->text, "%s had ended %s before %s began", from, show_gap(t->h, t->op[a], t->op[b]).text, to);
+        buffer_printf(&s->text, "%s had ended %s before %s began", from, show_gap(t->h, a, b).text, to);
     } else if (!described) {
-        buffer_printf(&s->text, "client %u did %s first", t->h->process[t->op[a]], from);
+        buffer_printf(&s->text, "client %u did %s first", t->h->process[a], from);
     }
     static const char *const kinds[] = {
         [EDGE_WW] = "ww", [EDGE_WR] = "wr", [EDGE_RW] = "rw", [EDGE_PROCESS] = "process", [EDGE_REALTIME] = "realtime"};
-    result_edge(s->out, t->op[a], t->op[b], kinds[kind], buffer_text(&s->text) + begin);
+    result_edge(s->out, a, b, kinds[kind], buffer_text(&s->text) + begin);
     buffer_printf(&s->text, "\n");
 }
 
@@ -198,16 +198,12 @@ void findings_explain(const struct tables *t, const struct findings *f, uint32_t
     }
     anomaly_print(anomaly, &s.text);
     buffer_printf(&s.text, ":\n");
-    uint32_t all = s.count;
-    transactions_print_list(t, s.txns, all > CYCLE_SHOWN_MAX ? CYCLE_SHOWN_MAX + 1 : all, &s.text);
+    transactions_print_list(t, s.txns, s.count > CYCLE_SHOWN_MAX ? CYCLE_SHOWN_MAX + 1 : s.count, &s.text);
     if (n->cycle) {
         describe_cycle(&s, n);
     } else {
         describe_without_cycle(&s, anomaly, n);
     }
-    uint32_t *ops = xmalloc(all * sizeof *ops);
-    for (uint32_t i = 0; i < all; i++) ops[i] = t->op[s.txns[i]];
-    result_ops(out, ops, all);
-    free(ops);
+    result_ops(out, s.txns, s.count);
     result_explain(out, &s.text);
 }

@@ -9,6 +9,7 @@
  * values repeat. */
 #pragma once
 
+#include "checkers/elements.h"
 #include "checkers/explanations/explanations.h"
 #include "checkers/transactions/transactions.h"
 
@@ -52,8 +53,7 @@ struct tables {
     uint32_t unfit_op;
     bool repeats; /* it is unfit because a value is written twice */
 
-    uint32_t count;    /* transactions, in order of invocation */
-    uint32_t *op;      /* in the history */
+    uint32_t count;    /* transactions; each has the number of its operation */
     uint8_t *status;   /* enum op_status, never pending */
     uint8_t *happened; /* it was ok, or it was info and one of its writes was read */
     uint32_t *first;   /* micro-operations of t: first[t] .. first[t + 1] */
@@ -62,8 +62,7 @@ struct tables {
     uint32_t *next_in_process; /* NONE */
 
     uint32_t keys;
-    struct value *key_value;
-    uint32_t key_capacity;
+    struct element_table key_table;
 
     uint32_t versions;
     uint32_t *writer;              /* transaction; NONE for an initial version */
@@ -88,6 +87,9 @@ struct tables {
  * is unfit or the budget runs out. */
 bool tables_read(struct tables *t, const struct history *h, enum transactions_workload w, bool unique,
                  struct budget *b);
+/* Element i of a read of Jepsen's bank is [account, balance], or only the balance of account i. The balance may be a
+ * number as text. Returns false if it is neither. */
+bool account_in(const struct history *h, struct value read, uint32_t i, struct value *account, struct value *balance);
 /* Sets an unknown result that says why tables_read or an ordering step failed. */
 void tables_unknown(const struct tables *t, struct check_result *out);
 void tables_free(struct tables *t);

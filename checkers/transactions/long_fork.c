@@ -64,35 +64,26 @@ static uint32_t only_in(const struct forks *f, const struct seen *a, const struc
 
 static bool forked(struct forks *f, const struct seen *a, const struct seen *b, struct check_result *out) {
     const struct tables *t = f->t;
-    uint32_t x = only_in(f, a, b), y = only_in(f, b, a), ops[2] = {t->op[a->txn], t->op[b->txn]};
+    uint32_t x = only_in(f, a, b), y = only_in(f, b, a), ops[2] = {a->txn, b->txn};
     f->compared++;
     if (x == NONE || y == NONE) return false;
-    struct buffer kx = {0}, ky = {0};
-    history_value_print(t->h, t->key_value[x], &kx);
-    history_value_print(t->h, t->key_value[y], &ky);
+    struct phrase kx = show_value(t->h, t->key_table.values[x]), ky = show_value(t->h, t->key_table.values[y]);
     result_anomaly(out, "two reads saw writes in different orders");
     result_set(out, VERDICT_INVALID, "long fork: operation %u saw %s but not %s, operation %u saw %s but not %s",
-               ops[0], buffer_text(&kx), buffer_text(&ky), ops[1], buffer_text(&ky), buffer_text(&kx));
+               ops[0], kx.text, ky.text, ops[1], ky.text, kx.text);
     result_show_ops(out, t->h, ops, 2);
-    buffer_free(&kx);
-    buffer_free(&ky);
     return true;
 }
 
-static const char *written_twice(const struct tables *t, uint32_t *op) {
-    uint8_t *written = xcalloc((size_t)t->keys + 1, 1);
-    const char *why = NULL;
-    for (uint32_t v = t->keys; v < t->versions && !why; v++) {
-        uint32_t key = t->micros[t->written[v]].key;
+/* Returns false, and makes the tables unfit, if a key is written twice. */
+static bool written_once(struct tables *t) {
+    uint8_t *written = memory_zeros(&t->memory, t->keys, 1);
+    for (uint32_t v = t->keys; written && v < t->versions && !t->unfit; v++) {
         if (t->status[t->writer[v]] == OP_FAIL) continue;
-        if (written[key]) {
-            why = "writes a key that was written before";
-            *op = t->op[t->writer[v]];
-        }
-        written[key] = 1;
+        if (written[t->micros[t->written[v]].key]++) t->unfit = "writes a key that was written before";
+        t->unfit_op = t->writer[v];
     }
-    free(written);
-    return why;
+    return written && !t->unfit;
 }
 
 static void judge(struct forks *f, struct check_result *out) {
@@ -118,9 +109,8 @@ static void judge_long_fork(const void *what, const struct history *h, const str
     struct findings found = {0};
     const uint32_t wrong = 1u << GARBAGE_READ | 1u << G1A;
     struct pairs updates = {.budget = &budget};
-    bool read = tables_read(&t, h, TRANSACTIONS_RW_REGISTER, true, &budget);
-    if (read) t.unfit = written_twice(&t, &t.unfit_op);
-    read = read && !t.unfit && rw_register_reads(&t, &found, &updates);
+    bool read = tables_read(&t, h, TRANSACTIONS_RW_REGISTER, true, &budget) && written_once(&t) &&
+                rw_register_reads(&t, &found, &updates);
     struct forks f = {.t = &t, .all = memory_take(&t.memory, t.count, sizeof *f.all)};
     f.keys = memory_take(&t.memory, read ? t.first[t.count] : 0, sizeof *f.keys);
     if (!read || budget.state != BUDGET_LEFT) {

@@ -5,8 +5,6 @@
 
 struct reader_state {
     struct tables *t;
-    uint32_t *key_slots; /* open-addressed; key + 1, or 0 */
-    uint32_t key_slots_size;
     uint32_t read_id, write_id; /* ids of the last names seen of each kind: histories repeat them */
 };
 
@@ -20,32 +18,6 @@ static bool same_scalar(struct value a, struct value b) {
 
 static uint32_t hash_scalar(struct value v) {
     return (uint32_t)((payload(v) + v.kind) * UINT64_C(0x9e3779b97f4a7c15) >> 32);
-}
-
-static uint32_t *key_slot(const struct reader_state *r, struct value v) {
-    uint32_t at = hash_scalar(v) & (r->key_slots_size - 1);
-    while (r->key_slots[at] && !same_scalar(r->t->key_value[r->key_slots[at] - 1], v))
-        at = (at + 1) & (r->key_slots_size - 1);
-    return &r->key_slots[at];
-}
-
-static void grow_keys(struct reader_state *r) {
-    struct tables *t = r->t;
-    t->key_capacity = t->key_capacity ? 2 * t->key_capacity : 1024;
-    t->key_value = xrealloc(t->key_value, t->key_capacity * sizeof *t->key_value);
-    free(r->key_slots);
-    r->key_slots_size = 2 * t->key_capacity;
-    r->key_slots = xcalloc(r->key_slots_size, sizeof *r->key_slots);
-    for (uint32_t k = 0; k < t->keys; k++) *key_slot(r, t->key_value[k]) = k + 1;
-}
-
-static uint32_t key_number(struct reader_state *r, struct value v) {
-    if (r->t->keys == r->t->key_capacity) grow_keys(r);
-    uint32_t *slot = key_slot(r, v);
-    if (*slot) return *slot - 1;
-    r->t->key_value[r->t->keys] = v;
-    *slot = ++r->t->keys;
-    return *slot - 1;
 }
 
 static bool unfit(struct tables *t, uint32_t op, const char *why) {
@@ -65,10 +37,10 @@ static bool micro_kind(struct reader_state *r, struct value f, enum micro_kind *
     }
     const char *name = history_text(r->t->h, f.string);
     bool lists = r->t->workload == TRANSACTIONS_LIST_APPEND;
-    if (strcmp(name, "r") == 0 || strcmp(name, "read") == 0) {
+    if (is_word_of("r read", name)) {
         r->read_id = f.string;
         *kind = MICRO_READ;
-    } else if (lists ? strcmp(name, "append") == 0 : strcmp(name, "w") == 0 || strcmp(name, "write") == 0) {
+    } else if (is_word_of(lists ? "append" : "w write", name)) {
         r->write_id = f.string;
         *kind = MICRO_WRITE;
     } else {
@@ -79,17 +51,17 @@ static bool micro_kind(struct reader_state *r, struct value f, enum micro_kind *
 
 static bool add_micro(struct reader_state *r, uint32_t txn, enum micro_kind kind, struct value key, struct value v) {
     struct tables *t = r->t;
-    if (!value_is_scalar(key)) return unfit(t, t->op[txn], "has a key that is neither an integer nor a string");
+    if (!value_is_scalar(key)) return unfit(t, txn, "has a key that is neither an integer nor a string");
     if (kind == MICRO_WRITE && !value_is_scalar(v))
-        return unfit(t, t->op[txn], "writes a value that is neither an integer nor a string");
+        return unfit(t, txn, "writes a value that is neither an integer nor a string");
     bool known = kind == MICRO_READ && t->status[txn] == OP_OK;
     if (known && t->workload == TRANSACTIONS_LIST_APPEND && v.kind != VALUE_LIST && v.kind != VALUE_NIL)
-        return unfit(t, t->op[txn], "reads a value that is not a list");
+        return unfit(t, txn, "reads a value that is not a list");
     if (known && t->workload == TRANSACTIONS_RW_REGISTER && !value_is_scalar(v) && v.kind != VALUE_NIL)
-        return unfit(t, t->op[txn], "reads a value that is neither an integer nor a string");
+        return unfit(t, txn, "reads a value that is neither an integer nor a string");
     if (v.kind == VALUE_NIL && t->workload == TRANSACTIONS_LIST_APPEND) v = (struct value){.kind = VALUE_LIST};
     t->micros[t->first[txn + 1]++] = (struct micro){
-        .key = key_number(r, key),
+        .key = element_number(&t->key_table, key),
         .kind = kind,
         .known = known,
         .version = VERSION_NONE,
@@ -98,11 +70,10 @@ static bool add_micro(struct reader_state *r, uint32_t txn, enum micro_kind kind
     return true;
 }
 
-static bool read_list(struct reader_state *r, uint32_t txn) {
+static bool read_list(struct reader_state *r, uint32_t op) {
     struct tables *t = r->t;
     const struct history *h = t->h;
-    uint32_t op = t->op[txn];
-    bool results = t->status[txn] == OP_OK && h->result[op].kind == VALUE_LIST;
+    bool results = t->status[op] == OP_OK && h->result[op].kind == VALUE_LIST;
     struct value list = results ? h->result[op] : h->argument[op];
     if (list.kind != VALUE_LIST) return unfit(t, op, "is not a list of [f, key, value]");
     for (uint32_t i = 0; i < list.size; i++) {
@@ -110,36 +81,55 @@ static bool read_list(struct reader_state *r, uint32_t txn) {
         enum micro_kind kind;
         if (v.kind != VALUE_LIST || v.size < 2 || v.size > 3 || !micro_kind(r, h->pool[v.first], &kind))
             return unfit(t, op, "has a part that is not [f, key, value], or whose f this check does not know");
-        if (!add_micro(r, txn, kind, h->pool[v.first + 1], v.size > 2 ? h->pool[v.first + 2] : VALUE_OF_NIL))
+        if (!add_micro(r, op, kind, h->pool[v.first + 1], v.size > 2 ? h->pool[v.first + 2] : VALUE_OF_NIL))
             return false;
-        if (!results) t->micros[t->first[txn + 1] - 1].known = 0;
+        if (!results) t->micros[t->first[op + 1] - 1].known = 0;
     }
     return true;
 }
 
-static bool read_single(struct reader_state *r, uint32_t txn) {
+static bool read_single(struct reader_state *r, uint32_t op) {
     const struct history *h = r->t->h;
-    uint32_t op = r->t->op[txn];
     struct value key = string_of(h->key[op]);
     bool read = h->f[op] == OP_READ;
-    return add_micro(r, txn, read ? MICRO_READ : MICRO_WRITE, key, read ? h->result[op] : h->argument[op]);
+    return add_micro(r, op, read ? MICRO_READ : MICRO_WRITE, key, read ? h->result[op] : h->argument[op]);
 }
 
 /* A compare-and-set reads and writes at once; one that failed, and says which other value it met, has read. */
-static bool read_cas(struct reader_state *r, uint32_t txn) {
+static bool read_cas(struct reader_state *r, uint32_t op) {
     struct tables *t = r->t;
     const struct history *h = t->h;
-    uint32_t op = t->op[txn];
     struct value key = string_of(h->key[op]), pair = h->argument[op];
     if (!is_pair(pair)) return unfit(t, op, "does not have a pair [expected, new] as its value");
-    if (t->status[txn] == OP_FAIL && value_is_scalar(h->result[op]) &&
+    if (t->status[op] == OP_FAIL && value_is_scalar(h->result[op]) &&
         !same_scalar(h->result[op], h->pool[pair.first])) {
-        t->status[txn] = OP_OK;
-        t->happened[txn] = 1;
-        return add_micro(r, txn, MICRO_READ, key, h->result[op]);
+        t->status[op] = OP_OK;
+        t->happened[op] = 1;
+        return add_micro(r, op, MICRO_READ, key, h->result[op]);
     }
-    return add_micro(r, txn, MICRO_READ, key, h->pool[pair.first]) &&
-           add_micro(r, txn, MICRO_WRITE, key, h->pool[pair.first + 1]);
+    return add_micro(r, op, MICRO_READ, key, h->pool[pair.first]) &&
+           add_micro(r, op, MICRO_WRITE, key, h->pool[pair.first + 1]);
+}
+
+bool account_in(const struct history *h, struct value read, uint32_t i, struct value *account, struct value *balance) {
+    struct value v = h->pool[read.first + i];
+    int64_t number;
+    *account = is_pair(v) ? h->pool[v.first] : VALUE_OF_INT(i);
+    *balance = is_pair(v) ? h->pool[v.first + 1] : v;
+    if (history_integer(h, *balance, &number)) *balance = VALUE_OF_INT(number);
+    return is_pair(v) || balance->kind == VALUE_INT;
+}
+
+/* Only reads with a result count in Jepsen's bank: its transfers say nothing that the check needs. */
+static bool read_balances(struct reader_state *r, uint32_t op) {
+    const struct history *h = r->t->h;
+    struct value read = is_ok_read(h, op) ? h->result[op] : VALUE_OF_NIL, account, balance;
+    if (read.kind == VALUE_NIL) r->t->status[op] = OP_FAIL;
+    for (uint32_t i = 0; i < list_size(read); i++)
+        if (account_in(h, read, i, &account, &balance) &&
+            !add_micro(r, op, MICRO_READ, account, balance.kind == VALUE_LIST ? VALUE_OF_NIL : balance))
+            return false;
+    return true;
 }
 
 #define BLOCK 32u
@@ -161,13 +151,13 @@ static void load_block(const struct history *h, uint32_t op) {
     __asm__ volatile("" : : "r"(sum));
 }
 
-static bool read_transaction(struct reader_state *r, uint32_t txn) {
-    uint32_t op = r->t->op[txn];
+static bool read_transaction(struct reader_state *r, uint32_t op) {
     uint16_t f = r->t->h->f[op], writes = r->t->workload == TRANSACTIONS_LIST_APPEND ? OP_APPEND : OP_WRITE;
-    r->t->first[txn + 1] = r->t->first[txn];
-    if (f == OP_TXN) return read_list(r, txn);
-    if (f == OP_READ || f == writes) return read_single(r, txn);
-    if (f == OP_CAS && writes == OP_WRITE) return read_cas(r, txn);
+    r->t->first[op + 1] = r->t->first[op];
+    if (r->t->workload == TRANSACTIONS_BALANCES) return read_balances(r, op);
+    if (f == OP_TXN) return read_list(r, op);
+    if (f == OP_READ || f == writes) return read_single(r, op);
+    if (f == OP_CAS && writes == OP_WRITE) return read_cas(r, op);
     return unfit(r->t, op, "is not of this workload");
 }
 
@@ -206,7 +196,7 @@ static bool enter_version(struct tables *t, uint32_t version, uint32_t txn) {
         return true;
     }
     t->repeats = t->status[txn] != OP_FAIL;
-    return !t->repeats || unfit(t, t->op[txn], "writes a value that was written to the key before");
+    return !t->repeats || unfit(t, txn, "writes a value that was written to the key before");
 }
 
 static bool number_versions(struct tables *t) {
@@ -260,14 +250,14 @@ void tables_order(struct tables *t, const struct pairs *p) {
 /* Invocations are sorted, and few begin while one runs: so the search goes out from the transaction itself. */
 static uint32_t first_after(const struct tables *t, uint32_t txn) {
     const uint64_t *invoke_ns = t->h->invoke_ns;
-    uint64_t end_ns = t->h->complete_ns[t->op[txn]];
+    uint64_t end_ns = t->h->complete_ns[txn];
     uint32_t low = txn, step = 1;
-    while (low + step < t->count && invoke_ns[t->op[low + step]] <= end_ns) {
+    while (low + step < t->count && invoke_ns[low + step] <= end_ns) {
         low += step;
         step *= 2;
     }
     uint32_t high = low + step < t->count ? low + step : t->count;
-    BISECT(uint32_t, first, low + 1, high, invoke_ns[t->op[first]] <= end_ns);
+    BISECT(uint32_t, first, low + 1, high, invoke_ns[first] <= end_ns);
     return first;
 }
 
@@ -278,27 +268,26 @@ static void order_in_time(struct tables *t) {
         t->after[txn] = t->status[txn] == OP_OK ? first_after(t, txn) : t->count;
         if (t->status[txn] == OP_FAIL) continue;
         bool first = false;
-        uint64_t *before = map64_put(&latest, t->h->process[t->op[txn]], &first);
+        uint64_t *before = map64_put(&latest, t->h->process[txn], &first);
         if (!first && t->status[*before] == OP_OK) t->next_in_process[*before] = txn;
         *before = txn;
     }
     map64_free(&latest);
 }
 
-static uint64_t count_micros(const struct history *h) {
+static uint64_t count_micros(const struct history *h, enum transactions_workload w) {
     uint64_t count = 0;
     for (uint32_t op = 0; op < h->count; op++) {
         uint32_t a = h->argument[op].kind == VALUE_LIST ? h->argument[op].size : 1;
         uint32_t b = h->result[op].kind == VALUE_LIST ? h->result[op].size : 1;
-        count += h->f[op] == OP_CAS ? 2 : h->f[op] != OP_TXN ? 1 : a > b ? a : b;
+        count += w == TRANSACTIONS_BALANCES ? b : h->f[op] == OP_CAS ? 2 : h->f[op] != OP_TXN ? 1 : a > b ? a : b;
     }
     return count;
 }
 
 static bool allocate(struct tables *t) {
-    uint64_t micros = count_micros(t->h), count = t->h->count;
+    uint64_t micros = count_micros(t->h, t->workload), count = t->h->count;
     if (count > TRANSACTIONS_MAX || micros >= VERSION_NONE / 2) return unfit(t, 0, "is one of too many");
-    t->op = memory_take(&t->memory, count, sizeof *t->op);
     t->status = memory_take(&t->memory, count, 1);
     t->happened = memory_take(&t->memory, count, 1);
     t->first = memory_take(&t->memory, count, sizeof *t->first);
@@ -314,24 +303,24 @@ bool tables_read(struct tables *t, const struct history *h, enum transactions_wo
                  struct budget *b) {
     *t = (struct tables){.h = h, .budget = b, .workload = w, .memory = {.budget = b}, .next_memory = {.budget = b}};
     struct reader_state r = {.t = t, .read_id = NO_STRING, .write_id = NO_STRING};
+    element_table_start(&t->key_table, h, b);
     if (!allocate(t)) return false;
+    t->count = h->count;
     bool good = true;
     for (uint32_t op = 0; op < h->count && good && !budget_spent(b); op++) {
-        uint32_t txn = t->count++;
         if (op % BLOCK == 0) load_block(h, op);
-        t->op[txn] = op;
-        t->status[txn] = h->status[op] == OP_PENDING ? OP_INFO : h->status[op];
-        t->happened[txn] = t->status[txn] == OP_OK;
-        good = read_transaction(&r, txn);
+        t->status[op] = h->status[op] == OP_PENDING ? OP_INFO : h->status[op];
+        t->happened[op] = t->status[op] == OP_OK;
+        good = read_transaction(&r, op);
     }
-    free(r.key_slots);
+    t->keys = t->key_table.count;
     if (!good || b->state != BUDGET_LEFT) return false;
     order_in_time(t);
     return !unique || number_versions(t);
 }
 
 void tables_free(struct tables *t) {
-    free(t->key_value);
+    element_table_free(&t->key_table);
     memory_free(&t->memory);
     memory_free(&t->next_memory);
 }

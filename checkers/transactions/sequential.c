@@ -33,7 +33,7 @@ struct merge {
 };
 
 static bool constrains(const struct tables *t, uint32_t txn, const struct micro *m) {
-    return m->kind == MICRO_READ && (m->known || t->h->f[t->op[txn]] == OP_CAS);
+    return m->kind == MICRO_READ && (m->known || t->h->f[txn] == OP_CAS);
 }
 
 static void hash_add(struct merge *s, uint64_t item, bool add) {
@@ -118,7 +118,7 @@ static bool place_reader(struct merge *s) {
 /* A write with an unknown outcome can wait until just before the first read of its value. */
 static bool can_wait(const struct merge *s, uint32_t txn) {
     const struct tables *t = s->t;
-    if (t->status[txn] == OP_OK || t->h->f[t->op[txn]] == OP_TXN) return false;
+    if (t->status[txn] == OP_OK || t->h->f[txn] == OP_TXN) return false;
     const struct micro *write = &t->micros[t->first[txn + 1] - 1];
     return s->cells[write->version].wanted_at != s->steps || s->current[write->key] == write->version;
 }
@@ -162,10 +162,10 @@ static void count_all(struct merge *s, const uint32_t *txns, uint32_t count, boo
     s->ready_count = s->ok_left = 0;
     for (uint32_t n = 0; n < count; n++) {
         uint32_t txn = txns ? txns[n] : n;
-        if (t->status[txn] == OP_FAIL || (t->status[txn] == OP_INFO && t->h->f[t->op[txn]] == OP_READ)) continue;
+        if (t->status[txn] == OP_FAIL || (t->status[txn] == OP_INFO && t->h->f[txn] == OP_READ)) continue;
         for (uint32_t i = t->first[txn]; i < t->first[txn + 1]; i++)
             count_micro(s, txn, &t->micros[i], in ? 1 : (uint32_t)-1);
-        uint64_t *before = map64_put(&latest, t->h->process[t->op[txn]], NULL);
+        uint64_t *before = map64_put(&latest, t->h->process[txn], NULL);
         s->child[txn] = NONE;
         if (*before) {
             s->sibling[txn] = s->child[*before - 1];
@@ -245,7 +245,7 @@ static void set_no_order(const struct tables *t, const uint32_t *txns, uint32_t 
     uint32_t *ops = xmalloc(((size_t)count + 1) * sizeof *ops), named = 0;
     struct buffer text = {0};
     for (uint32_t n = 0; n < count; n++)
-        if (t->status[txns ? txns[n] : n] != OP_FAIL) ops[named++] = t->op[txns ? txns[n] : n];
+        if (t->status[txns ? txns[n] : n] != OP_FAIL) ops[named++] = txns ? txns[n] : n;
     result_set(out, VERDICT_INVALID, "not sequential: no order that keeps the order of each client explains all reads");
     buffer_printf(&text, "No order of %u operation%s keeps the order of each client and explains all reads%s\n", named,
                   plural(named), named <= SMALL_MAX ? ":" : ".");

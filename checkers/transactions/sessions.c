@@ -58,7 +58,7 @@ static bool collect(struct sessions *s) {
             bool write = m->kind == MICRO_WRITE, first = false;
             if (m->version == VERSION_NONE || (!write && !m->known)) continue;
             s->any_read |= !write;
-            uint64_t *word = map64_put(&latest, (uint64_t)t->h->process[t->op[txn]] << 32 | m->key, &first);
+            uint64_t *word = map64_put(&latest, (uint64_t)t->h->process[txn] << 32 | m->key, &first);
             if (!first) {
                 struct touch a = touch_unpack(*word);
                 uint8_t relation = a.write ? (write ? MONOTONIC_WRITES : READ_YOUR_WRITES)
@@ -173,35 +173,34 @@ static void report_relation(const struct tables *t, const struct relate *r, stru
         buffer_printf(out, "  %s came after %s\n", show_version(t, r->to).text, show_version(t, r->from).text);
         return;
     }
-    buffer_printf(out, "  client %u %s %s (operation %u), then %s %s (operation %u): %s\n",
-                  t->h->process[t->op[r->later]], wrote_first ? "wrote" : "saw", show_version(t, r->from).text,
-                  t->op[r->earlier], wrote_then ? "wrote" : "saw", show_version(t, r->to).text, t->op[r->later],
-                  relation_names[r->relation]);
+    buffer_printf(out, "  client %u %s %s (operation %u), then %s %s (operation %u): %s\n", t->h->process[r->later],
+                  wrote_first ? "wrote" : "saw", show_version(t, r->from).text, r->earlier,
+                  wrote_then ? "wrote" : "saw", show_version(t, r->to).text, r->later, relation_names[r->relation]);
 }
 
 static void set_broken(const struct sessions *s, struct check_result *out) {
     const struct tables *t = s->t;
     uint32_t *ops = xmalloc((2 * (size_t)s->cycle_length + 1) * sizeof *ops), count = 0, relations = 0;
-    struct buffer names = {0}, text = {0}, key = {0};
+    struct buffer names = {0}, text = {0};
     uint32_t version = s->all[s->cycle[0]].to;
-    history_value_print(t->h, t->key_value[version < t->keys ? version : t->micros[t->written[version]].key], &key);
-    buffer_printf(&text, "No order of the versions of %s satisfies all of these constraints:\n", buffer_text(&key));
+    struct phrase key =
+        show_value(t->h, t->key_table.values[version < t->keys ? version : t->micros[t->written[version]].key]);
+    buffer_printf(&text, "No order of the versions of %s satisfies all of these constraints:\n", key.text);
     for (uint32_t i = 0; i < s->cycle_length; i++) {
         const struct relate *r = &s->all[s->cycle[i]];
         report_relation(t, r, &text);
         relations |= 1u << r->relation;
         if (r->relation == KNOWN) continue;
-        ops[count++] = t->op[r->earlier];
-        ops[count++] = t->op[r->later];
+        ops[count++] = r->earlier;
+        ops[count++] = r->later;
     }
     for (uint32_t r = MONOTONIC_READS; r < RELATIONS; r++)
         if (relations >> r & 1) buffer_printf(&names, "%s%s", names.size ? ", " : "", relation_names[r]);
-    result_set(out, VERDICT_INVALID, "%s: broken for %s", buffer_text(&names), buffer_text(&key));
+    result_set(out, VERDICT_INVALID, "%s: broken for %s", buffer_text(&names), key.text);
     result_anomaly(out, "a session broke a guarantee: %s", buffer_text(&names));
     result_ops(out, ops, count);
     result_explain(out, &text);
     buffer_free(&names);
-    buffer_free(&key);
     free(ops);
 }
 

@@ -5,11 +5,8 @@
 #include "checkers/transactions/internal.h"
 
 static bool asks_for_read(const struct history *h, struct value steps) {
-    for (uint32_t i = 0; i < list_size(steps); i++) {
-        struct value step = h->pool[steps.first + i];
-        struct value f = step.kind == VALUE_LIST && step.size ? h->pool[step.first] : VALUE_OF_NIL;
-        if (f.kind == VALUE_STRING && history_text(h, f.string)[0] == 'r') return true;
-    }
+    for (uint32_t i = 0; i < list_size(steps); i++)
+        if (*step_name(h, h->pool[steps.first + i]) == 'r') return true;
     return false;
 }
 
@@ -110,7 +107,7 @@ static void set_no_order(const struct tables *t, const char *name, struct check_
     uint32_t *ops = xmalloc(((size_t)t->count + 1) * sizeof *ops), count = 0;
     struct buffer text = {0};
     for (uint32_t txn = 0; txn < t->count; txn++)
-        if (t->happened[txn]) ops[count++] = t->op[txn];
+        if (t->happened[txn]) ops[count++] = txn;
     buffer_printf(&text, "No order of the %u transactions explains all their reads:\n", count);
     check_print_ops(t->h, ops, count, &text);
     result_set(out, VERDICT_INVALID,

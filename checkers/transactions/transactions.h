@@ -30,7 +30,11 @@
 
 #include "checkers/checkers.h"
 
-enum transactions_workload { TRANSACTIONS_LIST_APPEND, TRANSACTIONS_RW_REGISTER };
+enum transactions_workload {
+    TRANSACTIONS_LIST_APPEND,
+    TRANSACTIONS_RW_REGISTER,
+    TRANSACTIONS_BALANCES /* only for the bank */
+};
 
 /* Return the name and a one-line description of consistency model i, or NULL past the last. The models that are defined
  * by dependencies come first, from "read-uncommitted" to "strict-serializable". Then follow "sequential" (the same as

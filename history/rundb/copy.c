@@ -3,11 +3,8 @@
  * writes next to a database even to read it, so it only gets a copy of the other database. */
 #include "history/rundb/internal.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

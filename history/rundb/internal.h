@@ -1,8 +1,11 @@
 /* Private declarations of the run database: the connection, its statements, errors, and the locks of writers. */
 #pragma once
 
+#include <errno.h>
 #include <inttypes.h>
 #include <sqlite3.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 #include "history/rundb/rundb.h"
 
@@ -13,9 +16,7 @@ enum statement {
     UPDATE_COUNTS,
     UPDATE_RUN,
     INSERT_OP,
-    UPDATE_OP,
     INSERT_FAULT,
-    UPDATE_FAULT,
     INSERT_SAMPLE,
     INSERT_TRY,
     INSERT_SCOPE,

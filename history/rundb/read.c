@@ -1,7 +1,5 @@
 /* Finds and lists runs, and loads their histories. The file may be damaged or edited, so each row is checked against
  * the rules of history.h. */
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "base/json.h"
 #include "history/rundb/internal.h"

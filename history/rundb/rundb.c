@@ -9,11 +9,8 @@
  * exits. So readers can tell whether the writer is alive. Unlike a pid, this works across pid namespaces. */
 #include "history/rundb/internal.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -4,9 +4,6 @@
  * This file also removes runs, for `harrow runs prune`. */
 #include "history/rundb/internal.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -29,18 +26,14 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
     [UPDATE_RUN] = "UPDATE runs SET state = ?, verdict = ?, detail = ?, wall_seconds = ?, virtual_seconds = ?,"
                    " events = ?, trace_hash = ?, ops_ok = ?, ops_fail = ?, ops_info = ?, faults = ? WHERE id = ?",
     [INSERT_OP] =
-        "INSERT INTO ops (run_id, op, process, node, f, status, key, argument, result, intended_ns, invoke_ns,"
+        "REPLACE INTO ops (run_id, op, process, node, f, status, key, argument, result, intended_ns, invoke_ns,"
         " complete_ns, error, final_phase) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-    [UPDATE_OP] = "UPDATE ops SET node = ?, status = ?, result = ?, complete_ns = ?, error = ?, final_phase = ?"
-                  " WHERE run_id = ? AND op = ?",
-    [INSERT_FAULT] = "INSERT INTO faults (run_id, fault, name, detail, colour, start_ns, end_ns, affected, offered)"
+    [INSERT_FAULT] = "REPLACE INTO faults (run_id, fault, name, detail, colour, start_ns, end_ns, affected, offered)"
                      " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
-    [UPDATE_FAULT] =
-        "UPDATE faults SET start_ns = ?, end_ns = ?, affected = ?, offered = ? WHERE run_id = ? AND fault = ?",
     [INSERT_SAMPLE] = "INSERT INTO samples (run_id, sample, time_ns, kind, node, role, term, text)"
                       " VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
-    [INSERT_SCOPE] = "INSERT INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
+    [INSERT_SCOPE] = "REPLACE INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
     [INSERT_CHECK] = "INSERT INTO checks (run_id, number, name, verdict, detail, ops_json) VALUES (?, ?, ?, ?, ?, ?)",
 };
 
@@ -155,13 +148,6 @@ static bool insert_op(struct batch *p, uint32_t op) {
                      string_cell(h, h->error[op]), int_cell(h->final_phase[op]));
 }
 
-static bool update_op(struct batch *p, uint32_t op) {
-    const struct history *h = p->h;
-    return WRITE_ROW(p->s, UPDATE_OP, node_cell(h->node[op]), text_cell(history_status_names[h->status[op]]),
-                     result_cell(h, op, &p->result), end_time_cell(h->complete_ns[op]), string_cell(h, h->error[op]),
-                     int_cell(h->final_phase[op]), int_cell(p->run_id), int_cell(op));
-}
-
 static bool insert_scope(struct batch *p, uint32_t i) {
     const struct fault_record *f = &p->h->faults[i];
     char links[FAULT_ENDPOINTS_MAX * sizeof "4294967295"] = "";
@@ -181,12 +167,6 @@ static bool insert_fault(struct batch *p, uint32_t i) {
            insert_scope(p, i);
 }
 
-static bool update_fault(struct batch *p, uint32_t i) {
-    const struct fault_record *f = &p->h->faults[i];
-    return WRITE_ROW(p->s, UPDATE_FAULT, int_cell(f->start_ns), end_time_cell(f->end_ns), int_cell(f->affected),
-                     int_cell(f->offered), int_cell(p->run_id), int_cell(i));
-}
-
 static bool insert_sample(struct batch *p, uint32_t i) {
     const struct sample *s = &p->h->samples[i];
     return WRITE_ROW(p->s, INSERT_SAMPLE, int_cell(p->run_id), int_cell(i), int_cell(s->time_ns),
@@ -202,24 +182,19 @@ static bool fault_is_open(const struct history *h, uint32_t i) {
     return h->faults[i].end_ns == UINT64_MAX;
 }
 
-/* Inserts new operations or faults, and updates those that have ended since the last call. */
+/* Writes new operations or faults, and replaces those that have ended since the last call. */
 static bool write_rows(struct batch *p, const struct saved_rows *done, struct saved_rows *next, uint32_t count,
-                       bool (*is_open)(const struct history *, uint32_t), bool (*insert)(struct batch *, uint32_t),
-                       bool (*update)(struct batch *, uint32_t)) {
+                       bool (*is_open)(const struct history *, uint32_t), bool (*insert)(struct batch *, uint32_t)) {
     assert(count >= done->count);
-    *next = (struct saved_rows){.count = done->count};
-    for (size_t i = 0; i < done->open_count; i++) {
-        uint32_t row = done->open[i];
-        if (!is_open(p->h, row) && !update(p, row)) return false;
-        if (!is_open(p->h, row)) continue;
+    *next = (struct saved_rows){.count = count};
+    for (size_t i = 0; i < done->open_count + (count - done->count); i++) {
+        bool saved = i < done->open_count;
+        uint32_t row = saved ? done->open[i] : done->count + (uint32_t)(i - done->open_count);
+        bool open = is_open(p->h, row);
+        if (!(saved && open) && !insert(p, row)) return false;
+        if (!open) continue;
         ARRAY_ROOM(next->open, next->open_count, next->open_capacity);
         next->open[next->open_count++] = row;
-    }
-    for (; next->count < count; next->count++) {
-        if (!insert(p, next->count)) return false;
-        if (!is_open(p->h, next->count)) continue;
-        ARRAY_ROOM(next->open, next->open_count, next->open_capacity);
-        next->open[next->open_count++] = next->count;
     }
     return true;
 }
@@ -241,11 +216,10 @@ static bool batch_write(struct batch *p) {
     const struct history *h = p->h;
     const struct progress *done = p->done;
     struct progress *next = &p->next;
-    if (!write_rows(p, &done->ops, &next->ops, h->count, op_is_open, insert_op, update_op)) return false;
-    if (!write_rows(p, &done->faults, &next->faults, h->faults_count, fault_is_open, insert_fault, update_fault))
-        return false;
+    if (!write_rows(p, &done->ops, &next->ops, h->count, op_is_open, insert_op)) return false;
+    if (!write_rows(p, &done->faults, &next->faults, h->faults_count, fault_is_open, insert_fault)) return false;
     for (uint32_t i = 0; h->faults_revised && i < done->faults.count; i++)
-        if (!update_fault(p, i)) return false;
+        if (!insert_fault(p, i)) return false;
     for (next->samples = done->samples; next->samples < h->samples_count; next->samples++)
         if (!insert_sample(p, next->samples)) return false;
     return true;
