@@ -1,7 +1,6 @@
 /* Clients often record what their library returned: `false` for a lock that was not taken or a queue that was full, or
  * a string such as "empty" in place of an element. `false` means that the operation had no effect. A string is
  * ambiguous, so the history is invalid only if it is invalid whatever the string means. */
-
 #include "checkers/key_check.h"
 
 enum { ROLE_PUT = 1, ROLE_TAKE, ROLE_DRAIN, ROLE_GRANT, ROLE_RELEASE };

@@ -1,5 +1,4 @@
 /* Tells users what a check expects: for `harrow models NAME`, and when a name or a history is refused. */
-
 #include "checkers/explanations/explanations.h"
 #include "checkers/synonyms.h"
 

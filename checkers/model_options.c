@@ -1,5 +1,4 @@
 /* Reads and checks the options of a model. They stay in the text that the user wrote, so nothing is allocated. */
-
 #include "checkers/explanations/explanations.h"
 #include "checkers/transactions/transactions.h"
 

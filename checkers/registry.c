@@ -1,6 +1,5 @@
 /* Every check that judges the operations of a history, by name: what `harrow models` lists, what `harrow check --model`
  * takes, what the library offers. To add one: a row, where the order is that of guessing (the smallest first). */
-
 #include "checkers/collections/collections.h"
 #include "checkers/coordination/coordination.h"
 #include "checkers/internal.h"

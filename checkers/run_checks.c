@@ -9,6 +9,7 @@
 
 struct availability {
     const struct history *h;
+    struct memory memory;
     uint64_t within_ns, end_ns;
     uint64_t *ok_ns; /* ends of ok operations, ascending, then UINT64_MAX */
     uint32_t ok_count;
@@ -24,10 +25,10 @@ static uint64_t next_time(const uint64_t *times, uint32_t count, uint64_t t) {
 
 static void availability_start(struct availability *a) {
     const struct history *h = a->h;
-    a->ok_ns = xmalloc(((size_t)h->count + 1) * sizeof *a->ok_ns);
-    a->invoke_ns = xmalloc(((size_t)h->count + 1) * sizeof *a->invoke_ns);
-    a->start_ns = xmalloc(((size_t)h->faults_count + 1) * sizeof *a->start_ns);
-    a->end_ns_of = xmalloc(((size_t)h->faults_count + 1) * sizeof *a->end_ns_of);
+    a->ok_ns = memory_take(&a->memory, h->count, sizeof *a->ok_ns);
+    a->invoke_ns = memory_take(&a->memory, h->count, sizeof *a->invoke_ns);
+    a->start_ns = memory_take(&a->memory, h->faults_count, sizeof *a->start_ns);
+    a->end_ns_of = memory_take(&a->memory, h->faults_count, sizeof *a->end_ns_of);
     for (uint32_t op = 0; op < h->count; op++) {
         a->invoke_ns[op] = h->invoke_ns[op];
         if (h->status[op] == OP_OK) a->ok_ns[a->ok_count++] = h->complete_ns[op];
@@ -128,10 +129,7 @@ void check_available(const struct history *h, uint64_t within_ns, bool during, u
                    a.ok_count, h->count, a.judged - a.late, a.judged, plural(a.judged));
     }
     result_require_evidence(out);
-    free(a.ok_ns);
-    free(a.invoke_ns);
-    free(a.start_ns);
-    free(a.end_ns_of);
+    memory_free(&a.memory);
 }
 
 void check_load(const struct history *h, uint32_t min_ok, struct check_result *out) {

@@ -1,5 +1,5 @@
 /* The timing of a history: its tries, its start and its latencies. Count, maximum and mean are exact. */
-#include "history/history.h"
+#include "history/lists.h"
 
 #include <stdlib.h>
 
@@ -12,11 +12,9 @@ void history_add_try(struct history *h, struct try_record t) {
 }
 
 static bool has_comparison(const struct history *h, struct value steps) {
-    for (uint32_t i = 0; steps.kind == VALUE_LIST && i < steps.size; i++) {
-        struct value step = h->pool[steps.first + i];
-        if (step.kind != VALUE_LIST || step.size == 0) continue;
-        if (history_value_is(h, h->pool[step.first], "cas") || history_value_is(h, h->pool[step.first], "compare"))
-            return true;
+    for (uint32_t i = 0; i < list_size(steps); i++) {
+        const char *name = step_name(h, h->pool[steps.first + i]);
+        if (strcmp(name, "cas") == 0 || strcmp(name, "compare") == 0) return true;
     }
     return false;
 }

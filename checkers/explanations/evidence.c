@@ -5,8 +5,6 @@
  * expected value. That operation is put back if few are needed. Otherwise the cas is shown as a write. */
 #include "checkers/explanations/explanations.h"
 
-#include "base/clock.h"
-
 #define ADDED_MAX 16u
 
 static bool is_cas(const struct history *h, uint32_t op) {

@@ -76,7 +76,7 @@ struct object *object_make(const char *name, const struct model *model, const st
 const struct step_model *object_steps(const struct object *o);
 void object_free(struct object *o); /* o may be NULL */
 
-/* These show an operation as the model describes it; m may be NULL. show_op_of adds the client: `write 5 by client 2`. */
+/* These show an operation as the model describes it; m may be NULL. The second adds "by client 2". */
 struct phrase show_step(const struct step_model *m, const struct history *h, uint32_t op);
 struct phrase show_op_of(const struct step_model *m, const struct history *h, uint32_t op);
 /* Adds the longest valid orders of the result's operations to its picture, unless there are too many operations. */

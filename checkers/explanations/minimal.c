@@ -15,8 +15,6 @@
  * wrong in another way: a read of what nobody wrote. So the rest has to be invalid in the way in which the whole is. */
 #include "checkers/explanations/explanations.h"
 
-#include "base/clock.h"
-
 struct history history_view(const struct history *h, uint32_t capacity) {
     struct history p = *h;
     p.columns = NULL;

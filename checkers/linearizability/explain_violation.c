@@ -1,6 +1,5 @@
 /* A counterexample in words: one line that names what is wrong in the terms of the client, and a page with the
  * evidence. The common violations are recognised and named; the others are described by what cannot be placed. */
-#include "checkers/explanations/explanations.h"
 #include "checkers/linearizability/internal.h"
 
 /* What the last call observed, as a clause: `read by client 7 returned 4`. */

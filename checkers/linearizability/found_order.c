@@ -1,9 +1,8 @@
 /* The proof of a valid verdict: operations in an order that the model allows. Most checks decide without one, so it is
  * looked for afterwards, object by object, by the search over steps (steps.c), and the orders are merged (Herlihy and
  * Wing, theorem 1): each operation takes effect right behind the latest invocation among those that stand before it. */
-
 #include "checkers/key_check.h"
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 void found_order_add(struct found_order *f, const struct search *s) {
     uint32_t count = f->count + s->undo_count;

@@ -4,7 +4,7 @@
  * calls, explanations/minimal.c leaves out what is not needed, and explain_violation.c describes the rest. */
 #pragma once
 
-#include "checkers/internal.h"
+#include "checkers/explanations/explanations.h"
 
 /* Every model's operation is a guard and an effect: it is legal where the state equals the guard (or always), and then
  * does one thing to the state. A read is all guard, a write all effect, a cas both. */
@@ -111,3 +111,170 @@ void counterexample_free(struct counterexample *ce);
 /* Fills detail and explanation of an invalid result. */
 void counterexample_explain(const struct counterexample *ce, const struct partition *p, const struct model *m,
                             struct check_result *out);
+
+/* The state of the decider for registers (register.c). */
+enum violation {
+    VIOLATION_NONE,
+    VIOLATION_UNWRITTEN, /* a value that is never set, or set too late */
+    VIOLATION_FORK,      /* two cas from one version */
+    VIOLATION_CYCLE,     /* versions that exist only because of one another */
+    VIOLATION_LATE,      /* a read of a version that had been replaced when it began */
+    VIOLATION_CROSSING,  /* two chains, each of which was there before the other was gone */
+};
+struct registers {
+    const struct partition *p;
+    struct version *versions; /* by value id */
+    struct chain *chains;     /* in order of returned_min */
+    uint64_t *late;           /* a bit per call: it will be a VIOLATION_LATE when it returns */
+    uint32_t versions_capacity, chains_capacity, late_capacity;
+    uint32_t chains_count;
+    bool cas; /* the partition has a cas */
+    uint32_t now;
+    enum decision decision;
+    enum violation violation;
+};
+void registers_free(struct registers *r);
+
+/* Among the returned calls that fix the state, the two with different values that were invoked last. */
+struct newest {
+    uint32_t value[2], invoked[2]; /* positions plus 2; 0: none */
+};
+void newest_add(struct newest *n, uint32_t value, uint32_t invoked);
+
+/* A set of configurations: (first return still open, state, bits of linearized calls: first one for each ok call, then
+ * fields that count the optional calls of each class). How many words of bits there are depends on the first return
+ * alone.
+ *
+ * A configuration is known if it was here before, or one that differs only in having used fewer optional calls: what
+ * can still be reached from here could be reached from there, with the same calls. */
+struct cache {
+    uint64_t *store; /* entries one after the other: first and state; the next of its group; the bits */
+    size_t size, capacity;
+    uint32_t *table;  /* by all of an entry: offsets into store, open addressing; 0 is free */
+    uint32_t *groups; /* by all but the bits of optional calls: the youngest entry of each group */
+    size_t table_capacity, count;
+    uint32_t ok_words;          /* words of bits of ok calls */
+    const uint32_t *words_at;   /* by first return: words of bits in all */
+    const uint64_t *field_tops; /* by word: the highest bit of each field, which no count reaches */
+};
+enum cache_answer { CACHE_NEW, CACHE_KNOWN, CACHE_FULL };
+/* Empties the cache. Keeps its memory, unless that is far more than this number of calls needs. */
+void cache_start(struct cache *k, uint32_t calls, uint32_t ok_words, const uint32_t *words_at,
+                 const uint64_t *field_tops);
+void cache_free(struct cache *k);
+uint64_t cache_bytes(const struct cache *k);
+enum cache_answer cache_insert(struct cache *k, uint32_t first, uint32_t state, const uint64_t *bits, struct budget *b);
+
+struct undo {
+    uint32_t call, state, first; /* the call placed, and what was before */
+};
+struct frame { /* a configuration with choices: from `next` to the frame above */
+    uint32_t undo_count, begin, next;
+};
+
+struct search {
+    struct registers registers; /* for register_decide, which runs before the search */
+
+    struct partition *p;
+    struct budget *budget;
+    struct arena arena; /* of everything sized by the partition */
+
+    uint32_t *next, *prev; /* calls not yet linearized: ok ones and optional ones, each in order of invocation */
+    uint32_t head_ok, head_optional;
+    uint8_t *placed;
+    uint32_t *slot;       /* by call: its bit, or the lowest of its class's field */
+    uint64_t *bits;       /* of linearized calls that have not returned before `first` */
+    uint32_t *words_at;   /* by return: words of bits in use, of which ok_words for ok calls */
+    uint64_t *field_tops; /* by word */
+    uint32_t ok_words;
+    uint32_t first, first_max; /* the first return that is still open; the most returns that were ordered */
+    uint32_t first_stuck;      /* the furthest when it was looked at last; and moves made since it was reached */
+    uint64_t moves;
+    uint32_t state; /* value id */
+
+    /* Of calls not yet linearized, by value id below `tracked`: ok calls that must see the value, calls that may, calls
+     * that set it. */
+    uint32_t tracked;
+    uint32_t *need_ok, *need_any, *supply;
+    uint32_t *appenders;                 /* calls that put the value at the end of a list */
+    uint32_t on_numbers, on_lists;       /* calls that change a number, or a list elsewhere than at its end */
+    uint32_t observers;                  /* sum of need_ok */
+    uint32_t optional_guards;            /* optional calls with a guard, in all */
+    uint32_t *suppliers, *next_supplier; /* optional sets by value, in order of invocation */
+    uint8_t *on_chain;
+    /* If the state only grows: the sums that ok calls must see, in order, each with the last invocation among them. */
+    struct ranked_index *sums_read;
+    uint32_t sums_read_count;
+
+    /* A stamp that equals `epoch` marks what was seen in the present look at the calls. */
+    uint64_t epoch, *value_stamp, *class_stamp;
+    uint32_t *pending; /* by value: reads of it that may come now */
+    struct map64 classes;
+    uint32_t *class_of, *class_choice, classes_count;
+    uint32_t *class_state, offered_from; /* of steps: by class, the state after it, and before it when last offered */
+
+    struct undo *undo;
+    struct frame *frames;
+    uint32_t *choices;
+    uint32_t undo_count, undo_capacity, frames_count, frames_capacity, choices_count, choices_capacity;
+    struct cache cache;
+};
+
+/* A cache of a custom model's steps. */
+struct step_memo {
+    const struct step_model *model;
+    uint32_t initial;       /* state */
+    struct budget *budget;  /* of the current search */
+    uint64_t claimed_bytes; /* claimed for the cache and the model's states */
+    struct map64 next;      /* state and class -> state after it, or NONE */
+    struct values values;   /* interns each distinct operation as a list of its parts */
+    struct map64 classes;   /* by kind, numbered from 0 */
+    bool failed;            /* the model returned STEP_FAILED for failed_op */
+    uint32_t failed_op;
+    struct error error;
+};
+void steps_begin(struct step_memo *m, struct budget *b); /* b has no claim for the cache yet */
+/* Translates an operation into a call whose value is its class of equivalent operations. False if the budget runs
+ * out. */
+bool steps_encode(struct step_memo *m, const struct history *h, struct call *c);
+/* The state after the call; NONE where the model refuses it, or failed, or the budget is spent. */
+uint32_t steps_next(struct step_memo *m, const struct history *h, uint32_t state, const struct call *call);
+
+struct undecided { /* the number of undecided objects, and the progress on the first */
+    uint32_t count, which, returns, progress;
+    enum budget_state state;
+};
+
+struct linearizability {
+    const struct history *h;
+    const struct model *model; /* NULL for a custom model (partition.steps) */
+    struct check_result *out;
+    struct budget budget;
+    struct found_order *order; /* NULL if no order is wanted */
+    struct search *search;
+    struct groups groups;
+    struct values values;
+    struct partition partition;
+    /* Of parts that are judged for the explanation. */
+    struct budget *explaining;
+    struct partition part;
+    struct values part_values;
+    struct counterexample counterexample;
+    uint32_t valid_count;
+    uint32_t bad_op; /* first operation that the model does not know; NONE */
+    const char *bad_why;
+    bool verdict_only;
+    struct undecided undecided;
+};
+void linearizability_start(struct linearizability *l, const struct history *h, const struct check_options *o,
+                           struct check_result *out);
+void linearizability_free(struct linearizability *l);
+/* Decides each object. `by` is the history, or a copy with object numbers as keys. Returns false if an object is
+ * invalid, memory runs out at the start, or the model fails. */
+bool decide_all(struct linearizability *l, const struct history *by);
+/* Implements struct judge. The context is a struct linearizability. */
+enum verdict judge_part(void *context, const struct history *part, uint64_t limit_ns, uint32_t *violations);
+void report_undecided(struct linearizability *l, const char *which, const char *things);
+void steps_explain(struct linearizability *l, uint32_t group); /* explains why this group is invalid */
+
+void found_order_add(struct found_order *f, const struct search *s); /* after a valid decision on one object */

@@ -1,6 +1,6 @@
 /* check_linearizable: every key in turn, smallest first, each through a list of deciders. A key that needs more than
  * its share of the budget is put off until the others are done, so that one hard key hides no violation on another. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 #include "base/clock.h"
 

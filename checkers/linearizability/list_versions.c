@@ -6,7 +6,7 @@
  * appends is Elle's idea: Kingsbury and Alvaro, VLDB 2020.) An append of which nothing was seen took effect
  * where nothing of the same list was seen after it, so it is a write of a value that nobody reads. What is left is a
  * register, and if each list is made in one way, register.c decides it in linear time. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 /* Both are a list without elements. */
 static bool is_bare(uint32_t value) {

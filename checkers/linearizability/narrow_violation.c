@@ -10,7 +10,7 @@
  * - With a cas as a mere write: that demands less.
  *
  * Mostly the last few calls and what they observed are enough. Of these, calls go one by one. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 #define TRIAL_SHARE 4 /* no single trial takes more than this part of the time left */
 #define COULD_BE_CALLS_MAX 64

@@ -1,6 +1,5 @@
 /* The checks' sequential objects, as steps from state to state: slow, plain, and only for the few operations of a
  * counterexample. A state is a list of values; equal states have equal numbers. */
-#include "checkers/explanations/explanations.h"
 #include "checkers/linearizability/internal.h"
 
 struct object {

@@ -1,6 +1,6 @@
 /* From a history to partitions: grouping by key (a history is linearizable if and only if each of its objects' is:
  * Herlihy and Wing 1990, theorem 1), and the removal of what cannot matter. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 static bool is_smaller_group(const void *context, uint32_t a, uint32_t b) {
     const uint32_t *sizes = context;

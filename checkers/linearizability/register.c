@@ -22,7 +22,7 @@
  * Chains are numbered in order of f, which is the return that made them known. A chain A covers what has its f between
  * f(A) and s(A). Covered times of different chains do not overlap as long as nothing crosses, so each chain is looked
  * at once as something to be covered, and asks only the one that covers it: linear in all. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 #define SEVERAL (NONE - 1) /* setters of one value: which of them a reader saw is not told by the value */
 

@@ -9,7 +9,7 @@
  * groups are single sets, register.c decides; else the search has less to try.
  *
  * Linear: groups are kept as disjoint sets of neighbours. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 #define INITIAL_RETURNED 1u /* on the scale of positions plus 2; 0: never */
 

@@ -9,7 +9,7 @@
  * Some moves never hurt and are made without a choice; some choices never help and are not offered. Each of these rules
  * says why, and which properties of an effect it needs (base/operations.h); what needs none says nothing about effects.
  * The tests compare the search with a brute-force one for each operation that harrow knows. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 struct search *search_new(void) {
     return xcalloc(1, sizeof(struct search));

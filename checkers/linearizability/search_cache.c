@@ -1,6 +1,6 @@
 /* The search's memory of configurations (Lowe 2017): an append-only store of entries and two
  * open-addressing tables of offsets into it. Entries are compared in full; a hash only says where to look. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 #define TABLE_CAPACITY_MIN ((size_t)256)
 #define STORE_CAPACITY_MIN ((size_t)1024)

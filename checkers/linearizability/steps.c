@@ -3,7 +3,7 @@
  *
  * An invalid verdict means that no order gets past some return. To explain it, the search runs again up to that
  * return, and the model is asked about each operation that could come next. */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 
 void steps_begin(struct step_memo *m, struct budget *b) {
     m->budget = b;

@@ -101,15 +101,6 @@ void log_find_missing(struct log *l);
 void log_compare_sends(struct log *l);
 void log_find_cycle(struct log *l);
 
-/* Each message that an operation sent or polled, with the number of its step. */
-struct item {
-    uint32_t op, step;
-    bool sent;
-    struct value key, offset, value; /* offset: NIL if it is not known */
-};
-typedef void item_visitor(struct log *l, const struct item *item);
-/* Visits what was sent, or what was polled; false: the operation has no steps that are understood. */
-bool log_visit(struct log *l, uint32_t op, bool sent, item_visitor *visit);
 /* Does the operation have a key and a plain value instead of steps? */
 bool log_is_plain(struct log *l, uint32_t op);
 /* Did it end ok with a poll that has no result, not even an empty one? Then nobody knows what it returned. */

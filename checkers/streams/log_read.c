@@ -6,6 +6,14 @@
 static const char no_steps[] = "does not have a valid list of steps, nor a key and a plain value; "
                                "`harrow models log` shows a history that this check accepts";
 
+/* Each message that an operation sent or polled, with the number of its step. */
+struct item {
+    uint32_t op, step;
+    bool sent;
+    struct value key, offset, value; /* offset: NIL if it is not known */
+};
+typedef void item_visitor(struct log *l, const struct item *item);
+
 static bool visit_send(struct log *l, struct item *item, struct value step, item_visitor *visit) {
     const struct value *parts = &l->h->pool[step.first];
     if (step.size != 3) return false;
@@ -99,7 +107,8 @@ bool log_is_plain(struct log *l, uint32_t op) {
     return !begins_with_step(l, l->h->argument[op]) && !begins_with_step(l, l->h->result[op]);
 }
 
-bool log_visit(struct log *l, uint32_t op, bool sent, item_visitor *visit) {
+/* Visits what was sent, or what was polled; false: the operation has no steps that are understood. */
+static bool log_visit(struct log *l, uint32_t op, bool sent, item_visitor *visit) {
     const struct history *h = l->h;
     struct value steps = has_answer(h, op) ? h->result[op] : h->argument[op];
     uint8_t role = l->roles[h->f[op]];

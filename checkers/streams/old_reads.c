@@ -1,6 +1,5 @@
 /* Registers in a store with revisions, whose writers also read an older value. A read at a revision must return the
  * last write up to that revision. A write of unknown outcome can have any revision. */
-
 #include "checkers/key_check.h"
 #include "checkers/streams/streams.h"
 

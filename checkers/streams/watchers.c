@@ -1,6 +1,5 @@
 /* The watch workload of Jepsen's etcd test: each process watches one key from its first revision, in several
  * operations. All processes must see the same values in the same order, and as many of them up to one revision. */
-
 #include "checkers/key_check.h"
 #include "checkers/streams/streams.h"
 

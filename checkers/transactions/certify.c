@@ -105,30 +105,23 @@ static enum decision try_snapshots(const struct tables *t, enum order order) {
     return c.tried > TRIED_MAX || t->budget->state != BUDGET_LEFT ? UNDECIDED : DECIDED_INVALID;
 }
 
-struct ranked {
-    uint32_t key, rank, version;
-};
-
-static int by_rank(const void *a, const void *b) {
-    const struct ranked *x = a, *y = b;
-    if (x->key != y->key) return x->key < y->key ? -1 : 1;
-    if (x->rank != y->rank) return x->rank < y->rank ? -1 : 1;
-    return x->version < y->version ? -1 : x->version > y->version;
-}
-
 /* position: of commits, the last first. */
 static void order_by_commit(struct tables *t, const uint32_t *position) {
     struct memory memory = {.budget = t->budget};
-    struct ranked *all = memory_take(&memory, t->versions, sizeof *all);
+    struct ranked_index *all = memory_take(&memory, t->versions, sizeof *all);
     struct pairs p = {.budget = t->budget};
     uint32_t count = 0;
     if (!all) return;
-    for (uint32_t v = t->keys; v < t->versions; v++)
-        if (tables_committed(t, v) && t->last_of_writer[v])
-            all[count++] = (struct ranked){t->micros[t->written[v]].key, UINT32_MAX - position[t->writer[v]], v};
-    bool sorted = sort_within(t->budget, all, count, sizeof *all, by_rank);
-    for (uint32_t i = 0; i < count && sorted; i++)
-        pairs_add(&p, i && all[i - 1].key == all[i].key ? all[i - 1].version : all[i].key, all[i].version, ORDER_DATA);
+    for (uint32_t v = t->keys; v < t->versions; v++) {
+        if (!tables_committed(t, v) || !t->last_of_writer[v]) continue;
+        int64_t key = t->micros[t->written[v]].key;
+        all[count++] = (struct ranked_index){key << 32 | (UINT32_MAX - position[t->writer[v]]), v};
+    }
+    bool sorted = sort_within(t->budget, all, count, sizeof *all, order_ranks);
+    for (uint32_t i = 0; i < count && sorted; i++) {
+        uint32_t key = (uint32_t)(all[i].rank >> 32);
+        pairs_add(&p, i && all[i - 1].rank >> 32 == key ? all[i - 1].index : key, all[i].index, ORDER_DATA);
+    }
     tables_order(t, &p);
     pairs_free(&p);
     memory_free(&memory);

@@ -21,7 +21,7 @@ uint32_t unanswered_find(const struct history *h, struct history *judged) {
     *judged = *h;
     while (first < h->count && !lacks_steps(h, first)) first++;
     if (first == h->count) return NONE;
-    judged->status = memcpy(xmalloc_large(h->count), h->status, h->count);
+    *judged = with_own_statuses(h);
     for (uint32_t op = first; op < h->count; op++)
         if (lacks_steps(h, op)) judged->status[op] = OP_INFO;
     return first;

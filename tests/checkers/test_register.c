@@ -1,7 +1,7 @@
 /* The decider for registers against a brute-force oracle: verdicts, the shortest prefix, and counterexamples that are
  * proofs of which nothing can be left out. HARROW_TEST_LONG=1 tries a million histories. */
 /* Tier: check */
-#include "checkers/linearizability/search_internal.h"
+#include "checkers/linearizability/internal.h"
 #include "checkers/work_clock.h"
 #include "harness/cli/bench/histories.h"
 #include "tests/checkers/check_histories.h"
