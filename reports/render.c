@@ -194,17 +194,24 @@ static int call_module(struct call *call, struct error *e) {
     return failed;
 }
 
+bool render_has_failed;
+
+static void call_or_complain(struct call *call) {
+    struct error e;
+    if (call_module(call, &e) == 0) return;
+    fprintf(stderr, "harrow: internal error: %s\n", e.text);
+    render_has_failed = true;
+}
+
 const char *render_text(const char *function, const json_t *data) {
     struct call call = {.function = function, .data = data};
-    struct error e;
-    if (call_module(&call, &e)) buffer_printf(&call.text, "%s\n", e.text);
+    call_or_complain(&call);
     return text_finish(&call.text);
 }
 
 json_t *render_list(const char *function, const json_t *data) {
     struct call call = {.function = function, .data = data, .list = json_array()};
-    struct error e;
-    if (call_module(&call, &e)) json_array_append_new(call.list, json_string_nocheck(e.text));
+    call_or_complain(&call);
     return call.list;
 }
 

@@ -14,9 +14,10 @@
  * In Lua, its members are members of the object itself. */
 #define UNPRINTED "\xff"
 
-/* Returns the function's text, which is temporary like that of text_printf. An error in the module becomes the text. */
+/* Returns the function's text, which is temporary like that of text_printf. */
 const char *render_text(const char *function, const json_t *data);
 json_t *render_list(const char *function, const json_t *data); /* the same for a list of texts; returns an array */
+extern bool render_has_failed; /* one of these two has printed an error of its module, and returned nothing */
 
 /* Replaces the file with the function's text. The function may return a warning as its second result; `warning` may be
  * NULL. Returns -1 if there is no new file; an existing one is then left intact. */

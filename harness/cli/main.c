@@ -7,6 +7,7 @@
 
 #include "base/resources.h"
 #include "reports/console.h"
+#include "reports/render.h"
 
 /* Exits after a failed allocation. Flushes standard output first, because it may already hold a verdict. */
 static void exit_out_of_memory(void) {
@@ -30,6 +31,7 @@ int main(int argc, char **argv) {
     json_set_alloc_funcs(xmalloc, free);
     console_open(argc > 1 && prints_data(command_find(argv[1])));
     int status = cli_main(argc, argv);
+    if (render_has_failed && status != EXIT_INVALID) status = EXIT_INTERNAL;
     if (fflush(stdout) == 0 && !ferror(stdout)) return status;
     fprintf(stderr, "harrow: standard output could not be written\n"); /* as to a full disk; the status must not be 0 */
     return status == EXIT_INVALID ? status : EXIT_INTERNAL;
