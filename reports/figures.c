@@ -6,26 +6,6 @@
 
 #define CONFIDENCE 0.95
 
-/* Between the neighbours of rank (count - 1) * share: Hyndman and Fan (The American Statistician, 1996), definition
- * 7. */
-static double quantile_of(const double *sorted, uint32_t count, double share) {
-    double at = share * (count - 1);
-    uint32_t below = (uint32_t)at;
-    if (below + 1 >= count) return sorted[count - 1];
-    return sorted[below] + (at - below) * (sorted[below + 1] - sorted[below]);
-}
-
-struct spread spread_of(double *values, uint32_t count) {
-    if (count == 0) return (struct spread){0};
-    qsort(values, count, sizeof *values, order_double);
-    return (struct spread){.count = count,
-                           .min = values[0],
-                           .q1 = quantile_of(values, count, 0.25),
-                           .median = quantile_of(values, count, 0.5),
-                           .q3 = quantile_of(values, count, 0.75),
-                           .max = values[count - 1]};
-}
-
 /* The number of runs below the true median is binomial, whatever their distribution is. */
 double median_confidence(uint32_t runs, uint32_t *trimmed) {
     double outside = 2 * pow(0.5, runs);

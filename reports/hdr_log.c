@@ -54,8 +54,8 @@ void hdr_print_interval(struct buffer *out, const char *tag, struct span when, c
     buffer_append(&packed, deflated, size);
     if (*tag) buffer_printf(out, "Tag=");
     for (const char *at = tag; *at; at++) buffer_printf(out, "%c", *at == ',' || (uint8_t)*at <= ' ' ? '_' : *at);
-    buffer_printf(out, "%s%.3f,%.3f,%.3f,", *tag ? "," : "", seconds(when.start_ns),
-                  seconds(when.end_ns - when.start_ns), (double)sorted[count - 1] / 1e6);
+    buffer_printf(out, "%s%.3f,%.3f,%.3f,", *tag ? "," : "", ns_to_seconds(when.start_ns),
+                  ns_to_seconds(when.end_ns - when.start_ns), (double)sorted[count - 1] / 1e6);
     buffer_reserve(out, BASE64_SIZE(packed.size));
     base64_encode(bytes_of(packed.data, packed.size), (char *)out->data + out->size);
     out->size += BASE64_SIZE(packed.size);

@@ -55,7 +55,8 @@ static json_t *percentiles_json(const struct latencies *l) {
 }
 
 static json_t *with_span(json_t *object, struct span when) {
-    json_object_update_new(object, json_pack("{s:f, s:f}", "from", seconds(when.start_ns), "to", seconds(when.end_ns)));
+    json_object_update_new(
+        object, json_pack("{s:f, s:f}", "from", ns_to_seconds(when.start_ns), "to", ns_to_seconds(when.end_ns)));
     return object;
 }
 
@@ -139,7 +140,7 @@ static json_t *details_json(struct work *w) {
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:f}", "target", json_text(w->in->run->target), "verdict",
                      json_text(text_or(w->in->run->verdict, "unknown")), "start",
                      with_span(percentiles_json(&l), start), "curve", curve, "faults", faults, "late_windows", late,
-                     "window_seconds", seconds(LATE_WINDOW_NS));
+                     "window_seconds", ns_to_seconds(LATE_WINDOW_NS));
 }
 
 static json_t *other_figures_json(const struct report_input *in) {

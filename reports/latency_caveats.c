@@ -6,10 +6,8 @@
 #include "reports/internal.h"
 #include "reports/render.h"
 
-#define LATE_PERCENT_MAX 10u /* of the windows; with more, harrow's own delays can decide even the p90 */
-#define UNSENT_MIN 10u       /* a smaller estimate can be chance, since operations become due at random times */
-#define QUEUED_MIN_NS (10 * NS_PER_MS) /* in real time, even a free client sends a little late */
-#define TAIL_OPERATIONS_MIN 20u        /* above a percentile; with fewer, a single stall can decide it */
+#define LATE_PERCENT_MAX 10u    /* of the windows; with more, harrow's own delays can decide even the p90 */
+#define TAIL_OPERATIONS_MIN 20u /* above a percentile; with fewer, a single stall can decide it */
 
 struct late_share {
     size_t late, all; /* windows of the main phase */
@@ -25,30 +23,6 @@ static struct late_share late_share_of(const struct history *h, uint64_t main_ns
     return share;
 }
 
-static size_t count_sent(const struct history *h, uint64_t main_ns) {
-    size_t sent = first_at_or_after(h->invoke_ns, h->count, main_ns);
-    while (sent && h->final_phase[sent - 1]) sent--;
-    return sent;
-}
-
-static size_t count_sent_late(const struct history *h, size_t sent) {
-    size_t late = 0;
-    for (size_t op = 0; op < sent; op++) late += h->invoke_ns[op] > h->intended_ns[op] + LATE_WINDOW_NS;
-    return late;
-}
-
-uint64_t latency_unsent(const struct history *h, uint64_t main_ns) {
-    size_t sent = count_sent(h, main_ns);
-    if (sent == 0) return 0;
-    uint64_t first_ns = h->intended_ns[0], last_ns = h->intended_ns[sent - 1];
-    /* If an operation waited for a client, the loop is open even if the scenario does not say so. */
-    if (!h->open_loop && h->invoke_ns[sent - 1] < last_ns + QUEUED_MIN_NS && count_sent_late(h, sent) == 0) return 0;
-    bool busy_to_the_end = h->status[sent - 1] == OP_PENDING || h->complete_ns[sent - 1] >= main_ns;
-    if (!busy_to_the_end || last_ns <= first_ns || last_ns >= main_ns) return 0;
-    double unsent = (double)(sent - 1) * (double)(main_ns - last_ns) / (double)(last_ns - first_ns);
-    return unsent < UNSENT_MIN ? 0 : (uint64_t)unsent;
-}
-
 static const char *late_text(struct late_share share) {
     return text_printf("harrow was late, or nodes waited for a processor, in %zu of %zu windows of 0.1 s", share.late,
                        share.all);
@@ -56,7 +30,7 @@ static const char *late_text(struct late_share share) {
 
 const char *latency_worthless(const struct history *h, uint64_t main_ns) {
     struct late_share share = late_share_of(h, main_ns);
-    size_t sent = count_sent(h, main_ns), sent_late = count_sent_late(h, sent);
+    size_t sent = operations_sent(h, main_ns), sent_late = operations_sent_late(h, sent);
     if (100 * share.late > LATE_PERCENT_MAX * share.all)
         return text_printf("%s; use a less busy machine, fewer nodes or a lower rate", late_text(share));
     if (2 * sent_late > sent && latency_unsent(h, main_ns))
@@ -89,6 +63,6 @@ bool latency_is_supported(uint64_t operations, uint32_t permille) {
 }
 
 uint64_t report_main_ns(const struct report_input *in) {
-    size_t sent = count_sent(in->history, UINT64_MAX);
+    size_t sent = operations_sent(in->history, UINT64_MAX);
     return in->main_ns ? in->main_ns : sent ? in->history->invoke_ns[sent - 1] + 1 : 1;
 }

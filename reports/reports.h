@@ -6,11 +6,8 @@
 #include <stdio.h>
 
 #include "checkers/checkers.h"
+#include "history/figures/figures.h"
 #include "history/rundb/rundb.h"
-
-struct span {
-    uint64_t start_ns, end_ns;
-};
 
 struct report_input {
     const struct run_info *run;
@@ -51,8 +48,6 @@ json_t *latency_summary(const struct report_input *in);
 #define BASELINE_SUMMARY_FILE "baseline.json"
 /* Returns why the latencies of a run say nothing about the system, as a temporary string; or NULL. */
 const char *latency_worthless(const struct history *h, uint64_t main_ns);
-/* Estimates how many operations became due but were never sent, because all clients were busy. */
-uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
 
 enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESULTS };
 /* Returns a test case for the arrays below. `detail` says what happened and how to reproduce it, and may be NULL. The

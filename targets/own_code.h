@@ -1,4 +1,5 @@
-/* The field `coverage` of a target file, which says what is the system's own code. docs/guides/hunt.md describes it. */
+/* The field `coverage` of a target file, which says what is the system's own code. docs/reference/many-runs.md
+ * describes it. */
 #pragma once
 
 #include <stddef.h>

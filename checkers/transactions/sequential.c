@@ -1,6 +1,6 @@
 /* Sequential consistency of registers whose values repeat. A read then does not name its write, so there is no graph of
  * dependencies, and the problem is NP-complete (Gibbons and Korach, SIAM J. Comput. 1997). A depth-first search merges
- * the processes into one order, and remembers the configurations that it has left. docs/reference/models.md explains
+ * the processes into one order, and remembers the configurations that it has left. docs/internals/checkers.md explains
  * the order of its attempts. */
 #include "checkers/transactions/internal.h"
 

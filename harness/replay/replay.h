@@ -2,7 +2,7 @@
  *
  *   stored_run.c  finds a stored run, repeats it, and compares the two
  *   repeat.c      traces runs, and finds the first event in which two runs of one seed differ
- *   debug/        stops a replay for a debugger, a core file or a shell (docs/guides/debugging.md)
+ *   debug/        stops a replay for a debugger, a core file or a shell (docs/reference/runs.md)
  *   graph/        records what caused what; spans/ exports that. Both have their own headers. */
 #pragma once
 

@@ -164,7 +164,7 @@ static void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
     if (is_new) *leader = node;
     if (*leader == node) return;
     snprintf(t->conflict, sizeof t->conflict, "n%lu and n%u both led term %lu (n%u at %.1f s)", *leader + 1, node + 1u,
-             term, node + 1u, seconds(now_ns(r)));
+             term, node + 1u, ns_to_seconds(now_ns(r)));
 }
 
 void sample_nodes(struct runner *r) {

@@ -57,8 +57,8 @@ static struct span failure_span(const struct run_view *v, double visible_s) {
     for (uint32_t i = 0; c && !v->is_outage && i < c->ops_count; i++) {
         if (c->ops[i] >= v->h->count) continue;
         uint64_t complete_ns = v->h->complete_ns[c->ops[i]];
-        span_widen(&s, seconds(v->h->invoke_ns[c->ops[i]]));
-        if (complete_ns != UINT64_MAX) span_widen(&s, seconds(complete_ns));
+        span_widen(&s, ns_to_seconds(v->h->invoke_ns[c->ops[i]]));
+        if (complete_ns != UINT64_MAX) span_widen(&s, ns_to_seconds(complete_ns));
     }
     if (s.start_ns == UINT64_MAX && visible_s > 0) span_widen(&s, visible_s);
     if (s.end_ns > v->end_ns) s.end_ns = v->end_ns;
@@ -94,8 +94,8 @@ static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
         json_pack("{sI sI si ss so so sb sf s[]}", "id", (json_int_t)op, "client", (json_int_t)h->process[op], "node",
                   node_number(h->node[op]), "status", history_status_names[h->status[op]], "text",
                   json_stringn_nocheck((const char *)kept.data, kept.size), "error", interned_text(h, h->error[op]),
-                  "final", h->final_phase[op], "start", seconds(h->invoke_ns[op]), "tries");
-    if (h->complete_ns[op] != UINT64_MAX) put(o, "stop", json_real(seconds(h->complete_ns[op])));
+                  "final", h->final_phase[op], "start", ns_to_seconds(h->invoke_ns[op]), "tries");
+    if (h->complete_ns[op] != UINT64_MAX) put(o, "stop", json_real(ns_to_seconds(h->complete_ns[op])));
     json_object_set(ops, key, o);
     return o;
 }
@@ -176,7 +176,7 @@ static json_t *samples_json(const struct history *h) {
                             : json_loadb((const char *)text.data, text.size, 0, NULL);
         json_array_append_new(samples,
                               json_pack("{ss sf si ss* sI so so*}", "kind", history_sample_names[s->kind], "time",
-                                        seconds(s->time_ns), "node", node_number(s->node), "role",
+                                        ns_to_seconds(s->time_ns), "node", node_number(s->node), "role",
                                         s->kind == SAMPLE_ROLE ? history_role_names[s->role] : NULL, "term",
                                         (json_int_t)s->term, "text", interned_text(h, s->text), "value", value));
     }
@@ -188,12 +188,12 @@ static json_t *common_json(const struct run_view *v, uint32_t places) {
     const struct report_input *in = v->in;
     json_t *ops = json_object(), *checks = json_array();
     for (size_t i = 0; i < in->checks_count; i++) json_array_append_new(checks, check_json(ops, v->h, &in->checks[i]));
-    json_t *data =
-        json_pack("{so so so sI sI sb sf sf sf s{sf sf sb}}", "checks", checks, "samples", samples_json(v->h), "faults",
-                  faults_json(v->h, places, v->end_ns), "nodes", (json_int_t)in->nodes, "ops_count",
-                  (json_int_t)v->h->count, "untimed", v->h->untimed, "duration", seconds(v->end_ns), "start",
-                  seconds(v->shown.start_ns), "stop", seconds(v->shown.end_ns), "failure", "start",
-                  seconds(v->failure.start_ns), "stop", seconds(v->failure.end_ns), "is_outage", v->is_outage);
+    json_t *data = json_pack("{so so so sI sI sb sf sf sf s{sf sf sb}}", "checks", checks, "samples",
+                             samples_json(v->h), "faults", faults_json(v->h, places, v->end_ns), "nodes",
+                             (json_int_t)in->nodes, "ops_count", (json_int_t)v->h->count, "untimed", v->h->untimed,
+                             "duration", ns_to_seconds(v->end_ns), "start", ns_to_seconds(v->shown.start_ns), "stop",
+                             ns_to_seconds(v->shown.end_ns), "failure", "start", ns_to_seconds(v->failure.start_ns),
+                             "stop", ns_to_seconds(v->failure.end_ns), "is_outage", v->is_outage);
     if (v->culprit) put(data, "culprit", json_integer(v->culprit - in->checks + 1));
     if (v->is_outage && !v->culprit->ops_count) put(data, "examples", examples_json(ops, v));
     tries_add(ops, v->h);
@@ -249,7 +249,7 @@ static json_t *latency_row(const char *name, struct quantiles q) {
     const uint64_t figures[] = {q.mean_ns, q.p50_ns, q.p90_ns, q.p99_ns, q.p999_ns, q.max_ns};
     json_t *cells = json_array();
     for (size_t i = 0; i < sizeof figures / sizeof *figures; i++)
-        json_array_append_new(cells, json_pack("{sf sb}", "time", seconds(figures[i]), "supported",
+        json_array_append_new(cells, json_pack("{sf sb}", "time", ns_to_seconds(figures[i]), "supported",
                                                latency_is_supported(q.count, permilles[i])));
     return json_pack("{so sI so}", "name", raw_text(name), "count", (json_int_t)q.count, "figures", cells);
 }

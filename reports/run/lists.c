@@ -96,7 +96,7 @@ static json_t *ops_json(const struct history *h, const struct chosen_ops *c) {
         if (c->offending[c->ops[i]]) buffer_printf(&offending, "%u,", c->ops[i]);
     return json_pack("{so so si si si si si sf sf}", "text", array_text(&json), "offending", array_text(&offending),
                      "offending_max", OFFENDING_MAX, "count", c->count, "all", c->in_view, "cut", cut, "bytes_max",
-                     (int)bytes_max, "start", seconds(c->kept.start_ns), "stop", seconds(c->kept.end_ns));
+                     (int)bytes_max, "start", ns_to_seconds(c->kept.start_ns), "stop", ns_to_seconds(c->kept.end_ns));
 }
 
 /* A single try says nothing that its operation does not, so the page has only those of operations with several. */
@@ -156,8 +156,8 @@ static json_t *lines_json(const struct run_view *v, const struct logs *logs) {
     for (size_t i = low; i < high; i++) line_print(&json, &logs->lines[i]);
     return json_pack("{so sI sI sf sf}", "text", array_text(&json), "count", (json_int_t)(high - low), "all",
                      (json_int_t)(end - first + logs->left_out), "start",
-                     seconds(low > first ? logs->lines[low].time_ns : v->shown.start_ns), "stop",
-                     seconds(high < end ? logs->lines[high].time_ns : v->shown.end_ns));
+                     ns_to_seconds(low > first ? logs->lines[low].time_ns : v->shown.start_ns), "stop",
+                     ns_to_seconds(high < end ? logs->lines[high].time_ns : v->shown.end_ns));
 }
 
 json_t *lists_json(const struct run_view *v, const struct logs *logs) {

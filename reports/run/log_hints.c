@@ -22,7 +22,7 @@ static double score_of(const struct run_view *v, const struct kind *k) {
                                           "warn",   "error",   "fatal",   "panic",    "timeout", "timed out"};
     const struct check_result *c = v->culprit;
     if (!k->nearest) return 0;
-    double score = 1, distance = seconds(v->failure.end_ns) - seconds(k->nearest->time_ns);
+    double score = 1, distance = ns_to_seconds(v->failure.end_ns) - ns_to_seconds(k->nearest->time_ns);
     for (size_t i = 0; i < sizeof telling / sizeof *telling && score < 5; i++)
         if (strcasestr(k->nearest->text, telling[i])) score += 2;
     if (k->count <= RARE_COUNT_MAX) score *= 1.5;
@@ -96,7 +96,7 @@ json_t *log_hints_json(const struct run_view *v, const struct logs *logs, const 
         map64_put(&shown, log_pattern(k->nearest), &is_new);
         if (!is_new) continue;
         json_array_append_new(hints,
-                              json_pack("{sf si so so sI}", "time", seconds(k->nearest->time_ns), "node",
+                              json_pack("{sf si so so sI}", "time", ns_to_seconds(k->nearest->time_ns), "node",
                                         node_number(k->nearest->node), "text", line_text(k->nearest->text), "program",
                                         raw_text(k->nearest->program), "count", (json_int_t)k->count));
     }

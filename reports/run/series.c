@@ -34,17 +34,6 @@ uint64_t history_end_ns(const struct history *h) {
     return end_ns;
 }
 
-uint64_t nice_step(uint64_t span, uint32_t parts) {
-    assert(parts > 0);
-    uint64_t least = span / parts + (span % parts != 0);
-    for (uint64_t power = 1;; power *= 10) {
-        if (power >= least) return power;
-        if (power > UINT64_MAX / 10) return UINT64_MAX;
-        if (2 * power >= least) return 2 * power;
-        if (5 * power >= least) return 5 * power;
-    }
-}
-
 static int by_status_bin_latency(const void *left, const void *right) {
     const struct point *a = left, *b = right;
     if (a->status != b->status) return a->status < b->status ? -1 : 1;
@@ -120,11 +109,11 @@ json_t *bins_json(const struct series *s) {
     json_t *bins = json_array();
     for (uint32_t i = 0; i < s->bins_count; i++) {
         const struct bin *b = &s->bins[i];
-        json_array_append_new(bins,
-                              json_pack("{sf sI sI sI so* so*}", "start", seconds(s->start_ns + i * s->width_ns), "ok",
-                                        (json_int_t)b->ok, "fail", (json_int_t)b->fail, "info", (json_int_t)b->info,
-                                        "p50", b->latencies ? json_real(seconds(b->p50_ns)) : NULL, "p99",
-                                        b->latencies ? json_real(seconds(b->p99_ns)) : NULL));
+        json_array_append_new(bins, json_pack("{sf sI sI sI so* so*}", "start",
+                                              ns_to_seconds(s->start_ns + i * s->width_ns), "ok", (json_int_t)b->ok,
+                                              "fail", (json_int_t)b->fail, "info", (json_int_t)b->info, "p50",
+                                              b->latencies ? json_real(ns_to_seconds(b->p50_ns)) : NULL, "p99",
+                                              b->latencies ? json_real(ns_to_seconds(b->p99_ns)) : NULL));
     }
     return bins;
 }
@@ -138,7 +127,7 @@ static json_t *points_json(struct series *s) {
         size_t kept = points_thin(p, next - first, p->status == OP_OK ? POINTS_MAX / 2 : POINTS_MAX / 4);
         json_t *points = json_array();
         for (size_t i = 0; i < kept; i++)
-            json_array_append_new(points, json_pack("[ff]", seconds(p[i].at_ns), seconds(p[i].latency_ns)));
+            json_array_append_new(points, json_pack("[ff]", ns_to_seconds(p[i].at_ns), ns_to_seconds(p[i].latency_ns)));
         json_array_append_new(blocks, json_pack("{ss sI so}", "status", history_status_names[p->status], "count",
                                                 (json_int_t)(next - first), "points", points));
     }
@@ -153,7 +142,7 @@ static json_t *quantile_curve(const uint64_t *sorted, size_t count) {
     for (uint32_t step = 0;; step++, above *= STEP_FACTOR) {
         bool is_last = above * (double)count < 1;
         uint64_t ns = sorted[is_last ? count - 1 : (size_t)((1 - above) * (double)count)];
-        json_array_append_new(points, json_pack("[ff]", (double)step / STEPS_PER_DECADE, seconds(ns)));
+        json_array_append_new(points, json_pack("[ff]", (double)step / STEPS_PER_DECADE, ns_to_seconds(ns)));
         if (is_last) return points;
     }
 }
@@ -214,7 +203,7 @@ static json_t *lag_json(const struct run_view *v) {
     json_t *lag = json_array();
     for (const struct lags *row = rows; nodes && row < rows + LAG_ROWS_MAX; row++) {
         if (!row->any) continue;
-        json_t *cells = json_pack("[f]", seconds(row->time_ns));
+        json_t *cells = json_pack("[f]", ns_to_seconds(row->time_ns));
         for (uint32_t i = 0; i < nodes; i++)
             json_array_append_new(cells, isnan(row->of[i]) ? json_null() : json_real(row->of[i]));
         json_array_append_new(lag, cells);
@@ -225,12 +214,12 @@ static json_t *lag_json(const struct run_view *v) {
 
 json_t *plots_json(const struct run_view *v) {
     uint64_t shown_ns = v->shown.end_ns - v->shown.start_ns;
-    double bins = v->h->count * seconds(shown_ns) / seconds(v->end_ns) / OPS_PER_BIN;
+    double bins = v->h->count * ns_to_seconds(shown_ns) / ns_to_seconds(v->end_ns) / OPS_PER_BIN;
     struct series s;
     series_make(&s, v->h, v->shown, nice_step(shown_ns, (uint32_t)fmax(BINS_LEAST, fmin(BINS_MOST, bins))));
-    json_t *plots =
-        json_pack("{so sf so so so sf}", "bins", bins_json(&s), "width", seconds(s.width_ns), "blocks", points_json(&s),
-                  "quantiles", quantiles_json(v->h), "lag", lag_json(v), "lag_width", seconds(shown_ns) / LAG_ROWS_MAX);
+    json_t *plots = json_pack("{so sf so so so sf}", "bins", bins_json(&s), "width", ns_to_seconds(s.width_ns),
+                              "blocks", points_json(&s), "quantiles", quantiles_json(v->h), "lag", lag_json(v),
+                              "lag_width", ns_to_seconds(shown_ns) / LAG_ROWS_MAX);
     series_free(&s);
     return plots;
 }

@@ -21,7 +21,7 @@ void report_terminal_plot(const struct history *h, struct buffer *out) {
     series_make(&s, h, (struct span){0, end_ns}, (end_ns + PLOT_COLUMNS - 1) / PLOT_COLUMNS);
     json_t *data =
         json_pack("{so so sb sf sf}", "bins", bins_json(&s), "faults", faults_json(h, FAULT_ENDPOINTS_MAX, end_ns),
-                  "any", s.points_count > 0, "width", seconds(s.width_ns), "stop", seconds(end_ns));
+                  "any", s.points_count > 0, "width", ns_to_seconds(s.width_ns), "stop", ns_to_seconds(end_ns));
     rendered_print("run.plots.as_text", data, out);
     json_decref(data);
     series_free(&s);

@@ -1,5 +1,5 @@
 /* Container images: what `docker save` and `podman save` write, OCI folders, and names in a registry. An image is
- * unpacked once into the user's cache. See docs/guides/your-own-system.md. */
+ * unpacked once into the user's cache. See docs/reference/target-file.md. */
 #pragma once
 
 #include "base/base.h"

@@ -1,5 +1,5 @@
 -- Gives a target file with the field `client` its `open`, `close` and `operations`. They exchange JSON lines with a
--- program, as docs/guides/your-own-system.md describes. Each client has its own Lua state, and so its own program.
+-- program, as docs/reference/target-file.md describes. Each client has its own Lua state, and so its own program.
 -- Returns the function that starts the program, which harrow calls before the workload and after each operation that
 -- failed.
 local file, seconds_left, mistake = ...

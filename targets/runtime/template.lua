@@ -46,8 +46,9 @@ return {
     return { role = node.id == 1 and "leader" or "follower" } -- EDIT: ask the node
   end,
 
-  -- Scenarios such as `churn` and `replace-node` need these; see docs/reference/faults.md. A node that joins later has
-  -- node.joins set, and finds the others in cluster.members. The last two functions return outcomes, as operations do.
+  -- Scenarios such as `churn` and `replace-node` need these; see docs/reference/target-file.md. A node that joins later
+  -- has node.joins set, and finds the others in cluster.members. The last two functions return outcomes, as operations
+  -- do.
   --   list_members = function(cluster, node) return { { node = 1, id = "a" }, { node = 2, id = "b" } }, version end,
   --   add_member = function(cluster, via, node, as_learner) ... end,
   --   remove_member = function(cluster, via, node, id) ... end,

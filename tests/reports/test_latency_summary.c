@@ -105,6 +105,12 @@ static void clients_that_never_get_past_the_start_still_have_figures(void **stat
     history_free(h);
 }
 
+static void an_error_in_a_module_is_not_taken_for_its_text(void **state) {
+    assert_false(render_has_failed);
+    assert_string_equal(render_text("latency.no_such_function", NULL), "");
+    assert_true(render_has_failed);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_start_is_left_out_and_rare_percentiles_are_marked),
@@ -113,6 +119,7 @@ int main(void) {
         cmocka_unit_test(an_outage_at_the_end_is_no_overload_but_is_counted),
         cmocka_unit_test(only_an_open_loop_has_unsent_operations),
         cmocka_unit_test(clients_that_never_get_past_the_start_still_have_figures),
+        cmocka_unit_test(an_error_in_a_module_is_not_taken_for_its_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,7 +37,7 @@ static const struct step serves = {
 static const struct step program_serves = {
     "serves", NULL, "a client program starts and gets answers",
     "The program must print {\"type\": \"ready\"}, and then one line of JSON for each request, with the value null\n"
-    "for a missing key (docs/guides/your-own-system.md). Its standard error is in client1.log."};
+    "for a missing key (docs/reference/target-file.md). Its standard error is in client1.log."};
 static const struct step operations[] = {
     {"write", "write", "reads return what was written",
      "`write` must return ok, and `read` the value as it was written. If the nodes do not replicate,\n"
@@ -65,7 +65,7 @@ static const struct step members = {
     "members", NULL, "nodes join and leave",
     "`list_members` must return the committed members on every node, with a new `id` for each new node. `node`\n"
     "must join the cluster if node.joins is set. `add_member` and `remove_member` must return retry while the\n"
-    "system is not ready for the change (docs/reference/faults.md)."};
+    "system is not ready for the change (docs/reference/target-file.md)."};
 static const struct step repeats = {
     "repeats", NULL, "the same seed gives the same run",
     "Run the command below with --repeat 2 to see the first difference. Nodes and clients must not use\n"

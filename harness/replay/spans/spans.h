@@ -1,5 +1,5 @@
 /* A run as spans, and their export for Perfetto and OpenTelemetry. Each operation is one trace: its tries and, if the
- * run has a graph, the messages, syncs, applies and the commit that it caused. See docs/guides/debugging.md. */
+ * run has a graph, the messages, syncs, applies and the commit that it caused. See docs/reference/runs.md. */
 #pragma once
 
 #include "harness/replay/graph/graph.h"

@@ -63,10 +63,11 @@ static void blame_round_trips(const struct runner *r, struct check_list *c) {
     if (trip_ns == 0) return;
     if (r->target->takes_settings && trip_ns >= w->election_timeout_ns)
         BLAME_SETTING(c, "a round trip of %g s leaves no time for an election; set a longer election_timeout than %g s",
-                      seconds(trip_ns), seconds(w->election_timeout_ns));
+                      ns_to_seconds(trip_ns), ns_to_seconds(w->election_timeout_ns));
     else if (2 * trip_ns >= request_ns)
         BLAME_SETTING(c, "a request needs two round trips of %g s, but clients wait only %g s; set a longer %s",
-                      seconds(trip_ns), seconds(request_ns), request_ns < w->op_timeout_ns ? "try_timeout" : "timeout");
+                      ns_to_seconds(trip_ns), ns_to_seconds(request_ns),
+                      request_ns < w->op_timeout_ns ? "try_timeout" : "timeout");
 }
 
 /* A cluster may fail to recover only because a setting makes its work or its messages take too long. */
@@ -76,7 +77,7 @@ static void blame_slowness(const struct runner *r, struct check_list *c) {
     uint8_t node = overloaded_after_faults(r);
     if (s.name)
         BLAME_SETTING(c, "the cluster cannot recover in time with %s of %g seconds; write %g if you meant milliseconds",
-                      s.name, seconds(s.ns), (double)s.ns / 1e12);
+                      s.name, ns_to_seconds(s.ns), (double)s.ns / 1e12);
     else
         blame_round_trips(r, c);
     if (node != NODE_NONE)
@@ -84,7 +85,7 @@ static void blame_slowness(const struct runner *r, struct check_list *c) {
                       "the processor of n%u was still busy after the main phase; use lower costs, longer timeouts or a "
                       "longer settle",
                       node + 1u);
-    else if (w->bandwidth && (double)w->bandwidth * seconds(w->heartbeat_ns) < w->message_bytes)
+    else if (w->bandwidth && (double)w->bandwidth * ns_to_seconds(w->heartbeat_ns) < w->message_bytes)
         BLAME_SETTING(c, "with a bandwidth of %lu bytes per second, one message can take longer than a heartbeat",
                       w->bandwidth);
 }
@@ -230,8 +231,9 @@ void check_outside_causes(const struct runner *r, const struct lateness *late, s
     enum verdict least = r->world->caveats.lost_output ? VERDICT_UNKNOWN : VERDICT_VALID;
     const struct recovery *v = &r->recovery;
     if (r->interrupted_ns)
-        add_cause(c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", seconds(r->interrupted_ns)),
-                  TRAIT_NEEDS_WHOLE_RUN);
+        add_cause(
+            c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", ns_to_seconds(r->interrupted_ns)),
+            TRAIT_NEEDS_WHOLE_RUN);
     if (v->tried && !v->recovered && !v->dead && !v->diverged && !runner_stopped(r)) blame_slowness(r, c);
     if (v->members.state.quorum_lost && !v->recovered)
         BLAME_SETTING(c, "a change with force = true left no majority of the voters alive");

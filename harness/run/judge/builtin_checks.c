@@ -66,7 +66,7 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
     static const char name[] = "recovers";
     const struct recovery *v = &r->recovery;
     uint64_t took_ns = v->until_ns - v->from_ns, late_ns = lateness_between(late, v->from_ns, v->until_ns);
-    double took_s = seconds(v->until_ns - v->healed_ns);
+    double took_s = ns_to_seconds(v->until_ns - v->healed_ns);
     const char *since = r->history->faults_count ? "the last fault ended" : "the workload ended";
     const char *serving = !v->probed ? "" : v->some_nodes ? "; some node serves" : "; every node serves";
     if (!v->tried || (!v->recovered && runner_stopped(r)))
@@ -78,9 +78,9 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
                                 v->digests > 1 ? "; the digests are equal" : "",
                                 v->not_probed[0] ? "; not tried again: " : "", v->not_probed);
     if (v->recovered)
-        return check_result_new(name, VERDICT_UNKNOWN,
-                                "recovered %.1f s after %s; the limit is %.1f s, but %s for %.1f s of that time; %s",
-                                took_s, since, seconds(v->allowed_ns), late->cause, seconds(late_ns), late->cure);
+        return check_result_new(
+            name, VERDICT_UNKNOWN, "recovered %.1f s after %s; the limit is %.1f s, but %s for %.1f s of that time; %s",
+            took_s, since, ns_to_seconds(v->allowed_ns), late->cause, ns_to_seconds(late_ns), late->cure);
     if (v->catching_up) {
         struct check_result out = check_result_new(
             name, VERDICT_UNKNOWN, "%s (%.1f s after %s), but the nodes were still catching up; set a longer `settle`",
@@ -96,7 +96,7 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
     }
     if (v->dead || took_ns - late_ns >= v->allowed_ns) return describe_no_recovery(r, took_s, since);
     return check_result_new(name, VERDICT_UNKNOWN, "%s (%.1f s after %s; %s for %.1f s of that time); %s", v->problem,
-                            took_s, since, late->cause, seconds(late_ns), late->cure);
+                            took_s, since, late->cause, ns_to_seconds(late_ns), late->cure);
 }
 
 static void append_outcomes(const struct runner *r, struct check_result *out) {
@@ -122,7 +122,7 @@ bool members_conflict(const struct runner *r) {
 static struct check_result describe_standstill(enum verdict verdict, const char *problem, uint64_t from_ns,
                                                uint64_t until_ns, const struct lateness *late) {
     struct check_result out = check_result_new("members", verdict, "%s, after %.1f s in a healthy cluster", problem,
-                                               seconds(until_ns - from_ns));
+                                               ns_to_seconds(until_ns - from_ns));
     if (verdict == VERDICT_INVALID && 2 * lateness_between(late, from_ns, until_ns) > until_ns - from_ns)
         downgrade_to_unknown(&out, "%s; %s", late->cause, late->cure);
     return out;
@@ -286,7 +286,7 @@ static void check_effects(const struct runner *r, struct check_result *out) {
         enum fault_test e = test_of(r, i, independent);
         if (count[e]++ < FAULTS_NAMED_MAX)
             buffer_printf(&names[e], "%s%s at %.1f s", names[e].size ? ", " : "", history_text(h, h->faults[i].name),
-                          seconds(h->faults[i].start_ns));
+                          ns_to_seconds(h->faults[i].start_ns));
         if (!independent || !is_between_nodes(r, &r->injector.base.scopes[i]))
             others.faults[others.faults_count++] = h->faults[i];
     }
@@ -333,7 +333,7 @@ struct check_result faults_check(const struct runner *r) {
                                "no fault started within %.1f s, although the scenario has %u nemes%s; %s, or start a "
                                "fault in the nemesis, for example with "
                                "cluster:during(partition.halves(), 5)",
-                               seconds(r->main_end_ns), nemeses, nemeses == 1 ? "is" : "es",
+                               ns_to_seconds(r->main_end_ns), nemeses, nemeses == 1 ? "is" : "es",
                                r->main_end_ns < r->time_ns ? "let the workload last longer" : "set a longer --time");
         out.reason = "no fault started";
         if (r->target->text.size && !target_names_leader(r->target))
@@ -396,7 +396,7 @@ struct check_result exits_check(const struct runner *r) {
         out = check_result_new("exits", VERDICT_VALID, "%zu exit%s: %s", r->seen.exits_count,
                                plural(r->seen.exits_count), (const char *)all.data);
     const struct node_exit *shown = first_failure ? first_failure : r->seen.exits;
-    detail_append(&out, "; n%u at %.1f s: %s", shown->node + 1u, seconds(shown->time_ns),
+    detail_append(&out, "; n%u at %.1f s: %s", shown->node + 1u, ns_to_seconds(shown->time_ns),
                   history_text(r->history, shown->text));
     if (first_failure) name_crash(r, first_failure, "a node crashed", &out);
     if (first_failure && r->seen.exits_count > 1) detail_append(&out, "; all exits: %s", (const char *)all.data);
@@ -411,7 +411,7 @@ static struct check_result describe_failure(const struct runner *r, const char *
     const char *text = history_text(r->history, f->text);
     int summary = f->summary_size ? (int)f->summary_size : (int)strlen(text);
     struct check_result out = check_result_new(name, verdict, "%.*s (n%u at %.1f s)%s", summary, text, f->node + 1u,
-                                               seconds(f->time_ns), text + summary);
+                                               ns_to_seconds(f->time_ns), text + summary);
     if (LOG_LINE_KINDS >> f->kind & 1) name_log_line(&out, "a node logged a failure", text);
     return out;
 }

@@ -225,7 +225,7 @@ void excuse_timed_check(const struct runner *r, const struct scenario_check *k, 
         downgrade_to_unknown(out,
                              "all of harrow's clients (%u) were busy, so operations started up to %.3g s late, and the "
                              "limit may be met without that wait; use more clients or a lower rate",
-                             r->loop.clients, seconds(longest_wait_ns(r->history)));
+                             r->loop.clients, ns_to_seconds(longest_wait_ns(r->history)));
     else if (late->count && lateness_excuses(late, service_record_of(r), k))
         downgrade_to_unknown(out,
                              "%s in %zu windows of 0.1 s, and the limit would have been met without those delays; %s, "
@@ -265,5 +265,5 @@ void overload_note(const struct runner *r, struct check_result *load) {
                       100.0 * (double)busy_ns / (double)(r->main_end_ns - from_ns));
     if (clients_fell_behind(r))
         detail_append(load, "; the clients were too busy to start what was due in the last %.3g s",
-                      seconds(backlog_ns(r)));
+                      ns_to_seconds(backlog_ns(r)));
 }

@@ -1,7 +1,7 @@
 /* Finds the faults that a failure needs. An experiment leaves a fault out. If the run still fails, that settles it.
  * If it passes, the reason may be mere chance, because any change shifts the timing of all that follows. So harrow
  * repeats it with other timings, does the same with the fault in place, and compares the counts. See
- * docs/guides/hunt.md. */
+ * docs/reference/runs.md. */
 #include "harness/search/explain/contrast.h"
 
 #include <sys/mman.h>

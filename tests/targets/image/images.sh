@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Nodes in container images (docs/guides/your-own-system.md): formats, layers, the configuration, bad archives, replays
+# Nodes in container images (docs/reference/target-file.md): formats, layers, the configuration, bad archives, replays
 # and upgrades.
 # Tier: check
 # shellcheck disable=SC2016

@@ -4,7 +4,7 @@
 #
 #     tests/targets/protocols/planted.sh [write [NAME...] [HUNT-OPTION...]]
 #
-# `write` writes the scenarios of the named bugs or protocols anew, by default all; see docs/guides/hunt.md.
+# `write` writes the scenarios of the named bugs or protocols anew, by default all; see docs/internals/testing.md.
 #
 # Tier: check
 # shellcheck disable=SC2317 # expect calls the functions

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The steps of a target file (docs/guides/your-own-system.md), in both worlds. The nodes are shell scripts that talk
+# The steps of a target file (docs/reference/target-file.md), in both worlds. The nodes are shell scripts that talk
 # through files.
 # Tier: check real-time
 # shellcheck source=tests/program.bash

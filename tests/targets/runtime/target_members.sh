@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Changes of the members through a target file (docs/reference/faults.md). The nodes are shell scripts, and a file of
-# the test holds the list of members. With the argument "check", it leaves out the local world.
+# Changes of the members through a target file (docs/reference/target-file.md). The nodes are shell scripts, and a file
+# of the test holds the list of members. With the argument "check", it leaves out the local world.
 # Tier: ci real-time
 # Tier: nightly real-time check-all
 # shellcheck source=tests/program.bash

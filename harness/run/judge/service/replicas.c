@@ -67,16 +67,16 @@ void judge_new_leader(const struct service_record *s, const struct service_check
     if (v.longest_ns > k->limit_ns) {
         service_result(out, VERDICT_INVALID,
                        "from %.3f s on, a healthy majority had no leader for %s%.3f s; the limit is %.14g s",
-                       seconds(v.longest_from_ns), v.longest_filled ? "" : "at least ", seconds(v.longest_ns),
-                       seconds(k->limit_ns));
+                       ns_to_seconds(v.longest_from_ns), v.longest_filled ? "" : "at least ",
+                       ns_to_seconds(v.longest_ns), ns_to_seconds(k->limit_ns));
     } else if (v.filled == 0) {
         service_result(out, VERDICT_UNKNOWN,
                        "no leader was replaced while a majority was healthy; kill, pause or cut off the leader for "
                        "longer than the limit of %.14g s",
-                       seconds(k->limit_ns));
+                       ns_to_seconds(k->limit_ns));
     } else {
         service_result(out, VERDICT_VALID, "%u new leader%s, after at most %.3f s; the limit is %.14g s", v.filled,
-                       plural(v.filled), seconds(v.longest_ns), seconds(k->limit_ns));
+                       plural(v.filled), ns_to_seconds(v.longest_ns), ns_to_seconds(k->limit_ns));
     }
     result_judged(out, v.filled, "new leaders");
     free(periods);
@@ -105,7 +105,7 @@ void judge_stable_leader(const struct service_record *s, const struct service_ch
     } else if (elections > allowed) {
         service_result(out, VERDICT_INVALID,
                        "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s", elections,
-                       plural(elections), allowed, seconds(exceeded_ns));
+                       plural(elections), allowed, ns_to_seconds(exceeded_ns));
     } else {
         service_result(out, VERDICT_VALID, "%lu election%s after the first leader; the limit is %lu", elections,
                        plural(elections), allowed);
@@ -190,7 +190,8 @@ static void judge_silences(const struct service_record *s, const struct applied_
             out, VERDICT_UNKNOWN,
             "n%u had no fault, but reported no index from %.1f s to %.1f s; `status` in the target file must "
             "return an `applied` above 0 for every node",
-            found.longest_node + 1u, seconds(found.longest_from_ns), seconds(found.longest_from_ns + found.longest_ns));
+            found.longest_node + 1u, ns_to_seconds(found.longest_from_ns),
+            ns_to_seconds(found.longest_from_ns + found.longest_ns));
         out->reason = "a node reported no index";
     }
     result_left_out(out, found.samples, "samples", "a node without a fault reported no index");
@@ -222,7 +223,7 @@ void judge_lag(const struct service_record *s, const struct service_check *k, st
     else
         service_result(out, worst > k->most ? VERDICT_INVALID : VERDICT_VALID,
                        "n%u was %lu entr%s behind at %.1f s, the most in this run; the limit is %u", worst_node + 1u,
-                       worst, worst == 1 ? "y" : "ies", seconds(worst_ns), k->most);
+                       worst, worst == 1 ? "y" : "ies", ns_to_seconds(worst_ns), k->most);
     result_judged(out, compared, "samples of two or more nodes");
     judge_silences(s, all, count, periods, k->limit_ns, out);
     free(periods);
@@ -274,7 +275,7 @@ static void judge_stalls(const struct applied_sample *all, size_t count, const s
     service_result(out, VERDICT_UNKNOWN,
                    "n%u stayed at index %lu behind the others, but never for %.14g s in which no fault began or ended; "
                    "let the faults and the run last longer",
-                   node + 1u, index, seconds(limit_ns));
+                   node + 1u, index, ns_to_seconds(limit_ns));
     out->reason = "a node may be stuck";
 }
 
@@ -295,14 +296,14 @@ void judge_catches_up(const struct service_record *s, const struct service_check
         service_result(out, VERDICT_INVALID,
                        "n%u had no fault, but was still at index %lu at %.1f s, which is %.1f s after another node "
                        "had applied %lu; the limit is %.14g s",
-                       d.node + 1u, d.reached, seconds(d.from_ns + d.lasted_ns), seconds(d.lasted_ns), d.index,
-                       seconds(k->limit_ns));
+                       d.node + 1u, d.reached, ns_to_seconds(d.from_ns + d.lasted_ns), ns_to_seconds(d.lasted_ns),
+                       d.index, ns_to_seconds(k->limit_ns));
     } else if (d.caught_up == 0) {
         service_result(out, VERDICT_UNKNOWN, "no two nodes were free of faults for long enough to catch up");
     } else {
         service_result(out, VERDICT_VALID,
                        "no node without a fault stayed behind for more than %.1f s; the limit is %.14g s",
-                       seconds(d.lasted_ns), seconds(k->limit_ns));
+                       ns_to_seconds(d.lasted_ns), ns_to_seconds(k->limit_ns));
     }
     for (uint8_t node = 0; node < s->nodes; node++) judge_stalls(all, count, periods, node, k->limit_ns, out);
     result_judged(out, d.caught_up, "samples");

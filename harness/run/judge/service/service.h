@@ -9,10 +9,6 @@
 
 #define TOO_SLOW "operations took too long" /* the anomaly of `latency` */
 
-static inline double seconds(uint64_t ns) {
-    return ns_to_seconds(ns);
-}
-
 /* A request is an operation, or one transaction of a recipe. */
 enum request_class { REQUEST_READ, REQUEST_WRITE, REQUEST_OTHER };
 struct request {

@@ -86,9 +86,9 @@ static void search_period(const struct service_record *s, struct outage_search *
 }
 
 static void report_outage(const struct outage_search *w, const char *who, struct check_result *out) {
-    service_result(out, VERDICT_INVALID,
-                   "%s served no %s from %.3f s to %.3f s, although clients tried; the limit is %.14g s", who,
-                   class_names[w->class], seconds(w->from_ns), seconds(w->to_ns), seconds(w->within_ns));
+    service_result(
+        out, VERDICT_INVALID, "%s served no %s from %.3f s to %.3f s, although clients tried; the limit is %.14g s",
+        who, class_names[w->class], ns_to_seconds(w->from_ns), ns_to_seconds(w->to_ns), ns_to_seconds(w->within_ns));
     service_name_operation(out, w->op);
 }
 
@@ -179,7 +179,7 @@ void judge_majority_serves(const struct service_record *s, const struct service_
         service_result(out, VERDICT_UNKNOWN,
                        "no %s was served from %.3f s to %.3f s, but the target's clients did not ask the healthy "
                        "majority (%s); they turned to another node, such as a lost primary",
-                       class_names[elsewhere.class], seconds(elsewhere.from_ns), seconds(elsewhere.to_ns),
+                       class_names[elsewhere.class], ns_to_seconds(elsewhere.from_ns), ns_to_seconds(elsewhere.to_ns),
                        node_names_of(elsewhere.asked).text);
     } else if (served == 0 && bypassed) {
         service_result(
@@ -189,11 +189,12 @@ void judge_majority_serves(const struct service_record *s, const struct service_
         service_result(out, VERDICT_UNKNOWN,
                        "the majority served no %s during a fault, but got too few or had less than %.14g s; use longer "
                        "faults, or client = { pinned = \"side\" }",
-                       class_names[required_class], seconds(k->limit_ns));
+                       class_names[required_class], ns_to_seconds(k->limit_ns));
     } else {
-        service_result(
-            out, VERDICT_VALID, "the majority served %ss in %u of %u period%s, and no outage exceeded %.14g s",
-            class_names[required_class], served, eligible_periods, plural(eligible_periods), seconds(k->limit_ns));
+        service_result(out, VERDICT_VALID,
+                       "the majority served %ss in %u of %u period%s, and no outage exceeded %.14g s",
+                       class_names[required_class], served, eligible_periods, plural(eligible_periods),
+                       ns_to_seconds(k->limit_ns));
     }
     report_unknown_nodes(k, unknown, unknown && !elsewhere.outages && (doubtful || served == 0), out);
 }
@@ -236,7 +237,7 @@ void judge_minority_refuses(const struct service_record *s, const struct service
         }
         if (!r->ok || !stays_in_minority(p, end, r->last_node, r->ended_ns)) continue;
         service_result(out, VERDICT_INVALID, "n%u acknowledged a write at %.3f s, while its side (%s) was a minority",
-                       r->last_node + 1u, seconds(r->ended_ns), node_names_of(p->sides[r->last_node]).text);
+                       r->last_node + 1u, ns_to_seconds(r->ended_ns), node_names_of(p->sides[r->last_node]).text);
         service_name_operation(out, r->op);
         break;
     }
@@ -383,7 +384,7 @@ void judge_latency(const struct service_record *s, const struct service_check *k
 void judge_throughput(const struct service_record *s, const struct service_check *k, struct check_result *out) {
     const struct history *h = s->history;
     struct spans spans = spans_of(s, k->when);
-    double needed = k->least * seconds(spans.total_ns);
+    double needed = k->least * ns_to_seconds(spans.total_ns);
     uint32_t ok = 0;
     for (uint32_t op = 0; op < h->count; op++)
         ok += h->status[op] == OP_OK && spans_contain(&spans, h->complete_ns[op]);
@@ -392,12 +393,12 @@ void judge_throughput(const struct service_record *s, const struct service_check
     } else if (ok < needed && needed < THROUGHPUT_SAMPLE_MIN) {
         service_result(out, VERDICT_UNKNOWN,
                        "the run had only %.3g s %s, which is too short to measure a rate of %.14g",
-                       seconds(spans.total_ns), when_texts[k->when], k->least);
+                       ns_to_seconds(spans.total_ns), when_texts[k->when], k->least);
     } else {
-        double rate_hz = ok / seconds(spans.total_ns);
+        double rate_hz = ok / ns_to_seconds(spans.total_ns);
         service_result(out, rate_hz < k->least ? VERDICT_INVALID : VERDICT_VALID,
                        "%.1f operations a second succeeded %s (%u in %.1f s); the minimum is %.14g", rate_hz,
-                       when_texts[k->when], ok, seconds(spans.total_ns), k->least);
+                       when_texts[k->when], ok, ns_to_seconds(spans.total_ns), k->least);
     }
     result_judged(out, spans.count / 2, "periods");
     free(spans.times);

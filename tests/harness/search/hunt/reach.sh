@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Whatever a scenario can say, a hunt can draw: each fault, field of a fault, setting and procedure is drawn by some
-# seed, or docs/guides/hunt.md says why not.
+# seed, or docs/reference/many-runs.md says why not.
 #
 # Tier: ci
 # shellcheck source=tests/program.bash

@@ -3,7 +3,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "reports/internal.h"
+#include "history/figures/figures.h"
 
 static const struct {
     uint16_t f;      /* the kind of operations, or FUNCTION_NONE for all */

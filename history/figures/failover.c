@@ -1,9 +1,9 @@
 /* Finds when the cluster served again after each fault. The clients may notice that late, because all of them can be
  * waiting for a node that never answers. Their single tries tell this wait from the cluster's own outage. See
- * docs/guides/compare.md, under "Failover". */
+ * docs/reference/many-runs.md, under "Outages and failover". */
 #include <stdlib.h>
 
-#include "reports/internal.h"
+#include "history/figures/figures.h"
 
 struct search {
     const struct measure_input *in;

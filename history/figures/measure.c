@@ -3,7 +3,7 @@
  * They are exact sums over the history; only the number of operations that were never sent is an estimate.
  *
  * Availability: a wait without any answer is an outage if it is much longer than an operation normally takes. See
- * docs/guides/compare.md, under "Availability".
+ * docs/reference/many-runs.md, under "Outages and failover".
  */
 #include <math.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
-#include "reports/internal.h"
+#include "history/figures/figures.h"
 
 #define KEEPING_UP 0.9                 /* the share of the due operations that must end in the measured time */
 #define OUTAGE_MIN_NS (50 * NS_PER_MS) /* a busy machine or one slow sync can cause a shorter wait */
@@ -423,7 +423,7 @@ static void measure_throughput(const struct work *w, struct measured *out) {
     const struct history *h = in->history;
     if (in->main_ns == 0) return;
     if (in->main_ns > in->warmup_ns)
-        out->values[MEASURE_THROUGHPUT] = (double)w->ends_count / seconds(in->main_ns - in->warmup_ns);
+        out->values[MEASURE_THROUGHPUT] = (double)w->ends_count / ns_to_seconds(in->main_ns - in->warmup_ns);
     out->bin_ns = nice_step(in->main_ns, MEASURE_BINS_MAX);
     out->bins_count = (uint32_t)((in->main_ns - 1) / out->bin_ns + 1);
     for (uint32_t op = 0; op < h->count; op++)
@@ -475,4 +475,15 @@ void measure_run(const struct measure_input *in, struct measured *out) {
     free(w.calm);
     free(w.successes);
     free(w.wanted);
+}
+
+uint64_t nice_step(uint64_t span, uint32_t parts) {
+    assert(parts > 0);
+    uint64_t least = span / parts + (span % parts != 0);
+    for (uint64_t power = 1;; power *= 10) {
+        if (power >= least) return power;
+        if (power > UINT64_MAX / 10) return UINT64_MAX;
+        if (2 * power >= least) return 2 * power;
+        if (5 * power >= least) return 5 * power;
+    }
 }

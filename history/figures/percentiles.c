@@ -1,14 +1,16 @@
 /* Computes the percentiles of comparisons, baselines and latency reports. They include the operations that got no
- * answer or were never sent, because those are the slowest. See docs/guides/compare.md, under "Operations without an
- * answer". */
+ * answer or were never sent, because those are the slowest. See docs/reference/many-runs.md, under "Operations without
+ * an answer". */
 #include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "base/clock.h"
-#include "reports/internal.h"
+#include "history/figures/figures.h"
 
 #define DOUBT_PERCENT 5u /* a percentile that could be higher by more than this is marked as a lower bound */
+#define UNSENT_MIN 10u   /* a smaller estimate can be chance, since operations become due at random times */
+#define QUEUED_MIN_NS (10 * NS_PER_MS) /* in real time, even a free client sends a little late */
 
 /* Returns, for each operation, the first answer to it or to one that was sent later; at most main_ns. */
 static uint64_t *find_next_answers(const struct history *h, uint64_t main_ns) {
@@ -110,4 +112,49 @@ struct percentile latencies_percentile(const struct latencies *l, uint32_t permi
     if (l->count == 0) return (struct percentile){0};
     uint64_t rank = (l->count * permille + 999) / 1000, ns = latencies_at_rank(l, rank);
     return (struct percentile){ns, rank > l->answered || l->answered_ns[rank - 1] > ns + ns * DOUBT_PERCENT / 100};
+}
+
+size_t operations_sent(const struct history *h, uint64_t main_ns) {
+    size_t sent = first_at_or_after(h->invoke_ns, h->count, main_ns);
+    while (sent && h->final_phase[sent - 1]) sent--;
+    return sent;
+}
+
+size_t operations_sent_late(const struct history *h, size_t sent) {
+    size_t late = 0;
+    for (size_t op = 0; op < sent; op++) late += h->invoke_ns[op] > h->intended_ns[op] + LATE_WINDOW_NS;
+    return late;
+}
+
+uint64_t latency_unsent(const struct history *h, uint64_t main_ns) {
+    size_t sent = operations_sent(h, main_ns);
+    if (sent == 0) return 0;
+    uint64_t first_ns = h->intended_ns[0], last_ns = h->intended_ns[sent - 1];
+    /* If an operation waited for a client, the loop is open even if the scenario does not say so. */
+    if (!h->open_loop && h->invoke_ns[sent - 1] < last_ns + QUEUED_MIN_NS && operations_sent_late(h, sent) == 0)
+        return 0;
+    bool busy_to_the_end = h->status[sent - 1] == OP_PENDING || h->complete_ns[sent - 1] >= main_ns;
+    if (!busy_to_the_end || last_ns <= first_ns || last_ns >= main_ns) return 0;
+    double unsent = (double)(sent - 1) * (double)(main_ns - last_ns) / (double)(last_ns - first_ns);
+    return unsent < UNSENT_MIN ? 0 : (uint64_t)unsent;
+}
+
+/* Between the neighbours of rank (count - 1) * share: Hyndman and Fan (The American Statistician, 1996), definition
+ * 7. */
+static double quantile_of(const double *sorted, uint32_t count, double share) {
+    double at = share * (count - 1);
+    uint32_t below = (uint32_t)at;
+    if (below + 1 >= count) return sorted[count - 1];
+    return sorted[below] + (at - below) * (sorted[below + 1] - sorted[below]);
+}
+
+struct spread spread_of(double *values, uint32_t count) {
+    if (count == 0) return (struct spread){0};
+    qsort(values, count, sizeof *values, order_double);
+    return (struct spread){.count = count,
+                           .min = values[0],
+                           .q1 = quantile_of(values, count, 0.25),
+                           .median = quantile_of(values, count, 0.5),
+                           .q3 = quantile_of(values, count, 0.75),
+                           .max = values[count - 1]};
 }

@@ -1,0 +1,194 @@
+/* Measures a history: throughput, latency, availability, times to recover, and costs. measure_run reduces a run to
+ * these figures, and docs/reference/many-runs.md defines them.
+ *
+ * Only the main phase after the warm-up is measured. An operation is committed if it was answered. All figures come
+ * from the history and the world's counters, so in the simulator a seed always gives the same, except CPU time. */
+#pragma once
+
+#include "history/history.h"
+
+struct span {
+    uint64_t start_ns, end_ns;
+};
+
+static inline uint64_t fault_end_ns(const struct fault_record *f, uint64_t end_ns) {
+    return f->end_ns < end_ns ? f->end_ns : end_ns;
+}
+/* The smallest 1, 2 or 5 times a power of ten nanoseconds that cuts span into at most `parts`. */
+uint64_t nice_step(uint64_t span, uint32_t parts);
+
+#define MEASURE_WINDOW_NS (500 * NS_PER_MS) /* the window for the rate after a recovery */
+/* Raise this number when a figure gets another definition, or when a correction of the simulator moves figures.
+ * Baselines record it. */
+#define FIGURES_MODEL 4
+#define MEASURE_REGIONS_MAX 15u
+#define MEASURE_LATENCIES_MAX 160u /* kinds of operations times regions */
+#define MEASURE_FAULTS_MAX 200u    /* faults per run that the page can show; the figures include all */
+#define MEASURE_BINS_MAX 120u      /* points in the plot of throughput */
+#define MEASURE_NAME_BYTES 32u
+#define LATENCY_PART_BITS 5u
+#define LATENCY_BUCKETS 896u /* 32 per power of two of microseconds (3 % wide); the last takes all longer ones */
+
+enum measure {
+    MEASURE_THROUGHPUT,   /* committed operations per second */
+    MEASURE_CALM_LATENCY, /* ms; the median of the operations that overlap no fault */
+    MEASURE_AVAILABILITY, /* percent of the time without an outage; see measure.c */
+    MEASURE_OUTAGE,       /* ms; the longest time without a success while a client was waiting */
+    /* Failover: from the start of a fault until the cluster answers a write that was sent after it; see failover.c. */
+    MEASURE_FAILOVER_MEDIAN, /* ms, over the faults that interrupted the service; if none did, over all */
+    MEASURE_FAILOVER_MAX,
+    /* Recovery: from the end of a fault until one window reaches half the throughput measured without faults. */
+    MEASURE_RECOVERY_MEDIAN, /* ms */
+    MEASURE_RECOVERY_MAX,
+    /* From the start of a fault until there is a new leader. Only faults with a new leader before the next fault
+     * count. */
+    MEASURE_REPLACED_MEDIAN, /* ms */
+    MEASURE_REPLACED_MAX,
+    MEASURE_UNRECOVERED, /* faults without a failover or a recovery in the main phase */
+    MEASURE_MESSAGES,    /* between nodes; this and the next three are per committed operation */
+    MEASURE_BYTES,
+    MEASURE_SYNCS,
+    MEASURE_CPU,              /* microseconds */
+    MEASURE_FAST_PATH,        /* percent of the commands that were committed in one round trip */
+    MEASURE_ELECTIONS,        /* terms in which a node became a candidate; retries are not counted */
+    MEASURE_LEADERS,          /* times that another node became the leader, or the same one after a restart */
+    MEASURE_UNANSWERED,       /* percent of the operations, with those that were never sent */
+    MEASURE_TIMED_OUT,        /* percent of the operations that a client's timeout delayed */
+    MEASURE_BUSIEST,          /* percent of the time in which the busiest node's processor worked */
+    MEASURE_BUSIEST_MESSAGES, /* sent and received by the node with the most, per committed operation */
+    MEASURE_FIRST_ANSWER,     /* ms from the first request, in the warm-up too */
+    MEASURE_PARTS,            /* ms; the mean of each enum latency_part, in that order */
+    MEASURES = MEASURE_PARTS + LATENCY_PARTS,
+};
+
+/* The operations whose parts are averaged: all, or those whose latency is near the median or the p99. */
+enum parts_band { BAND_ALL, BAND_P50, BAND_P99, BAND_WRITE_P50, BAND_READ_P50, PARTS_BANDS };
+
+struct percentile {
+    uint64_t ns;
+    bool at_least; /* it rests on operations that got no answer */
+};
+struct latency { /* of one kind of operation in one region; nearest rank */
+    char operation[MEASURE_NAME_BYTES], region[MEASURE_NAME_BYTES]; /* "" means all */
+    uint64_t count, p50_ns, p99_ns, p999_ns;
+    uint8_t at_least; /* a bit for each of the three that is only a lower bound */
+};
+#define MEASURE_NEVER UINT64_MAX
+struct fault_time {
+    char name[MEASURE_NAME_BYTES];
+    uint64_t start_ns, end_ns;         /* end_ns at most the end of the main phase */
+    uint64_t failover_ns, recovery_ns; /* MEASURE_NEVER if it did not happen in the main phase */
+    bool recovery_known;               /* the fault ended early enough, and throughput without faults is known */
+};
+
+enum compared_setting {
+    COMPARED_NODES,
+    COMPARED_CLIENTS,
+    COMPARED_LINKS,
+    COMPARED_SYNC,
+    COMPARED_ELECTION_TIMEOUT,
+    COMPARED_HEARTBEAT,
+    COMPARED_CLIENT_TIMEOUT,
+    COMPARED_READS,
+    COMPARED_LEADER, /* the node that a fault hits if it selects the leader */
+    COMPARED_SETTINGS
+};
+extern const char *const compared_setting_names[COMPARED_SETTINGS];
+
+#define MEASURE_REMARK_BYTES 128u
+struct measured {            /* one run; has no pointers, so that it can be in shared memory */
+    double values[MEASURES]; /* NAN if not measured or if there is no data */
+    uint32_t clients;
+    bool overloaded; /* far fewer operations ended than became due */
+    uint64_t warmup_ns, main_ns, committed;
+    struct latency latencies[MEASURE_LATENCIES_MAX];
+    uint32_t latencies_count;
+    double parts_ms[PARTS_BANDS][LATENCY_PARTS]; /* NAN if the world does not know them */
+    double unsent_ms[PARTS_BANDS];               /* the share of PART_QUEUE that is a wait for a free client */
+    struct fault_time faults[MEASURE_FAULTS_MAX];
+    uint32_t faults_count;
+    uint32_t buckets[LATENCY_BUCKETS]; /* latencies of all operations */
+    uint64_t bin_ns;
+    uint32_t bins[MEASURE_BINS_MAX], bins_count; /* ok operations over time, including the warm-up */
+    /* The caller of measure_run sets these four. A setting is "" if it does not apply. */
+    char settings[COMPARED_SETTINGS][MEASURE_NAME_BYTES];
+    char remark[MEASURE_REMARK_BYTES]; /* as in struct protocol */
+    bool third_party;
+    uint64_t schedule_hash; /* of the times at which operations were due */
+};
+
+struct measure_input {
+    const struct history *history;
+    uint64_t warmup_ns, main_ns;     /* the end of the warm-up, and of the main phase */
+    bool warmup_is_start;            /* then the latencies begin exactly where those of a latency report do */
+    uint32_t clients;                /* the number of client slots; process p uses slot p % clients */
+    const uint8_t *region_of_client; /* by slot; NULL: there are no regions */
+    const char *const *region_names;
+    uint32_t regions_count;
+    /* Totals over all nodes for the main phase after the warm-up; UINT64_MAX if unknown. */
+    uint64_t messages, message_bytes, syncs, fast_commits, slow_commits, cpu_ns;
+    uint64_t busiest_ns, busiest_messages; /* the maxima over the nodes; 0 if unknown */
+};
+void measure_run(const struct measure_input *in, struct measured *out);
+uint32_t latency_bucket(uint64_t latency_ns);
+uint64_t latency_bucket_us(uint32_t bucket); /* the greatest latency in it */
+
+/* percentiles.c */
+struct due_operation {
+    uint64_t due_ns, sent_ns, latency_ns; /* without an answer, the latency is a lower bound */
+    uint32_t process, region;             /* the caller sets the region */
+    uint16_t f;
+    bool answered;
+};
+struct due_operations {        /* of the main phase */
+    struct due_operation *ops; /* those that were sent, in the order in which they were due */
+    size_t count;
+    uint64_t unsent, unsent_from_ns, main_ns;
+    uint64_t *sorted; /* the memory of the last struct latencies */
+};
+void due_operations_init(struct due_operations *d, const struct history *h, uint64_t main_ns);
+void due_operations_free(struct due_operations *d);
+
+#define LATENCY_ALL UINT32_MAX
+struct latency_group {
+    uint32_t f, region; /* or LATENCY_ALL */
+};
+/* An interval has the operations that were due in it. The start has only those of them that were also sent in it, and
+ * the rest of the run has all others. */
+enum latency_phase { PHASE_INTERVAL, PHASE_START, PHASE_REST };
+struct latencies {
+    uint64_t count, answered, failed, unsent; /* the first is the sum of the others */
+    const uint64_t *answered_ns, *failed_ns;  /* sorted; valid until the next call of latencies_of */
+    uint64_t unsent_least_ns, unsent_most_ns;
+};
+struct latencies latencies_of(struct due_operations *d, struct latency_group g, struct span when,
+                              enum latency_phase phase);
+uint64_t latencies_up_to(const struct latencies *l, uint64_t ns);     /* counts those of at most ns */
+uint64_t latencies_at_rank(const struct latencies *l, uint64_t rank); /* from 1 to l->count */
+struct percentile latencies_percentile(const struct latencies *l, uint32_t permille);
+
+size_t operations_sent(const struct history *h, uint64_t main_ns); /* counts those of the main phase */
+size_t operations_sent_late(const struct history *h, size_t sent);
+/* Estimates how many operations became due but were never sent, because all clients were busy. */
+uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
+
+struct spread {     /* of a figure over the runs of one target; quartiles are interpolated */
+    uint32_t count; /* runs that have the figure */
+    double min, q1, median, q3, max;
+    double low, high; /* the confidence interval of the median; only compare_spread sets it */
+};
+struct spread spread_of(double *values, uint32_t count); /* sorts them; all zero if there are none */
+
+/* failover.c */
+struct failover {           /* after one fault; MEASURE_NEVER for what did not happen in the main phase */
+    uint64_t answered_ns;   /* when the first write that was sent after the fault's start was answered */
+    uint64_t ready_ns;      /* when it would have been answered if no client had waited for its timeout */
+    uint64_t new_leader_ns; /* from the fault's start until a node became the leader, before the next fault */
+};
+struct failover *failovers_find(const struct measure_input *in); /* one for each fault; the caller frees them */
+/* A leader that only begins another term is not new, unless it has restarted. */
+bool sample_is_new_leader(const struct history *h, const struct sample *s);
+
+/* measure.c and latency_parts.c */
+bool measure_is_committed(const struct measure_input *in, uint32_t op); /* answered, and in the measured time */
+void measure_parts(const struct measure_input *in, struct measured *out);
