@@ -140,6 +140,24 @@ static void blame_full_lists(const struct runner *r, struct check_list *c) {
     add_cause(c, cause, TRAIT_EXCUSABLE);
 }
 
+/* Followers refuse pinned clients, which the limits of a scenario allow for only if it pins them itself. */
+static void blame_pinning(const struct runner *r, struct check_list *c) {
+    const struct world_config *w = &r->scenario->world;
+    if (!is_set_by_name(r->options, SETTING_PINNED) || r->scenario->drawn) return;
+    if (!w->clients_pinned && !w->clients_stay_on_side) return;
+    bool blamed = false;
+    for (struct listed_check *k = c->items; k < c->items + c->count; k++) {
+        if (!k->source || !(k->traits & TRAIT_NEEDS_WHOLE_RUN) || k->result.verdict != VERDICT_INVALID) continue;
+        if (k->source->kind == CHECK_LUA && strcmp(k->source->name, "progress") != 0) continue;
+        downgrade_to_unknown(&k->result, "see settings");
+        blamed = true;
+    }
+    if (!blamed) return;
+    const char *why = "with --set pinned, clients do not follow the leader, so the scenario's limits on service prove "
+                      "nothing; the checks of safety still count";
+    checks_insert(c, 0, check_result_new("settings", VERDICT_UNKNOWN, "%s", why), 0);
+}
+
 static struct check_result describe_hosts(const struct world *w) {
     struct check_result out = check_result_new("hosts", VERDICT_VALID, "%s", "");
     for (size_t i = 0; i < json_array_size(w->caveats.hosts); i++) {
@@ -241,6 +259,7 @@ void check_outside_causes(const struct runner *r, const struct lateness *late, s
         add_cause(c, check_result_new("machine", least, "%s", fault), TRAIT_EXCUSABLE);
     if (!r->world->activity.mistake.text) blame_target_file(r, c);
     blame_full_lists(r, c);
+    blame_pinning(r, c);
     if (r->world->caveats.hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
     if (r->world->caveats.host_problem) blame_host(r->world, c);
     check_findings(r, late, c);

@@ -80,6 +80,7 @@ bool is_timed_check(const struct scenario_check *k); /* whether a slow machine c
 struct service_record service_record_of(const struct runner *r);
 void judge_timed_check(const struct service_record *s, const struct scenario_check *k, struct check_result *out);
 
+bool is_set_by_name(const struct run_options *o, enum setting_id id); /* with --set */
 void check_outside_causes(const struct runner *r, const struct lateness *late, struct check_list *c);
 void downgrade_to_unknown(struct check_result *c, const char *reason, ...) PRINTF_LIKE(2, 3); /* from invalid */
 /* Makes the violation of a timed check unknown if a slow machine or too few clients explain it. */

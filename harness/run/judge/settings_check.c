@@ -95,7 +95,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id,
     return NULL;
 }
 
-static bool is_set_by_name(const struct run_options *o, enum setting_id id) {
+bool is_set_by_name(const struct run_options *o, enum setting_id id) {
     for (size_t i = 0; i < o->sets_count; i++)
         if (strcmp(o->sets[i].key, script_settings[id].name) == 0) return true;
     return false;

@@ -34,6 +34,11 @@ for value in side true; do
 done
 run run s.lua --seed 1 --no-report --set pinned=true --set min_ops=500
 expect_said "too few successes are put down to pinning" 2 '^why +load: .*pinned clients do not follow the leader'
+for options in 'calm --time 5' 'leader-isolation --set clients=1' 'bank --target chain' 'heartbeats --time 15'; do
+    # shellcheck disable=SC2086
+    run run $options --seed 1 --no-report --set pinned=true
+    expect_said "pinning does not make a correct system invalid: $options" 2 '^why +settings: with --set pinned'
+done
 write_scenario 'client = { timeout = 20, try_timeout = 20 },'
 expect_no_note "so do clients that keep waiting"
 write_scenario '' 'process.kill "leader"'
