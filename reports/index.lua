@@ -36,10 +36,14 @@ end
 local function results_table(folder, rows)
   return page.table(COLUMNS, list.map(rows, function(row)
     local shrunk = report_link(folder, row.shrunk, "shrunk")
-    local why = not is_valid(row) and { html.br {}, html.small(html.value(row.why)) }
+    local why = {}
+    for line in ((row.kind == "test" or not is_valid(row)) and row.why or ""):gmatch "[^\n]+" do
+      table.insert(why, { html.br {}, html.small(line:find "^  harrow " and html.code(line:sub(3)) or html.value(line)) })
+    end
+    local name = text.scenario(row.file, not row.kind)
     return {
       page.chip(has_failed(row) and "invalid" or row.verdict or "unknown", row.verdict or row.state),
-      { report_link(folder, row.run, row.file) or row.file, shrunk and { ", ", shrunk }, why },
+      { report_link(folder, row.run, name) or name, shrunk and { ", ", shrunk }, why },
       setup_of(row),
       row.kind and row.kind .. ", " .. text.plural(row.seeds or 0, "seed") or ("run, seed %d"):format(row.seed or 0),
       (row.started_at or ""):gsub("T(.*)Z", " %1 UTC"),

@@ -47,6 +47,11 @@ function text.list(words)
   return table.concat(words, ", ", 1, #words - 1) .. " and " .. words[#words]
 end
 
+-- The path of a hunt's default scenario means nothing to a reader.
+function text.scenario(path, of_one_run)
+  return path == "harness/hunt/anything.lua" and (of_one_run and "a drawn scenario" or "drawn scenarios") or path
+end
+
 function text.capital(sentence) return (sentence:gsub("^%l", string.upper)) end
 
 -- Ends each line with a newline, and leaves out those that are false.

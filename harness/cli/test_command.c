@@ -36,34 +36,50 @@ static void describe_problems(const json_t *more, struct buffer *out) {
     buffer_printf(out, "%s", json_text_at(more, "problem"));
 }
 
-static struct buffer describe_test(const json_t *test) {
+static json_t *first_of_each_check(const json_t *failures) {
+    json_t *failure, *firsts = json_array();
+    size_t i;
+    json_array_foreach(failures, i, failure) {
+        const char *check = json_text_at(failure, "check");
+        size_t first = 0;
+        while (strcmp(json_text_at(json_array_get(failures, first), "check"), check) != 0) first++;
+        if (first == i || !*check) json_array_append(firsts, failure);
+    }
+    return firsts;
+}
+
+static struct buffer describe_test(const json_t *test, bool with_repeats) {
     struct buffer out = {0};
-    const json_t *failures = json_object_get(test, "failures");
+    json_t *failures = json_object_get(test, "failures");
+    failures = with_repeats ? json_incref(failures) : first_of_each_check(failures);
     json_int_t all =
         json_integer_at(test, "seeds") - json_integer_at(test, "valid") - json_integer_at(test, "expected");
     size_t others = (size_t)all - json_array_size(failures);
     describe_seeds(failures, &out);
-    if (others) buffer_printf(&out, "and %zu more seed%s\n", others, plural(others));
+    if (others)
+        buffer_printf(&out, "and %zu more seed%s%s\n", others, plural(others), with_repeats ? "" : " (see --verbose)");
+    json_decref(failures);
     describe_problems(json_object_get(test, UNPRINTED), &out);
     return out;
 }
 
-static void print_test(FILE *out, const json_t *test) {
+static void print_test(FILE *out, const json_t *test, bool verbose) {
     const json_t *more = json_object_get(test, UNPRINTED);
-    json_int_t seeds = json_integer_at(test, "seeds"), expected = json_integer_at(test, "expected");
+    json_int_t seeds = json_integer_at(test, "seeds");
     json_int_t invalid = json_integer_at(test, "invalid"), unknown = json_integer_at(test, "unknown");
     json_int_t broken = json_integer_at(more, "not_completed");
-    fprintf(out, "%-36s %4lld seed%-1s  %6lld ops  %6.1f s  %s", json_text_at(more, "name"), seeds,
+    fprintf(out, "%-36s %4lld seed%-1s  %6lld ops/run  %6.1f s  %s", json_text_at(more, "name"), seeds,
             plural((uint64_t)seeds), json_integer_at(more, "ops_ok_mean"), json_number_at(test, "seconds"),
             cli_verdict_text(cli_parse_verdict(json_text_at(test, "verdict")), out));
-    if (expected) fprintf(out, " (%lld failed as expected)", expected);
+    if (json_string_at(more, "as_expected")) fprintf(out, " (%s)", json_string_at(more, "as_expected"));
     if (json_true_at(more, "expected_elsewhere")) fprintf(out, " (the expected failure is left to the other shards)");
     if (invalid || unknown || broken)
         fprintf(out, " (%lld invalid, %lld unknown, %lld not completed)", invalid, unknown, broken);
     fputc('\n', out);
     if (json_string_at(more, "note")) fprintf(out, "    note: %s\n", json_string_at(more, "note"));
+    print_indented(out, json_string_at(more, "expected_note"), "    ");
     findings_print(out, json_object_get(test, "findings"));
-    struct buffer lines = describe_test(test);
+    struct buffer lines = describe_test(test, verbose);
     print_indented(out, (char *)lines.data, "    ");
     buffer_free(&lines);
 }
@@ -81,7 +97,7 @@ static void on_test(void *ctx, const struct test *t) {
     if (t->error)
         fprintf(out, "%-36s cannot be run\n", t->name);
     else if (!cli_is_brief(k->c) || k->suite.count <= TESTS_ON_SCREEN || has_news(test))
-        print_test(out, test);
+        print_test(out, test, k->c->verbose);
     fflush(out);
     if (t->error) cli_usage(k->c, "%s", t->error);
     json_decref(test);
@@ -100,7 +116,7 @@ static void print_end(FILE *out, const json_t *suite) {
             buffer_printf(&lines, "%-8s %s\n", json_string_at(test, "error") ? "error" : verdict, name);
     }
     uint64_t runs = (uint64_t)json_integer_at(more, "runs");
-    fprintf(out, "%lu run%s of %zu scenario%s in %.1f s%s\n", runs, plural(runs), count, plural(count),
+    fprintf(out, "%lu run%s of %zu test%s in %.1f s%s\n", runs, plural(runs), count, plural(count),
             json_number_at(suite, "wall_seconds"), interrupt_count ? ", interrupted" : "");
     print_indented(out, (char *)lines.data, "    ");
     print_indented(out, json_string_at(more, "notes"), "    ");
@@ -118,9 +134,10 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     }
     const json_t *more = json_object_get(test, UNPRINTED);
     json_int_t baseline = json_integer_at(more, "baseline");
-    struct buffer why = describe_test(test);
+    struct buffer why = describe_test(test, true);
+    why.size = strcspn((char *)why.data, "\n"); /* the first line */
+    buffer_printf(&why, "%s%s", why.size ? "\n" : "", json_text_at(more, "as_expected"));
     if (baseline == CASE_FAILED || baseline == CASE_ERROR) buffer_printf(&why, "%s", json_text_at(test, "baseline"));
-    why.data[strcspn((char *)why.data, "\n")] = 0;
     cli_log_result(c, file, o,
                    json_pack("{s:o, s:f, s:s, s:I, s:s, s:O}", "why", json_text((char *)why.data), "wall_seconds",
                              json_number_at(test, "seconds"), "verdict", json_text_at(test, "verdict"), "seeds",
@@ -166,10 +183,9 @@ static void add_test_cases(json_t *cases, const json_t *test) {
     if (json_object_get(more, "runs")) {
         add_seed_cases(cases, test, more);
     } else {
-        struct buffer detail = describe_test(test);
-        json_int_t expected = json_integer_at(test, "expected");
-        if (expected)
-            buffer_printf(&detail, "%lld of %lld runs failed as expected\n", expected, json_integer_at(test, "seeds"));
+        struct buffer detail = describe_test(test, true);
+        if (json_string_at(more, "as_expected"))
+            buffer_printf(&detail, "%s\n%s", json_string_at(more, "as_expected"), json_text_at(more, "expected_note"));
         add_case(cases, test, "", json_number_at(test, "seconds"), json_integer_at(more, "result"), detail,
                  json_object_get(test, "failures"));
     }

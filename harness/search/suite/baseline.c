@@ -226,7 +226,7 @@ static bool shares_a_figure(const json_t *known, const struct test *t) {
 /* Returns the summary of the baseline's typical run. For an older baseline, makes one of its medians. */
 static json_t *summary_of_baseline(const json_t *known) {
     json_t *typical = json_object_get(known, "typical");
-    if (json_is_object(typical)) return json_incref(typical);
+    if (json_is_object(typical)) return json_copy(typical);
     json_t *figures = medians_of(known);
     json_object_del(figures, "availability"); /* it had another definition */
     return json_pack("{s:s, s:[{s:s, s:{s:O*, s:O*}}], s:o}", "title", "the medians of its runs", "groups", "name",
@@ -236,7 +236,9 @@ static json_t *summary_of_baseline(const json_t *known) {
 
 static void offer_typical_run(const struct suite *s, struct test *t, const json_t *known, uint32_t worse) {
     struct error e = {{0}};
-    json_t *before = summary_of_baseline(known), *now = store_typical_run(s, t, worse, before, &e);
+    json_t *before = summary_of_baseline(known);
+    json_object_set_new(before, "comparison", json_text((char *)t->compared.data));
+    json_t *now = store_typical_run(s, t, worse, before, &e);
     const json_t *all = json_array_get(json_object_get(now, "groups"), 0);
     if (json_true_at(json_object_get(all, "at_least"), "p99"))
         buffer_printf(

@@ -1,5 +1,7 @@
 /* Judges the tests of a suite, and returns the results as JSON. The unprinted part of a test has:
  *   name, note, ops_ok_mean, not_completed
+ *   as_expected          how many runs failed as expected, and in which checks
+ *   expected_note        what those failures do and do not show
  *   expected_elsewhere   the expected failure may be in another shard
  *   running              the seeds that were running when the suite was stopped, like the failures
  *   problem              what is wrong with the test, apart from single seeds
@@ -138,6 +140,41 @@ static json_t *all_seeds(const struct suite *s, const struct test *t) {
     return seeds;
 }
 
+static uint64_t count_failed_in(const struct test *t, enum outcome outcome, const char *check) {
+    uint64_t count = 0;
+    for (size_t n = 0; n < t->results_count; n++)
+        count += t->results[n].outcome == outcome && strcmp(t->results[n].check, check) == 0;
+    return count;
+}
+
+static json_t *describe_expected(const struct test *t) {
+    struct buffer out = {0};
+    json_t *checks = json_object();
+    for (size_t n = 0; n < t->results_count; n++)
+        if (t->results[n].outcome == OUTCOME_EXPECTED)
+            json_object_set_new_nocheck(checks, t->results[n].check, json_true());
+    if (json_object_size(checks)) buffer_printf(&out, "%lu failed as expected", t->counts[OUTCOME_EXPECTED]);
+    for (void *first = json_object_iter(checks), *at = first; at; at = json_object_iter_next(checks, at))
+        buffer_printf(&out, "%s%s", at == first ? ": " : ", ", json_object_iter_key(at));
+    json_decref(checks);
+    return take_text(&out);
+}
+
+static json_t *expected_note(const struct suite *s, const struct test *t) {
+    struct buffer out = {0};
+    const char *mutant = s->batch.request.options.mutant;
+    if (!t->counts[OUTCOME_EXPECTED]) return json_null();
+    if (mutant && *mutant) buffer_printf(&out, "note: the scenario expects to fail with the mutant %s\n", mutant);
+    if (!*t->expected && count_failed_in(t, OUTCOME_EXPECTED, "invariants") == t->counts[OUTCOME_EXPECTED])
+        buffer_printf(&out, "note: only invariants caught it; to test the scenario's checks, add --no-invariants\n");
+    return take_text(&out);
+}
+
+static const char *expectation_advice(const struct test *t) {
+    if (count_failed_in(t, OUTCOME_INVALID, "invariants")) return "an invariant failed first, so add --no-invariants";
+    return t->counts[OUTCOME_INVALID] ? "another check failed instead" : "try more seeds, or remove its expect field";
+}
+
 static json_t *test_problem(const struct suite *s, const struct test *t) {
     struct buffer out = {0};
     if (t->error) {
@@ -150,10 +187,9 @@ static json_t *test_problem(const struct suite *s, const struct test *t) {
         buffer_printf(&out, "%lu of %lu seeds did not finish\n", t->due - t->done, t->due);
     } else if (test_expectation(t) != VERDICT_VALID) {
         char *replay = run_replay_command(&t->options);
-        buffer_printf(
-            &out,
-            "was expected to fail%s%s, but did not in %lu run%s; try more seeds, or remove its expect field\n  %s\n",
-            *t->expected ? " in the check " : "", t->expected, t->done, plural(t->done), replay);
+        buffer_printf(&out, "was expected to fail%s%s, but did not in %lu run%s; %s\n  %s\n",
+                      *t->expected ? " in the check " : "", t->expected, t->done, plural(t->done),
+                      expectation_advice(t), replay);
         free(replay);
     }
     return take_text(&out);
@@ -183,6 +219,8 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     bool elsewhere = t->expected && !t->counts[OUTCOME_EXPECTED] && t->due < t->seeds;
     json_object_set_new(more, "ops_ok_mean", json_integer((json_int_t)(t->done ? t->ops_ok / t->done : 0)));
     json_object_set_new(more, "not_completed", json_integer((json_int_t)(test_broken_runs(t) + unfinished)));
+    json_object_set_new(more, "as_expected", describe_expected(t));
+    json_object_set_new(more, "expected_note", expected_note(s, t));
     json_object_set_new(more, "expected_elsewhere", json_boolean(elsewhere));
     json_object_set_new(more, "running", running_seeds(s, t));
     json_object_set_new(more, "problem", test_problem(s, t));

@@ -88,6 +88,16 @@ done
 scenario blind.lua 'expect = { mutant = "raft/older-snapshot" }'
 run test blind.lua
 expect_status "a scenario that does not catch its mutant fails" 1
+run test chaos/b/deep/known.lua --mutant raft/no-append-fsync --out caught
+expect_says "an expected failure names its check and its mutant, and says what it leaves open" "${out//$'\n'/ }" \
+    'ops/run .*3 failed as expected: invariants.*with the mutant raft/no-append-fsync.*add --no-invariants'
+expect_says "the index says that it was expected" "$(cat caught/index.html)" '3 failed as expected: invariants'
+scenario blind.lua 'expect = { mutant = "raft/no-append-fsync", check = "linearizable" }'
+run test blind.lua
+expect_says "an invariant that hides the expected check is named" "$out" 'failed first, so add --no-invariants'
+expect "a failure that repeats is printed once" [ "$(grep -c '^ *seed [0-9]' out.txt)" = 1 ]
+run test blind.lua --verbose
+expect "unless all are wanted" [ "$(grep -c '^ *seed [0-9]' out.txt)" = 3 ]
 scenario blind.lua 'expect = { mutant = "raft/nothing" }'
 expect_refused "an unknown mutant" 'no mutant "raft/nothing"' test blind.lua
 

@@ -59,7 +59,7 @@ expect "the shards run each seed of each test once" \
 sed -i '3,$d' suite/shard-2-of-2/shard.jsonl
 run test good.lua other.lua --seeds 5..7 --shard 2/2 --out suite
 expect_says "a suite resumes" "$err $out" 'resumed +1 run '
-expect_says "and counts the earlier runs" "$out" '^3 runs of 2 scenarios'
+expect_says "and counts the earlier runs" "$out" '^3 runs of 2 tests'
 run test bad.lua --shard 2/2 --out failing
 expect_status "a failure fails its shard" 1
 
