@@ -4,6 +4,7 @@
  * omitted. */
 #include <math.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "base/clock.h"
@@ -124,12 +125,14 @@ static json_t *curve_json(struct work *w) {
     return curve;
 }
 
-static json_t *details_json(struct work *w) {
+static json_t *details_json(struct work *w, json_t *options) {
     const struct history *h = w->in->history;
     struct span start = {0, after_start(w->in).start_ns};
+    uint32_t places = MIN(w->in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
     json_t *faults = json_array(), *late = json_array();
     for (uint32_t i = 0; i < h->faults_count; i++) {
-        json_t *fault = json_pack("{s:o}", "name", json_string_nocheck(history_text(h, h->faults[i].name)));
+        json_t *fault = json_pack("{s:o, s:o}", "name", json_string_nocheck(history_text(h, h->faults[i].name)),
+                                  "title", json_string_nocheck(fault_title(h, &h->faults[i], places)));
         json_array_append_new(faults, with_span(fault, fault_span(h, i)));
     }
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
@@ -137,10 +140,10 @@ static json_t *details_json(struct work *w) {
             json_array_append_new(late, json_integer((json_int_t)(s->time_ns / LATE_WINDOW_NS)));
     json_t *curve = curve_json(w);
     struct latencies l = latencies_of(&w->due, (struct latency_group){ALL, ALL}, start, PHASE_START);
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:f}", "target", json_text(w->in->run->target), "verdict",
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:f, s:O?}", "target", json_text(w->in->run->target), "verdict",
                      json_text(text_or(w->in->run->verdict, "unknown")), "start",
                      with_span(percentiles_json(&l), start), "curve", curve, "faults", faults, "late_windows", late,
-                     "window_seconds", ns_to_seconds(LATE_WINDOW_NS));
+                     "window_seconds", ns_to_seconds(LATE_WINDOW_NS), "options", options);
 }
 
 static json_t *other_figures_json(const struct report_input *in) {
@@ -174,7 +177,7 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
     json_t *o = json_pack("{s:o, s:o, s:s?, s:o, s:o, s:o}", "run", json_text(run->run), "title", json_text(title),
                           "worthless", latency_worthless(h, report_main_ns(in)), "groups", w.groups, "figures",
                           other_figures_json(in), "notes", latency_notes(h, report_main_ns(in)));
-    if (log) json_object_update_new(o, details_json(&w));
+    if (log) json_object_update_new(o, details_json(&w, options));
     due_operations_free(&w.due);
     json_decref(options);
     return o;
@@ -184,24 +187,21 @@ json_t *latency_summary(const struct report_input *in) {
     return run_json(in, NULL);
 }
 
-int report_latency(const struct report_input *runs, size_t count, bool all_plots, struct error *warning,
-                   struct error *e) {
+int report_latency(const struct report_input *runs, json_t *report, struct error *warning, struct error *e) {
     const char *folder = runs->folder;
-    json_t *all = json_array();
-    json_t *report = json_pack("{s:o, s:o?, s:b, s:o}", "folder", json_string_nocheck(folder), "command",
-                               json_string_nocheck(runs->replay_command), "all_plots", all_plots, "runs", all);
+    json_t *all = json_object_get(report, "runs");
+    json_object_set_new(report, "folder", json_string_nocheck(folder));
     int failed = 0;
-    for (size_t i = 0; i < count && !failed; i++) {
+    for (size_t i = 0; i < json_array_size(all) && !failed; i++) {
         struct tm started = {0};
         struct buffer log = {0};
         hdr_print_header(&log, strptime(runs[i].run->started_at, "%FT%TZ", &started) ? timegm(&started) : 0);
-        json_array_append_new(all, run_json(&runs[i], &log));
+        json_object_update_new(json_array_get(all, i), run_json(&runs[i], &log));
         failed = file_replace(text_printf("%s/run%zu.hlog", folder, i + 1), &log, e);
         buffer_free(&log);
     }
     failed = failed || render_file("latency.csv", report, text_printf("%s/latency.csv", folder), NULL, e) ||
              render_file("latency.write", report, text_printf("%s/latency.html", folder), warning, e);
-    json_decref(report);
     texts_free();
     return failed;
 }

@@ -1,4 +1,7 @@
--- The latency report as a page, as CSV and as text for a terminal. latency.c makes its data.
+-- The latency report as a page, as CSV and as text for a terminal. latency.c makes its figures.
+--
+-- The caller sets the report's `command`, `all_plots` (save a plot for each run and group) and `verbose`; and of each of
+-- its `runs` the `settings`, the `replay` command and the `baseline`.
 local native = require "native"
 local axis = require "reports.axis"
 local chart = require "reports.chart"
@@ -25,7 +28,18 @@ local function marks(group, rank)
 end
 
 local function cell(group, rank)
-  return group.ms[rank] and text.duration(group.ms[rank] * 1e6) .. marks(group, rank) or "–"
+  return (group.ms or {})[rank] and text.duration(group.ms[rank] * 1e6) .. marks(group, rank) or "–"
+end
+
+-- A sentence has no marks.
+local function in_words(group, rank)
+  return (cell(group, rank):gsub("(.*)%+", "at least %1"):gsub("%*", " (from few operations)"))
+end
+
+local function title_of(run) return run.title .. (run.settings ~= "" and ", with" .. run.settings or "") end
+
+local function baseline_group(run, group)
+  return list.find((run.baseline or {}).groups, function(other) return other.name == group.name end)
 end
 
 local function explain_marks(groups)
@@ -52,36 +66,52 @@ local function group_line(name, group)
   return (("%-18s %9s %12s %s"):format(name, answered, not_answered, table.concat(cells)):gsub(" +$", ""))
 end
 
-local function summary_text(run)
+local function faults_text(run, shown)
+  local rows = list.map(run.faults, function(fault, i)
+    local around = run.groups[1].faults[i]
+    table.move(around, 1, #around, #shown + 1, shown)
+    return { ("%.1f s  %s"):format(fault.from, fault.title:gsub("%c", " ")), table.unpack(list.map(around, function(part)
+      return text.figure(part.ms.p99) .. marks(part, "p99")
+    end)) }
+  end)
+  local heads = { "p99 around each fault, ms", table.unpack(PHASES) }
+  return rows[1] and text.table(list.flat { { heads }, rows }, text.pad_right, text.pad_left)
+end
+
+local function summary_text(run, verbose)
   local baseline, shown = run.baseline or {}, {}
   local lines = list.present {
-    run.run .. ": " .. run.title,
+    run.run .. ": " .. title_of(run),
     baseline.title and "baseline: " .. baseline.title,
     ("%-18s %9s %12s %8s  %8s  %8s  %8s  %8s"):format("latency, ms", "answered", "not answered", table.unpack(RANKS)),
   }
   for _, group in ipairs(run.groups) do
-    local before = list.find(baseline.groups, function(other) return other.name == group.name end)
+    local before = baseline_group(run, group)
     table.insert(lines, group_line(group.name, group))
     table.insert(lines, before and group_line("  baseline", before) or false)
     shown = list.flat { shown, { group, before } }
   end
   local figures = list.map(OTHER_FIGURES, function(f)
     local now, before = run.figures[f[1]], (baseline.figures or {})[f[1]]
+    local is_harmless = f[1] == "failover_median" and run.figures.availability == 100
     return now and ("%-18s %s %s"):format(f[2], text.figure(now), f[3])
       .. (before and (" (baseline: %s %s)"):format(text.figure(before), f[3]) or "")
+      .. (is_harmless and "; no fault caused an outage, so this is the time to the next write" or "")
   end)
-  return text.lines(list.flat { lines, explain_marks(shown), figures, run.notes })
+  local faults = verbose and faults_text(run, shown) or { run.faults[1] and "--verbose adds the p99 around each fault." }
+  return text.lines(list.flat { lines, figures, faults, explain_marks(shown), run.notes })
 end
 
 local function worthless(run, name)
   return run and run.worthless and ("The latencies of %s are worthless: %s."):format(name, run.worthless)
 end
 
-function latency.text(summaries)
-  local warnings = list.map(summaries, function(run)
+function latency.text(report)
+  local warnings = list.map(report.runs, function(run)
     return text.lines(list.present { worthless(run, run.run), worthless(run.baseline, "the baseline") })
   end)
-  return table.concat(warnings) .. text.lines(list.map(summaries, summary_text))
+  local summaries = list.map(report.runs, function(run) return summary_text(run, report.verbose) end)
+  return table.concat(warnings) .. text.lines(summaries)
 end
 
 function latency.csv(report)
@@ -117,7 +147,9 @@ function latency.table(groups, names)
   local rows = list.map(groups, function(group, i)
     local cells = list.map(RANKS, function(rank) return cell(group, rank) end)
     table.insert(cells, 1, names and names[i] or html.value(group.name))
-    return list.flat { cells, { text.count(group.answered), text.count(group.not_answered) } }
+    return list.flat { cells, list.map({ "answered", "not_answered" }, function(key)
+      return group[key] and text.count(group[key]) or "–"
+    end) }
   end)
   local heads = list.flat { RANKS, { "answered", "not answered" } }
   return { page.table(columns(table.unpack(heads)), rows), page.notes { table.concat(explain_marks(groups), " ") } }
@@ -149,7 +181,7 @@ end
 
 local function group_chart(run, group, name)
   local faults = thinned(list.map(run.faults, function(f)
-    return { from = f.from, to = f.to, colour = "fail", opacity = 0.13, label = f.name }
+    return { from = f.from, to = f.to, colour = "fail", opacity = 0.13, label = f.title }
   end), group.to)
   local late = thinned(list.map(run.late_windows, function(window)
     local from = window * run.window_seconds
@@ -170,11 +202,39 @@ end
 local function faults_table(run, group)
   local rows = list.map(list.slice(run.faults, 1, FAULTS_SHOWN_MAX), function(fault, i)
     local phases = list.map(group.faults[i], phase_cell)
-    return { html.value(fault.name), ("%.1f s"):format(fault.from), table.unpack(phases) }
+    return { html.value(fault.title), ("%.1f s"):format(fault.from), table.unpack(phases) }
   end)
   return rows[1] and {
     html.h3 { "Around each fault ", html.small "p50 / p99" }, page.table(columns("at", table.unpack(PHASES)), rows),
     page.notes { #run.faults > FAULTS_SHOWN_MAX and "The CSV has the later faults." },
+  }
+end
+
+-- Runs of earlier releases lack the times of links and syncs.
+local function settings_of(run)
+  local o = run.options or {}
+  local p = o.parameters or {}
+  local function time(seconds) return text.duration(seconds * 1e9) end
+  return list.present {
+    math.type(p.rate or false) and { "rate", p.rate == 0 and "no limit" or p.rate .. " ops/s" },
+    math.type(p.clients or false) and { "clients", p.clients },
+    o.nodes and { "nodes", o.nodes },
+    o.latency and { "link, one way", time(o.latency), "jitter " .. time(o.jitter) },
+    o.sync_min and { "sync", time(o.sync_min) .. (o.sync_max > o.sync_min and " to " .. time(o.sync_max) or "") },
+  }
+end
+
+local function baseline_section(run)
+  local groups, names, changes = {}, {}, {}
+  for _, group in ipairs(run.groups) do
+    local before = baseline_group(run, group)
+    groups = list.flat { groups, before and { group, before } or {} }
+    names = list.flat { names, before and { html.value(group.name), html.small "baseline" } or {} }
+  end
+  for line in (run.baseline.comparison or ""):gmatch "[^\n]+" do table.insert(changes, html.p(line)) end
+  return page.section {
+    title = "Against the baseline", note = run.baseline.title, latency.table(groups, names),
+    changes[1] and { html.h3 "What the suite found in the medians of all seeds", changes },
   }
 end
 
@@ -194,8 +254,12 @@ local function run_section(report, run, number, saved)
   end)
   run.start.name = "the start"
   return (is_alone and page.section or page.folded) {
-    title = not is_alone and { "Run ", number, " ", page.chip(run.verdict) }, note = run.title,
+    title = not is_alone and { "Run ", number, " ", page.chip(run.verdict) },
+    note = not is_alone and title_of(run),
+    not is_alone and { page.facts(settings_of(run)), run.replay and page.command("Replay", run.replay) },
     chart.grid { charts[1] },
+    page.notes { ("Each point covers the operations that were due within %s, so latency can rise just before a fault.")
+      :format(text.duration(run.groups[1].intervals[1].to * 1e9)) },
     html.h3 "The run after its start",
     latency.table(list.flat { list.slice(run.groups, is_alone and 1 or 2), { run.start } }),
     page.notes(run.notes),
@@ -223,8 +287,8 @@ local function describe_worst_fault(run)
     return around[2].ms.p99 and { part = around[2], fault = run.faults[i] }
   end)
   local worst = list.sorted(during, function(d) return -d.part.ms.p99 end)[1]
-  return worst and { "Of all faults, ", html.value(worst.fault.name), (" at %.1f s has the highest p99: %s.")
-    :format(worst.fault.from, cell(worst.part, "p99")) }
+  return worst and { "The fault with the highest p99 is ", html.value(worst.fault.title), (" at %.1f s: %s.")
+    :format(worst.fault.from, in_words(worst.part, "p99")) }
 end
 
 -- Sets the headline and the lead of the page. Anything that makes the figures doubtful comes first.
@@ -242,9 +306,10 @@ local function add_answer(p, runs)
     p.headline = ("%s has the lowest p99"):format(text.capital(best.name))
     p.lead = "Each is a single run. harrow compare uses several seeds to tell a difference from noise."
   else
-    p.headline = ("Half of the operations took at most %s, and 99 %% at most %s")
-      :format(cell(best.groups[1], "p50"), cell(best.groups[1], "p99"))
-    p.lead = describe_worst_fault(best)
+    local all, before = best.groups[1], baseline_group(best, best.groups[1])
+    p.headline = ("The median latency is %s, and the p99 is %s"):format(in_words(all, "p50"), in_words(all, "p99"))
+    p.lead = before and ("A suite found worse figures than its baseline, in which these two are %s and %s.")
+      :format(in_words(before, "p50"), in_words(before, "p99")) or describe_worst_fault(best)
   end
   if failed and not spoilt[1] then p.verdict, p.badge = failed.verdict, failed.verdict .. " run" end
 end
@@ -258,15 +323,19 @@ function latency.write(report)
   local saved = list.slice(overlay, 1)
   local p = {
     kind = "latency report",
-    about = { runs[2] and text.plural(#runs, "run") or runs[1].title },
-    command = report.command,
+    about = { runs[2] and text.plural(#runs, "run") or title_of(runs[1]) },
+    facts = not runs[2] and settings_of(runs[1]),
+    command = not runs[2] and runs[1].replay,
     runs[2] and page.section {
       id = "overlay", chart.grid(overlay, "cards fitted"), html.h3 "The runs after their starts",
-      latency.table(list.pluck(list.pluck(runs, "groups"), 1), names),
+      latency.table(list.pluck(list.pluck(runs, "groups"), 1), list.map(runs, function(run)
+        return { run.name, " ", html.small(run.settings) }
+      end)),
     },
+    list.map(runs, function(run) return run.baseline and baseline_section(run) end),
     list.map(runs, function(run, number) return run_section(report, run, number, saved) end),
     page.notes { { "Latency counts from the time at which an operation was due. All figures are in ",
-      html.a { href = "latency.csv", "latency.csv" }, "." } },
+      html.a { href = "latency.csv", "latency.csv" }, ". This page is from ", html.code(report.command), "." } },
   }
   add_answer(p, runs)
   return page.render(p), gnuplot.save_charts(report.folder, list.present(saved))

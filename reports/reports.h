@@ -38,10 +38,9 @@ void report_contrast_findings(json_t *explanation); /* sums up its key "contrast
 int report_counterexample(const char *path, const char *name, const struct history *h, const struct check_result *r,
                           struct error *e);
 
-/* Writes latency.html, latency.csv, plots and HdrHistogram logs into the folder of the first input, whose
- * replay_command writes this report again. `all_plots` saves a plot for each run and group, not only the first ones. */
-int report_latency(const struct report_input *runs, size_t count, bool all_plots, struct error *warning,
-                   struct error *e);
+/* Writes latency.html, latency.csv, plots and HdrHistogram logs into the folder of the first input. latency.lua says
+ * what the caller puts into `report`; this adds the figures to each of its "runs". */
+int report_latency(const struct report_input *runs, json_t *report, struct error *warning, struct error *e);
 /* Returns the main figures of a latency report of one run; docs/reference/runs.md describes the keys. */
 json_t *latency_summary(const struct report_input *in);
 /* If a run's folder has this file, it is the summary of the baseline that the run was compared with. */

@@ -181,24 +181,55 @@ static struct report_input input_of(const struct stored_run *r) {
                                  .main_ns = run_info_main_ns(&r->info)};
 }
 
-static json_t *summary_with_baseline(const struct stored_run *r) {
+/* Returns the summary of the baseline that a suite has compared the run with, or NULL. */
+static json_t *baseline_of(const struct stored_run *r) {
     char folder[4000];
-    struct report_input in = input_of(r);
-    json_t *summary = latency_summary(&in);
-    if (rundb_run_folder(r->rundb, r->info.run, folder, sizeof folder, NULL)) return summary;
-    char *path = xformat("%s/" BASELINE_SUMMARY_FILE, folder);
-    json_t *baseline = json_load_file(path, 0, NULL);
-    if (baseline) json_object_set_new(summary, "baseline", baseline);
-    free(path);
-    return summary;
+    if (rundb_run_folder(r->rundb, r->info.run, folder, sizeof folder, NULL)) return NULL;
+    return json_load_file(text_printf("%s/" BASELINE_SUMMARY_FILE, folder), 0, NULL);
 }
 
-/* Prints the main figures of the runs, and returns them. */
-static json_t *print_latencies(const struct cli *c, const struct stored_run *runs) {
+static json_t *latency_summaries(const struct cli *c, const struct stored_run *runs) {
     json_t *summaries = json_array();
-    for (size_t i = 0; i < c->arguments_count; i++) json_array_append_new(summaries, summary_with_baseline(&runs[i]));
-    fputs(render_text("latency.text", summaries), cli_out(c));
+    for (size_t i = 0; i < c->arguments_count; i++) {
+        struct report_input in = input_of(&runs[i]);
+        json_t *summary = latency_summary(&in), *baseline = baseline_of(&runs[i]);
+        if (baseline) json_object_set_new(summary, "baseline", baseline);
+        json_array_append_new(summaries, summary);
+    }
     return summaries;
+}
+
+/* Returns what a latency report says about a run besides its figures. */
+static json_t *origin_of(const struct stored_run *r) {
+    struct run_options o;
+    struct stored_options *stored = run_options_of(&r->info, &o, NULL);
+    char *settings = stored ? run_settings(&o) : NULL;
+    json_t *origin = json_pack("{s:o, s:o*, s:o*}", "settings", json_text(settings), "replay",
+                               stored ? replay_command_json(&o, o.seed) : NULL, "baseline", baseline_of(r));
+    stored_options_free(stored);
+    free(settings);
+    return origin;
+}
+
+/* Writes and prints a latency report. */
+static int write_latency_report(const struct cli *c, const struct stored_run *runs, const struct report_input *in,
+                                struct error *warning, struct error *e) {
+    json_t *origins = json_array();
+    struct buffer command = {0};
+    buffer_printf(&command, "harrow report");
+    for (size_t i = 0; i < c->arguments_count; i++) {
+        json_array_append_new(origins, origin_of(&runs[i]));
+        buffer_printf(&command, " %s", runs[i].info.run);
+    }
+    if (c->given[OPTION_OUT]) run_add_option(&command, "--out", c->given[OPTION_OUT]);
+    buffer_printf(&command, " --latency");
+    json_t *report = json_pack("{s:o, s:b, s:b, s:o}", "command", json_string_nocheck((char *)command.data),
+                               "all_plots", c->given[OPTION_PLOTS] != NULL, "verbose", c->verbose, "runs", origins);
+    int failed = report_latency(in, report, warning, e);
+    if (!failed) fputs(render_text("latency.text", report), cli_out(c));
+    json_decref(report);
+    buffer_free(&command);
+    return failed;
 }
 
 /* Writes a latency report or the report of a span into a subfolder of the first run. */
@@ -207,22 +238,15 @@ static int write_extra_report(const struct cli *c, const struct stored_run *runs
     char folder[4000], *name = span.end_ns ? xformat("%s/span-%s", runs->info.run, c->given[OPTION_SPAN])
                                            : xformat("%s/latency", runs->info.run);
     struct report_input in[ARGUMENTS_MAX];
-    struct buffer command = {0};
-    buffer_printf(&command, "harrow report");
     for (size_t i = 0; i < c->arguments_count; i++) {
         in[i] = input_of(&runs[i]);
         in[i].folder = folder;
         in[i].span = span;
-        buffer_printf(&command, " %s", runs[i].info.run);
     }
-    if (c->given[OPTION_OUT]) run_add_option(&command, "--out", c->given[OPTION_OUT]);
-    buffer_printf(&command, " --latency");
-    if (!span.end_ns) in->replay_command = (char *)command.data;
     int failed = rundb_run_folder(runs->rundb, name, folder, sizeof folder, e);
     snprintf(path, size, "%s/latency.html", folder);
-    failed = failed || (span.end_ns ? report_html(in, path, size, warning, e)
-                                    : report_latency(in, c->arguments_count, c->given[OPTION_PLOTS], warning, e));
-    buffer_free(&command);
+    failed = failed ||
+             (span.end_ns ? report_html(in, path, size, warning, e) : write_latency_report(c, runs, in, warning, e));
     free(name);
     return failed;
 }
@@ -246,7 +270,7 @@ int command_report(struct cli *c) {
                                                          sizeof path, &warning, &e)) {
         status = cli_write_failed(status, c, &e);
     } else {
-        json_t *latencies = latency ? print_latencies(c, r) : NULL;
+        json_t *latencies = latency && c->json ? latency_summaries(c, r) : NULL;
         if (*warning.text) fprintf(cli_out(c), "note     %s\n", warning.text);
         fprintf(cli_out(c), "report   %s\n", path);
         cli_print_json(

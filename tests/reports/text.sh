@@ -33,7 +33,8 @@ expect_says "an escape byte is shown" "$out" '\\u001b\[31m\\u009b\\u202e\\xff .*
 expect "a check cannot print a verdict" [ "$(grep -c '^verdict  valid' out.txt)" = 0 ]
 expect_plain show last
 expect_plain replay last
-run report --latency last
+run report --latency last --verbose
+expect_none "a latency report prints plain text" "$(harmful <out.txt | cat -v)"
 csv=$(find store -name latency.csv)
 expect_none "CSV has plain text" "$(harmful <"$csv" | cat -v)"
 expect_says "and no formula" "$(cat "$csv")" ",\"'=1\+1$"

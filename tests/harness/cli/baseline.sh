@@ -92,6 +92,10 @@ eval "run $(sed -n 's/^ *harrow \(report .*\)/\1/p' out.txt)"
 expect_status "the printed command works, without the store of the recording" 0
 expect "and shows typical runs of both" [ "$(grep -A 1 '^all ' out.txt |
     awk -v a="$after" -v b="$before" '($4 / (NR == 1 ? a : b) - 1) ^ 2 < 0.01' | wc -l)" -eq 2 ]
+expect_says "its page has the baseline and the regression" "$(tr -d '\n' <"$(sed -n 's/^report  *//p' out.txt)")" \
+    'Against the baseline.*<small>baseline</small>.*latency_p99 went from [^<]*a regression'
+expect_says "the index has each regression, and the command" "$(cat "new store/index.html")" \
+    'latency_p50 went.*latency_p99 went.*<code>harrow report --latency'
 sed -i 's/"model": [0-9]*/"model": 1/' red.json
 suite red.lua --baseline red.json
 expect_says "another model is named" "$status ${out//$'\n'/ }" '^1 .*from another model.*with --update-baseline'

@@ -105,6 +105,15 @@ run report last --span 9..10.5
 expect "a span plots only its own operations" [ "$(awk 'NF == 2 && !/#/ { print ($1 >= 9 && $1 <= 10.5) }' \
     "$folder/span-9..10.5/latency.dat" | sort -u)" = 1 ]
 expect_refused "a span after the end" 'lasted 14' report last --span 90..100
+echo 'return { nodes = 3, time = 8, workload = register { rate = 200, clients = 30 },
+  nemesis = function(cluster) sleep(4) cluster:during(process.kill("follower"), 1) end }' >follower.lua
+run run follower.lua --seed 1 --set try_timeout=0.2 --no-report
+run report --latency last --verbose
+expect_says "a latency report names the settings" "$out" 'seed 1, with --set try_timeout=0.2$'
+expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed( +[0-9.]+[*+]*){3}$'
+expect_says "a failover that interrupted nothing says so" "$out" '^failover, median .*no fault caused an outage'
+expect_says "the page has the load and the run's command" "$(tr -d '\n' <"$(sed -n 's/^report  *//p' out.txt)")" \
+    '200 ops/s.*harrow run follower.lua [^<]*try_timeout=0.2.*n[1-3] killed'
 run run calm --seed 1 --time 3 --set rate=2000 --set clients=1
 expect_says "an overloaded run says that its latencies are worthless" "$out" '^note .* worthless: the clients were'
 run report --latency last
