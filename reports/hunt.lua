@@ -138,7 +138,8 @@ function hunt.write(h)
   local failed = ("%d of %s failed, with %s"):format(h.seeds_failed, seeds, text.plural(#causes, "cause"))
   return page.render {
     kind = "hunt",
-    about = { h.scenario, h.mutant or h.target, h.interrupted and "interrupted" or ("%.1f s"):format(h.wall_seconds) },
+    about = { text.scenario(h.scenario), h.mutant or h.target,
+      h.interrupted and "interrupted" or ("%.1f s"):format(h.wall_seconds) },
     verdict = h.verdict,
     headline = causes[1] and failed or "No failure in " .. seeds,
     lead = h.why_unknown ~= "" and text.capital(h.why_unknown) .. ".",

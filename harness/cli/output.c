@@ -78,8 +78,9 @@ void print_sets(FILE *out, const struct script_set *sets, size_t count) {
 }
 
 void print_header(FILE *out, const struct run_options *o) {
-    fprintf(out, "%s on %s%s%s in the %s world", o->scenario_name, o->target, *o->mutant ? " with mutant " : "",
-            o->mutant, o->world);
+    const char *name = strcmp(o->scenario_name, "harness/hunt/anything.lua") ? o->scenario_name : "drawn scenarios";
+    fprintf(out, "%s on %s%s%s in the %s world", name, o->target, *o->mutant ? " with mutant " : "", o->mutant,
+            o->world);
     print_sets(out, o->sets, o->sets_count);
     fputc('\n', out);
 }

@@ -112,13 +112,16 @@ local function compare_medians(row, r, next_best, worst, rest)
 end
 
 -- `r` is a ranking in which some target is worse, and `best` is a phrase such as "the lowest p99". Returns the row, the
--- ranking, the `verdict` ("raft has the lowest p99"), the `causes` and `caveats`, and the whole `text`.
+-- ranking, the `verdict` ("raft has the lowest p99"), the same with figures as `headline`, the `causes` and
+-- `caveats`, and the whole `text`.
 function claim.make(row, r, best)
   local next = figure.rank(r.worse, row)
   local rest = list.without(r.worse, next.best)
   local worst, unclear = figure.worst(rest, row), list.without(list.without(r.measured, r.best), r.worse)
   local made = { row = row, ranking = r, causes = {}, caveats = {} }
   made.verdict = ("%s %s %s"):format(figure.names(r.best), r.best[2] and "have" or "has", best)
+  made.headline = figure.text(figure.of(r.first, row)):find "%+" and made.verdict
+    or ("%s: %s against %s"):format(made.verdict, figure.medians(r.best, row), figure.in_words(next.first, row))
   made.text = ("%s: %s."):format(made.verdict, compare_medians(row, r, next.best, worst, rest))
 
   local function adder(sentences)

@@ -67,6 +67,11 @@ function figure.medians(targets, row)
   return figure.with_unit(least == most and least or least .. " to " .. most, figure.of(targets[1], row))
 end
 
+-- "2.41 ms", or "at least 317 ms" for a lower bound.
+function figure.in_words(target, row)
+  return (figure.text(figure.of(target, row)):find "%+" and "at least " or "") .. figure.medians({ target }, row)
+end
+
 -- Returns the runs that are not valid, apart from those that were only slow; then those; and the number of all runs.
 -- Each gets the name of its `target`.
 function figure.failed_runs(comparisons)

@@ -176,7 +176,7 @@ function compare.write(c)
   return compare.render({ c }, {
     kind = "comparison",
     about = { c.scenario, c.world:gsub(",", " and ") .. (c.agreement and " worlds" or " world") },
-    headline = a.main and a.main.verdict or a.summary:gsub("%.$", ""),
+    headline = a.main and a.main.headline or a.summary:gsub("%.$", ""),
     lead = a.main and a.main.causes[1],
     command = c.again,
     page.section {

@@ -48,13 +48,22 @@ local function change_of(panel, target, row)
   local difference = most.median - least.median
   return difference > figure.margin(row, least.median, high) and most.low > least.high and {
     size = difference / (row.unit == "%" and 100 or most.median),
-    low = low, high = high, low_at = sorted[1].values[1], high_at = sorted[#sorted].values[1], panel = panel.key,
+    low = low, high = high, panel = panel, low_point = sorted[1], high_point = sorted[#sorted],
   }
+end
+
+-- The median of a mix of reads and writes can lie anywhere between theirs, so those two replace it.
+local function candidate_rows(s)
+  local kinds = list.filter(sweep.rows(s), function(row)
+    return row.metric == "latency_p50" and not row.region and (row.operation == "read" or row.operation == "write")
+  end)
+  if not kinds[2] then return overall_rows(s) end
+  return list.flat { kinds, list.filter(overall_rows(s), function(row) return row.metric ~= "latency_p50" end) }
 end
 
 -- Returns the figures that change most with the first parameter. Each has its row and its greatest `change`.
 function sweep.leading(s)
-  local figures = list.map(overall_rows(s), function(row)
+  local figures = list.map(candidate_rows(s), function(row)
     if not NAMES[row.metric] then return nil end
     local changes, sum = {}, 0
     for _, panel in ipairs(sweep.panels(s)) do
@@ -70,25 +79,44 @@ end
 local function cause_of(row, change)
   local function growth(metric) return figure.median(change.high, metric) - figure.median(change.low, metric) end
   if row.metric == "failover_median" and growth "new_leader_median" > growth(row) / 2 then
-    return "Most of the difference is the time until there is a new leader."
+    return ("For %s, most of the difference is the time until there is a new leader."):format(change.high.name)
   end
   if not row.metric:find "latency" or figure.of(change.high, "time_network").runs == 0 then return nil end
   local part = list.sorted(list.keys(PARTS), function(metric) return -growth(metric) end)[1]
-  return growth(part) > 0 and ("What grows most is the time %s."):format(PARTS[part]) or nil
+  return growth(part) > 0 and ("For %s, what grows most is the time %s."):format(change.high.name, PARTS[part]) or nil
 end
 
+-- Names the targets that are clearly best at a point, if any are.
+local function winners(point, row)
+  local r = figure.rank(point.targets, row)
+  local is_clear = r.worse[1] and point.seeds_count >= figure.RUNS_MIN and figure.is_apt(figure.conditions(point), row)
+  return is_clear and figure.names(r.best) .. (r.best[2] and " have" or " has")
+end
+
+-- Gives the figure of each target at a point, the best first.
+local function standings(s, point, row)
+  local figures = list.map(figure.sorted(point.targets, row), function(t)
+    return figure.in_words(t, row) .. " for " .. t.name
+  end)
+  return ("With %s=%s, it is %s."):format(s.sweep[1], point.values[1], text.list(figures))
+end
+
+-- The headline names the winner at the value at which the leading figure is worst.
 local function answer_by_change(s)
   local first = sweep.leading(s)[1]
   if not first then return ("No main figure changes clearly with %s"):format(s.sweep[1]) end
   local row, change = first.row, first.change
-  local function value_of(target)
-    return (figure.text(figure.of(target, row)):find "%+" and "at least " or "") .. figure.medians({ target }, row)
-  end
-  local sentence = ("For %s%s, it is %s with %s, and %s with %s."):format(
-    change.low.name, change.panel ~= "" and " with " .. change.panel or "",
-    value_of(change.low), change.low_at, value_of(change.high), change.high_at)
-  return ("%s changes most with %s"):format(text.capital(NAMES[row.metric]), s.sweep[1]),
-    table.concat({ sentence, cause_of(row, change) }, " ")
+  local name = NAMES[row.metric] .. (row.operation and " of " .. row.operation .. "s" or "")
+  local panel = change.panel.key ~= "" and " at " .. change.panel.key or ""
+  local changes = ("%s changes most with %s%s"):format(text.capital(name), s.sweep[1], panel)
+  local easy, hard = change.low_point, change.high_point
+  if row.more_is_better then easy, hard = hard, easy end
+  local lead = table.concat({ standings(s, hard, row), standings(s, easy, row), cause_of(row, change) }, " ")
+  local best = winners(hard, row)
+  if not best then return changes, lead end
+  local is_always = not list.find(change.panel, function(point) return winners(point, row) ~= best end)
+  return ("%s the %s %s with %s%s"):format(best, row.more_is_better and "highest" or "lowest", name:gsub("^the ", ""),
+    is_always and "every " .. s.sweep[1] or s.sweep[1] .. "=" .. hard.values[1], panel), changes .. ". " .. lead
 end
 
 local function rate_text(per_second)

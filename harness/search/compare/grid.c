@@ -265,8 +265,8 @@ static char *choices_text(const struct choices *c) {
                             "costs=" PRESET " gives each node a processor.\n");
     if (c->closed_loop)
         buffer_printf(&out, "Each client starts an operation as soon as its last one has ended (--set rate).\n");
-    print_chosen(&out, "Where the scenario has too few clients for the rate, there are ", c->clients,
-                 " (--set clients).");
+    print_chosen(&out, "To keep up with the rate, the sweep uses more clients than the scenario: ", c->clients,
+                 ". --set clients=N fixes their number.");
     print_chosen(&out, "The clients start after ", c->start, " s, so that the first election is over (--set start).");
     print_chosen(&out, "After a warm-up, each run measures ", c->measured, " s (--time, --warmup).");
     buffer_append(&out, "", 1);

@@ -201,10 +201,10 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
     if (x->first == x->end) return o;
     const struct fault_record *f = &c->h->faults[x->first];
     uint64_t end_ns = c->h->faults[x->end - 1].end_ns;
-    const char *detail = history_text(c->h, f->detail);
+    const char *title = fault_title(c->h, f, c->failure->nodes + c->failure->spares);
+    const char *parameters = strcmp(f->parameters, "cut") ? f->parameters : ""; /* the title says that */
     char *text = x->end - x->first > 1 ? xformat("the first %u faults", x->end - x->first)
-                                       : xformat("%s%s%s%s%s", history_text(c->h, f->name), *detail ? ", " : "", detail,
-                                                 *f->parameters ? "; " : "", f->parameters);
+                                       : xformat("%s%s%s", title, *parameters ? "; " : "", parameters);
     json_object_update_new(o, json_pack("{s:f, s:o, s:o}", "time", ns_to_seconds(x->start_ns), "end",
                                         end_ns == UINT64_MAX ? json_null() : json_real(ns_to_seconds(end_ns)), "text",
                                         json_text(text)));

@@ -2,6 +2,7 @@
 #include "harness/search/internal.h"
 
 #include "harness/replay/graph/graph.h"
+#include "reports/reports.h"
 
 #define LOOK_BACK_NS (15 * NS_PER_S) /* in a run with too many events to record them all */
 enum { WHOLE_RUN_EVENTS_MAX = 300000, FAULTS_SHOWN = 6, FINDINGS_MAX = 6 };
@@ -77,23 +78,21 @@ static void add_causes(const struct story *s, const struct causes *c, json_t *st
     json_object_set_new(explanation, "recorded_from", json_real(ns_to_seconds(s->graph->from_ns)));
 }
 
-static void insert_fault(json_t *steps, const struct history *h, const struct fault_record *f, uint64_t time_ns,
-                         const char *verb) {
-    const char *detail = history_text(h, f->detail);
-    char *text = xformat("fault %s: %s%s%s", verb, history_text(h, f->name), *detail ? ", " : "", detail);
+static void insert_fault(json_t *steps, const char *title, uint64_t time_ns, const char *verb) {
+    const char *text = text_printf("fault %s: %s", verb, title);
     insert_by_time(steps, json_pack("{s:f, s:o}", "time", ns_to_seconds(time_ns), "text", json_text(text)));
-    free(text);
 }
 
 /* Adds the last faults before the failure became certain, and those that were still active. */
-static void insert_faults(json_t *steps, const struct history *h, uint64_t certain_ns, uint64_t failure_ns) {
+static void insert_faults(json_t *steps, const struct history *h, uint32_t nodes, uint64_t certain_ns,
+                          uint64_t failure_ns) {
     for (uint32_t i = h->faults_count, shown = 0; i-- > 0 && shown < FAULTS_SHOWN;) {
         const struct fault_record *f = &h->faults[i];
         if (f->start_ns > failure_ns || f->start_ns > certain_ns + NS_PER_S ||
             (shown >= FAULTS_SHOWN / 2 + 1 && f->end_ns < certain_ns))
             continue;
-        if (f->end_ns + NS_PER_US < failure_ns) insert_fault(steps, h, f, f->end_ns, "ends");
-        insert_fault(steps, h, f, f->start_ns, "begins");
+        if (f->end_ns + NS_PER_US < failure_ns) insert_fault(steps, fault_title(h, f, nodes), f->end_ns, "ends");
+        insert_fault(steps, fault_title(h, f, nodes), f->start_ns, "begins");
         shown++;
     }
 }
@@ -118,7 +117,7 @@ void story_write(struct run_options o, const struct run_result *failure, const s
                     certain_ns > 0 && certain_ns + NS_PER_S < failure_ns ? certain_ns + NS_PER_S : failure_ns);
     json_t *steps = json_array(), *trace = json_array();
     add_causes(&s, &causes, steps, explanation);
-    insert_faults(steps, h, certain_ns ? certain_ns : failure_ns, failure_ns);
+    insert_faults(steps, h, failure->nodes + failure->spares, certain_ns ? certain_ns : failure_ns, failure_ns);
     uint64_t lines = s.graph->lines, first = lines > GRAPH_LINES ? lines - GRAPH_LINES : 0;
     for (uint64_t line = first; line < lines; line++)
         json_array_append_new(trace, json_text(s.graph->last_lines[line % GRAPH_LINES]));

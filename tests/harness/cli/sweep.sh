@@ -83,8 +83,11 @@ expect "without conflicts, commands take the fast path" between "$(median out.tx
 expect "with conflicts, many do not" between "$(median out.txt 1 fast_path)" 0 90
 sweep calm --targets raft --seeds 1 --time 4 --set min_ops=1 --sweep latency=0.001,0.02 --out far
 expect "a sweep names the figure that changes most, and why" says "$(xargs <out.txt)" \
-    'The (median latency|p99) changes most with latency\. .* the time on the network'
+    'The (median latency of (read|write)s|p99) changes most with latency\. .* the time on the network'
 expect "and so does its page" grep -q '<h1>The [a-z0-9 ]* changes most with latency</h1>' far/compare.html
+sweep calm --targets chain,raft --seeds 1..4 --time 4 --set min_ops=1 --sweep latency=0.001,0.02
+expect "it names the winner, and the figure of each target" says "$(xargs <out.txt)" \
+    'raft has the lowest .* with every latency\. .* With latency=0.02, it is [0-9.]+ ms for raft and [0-9.]+ ms for chain'
 
 cat >wrong.lua <<'LUA'
 return {
