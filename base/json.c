@@ -107,11 +107,11 @@ json_t *json_text(const char *text) {
     if (!text) text = "";
     json_t *string = json_stringn(text, strlen(text));
     if (string) return string;
-    char *ascii = xstrdup(text);
-    for (char *c = ascii; *c; c++)
-        if ((unsigned char)*c >= 0x80) *c = '?';
-    string = json_stringn(ascii, strlen(ascii));
-    free(ascii);
+    char *valid = xstrdup(text);
+    for (size_t at = 0, end = strlen(valid), size; at < end; at += size ? size : 1)
+        if (!(size = utf8_size(bytes_of(valid + at, end - at)))) valid[at] = '?';
+    string = json_string(valid);
+    free(valid);
     return string;
 }
 

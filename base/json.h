@@ -20,7 +20,7 @@ static inline const char *json_string_at(const json_t *object, const char *key) 
     return json_string_value(json_object_get(object, key));
 }
 
-/* Returns a JSON string, "" for NULL. jansson accepts only UTF-8, so in other text bytes above 127 become '?'. */
+/* Returns a JSON string, "" for NULL. jansson accepts only UTF-8, so each invalid byte becomes '?'. */
 json_t *json_text(const char *text);
 json_t *json_text_or_null(const char *text); /* like json_text, but returns JSON null for NULL and "" */
 

@@ -12,6 +12,7 @@ struct compared_run {
     enum verdict verdict;
     const char *why, *replay; /* the reason and the replay command, if the run is not valid */
     const struct measured *measured;
+    bool interrupted; /* the comparison was stopped before this run ended */
 };
 struct compared_target {
     const char *name;

@@ -136,12 +136,15 @@ end
 function hunt.write(h)
   local causes, seeds = by_count(h.causes), text.plural(h.seeds_run, "seed")
   local failed = ("%d of %s failed, with %s"):format(h.seeds_failed, seeds, text.plural(#causes, "cause"))
+  local passed = h.seeds_run == 0 and "No seed was run"
+    or h.seeds_unknown == 0 and "No failure in " .. seeds
+    or ("No failure, but no verdict for %d of %s"):format(h.seeds_unknown, seeds)
   return page.render {
     kind = "hunt",
     about = { text.scenario(h.scenario), h.mutant or h.target,
       h.interrupted and "interrupted" or ("%.1f s"):format(h.wall_seconds) },
     verdict = h.verdict,
-    headline = causes[1] and failed or "No failure in " .. seeds,
+    headline = causes[1] and failed or passed,
     lead = h.why_unknown ~= "" and text.capital(h.why_unknown) .. ".",
     command = h.command,
     groups_section(h, "Causes", "invalid", causes),

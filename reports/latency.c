@@ -131,8 +131,9 @@ static json_t *details_json(struct work *w, json_t *options) {
     uint32_t places = MIN(w->in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
     json_t *faults = json_array(), *late = json_array();
     for (uint32_t i = 0; i < h->faults_count; i++) {
-        json_t *fault = json_pack("{s:o, s:o}", "name", json_string_nocheck(history_text(h, h->faults[i].name)),
-                                  "title", json_string_nocheck(fault_title(h, &h->faults[i], places)));
+        json_t *fault = json_pack("{s:b, s:o, s:o}", "has_effect", h->faults[i].affected > 0, "name",
+                                  json_string_nocheck(history_text(h, h->faults[i].name)), "title",
+                                  json_string_nocheck(fault_title(h, &h->faults[i], places)));
         json_array_append_new(faults, with_span(fault, fault_span(h, i)));
     }
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)

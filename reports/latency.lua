@@ -1,7 +1,7 @@
 -- The latency report as a page, as CSV and as text for a terminal. latency.c makes its figures.
 --
--- The caller sets the report's `command`, `all_plots` (save a plot for each run and group) and `verbose`; and of each of
--- its `runs` the `settings`, the `replay` command and the `baseline`.
+-- The caller sets the report's `command`, `all_plots` (save a plot for each run and group) and `verbose`; and of each
+-- of its `runs` the `settings`, the `replay` command and the `baseline`.
 local native = require "native"
 local axis = require "reports.axis"
 local chart = require "reports.chart"
@@ -38,6 +38,11 @@ end
 
 local function title_of(run) return run.title .. (run.settings ~= "" and ", with" .. run.settings or "") end
 
+-- A fault says nothing about latency if it did nothing, as with --without, or if the cluster was still starting.
+local function fault_caveat(run, fault)
+  return not fault.has_effect and " (no effect)" or fault.from < run.start.to and " (during the start)" or ""
+end
+
 local function baseline_group(run, group)
   return list.find((run.baseline or {}).groups, function(other) return other.name == group.name end)
 end
@@ -58,21 +63,23 @@ function latency.notes(f)
   }
 end
 
+local function count_cell(count, missing) return count and text.count(count) or missing end
+
 local function group_line(name, group)
   local cells = list.map(RANKS, function(rank)
     return ("%8s%-2s"):format(text.figure((group.ms or {})[rank]), marks(group, rank))
   end)
-  local answered, not_answered = text.count(group.answered or 0), text.count(group.not_answered or 0)
-  return (("%-18s %9s %12s %s"):format(name, answered, not_answered, table.concat(cells)):gsub(" +$", ""))
+  local answered, not_answered = count_cell(group.answered, "-"), count_cell(group.not_answered, "-")
+  return (("%-18s %9s %14s %s"):format(name, answered, not_answered, table.concat(cells)):gsub(" +$", ""))
 end
 
 local function faults_text(run, shown)
   local rows = list.map(run.faults, function(fault, i)
     local around = run.groups[1].faults[i]
     table.move(around, 1, #around, #shown + 1, shown)
-    return { ("%.1f s  %s"):format(fault.from, fault.title:gsub("%c", " ")), table.unpack(list.map(around, function(part)
-      return text.figure(part.ms.p99) .. marks(part, "p99")
-    end)) }
+    local cells = list.map(around, function(part) return text.figure(part.ms.p99) .. marks(part, "p99") end)
+    return { ("%.1f s  %s%s"):format(fault.from, fault.title:gsub("%c", " "), fault_caveat(run, fault)),
+      table.unpack(cells) }
   end)
   local heads = { "p99 around each fault, ms", table.unpack(PHASES) }
   return rows[1] and text.table(list.flat { { heads }, rows }, text.pad_right, text.pad_left)
@@ -83,7 +90,7 @@ local function summary_text(run, verbose)
   local lines = list.present {
     run.run .. ": " .. title_of(run),
     baseline.title and "baseline: " .. baseline.title,
-    ("%-18s %9s %12s %8s  %8s  %8s  %8s  %8s"):format("latency, ms", "answered", "not answered", table.unpack(RANKS)),
+    ("%-18s %9s %14s %8s  %8s  %8s  %8s  %8s"):format("latency, ms", "answered", "not answered", table.unpack(RANKS)),
   }
   for _, group in ipairs(run.groups) do
     local before = baseline_group(run, group)
@@ -93,12 +100,14 @@ local function summary_text(run, verbose)
   end
   local figures = list.map(OTHER_FIGURES, function(f)
     local now, before = run.figures[f[1]], (baseline.figures or {})[f[1]]
+    if f[1] == "failover_median" and not list.pluck(run.faults, "has_effect")[1] then return nil end
     local is_harmless = f[1] == "failover_median" and run.figures.availability == 100
     return now and ("%-18s %s %s"):format(f[2], text.figure(now), f[3])
       .. (before and (" (baseline: %s %s)"):format(text.figure(before), f[3]) or "")
       .. (is_harmless and "; no fault caused an outage, so this is the time to the next write" or "")
   end)
-  local faults = verbose and faults_text(run, shown) or { run.faults[1] and "--verbose adds the p99 around each fault." }
+  local faults = verbose and faults_text(run, shown)
+    or { run.faults[1] and "--verbose adds the p99 around each fault." }
   return text.lines(list.flat { lines, figures, faults, explain_marks(shown), run.notes })
 end
 
@@ -147,9 +156,7 @@ function latency.table(groups, names)
   local rows = list.map(groups, function(group, i)
     local cells = list.map(RANKS, function(rank) return cell(group, rank) end)
     table.insert(cells, 1, names and names[i] or html.value(group.name))
-    return list.flat { cells, list.map({ "answered", "not_answered" }, function(key)
-      return group[key] and text.count(group[key]) or "–"
-    end) }
+    return list.flat { cells, { count_cell(group.answered, "–"), count_cell(group.not_answered, "–") } }
   end)
   local heads = list.flat { RANKS, { "answered", "not answered" } }
   return { page.table(columns(table.unpack(heads)), rows), page.notes { table.concat(explain_marks(groups), " ") } }
@@ -181,7 +188,7 @@ end
 
 local function group_chart(run, group, name)
   local faults = thinned(list.map(run.faults, function(f)
-    return { from = f.from, to = f.to, colour = "fail", opacity = 0.13, label = f.title }
+    return f.has_effect and { from = f.from, to = f.to, colour = "fail", opacity = 0.13, label = f.title }
   end), group.to)
   local late = thinned(list.map(run.late_windows, function(window)
     local from = window * run.window_seconds
@@ -202,7 +209,8 @@ end
 local function faults_table(run, group)
   local rows = list.map(list.slice(run.faults, 1, FAULTS_SHOWN_MAX), function(fault, i)
     local phases = list.map(group.faults[i], phase_cell)
-    return { html.value(fault.title), ("%.1f s"):format(fault.from), table.unpack(phases) }
+    local title = { html.value(fault.title), fault_caveat(run, fault) }
+    return { title, ("%.1f s"):format(fault.from), table.unpack(phases) }
   end)
   return rows[1] and {
     html.h3 { "Around each fault ", html.small "p50 / p99" }, page.table(columns("at", table.unpack(PHASES)), rows),
@@ -284,7 +292,7 @@ end
 
 local function describe_worst_fault(run)
   local during = list.map(run.groups[1].faults, function(around, i)
-    return around[2].ms.p99 and { part = around[2], fault = run.faults[i] }
+    return around[2].ms.p99 and fault_caveat(run, run.faults[i]) == "" and { part = around[2], fault = run.faults[i] }
   end)
   local worst = list.sorted(during, function(d) return -d.part.ms.p99 end)[1]
   return worst and { "The fault with the highest p99 is ", html.value(worst.fault.title), (" at %.1f s: %s.")

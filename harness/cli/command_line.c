@@ -196,7 +196,9 @@ static int refuse_option(const struct cli *c, const char *typed, struct error *e
                      near ? ", did you mean --" : "", near ? near : "", near ? "?" : "", c->command->name);
 }
 
-static int refuse_value(const struct option_row *row, const char *value, struct error *e) {
+static int refuse_value(const struct cli *c, const struct option_row *row, const char *value, struct error *e) {
+    if (row == &rows[OPTION_SEED] && strstr(value, "..") && accepts_option(c->command, OPTION_SEEDS))
+        return error_set(e, "--seed takes one seed; use --seeds %s", value);
     if (row == &rows[OPTION_SEED] && strstr(value, ".."))
         return error_set(e, "this takes one seed, not \"%s\"; harrow hunt and harrow test run many", value);
     if (!row->high)
@@ -231,10 +233,15 @@ static int parse_option(struct cli *c, int argc, char **argv, int *at, struct er
         if (*at + 1 >= argc) return error_set(e, "--%s needs a value: --%s %s", row->name, row->name, row->value);
         value = argv[++*at];
     }
+    /* Like other options, --targets replaces an earlier one. But a second --target was meant to add a target. */
+    bool adds_target = (row == &rows[OPTION_TARGET] || row == &rows[OPTION_TARGETS]) &&
+                       (c->given[OPTION_TARGET] || (c->given[OPTION_TARGETS] && strncmp(word, "--targets", 9) != 0));
+    if (adds_target && accepts_option(c->command, OPTION_TARGETS))
+        return error_set(e, "name all targets in one option, as in --targets raft,epaxos");
     if (!row->value)
         c->given[option] = "";
     else if (parse_value(c, option, value))
-        return refuse_value(row, value, e);
+        return refuse_value(c, row, value, e);
     return 0;
 }
 
@@ -261,6 +268,8 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
     bool common = options_of(k) == rows;
     size_t arguments_max = k->arguments_required + k->arguments_optional;
     if (common && c->given[OPTION_HOSTS] && !c->given[OPTION_WORLD]) c->given[OPTION_WORLD] = "local";
+    if (common && c->given[OPTION_SEED] && c->given[OPTION_SEEDS])
+        return error_set(e, "--seed and --seeds both choose the seeds; use only one of them");
     c->json = common && c->given[OPTION_JSON];
     c->quiet = common && c->given[OPTION_QUIET];
     c->verbose = common && c->given[OPTION_VERBOSE];

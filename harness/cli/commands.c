@@ -94,7 +94,8 @@ PRINTF_LIKE(2, 3) static void offer_word(const char *typed, const char *format, 
     va_start(args, format);
     char *word = xvformat(format, args);
     va_end(args);
-    if (strncmp(word, typed, strlen(typed)) == 0) puts(word);
+    const char *item = strchr(typed, ',') ? strrchr(typed, ',') + 1 : typed; /* the last one of a list */
+    if (strncmp(word, item, strlen(item)) == 0) printf("%.*s%s\n", (int)(item - typed), typed, word);
     free(word);
 }
 

@@ -3,8 +3,8 @@
 #include "harness/cli/cli.h"
 
 #include <errno.h>
-#include <sys/stat.h>
 
+#include "base/file.h"
 #include "harness/search/compare/comparison.h"
 #include "targets/node/catalogue.h"
 
@@ -48,9 +48,13 @@ static int print_results(const struct cli *c, const struct grid *s) {
 
 /* Also checks that the folder is writable, so that an error is reported before the runs start. */
 static int make_output_folder(const char *path, struct error *e) {
-    if (mkdir(path, 0755) != 0 && errno != EEXIST)
-        return error_set(e, "cannot create the folder %s: %s; choose another one with --out", path, strerror(errno));
-    return result_check_writable(text_printf("%s/compare.csv", path), e);
+    char *file = xformat("%s/compare.csv", path);
+    int failed =
+        folder_make_parents(file)
+            ? error_set(e, "cannot create the folder %s: %s; choose another one with --out", path, strerror(errno))
+            : result_check_writable(file, e);
+    free(file);
+    return failed;
 }
 
 static void print_heading(const struct cli *c, const struct grid *s) {

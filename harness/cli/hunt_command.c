@@ -171,7 +171,7 @@ static json_t *hunt_command_json(const struct cli *c, const struct hunt *h) {
     if (c->arguments_count) run_add_option(&out, "hunt", c->arguments[0]);
     run_add_option(&out, "--target", h->options.target);
     buffer_printf(&out, " --seeds %lu..%lu%s%s", b->seeds.first,
-                  b->for_ns && b->totals.done ? b->seeds.first + b->totals.done - 1 : b->seeds.last, settings,
+                  b->for_ns ? b->seeds.first + (b->totals.done ? b->totals.done - 1 : 0) : b->seeds.last, settings,
                   h->keep_going ? " --keep-going" : "");
     json_t *command = result_text((char *)out.data);
     buffer_free(&out);

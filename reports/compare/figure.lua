@@ -72,17 +72,21 @@ function figure.in_words(target, row)
   return (figure.text(figure.of(target, row)):find "%+" and "at least " or "") .. figure.medians({ target }, row)
 end
 
--- Returns the runs that are not valid, apart from those that were only slow; then those; and the number of all runs.
--- Each gets the name of its `target`.
+-- Returns the runs that are not valid, apart from those that were only slow; then those; the number of runs that ended;
+-- and the number of those that an interrupt has left out. Each gets the name of its `target`.
 function figure.failed_runs(comparisons)
-  local failed, slow, count = {}, {}, 0
+  local failed, slow, count, left = {}, {}, 0, 0
   for _, t in ipairs(list.flat(list.pluck(comparisons, "targets"))) do
     for _, run in ipairs(t.runs) do
       run.target, count = t.name, count + 1
-      if run.verdict ~= "valid" then table.insert(run.slow and slow or failed, run) end
+      if run.interrupted then
+        left = left + 1
+      elseif run.verdict ~= "valid" then
+        table.insert(run.slow and slow or failed, run)
+      end
     end
   end
-  return failed, slow, count
+  return failed, slow, count - left, left
 end
 
 -- The conditions of a comparison decide which figures can tell its targets apart.

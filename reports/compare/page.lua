@@ -28,14 +28,18 @@ end
 
 -- Like page.render, but adds the seeds and the verdict of the comparisons, and lists their runs that are not valid.
 function compare.render(comparisons, p)
-  local failed, _, count = figure.failed_runs(comparisons)
+  local failed, _, count, left = figure.failed_runs(comparisons)
   table.insert(p.about, ("seeds %d to %d"):format(table.unpack(comparisons[1].seeds)))
   table.insert(p.about, text.plural(count, failed[1] and "run" or "checked run"))
+  table.insert(p.about, left > 0 and "interrupted" or nil)
   if failed[1] then
     p.verdict = list.has(list.pluck(failed, "verdict"), "invalid") and "invalid" or "unknown"
     p.headline = ("%d of %d runs are not valid"):format(#failed, count)
     p.lead = "This is not a fair comparison: the figures of these runs are not comparable."
     table.insert(p, 1, page.section { id = "faulty", class = p.verdict, compare.runs_table(failed) })
+  elseif left > 0 then
+    p.verdict, p.lead = "unknown", "The figures are incomplete."
+    p.headline = ("Interrupted after %s of %s"):format(text.count(count), text.plural(count + left, "run"))
   end
   return page.render(p)
 end

@@ -82,11 +82,21 @@ function terminal.brief(c)
   })
 end
 
+-- If a warning applies to only some values of a sweep, it names them.
+function terminal.warnings(root)
+  return list.map(root.warnings, function(warning)
+    local points = list.filter(root.points, function(point) return point.warned[warning] end)
+    if not points[1] or #points == #root.points then return warning end
+    local values = list.map(points, function(point) return table.concat(point.values, "/") end)
+    return ("with %s=%s: %s"):format(table.concat(root.sweep, "/"), table.concat(values, ","), warning)
+  end)
+end
+
 -- Returns the warnings and the runs that are not valid, of a comparison, a sweep or the tradeoffs.
 function terminal.problems(root)
   local comparisons = root.points or root.comparisons or { root }
   local failed, slow, count = figure.failed_runs(comparisons)
-  local lines = list.map(root.warnings, function(warning) return text.wrap("note     " .. warning) end)
+  local lines = list.map(terminal.warnings(root), function(warning) return text.wrap("note     " .. warning) end)
   if slow[1] then table.insert(lines, SLOW:format(text.plural(#slow, "run"), slow[1].why, slow[1].replay)) end
   if failed[1] then table.insert(lines, UNFAIR:format(#failed, count)) end
   for _, run in ipairs(list.slice(failed, 1, FAILED_SHOWN_MAX)) do

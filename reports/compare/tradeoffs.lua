@@ -204,7 +204,8 @@ function tradeoffs.write(study)
     command = study.again,
     #choices > 0 and page.section { id = "advice", class = "advice stacked", page.table(columns, choices) },
     page.section {
-      id = "glance", class = "matrix", title = "The evidence", note = "medians of the runs; the best are marked",
+      id = "glance", class = "matrix", title = "The evidence",
+      note = "medians of the runs" .. (list.flat(list.pluck(evidence, "best"))[1] and "; the best are marked" or ""),
       matrix(evidence), page.notes(explain_marks(evidence)),
     },
     list.map(study.questions, question_section),

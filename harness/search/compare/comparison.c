@@ -194,6 +194,18 @@ static void show_progress(void *ctx) {
     progress_show("%lu of %lu runs, %.0f s left", b->totals.done, w->due, batch_seconds_left(b, w->due));
 }
 
+json_t *compare_warnings(const struct compare *k) {
+    json_t *warnings = json_object();
+    for (uint32_t run = 0; k->results && run < compare_runs_count(k); run++) {
+        json_t *packed = json_loads(k->results[run].report.findings, 0, NULL);
+        for (size_t i = 0; i < json_array_size(packed); i++)
+            if (json_is_string(json_array_get(packed, i)))
+                json_object_set_new(warnings, json_string_value(json_array_get(packed, i)), json_true());
+        json_decref(packed);
+    }
+    return warnings;
+}
+
 static void add_run(struct compare *k, uint32_t side, uint32_t number, struct compared_run *run) {
     struct compared_target *t = &k->targets[side];
     struct shared_result *result = &k->results[number * k->sides_count + side];
@@ -204,6 +216,7 @@ static void add_run(struct compare *k, uint32_t side, uint32_t number, struct co
     run->replay = keep_text(&k->memory, run_replay_command(&o));
     run->why = result->reported ? r->why : "the run did not finish";
     run->done = result->reported && !r->refused && !r->crashed;
+    run->interrupted = !result->reported && interrupt_count;
     run->verdict = run->done ? r->verdict : VERDICT_UNKNOWN;
     run->measured = &result->measured;
     /* The scenario's limits on speed are for its own parameters. Too few operations are excused only by overload. */
@@ -378,7 +391,7 @@ static json_t *run_json(const struct compared_run *run, const struct pool_report
     json_t *o = json_pack("{s:I, s:s, s:o, s:o}", "seed", (json_int_t)run->seed, "verdict",
                           run->done ? verdict_name(run->verdict) : "none", "why", result_text(run->why), "replay",
                           result_text(run->replay));
-    if (!run->done) return o;
+    if (!run->done) return with_unprinted(o, json_pack("{s:b}", "interrupted", run->interrupted));
     json_object_set_new(o, "overloaded", json_boolean(m->overloaded));
     if (run->slow) json_object_set_new(o, "slow", json_true());
     json_t *figures = json_array(), *settings = json_object();

@@ -56,6 +56,7 @@ struct compare { /* one scenario with one choice of parameters, on all targets *
     struct arena memory;
 };
 
+json_t *compare_warnings(const struct compare *k); /* returns the warnings of its runs as the keys of an object */
 static inline uint32_t compare_runs_count(const struct compare *k) {
     return k->sides_count * k->seeds_count;
 }

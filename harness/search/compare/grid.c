@@ -398,6 +398,7 @@ static json_t *point_json(const struct grid *s, uint32_t point, bool with_detail
     for (uint32_t a = 0; a < s->sweep.axes_count; a++)
         json_array_append_new(values, result_text(grid_value(s, point, a)));
     json_object_set_new(json_object_get(o, UNPRINTED), "values", values);
+    json_object_set_new(json_object_get(o, UNPRINTED), "warned", compare_warnings(&s->points[point]));
     return o;
 }
 

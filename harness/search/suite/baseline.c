@@ -76,13 +76,13 @@ static char *baseline_folder(const char *path, json_t *baseline) {
     return best;
 }
 
-/* Returns the key of a test with this path. Replaces bytes that are not UTF-8, which a JSON key cannot hold. */
+/* Returns the key of a test with this path. A JSON key must be UTF-8; if the path is not, its key is ASCII. */
 static char *format_key(const char *path, const struct test *t) {
-    char *bytes = xformat("%s on %s in the %s world", path, t->options.target, t->options.world);
-    json_t *text = json_text(bytes);
-    char *key = xstrdup(json_string_value(text));
-    json_decref(text);
-    free(bytes);
+    char *key = xformat("%s on %s in the %s world", path, t->options.target, t->options.world);
+    json_t *utf8 = json_string(key);
+    for (char *c = key; *c && !utf8; c++)
+        if ((unsigned char)*c >= 0x80) *c = '?';
+    json_decref(utf8);
     return key;
 }
 

@@ -51,6 +51,12 @@ run --complete test --max
 expect "and options" [ "$out" = --max-unknown ]
 run --complete convert x --to ''
 expect "and the choices of an option" [ "$out" = $'jsonl\nedn' ]
+run --complete compare calm --targets raft,epa
+expect "and the last item of a list" [ "$out" = raft,epaxos ]
+expect_refused "two choices of seeds" 'use only one' test calm --seed 5 --seeds 1..2
+expect_refused "a range as one seed" 'use --seeds 1..2' test calm --seed 1..2
+expect_refused "a target beside --targets" 'in one option' compare calm --target vr --targets raft,zab
+expect_refused "a second --target" 'in one option' compare calm -t raft -t zab
 run --complete run calm -w lo
 expect "also after its short form" [ "$out" = local ]
 finish

@@ -114,6 +114,21 @@ expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed( +[0-9.]+[*+]*){3}$'
 expect_says "a failover that interrupted nothing says so" "$out" '^failover, median .*no fault caused an outage'
 expect_says "the page has the load and the run's command" "$(tr -d '\n' <"$(sed -n 's/^report  *//p' out.txt)")" \
     '200 ops/s.*harrow run follower.lua [^<]*try_timeout=0.2.*n[1-3] killed'
+run run follower.lua --seed 1 --without kill --no-report
+run report --latency last --verbose
+expect_says "a fault that was left out is marked" "$out" '^4.0 s .*\(no effect\)'
+expect_none "and has no failover, nor any blame" \
+    "$(grep -ho '^failover\|with the highest p99' out.txt "$(sed -n 's/^report  *//p' out.txt)" || true)"
+sed 's/sleep(4)/sleep(0.01)/' follower.lua >early.lua
+run run early.lua --seed 1 --no-report
+run report --latency last --verbose
+expect_says "a fault is not blamed for the first election" "$out" '^0.0 s .*\(during the start\)'
+printf 'return { time = 2, min_ops = 1, workload = register {},
+  checks = { check("odd", function() return false, "caf\\u{e9} \\xff" end) } }' >bytes.lua
+run hunt bytes.lua --seeds 1 --no-shrink --out bytes
+expect "one invalid byte does not spoil the other letters" grep -q 'café ?' bytes/hunt.html
+run hunt follower.lua --seeds 1..2 --set min_ops=99999 --out bytes
+expect "a hunt's headline counts its unknown seeds" grep -q 'no verdict for 2 of 2 seeds' bytes/hunt.html
 run run calm --seed 1 --time 3 --set rate=2000 --set clients=1
 expect_says "an overloaded run says that its latencies are worthless" "$out" '^note .* worthless: the clients were'
 run report --latency last

@@ -87,7 +87,15 @@ expect "a sweep names the figure that changes most, and why" says "$(xargs <out.
 expect "and so does its page" grep -q '<h1>The [a-z0-9 ]* changes most with latency</h1>' far/compare.html
 sweep calm --targets chain,raft --seeds 1..4 --time 4 --set min_ops=1 --sweep latency=0.001,0.02
 expect "it names the winner, and the figure of each target" says "$(xargs <out.txt)" \
-    'raft has the lowest .* with every latency\. .* With latency=0.02, it is [0-9.]+ ms for raft and [0-9.]+ ms for chain'
+    'raft has the lowest .* with every latency\. .*=0.02, it is [0-9.]+ ms for raft and [0-9.]+ ms for chain'
+sweep leader-isolation --targets raft --seeds 1..3 --sweep pinned=false,true --out new/folder
+expect "a warning names the values that it is about" says "$out" '^note +with pinned=false: no client'
+expect "--out creates its parents" [ -s new/folder/compare.html ]
+"$harrow" compare calm --targets raft,paxos --seeds 1..700 -j 1 --out stopped >out.txt 2>&1 &
+await pgrep -P $! >/dev/null
+kill -TERM $!
+wait $! || true
+expect "an interrupted comparison says so" grep -q 'Interrupted after [0-9]* of 1,400 runs' stopped/compare.html
 
 cat >wrong.lua <<'LUA'
 return {
