@@ -12,7 +12,7 @@ echo 'return { nodes = 3, time = 2, min_ops = 1, workload = register { rate = 20
 sed 's/SEED_IS_GOOD/true/' template >good.lua
 sed 's/SEED_IS_GOOD/false/' template >bad.lua
 indices() { sed -nE 's/^\{"index":([0-9]+),.*\}$/\1/p' "$@" | sort -n | paste -sd ' '; }
-results() { grep -Ev 'wall_seconds|per_minute' out.txt; }
+results() { grep -Ev 'wall_seconds|per_minute' out.txt | sed 's|"page": "[a-z]*/|"page": "|'; } # without --out
 
 for i in 1 2 3; do run hunt good.lua --seeds 1..10 --shard $i/3 --out parts; done
 expect_status "a shard without failures is valid" 0
