@@ -33,6 +33,7 @@ struct anomaly {
     enum anomaly_kind kind;
     uint32_t op, other; /* operations of the history; `other` may be NONE */
     struct value element;
+    uint32_t longest; /* the longest read of the key, or NONE */
 };
 #define ANOMALIES_MAX 12 /* told in full; the others are counted */
 
@@ -41,7 +42,7 @@ struct append_check {
     struct check_result *out;
     struct values values;
     struct anomaly anomalies[ANOMALIES_MAX];
-    uint32_t anomalies_count;
+    uint32_t anomalies_count, longest;
     uint64_t counts[ANOMALY_KINDS], appends, reads;
 };
 
@@ -60,7 +61,7 @@ struct lists {
 
 static void note(struct append_check *a, enum anomaly_kind kind, uint32_t op, uint32_t other, struct value element) {
     a->counts[kind]++;
-    struct anomaly new = {kind, op, other, element};
+    struct anomaly new = {kind, op, other, element, a->longest};
     if (a->anomalies_count < ANOMALIES_MAX) {
         a->anomalies[a->anomalies_count++] = new;
         return;
@@ -109,7 +110,7 @@ static bool index_appends(struct append_check *a, struct lists *l) {
 
 static void find_longest(struct append_check *a, struct lists *l) {
     const struct history *h = a->k.h;
-    l->longest = NONE;
+    l->longest = a->longest = NONE;
     uint32_t size = 0;
     for (uint32_t i = 0; i < l->count; i++) {
         uint32_t op = l->ops[i];
@@ -119,6 +120,7 @@ static void find_longest(struct append_check *a, struct lists *l) {
             note(a, READ_NOT_A_LIST, op, NONE, h->result[op]);
         } else if (l->longest == NONE || list_size(h->result[op]) > size) {
             l->longest = i;
+            a->longest = op;
             size = list_size(h->result[op]);
         }
     }
@@ -273,13 +275,10 @@ static void print_anomaly(const struct append_check *a, const struct anomaly *n,
 
 static void report_anomalies(const struct append_check *a, bool verdict_only) {
     const struct anomaly *worst = &a->anomalies[0];
-    uint32_t ops[2 * ANOMALIES_MAX], ops_count = 0;
     struct buffer line = {0}, text = {0};
     for (uint32_t i = 0; i < a->anomalies_count; i++) {
         const struct anomaly *n = &a->anomalies[i];
         if (n->kind < worst->kind) worst = n;
-        ops[ops_count++] = n->op;
-        ops[ops_count++] = n->other;
         if (verdict_only) continue;
         print_anomaly(a, n, &text);
         buffer_printf(&text, "\n");
@@ -297,7 +296,9 @@ static void report_anomalies(const struct append_check *a, bool verdict_only) {
     result_anomaly(a->out, "%s", kinds[__builtin_ctz(a->out->violations)].anomaly);
     buffer_free(&line);
     if (verdict_only) return;
-    result_ops(a->out, ops, ops_count);
+    /* Only the operations that the reason is about. The longest read shows where an append stands in the list. */
+    bool by_order = worst->other != NONE && a->k.h->f[worst->other] == OP_APPEND && worst->kind != READ_FUTURE;
+    result_ops(a->out, (uint32_t[]){worst->op, worst->other, by_order ? worst->longest : NONE}, 3);
     buffer_printf(&text, "\n");
     check_print_ops(a->k.h, a->out->ops, a->out->ops_count, &text);
     result_explain(a->out, &text);

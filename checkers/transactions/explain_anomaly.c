@@ -164,6 +164,22 @@ static void describe_cycle(struct description *s, const struct finding *f) {
     buffer_printf(&s->text, "  So T1 would come before itself.\n");
 }
 
+/* Names the first elements in which the two reads differ. */
+static bool describe_difference(struct description *s, const struct finding *f) {
+    const struct tables *t = s->t;
+    const struct micro *read = &t->micros[f->micro], *end = t->micros + t->first[s->txns[s->count - 1] + 1];
+    for (const struct micro *m = t->micros + t->first[s->txns[s->count - 1]]; m < end; m++) {
+        if (m->kind != MICRO_READ || m->key != read->key || !list_size(m->value)) continue;
+        uint32_t same = history_list_common(t->h, read->value, m->value);
+        if (same == read->value.size || same == m->value.size) continue;
+        buffer_printf(&s->text, "T1 read %s as element %u of the list, but T%u read %s there\n",
+                      show_value(t->h, t->h->pool[read->value.first + same]).text, same + 1, s->count,
+                      show_value(t->h, t->h->pool[m->value.first + same]).text);
+        return true;
+    }
+    return false;
+}
+
 static void describe_without_cycle(struct description *s, uint32_t anomaly, const struct finding *f) {
     static const struct {
         const char *before, *after; /* printed around the value; without `after`, the value is omitted */
@@ -177,11 +193,12 @@ static void describe_without_cycle(struct description *s, uint32_t anomaly, cons
         [INCOMPATIBLE_ORDER] = {"neither of the two lists is a prefix of the other", NULL},
         [FUTURE_READ] = {"T1 read ", " before it wrote that itself"},
         [INTERNAL] = {"T1 read ", ", which contradicts its own earlier reads and writes"},
-        [LOST_UPDATE] = {"both read the same version, and both overwrote it", NULL},
+        [LOST_UPDATE] = {"T1 and T2 read the same version, and both overwrote it", NULL},
     };
     assert(anomaly < CYCLES_FIRST);
-    buffer_printf(&s->text, "  Of %s: %s", show_table_key(s->t, s->t->micros[f->micro].key).text,
-                  phrases[anomaly].before);
+    buffer_printf(&s->text, "  Key %s: ", show_table_key(s->t, s->t->micros[f->micro].key).text);
+    if (anomaly == INCOMPATIBLE_ORDER && describe_difference(s, f)) return;
+    buffer_printf(&s->text, "%s", phrases[anomaly].before);
     if (phrases[anomaly].after)
         buffer_printf(&s->text, "%s%s", show_value(s->t->h, f->value).text, phrases[anomaly].after);
     buffer_printf(&s->text, "\n");
