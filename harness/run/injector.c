@@ -217,6 +217,7 @@ static bool transfer_leadership(struct script_cluster *c, uint8_t to, bool is_fa
     uint8_t from = w->ops->leader(w);
     if (!w->ops->transfer || !w->ops->transfer(w, to)) return false;
     add_to_journal(in, &(struct fault_spec){.kind = FAULT_KINDS, .nodes = 1u << to}, moment);
+    if (from != to) world_log(w, NODE_NONE, "asked the leader to transfer its leadership to n%u", to + 1u);
     if (is_fault && from != to)
         in->transfer =
             (struct transfer){from, to, world_now_ns(w) + TRANSFER_TIMEOUT_NS + in->config->election_timeout_ns};

@@ -53,7 +53,8 @@ static void name_crash(const struct runner *r, const struct node_exit *x, const 
 static struct check_result describe_no_recovery(const struct runner *r, double took_s, const char *since) {
     const struct recovery *v = &r->recovery;
     struct check_result out =
-        check_result_new("recovers", VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
+        check_result_new("recovers", VERDICT_INVALID, "%s (%.1f s after %s); harrow waited from %.3f s to %.3f s",
+                         v->problem, took_s, since, ns_to_seconds(v->from_ns), ns_to_seconds(v->until_ns));
     if (!v->dead) return out;
     /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
     name_log_line(&out, "a node stays down", history_text(r->history, v->dead_text));
@@ -67,7 +68,9 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
     const struct recovery *v = &r->recovery;
     uint64_t took_ns = v->until_ns - v->from_ns, late_ns = lateness_between(late, v->from_ns, v->until_ns);
     double took_s = ns_to_seconds(v->until_ns - v->healed_ns);
-    const char *since = r->history->faults_count ? "the last fault ended" : "the workload ended";
+    const char *since = "the workload ended";
+    for (uint32_t i = 0; i < r->history->faults_count; i++)
+        if (r->history->faults[i].end_ns >= r->main_end_ns) since = "the last fault ended";
     const char *serving = !v->probed ? "" : v->some_nodes ? "; some node serves" : "; every node serves";
     if (!v->tried || (!v->recovered && runner_stopped(r)))
         return check_result_new(name, VERDICT_UNKNOWN, "the run ended before the cluster could recover");

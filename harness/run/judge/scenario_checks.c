@@ -99,6 +99,12 @@ static void scenario_check_run(const struct runner *r, const struct history *h, 
         free(out->detail);
         out->detail = xstrdup("interrupted before it reached a verdict");
     }
+    if (k->kind == CHECK_LUA && out->ops_count && !out->explanation) {
+        struct buffer table = {0};
+        check_print_ops(h, out->ops, out->ops_count, &table);
+        buffer_append(&table, "", 1);
+        out->explanation = (char *)table.data;
+    }
     if (!out->name) out->name = xstrdup(k->name ? k->name : "check");
     if (!out->detail) out->detail = xstrdup("");
 }
