@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -15,6 +16,7 @@
 #define FUNCTIONS_MAX 24u  /* rows of the table of latencies */
 #define EXAMPLES_MAX 3u    /* operations that stand for an outage */
 #define SECONDS_MAX 1e9    /* a greater time in a file or a text is damaged */
+#define ROUNDING_S 1e-5    /* of a time in explanation.json */
 #define NO_SPAN ((struct span){UINT64_MAX, 0})
 
 static void put(json_t *object, const char *key, json_t *value) {
@@ -72,13 +74,49 @@ static struct run_view view_of(const struct report_input *in, const json_t *expl
         if (c->verdict != VERDICT_VALID && (!v.culprit || c->verdict > v.culprit->verdict)) v.culprit = c;
     }
     struct span all = {0, history_end_ns(v.h)};
-    span_widen(&all, json_number_at(explanation, "visible"));
-    v.end_ns = all.end_ns;
-    v.shown = in->span.end_ns ? in->span : all;
+    /* A failure that stops the run also ends its faults. They must not seem to have ended before it. */
+    double visible_s = json_number_at(explanation, "visible");
+    if (fabs(visible_s - ns_to_seconds(all.end_ns)) < ROUNDING_S) visible_s = ns_to_seconds(all.end_ns);
+    span_widen(&all, visible_s);
     struct span named = v.culprit && in->run ? span_of_reason(v.culprit) : NO_SPAN;
     v.is_outage = named.start_ns < named.end_ns;
-    v.failure = failure_span(&v, json_number_at(explanation, "visible"));
+    /* The requests that test a recovery come after the history. */
+    if (v.is_outage && strcmp(text_or(v.culprit->name, ""), "recovers") == 0)
+        span_widen(&all, ns_to_seconds(named.end_ns));
+    v.end_ns = all.end_ns;
+    v.shown = in->span.end_ns ? in->span : all;
+    v.failure = failure_span(&v, visible_s);
     return v;
+}
+
+static json_t *value_json(const struct history *h, struct value v) {
+    struct buffer text = {0};
+    history_value_print(h, v, &text);
+    return raw_text(text_finish(&text));
+}
+
+static void access_add(json_t *all, const struct history *h, uint32_t op, const char *f, json_t *key, struct value v) {
+    bool adds = is_word_of("append add broadcast", f);
+    bool reads = is_word_of("r read", f) && h->status[op] == OP_OK && !value_is_scalar(v);
+    if (adds || reads)
+        json_array_append_new(all, json_pack("{ss sO so}", "f", f, "key", key, adds ? "adds" : "list",
+                                             reads && v.kind == VALUE_NIL ? json_string("[]") : value_json(h, v)));
+    json_decref(key);
+}
+
+/* Returns what the operation added to lists and sets, and what it read of them; see elements.lua. */
+static json_t *accesses_json(const struct history *h, uint32_t op) {
+    json_t *all = json_array();
+    struct value steps = h->status[op] == OP_OK && h->result[op].kind == VALUE_LIST ? h->result[op] : h->argument[op];
+    access_add(all, h, op, history_function_name(h, h->f[op]), interned_text(h, h->key[op]),
+               h->f[op] == OP_READ ? h->result[op] : h->argument[op]);
+    for (uint32_t i = 0; h->f[op] == OP_TXN && steps.kind == VALUE_LIST && i < steps.size; i++) {
+        struct value step = h->pool[steps.first + i];
+        if (step.kind != VALUE_LIST || step.size != 3 || h->pool[step.first].kind != VALUE_STRING) continue;
+        const struct value *parts = &h->pool[step.first];
+        access_add(all, h, op, history_text(h, parts[0].string), value_json(h, parts[1]), parts[2]);
+    }
+    return all;
 }
 
 /* Returns a reference to the operation's object in `ops`, which has one for each number; or NULL if there is no such
@@ -96,6 +134,7 @@ static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
                   json_stringn_nocheck((const char *)kept.data, kept.size), "error", interned_text(h, h->error[op]),
                   "final", h->final_phase[op], "start", ns_to_seconds(h->invoke_ns[op]), "tries");
     if (h->complete_ns[op] != UINT64_MAX) put(o, "stop", json_real(ns_to_seconds(h->complete_ns[op])));
+    put(o, "accesses", accesses_json(h, op));
     json_object_set(ops, key, o);
     return o;
 }
@@ -163,6 +202,18 @@ static json_t *examples_json(json_t *ops, const struct run_view *v) {
     return examples;
 }
 
+/* Returns what was logged about a node at the moment when it went down, or NO_STRING. */
+static uint32_t why_down(const struct history *h, uint32_t down) {
+    enum { NEAR = 8 }; /* samples */
+    const struct sample *s = &h->samples[down];
+    for (uint32_t i = down > NEAR ? down - NEAR : 0; i < h->samples_count && i <= down + NEAR; i++) {
+        const struct sample *log = &h->samples[i];
+        bool is_near = log->time_ns + NS_PER_MS > s->time_ns && log->time_ns < s->time_ns + NS_PER_MS;
+        if (log->kind == SAMPLE_LOG && log->node == s->node && is_near) return log->text;
+    }
+    return s->text;
+}
+
 /* The nodes' states, and what the worlds noted. lists.c has the log lines, and series.c the applied indexes. */
 static json_t *samples_json(const struct history *h) {
     json_t *samples = json_array();
@@ -174,11 +225,12 @@ static json_t *samples_json(const struct history *h) {
         json_t *value = history_sample_members(h, s, &m)
                             ? json_pack("{si si si}", "voter", m.voters, "outgoing", m.outgoing, "learner", m.learners)
                             : json_loadb((const char *)text.data, text.size, 0, NULL);
-        json_array_append_new(samples,
-                              json_pack("{ss sf si ss* sI so so*}", "kind", history_sample_names[s->kind], "time",
-                                        ns_to_seconds(s->time_ns), "node", node_number(s->node), "role",
-                                        s->kind == SAMPLE_ROLE ? history_role_names[s->role] : NULL, "term",
-                                        (json_int_t)s->term, "text", interned_text(h, s->text), "value", value));
+        json_array_append_new(
+            samples,
+            json_pack("{ss sf si ss* sI so so*}", "kind", history_sample_names[s->kind], "time",
+                      ns_to_seconds(s->time_ns), "node", node_number(s->node), "role",
+                      s->kind == SAMPLE_ROLE ? history_role_names[s->role] : NULL, "term", (json_int_t)s->term, "text",
+                      interned_text(h, s->kind == SAMPLE_NODE_DOWN ? why_down(h, i) : s->text), "value", value));
     }
     return samples;
 }

@@ -11,6 +11,7 @@ local scene = require "reports.run.scene"
 local CHECKS_MAX = 5 -- that get a section
 local NOTES_MAX, OPS_MAX, TRIES_MAX, FAULTS_MAX, CHANGES_MAX = 6, 6, 4, 7, 8 -- in the list of events
 local CONTEXT_OPEN, LINES_OPEN = 5, 2 -- of faults and roles, and of log lines; the others show on request
+local CLAUSES_MAX = 4 -- of a cycle that is told in one sentence
 local OP_BYTES_MAX, LINE_BYTES_MAX = 120, 600
 local LEAD_IN = 15 -- seconds: the events begin at most this long before the failure
 local LONG_OP = 0.1 -- seconds: the start of such an operation is an event, too
@@ -20,7 +21,40 @@ local failure = {}
 
 local function quiet(content) return { " ", html.span { class = "quiet", content } } end
 
-local function titles(faults) return table.concat(common.distinct(list.pluck(faults, "title")), "; ") end
+-- Names the same faults as the picture.
+local function titles(faults)
+  local shown, words, stop = common.last(faults, scene.FAULTS_MAX), "", nil
+  for _, fault in ipairs(shown) do
+    words = words .. (not stop and "" or fault.start >= stop and ", then " or "; ") .. fault.title
+    stop = math.max(stop or 0, fault.stop)
+  end
+  return html.value(words), #faults > #shown and "after " .. text.plural(#faults - #shown, "other")
+end
+
+-- The reason of a check of transactions only names the anomaly. Its explanation has the keys, clients and values.
+local function transactions_sentence(explanation)
+  local clients, clauses = {}, {}
+  for line in explanation:gmatch("\n  ([^\n]+)") do
+    local name, client = line:match("^(T%d+) = operation %d+ of (client %d+)")
+    if name then clients[name] = client end
+    clauses[#clauses + 1] = line:match("^T%d+ before T%d+: (.*)") or line:match("^Key .*")
+  end
+  return next(clients) and #clauses > 0 and #clauses <= CLAUSES_MAX and
+    table.concat(clauses, "; "):gsub("%f[%w]T%d+", function(name)
+      local client = clients[name]
+      clients[name] = nil
+      return client and ("%s (%s)"):format(name, client)
+    end)
+end
+
+-- Returns the sentence below the headline, and the reason if that is another text. The table of checks has all of it.
+function failure.sentence(check, reason)
+  if reason:sub(1, #check.name + 2) == check.name .. ": " then reason = reason:sub(#check.name + 3) end
+  if check.name == "leases" then reason = reason:gsub("^key ", "lease ") end
+  local plain = transactions_sentence(check.explanation or "")
+  if plain then return plain, reason end
+  return (reason:gsub("; the end of (n%d+/%S+): .* | ", "; its log ends with: "):gsub("; harrow waited from .- s$", ""))
+end
 
 -- The key facts for the header: when, where, and under which faults.
 function failure.facts(data)
@@ -32,12 +66,16 @@ function failure.facts(data)
   if #nodes > 0 or span.is_outage then
     add(#nodes == 1 and "node" or "nodes", #nodes > 0 and table.concat(nodes, " ") or "the whole cluster")
   end
-  local latest = earlier[#earlier]
+  local latest, settings = earlier[#earlier], {}
+  for setting in (data.run and data.run.command or ""):gmatch("%-%-set (%S+)") do table.insert(settings, setting) end
+  if #settings > 0 then add("settings", html.value(table.concat(settings, " "))) end
+  if data.run and data.run.mutant then add("planted bug", html.value(data.run.mutant)) end
   if #active > 0 then
-    add("faults at that time", html.value(titles(active)))
+    local has_ended = list.find(active, function(fault) return fault.stop < span.stop - 1e-3 end)
+    add(has_ended and "faults in that period" or "faults at that time", titles(active))
   elseif latest then
     add("faults at that time", "none")
-    add("latest fault", html.value(latest.title), { "ended ", common.duration(span.start - latest.stop), " before" })
+    add("latest fault", html.value(latest.title), { "ended at ", common.moment(latest.stop) })
   elseif data.run then -- a file need not record its faults
     add("faults at that time", "none", "and none before")
   end
@@ -50,8 +88,8 @@ local function notes(data)
   local items = list.map(list.slice(findings, 1, NOTES_MAX), function(finding)
     local step = list.find(data.steps, function(s) return s.time == finding.time and s.node == finding.node end)
     if not step then return html.li { finding.text, finding.time and { " (", common.time_link(finding.time), ")" } } end
-    local summary = { common.time_link(step.time), " ", html.b(common.node(step.node)), " ",
-      step.remarks ~= "" and "— " .. step.remarks or "— here the failure showed" }
+    if step.remarks == "" then return end
+    local summary = { common.time_link(step.time), " ", html.b(common.node(step.node)), " — ", step.remarks }
     return html.li(html.details { html.summary(summary), html.code(finding.text) })
   end)
   local more = #findings > NOTES_MAX and html.li { "and ", #findings - NOTES_MAX, " more in explanation.json" }
@@ -59,19 +97,21 @@ local function notes(data)
 end
 
 local function op_events(add, check)
-  for i, op in ipairs(check.ops) do
-    if i <= OPS_MAX / 2 or i > #check.ops - OPS_MAX / 2 then
-      local tries = #op.tries > 1 and ("; %d tries: %s%s"):format(#op.tries, #op.tries > TRIES_MAX and "… " or "",
+  local ops = scene.essential(check)
+  for i, op in ipairs(ops) do
+    if i <= OPS_MAX / 2 or i > #ops - OPS_MAX / 2 then
+      local was_retried = #op.tries > 1 and list.find(op.tries, function(try) return not try:find(" answered$") end)
+      local tries = was_retried and ("; %d tries: %s%s"):format(#op.tries, #op.tries > TRIES_MAX and "… " or "",
         table.concat(common.last(op.tries, TRIES_MAX), ", "))
       local remark = quiet { op.error and { html.value(op.error), "; " }, "client ", op.client, tries }
       if op.stop and op.stop - op.start >= LONG_OP then
         add(op.start, 0, { common.op_link(op), " client ", op.client, " begins" }, "op")
       end
       add(op.stop or op.start, op.node, { common.op_link(op), " ", html.code(html.clip(op.text, OP_BYTES_MAX)), " ",
-        common.outcome(op.status), remark }, "op")
+        common.outcome(op.status), op.remark and { " ", html.b(html.value(op.remark)) }, remark }, "op")
     end
   end
-  return check.ops_count - OPS_MAX
+  return check.ops_count - math.min(#ops, OPS_MAX)
 end
 
 local function fault_events(add, data)
@@ -80,8 +120,8 @@ local function fault_events(add, data)
   for _, fault in ipairs(common.last(recent, FAULTS_MAX)) do
     add(fault.start, 0, { common.dot(lanes.fault_colour(fault)), html.b(html.value(lanes.fault_text(fault))), quiet {
       fault.count > 1 and fault.count .. " times on top of each other, ",
-      fault.healed and "until " .. common.moment(fault.stop) or "to the end",
-      fault.stop >= data.failure.stop - 1e-6 and ", still active at the failure",
+      fault.healed and fault.stop < data.duration and "until " .. common.moment(fault.stop) or "to the end of the run",
+      fault.stop >= data.failure.stop and ", still active at the failure",
     } })
   end
   return #faults - math.min(#recent, FAULTS_MAX)
@@ -89,7 +129,7 @@ end
 
 -- Returns nil for a change that the story does without, such as a follower's next term.
 local function change_text(cluster, lane, before, bar)
-  if bar.short == "down" then return { "goes down", bar.tip and quiet(html.value(bar.tip)) } end
+  if bar.short == "down" then return { "goes down", bar.tip and { ": ", html.value(bar.tip:match("^[^;]*")) } } end
   if bar.short == "leader" then
     local others = list.map(cluster.lanes, function(other)
       local function leads(b) return b.short == "leader" and b.start <= bar.start and b.stop > bar.start end
@@ -122,7 +162,8 @@ end
 local function line_events(add, hints)
   for i, line in ipairs(hints) do
     local remark = line.rare and "rare in passing runs" or
-      { html.value(line.program), line.count > 1 and (" +%s like it"):format(text.count(line.count - 1)) }
+      { line.program and line.program ~= "" and { "logged by ", html.value(line.program), " " },
+        line.count > 1 and ("(%s similar lines)"):format(text.count(line.count)) }
     local content = { html.code { tabindex = 0, html.clip(line.text, LINE_BYTES_MAX) }, quiet(remark) }
     add(line.time, line.node, content, (line.rare or i <= LINES_OPEN) and "line" or "line extra")
   end
@@ -144,7 +185,7 @@ local function story(data)
   for i = 1, #context - CONTEXT_OPEN do context[i].class = "extra" end
   local extra = #list.filter(events, function(event) return (event.class or ""):find("extra") end)
   return #events > 0 and {
-    html.h3 { "Events", html.small " a time or a number leads to the timeline" },
+    html.h3 { "Events", html.small " click a time to see it in the timeline" },
     extra > 0 and common.fold(text.plural(extra, "more event"), nil),
     html.ol { class = "events", list.map(events, function(event)
       local cells = { common.time_link(event.time), html.b(common.node(event.node)), html.div(event.content) }
@@ -175,8 +216,8 @@ local function orders(picture)
   local function button(label, steps, others, sign)
     return html.button { data_steps = steps, data_orders = others, aria_label = label, sign }
   end
-  local rank = count == 1 and not picture.orders_cut and "no valid order is longer" or
-    ("one of %s%d of this length"):format(picture.orders_cut and "at least " or "", count)
+  local rank = "how far the operations can be explained" .. ((count > 1 or picture.orders_cut) and
+    ("; one of %s%d of this length"):format(picture.orders_cut and "at least " or "", count) or "")
   return count > 0 and common.fold({ "Longest valid order ", html.small(rank) }, {
     html.div { class = "controls", role = "toolbar",
       button("one operation back", -1, 0, "←"), button("one operation on", 1, 0, "→"),

@@ -16,6 +16,8 @@ local LATE_WINDOW, LATE_BANDS_MAX = 0.1, 1000
 local ROLE_LOOKS = { leader = { "lead", "solid" }, candidate = { "info", "tint" }, down = { "ink", "hatched" } }
 local SEAT_LOOKS = { voter = { "ok", "quiet" }, learner = { "info", "solid" }, outgoing = { "late", "solid" } }
 local CHANGE_COLOURS = { done = "good", refused = "fail", ["given up"] = "late" }
+-- Black would vanish on a dark page, and red is for the failure.
+local FAULT_COLOURS = { ["#111111"] = "ink", ["#d62728"] = "p99" }
 
 local lanes = {}
 
@@ -109,8 +111,7 @@ function lanes.cluster(data)
   return cluster
 end
 
--- Black would vanish on a dark page.
-function lanes.fault_colour(fault) return fault.colour == "#111111" and "ink" or fault.colour end
+function lanes.fault_colour(fault) return FAULT_COLOURS[fault.colour] or fault.colour end
 
 -- Returns the lanes of the nodes, with a stripe for each fault that hit the node.
 function lanes.nodes(cluster, faults)
@@ -133,7 +134,8 @@ end
 -- "delay from n1 to n2 (delay 0.3 s)"
 function lanes.fault_text(fault)
   local is_told = fault.parameters == "" or fault.parameters == "cut" or fault.parameters == fault.detail
-  return is_told and fault.title or ("%s (%s)"):format(fault.title, fault.parameters)
+  local parameters = fault.parameters:gsub("^stall ([%d.]+ s)", "each sync takes %1 longer")
+  return is_told and fault.title or ("%s (%s)"):format(fault.title, parameters)
 end
 
 function lanes.fault_bar(fault)

@@ -6,6 +6,7 @@ local page = require "reports.page"
 local text = require "reports.text"
 local common = require "reports.run.common"
 local details = require "reports.run.details"
+local elements = require "reports.run.elements"
 local explanation = require "reports.run.explanation"
 local failure = require "reports.run.failure"
 local lanes = require "reports.run.lanes"
@@ -14,6 +15,11 @@ local timeline = require "reports.run.timeline"
 
 local CHECKS_MAX, DETAIL_BYTES_MAX = 200, 2000
 local DETAILS = { "faults", "changes", "latency", "losses", "findings", "late", "links", "run", "files" }
+local LEASE_WORDS = { -- for the bare numbers in the operations on leases
+  { "^(grant %S+) %d+ → %[(%d+),(%d+)%]$", "%1 → TTL %2 ms, keys: %3" },
+  { "^(keepalive %S+) → (%d+)$", "%1 → TTL %2 ms" },
+  { "^(read %S+) → (%d+)$", "%1 → keys: %2" },
+}
 
 local run_page = {}
 
@@ -23,7 +29,18 @@ end
 
 local function detail(reason) return html.clip(reason, DETAIL_BYTES_MAX) end
 
+local function failure_lead(check, reason)
+  local sentence, anomaly = failure.sentence(check, reason)
+  return { detail(sentence), anomaly and { ". ", html.small { "In technical terms: ", detail(anomaly) } } }
+end
+
 local function prepare(data)
+  for _, check in ipairs(data.checks) do
+    check.ops = elements.annotate(check)
+    for _, op in ipairs(check.name == "leases" and check.ops or {}) do
+      for _, words in ipairs(LEASE_WORDS) do op.text = op.text:gsub(table.unpack(words)) end
+    end
+  end
   data.culprit = data.checks[data.culprit]
   data.cluster = lanes.cluster(data)
   data.late, data.late_bands, data.windows_count = lanes.late(data)
@@ -90,7 +107,8 @@ function run_page.of_run(data)
   return page.render {
     kind = "run", verdict = verdict, about = { run.scenario or "unnamed scenario", run.target or "no target", run.id },
     headline = headline(verdict, culprit, "Every check passed"),
-    lead = detail(verdict == "valid" and (run.doc or reason or "") or reason or "No reason was recorded."),
+    lead = is_broken and failure_lead(culprit, reason) or
+      detail(verdict == "valid" and (run.doc or reason or "") or reason or "No reason was recorded."),
     facts = is_broken and failure.facts(data) or key_figures(data),
     command = run.command, command_label = run.real_time and "Replay (in real time, so it will differ)",
     styles = files(".css", { "scene", "run" }),
@@ -111,7 +129,7 @@ function run_page.of_history(data)
     kind = "check", verdict = check.verdict,
     about = { data.name, check.name, text.plural(data.ops_count, "operation") },
     headline = headline(check.verdict, check, { "The promise holds: ", html.value(promise(check)) }),
-    lead = check.detail, facts = #check.ops > 0 and failure.facts(data) or nil,
+    lead = failure_lead(check, check.detail), facts = #check.ops > 0 and failure.facts(data) or nil,
     styles = files(".css", { "scene" }), scripts = files(".js", { "pen", "scene" }),
     (#check.ops > 0 or check.explanation) and failure.sections(data),
   }

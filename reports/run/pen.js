@@ -118,7 +118,7 @@ class Pen {
 
 function drawBar(pen, {look, colour}, box) {
   const {x, y, width, height} = box, middle = y + height / 2;
-  if (look === 'stripe') return pen.use(colour).fillRect(x, y + height, width, 2.5);
+  if (look === 'stripe') return pen.use(colour).fillRect(x, y + height - 3, width, 3);
   if (look === 'point') return pen.rounded({x: x - 6, y: middle - 6, width: 12, height: 12}, colour, 1, 6).fill();
   for (let at = x + 3; look === 'trail' && at < x + width; at += 6)
     pen.use(colour).fillRect(at, y + height - 3, 2, 1.5);
@@ -131,7 +131,7 @@ function drawBar(pen, {look, colour}, box) {
   context.save();
   context.clip();
   if (look === 'tint') pen.use(colour).fillRect(x, y, 2.5, height);
-  for (let at = x; look === 'hatched' && at < x + width; at += 4) pen.use(colour, 0.16).fillRect(at, y, 1, height);
+  for (let at = x; look === 'hatched' && at < x + width; at += 4) pen.use(colour, 0.08).fillRect(at, y, 1, height);
   context.restore();
 }
 

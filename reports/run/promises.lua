@@ -58,5 +58,5 @@ return function(check)
   for names, promise in pairs(PROMISES) do
     if (" " .. names .. " "):find(" " .. name .. " ", 1, true) then return promise end
   end
-  return check.doc or ("the scenario's check “%s” holds"):format(check.name)
+  return check.doc or ("the scenario's check “%s”"):format(check.name)
 end

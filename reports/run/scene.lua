@@ -7,6 +7,7 @@ local html = require "reports.html"
 local list = require "reports.list"
 local text = require "reports.text"
 local common = require "reports.run.common"
+local elements = require "reports.run.elements"
 local lanes = require "reports.run.lanes"
 
 local OPS_MAX = 60
@@ -18,7 +19,7 @@ local LABEL_BYTES_USUAL, LABEL_BYTES_MAX = 22, 50 -- a longer label gets more ro
 local ROUNDING = 1e-3 -- of the times in a reason; an outage often ends because the next fault begins
 local HEIGHT, GAP = 30, 12 -- pixels: of an operation's lane, and between the groups of lanes
 
-local scene = {}
+local scene = { FAULTS_MAX = FAULTS_MAX }
 
 -- Returns the faults that began by the end of `span`. Equal faults that overlap become one, with a count.
 function scene.faults_until(data, span)
@@ -53,11 +54,14 @@ function scene.nodes(check, span)
   return common.distinct(names)
 end
 
--- Returns the set of operations at which the violation showed: those that fit no order, or a cycle, or the last.
+-- Returns the set of operations at which the violation showed: a cycle, reads with wrong elements, those that fit no
+-- order, or else the last.
 local function wrong_ops(check)
   local picture, wrong = check.picture or { orders = {}, edges = {} }, {}
-  for _, step in ipairs(picture.orders[1] and picture.orders[1].left or {}) do wrong[step.op.id] = true end
   for _, edge in ipairs(picture.edges) do wrong[edge.to] = true end
+  for _, op in ipairs(check.ops) do wrong[op.id] = wrong[op.id] or op.is_wrong end
+  if next(wrong) then return wrong end
+  for _, step in ipairs(picture.orders[1] and picture.orders[1].left or {}) do wrong[step.op.id] = true end
   local last = common.last(list.sorted(check.ops, function(op) return op.stop or op.start end), 1)[1]
   if last and not next(wrong) then wrong[last.id] = true end
   return wrong
@@ -65,6 +69,9 @@ end
 
 local function op_lanes(check, ops, wrong, duration)
   local all, by_client, transactions = {}, {}, {}
+  for name, id in (check.explanation or ""):gmatch("(T%d+) = operation (%d+)") do
+    transactions[tonumber(id)] = name .. ": "
+  end
   for i, edge in ipairs(check.picture and check.picture.edges or {}) do
     transactions[edge.from.id] = "T" .. i .. ": "
   end
@@ -76,10 +83,13 @@ local function op_lanes(check, ops, wrong, duration)
       by_client[who] = lane
       table.insert(all, lane)
     end
-    local outcome = common.outcomes[op.status] .. (op.error and ": " .. op.error or "")
+    local outcome = op.status == "ok" and "" or
+      ("  (%s%s)"):format(common.outcomes[op.status], op.error and ": " .. op.error or "")
+    local name, remark = transactions[op.id] or "", op.remark and " — " .. op.remark or ""
     local colour = wrong[op.id] and "bad" or op.status == "pending" and "info" or op.status
     table.insert(lane.bars, { start = op.start, stop = op.stop or duration, colour = colour, look = "boxed", op = op.id,
-      text = ("%s%s  (%s)"):format(transactions[op.id] or "", op.text, outcome), tip = "operation #" .. op.id })
+      text = name .. op.text .. outcome .. remark, tip = "operation #" .. op.id,
+      short = op.remark and name .. op.text:gsub("%b[]", "[…]") .. outcome .. remark })
     if op.status == "info" then -- it may take effect at any later time
       table.insert(lane.bars, { start = op.stop, stop = math.huge, colour = "info", look = "trail" })
     end
@@ -92,8 +102,11 @@ local function event_lanes(data, check, span)
   local steps = check == data.culprit and span.start == span.stop and data.steps or {}
   local all = list.map(common.last(steps, FAULTS_LEAST), function(step)
     local what = step.offending and step.effects ~= "" and step.text .. " → " .. step.effects or step.text
-    local bar = { start = step.time, stop = step.time, colour = step.offending and "bad" or "ok", look = "point",
+    local time = math.min(step.time, span.stop) -- a step's time is rounded
+    if step.offending and span.stop - time < ROUNDING then time = span.stop end
+    local bar = { start = time, stop = time, colour = step.offending and "bad" or "ok", look = "point",
       text = what:gsub(" %(operation %d+: .-%)( →)", "%1") }
+    bar.short = bar.text:match("^[^;]*")
     return { name = step.offending and "broken here" or "before that", bars = { bar }, height = HEIGHT,
       stressed = true }
   end)
@@ -120,7 +133,7 @@ local function axis_of(main, moments, duration)
   for i = 2, #moments do widths[i] = 1 + 0.4 * math.log(1 + (times[i + 1] - times[i]) / 1e-4, 10) end
   for _, bar in ipairs(main) do
     local gaps = list.map(times, function(time, i) -- the label of a point stands before it
-      return (time >= bar.start and time < bar.stop or bar.look == "point" and times[i + 1] == bar.start) and i
+      return (time >= bar.start and time < bar.stop or bar.look == "point" and time < bar.start) and i
     end)
     local room = OP_ROOM * math.max(1, math.min(#bar.text, LABEL_BYTES_MAX) / LABEL_BYTES_USUAL) ^ 1.5
     for _, i in ipairs(gaps) do widths[i] = math.max(widths[i], 1 + room / #gaps) end
@@ -136,11 +149,12 @@ local function axis_of(main, moments, duration)
   return share, { start = times[1], stop = math.min(times[#times], duration) }, moments
 end
 
--- Times have as many digits as their neighbours need. Those in `span` come first, in case there is no room for all.
+-- Times in `span` come first, in case there is no room for all. Of those that read the same, only the first is kept.
 local function ticks_of(moments, share, span)
+  local format = moments[#moments] - moments[1] < 0.02 and "%.6f s" or "%.3f s"
   local ticks = list.map(moments, function(time, i)
-    local nearest = math.min(time - (moments[i - 1] or -1), (moments[i + 1] or math.huge) - time)
-    return { at = share(time), text = (nearest < 1e-3 and "%.6f s" or "%.3f s"):format(time), time = time }
+    local label = format:format(time)
+    return label ~= format:format(moments[i - 1] or -1) and { at = share(time), text = label, time = time }
   end)
   return list.sorted(ticks, function(tick) return tick.time >= span.start and 0 or 1 end)
 end
@@ -152,7 +166,8 @@ local function append(all, group)
   end
 end
 
--- Adds the lanes of faults and nodes to `all`. Returns the moments that they need on the axis.
+-- Adds the lanes of faults and nodes to `all`. Returns the moments that they need on the axis, how many faults it
+-- left out, and the faults that it added.
 local function add_context(all, data, check, span, first)
   local active, earlier = scene.faults(data, span)
   local faults, moments = list.flat { earlier, common.last(active, FAULTS_MAX) }, {}
@@ -160,7 +175,11 @@ local function add_context(all, data, check, span, first)
     table.insert(moments, fault.start)
     table.insert(moments, math.min(fault.stop, span.stop))
     first = math.min(first, fault.start)
-    return { name = fault.stop < span.start and "earlier fault" or "fault", bars = { lanes.fault_bar(fault) } }
+    local bar, is_earlier = lanes.fault_bar(fault), fault.stop < span.start + (span.is_outage and ROUNDING or 0)
+    bar.text = ("%s, from %s%s"):format(bar.text, common.moment(fault.start),
+      fault.stop < data.duration and " to " .. common.moment(fault.stop) or "")
+    if data.untimed then bar.text = lanes.fault_text(fault) end
+    return { name = is_earlier and "earlier fault" or "fault", bars = { bar } }
   end))
   local nodes, involved, elected = lanes.nodes(data.cluster, faults), scene.nodes(check, span), {}
   for _, lane in ipairs(nodes) do
@@ -171,7 +190,31 @@ local function add_context(all, data, check, span, first)
   end
   append(all, nodes)
   table.sort(elected)
-  return list.flat { moments, common.last(elected, LEADERS_MAX) }, #active - FAULTS_MAX
+  return list.flat { moments, common.last(elected, LEADERS_MAX) }, #active - FAULTS_MAX, faults
+end
+
+-- Says why nodes are down in the picture, unless a fault in it shows that.
+local function down_notes(data, shown, drawn_faults)
+  local causes, nodes = {}, {}
+  for _, lane in ipairs(data.cluster.lanes) do
+    local cause
+    for _, bar in ipairs(lane.bars) do
+      local function hits(fault)
+        return fault.nodes >> (lane.number - 1) & 1 == 1 and math.abs(fault.start - bar.start) < ROUNDING
+      end
+      if bar.short == "down" and common.overlap(bar, shown) and (bar.tip or not list.find(drawn_faults, hits)) then
+        local fault = list.find(data.faults, hits)
+        cause = bar.tip and bar.tip:match("^[^;]*") or fault and ("the fault “%s”"):format(fault.name) or cause
+      end
+    end
+    if cause then
+      table.insert(causes, cause)
+      nodes[cause] = (nodes[cause] or "") .. " " .. lane.name
+    end
+  end
+  return list.map(common.distinct(causes), function(cause)
+    return common.note { html.b { "Cause of “down” on", nodes[cause], ": " }, html.value(cause) }
+  end)
 end
 
 local function span_of(ops)
@@ -194,10 +237,17 @@ local function exact(outage, ops, faults)
   return span
 end
 
+-- A few operations are all drawn, and so is a cycle.
+function scene.essential(check)
+  local is_cycle = check.picture and #check.picture.edges > 0
+  return (is_cycle or #check.ops <= HIGH_LANES_MAX) and check.ops or elements.essential(check.ops)
+end
+
 function scene.picture(data, check)
-  local ops = #check.ops > 0 and list.slice(check.ops, 1, OPS_MAX) or data.examples or {}
+  local essential = scene.essential(check)
+  local ops = #check.ops > 0 and list.slice(essential, 1, OPS_MAX) or data.examples or {}
   local is_proof = #check.ops > 0 and not (check == data.culprit and data.failure.is_outage)
-  local span = is_proof and span_of(ops) or data.failure
+  local span = is_proof and span_of(list.slice(check.ops, 1, OPS_MAX)) or data.failure
   if span.is_outage then span = exact(span, ops, data.faults) end
   local all, main = is_proof and {} or event_lanes(data, check, span), {}
   append(all, op_lanes(check, ops, is_proof and wrong_ops(check) or {}, data.duration))
@@ -206,7 +256,7 @@ function scene.picture(data, check)
       if bar.look ~= "trail" then table.insert(main, bar) end
     end
   end
-  local context, faults_left_out = add_context(all, data, check, span, span_of(main).start)
+  local context, faults_left_out, faults = add_context(all, data, check, span, span_of(main).start)
   local share, shown, moments = axis_of(main, context, data.duration)
   local drawn, cut = lanes.within(all, shown, function(bar)
     local placed = { colour = bar.colour, look = bar.look, text = bar.text, short = bar.short, op = bar.op,
@@ -221,12 +271,15 @@ function scene.picture(data, check)
   return {
     html.canvas { role = "img", aria_label = "the failure over time" },
     common.script_data(nil, picture),
+    down_notes(data, shown, faults),
     common.note {
       is_proof and "Red: where the violation showed. " or #ops > 0 and "The operations are examples. ",
       "The order of all starts and ends is exact, but the distances are not to scale.",
-      check.ops_count > OPS_MAX and
+      #essential < #check.ops and
+        { " Not drawn: ", text.plural(#check.ops - #essential, "operation"), " that only added what was read." },
+      check.ops_count - #check.ops + #essential > #ops and
         (" The first %d of %s operations are drawn."):format(#ops, text.count(check.ops_count)),
-      faults_left_out > 0 and { " Not drawn: ", text.plural(faults_left_out, "more fault"), "." },
+      faults_left_out > 0 and { " Not drawn: ", text.plural(faults_left_out, "earlier fault"), " of that period." },
     },
     cut,
   }

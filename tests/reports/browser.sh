@@ -74,6 +74,25 @@ expect_says "the opening has a cut in both directions" "$(opening roles)" 'n[123
 expect_says "the next leader" "$(opening roles)" '^[23]\.[0-9]{3} sn[123]is leader in term'
 expect_says "and a restart" "$(opening roles)" '^4\.5[0-9]{2} sn1starts again'
 
+header() { sed -n '/<header/,/<\/header>/s/<[^>]*>/ /gp' "$1"/*/report.html | tr -s ' \n' ' '; }
+planted=$here/../targets/protocols/planted
+run run "$planted/chain/old-lease-ignored.lua" --target chain --seed 3 --mutant chain/old-lease-ignored --out stopped
+expect_says "faults that end because the run stops are active at the failure" "$(header stopped)" \
+    'faults at that time delay from n1 to n2; n2 cannot send to n3; n3 cannot send to n2'
+run run "$planted/raft/transfer-never-ends.lua" --seed 1 --mutant raft/transfer-never-ends --out stuck
+expect_says "a failed recovery has the times of its wait" "$(header stuck)" \
+    '13\.2 s after the workload ended\) when 6\.1[0-9]* s to 16\.2.* n1 cut off ended at 2\.000 s'
+expect_says "and the transfer that had no effect" "$(opening stuck)" 'transfer its leadership to n1'
+run run failover-reads --seed 3 --mutant raft/vote-without-log-check --no-invariants --out down
+expect "a node that stops itself has its reason" grep -q 'on n1 n3 n4: </b>a committed entry would' down/*/report.html
+
+echo 'local function broken(name) return check(name, function() return false, "no", { 1 } end) end
+return { time = 2, workload = register {}, checks = { broken "first", broken "second" } }' >own.lua
+run run own.lua --seed 1 --out own
+expect "the terminal shows the operations of each failed check" [ "$(grep -c 'time s .*client' <<<"$out")" = 2 ]
+expect "no heading says that a broken check holds" \
+    grep -q 'Also broken: the scenario.*s check “second”<' own/*/report.html
+
 [ "${1:-}" = check-all ] || finish
 sed 's/^sleep 1.25/while sleep 0.1; do echo tick; done/' -i node.sh
 run run hostile.lua --target ./store.lua --world local --out local

@@ -348,6 +348,66 @@ static void an_outage_is_shown_with_its_time_and_the_latest_fault(void **state) 
     assert_true(has(f->page, "\"name\":\"broken here\"") && has(f->page, "\"name\":\"earlier fault\""));
 }
 
+static void check_page(struct fixture *f, const char *model) {
+    struct check_result r;
+    checker_check(checker_find(model), f->h, NULL, &r);
+    assert_int_equal(r.verdict, VERDICT_INVALID);
+    snprintf(f->path, sizeof f->path, "%s/check.html", f->folder);
+    assert_int_equal(report_counterexample(f->path, "history", f->h, &r, &f->error), 0);
+    free(f->page);
+    f->page = file_text(f->path);
+    check_result_free(&r);
+}
+
+/* Each operation has a client of its own, and begins after the one before has ended. */
+static void next_op(struct fixture *f, uint16_t function, const char *json) {
+    struct value v;
+    uint64_t now = (f->h->count + 1) * NS_PER_S;
+    assert_int_equal(history_value_parse(f->h, bytes_str(json), &v, &f->error), 0);
+    uint32_t op = history_invoke(f->h, now, now, f->h->count, 0, function, history_intern(f->h, "k"),
+                                 function == OP_READ ? VALUE_OF_NIL : v);
+    history_complete(f->h, op, now + NS_PER_MS, OP_OK, function == OP_READ ? v : VALUE_OF_NIL, NO_STRING);
+}
+
+static void assert_bar(struct fixture *f, size_t lane, const char *colour, const char *text) {
+    json_t *picture = page_data(f, "<canvas"), *lanes = json_object_get(picture, "lanes");
+    const json_t *bar = json_array_get(json_object_get(json_array_get(lanes, lane), "bars"), 0);
+    assert_string_equal(json_text_at(bar, "text"), text);
+    assert_string_equal(json_text_at(bar, "colour"), colour);
+    json_decref(picture);
+}
+
+static void the_picture_shows_the_lost_append_that_the_sentence_names(void **state) {
+    struct fixture *f = *state;
+    for (int i = 1; i <= 12; i++) next_op(f, OP_APPEND, text_printf("%d", i));
+    next_op(f, OP_READ, "[4,5,6,7,8,9,10,11,12]");
+    check_page(f, "append");
+    assert_true(has(f->page, "append 1 by client 0 was acknowledged, but is missing from a read by client 12"));
+    assert_bar(f, 0, "ok", "append k 1 — missing later");
+    assert_bar(f, 1, "bad", "read k → [4,5,6,7,8,9,10,11,12] — lacks 1");
+    assert_true(has(f->page, "Not drawn: 9 operations that only added what was read."));
+}
+
+static void the_picture_names_the_element_that_a_set_lost(void **state) {
+    struct fixture *f = *state;
+    next_op(f, OP_ADD, "1");
+    next_op(f, OP_ADD, "11");
+    next_op(f, OP_READ, "[11]");
+    check_page(f, "set");
+    assert_bar(f, 0, "ok", "add k 1 — missing later");
+    assert_bar(f, 2, "bad", "read k → [11] — lacks 1");
+}
+
+static void a_failure_of_transactions_names_the_key_the_clients_and_the_values(void **state) {
+    struct fixture *f = *state;
+    for (int i = 1; i <= 3; i++) next_op(f, OP_APPEND, text_printf("%d", i));
+    next_op(f, OP_READ, "[1,2]");
+    next_op(f, OP_READ, "[1,3,2]");
+    check_page(f, "list-append");
+    assert_true(has(f->page, "Key k: T1 (client 3) read 2 as element 2 of the list, but T2 (client 4) read 3 there"));
+    assert_true(has(f->page, "In technical terms: incompatible-order"));
+}
+
 static void notes_are_shown_and_a_damaged_explanation_costs_only_its_section(void **state) {
     static const char *const damaged[] = {"[1]", "{\"visible\":\"x\",\"certain\":[]}", "{\"steps\":[1,{\"node\":1}]}",
                                           "{\"contrast\":{},\"findings\":[{},2],\"curve\":[{}],\"lines\":[3]}"};
@@ -635,6 +695,9 @@ int main(void) {
         with_fixture(a_big_run_gives_a_small_page_that_says_what_it_leaves_out),
         with_fixture(lanes_keep_the_order_of_starts_and_ends),
         with_fixture(an_outage_is_shown_with_its_time_and_the_latest_fault),
+        with_fixture(the_picture_shows_the_lost_append_that_the_sentence_names),
+        with_fixture(the_picture_names_the_element_that_a_set_lost),
+        with_fixture(a_failure_of_transactions_names_the_key_the_clients_and_the_values),
         with_fixture(notes_are_shown_and_a_damaged_explanation_costs_only_its_section),
         with_fixture(gnuplot_draws_all_three_plots),
         with_fixture(an_outage_does_not_shift_the_blocks_of_the_data),
