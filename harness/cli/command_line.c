@@ -237,7 +237,7 @@ static int parse_option(struct cli *c, int argc, char **argv, int *at, struct er
     bool adds_target = (row == &rows[OPTION_TARGET] || row == &rows[OPTION_TARGETS]) &&
                        (c->given[OPTION_TARGET] || (c->given[OPTION_TARGETS] && strncmp(word, "--targets", 9) != 0));
     if (adds_target && accepts_option(c->command, OPTION_TARGETS))
-        return error_set(e, "name all targets in one option, as in --targets raft,epaxos");
+        fprintf(stderr, "harrow: %s replaces the earlier targets; name all in one option: --targets A,B\n", word);
     if (!row->value)
         c->given[option] = "";
     else if (parse_value(c, option, value))
@@ -269,7 +269,7 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
     size_t arguments_max = k->arguments_required + k->arguments_optional;
     if (common && c->given[OPTION_HOSTS] && !c->given[OPTION_WORLD]) c->given[OPTION_WORLD] = "local";
     if (common && c->given[OPTION_SEED] && c->given[OPTION_SEEDS])
-        return error_set(e, "--seed and --seeds both choose the seeds; use only one of them");
+        fprintf(stderr, "harrow: --seeds is ignored, because --seed is given too\n");
     c->json = common && c->given[OPTION_JSON];
     c->quiet = common && c->given[OPTION_QUIET];
     c->verbose = common && c->given[OPTION_VERBOSE];

@@ -53,9 +53,12 @@ run --complete convert x --to ''
 expect "and the choices of an option" [ "$out" = $'jsonl\nedn' ]
 run --complete compare calm --targets raft,epa
 expect "and the last item of a list" [ "$out" = raft,epaxos ]
-expect_refused "two choices of seeds" 'use only one' test calm --seed 5 --seeds 1..2
+run test calm --seed 5 --seeds 1..2
+expect_says "of two choices of seeds, the ignored one is named" "$err" 'seeds is ignored'
+expect_said "and the other runs" 0 '^1 run of'
 expect_refused "a range as one seed" 'use --seeds 1..2' test calm --seed 1..2
-expect_refused "a target beside --targets" 'in one option' compare calm --target vr --targets raft,zab
+run compare calm --target vr --targets raft,zab --seeds 1 --time 5
+expect_says "so is a target beside --targets" "$err" 'in one option'
 expect_refused "a second --target" 'in one option' compare calm -t raft -t zab
 run --complete run calm -w lo
 expect "also after its short form" [ "$out" = local ]
