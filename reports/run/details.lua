@@ -10,7 +10,8 @@ local lanes = require "reports.run.lanes"
 
 local ROWS_MAX, FAULT_KINDS_MAX, EXAMPLES_MAX, LATE_ROWS_MAX, OPTIONS_MAX, FILES_MAX = 300, 40, 3, 10, 40, 100
 local SOURCE_BYTES_MAX = 128 << 10
-local SHOWN_ELSEWHERE = { nodes = true, time = true, sets = true, without = true, pcap_snap_bytes = true }
+local SHOWN_ELSEWHERE = { nodes = true, parameters = true, sets = true, set_bytes = true, without = true,
+  pcap_snap_bytes = true }
 local CHANGE_CHIPS = { done = "valid", refused = "fail", ["given up"] = "quiet" }
 local LINK_COLUMNS = { "offered", "delivered", "cut", "lost", "over_rate", "delayed", "duplicated", "reordered",
   "corrupted", "damaged", "bytes" }
@@ -39,20 +40,25 @@ local function regions_text(regions)
   end), "; ")
 end
 
--- Options that say nothing are left out: empty, zero, off, or shown in another place. The entries of an object stand
--- for it.
-local function add_options(facts, options, is_inside)
+local function option_fact(key, value)
+  return { html.value(key), html.value(type(value) == "string" and value or common.json(value)) }
+end
+
+-- harrow's own options are left out if they are empty, zero, off, or shown in another place. The parameters follow; a
+-- scenario may give them any name.
+local function option_facts(options)
+  local facts = {}
   for _, key in ipairs(list.keys(options)) do
     local value = options[key]
     local is_silent = value == (key == "invariants") or value == 0 or type(value) == "table" and not next(value)
-    if key == "time_ns" and not is_inside then
-      table.insert(facts, { "main phase", text.duration(value) })
-    elseif type(value) == "table" and #list.keys(value) > 0 and not is_inside and not SHOWN_ELSEWHERE[key] then
-      add_options(facts, value, true)
-    elseif not is_silent and not SHOWN_ELSEWHERE[key] then
-      local shown = key == "regions" and regions_text(value) or type(value) == "string" and value or common.json(value)
-      table.insert(facts, { html.value(key), html.value(shown) })
+    if not is_silent and not SHOWN_ELSEWHERE[key] then
+      table.insert(facts, key == "time_ns" and { "main phase", text.duration(value) } or
+        option_fact(key, key == "regions" and regions_text(value) or value))
     end
+  end
+  for _, key in ipairs(list.keys(options.parameters or {})) do
+    local is_overridden = key == "nodes" or key == "time" and options.time_ns ~= 0
+    if not is_overridden then table.insert(facts, option_fact(key, options.parameters[key])) end
   end
   return facts
 end
@@ -67,7 +73,7 @@ function details.run(data, figures)
     { "wall time", ("%.3g s"):format(run.wall_seconds) },
     not run.real_time and { "trace hash", html.code(run.trace_hash) } or nil,
   }
-  facts = list.flat { facts, figures, list.slice(add_options({}, data.options), 1, OPTIONS_MAX) }
+  facts = list.flat { facts, figures, list.slice(option_facts(data.options), 1, OPTIONS_MAX) }
   local source, lines = run.source or "", {}
   for line in source:sub(1, SOURCE_BYTES_MAX):gmatch("([^\n]*)\n?") do table.insert(lines, html.span { line, "\n" }) end
   return page.folded {
