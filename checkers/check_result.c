@@ -61,6 +61,12 @@ void result_anomaly(struct check_result *out, const char *format, ...) {
     va_end(args);
 }
 
+void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns) {
+    out->has_period = true;
+    out->from_ns = from_ns;
+    out->to_ns = to_ns;
+}
+
 const char *article_for(const char *noun) {
     return *noun && strchr("aeiou", *noun) ? "an" : "a";
 }

@@ -69,6 +69,9 @@ struct picture {
     bool orders_cut; /* the search stopped early, so there may be more or longer orders */
     struct picture_edge *edges;
     uint32_t edges_count;
+    uint32_t *transactions; /* the operations that the texts call T1, T2, ... */
+    uint32_t transactions_count;
+    char *conclusion; /* what is wrong with them, if the edges do not say all; may be NULL */
 };
 void picture_free(struct picture *p); /* p may be NULL */
 
@@ -96,8 +99,13 @@ struct check_result { /* every check initialises this itself */
     const char *judged_what;   /* a constant plural noun, such as "reads"; NULL if the check has not counted */
     struct left_out *left_out; /* owned */
     uint32_t left_out_count;
+    const char *consistency; /* a constant: the consistency model of a check of transactions; else NULL */
+    bool has_period;         /* see result_period */
+    uint64_t from_ns, to_ns;
 };
 void check_result_free(struct check_result *r);
+/* Records when a violation took place, if no operations show that. For a moment, both times are the same. */
+void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns);
 /* Records what the check judged, in place of an earlier count. `what` is a constant plural noun. */
 void result_judged(struct check_result *out, uint64_t count, const char *what);
 /* Records what the check could not judge, and adds the clause "left out: COUNT WHAT (WHY)" to the reason. `what` is a

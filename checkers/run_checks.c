@@ -61,6 +61,7 @@ static void report_silence(const struct availability *a, uint64_t from_ns, uint6
         ok_ns == UINT64_MAX ? show("never again") : show("the first took %s", show_duration(ok_ns - tried_ns).text);
     result_set(out, VERDICT_INVALID, "%s at %s: no operation succeeded within %s of the first attempt (%s)", what,
                show_duration(from_ns).text, show_duration(a->within_ns).text, waited.text);
+    result_period(out, from_ns, ok_ns < a->end_ns ? ok_ns : a->end_ns);
 }
 
 /* The start of the run, and each moment at which no fault was left. A new fault that begins before the time is up, and
@@ -105,6 +106,7 @@ static bool outages_ended(const struct availability *a, struct check_result *out
                show_duration(a->endless_ns).text, show_duration(tried_for_ns).text,
                certain ? "`misses` allows only outages that end"
                        : "the run ended too soon to tell whether service resumes");
+    result_period(out, a->endless_ns, a->end_ns);
     if (!certain) out->reason = "the run ended during an outage";
     return false;
 }

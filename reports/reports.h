@@ -9,11 +9,14 @@
 #include "history/figures/figures.h"
 #include "history/rundb/rundb.h"
 
+#define FAULT_LEFT_OUT "left out" /* the `parameters` of a fault that was recorded, but not injected */
+
 struct report_input {
     const struct run_info *run;
     const struct history *history;
     const struct check_result *checks;
     size_t checks_count;
+    const bool *is_custom; /* for each check, whether it is a function of the scenario; may be NULL */
     uint32_t nodes;
     const char *doc;            /* the scenario's description; may be NULL */
     const char *replay_command; /* the exact command that replays the run */

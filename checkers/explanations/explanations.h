@@ -84,5 +84,7 @@ void picture_orders(struct check_result *out, const struct history *h, const str
                     struct budget *b);
 /* Prints the first order of the picture. */
 void picture_print(const struct picture *p, const struct history *h, const struct step_model *m, struct buffer *out);
+struct picture *result_picture(struct check_result *out);           /* creates it if there is none */
+void result_conclusion(struct check_result *out, const char *text); /* copies the text into the picture */
 /* Adds an edge to the picture. `text` says why the transaction `from` comes before `to`, and is copied. */
 void result_edge(struct check_result *out, uint32_t from, uint32_t to, const char *kind, const char *text);

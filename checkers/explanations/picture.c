@@ -21,12 +21,24 @@ void picture_free(struct picture *p) {
     free_orders(p);
     for (uint32_t i = 0; i < p->edges_count; i++) free(p->edges[i].text);
     free(p->edges);
+    free(p->transactions);
+    free(p->conclusion);
     free(p);
 }
 
-void result_edge(struct check_result *out, uint32_t from, uint32_t to, const char *kind, const char *text) {
+struct picture *result_picture(struct check_result *out) {
     if (!out->picture) out->picture = xcalloc(1, sizeof *out->picture);
-    struct picture *p = out->picture;
+    return out->picture;
+}
+
+void result_conclusion(struct check_result *out, const char *text) {
+    struct picture *p = result_picture(out);
+    free(p->conclusion);
+    p->conclusion = xstrdup(text);
+}
+
+void result_edge(struct check_result *out, uint32_t from, uint32_t to, const char *kind, const char *text) {
+    struct picture *p = result_picture(out);
     p->edges = xrealloc(p->edges, ((size_t)p->edges_count + 1) * sizeof *p->edges);
     struct picture_edge *e = &p->edges[p->edges_count++];
     *e = (struct picture_edge){.from = from, .to = to, .text = xstrdup(text)};

@@ -93,14 +93,14 @@ static bool refuse(const struct object *o, struct buffer *out, const char *what,
 
 /* Takes the value out, in the order of the rule. Without repeated deliveries `first` is 0. */
 static bool take(const struct object *o, struct content *c, struct value v, uint32_t first, struct buffer *out) {
-    static const char *const words[] = {"", "the first is ", "the last is ", "the least is "};
+    static const char *const words[] = {"", ", the first", ", the last", ", the least"};
     if (v.kind == VALUE_NIL) return c->count == first || refuse(o, out, "would find something, not nothing", v, "");
     if (c->count == first) return refuse(o, out, "would find nothing, not ", v, "");
     uint32_t next = o->rule->order == ORDER_LAST ? c->count - 1 : first;
     uint32_t at = o->rule->order == ORDER_ANY ? find(o->h, c, v, 0, c->count) : next;
-    if (at == NONE) return refuse(o, out, "", v, " is not inside");
+    if (at == NONE) return refuse(o, out, "would not find ", v, "");
     if (!history_value_equal(o->h, c->values[at], v))
-        return refuse(o, out, words[o->rule->order], c->values[at], ", so that would come out");
+        return refuse(o, out, "would return ", c->values[at], words[o->rule->order]);
     if (!o->rule->again) remove_at(c, at);
     return true;
 }
@@ -150,8 +150,9 @@ static bool apply_set(const struct object *o, uint32_t op, struct content *c, st
 static bool apply_mutex(const struct object *o, uint32_t op, struct content *c, struct buffer *out) {
     bool acquire = has_name(o->h, op, "acquire");
     if (acquire == (c->count > 0))
-        return refuse(o, out, acquire ? "would have to wait, because the lock is held" : "the lock is not held",
-                      VALUE_OF_NIL, "");
+        return refuse(
+            o, out, acquire ? "would have to wait, because the lock is held" : "would release a lock that is not held",
+            VALUE_OF_NIL, "");
     if (acquire) {
         insert(c, 0, VALUE_OF_INT(1));
     } else {
@@ -167,7 +168,7 @@ static bool apply_fenced(const struct object *o, uint32_t op, struct content *c,
         return true;
     token = VALUE_OF_INT(number);
     if (c->count && c->values[0].integer >= token.integer)
-        return refuse(o, out, "its token has to be greater than ", c->values[0], "");
+        return refuse(o, out, "needs a token greater than ", c->values[0], "");
     c->count = 0;
     insert(c, 0, token);
     return true;

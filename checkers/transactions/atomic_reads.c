@@ -24,7 +24,8 @@ static void set_fractured(const struct tables *t, const uint32_t *txns, uint32_t
                           struct check_result *out) {
     struct buffer text = {0};
     buffer_printf(&text, "fractured-read:\n");
-    transactions_print_list(t, txns, count, &text);
+    transactions_name(t, txns, count, &text, out);
+    result_conclusion(out, why);
     buffer_printf(&text, "  %s\n", why);
     result_ops(out, txns, count);
     result_explain(out, &text);

@@ -204,14 +204,18 @@ static void describe_step(struct causal_description *x, const struct order_step 
     buffer_printf(&x->text, "\n");
 }
 
-static void describe_conclusion(struct causal_description *x, const struct causal_finding *f) {
+static void describe_conclusion(struct causal_description *x, const struct causal_finding *f,
+                                struct check_result *out) {
     if (f->on != NONE) {
         buffer_printf(&x->text, "  So T%u would come before itself.\n", number_of(x, f->on));
         return;
     }
-    buffer_printf(&x->text, "  But T%u read %s, although T%u, which comes before it, wrote another value",
+    buffer_printf(&x->text, "  But ");
+    size_t begin = x->text.size;
+    buffer_printf(&x->text, "T%u read %s, although T%u, which comes before it, wrote another value",
                   number_of(x, f->reader), show_read(x->s->t, f->micro).text, number_of(x, f->older));
     if (f->source != NONE) buffer_printf(&x->text, ", and after T%u", number_of(x, f->source));
+    result_conclusion(out, buffer_text(&x->text) + begin);
     buffer_printf(&x->text, ".\n");
 }
 
@@ -248,9 +252,9 @@ static void causal_explain(const struct causal *s, const struct causal_finding *
     x.explained = memory_zeros(&x.memory, s->extras_count, 1);
     collect(&x, f);
     buffer_printf(&x.text, "%s:\n", causal_pattern_name(f->pattern));
-    transactions_print_list(s->t, x.txns, x.txns_count, &x.text);
+    transactions_name(s->t, x.txns, x.txns_count, &x.text, out);
     for (uint32_t i = 0; i < x.steps_count; i++) describe_step(&x, &x.steps[i], out);
-    describe_conclusion(&x, f);
+    describe_conclusion(&x, f, out);
     result_ops(out, x.txns, x.txns_count);
     result_explain(out, &x.text);
     free(x.steps);
@@ -558,7 +562,8 @@ void causal_judge(const struct tables *t, enum causal_kind kind, struct check_re
     } else {
         uint32_t happened = 0;
         for (uint32_t txn = 0; txn < t->count; txn++) happened += t->happened[txn];
-        result_set(out, VERDICT_VALID, "%s: %u transactions, %u keys", causal_kind_name(kind), happened, t->keys);
+        result_set(out, VERDICT_VALID, "%s: %u transaction%s, %u key%s", causal_kind_name(kind), happened,
+                   plural(happened), t->keys, plural(t->keys));
     }
     free(s.extras);
     memory_free(&s.memory);

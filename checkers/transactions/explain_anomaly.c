@@ -23,9 +23,13 @@ static void print_micro(const struct tables *t, const struct micro *m, struct bu
     buffer_printf(out, "%s %s %s", f, show_table_key(t, m->key).text, value.text);
 }
 
-void transactions_print_list(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out) {
+void transactions_name(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out,
+                       struct check_result *result) {
+    struct picture *p = result_picture(result);
+    p->transactions = xrealloc(p->transactions, count * sizeof *txns);
+    p->transactions_count = count;
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t txn = txns[i];
+        uint32_t txn = p->transactions[i] = txns[i];
         static const char *const states[] = {"", "", " (failed)", " (unknown outcome)"};
         buffer_printf(out, "  T%u = operation %u of client %u%s: ", i + 1, txn, t->h->process[txn],
                       states[t->status[txn]]);
@@ -172,7 +176,7 @@ static bool describe_difference(struct description *s, const struct finding *f) 
         if (m->kind != MICRO_READ || m->key != read->key || !list_size(m->value)) continue;
         uint32_t same = history_list_common(t->h, read->value, m->value);
         if (same == read->value.size || same == m->value.size) continue;
-        buffer_printf(&s->text, "T1 read %s as element %u of the list, but T%u read %s there\n",
+        buffer_printf(&s->text, "T1 read %s as element %u of the list, but T%u read %s there",
                       show_value(t->h, t->h->pool[read->value.first + same]).text, same + 1, s->count,
                       show_value(t->h, t->h->pool[m->value.first + same]).text);
         return true;
@@ -196,12 +200,11 @@ static void describe_without_cycle(struct description *s, uint32_t anomaly, cons
         [LOST_UPDATE] = {"T1 and T2 read the same version, and both overwrote it", NULL},
     };
     assert(anomaly < CYCLES_FIRST);
-    buffer_printf(&s->text, "  Key %s: ", show_table_key(s->t, s->t->micros[f->micro].key).text);
+    buffer_printf(&s->text, "Key %s: ", show_table_key(s->t, s->t->micros[f->micro].key).text);
     if (anomaly == INCOMPATIBLE_ORDER && describe_difference(s, f)) return;
     buffer_printf(&s->text, "%s", phrases[anomaly].before);
     if (phrases[anomaly].after)
         buffer_printf(&s->text, "%s%s", show_value(s->t->h, f->value).text, phrases[anomaly].after);
-    buffer_printf(&s->text, "\n");
 }
 
 void findings_explain(const struct tables *t, const struct findings *f, uint32_t anomalies, struct check_result *out) {
@@ -215,11 +218,15 @@ void findings_explain(const struct tables *t, const struct findings *f, uint32_t
     }
     anomaly_print(anomaly, &s.text);
     buffer_printf(&s.text, ":\n");
-    transactions_print_list(t, s.txns, s.count > CYCLE_SHOWN_MAX ? CYCLE_SHOWN_MAX + 1 : s.count, &s.text);
+    transactions_name(t, s.txns, s.count > CYCLE_SHOWN_MAX ? CYCLE_SHOWN_MAX + 1 : s.count, &s.text, out);
     if (n->cycle) {
         describe_cycle(&s, n);
     } else {
+        buffer_printf(&s.text, "  ");
+        size_t begin = s.text.size;
         describe_without_cycle(&s, anomaly, n);
+        result_conclusion(out, buffer_text(&s.text) + begin);
+        buffer_printf(&s.text, "\n");
     }
     result_ops(out, s.txns, s.count);
     result_explain(out, &s.text);

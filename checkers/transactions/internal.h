@@ -286,7 +286,8 @@ const char *causal_kind_name(enum causal_kind kind);
 void causal_judge(const struct tables *t, enum causal_kind kind, struct check_result *out);
 
 struct phrase show_table_key(const struct tables *t, uint32_t key);
-/* `T1 = operation 5 of client 2: r x 1, w y 2`, a line for each. */
-void transactions_print_list(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out);
+/* `T1 = operation 5 of client 2: r x 1, w y 2`, a line for each. Also records the names in the picture. */
+void transactions_name(const struct tables *t, const uint32_t *txns, uint32_t count, struct buffer *out,
+                       struct check_result *result);
 /* Explains the most serious anomaly in the mask. */
 void findings_explain(const struct tables *t, const struct findings *f, uint32_t anomalies, struct check_result *out);

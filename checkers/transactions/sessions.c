@@ -232,8 +232,8 @@ static void judge(struct sessions *s, struct check_result *out) {
     sort_relations(s);
     if (peel(s) == 0) {
         count_judged(s, out);
-        result_set(out, VERDICT_VALID, "%u transactions on %u keys: no client sees a key go back in time", t->count,
-                   t->keys);
+        result_set(out, VERDICT_VALID, "%u transaction%s on %u key%s: no client sees a key go back in time", t->count,
+                   plural(t->count), t->keys, plural(t->keys));
         return;
     }
     shortest_cycle(s);

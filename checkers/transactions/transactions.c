@@ -264,6 +264,7 @@ static void judge_transactions(const void *what, const struct history *h, const 
     const char *name = consistency_canonical(question->consistency);
     bool lists = question->workload == TRANSACTIONS_LIST_APPEND;
     result_start(out, lists ? "list-append" : "rw-register");
+    out->consistency = name;
     if (!name) {
         result_set(out, VERDICT_UNKNOWN, "there is no consistency model \"%s\"", question->consistency);
         return;

@@ -3,6 +3,8 @@
  * dead nodes, the sides of a partition, and exits that a fault explains. */
 #include "harness/run/internal.h"
 
+#include "reports/reports.h"
+
 #define TRANSFER_TIMEOUT_NS (2 * NS_PER_S) /* a transfer must take effect within this time plus an election timeout */
 #define EXIT_GRACE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
 
@@ -203,6 +205,7 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     struct node_names hit = node_names_of(spared ? r.spec.nodes : 0);
     if (spared) r.detail = r.spec.nodes ? hit.text : "no node";
     *record = fault.record = add_to_history(in, &r, !left_out);
+    if (left_out) strcpy(c->history->faults[*record].parameters, FAULT_LEFT_OUT);
     if (!left_out) track_effects(in, &r, &fault);
     ARRAY_ROOM(in->active, in->active_count, in->active_capacity);
     in->active[in->active_count++] = fault;

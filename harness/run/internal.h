@@ -86,6 +86,7 @@ struct terms {            /* the leaders that third-party nodes reported */
     struct map64 leaders; /* the node for each term */
     uint64_t count;
     char conflict[128]; /* describes the first term with two leaders, or "" */
+    uint64_t conflict_ns;
 };
 
 struct observed { /* what the checks need besides the history */

@@ -163,6 +163,7 @@ static void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
     t->count += is_new;
     if (is_new) *leader = node;
     if (*leader == node) return;
+    t->conflict_ns = now_ns(r);
     snprintf(t->conflict, sizeof t->conflict, "n%lu and n%u both led term %lu (n%u at %.1f s)", *leader + 1, node + 1u,
              term, node + 1u, ns_to_seconds(now_ns(r)));
 }

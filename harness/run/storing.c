@@ -82,6 +82,13 @@ static char *options_json(const struct runner *r) {
                              "nodes", (json_int_t)(w->nodes - w->spares), "sets", sets, "regions", regions,
                              "parameters", parameters ? parameters : json_object());
     add_set_bytes(root, o);
+    bool simulated = !world_is_real_time(o->world);
+    if (!w->regions.count && (simulated || w->network_given))
+        json_object_update_new(root, json_pack("{s:f, s:f}", "latency", ns_to_seconds(w->latency_ns), "jitter",
+                                               ns_to_seconds(w->jitter_ns)));
+    if (simulated || w->sync_given)
+        json_object_update_new(root, json_pack("{s:f, s:f}", "sync_min", ns_to_seconds(w->sync_min_ns), "sync_max",
+                                               ns_to_seconds(w->sync_max_ns)));
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
     if (o->hosts.names) json_object_set_new(root, "hosts", json_text(o->hosts.names));
     if (o->hosts.connect) json_object_set_new(root, "connect", json_text(o->hosts.connect));
@@ -337,6 +344,12 @@ static int export_history(const char *folder, const struct history *h, struct er
     return failed;
 }
 
+static bool is_custom_check(const struct scenario *k, const char *name) {
+    for (size_t i = 0; i < k->checks_count; i++)
+        if (k->checks[i].kind == CHECK_LUA && strcmp(k->checks[i].name, name) == 0) return true;
+    return false;
+}
+
 int run_write_report(struct rundb *s, const struct run_info *info, const struct history *h,
                      const struct check_result *checks, size_t checks_count, char *path, size_t path_size,
                      struct error *warning, struct error *e) {
@@ -349,11 +362,15 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
     if (!stored) return -1;
     char *command = run_replay_command(&o);
     struct script *script = run_load_script(&o, NULL);
+    bool *is_custom = xcalloc(checks_count + 1, sizeof *is_custom);
+    for (size_t i = 0; script && i < checks_count; i++)
+        is_custom[i] = is_custom_check(script_scenario(script), checks[i].name);
     struct report_input in = {
         .run = info,
         .history = h,
         .checks = checks,
         .checks_count = checks_count,
+        .is_custom = is_custom,
         .nodes = run_info_nodes(info),
         .doc = script ? script_scenario(script)->doc : NULL,
         .replay_command = command,
@@ -361,6 +378,7 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
         .main_ns = run_info_main_ns(info),
     };
     int failed = report_html(&in, path, path_size, warning, e);
+    free(is_custom);
     script_free(script);
     free(command);
     stored_options_free(stored);

@@ -1,5 +1,4 @@
 /* Collects what the page of a run or of a checked history shows, and has page.lua write it. */
-#include <ctype.h>
 #include <dirent.h>
 #include <inttypes.h>
 #include <math.h>
@@ -15,7 +14,7 @@
 #define CHECK_OPS_MAX 100u /* offending operations of one check */
 #define FUNCTIONS_MAX 24u  /* rows of the table of latencies */
 #define EXAMPLES_MAX 3u    /* operations that stand for an outage */
-#define SECONDS_MAX 1e9    /* a greater time in a file or a text is damaged */
+#define SECONDS_MAX 1e10   /* a greater time is damaged, even as a date */
 #define ROUNDING_S 1e-5    /* of a time in explanation.json */
 #define NO_SPAN ((struct span){UINT64_MAX, 0})
 
@@ -35,28 +34,12 @@ static void span_widen(struct span *s, double time_s) {
     if (ns > s->end_ns) s->end_ns = ns;
 }
 
-/* A stored check of service has its times only in its reason, as in "from 1.2 s to 3.4 s". They only choose what the
- * page shows first. */
-static struct span span_of_reason(const struct check_result *c) {
-    struct span s = NO_SPAN;
-    static const char *const words[] = {"from ", " to ", " at "};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        for (const char *at = text_or(c->detail, ""); (at = strstr(at, words[i])); at++) {
-            char *unit;
-            double time_s = strtod(at + strlen(words[i]), &unit);
-            if (isdigit((unsigned char)unit[-1]) && strncmp(unit, " s", 2) == 0 && !isalpha((unsigned char)unit[2]))
-                span_widen(&s, time_s);
-        }
-    }
-    return s;
-}
-
 /* The operations of an outage are mere examples. An invariant names neither operations nor times, and ends the run at
  * once. */
 static struct span failure_span(const struct run_view *v, double visible_s) {
     const struct check_result *c = v->culprit;
-    struct span s = c && (v->is_outage || !c->ops_count) ? span_of_reason(c) : NO_SPAN;
-    for (uint32_t i = 0; c && !v->is_outage && i < c->ops_count; i++) {
+    struct span s = c && c->has_period ? (struct span){c->from_ns, c->to_ns} : NO_SPAN;
+    for (uint32_t i = 0; c && !c->has_period && i < c->ops_count; i++) {
         if (c->ops[i] >= v->h->count) continue;
         uint64_t complete_ns = v->h->complete_ns[c->ops[i]];
         span_widen(&s, ns_to_seconds(v->h->invoke_ns[c->ops[i]]));
@@ -78,11 +61,10 @@ static struct run_view view_of(const struct report_input *in, const json_t *expl
     double visible_s = json_number_at(explanation, "visible");
     if (fabs(visible_s - ns_to_seconds(all.end_ns)) < ROUNDING_S) visible_s = ns_to_seconds(all.end_ns);
     span_widen(&all, visible_s);
-    struct span named = v.culprit && in->run ? span_of_reason(v.culprit) : NO_SPAN;
-    v.is_outage = named.start_ns < named.end_ns;
-    /* The requests that test a recovery come after the history. */
-    if (v.is_outage && strcmp(text_or(v.culprit->name, ""), "recovers") == 0)
-        span_widen(&all, ns_to_seconds(named.end_ns));
+    if (v.culprit && v.culprit->has_period) {
+        v.is_outage = v.culprit->from_ns < v.culprit->to_ns;
+        span_widen(&all, ns_to_seconds(v.culprit->to_ns)); /* the test of a recovery comes after the history */
+    }
     v.end_ns = all.end_ns;
     v.shown = in->span.end_ns ? in->span : all;
     v.failure = failure_span(&v, visible_s);
@@ -162,7 +144,9 @@ static json_t *steps_json(json_t *ops, const struct history *h, const struct pic
 }
 
 static json_t *picture_json(json_t *ops, const struct history *h, const struct picture *p) {
-    json_t *orders = json_array(), *edges = json_array();
+    json_t *orders = json_array(), *edges = json_array(), *transactions = json_array();
+    for (uint32_t i = 0; i < p->transactions_count; i++)
+        json_array_append_new(transactions, op_json(ops, h, p->transactions[i]));
     for (uint32_t i = 0; i < p->orders_count; i++) {
         const struct picture_order *o = &p->orders[i];
         json_array_append_new(orders, json_pack("{so so}", "steps", steps_json(ops, h, o->steps, o->steps_count),
@@ -173,20 +157,20 @@ static json_t *picture_json(json_t *ops, const struct history *h, const struct p
         json_array_append_new(edges, json_pack("{so sI ss so}", "from", op_json(ops, h, e->from), "to",
                                                (json_int_t)e->to, "kind", e->kind, "text", raw_text(e->text)));
     }
-    return json_pack("{so so sb so}", "initial", raw_text(p->initial), "orders", orders, "orders_cut", p->orders_cut,
-                     "edges", edges);
+    return json_pack("{so so sb so so so}", "initial", raw_text(p->initial), "orders", orders, "orders_cut",
+                     p->orders_cut, "edges", edges, "transactions", transactions, "conclusion",
+                     raw_text(p->conclusion));
 }
 
-static json_t *check_json(json_t *ops, const struct history *h, const struct check_result *c) {
-    const struct checker *checker = c->name ? checker_find(c->name) : NULL;
+static json_t *check_json(json_t *ops, const struct history *h, const struct check_result *c, bool is_custom) {
     json_t *offending = json_array();
     for (uint32_t i = 0; i < c->ops_count && json_array_size(offending) < CHECK_OPS_MAX; i++)
         json_array_append_new(offending, op_json(ops, h, c->ops[i]));
-    return json_pack("{so ss so so so so sI so*}", "name", raw_text(text_or(c->name, "unnamed")), "verdict",
+    return json_pack("{so ss so so so sb sb so sI so*}", "name", raw_text(text_or(c->name, "unnamed")), "verdict",
                      verdict_name(c->verdict), "detail", raw_text(text_or(c->detail, "")), "explanation",
-                     raw_text(text_or(c->explanation, NULL)), "doc", raw_text(checker ? checker->doc : NULL), "ops",
-                     offending, "ops_count", (json_int_t)c->ops_count, "picture",
-                     c->picture ? picture_json(ops, h, c->picture) : NULL);
+                     raw_text(text_or(c->explanation, NULL)), "consistency", raw_text(c->consistency), "is_custom",
+                     is_custom, "has_period", c->has_period, "ops", offending, "ops_count", (json_int_t)c->ops_count,
+                     "picture", c->picture ? picture_json(ops, h, c->picture) : NULL);
 }
 
 /* Returns a few operations without success, spread over the time of the failure. */
@@ -239,7 +223,8 @@ static json_t *samples_json(const struct history *h) {
 static json_t *common_json(const struct run_view *v, uint32_t places) {
     const struct report_input *in = v->in;
     json_t *ops = json_object(), *checks = json_array();
-    for (size_t i = 0; i < in->checks_count; i++) json_array_append_new(checks, check_json(ops, v->h, &in->checks[i]));
+    for (size_t i = 0; i < in->checks_count; i++)
+        json_array_append_new(checks, check_json(ops, v->h, &in->checks[i], in->is_custom && in->is_custom[i]));
     json_t *data = json_pack("{so so so sI sI sb sf sf sf s{sf sf sb}}", "checks", checks, "samples",
                              samples_json(v->h), "faults", faults_json(v->h, places, v->end_ns), "nodes",
                              (json_int_t)in->nodes, "ops_count", (json_int_t)v->h->count, "untimed", v->h->untimed,
@@ -348,6 +333,7 @@ static json_t *page_json(const struct report_input *in) {
     put(data, "lists", lists_json(&v, &logs));
     put(data, "run", run_json(in));
     put(data, "options", options);
+    put(data, "faults_recorded", json_integer(v.h->faults_count));
     put(data, "explanation", explanation);
     put(data, "notes", json_load_file(text_printf("%s/notes.json", in->folder), 0, NULL));
     put(data, "changes", history_changes(v.h));

@@ -6,6 +6,7 @@ local page = require "reports.page"
 local text = require "reports.text"
 
 local STRING_BYTES_MAX = 700 -- in JSON
+local DATE_SECONDS_MIN = 1e9 -- a greater time counts from 1970
 
 local common = {}
 
@@ -15,7 +16,22 @@ function common.outcome(status) return page.chip(status, common.outcomes[status]
 
 function common.node(number) return number and number > 0 and "n" .. number or "" end
 
-function common.moment(seconds) return ("%.3f s"):format(seconds) end
+-- A date is shown as the time of day.
+function common.moment(seconds, digits)
+  local shown = ("%." .. (digits or 3) .. "f"):format(seconds)
+  if seconds < DATE_SECONDS_MIN then return shown .. " s" end
+  local whole, fraction = shown:match("^(%d+)(.*)")
+  return ("%02d:%02d:%02d%s UTC"):format(whole // 3600 % 24, whole // 60 % 60, whole % 60, fraction)
+end
+
+-- Returns how many digits after the point tell apart the moments within so many seconds.
+function common.digits(seconds) return (seconds == 0 or seconds >= 0.02) and 3 or seconds >= 2e-5 and 6 or 9 end
+
+function common.period(span, digits)
+  digits = digits or common.digits(span.stop - span.start)
+  return common.moment(span.start, digits) ..
+    (span.stop > span.start and " to " .. common.moment(span.stop, digits) or "")
+end
 
 function common.duration(seconds) return text.duration(seconds * 1e9) end
 

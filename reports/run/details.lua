@@ -12,6 +12,7 @@ local ROWS_MAX, FAULT_KINDS_MAX, EXAMPLES_MAX, LATE_ROWS_MAX, OPTIONS_MAX, FILES
 local SOURCE_BYTES_MAX = 128 << 10
 local SHOWN_ELSEWHERE = { nodes = true, parameters = true, sets = true, set_bytes = true, without = true,
   pcap_snap_bytes = true }
+local DURATIONS = { latency = "link, one way", jitter = "jitter", sync_min = "fastest sync", sync_max = "slowest sync" }
 local CHANGE_CHIPS = { done = "valid", refused = "fail", ["given up"] = "quiet" }
 local LINK_COLUMNS = { "offered", "delivered", "cut", "lost", "over_rate", "delayed", "duplicated", "reordered",
   "corrupted", "damaged", "bytes" }
@@ -53,6 +54,7 @@ local function option_facts(options)
     local is_silent = value == (key == "invariants") or value == 0 or type(value) == "table" and not next(value)
     if not is_silent and not SHOWN_ELSEWHERE[key] then
       table.insert(facts, key == "time_ns" and { "main phase", text.duration(value) } or
+        DURATIONS[key] and { DURATIONS[key], common.duration(value) } or
         option_fact(key, key == "regions" and regions_text(value) or value))
     end
   end

@@ -144,7 +144,7 @@ end
 
 local function one_line(line)
   local cut = #line > LINE_BYTES_MAX and utf8.offset(line, 0, LINE_BYTES_MAX + 1)
-  return (cut and line:sub(1, cut - 1) .. "..." or line):gsub("\n", " ")
+  return (cut and line:sub(1, cut - 1) .. "…" or line):gsub("\n", " ")
 end
 
 local function print_steps(x, say)

@@ -31,37 +31,32 @@ local function titles(faults)
   return html.value(words), #faults > #shown and "after " .. text.plural(#faults - #shown, "other")
 end
 
--- The reason of a check of transactions only names the anomaly. Its explanation has the keys, clients and values.
-local function transactions_sentence(explanation)
-  local clients, clauses = {}, {}
-  for line in explanation:gmatch("\n  ([^\n]+)") do
-    local name, client = line:match("^(T%d+) = operation %d+ of (client %d+)")
-    if name then clients[name] = client end
-    clauses[#clauses + 1] = line:match("^T%d+ before T%d+: (.*)") or line:match("^Key .*")
-  end
-  return next(clients) and #clauses > 0 and #clauses <= CLAUSES_MAX and
-    table.concat(clauses, "; "):gsub("%f[%w]T%d+", function(name)
-      local client = clients[name]
-      clients[name] = nil
-      return client and ("%s (%s)"):format(name, client)
-    end)
+-- The reason of a check of transactions only names the anomaly. Its picture has the keys, clients and values.
+local function transactions_sentence(picture)
+  local clients, clauses = {}, list.pluck(picture.edges, "text")
+  for i, op in ipairs(picture.transactions) do clients["T" .. i] = op.client end
+  clauses[#clauses + 1] = picture.conclusion
+  return #clauses > 0 and #clauses <= CLAUSES_MAX and table.concat(clauses, "; "):gsub("%f[%w]T%d+", function(name)
+    local client = clients[name]
+    clients[name] = nil
+    return client and ("%s (client %d)"):format(name, client)
+  end)
 end
 
 -- Returns the sentence below the headline, and the reason if that is another text. The table of checks has all of it.
 function failure.sentence(check, reason)
   if reason:sub(1, #check.name + 2) == check.name .. ": " then reason = reason:sub(#check.name + 3) end
   if check.name == "leases" then reason = reason:gsub("^key ", "lease ") end
-  local plain = transactions_sentence(check.explanation or "")
+  local plain = check.picture and transactions_sentence(check.picture)
   if plain then return plain, reason end
-  return (reason:gsub("; the end of (n%d+/%S+): .* | ", "; its log ends with: "):gsub("; harrow waited from .- s$", ""))
+  return (reason:gsub("; the end of (n%d+/%S+): .* | ", "; its log ends with: "))
 end
 
 -- The key facts for the header: when, where, and under which faults.
 function failure.facts(data)
   local span, nodes = data.failure, scene.nodes(data.culprit, data.failure)
   local active, earlier = scene.faults(data, span)
-  local when = common.moment(span.start) .. (span.stop > span.start and " to " .. common.moment(span.stop) or "")
-  local facts = { not data.untimed and { "when", when } or nil }
+  local facts = { data.culprit.has_time and not data.untimed and { "when", common.period(span) } or nil }
   local function add(...) table.insert(facts, { ... }) end
   if #nodes > 0 or span.is_outage then
     add(#nodes == 1 and "node" or "nodes", #nodes > 0 and table.concat(nodes, " ") or "the whole cluster")
@@ -70,7 +65,9 @@ function failure.facts(data)
   for setting in (data.run and data.run.command or ""):gmatch("%-%-set (%S+)") do table.insert(settings, setting) end
   if #settings > 0 then add("settings", html.value(table.concat(settings, " "))) end
   if data.run and data.run.mutant then add("planted bug", html.value(data.run.mutant)) end
-  if #active > 0 then
+  if not data.culprit.has_time then
+    add("faults in the run", text.count(#data.faults))
+  elseif #active > 0 then
     local has_ended = list.find(active, function(fault) return fault.stop < span.stop - 1e-3 end)
     add(has_ended and "faults in that period" or "faults at that time", titles(active))
   elseif latest then
@@ -84,7 +81,9 @@ end
 
 -- A note on a node's step leads with its remark, and folds what the node got and sent.
 local function notes(data)
-  local findings = data.explanation and data.explanation.findings or {}
+  local findings = list.filter(data.explanation and data.explanation.findings, function(finding)
+    return not data.culprit.has_period or (finding.time or 0) <= data.failure.stop + STATUS_LAG
+  end)
   local items = list.map(list.slice(findings, 1, NOTES_MAX), function(finding)
     local step = list.find(data.steps, function(s) return s.time == finding.time and s.node == finding.node end)
     if not step then return html.li { finding.text, finding.time and { " (", common.time_link(finding.time), ")" } } end
@@ -227,26 +226,31 @@ local function orders(picture)
   })
 end
 
-local function cycle(edges)
-  local function arrow(edge, i)
-    return { html.b("T" .. i), html.span { class = "arrow " .. edge.kind, edge.kind } }
+-- The edges of a causal anomaly need not form one cycle, and those of a long cycle are cut.
+local function cycle(picture)
+  local edges, names = picture.edges, {}
+  for i, op in ipairs(picture.transactions) do names[op.id] = "T" .. i end
+  local function arrow(edge)
+    return { html.b(names[edge.from.id]), html.span { class = "arrow " .. edge.kind, edge.kind } }
   end
+  local is_open = list.find(edges, function(edge, i) return edge.to ~= edges[i % #edges + 1].from.id end)
   return #edges > 0 and {
-    html.h3 "The cycle: T1 would have to come before itself",
-    html.p { class = "cycle", list.map(edges, arrow), html.b "T1" },
-    html.ul { class = "notes", list.map(edges, function(edge, i)
-      return html.li { html.b(("T%d before T%d"):format(i, i % #edges + 1)), ": ", edge.text }
+    html.h3(is_open and "Which transaction comes before which" or "The cycle: T1 would have to come before itself"),
+    not is_open and html.p { class = "cycle", list.map(edges, arrow), html.b "T1" },
+    html.ul { class = "notes", list.map(edges, function(edge)
+      return html.li { html.b { names[edge.from.id], " before ", names[edge.to] }, ": ", edge.text }
     end) },
-    common.note("ww: the second transaction overwrites the first; wr: it reads what the first wrote; rw: it " ..
+    not is_open and common.note("ww: the second transaction overwrites the first; wr: it reads what the first wrote; rw: it " ..
       "overwrites what the first read; process, realtime: it started after the first ended."),
   }
 end
 
 local function op_table(data, check)
-  local columns = { { "#", class = "r" }, { "invoked, s", class = "r" }, { "completed, s", class = "r" },
+  local columns = { { "#", class = "r" }, { "invoked", class = "r" }, { "completed", class = "r" },
     { "took", class = "r" }, { "client", class = "t" }, { "node", class = "t" }, { "outcome", class = "t" },
     "operation" }
-  local function time(seconds) return seconds and not data.untimed and ("%.6f"):format(seconds) end
+  local digits = math.max(6, common.digits(data.duration))
+  local function time(seconds) return seconds and not data.untimed and common.moment(seconds, digits) end
   local rows = list.map(check.ops, function(op)
     return { data.run and common.op_link(op) or op.id, time(op.start), time(op.stop),
       time(op.stop) and common.duration(op.stop - op.start), op.client, common.node(op.node), common.outcome(op.status),
@@ -263,7 +267,7 @@ local function evidence(data, check, has_story)
   return html.div {
     class = has_picture and "scene",
     has_picture and scene.picture(data, check),
-    check.picture and { orders(check.picture), cycle(check.picture.edges) },
+    check.picture and { orders(check.picture), cycle(check.picture) },
     has_story and { notes(data), story(data) },
     #check.ops > 0 and op_table(data, check),
     words and (has_picture and common.fold("As the terminal shows it", words) or words),

@@ -105,14 +105,16 @@ json_t *faults_json(const struct history *h, uint32_t nodes, uint64_t end_ns) {
     json_t *faults = json_array();
     for (uint32_t i = 0; i < h->faults_count; i++) {
         const struct fault_record *f = &h->faults[i];
-        json_array_append_new(
-            faults, json_pack("{so so so so ss sf sf sb sI sI sI}", "title", raw_text(fault_title(h, f, nodes)), "name",
-                              raw_text(text_or(history_text(h, f->name), "fault")), "detail",
-                              raw_text(history_text(h, f->detail)), "parameters", raw_text(f->parameters), "colour",
-                              fault_colour(h, f), "start", ns_to_seconds(f->start_ns), "stop",
-                              ns_to_seconds(fault_end_ns(f, end_ns)), "healed", f->end_ns != UINT64_MAX, "nodes",
-                              (json_int_t)nodes_hit(f, nodes), "affected", (json_int_t)f->affected, "offered",
-                              (json_int_t)f->offered));
+        if (strcmp(f->parameters, FAULT_LEFT_OUT) == 0) continue;
+        json_array_append_new(faults,
+                              json_pack("{sI so so so so ss sf sf sb sI sI sI}", "id", (json_int_t)i, "title",
+                                        raw_text(fault_title(h, f, nodes)), "name",
+                                        raw_text(text_or(history_text(h, f->name), "fault")), "detail",
+                                        raw_text(history_text(h, f->detail)), "parameters", raw_text(f->parameters),
+                                        "colour", fault_colour(h, f), "start", ns_to_seconds(f->start_ns), "stop",
+                                        ns_to_seconds(fault_end_ns(f, end_ns)), "healed", f->end_ns != UINT64_MAX,
+                                        "nodes", (json_int_t)nodes_hit(f, nodes), "affected", (json_int_t)f->affected,
+                                        "offered", (json_int_t)f->offered));
     }
     return faults;
 }

@@ -37,6 +37,7 @@ end
 local function prepare(data)
   for _, check in ipairs(data.checks) do
     check.ops = elements.annotate(check)
+    check.has_time = check.has_period or #check.ops > 0 or check.name == "invariants" -- which ends the run at once
     for _, op in ipairs(check.name == "leases" and check.ops or {}) do
       for _, words in ipairs(LEASE_WORDS) do op.text = op.text:gsub(table.unpack(words)) end
     end
@@ -58,7 +59,7 @@ local function voters_range(data)
 end
 
 local function key_figures(data)
-  local all, run = data.latency.all, data.run
+  local all, run, left_out = data.latency.all, data.run, data.faults_recorded - #data.faults
   local function latency(name, figure)
     return { name, all.count == 0 and "—" or common.duration(figure.time) .. (figure.supported and "" or "*") }
   end
@@ -67,7 +68,7 @@ local function key_figures(data)
     { "duration", common.duration(run.seconds > 0 and run.seconds or data.duration),
       not run.real_time and "simulated" },
     { "operations", text.count(data.ops_count), { text.count(data.outcomes.ok), " ok" } },
-    { "faults", text.count(#data.faults) },
+    { "faults", text.count(#data.faults), left_out > 0 and { "(", text.count(left_out), " left out)" } },
     latency("median latency", all.figures[2]),
     latency("p99 latency", all.figures[4]),
   }

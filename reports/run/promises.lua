@@ -4,11 +4,26 @@ local PROMISES = {
   ["linearizable register cas-register kv list multi-register"] =
     "each operation sees what was acknowledged before it",
   ["append"] = "a read has all acknowledged appends, in one order",
-  ["counter g-counter pn-counter"] = "a counter has all acknowledged additions",
+  ["counter g-counter pn-counter"] = "a counter is the sum of its additions, no less and no more",
   ["set set-full linearizable-set g-set broadcast"] = "an acknowledged element is never lost, and none is made up",
   ["queue total-queue"] = "what is put into a queue comes out, and nothing else does",
   ["fifo fifo-at-least-once"] = "what is put into a queue comes out, in the same order",
-  ["list-append rw-register"] = "transactions are properly isolated from each other",
+  ["stack"] = "what was pushed last is popped first",
+  ["priority-queue"] = "the smallest element of a queue comes out first",
+  ["tasks"] = "a queue delivers a task until it is acknowledged or given up",
+  ["log"] = "a log loses, repeats and skips no message",
+  ["unique-ids"] = "no id is handed out twice",
+  ["echo"] = "each request is answered with its own value",
+  ["stable-latency"] = "an acknowledged element soon shows in all reads",
+  ["list-append rw-register sequential"] = "transactions keep the consistency model that was checked",
+  ["long-fork"] = "all transactions see the writes in one order",
+  ["write-skew"] = "of two inserts that exclude each other, at most one succeeds",
+  ["monotonic"] = "inserted values grow with the database's time",
+  ["sequential-writes causal-reverse"] = "a read that finds a row also finds the earlier rows",
+  ["revisions"] = "a store applies each change at one revision, in order",
+  ["old-reads"] = "a read of an old revision returns the value of that revision",
+  ["semaphore"] = "a semaphore has no more holders than permits",
+  ["kept-alive"] = "no lease expires while its holder renews it",
   ["bank"] = "money is never lost or made, and no balance is negative",
   ["mutex owned-mutex reentrant-mutex"] = "a lock has one holder at a time",
   ["fenced-lock fenced-mutex reentrant-fenced-mutex fencing"] = "each new holder of a lock gets a higher token",
@@ -50,6 +65,9 @@ local INVARIANTS = {
 }
 
 return function(check)
+  local custom = ("the scenario's check “%s”"):format(check.name)
+  if check.is_custom then return custom end
+  if check.consistency then return ("transactions keep the consistency model “%s”"):format(check.consistency) end
   if check.name == "invariants" then
     local name = check.detail:match("^(.-): ") or "no node fails"
     return INVARIANTS[name] or ("the protocol keeps its rule “%s”"):format(name)
@@ -58,5 +76,5 @@ return function(check)
   for names, promise in pairs(PROMISES) do
     if (" " .. names .. " "):find(" " .. name .. " ", 1, true) then return promise end
   end
-  return check.doc or ("the scenario's check “%s”"):format(check.name)
+  return custom
 end

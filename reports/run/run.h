@@ -15,7 +15,7 @@ struct run_view {
     struct span shown;                  /* the interval that the page shows */
     const struct check_result *culprit; /* the first of the worst checks that did not pass, or NULL */
     struct span failure;                /* when the culprit failed; without one, the end of the run */
-    bool is_outage;                     /* the culprit's reason names a period, which is then `failure` */
+    bool is_outage;                     /* the culprit names a period, which is then `failure` */
 };
 
 static inline bool run_shows(const struct run_view *v, uint64_t start_ns, uint64_t end_ns) {
@@ -31,7 +31,7 @@ static inline json_t *raw_text(const char *text) {
     return text ? json_string_nocheck(text) : json_null();
 }
 
-/* Returns the faults of the history, with the titles that fault_title gives them. */
+/* Returns the faults that were injected, with the titles that fault_title gives them. */
 json_t *faults_json(const struct history *h, uint32_t nodes, uint64_t end_ns);
 
 /* Returns the operations, tries and log lines for the timeline. These are too many for jansson and Lua, so each list is

@@ -16,7 +16,7 @@ local FAULTS_LEAST, FAULTS_MAX = 3, 5
 local LEADERS_MAX = 3 -- changes of the leader that get a place on the axis
 local OP_ROOM, MARGIN_LEFT, MARGIN_RIGHT = 5, 0.9, 1 -- the shortest gap has the width 1
 local LABEL_BYTES_USUAL, LABEL_BYTES_MAX = 22, 50 -- a longer label gets more room
-local ROUNDING = 1e-3 -- of the times in a reason; an outage often ends because the next fault begins
+local ROUNDING = 1e-3 -- seconds; an outage often ends because the next fault begins
 local HEIGHT, GAP = 30, 12 -- pixels: of an operation's lane, and between the groups of lanes
 
 local scene = { FAULTS_MAX = FAULTS_MAX }
@@ -69,12 +69,7 @@ end
 
 local function op_lanes(check, ops, wrong, duration)
   local all, by_client, transactions = {}, {}, {}
-  for name, id in (check.explanation or ""):gmatch("(T%d+) = operation (%d+)") do
-    transactions[tonumber(id)] = name .. ": "
-  end
-  for i, edge in ipairs(check.picture and check.picture.edges or {}) do
-    transactions[edge.from.id] = "T" .. i .. ": "
-  end
+  for i, op in ipairs(check.picture and check.picture.transactions or {}) do transactions[op.id] = "T" .. i .. ": " end
   for _, op in ipairs(ops) do
     local who = "client " .. op.client .. (op.node > 0 and " on " .. common.node(op.node) or "")
     local lane = #ops > OWN_LANES_MAX and by_client[who]
@@ -113,7 +108,8 @@ local function event_lanes(data, check, span)
   if list.find(steps, function(step) return step.offending end) then return all end
   local bar = { start = span.start, stop = span.stop, colour = "bad", text = check.detail:match("^[^;]*"),
     look = span.start == span.stop and "point" or "boxed" }
-  table.insert(all, { name = "broken here", bars = { bar }, height = HEIGHT, stressed = true })
+  table.insert(all, { name = check.has_time and "broken here" or "judged here", bars = { bar }, height = HEIGHT,
+    stressed = true })
   return all
 end
 
@@ -151,10 +147,10 @@ end
 
 -- Times in `span` come first, in case there is no room for all. Of those that read the same, only the first is kept.
 local function ticks_of(moments, share, span)
-  local format = moments[#moments] - moments[1] < 0.02 and "%.6f s" or "%.3f s"
+  local digits = common.digits(moments[#moments] - moments[1])
   local ticks = list.map(moments, function(time, i)
-    local label = format:format(time)
-    return label ~= format:format(moments[i - 1] or -1) and { at = share(time), text = label, time = time }
+    local label = common.moment(time, digits)
+    return label ~= common.moment(moments[i - 1] or -1, digits) and { at = share(time), text = label, time = time }
   end)
   return list.sorted(ticks, function(tick) return tick.time >= span.start and 0 or 1 end)
 end
@@ -225,18 +221,6 @@ local function span_of(ops)
   return span
 end
 
--- Returns an outage with the exact times of the operations or faults at its ends.
-local function exact(outage, ops, faults)
-  local span = { start = outage.start, stop = outage.stop, is_outage = outage.is_outage }
-  for _, other in ipairs(list.flat { faults, ops }) do
-    for _, time in ipairs { other.start, other.stop } do
-      if math.abs(time - outage.start) < ROUNDING / 2 then span.start = time end
-      if math.abs(time - outage.stop) < ROUNDING / 2 then span.stop = time end
-    end
-  end
-  return span
-end
-
 -- A few operations are all drawn, and so is a cycle.
 function scene.essential(check)
   local is_cycle = check.picture and #check.picture.edges > 0
@@ -248,7 +232,6 @@ function scene.picture(data, check)
   local ops = #check.ops > 0 and list.slice(essential, 1, OPS_MAX) or data.examples or {}
   local is_proof = #check.ops > 0 and not (check == data.culprit and data.failure.is_outage)
   local span = is_proof and span_of(list.slice(check.ops, 1, OPS_MAX)) or data.failure
-  if span.is_outage then span = exact(span, ops, data.faults) end
   local all, main = is_proof and {} or event_lanes(data, check, span), {}
   append(all, op_lanes(check, ops, is_proof and wrong_ops(check) or {}, data.duration))
   for _, lane in ipairs(all) do
@@ -262,7 +245,7 @@ function scene.picture(data, check)
     local placed = { colour = bar.colour, look = bar.look, text = bar.text, short = bar.short, op = bar.op,
       start = share(bar.start), stop = share(bar.stop), tip = bar.tip }
     if data.untimed or not bar.text then return placed end
-    placed.tip = ("%s%.6f s to %.6f s"):format(bar.tip and bar.tip .. "\n" or "", bar.start, bar.stop)
+    placed.tip = (bar.tip and bar.tip .. "\n" or "") .. common.period(bar, math.max(6, common.digits(data.duration)))
     return placed
   end)
   local band = { start = share(span.start), stop = share(span.stop), colour = "bad" }

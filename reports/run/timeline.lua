@@ -60,7 +60,7 @@ end
 local function lane_panels(data, drawn)
   local cluster, is_change = data.cluster, {} -- changes are in the panel of the members
   for _, change in ipairs(data.changes) do is_change[change.fault or -1] = true end
-  local faults = list.filter(data.faults, function(f, i) return common.overlap(f, data) and not is_change[i - 1] end)
+  local faults = list.filter(data.faults, function(f) return common.overlap(f, data) and not is_change[f.id] end)
   local nodes = lanes.nodes(cluster, faults)
   if cluster.has_roles then table.insert(nodes, { name = "no leader", height = 14, bars = cluster.leaderless }) end
   local more = cluster.left_out > 0 and "; and " .. text.plural(cluster.left_out, "more node")

@@ -26,4 +26,35 @@ for seed in {1..12}; do
     expect_says "the drawn scenario $seed has a page" "$page" 'What was run'
 done
 
+run_page leader-kill --seed 1 --set election_timeout=5
+expect_says "an outage at the start has its times" "$page" 'when 0\.000 s to 5\.[23][0-9]* s'
+expect_none "and no note on a later crash" "$(grep -o ' Notes .* Events ' <<<"$page" || true)"
+run report last
+read_page store/*/report.html
+expect_says "the page of a stored run does not guess them" "$page" '5\.3 s\) settings [^ ]* faults in the run'
+
+run_page leader-kill --seed 1 --without kill --time 20
+expect_says "skipped faults are counted apart" "$page" ' faults 0 \([1-9] left out'
+expect_none "and not shown" "$(grep -o 'n[0-9] killed' <<<"$page" || true)"
+
+echo 'return { time = 2, workload = register {}, checks = { check("latency", function() return false, "no" end) } }' \
+    >own.lua
+run_page own.lua --seed 1
+expect_says "a check may have the name of a built-in one" "$page" 'Broken promise: the scenario.*s check “latency” no '
+
+check_page() { # START STEP ARGUMENTS...: of a stale read
+    local format='{"type":"%s","process":%d,"f":"%s","key":"x","value":%s,"time":%d}\n'
+    # shellcheck disable=SC2059
+    printf "$format" invoke 0 write 1 "$1" ok 0 write 1 $(($1 + $2)) \
+        invoke 1 read null $(($1 + 2 * $2)) ok 1 read null $(($1 + 3 * $2)) >stale.jsonl
+    run check stale.jsonl --html check.html "${@:3}"
+    read_page check.html
+}
+check_page 10 10 --consistency causal
+expect_says "the headline names the model" "$page" 'holds: transactions keep the consistency model “causal”.* 1 key '
+check_page 10 10 --model register
+expect_says "nanoseconds are told apart" "$page" 'when 0\.000000010 s to 0\.000000040 s'
+check_page 1762923970000000000 250000000 --model register
+expect_says "a date is a time of day" "$page" 'when 05:06:10\.000 UTC to 05:06:10\.750 UTC'
+
 finish

@@ -340,7 +340,8 @@ static void an_outage_is_shown_with_its_time_and_the_latest_fault(void **state) 
     ordinary_run(f, 1000);
     f->checks[1] = (struct check_result){.name = "available",
                                          .verdict = VERDICT_INVALID,
-                                         .detail = "the cluster served no write from 30.000 s to 34.500 s; limit 3 s"};
+                                         .detail = "the cluster served no write from 1 s to 2 s; limit 3 s"};
+    result_period(&f->checks[1], 30 * NS_PER_S, 34500 * NS_PER_MS);
     report(f);
     assert_true(has(f->page, "<dd>30.000 s to 34.500 s</dd>"));
     assert_true(has(f->page, "faults at that time</dt><dd>none<"));
@@ -406,6 +407,20 @@ static void a_failure_of_transactions_names_the_key_the_clients_and_the_values(v
     check_page(f, "list-append");
     assert_true(has(f->page, "Key k: T1 (client 3) read 2 as element 2 of the list, but T2 (client 4) read 3 there"));
     assert_true(has(f->page, "In technical terms: incompatible-order"));
+}
+
+static void every_model_has_a_promise_in_words(void **state) {
+    struct fixture *f = *state;
+    size_t count;
+    const struct checker *all = checkers_all(&count);
+    snprintf(f->path, sizeof f->path, "%s/check.html", f->folder);
+    for (size_t i = 0; i < count; i++) {
+        const struct check_result r = {.name = (char *)all[i].name};
+        assert_int_equal(report_counterexample(f->path, "history", f->h, &r, &f->error), 0);
+        free(f->page);
+        f->page = file_text(f->path);
+        if (has(f->page, "The promise holds: the scenario")) fail_msg("%s has none", r.name);
+    }
 }
 
 static void notes_are_shown_and_a_damaged_explanation_costs_only_its_section(void **state) {
@@ -698,6 +713,7 @@ int main(void) {
         with_fixture(the_picture_shows_the_lost_append_that_the_sentence_names),
         with_fixture(the_picture_names_the_element_that_a_set_lost),
         with_fixture(a_failure_of_transactions_names_the_key_the_clients_and_the_values),
+        with_fixture(every_model_has_a_promise_in_words),
         with_fixture(notes_are_shown_and_a_damaged_explanation_costs_only_its_section),
         with_fixture(gnuplot_draws_all_three_plots),
         with_fixture(an_outage_does_not_shift_the_blocks_of_the_data),

@@ -220,7 +220,10 @@ void graph_on_note(void *ctx, const struct trace_note *n) {
 
 static void on_line(void *ctx, const char *line) {
     struct graph *g = ctx;
-    if (!g->recorder->ended) snprintf(g->last_lines[g->lines++ % GRAPH_LINES], sizeof *g->last_lines, "%s", line);
+    size_t room = sizeof *g->last_lines - sizeof "\u2026";
+    if (!g->recorder->ended)
+        snprintf(g->last_lines[g->lines++ % GRAPH_LINES], sizeof *g->last_lines, "%.*s%s", (int)room, line,
+                 strlen(line) > room ? "\u2026" : "");
 }
 
 void graph_record(struct graph *g, const struct run_options *o) {

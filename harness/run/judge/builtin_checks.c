@@ -29,7 +29,10 @@ struct check_result invariants_check(const struct runner *r) {
 
 static void name_log_line(struct check_result *out, const char *event, const char *line) {
     struct buffer kind = {0};
-    log_kind(line, &kind);
+    char *words = xstrdup(line), *mark = strstr(words, "\u2026");
+    if (mark && strcmp(mark, "\u2026") == 0) *mark = 0; /* that the line was cut is no part of the cause */
+    log_kind(words, &kind);
+    free(words);
     result_anomaly(out, "%s: %s", event, kind.size ? (char *)kind.data : "no message");
     mark_if_cut(out->anomaly, sizeof out->anomaly);
     buffer_free(&kind);
@@ -53,8 +56,8 @@ static void name_crash(const struct runner *r, const struct node_exit *x, const 
 static struct check_result describe_no_recovery(const struct runner *r, double took_s, const char *since) {
     const struct recovery *v = &r->recovery;
     struct check_result out =
-        check_result_new("recovers", VERDICT_INVALID, "%s (%.1f s after %s); harrow waited from %.3f s to %.3f s",
-                         v->problem, took_s, since, ns_to_seconds(v->from_ns), ns_to_seconds(v->until_ns));
+        check_result_new("recovers", VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
+    result_period(&out, v->from_ns, v->until_ns);
     if (!v->dead) return out;
     /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
     name_log_line(&out, "a node stays down", history_text(r->history, v->dead_text));
@@ -126,6 +129,7 @@ static struct check_result describe_standstill(enum verdict verdict, const char 
                                                uint64_t until_ns, const struct lateness *late) {
     struct check_result out = check_result_new("members", verdict, "%s, after %.1f s in a healthy cluster", problem,
                                                ns_to_seconds(until_ns - from_ns));
+    result_period(&out, from_ns, until_ns);
     if (verdict == VERDICT_INVALID && 2 * lateness_between(late, from_ns, until_ns) > until_ns - from_ns)
         downgrade_to_unknown(&out, "%s; %s", late->cause, late->cure);
     return out;
@@ -167,6 +171,7 @@ struct check_result expectations_check(const struct runner *r, const struct late
     if (x->failed) {
         struct check_result out =
             check_result_new(name, VERDICT_INVALID, "%s (%lu of %lu failed)", x->failure, x->failed, x->stated);
+        result_period(&out, x->failed_ns, x->failed_ns);
         uint64_t from_ns = x->began_ns > LATENESS_EFFECT_NS ? x->began_ns - LATENESS_EFFECT_NS : 0;
         if (lateness_between(late, from_ns, x->failed_ns + 1))
             downgrade_to_unknown(&out, "%s at that time; %s", late->cause, late->cure);
@@ -401,6 +406,7 @@ struct check_result exits_check(const struct runner *r) {
     const struct node_exit *shown = first_failure ? first_failure : r->seen.exits;
     detail_append(&out, "; n%u at %.1f s: %s", shown->node + 1u, ns_to_seconds(shown->time_ns),
                   history_text(r->history, shown->text));
+    result_period(&out, shown->time_ns, shown->time_ns);
     if (first_failure) name_crash(r, first_failure, "a node crashed", &out);
     if (first_failure && r->seen.exits_count > 1) detail_append(&out, "; all exits: %s", (const char *)all.data);
     if (first_failure && r->target->text.size)
@@ -415,6 +421,7 @@ static struct check_result describe_failure(const struct runner *r, const char *
     int summary = f->summary_size ? (int)f->summary_size : (int)strlen(text);
     struct check_result out = check_result_new(name, verdict, "%.*s (n%u at %.1f s)%s", summary, text, f->node + 1u,
                                                ns_to_seconds(f->time_ns), text + summary);
+    result_period(&out, f->time_ns, f->time_ns);
     if (LOG_LINE_KINDS >> f->kind & 1) name_log_line(&out, "a node logged a failure", text);
     return out;
 }
@@ -484,6 +491,7 @@ struct check_result terms_check(const struct runner *r) {
     if (t->conflict[0]) {
         struct check_result out = check_result_new("terms", VERDICT_INVALID, "%s", t->conflict);
         result_anomaly(&out, "a term had two leaders");
+        result_period(&out, t->conflict_ns, t->conflict_ns);
         return out;
     }
     if (t->count == 0)

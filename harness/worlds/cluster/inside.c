@@ -78,11 +78,12 @@ static bool is_known(const struct world *w, const struct node_failure *f) {
     return false;
 }
 
-/* Adds a failure. It copies the text, and replaces its control characters. */
-static void add_failure(struct cluster *c, struct node_failure f, const char *text) {
+/* Adds a failure. It copies the text, replaces its control characters, and marks its end if it was cut. */
+static void add_failure(struct cluster *c, struct node_failure f, const char *text, bool is_cut) {
     struct world *w = &c->world;
-    char *copy = xstrdup(text);
+    char *copy = xformat("%s%s", text, is_cut ? "\u2026" : "");
     make_printable(copy);
+    if (is_cut) strcpy(copy + strlen(text), "\u2026");
     f.text = history_intern(w->caller.history, copy);
     free(copy);
     if (is_known(w, &f)) return;
@@ -121,7 +122,7 @@ static void add_broken(struct cluster *c, const struct followed_file *file, cons
     char *values =
         json_object_size(details) ? shorten_json_numbers(json_dumps(details, JSON_COMPACT | JSON_ENSURE_ASCII)) : NULL;
     if (values) buffer_printf(&text, "; details: %.*s", FIELD_BYTES_MAX, values);
-    add_failure(c, f, (char *)text.data);
+    add_failure(c, f, (char *)text.data, values && strlen(values) > FIELD_BYTES_MAX);
     free(values);
     buffer_free(&text);
 }
@@ -167,7 +168,7 @@ static void on_assertion_line(struct cluster *c, const struct followed_file *fil
     const json_t *assertion = json_object_get(json, KEY);
     if (!json || (assertion && !on_assertion(c, file, assertion))) {
         char *text = xformat("harrow cannot read this assertion: %.*s", FIELD_BYTES_MAX, message_text(line).text);
-        add_failure(c, failure_in(file, FAILURE_WRONG_ASSERTION), text);
+        add_failure(c, failure_in(file, FAILURE_WRONG_ASSERTION), text, line.size > FIELD_BYTES_MAX);
         free(text);
     }
     json_decref(json);
@@ -202,7 +203,7 @@ static void on_failure_line(struct cluster *c, const struct followed_file *log, 
     size_t tail = line.size > LOG_WINDOW_BYTES ? QUOTED_BYTES_MAX / 2 : 0;
     char *text = xformat("%.*s%s%s", QUOTED_BYTES_MAX - (int)tail, message_text(line).text, tail ? " ... " : "",
                          message_text(bytes_of(line.data + line.size - tail, tail)).text);
-    add_failure(c, f, text);
+    add_failure(c, f, text, !tail && line.size > QUOTED_BYTES_MAX);
     free(text);
 }
 
@@ -214,7 +215,7 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
     if (line.data[line.size - 1] == '\r') line.size--;
     if (c->target->routed) inside_on_event(c, log->node, EVENT_LOGS, line);
     if (log_matcher_match(in->matcher, line, &matches, &e))
-        add_failure(c, failure_in(log, FAILURE_WRONG_PATTERN), e.text);
+        add_failure(c, failure_in(log, FAILURE_WRONG_PATTERN), e.text, false);
     for (uint32_t i = 0; i < in->patterns->count; i++) {
         if (line.size > LOG_WINDOW_BYTES && in->patterns->items[i].kind == LOG_FAILURE)
             world_warn(&c->world, long_line);

@@ -53,15 +53,18 @@ void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, 
         if (end > start && text[end - 1] == '\r') end--;
         if (end > start && text[start] != ' ' && text[start] != '\t') {
             starts[count] = start;
-            sizes[count++] = end - start < LINE_BYTES_MAX ? end - start : LINE_BYTES_MAX;
+            sizes[count++] = end - start;
         }
         end = start ? start - 1 : 0;
     }
     for (size_t i = 0; i < got; i++)
         if (text[i] < ' ' || text[i] > '~') text[i] = '?'; /* a log may contain bytes that are not text */
     *out = 0;
-    for (size_t i = count; i-- > 0 && used < size;)
-        used += (size_t)snprintf(out + used, size - used, "%s%.*s", used ? " | " : "", (int)sizes[i], text + starts[i]);
+    for (size_t i = count; i-- > 0 && used < size;) {
+        bool is_cut = sizes[i] > LINE_BYTES_MAX;
+        used += (size_t)snprintf(out + used, size - used, "%s%.*s%s", used ? " | " : "",
+                                 is_cut ? LINE_BYTES_MAX : (int)sizes[i], text + starts[i], is_cut ? "\u2026" : "");
+    }
 }
 
 /* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
@@ -69,7 +72,7 @@ static void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int 
     struct node *n = &c->node[node];
     const struct program_state p = n->program[program];
     const char *log_path = c->host->node[node].log[program].path;
-    char how[96], again[48] = "", tail[TAIL_LINES * (LINE_BYTES_MAX + 4)] = "";
+    char how[96], again[48] = "", tail[TAIL_LINES * (LINE_BYTES_MAX + sizeof " | \u2026")] = "";
     if (!ordered) format_last_lines(log_path, p.log_start, TAIL_LINES, tail, sizeof tail);
     if (WIFEXITED(status))
         snprintf(how, sizeof how, "exited %s with status %d", ordered ? "on SIGTERM" : "by itself",

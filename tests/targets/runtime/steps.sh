@@ -249,6 +249,9 @@ for frames in 500 5000; do
         'sh', '-c', 'echo out of cheese; yes \" at_some_frame_of_the_stack\" | head -n $frames; exit 3' } } end"
 done
 
+never "a line that is cut ends with an ellipsis" 'the end of n[12]/log: 0{140}…$' \
+    'node = function() return { argv = { "sh", "-c", "printf %0200d 0; echo; exit 3" } } end'
+
 target sparse.lua <<'END'
 prepare = function() return { commands = { { "sh", "-c",
   "truncate -s 100M data/device; echo middle >>data/device; truncate -s 300M data/device" } } } end,

@@ -69,6 +69,7 @@ void judge_new_leader(const struct service_record *s, const struct service_check
                        "from %.3f s on, a healthy majority had no leader for %s%.3f s; the limit is %.14g s",
                        ns_to_seconds(v.longest_from_ns), v.longest_filled ? "" : "at least ",
                        ns_to_seconds(v.longest_ns), ns_to_seconds(k->limit_ns));
+        result_period(out, v.longest_from_ns, v.longest_from_ns + v.longest_ns);
     } else if (v.filled == 0) {
         service_result(out, VERDICT_UNKNOWN,
                        "no leader was replaced while a majority was healthy; kill, pause or cut off the leader for "
@@ -106,6 +107,7 @@ void judge_stable_leader(const struct service_record *s, const struct service_ch
         service_result(out, VERDICT_INVALID,
                        "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s", elections,
                        plural(elections), allowed, ns_to_seconds(exceeded_ns));
+        result_period(out, exceeded_ns, exceeded_ns);
     } else {
         service_result(out, VERDICT_VALID, "%lu election%s after the first leader; the limit is %lu", elections,
                        plural(elections), allowed);
@@ -224,6 +226,7 @@ void judge_lag(const struct service_record *s, const struct service_check *k, st
         service_result(out, worst > k->most ? VERDICT_INVALID : VERDICT_VALID,
                        "n%u was %lu entr%s behind at %.1f s, the most in this run; the limit is %u", worst_node + 1u,
                        worst, worst == 1 ? "y" : "ies", ns_to_seconds(worst_ns), k->most);
+    result_period(out, worst_ns, worst_ns);
     result_judged(out, compared, "samples of two or more nodes");
     judge_silences(s, all, count, periods, k->limit_ns, out);
     free(periods);
@@ -298,6 +301,7 @@ void judge_catches_up(const struct service_record *s, const struct service_check
                        "had applied %lu; the limit is %.14g s",
                        d.node + 1u, d.reached, ns_to_seconds(d.from_ns + d.lasted_ns), ns_to_seconds(d.lasted_ns),
                        d.index, ns_to_seconds(k->limit_ns));
+        result_period(out, d.from_ns, d.from_ns + d.lasted_ns);
     } else if (d.caught_up == 0) {
         service_result(out, VERDICT_UNKNOWN, "no two nodes were free of faults for long enough to catch up");
     } else {

@@ -89,6 +89,7 @@ static void report_outage(const struct outage_search *w, const char *who, struct
     service_result(
         out, VERDICT_INVALID, "%s served no %s from %.3f s to %.3f s, although clients tried; the limit is %.14g s",
         who, class_names[w->class], ns_to_seconds(w->from_ns), ns_to_seconds(w->to_ns), ns_to_seconds(w->within_ns));
+    result_period(out, w->from_ns, w->to_ns);
     service_name_operation(out, w->op);
 }
 

@@ -285,7 +285,7 @@ static int run_command(struct preparer *w, uint8_t node, const struct third_part
         h->ops->run(h, h->ops->now_ns(h) + INTERRUPT_POLL_NS, &w->exited);
     }
     if (w->status == 0) return 0;
-    char tail[432];
+    char tail[448];
     format_last_lines(h->node[node].log[0].path, 0, TAIL_LINES, tail, sizeof tail);
     return error_set(e, "%s %s %d; %s %s%s%s", argv[0], WIFEXITED(w->status) ? "exited with status" : "died of signal",
                      WIFEXITED(w->status) ? WEXITSTATUS(w->status) : WTERMSIG(w->status), *tail ? "the end of" : "see",
