@@ -240,8 +240,8 @@ local function cycle(picture)
     html.ul { class = "notes", list.map(edges, function(edge)
       return html.li { html.b { names[edge.from.id], " before ", names[edge.to] }, ": ", edge.text }
     end) },
-    not is_open and common.note("ww: the second transaction overwrites the first; wr: it reads what the first wrote; rw: it " ..
-      "overwrites what the first read; process, realtime: it started after the first ended."),
+    not is_open and common.note("ww: the second transaction overwrites the first; wr: it reads what the first " ..
+      "wrote; rw: it overwrites what the first read; process, realtime: it started after the first ended."),
   }
 end
 
