@@ -151,6 +151,8 @@ local function columns(...)
   return { { "", class = "k" }, table.unpack(list.map({ ... }, function(name) return { name, class = "r" } end)) }
 end
 
+latency.cell = cell
+
 -- Returns the table of some groups, with a note that explains its marks. `names` may replace theirs.
 function latency.table(groups, names)
   local rows = list.map(groups, function(group, i)

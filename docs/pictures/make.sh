@@ -32,14 +32,14 @@ photograph() { # name, height, page, anchor
 
 save_block ../README.md first.lua
 run timeline run first.lua --seed 1
-photograph timeline 570 timeline/*/report.html '#time'
+photograph timeline 584 timeline/*/report.html '#time'
 
 run valid run leader-isolation --seed 7
 photograph valid 800 valid/*/report.html
 
 save_block guides/write-a-scenario.md split.lua
 run scenario run split.lua --seed 1
-photograph scenario 570 scenario/*/report.html '#time'
+photograph scenario 584 scenario/*/report.html '#time'
 
 run failure run stale-reads --mutant raft/leader-reads-locally --no-invariants --seed 1
 photograph failure 800 failure/*/report.html
@@ -58,6 +58,6 @@ photograph hunt 640 hunt/hunt.html
 run compare compare leader-kill --targets raft,epaxos
 photograph compare 800 compare/compare.html
 
-run latency run leader-kill --seed 1 --set rate=500
+run latency run leader-kill --seed 1 --set rate=500 --set clients=300
 run latency report --latency last
 photograph latency 800 latency/*/latency/latency.html

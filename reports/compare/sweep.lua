@@ -101,7 +101,7 @@ local function standings(s, point, row)
   return ("With %s=%s, it is %s."):format(s.sweep[1], point.values[1], text.list(figures))
 end
 
--- The headline names the winner at the value at which the leading figure is worst.
+-- The headline names a winner only if it wins at every value.
 local function answer_by_change(s)
   local first = sweep.leading(s)[1]
   if not first then return ("No main figure changes clearly with %s"):format(s.sweep[1]) end
@@ -113,10 +113,11 @@ local function answer_by_change(s)
   if row.more_is_better then easy, hard = hard, easy end
   local lead = table.concat({ standings(s, hard, row), standings(s, easy, row), cause_of(row, change) }, " ")
   local best = winners(hard, row)
-  if not best then return changes, lead end
-  local is_always = not list.find(change.panel, function(point) return winners(point, row) ~= best end)
-  return ("%s the %s %s with %s%s"):format(best, row.more_is_better and "highest" or "lowest", name:gsub("^the ", ""),
-    is_always and "every " .. s.sweep[1] or s.sweep[1] .. "=" .. hard.values[1], panel), changes .. ". " .. lead
+  if not best or list.find(change.panel, function(point) return winners(point, row) ~= best end) then
+    return changes, lead
+  end
+  return ("%s the %s %s with every %s%s"):format(best, row.more_is_better and "highest" or "lowest",
+    name:gsub("^the ", ""), s.sweep[1], panel), changes .. ". " .. lead
 end
 
 local function rate_text(per_second)

@@ -12,7 +12,6 @@
 #include "reports/run/run.h"
 
 #define CHECK_OPS_MAX 100u /* offending operations of one check */
-#define FUNCTIONS_MAX 24u  /* rows of the table of latencies */
 #define EXAMPLES_MAX 3u    /* operations that stand for an outage */
 #define SECONDS_MAX 1e10   /* a greater time is damaged, even as a date */
 #define ROUNDING_S 1e-5    /* of a time in explanation.json */
@@ -281,29 +280,6 @@ static json_t *outcomes_json(const struct history *h) {
     return outcomes;
 }
 
-static json_t *latency_row(const char *name, struct quantiles q) {
-    static const uint32_t permilles[] = {1000, 500, 900, 990, 999, 1000}; /* any count supports a mean */
-    const uint64_t figures[] = {q.mean_ns, q.p50_ns, q.p90_ns, q.p99_ns, q.p999_ns, q.max_ns};
-    json_t *cells = json_array();
-    for (size_t i = 0; i < sizeof figures / sizeof *figures; i++)
-        json_array_append_new(cells, json_pack("{sf sb}", "time", ns_to_seconds(figures[i]), "supported",
-                                               latency_is_supported(q.count, permilles[i])));
-    return json_pack("{so sI so}", "name", raw_text(name), "count", (json_int_t)q.count, "figures", cells);
-}
-
-static json_t *latency_json(const struct report_input *in) {
-    const struct history *h = in->history;
-    uint64_t main_ns = report_main_ns(in), start_ns = history_start_ns(h, main_ns);
-    json_t *rows = json_array();
-    for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count && json_array_size(rows) < FUNCTIONS_MAX; f++) {
-        struct quantiles q = history_latency_from(h, f, start_ns);
-        if (q.count) json_array_append_new(rows, latency_row(history_function_name(h, f), q));
-    }
-    return json_pack("{so so so so}", "rows", rows, "all",
-                     latency_row("all", history_latency_from(h, UINT16_MAX, start_ns)), "notes",
-                     latency_notes(h, main_ns), "worthless", raw_text(latency_worthless(h, main_ns)));
-}
-
 static json_t *files_json(const char *folder) {
     struct dirent **entries = NULL;
     json_t *files = json_array();
@@ -338,7 +314,7 @@ static json_t *page_json(const struct report_input *in) {
     put(data, "notes", json_load_file(text_printf("%s/notes.json", in->folder), 0, NULL));
     put(data, "changes", history_changes(v.h));
     put(data, "outcomes", outcomes_json(v.h));
-    put(data, "latency", latency_json(in));
+    put(data, "latency", latency_summary(in));
     put(data, "plots", plots_json(&v));
     put(data, "plot_timeout_ms", in->plot_timeout_ms ? json_integer(in->plot_timeout_ms) : NULL);
     put(data, "is_span", json_boolean(in->span.end_ns));

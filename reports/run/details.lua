@@ -2,6 +2,7 @@
 local axis = require "reports.axis"
 local chart = require "reports.chart"
 local html = require "reports.html"
+local latency = require "reports.latency"
 local list = require "reports.list"
 local page = require "reports.page"
 local text = require "reports.text"
@@ -123,23 +124,15 @@ local function quantile_chart(curves)
     end) }
   end)
   local points = list.flat(list.pluck(series, "points"))
+  if not points[1] then return false end
   local x = { low = 0, high = select(3, list.spread(list.pluck(points, "x"))) }
   x.ticks = list.filter(QUANTILE_TICKS, function(tick) return tick[1] <= x.high end)
   local y = axis.of(list.pluck(points, "y"), { log = true, format = axis.milliseconds })
-  return { html.h3 "By quantile", chart.grid { { x = x, y = y, series = series } } }
+  return { html.h3 "Successful operations, by quantile", chart.grid { { x = x, y = y, series = series } } }
 end
 
 function details.latency(data)
-  local latency, outcomes = data.latency, data.outcomes
-  local columns = { { "operation", class = "k" },
-    table.unpack(list.map({ "count", "mean", "p50", "p90", "p99", "p99.9", "max" }, number)) }
-  local function row(group)
-    return { html.value(group.name), text.count(group.count), table.unpack(list.map(group.figures, function(figure)
-      return common.duration(figure.time) .. (figure.supported and "" or "*")
-    end)) }
-  end
-  local rows = list.map(latency.rows, row)
-  if #rows > 1 then table.insert(rows, row(latency.all)) end
+  local groups, outcomes = data.latency.groups, data.outcomes
   return page.folded {
     id = "latency", title = "Operations and their latency", note = "measured from the time when each was due",
     html.p {
@@ -149,9 +142,8 @@ function details.latency(data)
       outcomes.pending > 0 and (", %s of them pending"):format(text.count(outcomes.pending)),
       outcomes.info.why and ": " .. outcomes.info.why, ".",
     },
-    #rows == 0 and common.note { "No operation succeeded", outcomes.ok > 0 and " after the start", "." },
-    #rows > 0 and { page.table(columns, rows), common.note { "Only successful operations count. ",
-      table.concat(latency.notes, " "), " ", text.UNSUPPORTED_NOTE }, quantile_chart(data.plots.quantiles) },
+    latency.table(list.slice(groups, 1, ROWS_MAX)), common.note { table.concat(data.latency.notes, " ") },
+    outcomes.ok == 0 and common.note { "No operation succeeded." } or quantile_chart(data.plots.quantiles),
   }
 end
 

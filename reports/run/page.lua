@@ -1,6 +1,7 @@
 -- The page of a run, and that of a checked history. The sections come in the order in which a person asks: did it hold,
 -- what broke, when, under which faults, and only then everything else.
 local html = require "reports.html"
+local latency = require "reports.latency"
 local list = require "reports.list"
 local page = require "reports.page"
 local text = require "reports.text"
@@ -59,18 +60,15 @@ local function voters_range(data)
 end
 
 local function key_figures(data)
-  local all, run, left_out = data.latency.all, data.run, data.faults_recorded - #data.faults
-  local function latency(name, figure)
-    return { name, all.count == 0 and "—" or common.duration(figure.time) .. (figure.supported and "" or "*") }
-  end
+  local all, run, left_out = data.latency.groups[1], data.run, data.faults_recorded - #data.faults
   return {
     { "nodes", data.nodes, voters_range(data) },
     { "duration", common.duration(run.seconds > 0 and run.seconds or data.duration),
       not run.real_time and "simulated" },
     { "operations", text.count(data.ops_count), { text.count(data.outcomes.ok), " ok" } },
     { "faults", text.count(#data.faults), left_out > 0 and { "(", text.count(left_out), " left out)" } },
-    latency("median latency", all.figures[2]),
-    latency("p99 latency", all.figures[4]),
+    { "median latency", latency.cell(all, "p50") },
+    { "p99 latency", latency.cell(all, "p99") },
   }
 end
 

@@ -20,6 +20,11 @@ expect_says "a parameter may have the name of an option" "$page" ' regions x .* 
 expect_says "the main phase has its true length" "$page" ' time 3 '
 expect_none "and no other" "$(grep -o 'main phase 0' <<<"$page" || true)"
 
+run_page leader-kill --seed 1 --time 20
+run report --latency last
+p99=$(awk '$1 == "all" {print $6 + 0}' out.txt)
+expect_says "a run and its latency report have the same p99" "$page" " p99 latency $p99.*ms"
+
 targets=(raft paxos vr zab)
 for seed in {1..12}; do
     run_page anything --seed "$seed" --target "${targets[seed % 4]}" --time 5
