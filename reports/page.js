@@ -14,5 +14,5 @@ for (const input of document.querySelectorAll('input.filter')) input.oninput = (
 for (const key of document.querySelectorAll('.legend .series')) key.onpointerenter = key.onpointerleave = e => {
   const same = '.' + [...key.classList].join('.');
   for (const curve of key.closest('section').querySelectorAll('.plot .series'))
-    curve.classList.toggle('faded', e.type == 'pointerenter' && !curve.matches(same));
+    curve.classList.toggle('faded', e.type === 'pointerenter' && !curve.matches(same));
 };
