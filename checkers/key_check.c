@@ -35,10 +35,15 @@ void finding_op(struct finding *f, uint32_t op) {
 
 bool finding_name(struct finding *f, const struct history *h, struct value element, uint64_t nth, const char *what) {
     if (nth > NAMED_MAX) return false;
-    if (nth == 1)
-        buffer_printf(&f->line, "%s%s: ", f->line.size ? "; " : "", what);
-    else
-        buffer_printf(&f->line, ", ");
+    if (nth == 1) {
+        buffer_printf(&f->line, "%s%s: element", f->line.size ? "; " : "", what);
+        f->noun_end = f->line.size;
+    } else if (nth == 2) {
+        buffer_printf(&f->line, " ");
+        memmove(f->line.data + f->noun_end + 1, f->line.data + f->noun_end, f->line.size - f->noun_end - 1);
+        f->line.data[f->noun_end] = 's';
+    }
+    buffer_printf(&f->line, nth == 1 ? " " : ", ");
     print_value(h, element, &f->line);
     return true;
 }
@@ -61,7 +66,6 @@ void finding_free(struct finding *f) {
 
 void finding_report(struct finding *f, const struct history *h, struct check_result *out) {
     struct buffer text = {0};
-    if (f->more) buffer_printf(&f->line, " (and %" PRIu64 " more)", f->more);
     result_set(out, VERDICT_INVALID, "%s", buffer_text(&f->line));
     out->violations = f->violations;
     if (f->anomaly) result_anomaly(out, "%s", f->anomaly);

@@ -17,7 +17,7 @@ struct finding { /* a violation and its evidence; zero-initialise */
     struct buffer line;
     uint32_t *ops;
     uint32_t ops_count, ops_capacity;
-    uint64_t more;       /* the number of further findings */
+    size_t noun_end;     /* in the line: where finding_name makes its noun plural */
     uint32_t violations; /* as in check_result */
     const char *anomaly; /* a constant for result_anomaly; may be NULL */
 };
@@ -26,7 +26,7 @@ struct buffer *finding_start(struct finding *f, uint32_t violations, const char 
                              size_t count);
 void finding_op(struct finding *f, uint32_t op); /* ignores NONE */
 void finding_free(struct finding *f);
-/* Adds the nth element to a list in the line, such as `lost: 1, 2, 3`. Returns false if the list is full. */
+/* Adds the nth element to a list in the line, such as `lost: elements 1, 2`. Returns false if the list is full. */
 bool finding_name(struct finding *f, const struct history *h, struct value element, uint64_t nth, const char *what);
 void finding_name_key(struct finding *f, const struct history *h, uint32_t key); /* prepends the key to the line */
 /* Sets an invalid result, with the line, a table of the operations, and their lanes. */

@@ -153,6 +153,7 @@ static void find_duplicate_ids(struct key_check *k) {
     const struct history *h = k->h;
     struct element_table ids;
     uint32_t *first = memory_take(&k->memory, h->count, sizeof *first); /* by id: the operation that got it */
+    uint64_t more = 0;
     element_table_start(&ids, h, &k->budget);
     for (uint32_t op = 0; op < h->count && !budget_spent(&k->budget); op++) {
         if (h->status[op] != OP_OK) continue;
@@ -161,12 +162,13 @@ static void find_duplicate_ids(struct key_check *k) {
         if (ids.count > before)
             first[id] = op;
         else if (k->finding.line.size)
-            k->finding.more++;
+            more++;
         else
             buffer_printf(finding_start(&k->finding, 0, "an id was generated twice", OPS(first[id], op)),
                           "%s was generated twice, by client %u and client %u", show_value(h, h->result[op]).text,
                           (unsigned)h->process[first[id]], (unsigned)h->process[op]);
     }
+    if (more) buffer_printf(&k->finding.line, " (and %" PRIu64 " more duplicate%s)", more, plural(more));
     element_table_free(&ids);
 }
 

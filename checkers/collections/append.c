@@ -236,7 +236,8 @@ static void print_anomaly(const struct append_check *a, const struct anomaly *n,
     buffer_printf(out, "%s: ", show_key(h, h->key[n->op]).text);
     switch (n->kind) {
     case APPEND_LOST:
-        buffer_printf(out, "append %s by client %u was acknowledged, but is missing %s client %u that began %s later",
+        buffer_printf(out,
+                      "append %s by client %u was acknowledged, but is missing %s client %u that began %s afterwards",
                       text, process, h->f[n->other] == OP_READ ? "from a read by" : "before an append by", other,
                       show_gap(h, n->op, n->other).text);
         break;
@@ -266,7 +267,7 @@ static void print_anomaly(const struct append_check *a, const struct anomaly *n,
         buffer_printf(out, "%s before it began", show_gap(h, n->other, n->op).text);
         break;
     case READ_FUTURE:
-        buffer_printf(out, "read by client %u returned %s, whose append by client %u began only %s later", process,
+        buffer_printf(out, "read by client %u returned %s, whose append by client %u began only %s afterwards", process,
                       text, other, show_gap(h, n->op, n->other).text);
         break;
     case ANOMALY_KINDS: break;
@@ -296,8 +297,10 @@ static void report_anomalies(const struct append_check *a, bool verdict_only) {
     result_anomaly(a->out, "%s", kinds[__builtin_ctz(a->out->violations)].anomaly);
     buffer_free(&line);
     if (verdict_only) return;
-    /* Only the operations that the reason is about. The longest read shows where an append stands in the list. */
-    bool by_order = worst->other != NONE && a->k.h->f[worst->other] == OP_APPEND && worst->kind != READ_FUTURE;
+    /* Only the operations that the reason is about. The longest read shows where an append stands in the list.
+     * A stale or future read is wrong without it. */
+    bool by_time = worst->kind == READ_STALE || worst->kind == READ_FUTURE;
+    bool by_order = !by_time && worst->other != NONE && a->k.h->f[worst->other] == OP_APPEND;
     result_ops(a->out, (uint32_t[]){worst->op, worst->other, by_order ? worst->longest : NONE}, 3);
     buffer_printf(&text, "\n");
     check_print_ops(a->k.h, a->out->ops, a->out->ops_count, &text);

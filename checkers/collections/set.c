@@ -241,7 +241,7 @@ static bool see_absent(struct set_history *s, struct sight *sights, uint32_t *al
 static void report_lost(const struct set_history *s, uint32_t element, const struct sight *sight, struct finding *f) {
     const struct set_read *absent = &s->reads[sight->absent];
     uint64_t begin_ns = s->h->invoke_ns[absent->op];
-    buffer_printf(&f->line, "lost: %s", show_value(s->h, s->table.values[element]).text);
+    finding_name(f, s->h, s->table.values[element], 1, "lost");
     if (sight->present == NONE) {
         buffer_printf(&f->line, ", acknowledged %s before the start of a read that lacks it; no read ever returned it",
                       show_span(s->h, begin_ns - sight->known_ns).text);
@@ -290,7 +290,7 @@ static void judge_set_full(struct set_history *s, struct budget *b, struct set_v
     if (see_absent(s, sights, always, b)) {
         v->stable = false;
         for (uint32_t e = 0; e < s->table.count; e++) judge_element(s, e, &sights[e], v, &lost);
-        v->k.finding.more = lost > 1 ? lost - 1 : 0;
+        if (lost > 1) buffer_printf(&v->k.finding.line, " (%" PRIu64 " lost elements in all)", lost);
         if (lost) v->k.finding.violations |= SET_LOST;
         if (!lost && !v->stable) key_unknown(&v->k, "no element was seen to persist");
     }
@@ -312,7 +312,7 @@ static void judge_final_sets(struct set_history *s, struct budget *b, struct set
                 set_name(s, e, ++missing, what, &v->k.finding);
         if (!missing) continue;
         finding_op(&v->k.finding, read->op);
-        v->k.finding.more = missing - 1;
+        if (missing > 1) buffer_printf(&v->k.finding.line, " (%" PRIu64 " in all)", missing);
         v->k.finding.violations |= SET_LOST;
     }
 }

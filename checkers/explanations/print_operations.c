@@ -85,7 +85,8 @@ struct phrase show_duration(uint64_t ns) {
 }
 
 struct phrase show_span(const struct history *h, uint64_t ns) {
-    return h->untimed ? show("some time") : show_duration(ns);
+    if (h->untimed) return show("some time");
+    return ns ? show_duration(ns) : show("just"); /* "0 ns before" would suggest that two operations overlap */
 }
 
 struct phrase show_gap(const struct history *h, uint32_t earlier, uint32_t later) {

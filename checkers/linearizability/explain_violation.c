@@ -69,7 +69,7 @@ static bool explain_unwritten(const struct partition *whole, const struct call *
         buffer_printf(out, ", which only a failed %s by client %u tried to write",
                       history_function_name(h, h->f[setter]), (unsigned)h->process[setter]);
     } else {
-        buffer_printf(out, ", which client %u began to write only %s later", (unsigned)h->process[setter],
+        buffer_printf(out, ", which client %u began to write only %s afterwards", (unsigned)h->process[setter],
                       show_gap(h, last->op, setter).text);
     }
     return true;

@@ -85,17 +85,33 @@ void print_header(FILE *out, const struct run_options *o) {
     fputc('\n', out);
 }
 
-/* Of a text that has more than `limit` lines, prints the start and the end. */
+/* Returns the number of the line that introduces the last table of operations, with a colon, or else SIZE_MAX. */
+static size_t table_line(const char *text) {
+    size_t found = SIZE_MAX, introduction = SIZE_MAX;
+    for (size_t i = 0; text && *text; i++) {
+        size_t size = strcspn(text, "\n");
+        if (!size || text[size - 1] == ':') introduction = size ? i : SIZE_MAX;
+        if (memmem(text, size, "  client  ", strlen("  client  "))) found = introduction;
+        text += size + (text[size] != 0);
+    }
+    return found;
+}
+
+/* Of a text that has more than `limit` lines, prints its table and what follows, or else the start and the end. */
 static void print_lines(FILE *out, const char *text, const char *indent, size_t limit) {
     size_t count = 0;
     for (const char *at = text; at && *at; at++) count += *at == '\n' || !at[1];
     size_t gap = (limit - 1) / 3, gap_size = count > limit ? count - limit + 1 : 0;
+    size_t table = gap_size ? table_line(text) : SIZE_MAX, first = 0;
+    if (table < gap + gap_size) {
+        first = table;
+        gap = MIN(first + limit - 1, count);
+        gap_size = count - (gap - first);
+    }
     for (size_t i = 0; i < count; i++) {
         size_t size = strcspn(text, "\n");
-        if (i < gap || i >= gap + gap_size)
-            fprintf(out, "%s%.*s\n", indent, (int)size, text);
-        else if (i == gap)
-            fprintf(out, "%s... %zu more lines; --verbose prints all\n", indent, gap_size);
+        if (i >= first && (i < gap || i >= gap + gap_size)) fprintf(out, "%s%.*s\n", indent, (int)size, text);
+        if (gap_size && i + 1 == gap) fprintf(out, "%s... %zu more lines; --verbose prints all\n", indent, gap_size);
         text += size + 1;
     }
 }

@@ -117,10 +117,12 @@ local function fault_events(add, data)
   local faults = scene.faults_until(data, data.failure)
   local recent = list.filter(faults, function(fault) return fault.stop >= data.failure.start - LEAD_IN end)
   for _, fault in ipairs(common.last(recent, FAULTS_MAX)) do
+    local is_later = data.failure.is_outage and fault.start > data.failure.stop - scene.ROUNDING
     add(fault.start, 0, { common.dot(lanes.fault_colour(fault)), html.b(html.value(lanes.fault_text(fault))), quiet {
       fault.count > 1 and fault.count .. " times on top of each other, ",
       fault.healed and fault.stop < data.duration and "until " .. common.moment(fault.stop) or "to the end of the run",
-      fault.stop >= data.failure.stop and ", still active at the failure",
+      is_later and "; it began only at the end of that period" or
+        fault.stop >= data.failure.stop and ", still active at the failure",
     } })
   end
   return #faults - math.min(#recent, FAULTS_MAX)

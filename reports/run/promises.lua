@@ -1,4 +1,5 @@
 -- What each check promises, in words for someone who does not know the check.
+local list = require "reports.list"
 
 local PROMISES = {
   ["linearizable register cas-register kv list multi-register"] =
@@ -64,6 +65,12 @@ local INVARIANTS = {
   ["reads are current"] = "a read sees all that was committed before it began",
 }
 
+local CHANGES = { "put", "put-all", "register", "remove", "delete" } -- the writes among the operations of `watch`
+
+local function only_changes(ops)
+  return #ops > 0 and not list.find(ops, function(op) return not list.has(CHANGES, op.text:match("^%S*")) end)
+end
+
 return function(check)
   local custom = ("the scenario's check “%s”"):format(check.name)
   if check.is_custom then return custom end
@@ -73,6 +80,7 @@ return function(check)
     return INVARIANTS[name] or ("the protocol keeps its rule “%s”"):format(name)
   end
   local name = check.name:match("^[^:]*") -- options may follow
+  if name == "watch" and only_changes(check.ops) then return "each change gets a new, higher revision" end
   for names, promise in pairs(PROMISES) do
     if (" " .. names .. " "):find(" " .. name .. " ", 1, true) then return promise end
   end

@@ -19,7 +19,7 @@ local LABEL_BYTES_USUAL, LABEL_BYTES_MAX = 22, 50 -- a longer label gets more ro
 local ROUNDING = 1e-3 -- seconds; an outage often ends because the next fault begins
 local HEIGHT, GAP = 30, 12 -- pixels: of an operation's lane, and between the groups of lanes
 
-local scene = { FAULTS_MAX = FAULTS_MAX }
+local scene = { FAULTS_MAX = FAULTS_MAX, ROUNDING = ROUNDING }
 
 -- Returns the faults that began by the end of `span`. Equal faults that overlap become one, with a count.
 function scene.faults_until(data, span)
@@ -200,7 +200,8 @@ local function down_notes(data, shown, drawn_faults)
       end
       if bar.short == "down" and common.overlap(bar, shown) and (bar.tip or not list.find(drawn_faults, hits)) then
         local fault = list.find(data.faults, hits)
-        cause = bar.tip and bar.tip:match("^[^;]*") or fault and ("the fault “%s”"):format(fault.name) or cause
+        cause = bar.tip and bar.tip:match("^[^;]*") or fault and
+          ("the fault “%s” at %s, which is not drawn"):format(fault.title, common.moment(fault.start)) or cause
       end
     end
     if cause then
@@ -209,7 +210,7 @@ local function down_notes(data, shown, drawn_faults)
     end
   end
   return list.map(common.distinct(causes), function(cause)
-    return common.note { html.b { "Cause of “down” on", nodes[cause], ": " }, html.value(cause) }
+    return common.note { html.b { "Cause of “down” (hatched) on", nodes[cause], ": " }, html.value(cause) }
   end)
 end
 

@@ -169,14 +169,15 @@ static void test_a_stack_says_what_is_wrong(void **state) {
 }
 
 static void test_total_queue_keeps_accounts(void **state) {
-    EXPECT(check_total_queue, VERDICT_INVALID, "lost: 1 (1 lost, 0 unexpected, 0 duplicated, 0 recovered)", 2,
+    EXPECT(check_total_queue, VERDICT_INVALID, "lost: element 1 (1 lost, 0 unexpected, 0 duplicated, 0 recovered)", 2,
            {0, 1, "enqueue", I(1), OP_OK}, {2, 3, "enqueue", I(2), OP_OK}, {4, 5, "dequeue", I(2), OP_OK},
            {6, 7, "dequeue", NIL, OP_FAIL});
     EXPECT(check_total_queue, VERDICT_UNKNOWN, "not drained", 0, {0, 1, "enqueue", I(1), OP_OK},
            {2, 3, "enqueue", I(2), OP_OK}, {4, 5, "dequeue", I(2), OP_OK});
     EXPECT(check_total_queue, VERDICT_UNKNOWN, "with an unknown outcome may have taken", 0,
            {0, 1, "enqueue", I(1), OP_OK}, {4, 5, "dequeue", NIL, OP_INFO}, {6, 7, "dequeue", NIL, OP_OK});
-    EXPECT(check_total_queue, VERDICT_INVALID, "never enqueued, but dequeued: 7", 1, {0, 1, "dequeue", I(7), OP_OK});
+    EXPECT(check_total_queue, VERDICT_INVALID, "never enqueued, but dequeued: element 7", 1,
+           {0, 1, "dequeue", I(7), OP_OK});
     EXPECT(check_total_queue, VERDICT_VALID, "1 duplicated, 1 recovered", 0, {0, 1, "enqueue", I(1), OP_INFO},
            {2, 3, "dequeue", I(1), OP_OK}, {4, 5, "dequeue", I(1), OP_OK});
 }
@@ -259,7 +260,7 @@ static void test_a_word_for_an_element_is_no_element(void **state) {
 static void test_a_drain_may_end_with_a_word(void **state) {
     SAID(check_total_queue, VERDICT_VALID, "", {"enqueue", 1, NULL}, {"dequeue", 0, "1"}, {"drain", 0, "exhausted"});
     SAID(check_total_queue, VERDICT_UNKNOWN, "1 missing", {"enqueue", 1, NULL}, {"drain", 0, "exhausted"});
-    SAID(check_total_queue, VERDICT_INVALID, "never enqueued, but dequeued: 2", {"enqueue", 1, NULL},
+    SAID(check_total_queue, VERDICT_INVALID, "never enqueued, but dequeued: element 2", {"enqueue", 1, NULL},
          {"dequeue", 0, "2"}, {"drain", 0, "exhausted"});
 }
 
@@ -307,14 +308,14 @@ static void test_the_last_read_of_a_set_has_everything(void **state) {
     add(&l, 0, 1, 1, OP_OK);
     add(&l, 2, 3, 2, OP_OK);
     read_digits(&l, 4, 5, "2");
-    expect_set(check_set, &l, VERDICT_INVALID, "lost: 1");
+    expect_set(check_set, &l, VERDICT_INVALID, "lost: element 1");
     add(&l, 0, 1, 1, OP_OK);
     add(&l, 2, 3, 2, OP_FAIL);
     read_digits(&l, 4, 5, "12");
-    expect_set(check_set, &l, VERDICT_INVALID, "read, but never added: 2");
+    expect_set(check_set, &l, VERDICT_INVALID, "read, but never added: element 2");
     add(&l, 0, 1, 1, OP_OK);
     read_digits(&l, 4, 5, "11");
-    expect_set(check_set, &l, VERDICT_INVALID, "twice in one read: 1");
+    expect_set(check_set, &l, VERDICT_INVALID, "twice in one read: element 1");
     read_digits(&l, 0, 1, "");
     add(&l, 2, 3, 1, OP_OK);
     expect_set(check_set, &l, VERDICT_UNKNOWN, "no read started after");
@@ -330,10 +331,10 @@ static void test_set_full_follows_each_element(void **state) {
     add(&l, 0, 10, 1, OP_OK);
     read_digits(&l, 20, 30, "1");
     read_digits(&l, 40, 50, "");
-    expect_set(check_set_full, &l, VERDICT_INVALID, "lost: 1, last seen in a read that began 20 ns before");
+    expect_set(check_set_full, &l, VERDICT_INVALID, "lost: element 1, last seen in a read that began 20 ns before");
     add(&l, 0, 10, 1, OP_OK);
     read_digits(&l, 20, 30, "");
-    expect_set(check_set_full, &l, VERDICT_INVALID, "lost: 1, acknowledged 10 ns before");
+    expect_set(check_set_full, &l, VERDICT_INVALID, "lost: element 1, acknowledged 10 ns before");
     add(&l, 0, 10, 1, OP_INFO);
     add(&l, 11, 12, 2, OP_OK);
     read_digits(&l, 20, 30, "2");
@@ -342,7 +343,7 @@ static void test_set_full_follows_each_element(void **state) {
     add(&l, 0, 10, 1, OP_OK);
     read_digits(&l, 20, 30, "11");
     read_digits(&l, 40, 50, "1");
-    expect_set(check_set_full, &l, VERDICT_INVALID, "twice in one read: 1");
+    expect_set(check_set_full, &l, VERDICT_INVALID, "twice in one read: element 1");
     history_free(l.h);
 }
 
@@ -372,7 +373,8 @@ static void test_elements_of_a_set_may_be_lists(void **state) {
         expect_set(of_sets[i], &l, VERDICT_INVALID, "[4,1]");
         add_pair(&l, 0, 1, 4, 1);
         read_digits(&l, 4, 5, "1");
-        expect_set(of_sets[i], &l, VERDICT_INVALID, "never added: 1");
+        expect_set(of_sets[i], &l, VERDICT_INVALID,
+                   of_sets[i] == check_linearizable_set ? "element that was never added: 1" : "never added: element 1");
     }
     add_pair(&l, 0, 1, 4, 1);
     read_digits(&l, 4, 5, "1");

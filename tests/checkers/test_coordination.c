@@ -328,8 +328,8 @@ static void test_a_lost_task_needs_proof(void **state) {
     const struct line taken = {2, 10, 11, "dequeue", "1000", OP_OK, "[7,\"a\",1]"};
     const struct line empty = {3, 2000, 2001, "dequeue", "1000", OP_OK, NULL};
     const struct line none_dead = {3, 2002, 2003, "dead-letter", NULL, OP_OK, NULL};
-    EXPECT(check_tasks, VERDICT_INVALID, "key k: lost: 7 (1 of 1 messages)", put, empty);
-    EXPECT(check_tasks, VERDICT_INVALID, "lost: 7", put, taken, empty, none_dead);
+    EXPECT(check_tasks, VERDICT_INVALID, "key k: lost: element 7 (1 of 1 messages)", put, empty);
+    EXPECT(check_tasks, VERDICT_INVALID, "lost: element 7", put, taken, empty, none_dead);
     EXPECT(check_tasks, VERDICT_UNKNOWN, "1 message is missing, but no client found the dead-letter queue empty", put,
            taken, empty);
     EXPECT(check_tasks, VERDICT_UNKNOWN, "no client found the queue empty late enough", put, taken,

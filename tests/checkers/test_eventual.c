@@ -240,7 +240,7 @@ static void each_final_read_has_every_element(void **state) {
     add_final(h, 80, all);
     expect(h, check_broadcast, VERDICT_VALID, "2 elements");
     h->result[first] = one;
-    expect(h, check_broadcast, VERDICT_INVALID, "acknowledged, but missing from a final read: 4");
+    expect(h, check_broadcast, VERDICT_INVALID, "acknowledged, but missing from a final read: element 4");
     h->final_phase[first] = 0;
     expect(h, check_broadcast, VERDICT_VALID, NULL);
     history_free(h);

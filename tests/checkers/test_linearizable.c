@@ -264,7 +264,7 @@ static void rejects_read_of_a_future_write(void **state) {
     struct history *h = history_new();
     read_ok(h, 2, 0, 10, INT(4));
     write_ok(h, 1, 20, 30, 4);
-    expect(h, "register", VERDICT_INVALID, "returned 4, which client 1 began to write only 10 ns later");
+    expect(h, "register", VERDICT_INVALID, "returned 4, which client 1 began to write only 10 ns afterwards");
 }
 
 static void rejects_read_of_what_nobody_wrote(void **state) {

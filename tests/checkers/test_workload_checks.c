@@ -234,7 +234,7 @@ static void append_finds_stale_and_future_reads(void **state) {
     one = history_list(h, (const struct value[]){INT(1)}, 1);
     add_op(h, 2, 0, 10, OP_READ, "x", NIL, OP_OK, one);
     add_op(h, 1, 30, 60, OP_APPEND, "x", INT(1), OP_OK, NIL);
-    expect(h, check_append, VERDICT_INVALID, "returned 1, whose append by client 1 began only 20 ns later");
+    expect(h, check_append, VERDICT_INVALID, "returned 1, whose append by client 1 began only 20 ns afterwards");
     history_free(h);
     h = history_new();
     one = history_list(h, (const struct value[]){INT(1)}, 1);

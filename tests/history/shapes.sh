@@ -108,7 +108,7 @@ checked "only one delivery can be the first" 1 'same count, 1'
 { op enqueue 7 && op ack '"u"'; } >>history
 checked "an ack does not show that the queue is empty" 2 'not drained' history --model total-queue
 op dequeue nil >>history
-checked "a dequeue does" 1 'lost: 7' history --model total-queue
+checked "a dequeue does" 1 'lost: element 7' history --model total-queue
 { op publish 6 && op consume nil 6 && op reject 6 && op consume nil 6 && op ack 6; } >history
 checked "only the name without a usual meaning is asked for" 254 'tasks, which lacks reject .it knows'
 checked "and renaming it is enough" 0 'delivered 2 times' history --rename reject=nack

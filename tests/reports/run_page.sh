@@ -42,6 +42,16 @@ run_page leader-kill --seed 1 --without kill --time 20
 expect_says "skipped faults are counted apart" "$page" ' faults 0 \([1-9] left out'
 expect_none "and not shown" "$(grep -o 'n[0-9] killed' <<<"$page" || true)"
 
+run_page majority-split --target chain --seed 1 --mutant chain/removed-tail-serves --no-invariants
+expect_says "a stale read ends the period" "$page" 'when 14\.529 s to 19\.685 s nodes n1 n5 planted'
+expect_none "and its faults" "$(grep -oE ', then .* Replay harrow' <<<"$page" || true)"
+expect_says "a note says whose answer it means" "$page" 'n1 became leader [^;]*; n5[^ ]*s answer .*; n5 answers at once'
+
+run_page leader-kill --seed 2 --mutant raft/no-writes-after-failover
+expect_says "an outage may lie between faults" "$page" 'while no fault was active, the cluster served no write'
+expect_says "the next fault is not active in it" "$page" 'n4 killed until [0-9.]* s; it began only at the end'
+expect_says "a fault that is not drawn has its title" "$page" '\(hatched\) on n4: the fault “n4 killed” at 20\.678 s'
+
 echo 'return { time = 2, workload = register {}, checks = { check("latency", function() return false, "no" end) } }' \
     >own.lua
 run_page own.lua --seed 1
@@ -61,5 +71,25 @@ check_page 10 10 --model register
 expect_says "nanoseconds are told apart" "$page" 'when 0\.000000010 s to 0\.000000040 s'
 check_page 1762923970000000000 250000000 --model register
 expect_says "a date is a time of day" "$page" 'when 05:06:10\.000 UTC to 05:06:10\.750 UTC'
+
+check_operations() { # MODEL F VALUE RESULT...: of one client, each invoked just as the one before ends
+    local model=$1 time=0 format='{"type":"%s","process":0,"f":"%s","key":"x","value":%s,"time":%d}\n'
+    shift
+    while (($#)); do
+        # shellcheck disable=SC2059
+        printf "$format" invoke "$1" "$2" $((time++)) ok "$1" "$3" $time
+        shift 3
+    done >operations.jsonl
+    run check operations.jsonl --html check.html --model "$model"
+    read_page check.html
+}
+check_operations register write 1 1 read null null
+expect_says "no gap is no overlap" "$page" 'acknowledged just before the read began'
+check_operations set-full add 7 7 add 8 8 read null '[]'
+expect_says "an element is no count" "$page" 'lost: element 7, .*\(2 lost elements in all\)'
+check_operations set add 7 7 add 8 8 add 9 9 read null '[]'
+expect_says "nor are several" "$page" 'lost: elements 7, 8, 9 '
+check_operations watch put 1 2 put 5 2
+expect_says "no watch is blamed for two puts" "$page" 'Broken promise: each change gets a new, higher revision'
 
 finish

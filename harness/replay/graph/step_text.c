@@ -199,13 +199,13 @@ static void remark_on_others(const struct graph *g, uint32_t step, struct buffer
                    : own && !own->is_record && own->term == s->state.term ? own->index - 1
                                                                           : s->state.last_index;
     if (commit && (reads || elected) && commit->state.commit_index > has)
-        add_clause(out, "its %s index %lu, but n%u had committed index %lu at %.4f s",
+        add_clause(out, "n%u's %s index %lu, but n%u had committed index %lu at %.4f s", s->node + 1u,
                    reads ? "answer reflects" : "log before this term ends at", has, commit->node + 1u,
                    commit->state.commit_index, ns_to_seconds(commit->time_ns));
     if (!reads || !commit || commit->state.commit_index <= has) return;
     uint32_t arrival = g->messages[answer->request].receiver,
              question = s->peer != NODE_NONE ? question_of(g, step) : GRAPH_NONE;
-    if (arrival == step) add_clause(out, "it answers at once, without asking another node");
+    if (arrival == step) add_clause(out, "n%u answers at once, without asking another node", s->node + 1u);
     if (question < arrival && arrival != GRAPH_NONE)
         add_clause(out, "n%u's message answers one from before the request arrived", s->peer + 1u);
 }

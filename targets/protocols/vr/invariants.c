@@ -116,8 +116,8 @@ static void check_quorum(struct observer *o, uint8_t node, const struct answer *
         current += answers[i].view >= view && answers[i].start >= observed(o)->node[node].known.starts[i];
     }
     if (all < needed)
-        invariant_broken(o, invariant, "n%u %s with the answers of %u other replicas, but needs %u", node + 1u, deed,
-                         all, needed);
+        invariant_broken(o, invariant, "n%u %s with answers from %u other replica%s, but needs %u", node + 1u, deed,
+                         all, plural(all), needed);
     if (current < needed)
         invariant_broken(o, "crash-consistent quorums",
                          "n%u %s by counting the answer of a replica that it knew to have restarted since", node + 1u,

@@ -28,6 +28,7 @@ mistake=(--mutant raft/leader-reads-locally --no-invariants --time 10 --no-repor
 expect_one_screen run calm --seed 1 --time 10 --no-report
 expect_one_screen run stale-reads --seed 1 "${mistake[@]}"
 expect_says "it says what it leaves out" "$out" 'more lines; --verbose prints all'
+expect_says "and keeps the table of the offending operations" "$out" '^ +[0-9.]+ .* write .* ok$'
 expect_one_screen check last
 on_terminal check last --verbose
 expect_same "--verbose prints what a pipe gets" "$out" "$("$harrow" check last || true)"

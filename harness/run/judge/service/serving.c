@@ -102,7 +102,8 @@ void service_judge_reads_and_writes(const struct service_record *s, uint64_t wit
         if (during) search_period(s, &w, 0, s->end_ns);
         for (size_t i = 0; i < count && !during; i++)
             if (!periods[i].faulty) search_period(s, &w, periods[i].from_ns, periods[i].to_ns);
-        if (w.outages > misses) report_outage(&w, during ? "the cluster" : "without any fault, the cluster", available);
+        if (w.outages > misses)
+            report_outage(&w, during ? "the cluster" : "while no fault was active, the cluster", available);
     }
     free(periods);
 }
