@@ -145,9 +145,9 @@ check_shard() {
     expect_says "a shard lists its runs" "$(awk 'NR > 1 {print $1, $2, $4, $5, $6}' out.txt | xargs)" \
         "^$shrunk invalid 9362 3 2 $found invalid 1 54 2$"
     # Corrections of the simulator have changed what the seed draws. The shrunk scenario depends less on that.
-    check_shard_run $shard $found cd3a87c21a82532c 'n..s answer reflects index 22, but n1 had committed index 25' \
+    check_shard_run $shard $found cd3a87c21a82532c 'its answer reflects index 22, but n1 had committed index 25' \
         'another run, because the build of harrow has changed .*linearizable failed in the stored run'
-    check_shard_run $shard $shrunk 74d690dfc669ee64 'n..s answer reflects index 1, but n3 had committed index 4' \
+    check_shard_run $shard $shrunk 74d690dfc669ee64 'its answer reflects index 1, but n3 had committed index 4' \
         '^1 .*linearizable failed .*, and fails again'
     run index --out $shard
     expect_says "the index has the result of its hunt" "$(cat $shard/index.html)" \
