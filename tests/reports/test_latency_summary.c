@@ -36,7 +36,9 @@ static const char *text_of(const struct history *h) {
     static struct buffer text;
     static char name[] = "x";
     struct run_info run = {.run = name, .scenario = name, .target = name, .world = name};
-    json_t *summaries = json_pack("[o]", latency_summary(&(struct report_input){&run, h, .main_ns = 10000 * MS}));
+    json_t *summary = latency_summary(&(struct report_input){&run, h, .main_ns = 10000 * MS});
+    json_object_update_new(summary, json_pack("{s:[], s:s}", "faults", "settings", ""));
+    json_t *summaries = json_pack("{s:[o]}", "runs", summary);
     text.size = 0;
     buffer_printf(&text, "%s", render_text("latency.text", summaries));
     json_decref(summaries);
@@ -54,7 +56,7 @@ static void expect_first(const struct history *h, const char *start) {
 static void the_start_is_left_out_and_rare_percentiles_are_marked(void **state) {
     struct history *h = calm_until(10000);
     expect_first(h, "x: x on x");
-    expect_says(h, " 480            0     2.00      2.00      2.00*     2.00*     2.00\n");
+    expect_says(h, " 480              0     2.00      2.00      2.00*     2.00*     2.00\n");
     expect_says(h, "leave out the start: 1 operation sent in the first 400 ms");
     history_free(h);
 }
@@ -84,7 +86,7 @@ static void an_outage_at_the_end_is_no_overload_but_is_counted(void **state) {
     expect_first(h, "x: x on x");
     expect_says(h, "2 operations failed or timed out");
     expect_says(h, "About 94 operations were never sent");
-    expect_says(h, " 380           96     2.00      1032+     1938+*    2000+*    2000+\n");
+    expect_says(h, " 380             96     2.00      1032+     1938+*    2000+*    2000+\n");
     expect_says(h, "A figure with + is a lower bound");
     history_free(h);
 }
@@ -101,7 +103,7 @@ static void only_an_open_loop_has_unsent_operations(void **state) {
 static void clients_that_never_get_past_the_start_still_have_figures(void **state) {
     struct history *h = history_new();
     for (uint64_t i = 0; i < 500; i++) add_read(h, 2 * i, 20 * i, 20 * i + 20, OP_OK);
-    expect_says(h, "all                      375        4,501 ");
+    expect_says(h, "all                      375          4,501 ");
     history_free(h);
 }
 

@@ -108,6 +108,7 @@ void quiet_world_free(struct quiet_world *w) {
 }
 
 int quiet_world_start(struct quiet_world *w, struct script *s, struct history *h, struct error *e) {
+    w->base.caller.history = h;
     static const struct run_options plain;
     injector_start(&w->injector, &plain, script_scenario(s), &w->base, h);
     return script_start(s, &w->injector.base, e);
