@@ -1,4 +1,4 @@
-/* What the files of reports/ share: escaping, latencies, and the figures of comparisons. */
+/* What the files of reports/ share: escaping, HdrHistogram logs, caveats on latencies, and gnuplot. */
 #pragma once
 
 #include "base/version.h"
