@@ -24,7 +24,7 @@ evidence() { # name, log
     if [ "$1" = build ]; then
         grep -E -m 20 'error:|undefined reference|multiple definition|missing|No rule' "$2" || tail -n 20 "$2"
     elif grep -Eq '^not ok ' "$2"; then
-        grep -aE -B 6 -A 8 '^not ok ' "$2" | grep -Ev '^ok ' | sed -n 1,40p
+        grep -aE -B 6 -A 30 '^not ok ' "$2" | grep -Ev '^ok ' | sed -n 1,60p
     else
         grep -aEv '^ok ' "$2" | tail -n 30
     fi

@@ -125,10 +125,21 @@ workload() { # target, name
     expect_valid "$1: the workload $2 is valid"
 }
 
+# The leader stays down for as long as its replacement may take. An election can outlast the short faults of the
+# scenario leader-kill, and harrow then cannot tell whether a majority serves.
+lost_leader='local down = param("down", 8)
+return {
+  nodes = 3,
+  time = down + 6,
+  workload = register { keys = 8, clients = 10, rate = 100 },
+  nemesis = function(cluster) sleep(2) cluster:during(process.kill("leader"), down) end,
+  checks = { linearizable(), available { within = 3 }, new_leader {}, majority_serves {} },
+}'
+
 check_etcd() {
     can "etcd in real time" etcd || return 0
-    run_local "$scenarios/leader-kill.lua" --target etcd:terms=exact --set nodes=3 --time 15
-    expect_valid "etcd: leader-kill is valid"
+    run_local lost-leader.lua --target etcd:terms=exact
+    expect_valid "etcd: a killed leader is replaced"
     expect_output "etcd: each term has one leader" '^ *terms +valid +[0-9]+ terms'
     run_local "$scenarios/calm.lua" --target etcd --set nodes=1 --time 1 --set election_timeout=0.4 --set heartbeat=0.2
     expect_output "etcd: a heartbeat that is cut is reported" 'not applied.*: heartbeat .*80 ms'
@@ -190,8 +201,8 @@ check_nats() {
 
 check_zookeeper() {
     can "zookeeper in real time" zookeeper || return 0
-    run_local "$scenarios/leader-kill.lua" --target zookeeper:reads=quorum --set nodes=3 --time 15
-    expect_valid "zookeeper: leader-kill is valid"
+    run_local lost-leader.lua --target zookeeper:reads=quorum --set down=20
+    expect_valid "zookeeper: a killed leader is replaced"
     run_local conflicts.lua --target zookeeper:reads=quorum
     expect_valid "zookeeper: conflicting appends are kept"
 }
@@ -200,6 +211,7 @@ check_bundled() { check_steps raft; }
 
 can "third-party systems in real time" 'local|network|libpcap' || finish
 echo "$conflicts" >conflicts.lua
+echo "$lost_leader" >lost-leader.lua
 [ $# -gt 0 ] || set -- settings bundled store corruption etcd replacement redis nats zookeeper
 for part; do "check_$part"; done
 finish
