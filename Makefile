@@ -84,7 +84,8 @@ hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% targets/nod
 	targets/protocols/% base/operations.c base/members.c \
 	harness/worlds/regions.c harness/run/loop.c harness/script/workloads/workload.c \
 	$(addprefix history/,events.c history.c jsonl.c jsonl_fast_path.c line.c) \
-	nemesis/disk.c nemesis/active.c base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
+	nemesis/disk.c nemesis/disk_faults.c nemesis/active.c \
+	base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
 hot_object := $(BUILD)/obj/hot.o
 inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize \
 	-falign-jumps=1 -falign-loops=1

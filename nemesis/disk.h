@@ -8,36 +8,7 @@
  */
 #pragma once
 
-#include "nemesis/fault.h"
-
-#define DISK_SECTOR_BYTES 512
-#define LOST_BY_FAILED_SYNC_PPM 500000 /* the share of its writes that a failed sync loses */
-
-struct disk_counters {
-    uint64_t writes, syncs, sync_errors, write_errors, writes_dropped, writes_torn, writes_kept, bits_rotted, reads,
-        read_errors, syncs_lied, syncs_stalled;
-};
-struct fault_evidence disk_evidence(const struct disk_counters *c); /* counts affected calls and all calls */
-
-/* Chooses a byte to damage among all files of a disk. Call it for each file, with *seen 0 at first; the last result
- * other than SIZE_MAX is the offset. Zeros are never chosen, because most zeros are reserved space. */
-size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p);
-
-enum disk_fate { DISK_KEPT, DISK_TORN, DISK_DROPPED }; /* what a power loss does to an unsynced change */
-enum disk_fate disk_draw_fate(struct prng *p, struct disk_crash chances);
-void disk_count_fate(struct disk_counters *c, enum disk_fate fate);
-
-/* A write in a power loss. The page cache stores a sector as a whole, so a sector that has the bytes of one write also
- * has those of all older writes. First call disk_draw_sectors for each write of the file, oldest first. */
-struct disk_write {
-    struct map64 *newest; /* for each sector of the file, the number of the newest write that it has */
-    uint64_t number, offset, size;
-};
-/* Returns whether the file grows to the end of the write even if the last sector is lost. */
-bool disk_draw_sectors(struct disk_write w, enum disk_fate drawn, struct prng *p);
-/* Advances *at to the write's next bytes that reached the disk, and returns their count, or 0 if there are none. */
-uint64_t disk_next_stored(struct disk_write w, uint64_t *at);
-enum disk_fate disk_final_fate(struct disk_write w, enum disk_fate drawn);
+#include "nemesis/disk_faults.h"
 
 struct sim_disk {
     struct disk base; /* must be first: we cast struct disk * to struct sim_disk * */

@@ -13,7 +13,7 @@
 
 #include <sys/types.h>
 
-#include "nemesis/disk.h"
+#include "nemesis/disk_faults.h"
 
 struct filesystem;
 

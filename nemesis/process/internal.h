@@ -1,5 +1,6 @@
-/* Private to nemesis/process. process.c starts, kills, slows down and watches children; intercept.c intercepts their
- * syncs and execs; clock_patch.c patches their clocks; confinement.c and confinement_mounts.c confine them. */
+/* Private to nemesis/process. launch.c starts children; process.c kills and watches them; slow.c slows them down;
+ * intercept.c intercepts their syncs and execs; clock_patch.c patches their clocks; confinement.c and
+ * confinement_mounts.c confine them. */
 #pragma once
 
 #include <pthread.h>
@@ -24,8 +25,16 @@ int record_failure(struct setup_result *r, const char *subject); /* records errn
  * -1. */
 int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r);
 
-/* process.c */
+/* descriptors.c */
+#define SPARE_FD_MIN 10                                       /* above the descriptors that a child sets up */
 int close_descriptors_from(unsigned int first, bool at_exec); /* all of this process, now or at exec */
+
+/* slow.c */
+void slow_set_percent(struct process *p, uint32_t percent); /* 0 or 100 is full speed */
+void slow_set_paused(struct process *p, bool paused);
+
+/* process.c */
+void process_signal_all(const struct process *p, int signal); /* signals p's confinement, or else its process group */
 /* Visits all processes of p's confinement, or else p alone. */
 void each_process(const struct process *p, folder_visitor *visit, void *ctx);
 int open_process_folder(pid_t pid);
@@ -52,7 +61,7 @@ struct clock_slot {
     struct clock_adjustment lines[ADJUSTED_CLOCKS];
 };
 
-/* One child process. slow_lock in process.c protects paused, slow_percent and slow_stops. */
+/* One child process. slow_lock in slow.c protects paused, slow_percent and slow_stops. */
 struct process {
     char *name;                      /* argv[0], for messages; owned */
     struct confinement *confinement; /* or NULL */

@@ -17,7 +17,7 @@
 
 #include <limits.h>
 
-#include "nemesis/disk.h"
+#include "nemesis/disk_faults.h"
 #include "nemesis/process/confinement.h"
 
 struct process;
