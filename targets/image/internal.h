@@ -14,8 +14,9 @@ int file_digest(int fd, char out[IMAGE_DIGEST_BYTES]);
 
 enum archive_kind { ARCHIVE_PLAIN, ARCHIVE_LAYER /* its whiteouts remove files of earlier layers */ };
 struct extraction {
-    uint64_t room;                           /* the bytes that may still be written */
-    uint64_t special_files, owners, set_ids; /* the entries that were left out, or lost their owner or set-id bits */
+    uint64_t room;                        /* the bytes that may still be written */
+    uint64_t special_files;               /* the entries that were left out */
+    uint64_t owners, set_ids, attributes; /* the entries that lost these */
 };
 int archive_extract(int fd, int root, enum archive_kind kind, struct extraction *x, struct error *e);
 

@@ -125,6 +125,7 @@ static void count_losses(struct archive_entry *entry, struct extraction *x) {
     x->special_files += type != AE_IFREG && type != AE_IFDIR && type != AE_IFLNK;
     x->owners += archive_entry_uid(entry) || archive_entry_gid(entry);
     x->set_ids += (archive_entry_perm(entry) & (S_ISUID | S_ISGID)) != 0;
+    x->attributes += archive_entry_xattr_count(entry) > 0;
 }
 
 static int extract_all(int fd, int root, bool whiteouts, struct extraction *x, struct error *e) {

@@ -120,12 +120,15 @@ static json_t *read_manifest(int layout, struct error *e) {
     return manifest;
 }
 
+static void report_loss(const char *what, uint64_t count) {
+    if (count) fprintf(stderr, "harrow: the image is unpacked without its %s (%lu)\n", what, count);
+}
+
 static void report_losses(const struct extraction *x) {
-    if (x->special_files)
-        fprintf(stderr, "harrow: the image is unpacked without its devices and FIFOs (%lu)\n", x->special_files);
-    if (x->set_ids) fprintf(stderr, "harrow: the image is unpacked without its set-id bits (%lu)\n", x->set_ids);
-    if (x->owners)
-        fprintf(stderr, "harrow: the image is unpacked without its owners other than root (%lu)\n", x->owners);
+    report_loss("devices and FIFOs", x->special_files);
+    report_loss("set-id bits", x->set_ids);
+    report_loss("owners other than root", x->owners);
+    report_loss("extended attributes, such as file capabilities", x->attributes);
 }
 
 static int apply_layers(int layout, const json_t *paths, const json_t *config, int root, uint64_t room,

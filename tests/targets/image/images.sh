@@ -71,11 +71,12 @@ chmod +x odd/bin/needs-bash
 mkfifo odd/run/pipe
 chmod u+s odd/bin/needs-bash
 cp -r one unusual
-tar -C odd --owner 7 -cf layer.tar . && umoci raw add-layer --image unusual:v layer.tar
+tar -C odd --owner 7 --format posix --pax-option SCHILY.xattr.user.note:=text -cf layer.tar .
+umoci raw add-layer --image unusual:v layer.tar
 umoci config --image unusual:v --config.workingdir /tmp/missing/folder
 go ':image=unusual:command=echo $(cat /tmp/app/file /run/app/file /proc/1/cmdline /etc/hosts)'
 expect_says "unpacking says what it leaves out" "${err//$'\n'/ }" \
-    'without its devices and FIFOs \(1\) .*without its set-id bits \(1\) .*without its owners'
+    'without its devices and FIFOs \(1\) .*without its set-id bits \(1\) .*without its owners.* its extended attributes'
 expect_says "a working folder that the image lacks is created" "$log" 'in /tmp/missing/folder '
 expect_says "its /tmp and /run keep their files, and process 1 does not show harrow" "$err" ' kept kept init127.0.0.1 '
 umoci config --image unusual:v --config.entrypoint needs-bash
