@@ -148,7 +148,7 @@ static void blame_pinning(const struct runner *r, struct check_list *c) {
     bool blamed = false;
     for (struct listed_check *k = c->items; k < c->items + c->count; k++) {
         if (!k->source || !(k->traits & TRAIT_NEEDS_WHOLE_RUN) || k->result.verdict != VERDICT_INVALID) continue;
-        if (k->source->kind == CHECK_LUA && strcmp(k->source->name, "progress") != 0) continue;
+        if (k->source->kind == CHECK_LUA && !k->source->of_service) continue;
         downgrade_to_unknown(&k->result, "see settings");
         blamed = true;
     }

@@ -110,6 +110,13 @@ static int core_guard_function(lua_State *L) {
     return 1;
 }
 
+/* of_service(check): returns the check, marked as one that only asks that clients are served. */
+static int core_mark_of_service(lua_State *L) {
+    struct scenario_check *check = luaL_checkudata(L, 1, CHECK_TYPE);
+    check->of_service = true;
+    return 1;
+}
+
 /* fail(message): raises an error at the line of the scenario, not that of the library. */
 static int core_fail(lua_State *L) {
     script_fail(L, "%s", text_of(L, 1));
@@ -430,6 +437,7 @@ void core_open(lua_State *L) {
                                          {"without", core_list_without},
                                          {"names", core_node_names},
                                          {"guarded", core_guard_function},
+                                         {"of_service", core_mark_of_service},
                                          {"fail", core_fail},
                                          {"warn_of_nil", core_warn_of_nil},
                                          {"import", core_import},

@@ -43,7 +43,7 @@ local function progress(given)
   local defaults = { f = "", within = 20, when = function() return true end, each_process = false }
   local o = common.fields("progress", defaults, given, 'progress { f = "acquire" }')
   if o.f == "" then core.fail('progress: the operation is missing; write progress { f = "acquire" }') end
-  return check("progress", function(history) return judge(history, o) end)
+  return core.of_service(check("progress", function(history) return judge(history, o) end))
 end
 
 return { progress = progress }
