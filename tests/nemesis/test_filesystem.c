@@ -3,6 +3,7 @@
  * compares it with the simulator's disk. Runs in its own mount namespace, so that nothing stays mounted.
  */
 /* Tier: check real-time no-valgrind */
+#include "nemesis/disk.h"
 #include "tests/nemesis/mounted.h"
 #include "tests/support.h"
 
