@@ -27,6 +27,9 @@ compare leader-kill --targets raft,epaxos --time 12
 expect "availability sees the failover, but not the clients' timeout" all raft availability "\$1 > 90 && \$1 < 98.5"
 expect "the longest outage is the failover" [ "$(paste <(values raft longest_outage) <(values raft failover_max) |
     awk '$1 < 900 && $1 - $2 < 50' | wc -l)" -eq 4 ]
+failover() { values "$1" failover_median | sort -g | awk 'NR == 2 { a = $1 } NR == 3 { printf "%.3g", (a + $1) / 2 }'; }
+expect_says "the page's headline has the medians of the runs" "$(grep -o '<h1>.*</h1>' page/compare.html)" \
+    ">epaxos has the shortest failover: $(failover epaxos) ms against $(failover raft) ms<"
 expect_says "the p99 is the price of the lowest median" "$said" '^raft has the lowest median .* price is a higher p99'
 expect_says "reads have their own median" "$said" '^raft has the lowest median latency of reads: 2\.0'
 expect_says "and their own cause" "$said" 'epaxos spends more time than raft waiting for disks \([0-9.]+ ms against 0\)'
