@@ -5,7 +5,7 @@ local native = require "native"
 local axis = require "reports.axis"
 local list = require "reports.list"
 
-local TIMEOUT_MS = 10000
+local TIMEOUT_MS = 60000 -- only a hang may reach it, also on a busy machine
 local LABEL_BYTES_MAX = 60
 local DASHES = { "solid", "(9,4)", "(2,3)", "(10,3,2,3)", "(5,4)", "(14,4)", "(7,3,2,3,2,3)" }
 local COLOURS = 8
