@@ -41,6 +41,7 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     struct repeats repeats = {0};
     bool repeated = c->given[OPTION_REPEAT];
     int status = repeated ? run_repeatedly(c, o, &result, &repeats, &e) : run_once(o, &result, &e);
+    if (status == EXIT_USAGE && interrupt_count) status = EXIT_UNKNOWN; /* the run could not begin */
     if (status) return cli_fail(status, c, &e);
     status = verdict_status(result.verdict);
     print_result(c, &result, o, c->quiet);

@@ -48,12 +48,17 @@ expect "and removes that of a crashed run, but no other" await left
 
 sed 's/^  node =/  prepare = function() return { commands = { { "sh", "-c", "echo begun; sleep 500" } } } end,\n&/' \
     store.lua >prepared.lua
-"$harrow" run s.lua --target ./prepared.lua --hosts hosts --links controller --no-report --out prepared \
-    >out.txt 2>err.txt </dev/null &
-await grep -rqs --include=log begun prepared || true
-kill -TERM $!
-status=0
-wait $! || status=$?
-out=$(<out.txt) err=$(<err.txt)
+interrupt() { # the name of a file in the folder `stopped` that says "begun" when it is time; options...
+    "$harrow" run s.lua "${@:2}" --links controller --no-report --out stopped >out.txt 2>err.txt </dev/null &
+    await grep -rqs --include="$1" begun stopped || true
+    kill -TERM $!
+    status=0
+    wait $! || status=$?
+    out=$(<out.txt) err=$(<err.txt)
+}
+interrupt log --target ./prepared.lua --hosts hosts
 expect_said "SIGTERM ends a command of prepare on its host" 2 '^note +cannot prepare n1: sh was interrupted'
+printf '#!/bin/sh\necho begun >stopped/login\nexec sleep 500\n' >login
+interrupt login --target ./store.lua --hosts hosts
+expect_said "and a login, which is no mistake of the user" 2 'was interrupted'
 finish
