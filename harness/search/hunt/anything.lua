@@ -25,13 +25,14 @@ local function fitting_size() -- the kinds of a target may need another number o
   end
   return nodes_of(2) and 2 or 1
 end
+local sequential, forgets = supports "session_reads", supports "forgets"
 local function drawn_size() -- two seeds in 53 have one or two nodes, which rule out most faults
   local size, sizes = pick(3, 3, 3, 3, 5, 5, 5, 4, 7), {}
+  if forgets then return size end -- so few nodes could not afford a crash
   for i = 1, 53 do sizes[i] = i > 51 and i - 51 or size end
   return any_fault and not (given "quorum" or given "procedure" or given "members") and in_turn(sizes) or size
 end
 local nodes = param("nodes", tunable and drawn_size() or fitting_size())
-local sequential, forgets = supports "session_reads", supports "forgets"
 local read_mode = tunable and param("reads", sequential and "local" or pick("index", "index", "lease", "lease", "log"))
 -- A bad lease shows only if a deposed leader gets a read at the right time, so such runs have more of both.
 local leased = read_mode == "lease" and supports "transfer"
@@ -559,7 +560,8 @@ words.keys, words.jobs = param("keys", keys), param("rate", tunable and 10 or 5)
 local reads = (quorum or on_disk or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
 if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
 local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
-local delete = supports "delete" and reads < 9 and chance(0.25) and ", delete = 2" or ""
+-- A delete has no unique value, which the check of sequential consistency needs.
+local delete = supports "delete" and not sequential and reads < 9 and chance(0.25) and ", delete = 2" or ""
 words.mix = ("read = %d, write = 3%s%s"):format(reads, cas, delete)
 local value_bytes = param("value_bytes", chance(0.15) and (tunable and pick(300, 2000, 20000) or 60000) or 0)
 words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
