@@ -80,7 +80,9 @@ check_row() { # a row of the table
         skip "$what: that version is not installed"
         return
     fi
-    "$harrow" "${words[@]}" --no-shrink --no-report --out "$temporary/store" >"$temporary/out.txt" 2>&1 || status=$?
+    # The first seed fails, so a second worker would only waste a run.
+    "$harrow" "${words[@]}" -j 1 --no-shrink --no-report --out "$temporary/store" >"$temporary/out.txt" 2>&1 ||
+        status=$?
     if [ "$status" -eq 1 ] && grep -E "^  seed [0-9][^:]*: .*($symptom)" "$temporary/out.txt"; then
         ok "$what"
         if grep -q "BUG([A-Z]*, ${report#\#}," harness/cli/bench/known_bugs.def; then
