@@ -84,7 +84,7 @@ struct scenario_check {
     uint64_t within_ns;      /* the time limit of CHECK_AVAILABLE and CHECK_LATENCY */
     bool during;             /* for CHECK_AVAILABLE: the time limit also applies during faults */
     uint32_t misses;         /* for CHECK_AVAILABLE: how often the time limit may be exceeded */
-    bool of_service;         /* for CHECK_LUA: it asks that clients are served, and says nothing about safety */
+    bool of_service;         /* for CHECK_LUA: it checks availability, not safety */
     int lua_index;           /* for CHECK_LUA and CHECK_MODEL: the argument of script_check or script_check_model */
     struct service_check service;
 };

@@ -110,7 +110,7 @@ static int core_guard_function(lua_State *L) {
     return 1;
 }
 
-/* of_service(check): returns the check, marked as one that only asks that clients are served. */
+/* of_service(check): marks a check as one of availability, not of safety, and returns it. */
 static int core_mark_of_service(lua_State *L) {
     struct scenario_check *check = luaL_checkudata(L, 1, CHECK_TYPE);
     check->of_service = true;

@@ -28,7 +28,7 @@ end
 local sequential, forgets = supports "session_reads", supports "forgets"
 local function drawn_size() -- two seeds in 53 have one or two nodes, which rule out most faults
   local size, sizes = pick(3, 3, 3, 3, 5, 5, 5, 4, 7), {}
-  if forgets then return size end -- so few nodes could not afford a crash
+  if forgets then return size end -- without disks, a cluster of one or two nodes tolerates no crash
   for i = 1, 53 do sizes[i] = i > 51 and i - 51 or size end
   return any_fault and not (given "quorum" or given "procedure" or given "members") and in_turn(sizes) or size
 end
