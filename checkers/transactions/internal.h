@@ -157,6 +157,8 @@ bool fractured_read_find(struct tables *t, enum atomicity atomicity, struct chec
 
 /* Decides sequential consistency for tables of registers without versions, and fills the whole result. */
 void sequential_judge(struct tables *t, struct check_result *out);
+/* Checks that operations outside transactions are linearizable; their values may repeat. */
+void check_plain_registers(const struct history *h, const struct check_options *o, struct check_result *out);
 
 struct finding {
     uint64_t count;

@@ -52,7 +52,7 @@ static bool micro_kind(struct reader_state *r, struct value f, enum micro_kind *
 static bool add_micro(struct reader_state *r, uint32_t txn, enum micro_kind kind, struct value key, struct value v) {
     struct tables *t = r->t;
     if (!value_is_scalar(key)) return unfit(t, txn, "has a key that is neither an integer nor a string");
-    if (kind == MICRO_WRITE && !value_is_scalar(v))
+    if (kind == MICRO_WRITE && !value_is_scalar(v) && t->h->f[txn] != OP_DELETE)
         return unfit(t, txn, "writes a value that is neither an integer nor a string");
     bool known = kind == MICRO_READ && t->status[txn] == OP_OK;
     if (known && t->workload == TRANSACTIONS_LIST_APPEND && v.kind != VALUE_LIST && v.kind != VALUE_NIL)
@@ -158,6 +158,8 @@ static bool read_transaction(struct reader_state *r, uint32_t op) {
     if (f == OP_TXN) return read_list(r, op);
     if (f == OP_READ || f == writes) return read_single(r, op);
     if (f == OP_CAS && writes == OP_WRITE) return read_cas(r, op);
+    if (f == OP_DELETE && writes == OP_WRITE && r->t->h->argument[op].kind == VALUE_NIL)
+        return add_micro(r, op, MICRO_WRITE, string_of(r->t->h->key[op]), VALUE_OF_NIL);
     return unfit(r->t, op, "is not of this workload");
 }
 
@@ -187,16 +189,20 @@ static void size_slots(struct tables *t) {
     t->slots = memory_zeros(&t->memory, t->slots_first[t->keys], sizeof *t->slots);
 }
 
-/* A failed write may have been tried again with the same value: then the value is the other's. */
+/* A failed write may have been tried again with the same value: then the value is the other's. A delete always
+ * repeats a state, since a key is missing at first. */
 static bool enter_version(struct tables *t, uint32_t version, uint32_t txn) {
     const struct micro *m = &t->micros[t->written[version]];
     uint32_t *slot = version_slot(t, m->key, m->value);
-    if (*slot == 0 || t->status[t->writer[*slot]] == OP_FAIL) {
+    bool deletes = m->value.kind == VALUE_NIL;
+    if (!deletes && (*slot == 0 || t->status[t->writer[*slot]] == OP_FAIL)) {
         *slot = version;
         return true;
     }
     t->repeats = t->status[txn] != OP_FAIL;
-    return !t->repeats || unfit(t, txn, "writes a value that was written to the key before");
+    return !t->repeats || unfit(t, txn,
+                                deletes ? "deletes a key, which repeats its initial state"
+                                        : "writes a value that was written to the key before");
 }
 
 static bool number_versions(struct tables *t) {

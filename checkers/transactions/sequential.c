@@ -290,7 +290,7 @@ static bool is_linearizable(const struct tables *t) {
     struct budget part = budget_part(t->budget, 8);
     struct check_options o = budget_left_as_options(&part, &(struct check_options){.verdict_only = true});
     struct check_result r;
-    check_model("cas-register", t->h, &o, &r);
+    check_plain_registers(t->h, &o, &r);
     bool valid = r.verdict == VERDICT_VALID;
     check_result_free(&r);
     return valid;

@@ -289,6 +289,10 @@ static void judge_transactions(const void *what, const struct history *h, const 
     tables_free(&t);
 }
 
+void check_plain_registers(const struct history *h, const struct check_options *o, struct check_result *out) {
+    check_model(has_function(h, OP_DELETE) ? "kv" : "cas-register", h, o, out);
+}
+
 void check_transactions(const struct history *h, enum transactions_workload workload, const char *consistency,
                         const struct check_options *o, struct check_result *out) {
     struct question question = {workload, consistency ? consistency : "strict-serializable"};
@@ -304,8 +308,9 @@ void check_transactions(const struct history *h, enum transactions_workload work
         if (out->verdict == VERDICT_VALID) result_review_refusals(h, o, out);
     } else if (model == consistency_find("strict-serializable") && !has_function(h, OP_TXN)) {
         check_result_free(out);
-        check_model("cas-register", h, o, out);
+        check_plain_registers(h, o, out);
     } else {
-        result_caveat(out, "with repeated values, use --consistency sequential or --model multi-register");
+        result_caveat(out, "with repeated values, use --consistency sequential or %s",
+                      has_function(h, OP_TXN) ? "--model multi-register" : "strict-serializable");
     }
 }

@@ -65,7 +65,7 @@ static bool oracle(const struct history *h, uint32_t done, struct registers r) {
 }
 
 static struct history *random_history(struct prng *p) {
-    static const uint16_t functions[] = {OP_READ, OP_READ, OP_WRITE, OP_WRITE, OP_CAS};
+    static const uint16_t functions[] = {OP_READ, OP_READ, OP_READ, OP_WRITE, OP_WRITE, OP_CAS, OP_DELETE};
     static const enum op_status ends[] = {OP_OK, OP_OK, OP_OK, OP_OK, OP_OK, OP_OK, OP_INFO, OP_INFO, OP_FAIL};
     struct history *h = history_new();
     uint32_t process[3] = {0, 1, 2}, next_process = 3;
@@ -73,7 +73,7 @@ static struct history *random_history(struct prng *p) {
     add(h, 0, 0, 1, OP_WRITE, "x", 0, 1, OP_OK); /* so that a value repeats */
     for (uint64_t i = 1; i < count; i++) {
         uint32_t *c = &process[prng_below(p, 3)];
-        uint16_t f = i == 1 ? OP_WRITE : functions[prng_below(p, 5)];
+        uint16_t f = i == 1 ? (prng_below(p, 2) ? OP_WRITE : OP_DELETE) : functions[prng_below(p, 7)];
         enum op_status status = i == 1 ? OP_OK : ends[prng_below(p, 9)];
         const char *key = i > 1 && prng_below(p, keys) ? "y" : "x";
         int64_t seen = (int64_t)prng_below(p, 3), written = i == 1 ? 1 : 1 + (int64_t)prng_below(p, 2);

@@ -250,7 +250,7 @@ static bool check_sequential(const struct runner *r, const struct scenario_check
         uint32_t functions = 0;
         for (uint32_t op = 0; op < r->history->count; op++)
             functions |= 1u << (r->history->f[op] < OP_CUSTOM ? r->history->f[op] : OP_CUSTOM);
-        bool registers = !(functions & ~(1u << OP_READ | 1u << OP_WRITE | 1u << OP_CAS));
+        bool registers = !(functions & ~(1u << OP_READ | 1u << OP_WRITE | 1u << OP_CAS | 1u << OP_DELETE));
         if (!registers && functions & ~(1u << OP_READ | 1u << OP_APPEND)) return false;
         sequential.model = registers ? "rw-register" : "list-append";
     } else if (k->kind != CHECK_NAMED || !checker_find(k->model)->takes_consistency) {

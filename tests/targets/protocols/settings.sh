@@ -37,8 +37,11 @@ judge vr:disk=none 'workload = register { rate = 50 }, nemesis = function(cluste
     assert(cluster:status(1).up and cluster:status(2).up) cluster:heal() end'
 expect_says "or while another runs, but cannot recover" "$out" 'crashes +valid .*1 fault spared'
 
-for workload in register append; do
-    lagging="workload = $workload { rate = 200, keys = 2 }, network = { latency = 0.005, jitter = 0.004 },
+declare -A workloads=([register]='register {' [append]='append {'
+    [delete]='register { mix = { read = 6, write = 3, delete = 1 },')
+for workload in register append delete; do
+    lagging="workload = ${workloads[$workload]} rate = 200, keys = 2 },
+        network = { latency = 0.005, jitter = 0.004 },
         nemesis = function(cluster) sleep(1)
             cluster:during(network.delay { from = 'leader', to = 'follower', by = 0.1 }, 3) end"
     judge zab:reads=local "$lagging"
