@@ -28,7 +28,6 @@ end
 local sequential, forgets = supports "session_reads", supports "forgets"
 local function drawn_size() -- two seeds in 53 have one or two nodes, which rule out most faults
   local size, sizes = pick(3, 3, 3, 3, 5, 5, 5, 4, 7), {}
-  if forgets then return size end -- without disks, a cluster of one or two nodes tolerates no crash
   for i = 1, 53 do sizes[i] = i > 51 and i - 51 or size end
   return any_fault and not (given "quorum" or given "procedure" or given "members") and in_turn(sizes) or size
 end
@@ -142,15 +141,17 @@ local function on_messages(fault)
 end
 
 local linked = nodes >= 3 and 1 or 0
+local may_crash = forgets and linked or 1 -- without disks, a cluster of one or two nodes tolerates no crash
 local at_moment = { "moment", #all_moments > 0 and 6 * linked or 0, 'process.restart("there", { down = 0.01 })',
   'process.pause("there")', power and 'disk.power_loss("there", { keep = 0 })' or 'process.kill("there")',
   'partition.one("there")', 'network.clog { nodes = "there" }',
   'network.delay { <from|to> = "there", by = { 1T, 5T } }' }
 local changing = { "members", 1, needs = "membership" }
 local faults = offered({
-  { "kill", 4, "process.kill($some)", "process.restart($some, { down = <0.01|0.1> })" },
-  { "stop", 1, "process.terminate($some, { grace = <0.01|10> })", "process.start_failure($some, { times = <1|2> })" },
-  { "power", power and 2 or 0, "disk.power_loss($some, { keep = <0|0.3|0.9>, tear = <0|0.3> })" },
+  { "kill", 4 * may_crash, "process.kill($some)", "process.restart($some, { down = <0.01|0.1> })" },
+  { "stop", may_crash, "process.terminate($some, { grace = <0.01|10> })",
+    "process.start_failure($some, { times = <1|2> })" },
+  { "power", power and 2 * may_crash or 0, "disk.power_loss($some, { keep = <0|0.3|0.9>, tear = <0|0.3> })" },
   { "torn", power and not (avoid or forgets) and (tunable and 1 or 4) or 0, focus = true, -- power fails during a sync
     'staggered({ 0.1T, 0.5T }, disk.stall("there", { by = 1T }), disk.power_loss("there", { keep = 0, tear = 1 }))' },
   { "destroy", forgets and 0 or linked,
@@ -560,8 +561,7 @@ words.keys, words.jobs = param("keys", keys), param("rate", tunable and 10 or 5)
 local reads = (quorum or on_disk or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
 if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
 local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
--- A delete has no unique value, which the check of sequential consistency needs.
-local delete = supports "delete" and not sequential and reads < 9 and chance(0.25) and ", delete = 2" or ""
+local delete = supports "delete" and reads < 9 and chance(0.25) and ", delete = 2" or ""
 words.mix = ("read = %d, write = 3%s%s"):format(reads, cas, delete)
 local value_bytes = param("value_bytes", chance(0.15) and (tunable and pick(300, 2000, 20000) or 60000) or 0)
 words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""

@@ -81,6 +81,13 @@ for sets in 'quorum=true workload=register,append' sided=true try_timeout=0.7 he
 done
 expect "the latency of --set is in each draw" [ "$(grep -c 'latency = 0.003' fitted.lua)" -eq 30 ]
 
+draw_seeds 60 --target zab:reads=local >sequential.lua
+expect "deletes are drawn for a store that is only sequential" grep -q 'delete = ' sequential.lua
+draw_seeds 53 --target vr:disk=none >forgetful.lua
+expect "two nodes without disks are drawn" grep -q '^  nodes = 2,' forgetful.lua
+expect_none "but no crash of them, which they could not survive" \
+    "$(draw_seeds 30 --target vr:disk=none --set nodes=2 | grep -E 'kill|process.restart|terminate|power_loss')"
+
 workloads=$(draw_seeds 20 --target etcd | sed -nE 's/^  workload = ([a-z_]+) .*/\1/p')
 expect "the first 20 seeds of etcd take its 19 kinds of workload" [ "$(sort -u <<<"$workloads" | wc -l)" -eq 19 ]
 finish
