@@ -87,10 +87,7 @@ static void resolve_changed_values(struct history *h, const uint32_t *ops, size_
     for (size_t i = 0; i < count; i++) {
         uint32_t op = ops[i];
         enum meaning meaning = meaning_of(h, op);
-        if (h->f[op] == OP_CAS && history_value_is(h, h->result[op], "false")) {
-            h->status[op] = OP_FAIL; /* the cas did not match */
-            h->result[op] = VALUE_OF_NIL;
-        } else if (meaning == MEANS_ARGUMENT || (meaning == MEANS_EITHER && is_reply[h->f[op]] == 2)) {
+        if (meaning == MEANS_ARGUMENT || (meaning == MEANS_EITHER && is_reply[h->f[op]] == 2)) {
             if (!h->overridden) h->overridden = xcalloc(h->count, sizeof *h->overridden);
             if (meaning == MEANS_EITHER) h->overridden[op] = h->argument[op];
             h->argument[op] = h->result[op];
@@ -301,6 +298,10 @@ bool events_finish(struct events *ev, bool keyed) {
         resolve_changed_values(h, (const uint32_t *)(const void *)ev->changed_values.data,
                                ev->changed_values.size / sizeof(uint32_t));
     for (uint32_t op = 0; op < h->count; op++) {
+        if (h->f[op] == OP_CAS && h->status[op] == OP_OK && history_value_is(h, h->result[op], "false")) {
+            h->status[op] = OP_FAIL; /* the cas did not match */
+            h->result[op] = VALUE_OF_NIL;
+        }
         if (h->f[op] != OP_TXN) continue;
         drop_colons(h, h->argument[op]);
         drop_colons(h, h->result[op]);

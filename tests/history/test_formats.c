@@ -434,7 +434,15 @@ static void pairs_are_keyed_only_if_what_was_read_names_the_key(void **state) {
 
 static void a_cas_that_answers_false_did_not_happen(void **state) {
     struct history *h = format_imported(
-        "{:process 0 :type :invoke :f :cas :value [1 2]}{:process 0 :type :ok :f :cas :value false}", FORMAT_EDN, NULL);
+        "{:process 0 :type :invoke :f :cas :value [1 2]}{:process 0 :type :ok :f :cas :value false}"
+        "{:process 0 :type :invoke :f :cas :value [1 2]}{:process 0 :type :ok :f :cas :value [1 2] :result false}",
+        FORMAT_EDN, NULL);
+    assert_int_equal(h->status[0], OP_FAIL);
+    assert_int_equal(h->status[1], OP_FAIL);
+    history_free(h);
+    h = format_imported(
+        "{:process 0 :type :invoke :f :cas :value [7 [1 2]]}{:process 0 :type :ok :f :cas :value [7 false]}",
+        FORMAT_EDN, NULL);
     assert_int_equal(h->status[0], OP_FAIL);
     history_free(h);
 }
