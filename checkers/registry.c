@@ -138,7 +138,8 @@ static bool are_on_lists(const struct history *h) {
 
 static bool are_on_registers(const struct history *h) {
     if (is_log(h)) return false;
-    return has_writes(h) || (has_function(h, OP_TXN) && !has_appends(h) && !has_spelled_writes(h));
+    return has_writes(h) || has_function(h, OP_DELETE) ||
+           (has_function(h, OP_TXN) && !has_appends(h) && !has_spelled_writes(h));
 }
 
 static bool is_priority_queue(const struct history *h) {

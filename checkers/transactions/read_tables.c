@@ -95,6 +95,11 @@ static bool read_single(struct reader_state *r, uint32_t op) {
     return add_micro(r, op, read ? MICRO_READ : MICRO_WRITE, key, read ? h->result[op] : h->argument[op]);
 }
 
+static bool read_delete(struct reader_state *r, uint32_t op) {
+    if (r->t->h->argument[op].kind != VALUE_NIL) return unfit(r->t, op, "is a delete with a value; give only its key");
+    return read_single(r, op);
+}
+
 /* A compare-and-set reads and writes at once; one that failed, and says which other value it met, has read. */
 static bool read_cas(struct reader_state *r, uint32_t op) {
     struct tables *t = r->t;
@@ -158,8 +163,7 @@ static bool read_transaction(struct reader_state *r, uint32_t op) {
     if (f == OP_TXN) return read_list(r, op);
     if (f == OP_READ || f == writes) return read_single(r, op);
     if (f == OP_CAS && writes == OP_WRITE) return read_cas(r, op);
-    if (f == OP_DELETE && writes == OP_WRITE && r->t->h->argument[op].kind == VALUE_NIL)
-        return add_micro(r, op, MICRO_WRITE, string_of(r->t->h->key[op]), VALUE_OF_NIL);
+    if (f == OP_DELETE && writes == OP_WRITE) return read_delete(r, op);
     return unfit(r->t, op, "is not of this workload");
 }
 

@@ -57,6 +57,19 @@ static void one_read(struct registers *r, struct own *o, uint32_t txn, uint32_t 
     o->version = v;
 }
 
+/* A cas with an unknown outcome has happened if its value was read. Then it has also read the value that it expected,
+ * which may confirm another cas. It still has no end in time. If nobody wrote the expected value, it has failed. */
+static void confirm_cas(struct tables *t, struct micro *read) {
+    while (read->known && !budget_spent(t->budget)) {
+        uint32_t version = tables_find(t, read->key, read->value);
+        uint32_t txn = version == VERSION_NONE ? NONE : t->writer[version];
+        if (txn == NONE || t->status[txn] != OP_INFO || t->h->f[txn] != OP_CAS) return;
+        read = &t->micros[t->first[txn]];
+        read->known = read->value.kind == VALUE_NIL || tables_find(t, read->key, read->value) != VERSION_NONE;
+        t->status[txn] = read->known ? OP_OK : OP_FAIL;
+    }
+}
+
 static bool place_reads(struct registers *r) {
     struct tables *t = r->t;
     for (uint32_t txn = 0; txn < t->count && !budget_spent(t->budget); txn++) {
@@ -85,6 +98,8 @@ bool rw_register_reads(struct tables *t, struct findings *f, struct pairs *pairs
     *pairs = (struct pairs){.budget = t->budget};
     struct memory memory = {.budget = t->budget};
     r.own = memory_zeros(&memory, t->keys, sizeof *r.own);
+    if (has_function(t->h, OP_CAS))
+        for (uint32_t i = 0; i < t->first[t->count]; i++) confirm_cas(t, &t->micros[i]);
     bool done = r.own && place_reads(&r);
     memory_free(&memory);
     return done;

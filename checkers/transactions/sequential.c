@@ -279,7 +279,6 @@ static bool finds_garbage(struct merge *s, struct check_result *out) {
     }
     count_all(s, NULL, t->count, false);
     if (f.seen) findings_refute(t, &f, f.seen, "sequential", out);
-    out->violations = f.seen;
     return f.seen != 0;
 }
 
@@ -329,7 +328,8 @@ void sequential_judge(struct tables *t, struct check_result *out) {
                        plural(t->keys));
         if (d == UNDECIDED) {
             tables_unknown(t, out);
-            result_caveat(out, "values repeat, so harrow must search for an order; write each value only once");
+            result_caveat(out, "values repeat, so harrow must search for an order; write each value only once%s",
+                          has_function(t->h, OP_DELETE) ? ", and delete nothing" : "");
         }
     }
     memory_free(&keys.memory);

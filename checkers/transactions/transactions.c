@@ -176,13 +176,13 @@ static void conclude(struct tables *t, const struct graph *g, struct findings *f
 void findings_refute(const struct tables *t, const struct findings *f, uint32_t forbidden, const char *name,
                      struct check_result *out) {
     refute(t, f, forbidden, name, show("not %s", name).text, out);
+    out->violations = forbidden;
 }
 
 static void conclude_other(struct tables *t, const struct graph *g, struct findings *f, const struct other_model *m,
                            bool guessed, struct check_result *out) {
     if (f->seen & m->forbidden) {
         findings_refute(t, f, f->seen & m->forbidden, m->name, out);
-        out->violations = f->seen & m->forbidden;
     } else if (t->budget->state == BUDGET_LEFT && m->atomicity && fractured_read_find(t, m->atomicity, out)) {
         result_set(out, VERDICT_INVALID, "fractured-read: not %s", m->name);
     } else if (t->budget->state != BUDGET_LEFT) {

@@ -83,12 +83,31 @@ static struct history *random_history(struct prng *p) {
     return h;
 }
 
-static void plain_operations_agree_with_all_orders(void **state) {
+/* Each value is written once, so that the graph of dependencies decides. */
+static struct history *random_unique_history(struct prng *p) {
+    static const uint16_t functions[] = {OP_READ, OP_WRITE, OP_CAS};
+    struct history *h = history_new();
+    uint32_t process[3] = {0, 1, 2}, next_process = 3;
+    int64_t written = 1;
+    add(h, 0, 0, 1, OP_WRITE, "x", 0, written, OP_OK);
+    for (uint64_t i = 1, count = 3 + prng_below(p, 6); i < count; i++) {
+        uint32_t *c = &process[prng_below(p, 3)];
+        uint16_t f = functions[prng_below(p, 3)];
+        enum op_status status = f == OP_CAS && prng_below(p, 3) ? OP_INFO : OP_OK;
+        int64_t seen = (int64_t)prng_below(p, (uint64_t)written + 1);
+        written += f != OP_READ;
+        add(h, *c, 10 * i, 10 * i + 5, f, "x", seen, written, status);
+        if (status == OP_INFO) *c = next_process++;
+    }
+    return h;
+}
+
+static void agree_with_all_orders(struct history *(*draw)(struct prng *)) {
     struct prng p;
     prng_seed(&p, 1, 7);
     uint32_t count = rounds(10000), valid = 0;
     for (uint32_t i = 0; i < count; i++) {
-        struct history *h = random_history(&p);
+        struct history *h = draw(&p);
         bool holds = oracle(h, 0, (struct registers){{0}});
         struct check_result r = check(h, NULL);
         uint32_t others = UINT32_MAX;
@@ -103,6 +122,26 @@ static void plain_operations_agree_with_all_orders(void **state) {
         history_free(h);
     }
     assert_true(valid > count / 5 && valid < count - count / 5);
+}
+
+static void plain_operations_agree_with_all_orders(void **state) {
+    agree_with_all_orders(random_history);
+}
+
+static void a_cas_with_an_unknown_outcome_needs_its_expected_value(void **state) {
+    agree_with_all_orders(random_unique_history);
+}
+
+static void the_counterexample_keeps_a_cas_that_cannot_have_happened(void **state) {
+    struct history *h = history_new();
+    struct check_result r;
+    add(h, 0, 0, 1, OP_CAS, "x", 7, 1, OP_INFO);
+    add(h, 1, 2, 3, OP_READ, "x", 1, 0, OP_OK);
+    check_transactions(h, TRANSACTIONS_RW_REGISTER, "causal", NULL, &r);
+    assert_int_equal(r.verdict, VERDICT_INVALID);
+    assert_int_equal(r.ops_count, 2);
+    check_result_free(&r);
+    history_free(h);
 }
 
 static void transactions_agree_with_all_orders(void **state) {
@@ -209,6 +248,8 @@ static void the_search_is_unknown_at_its_budget(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(plain_operations_agree_with_all_orders),
+        cmocka_unit_test(a_cas_with_an_unknown_outcome_needs_its_expected_value),
+        cmocka_unit_test(the_counterexample_keeps_a_cas_that_cannot_have_happened),
         cmocka_unit_test(transactions_agree_with_all_orders),
         cmocka_unit_test(large_histories_with_stale_reads_are_valid),
         cmocka_unit_test(a_lost_key_in_a_large_history_is_invalid),
