@@ -224,10 +224,7 @@ static int import_lines(struct events *ev, struct text *t, struct import_result 
 
 int jsonl_read(struct text *t, struct history *h, struct import_result *result, struct error *e) {
     struct events *ev = xmalloc(sizeof *ev);
-    /* Jepsen's events have an index, and are in that order, whatever their times. */
-    size_t size = (size_t)(t->end - t->at), look = size < TEXT_LOOK_BYTES ? size : TEXT_LOOK_BYTES;
-    bool ordered = memmem(t->at, look, "\"index\":", 8) || memmem(t->at, look, "\":index\":", 9);
-    events_start(ev, h, ordered ? EVENTS_ORDER : EVENTS_TIMES);
+    events_start(ev, h, EVENTS_TIMES);
     int rc = import_lines(ev, t, result, e);
     if (rc == 0 && !events_finish(ev, false)) rc = error_set(e, "%s: %s", t->name, ev->json.why.text);
     if (rc == 0) events_number_processes(ev, result);

@@ -56,8 +56,13 @@ enum field line_field_of(struct events *ev, struct bytes name) {
         {"end_time", FIELD_END},
         {"endTime", FIELD_END},
     };
-    for (enum field i = 0; i <= FIELD_INDEX; i++)
+    for (enum field i = 0; i < FIELD_INDEX; i++)
         if (is_spelling_of(name, line_field_names[i])) return i;
+    if (is_spelling_of(name, line_field_names[FIELD_INDEX])) {
+        /* Jepsen's events have an index, and are in that order, whatever their times. EDN has its own rule. */
+        if (!ev->kinds) ev->clock = EVENTS_ORDER;
+        return FIELD_INDEX;
+    }
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (is_spelling_of(name, bytes_str(others[i].name))) return others[i].field;
     ignore_field(ev, name);

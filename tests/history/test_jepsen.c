@@ -137,6 +137,21 @@ static void an_index_decides_the_order_whatever_the_times_are(void **state) {
     history_free(h);
 }
 
+static void only_a_field_of_the_event_is_its_index(void **state) {
+    static const char *const fields[] = {"\"index\":0", "\"log\":{\"index\":0}"};
+    for (size_t nested = 0; nested < 2; nested++) {
+        struct buffer text = {0};
+        buffer_printf(&text, "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"time\":5,%*s%s}\n", nested ? 0 : 5000,
+                      "", fields[nested]);
+        buffer_printf(&text, "{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"time\":5}\n");
+        buffer_append(&text, "", 1);
+        struct history *h = format_imported((const char *)text.data, FORMAT_JSONL, NULL);
+        assert_int_equal(h->complete_ns[0], nested ? 5 : 6);
+        history_free(h);
+        buffer_free(&text);
+    }
+}
+
 static void a_process_that_goes_on_after_an_info_is_another(void **state) {
     struct history *h = format_imported(JSON("0", "invoke", "write", "1") JSON("0", "info", "write", "1")     /**/
                                         JSON("0", "invoke", "write", "2") JSON("1", "invoke", "write", "3")   /**/
@@ -289,6 +304,7 @@ int main(void) {
         cmocka_unit_test(values_with_versions_go_without_where_one_is_not_known),
         cmocka_unit_test(an_info_of_no_operation_is_no_operation),
         cmocka_unit_test(an_index_decides_the_order_whatever_the_times_are),
+        cmocka_unit_test(only_a_field_of_the_event_is_its_index),
         cmocka_unit_test(a_process_that_goes_on_after_an_info_is_another),
         cmocka_unit_test(keys_in_values_are_found_though_some_operation_says_none),
         cmocka_unit_test(every_format_survives_the_way_through_every_other),
