@@ -272,6 +272,7 @@ bool events_other_time(struct events *ev, bool given, uint64_t *time_ns) {
         *time_ns = fits ? *time_ns * ev->unit_ns + ev->rest_ns : UINT64_MAX;
         ev->rest_ns = 0;
     }
+    if (ev->index_ahead && given && *time_ns < ev->time_ns) ev->clock = EVENTS_ORDER;
     if (ev->clock == EVENTS_ORDER) return time_in_order(ev, given, time_ns);
     if (ev->times == TIMES_UNDECIDED) ev->times = given ? TIMES_GIVEN : TIMES_ABSENT;
     if (given != (ev->times != TIMES_ABSENT))

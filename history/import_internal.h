@@ -89,6 +89,7 @@ struct events {
     struct history *h;
     uint64_t line; /* the current event's line: for messages, and as its time if the file has none */
     enum events_clock clock;
+    bool index_ahead; /* a later event seems to have an index, so a time may decrease before it */
 
     struct process_state *dense; /* by process number, below a limit; a number above it has an index into `rest` */
     uint32_t dense_count, rest_count, rest_capacity;

@@ -222,9 +222,13 @@ static int import_lines(struct events *ev, struct text *t, struct import_result 
     return rc;
 }
 
+#define INDEX_LOOK_BYTES ((size_t)65536)
+
 int jsonl_read(struct text *t, struct history *h, struct import_result *result, struct error *e) {
     struct events *ev = xmalloc(sizeof *ev);
+    size_t size = (size_t)(t->end - t->at), look = size < INDEX_LOOK_BYTES ? size : INDEX_LOOK_BYTES;
     events_start(ev, h, EVENTS_TIMES);
+    ev->index_ahead = memmem(t->at, look, "index\":", 7) != NULL;
     int rc = import_lines(ev, t, result, e);
     if (rc == 0 && !events_finish(ev, false)) rc = error_set(e, "%s: %s", t->name, ev->json.why.text);
     if (rc == 0) events_number_processes(ev, result);

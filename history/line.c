@@ -151,6 +151,13 @@ static bool extend_earlier_list(struct events *ev, const struct line *l, uint32_
                      (unsigned long long)after);
 }
 
+/* If a cas expected false, that result is the previous value, not a refusal. */
+static bool is_expected_false(const struct history *h, uint32_t op, struct value result) {
+    struct value pair = h->argument[op];
+    return h->f[op] == OP_CAS && pair.kind == VALUE_LIST && pair.size == 2 && history_value_is(h, result, "false") &&
+           history_value_is(h, h->pool[pair.first], "false");
+}
+
 /* "result" counts beside the argument, or where there is no value. Inlined, since half of all lines pass here. */
 static inline __attribute__((always_inline)) bool complete(struct events *ev, struct line *l, uint32_t pool_count) {
     struct event *event = &l->event;
@@ -162,6 +169,7 @@ static inline __attribute__((always_inline)) bool complete(struct events *ev, st
     if (has_raw(l)) {
         bool same = event->value.kind == VALUE_NIL || history_value_equal(ev->h, event->value, ev->h->argument[op]);
         if (same && line_has(l, FIELD_RESULT) && !line_value(ev, l, FIELD_RESULT, &result)) return false;
+        if (same && event->type == EVENT_OK && is_expected_false(ev->h, op, result)) result = VALUE_OF_NIL;
         if (!line_text(ev, l, FIELD_ERROR, &error)) return false;
         if (is_true(l, FIELD_FINAL)) ev->h->final_phase[op] = 1;
     }

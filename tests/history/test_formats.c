@@ -440,6 +440,11 @@ static void a_cas_that_answers_false_did_not_happen(void **state) {
     assert_int_equal(h->status[0], OP_FAIL);
     assert_int_equal(h->status[1], OP_FAIL);
     history_free(h);
+    h = format_imported("{:process 0 :type :invoke :f :cas :value [false true]}"
+                        "{:process 0 :type :ok :f :cas :value [false true] :result false}",
+                        FORMAT_EDN, NULL);
+    assert_int_equal(h->status[0], OP_OK); /* it returned the previous value */
+    history_free(h);
     h = format_imported(
         "{:process 0 :type :invoke :f :cas :value [7 [1 2]]}{:process 0 :type :ok :f :cas :value [7 false]}",
         FORMAT_EDN, NULL);

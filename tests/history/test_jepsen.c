@@ -129,6 +129,11 @@ static void an_index_decides_the_order_whatever_the_times_are(void **state) {
     assert_int_equal(h->complete_ns[0], 9500000001);
     assert_int_equal(h->invoke_ns[1], 10500000000);
     history_free(h);
+    h = format_imported("{\"process\":0,\"type\":\"invoke\",\"f\":\"read\",\"time\":9}\n"
+                        "{\"process\":1,\"type\":\"invoke\",\"f\":\"read\",\"time\":5}\n" INDEXED("0", "ok", "20", "2"),
+                        FORMAT_JSONL, NULL);
+    assert_int_equal(h->invoke_ns[1], 10);
+    history_free(h);
 #undef INDEXED
     h = format_imported("{:process 0 :type :invoke :f :read :index 1}{:process 0 :type :ok :f :read :index 2}"
                         "{:process 1 :type :invoke :f :read :index 1}{:process 1 :type :ok :f :read :index 2}",
