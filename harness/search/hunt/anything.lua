@@ -141,7 +141,8 @@ local function on_messages(fault)
 end
 
 local linked = nodes >= 3 and 1 or 0
-local may_crash = forgets and linked or 1 -- without disks, a cluster of one or two nodes tolerates no crash
+-- Without disks, a cluster of one or two nodes tolerates no crash, so only --set faults draws one.
+local may_crash = forgets and any_fault and linked or 1
 local at_moment = { "moment", #all_moments > 0 and 6 * linked or 0, 'process.restart("there", { down = 0.01 })',
   'process.pause("there")', power and 'disk.power_loss("there", { keep = 0 })' or 'process.kill("there")',
   'partition.one("there")', 'network.clog { nodes = "there" }',

@@ -87,6 +87,8 @@ draw_seeds 53 --target vr:disk=none >forgetful.lua
 expect "two nodes without disks are drawn" grep -q '^  nodes = 2,' forgetful.lua
 expect_none "but no crash of them, which they could not survive" \
     "$(draw_seeds 30 --target vr:disk=none --set nodes=2 | grep -E 'kill|process.restart|terminate|power_loss')"
+expect "unless --set asks for it" grep -q 'process\.' \
+    <(draw_seeds 1 --target vr:disk=none --set nodes=2 --set faults=kill)
 
 workloads=$(draw_seeds 20 --target etcd | sed -nE 's/^  workload = ([a-z_]+) .*/\1/p')
 expect "the first 20 seeds of etcd take its 19 kinds of workload" [ "$(sort -u <<<"$workloads" | wc -l)" -eq 19 ]
