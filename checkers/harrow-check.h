@@ -31,8 +31,18 @@ extern "C" {
 typedef struct harrow_history harrow_history;
 typedef struct harrow_result harrow_result;
 
-#define HARROW_CHECK_VERSION "0.3.0"
-#define HARROW_CHECK_VERSION_NUMBER 200            /* 10,000 times major, 100 times minor, patch */
+#define HARROW_CHECK_VERSION_MAJOR 0
+#define HARROW_CHECK_VERSION_MINOR 4
+#define HARROW_CHECK_VERSION_PATCH 0
+
+/* Version 1.2.3 has the number 10203, which works in #if, and the string "1.2.3". */
+#define HARROW_CHECK_VERSION_NUMBER                                                                                    \
+    (HARROW_CHECK_VERSION_MAJOR * 10000 + HARROW_CHECK_VERSION_MINOR * 100 + HARROW_CHECK_VERSION_PATCH)
+#define HARROW_CHECK_VERSION                                                                                           \
+    HARROW_DOTTED_(HARROW_CHECK_VERSION_MAJOR, HARROW_CHECK_VERSION_MINOR, HARROW_CHECK_VERSION_PATCH)
+#define HARROW_DOTTED_(major, minor, patch) HARROW_QUOTED_(major) "." HARROW_QUOTED_(minor) "." HARROW_QUOTED_(patch)
+#define HARROW_QUOTED_(number) #number
+
 HARROW_API const char *harrow_check_version(void); /* of the library loaded at run time */
 
 HARROW_API harrow_history *harrow_history_new(void);

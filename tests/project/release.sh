@@ -10,11 +10,15 @@ unpack() { tar -xzf "$source_tree/tests/samples/$1.tar.gz"; }
 run_of() { "$harrow" runs --scenario "$1" | awk 'NR == 2 {print $1}'; }
 
 check_version() {
-    local version
+    local version major minor patch
     version=$("$harrow" --version | cut -d ' ' -f 2)
     expect_none "the version is not that of an earlier release" \
         "$(awk -v version="$version" '$2 == version' "$source_tree/packaging/releases")"
-    expect_says "so is the library's" "$(grep VERSION "$source_tree/checkers/harrow-check.h")" "\"$version\""
+    IFS=. read -r major minor patch <<<"$version"
+    printf '%s\n' "#if HARROW_CHECK_VERSION_NUMBER == $((major * 10000 + minor * 100 + patch))" \
+        HARROW_CHECK_VERSION '#endif' >version.c
+    expect_same "the library has the same version, as a string and as a number for #if" "$version" \
+        "$(cc -E -P -imacros "$source_tree/checkers/harrow-check.h" version.c | tr -d '" \n')"
     run run calm --seed 1 --time 1 --no-report
     run show last --json
     expect_says "a run names its build" "$out" "\"build\": \"$version \(.*commit.*, sources [0-9a-f]{12}\)\""
