@@ -16,7 +16,7 @@
 
 #define HTTP_TYPE "http connection"
 #define METHOD_NAME_BYTES 32
-#define CONNECTION_MAX_AGE_S 1000000L
+#define NO_TIME_LIMIT_S 1000000L
 
 struct http {
     CURLM *multi;
@@ -24,16 +24,24 @@ struct http {
     char *base;                 /* http://address:port */
     struct curl_slist *headers; /* the request's headers; kept here, like `url`, so a Lua error leaks nothing */
     char *url;
-    struct buffer head, answer; /* the answer's headers as they came, and its body */
-    size_t returned, searched;  /* how many body bytes were returned as lines, and how many were searched for \n */
-    const char *failure;        /* why a stream failed; reported after its remaining lines */
+    struct curl_slist *connect_to; /* the node's address, if `base` has its name */
+    bool needs_resolver;           /* `base` has another name */
+    struct buffer head, answer;    /* the answer's headers as they came, and its body */
+    size_t returned, searched;     /* how many body bytes were returned as lines, and how many were searched for \n */
+    const char *failure;           /* why a stream failed; reported after its remaining lines */
     bool active, sent;
     uint8_t node;        /* at `base`, or NODE_NONE */
-    struct state *state; /* the Lua state that made the current request */
+    struct state *state; /* the Lua state that owns the connection */
     uint64_t deadline_ns;
     struct tls tls;
-    int fd; /* the current socket, in simulated time */
+    int fd;                /* the current socket, in simulated time */
+    curl_socket_t idle_fd; /* of the connection that libcurl keeps for the next request, or CURL_SOCKET_BAD */
 };
+
+/* Must precede each call of libcurl that may read a clock, or open, use or close a connection. */
+static void enter_curl(struct http *h) {
+    library_enter(h->state->io, tls_random(&h->tls));
+}
 
 /* libcurl's callback for the headers and the body of an answer. */
 static size_t append_received_data(char *data, size_t size, size_t count, void *into) {
@@ -50,13 +58,33 @@ static int allow_one_attempt(void *ctx, char *to, char *from, int to_port, int f
     return CURL_PREREQFUNC_OK;
 }
 
+static const curl_version_info_data *curl_library;
+
 static void init_curl(void) {
     curl_global_init(CURL_GLOBAL_DEFAULT);
+    curl_library = curl_version_info(CURLVERSION_NOW);
 }
 
 static bool curl_uses_openssl(void) {
-    const char *library = curl_version_info(CURLVERSION_NOW)->ssl_version;
+    const char *library = curl_library->ssl_version;
     return library && strncmp(library, "OpenSSL/", strlen("OpenSSL/")) == 0;
+}
+
+/* The machine's resolver does not know the nodes, and libcurl asks it in a thread that runs in real time. */
+static void resolve_host(struct http *h) {
+    CURLU *url = curl_url();
+    char *host = NULL;
+    if (url && curl_url_set(url, CURLUPART_URL, h->base, 0) == CURLUE_OK) curl_url_get(url, CURLUPART_HOST, &host, 0);
+    bool is_name = host && inet_pton(AF_INET, host, &(struct in_addr){0}) != 1;
+    uint8_t node = is_name ? state_node_at(h->state, bytes_str(host)) : NODE_NONE;
+    h->needs_resolver = is_name && node == NODE_NONE;
+    if (node != NODE_NONE) {
+        char *rule = xformat("::%s:", h->state->cluster->nodes[node].address);
+        h->connect_to = curl_slist_append(NULL, rule);
+        free(rule);
+    }
+    curl_free(host);
+    curl_url_cleanup(url);
 }
 
 static int http_connect(lua_State *L) {
@@ -70,26 +98,29 @@ static int http_connect(lua_State *L) {
     pthread_once(&once, init_curl);
     if (has_tls && !curl_uses_openssl()) return luaL_error(L, "TLS needs a libcurl that is built with OpenSSL");
     struct http *h = lua_newuserdatauv(L, sizeof *h, 0);
-    *h = (struct http){0};
+    *h = (struct http){.state = state_of(L), .idle_fd = CURL_SOCKET_BAD};
     state_hold(L, HTTP_TYPE);
     if (has_tls) tls_read(L, 2, &h->tls);
     if (secure) tls_seed(&h->tls, state_of(L));
+    enter_curl(h);
     h->multi = curl_multi_init();
     h->easy = curl_easy_init();
+    library_leave();
     if (!h->multi || !h->easy) return luaL_error(L, "out of memory in libcurl");
-    size_t size = strlen(base);
-    while (size && base[size - 1] == '/') size--;
-    h->base = xformat("%.*s", (int)size, base);
     const char *host = strstr(base, "//") + 2;
+    size_t size = strlen(base);
+    while (base + size > host && base[size - 1] == '/') size--;
+    h->base = xformat("%.*s", (int)size, base);
     h->node = state_node_at(state_of(L), bytes_of(host, strcspn(host, ":/")));
+    resolve_host(h);
     return 1;
 }
 
 /* Ends the request; libcurl closes the connection if the answer is not complete. */
 static void stop_request(struct http *h) {
-    tls_enter(&h->tls); /* the message that closes a session may need random numbers */
+    enter_curl(h);
     if (h->active) curl_multi_remove_handle(h->multi, h->easy);
-    tls_draw_from(NULL);
+    library_leave();
     h->active = false;
 }
 
@@ -107,15 +138,16 @@ static void reset_request(struct http *h) {
 static int http_close(lua_State *L) {
     struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
     reset_request(h);
-    tls_enter(&h->tls);
+    enter_curl(h);
     if (h->easy) curl_easy_cleanup(h->easy);
     if (h->multi) curl_multi_cleanup(h->multi);
-    tls_draw_from(NULL);
+    library_leave();
     tls_free(&h->tls);
     free(h->base);
+    curl_slist_free_all(h->connect_to);
     buffer_free(&h->head);
     buffer_free(&h->answer);
-    *h = (struct http){0};
+    *h = (struct http){.state = h->state};
     return 0;
 }
 
@@ -127,10 +159,10 @@ static curl_socket_t open_simulated_socket(void *ctx, curlsocktype purpose, stru
     if (to->family != AF_INET) return CURL_SOCKET_BAD;
     memcpy(&address, &to->addr, sizeof address);
     const struct third_party_io *io = h->state->io;
-    tls_draw_from(NULL);
+    library_leave();
     int failed = io->connect(io->ctx, address.sin_addr.s_addr, ntohs(address.sin_port), h->deadline_ns, &entry_point,
                              &to->addrlen);
-    tls_enter(&h->tls);
+    enter_curl(h);
     if (failed) return CURL_SOCKET_BAD;
     to->family = AF_UNIX;
     to->protocol = 0;
@@ -143,7 +175,9 @@ static curl_socket_t open_simulated_socket(void *ctx, curlsocktype purpose, stru
 static void wait_simulated(struct http *h) {
     struct pollfd ready = {.fd = h->fd, .events = POLLIN | POLLOUT};
     long timeout_ms = -1;
+    enter_curl(h);
     curl_multi_timeout(h->multi, &timeout_ms);
+    library_leave();
     if (timeout_ms == 0) return;
     poll(&ready, 1, 0);
     short events = POLLIN;
@@ -158,9 +192,9 @@ static const char *run_request(struct http *h, bool (*enough)(struct http *)) {
     unsigned extra = s->cancel_fd >= 0 ? 1 : 0;
     for (;;) {
         int running = 0, ready = 0;
-        tls_enter(&h->tls);
+        enter_curl(h);
         CURLMcode failed = curl_multi_perform(h->multi, &running);
-        tls_draw_from(NULL);
+        library_leave();
         if (failed) return "lost";
         if (!running) break;
         if (enough && enough(h)) return NULL;
@@ -177,6 +211,7 @@ static const char *run_request(struct http *h, bool (*enough)(struct http *)) {
     int left = 0;
     const CURLMsg *message = curl_multi_info_read(h->multi, &left);
     CURLcode code = message ? message->data.result : CURLE_RECV_ERROR;
+    if (code == CURLE_OK) curl_easy_getinfo(h->easy, CURLINFO_ACTIVESOCKET, &h->idle_fd);
     stop_request(h);
     switch (code) {
     case CURLE_OK: return NULL;
@@ -206,6 +241,23 @@ static const struct schema_field option_fields[] = {
     {NULL},
 };
 
+static void warn_caller(lua_State *L, const char *text) {
+    luaL_where(L, 1);
+    target_warn(L, lua_tostring(L, -1), text);
+    lua_pop(L, 1);
+}
+
+/* libcurl sends a line break as it is. That is only a warning, because released versions accepted it. */
+static void check_headers(lua_State *L, const struct third_party_text *headers) {
+    for (const struct third_party_text *header = headers; header && header->name; header++) {
+        if (memchr(header->text.data, 0, header->text.size))
+            luaL_error(L, "the header %s cannot contain NUL; use http.escape(text)", header->name);
+        if (strpbrk(header->name, ":\r\n") || strpbrk((const char *)header->text.data, "\r\n"))
+            warn_caller(L, "a header has a line break, or a colon in its name, so the server will misread it; "
+                           "use http.escape(text)");
+    }
+}
+
 /* A JSON body gets its Content-Type unless the caller sets one. */
 static void set_headers(struct http *h, const struct third_party_text *headers, struct bytes body) {
     h->headers = curl_slist_append(h->headers, "Expect:"); /* avoids waiting a round trip for 100 Continue */
@@ -222,22 +274,40 @@ static void set_headers(struct http *h, const struct third_party_text *headers, 
 
 static CURLcode configure_tls(CURL *easy, void *context, void *ctx) {
     const struct http *h = ctx;
-    return tls_configure(&h->tls, h->state, context) ? CURLE_OK : CURLE_SSL_CERTPROBLEM;
+    return tls_configure(&h->tls, context) ? CURLE_OK : CURLE_SSL_CERTPROBLEM;
 }
 
 static void set_tls_options(struct http *h) {
     if ((!h->tls.authorities && !h->tls.simulated) || !curl_uses_openssl()) return;
     curl_easy_setopt(h->easy, CURLOPT_SSL_CTX_FUNCTION, configure_tls);
     curl_easy_setopt(h->easy, CURLOPT_SSL_CTX_DATA, h);
-    curl_easy_setopt(h->easy, CURLOPT_SSL_SESSIONID_CACHE, 0L); /* a resumed session reveals its age in real time */
+    curl_easy_setopt(h->easy, CURLOPT_SSL_SESSIONID_CACHE, 0L); /* each connection makes a full handshake */
     if (!h->tls.authorities) return;
     curl_easy_setopt(h->easy, CURLOPT_CAINFO, NULL);
     curl_easy_setopt(h->easy, CURLOPT_CAPATH, NULL);
 }
 
+/* libcurl would remove "/.." from the path of a URL, and cut it at "#". Some versions also change the case of "%2f".
+ * So harrow writes the path itself, and escapes only "#", and the bytes outside ASCII before the query. */
+static void set_request_target(struct http *h) {
+    const char *path = strchr(strstr(h->url, "//") + 2, '/'), *query = strchrnul(path, '?');
+    struct buffer target = {0};
+    for (const char *at = path; *at; at++) {
+        if (*at == '#' || (!isascii(*at) && at < query))
+            buffer_printf(&target, "%%%02x", (unsigned char)*at);
+        else
+            buffer_append(&target, at, 1);
+    }
+    buffer_append(&target, "", 1);
+    curl_easy_setopt(h->easy, CURLOPT_REQUEST_TARGET, (const char *)target.data);
+    buffer_free(&target);
+}
+
 static void set_curl_options(struct http *h, const char *method, struct bytes body) {
     curl_easy_reset(h->easy);
     curl_easy_setopt(h->easy, CURLOPT_URL, h->url);
+    set_request_target(h);
+    curl_easy_setopt(h->easy, CURLOPT_CONNECT_TO, h->connect_to);
     curl_easy_setopt(h->easy, CURLOPT_HTTPHEADER, h->headers);
     curl_easy_setopt(h->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
 #if LIBCURL_VERSION_NUM >= 0x075500
@@ -264,7 +334,32 @@ static void set_curl_options(struct http *h, const char *method, struct bytes bo
     if (!h->state->io) return;
     curl_easy_setopt(h->easy, CURLOPT_OPENSOCKETFUNCTION, open_simulated_socket);
     curl_easy_setopt(h->easy, CURLOPT_OPENSOCKETDATA, h);
-    curl_easy_setopt(h->easy, CURLOPT_MAXAGE_CONN, CONNECTION_MAX_AGE_S); /* libcurl counts this in real seconds */
+    /* Only the call's deadline ends a connection. libcurl's own limits differ between its versions. */
+    curl_easy_setopt(h->easy, CURLOPT_MAXAGE_CONN, NO_TIME_LIMIT_S);
+    curl_easy_setopt(h->easy, CURLOPT_MAXLIFETIME_CONN, NO_TIME_LIMIT_S);
+    curl_easy_setopt(h->easy, CURLOPT_CONNECTTIMEOUT, NO_TIME_LIMIT_S);
+}
+
+/* An idle connection is readable if the server has closed it. From 8.22, libcurl looks for that only after a second
+ * without use, and a request that no server can get would have an unknown outcome. The multi handle owns the
+ * connection, so it is replaced. */
+static void drop_closed_connection(struct http *h) {
+    struct pollfd idle = {.fd = h->idle_fd, .events = POLLIN};
+    h->idle_fd = CURL_SOCKET_BAD;
+    if (curl_library->version_num < 0x081600 || poll(&idle, 1, 0) <= 0) return;
+    curl_multi_cleanup(h->multi);
+    if (!(h->multi = curl_multi_init())) out_of_memory(sizeof *h);
+}
+
+/* Returns a failure code, or NULL. */
+static const char *start_request(struct http *h, const char *method, struct bytes body) {
+    if (h->state->io && h->needs_resolver) return "connect";
+    enter_curl(h);
+    drop_closed_connection(h);
+    set_curl_options(h, method, body);
+    h->active = curl_multi_add_handle(h->multi, h->easy) == CURLM_OK;
+    library_leave();
+    return NULL;
 }
 
 /* Sends a request and runs it until `enough` returns true. Pushes the status, or nil, a failure code and `sent`, and
@@ -286,20 +381,17 @@ static int send_request(lua_State *L, const char *method, int path_at, int body_
     lua_settop(L, options_at);
     struct options options = {0};
     uint64_t deadline_ns = options_take(L, options_at, option_fields, &options);
-    for (const struct third_party_text *header = options.headers; header && header->name; header++)
-        if (memchr(header->text.data, 0, header->text.size))
-            return luaL_error(L, "the header %s cannot contain NUL; use http.escape(text)", header->name);
+    check_headers(L, options.headers);
+    if (body.size && strcmp(method, "HEAD") == 0) warn_caller(L, "the body of a HEAD request is not sent; pass nil");
     reset_request(h);
     state_contact(s, h->node);
     if (state_now(s) >= deadline_ns) return state_failure(L, "timeout", false);
 
-    h->state = s;
     h->deadline_ns = deadline_ns;
     h->url = xformat("%s%s", h->base, path);
     set_headers(h, options.headers, body);
-    set_curl_options(h, method, body);
-    h->active = curl_multi_add_handle(h->multi, h->easy) == CURLM_OK;
-    h->failure = run_request(h, enough);
+    h->failure = start_request(h, method, body);
+    if (!h->failure) h->failure = run_request(h, enough);
     if (h->failure) stop_request(h);
     if (h->failure && !h->sent) snprintf(s->unreachable, sizeof s->unreachable, "%s", h->base);
     if (h->failure && !(enough && enough(h))) return state_failure(L, h->failure, h->sent);
@@ -364,8 +456,7 @@ static bool has_complete_line(struct http *h) {
 static int http_receive(lua_State *L) {
     struct http *h = luaL_checkudata(L, 1, HTTP_TYPE);
     bool has_timeout = !lua_isnoneornil(L, 2);
-    h->state = state_for_io(L);
-    state_contact(h->state, h->node);
+    state_contact(state_for_io(L), h->node);
     if (has_timeout) h->deadline_ns = state_deadline(L, 2);
     if (!has_complete_line(h) && h->active) {
         drop_first(&h->answer, h->returned);

@@ -79,12 +79,24 @@ int module_open(lua_State *L, const char *type, const luaL_Reg *methods, const l
     return 1;
 }
 
+/* math.randomseed in simulated time. Without arguments, Lua's own, which is the upvalue, would use the real time. */
+static int simulated_randomseed(lua_State *L) {
+    const struct third_party_io *io = state_of(L)->io;
+    if (lua_isnone(L, 1)) lua_pushinteger(L, (lua_Integer)(io->random(io->ctx) >> 1));
+    lua_pushvalue(L, lua_upvalueindex(1));
+    lua_insert(L, 1);
+    lua_call(L, lua_gettop(L) - 1, LUA_MULTRET);
+    return lua_gettop(L);
+}
+
 /* Seeds math.random from the simulation. The global `math` must already be set. */
-static void seed_random(lua_State *L, const struct third_party_io *io) {
+static void seed_random(lua_State *L) {
     lua_getglobal(L, "math");
     lua_getfield(L, -1, "randomseed");
-    lua_pushinteger(L, (lua_Integer)(io->random(io->ctx) >> 1));
-    lua_call(L, 1, 0);
+    lua_pushcclosure(L, simulated_randomseed, 1);
+    lua_pushvalue(L, -1);
+    lua_setfield(L, -3, "randomseed");
+    lua_call(L, 0, 0);
     lua_pop(L, 1);
 }
 
@@ -136,7 +148,7 @@ void libraries_open(lua_State *L) {
         lua_call(L, 0, 1);
         lua_setglobal(L, libraries[i].name);
     }
-    if (state_of(L)->io) seed_random(L, state_of(L)->io);
+    if (state_of(L)->io) seed_random(L);
     lua_pushglobaltable(L);
     for (size_t i = 0; i < sizeof removed / sizeof *removed; i++) {
         lua_pushnil(L);

@@ -1,10 +1,8 @@
 /* TLS for target files: the certificates of cluster.tls, the settings and random numbers of connections, and sessions
  * for the module `tcp`. A session works on buffers in memory, so that all waiting happens in state_wait. */
-#define OPENSSL_SUPPRESS_DEPRECATED /* the alternative to RAND_set_rand_method is to write a whole provider */
 #include "targets/runtime/tls.h"
 
 #include <openssl/err.h>
-#include <openssl/rand.h>
 #include <openssl/x509v3.h>
 #include <sys/socket.h>
 
@@ -12,29 +10,6 @@
 /* Valid at any time that a clock fault can set. RFC 5280, section 4.1.2.5, gives the second value for "no end". */
 #define NOT_BEFORE "19700101000000Z"
 #define NOT_AFTER "99991231235959Z"
-
-static _Thread_local struct prng *random_source;
-
-static int draw_bytes(unsigned char *out, int wanted) {
-    if (!random_source) return RAND_OpenSSL()->bytes(out, wanted);
-    for (int i = 0; i < wanted; i++) out[i] = (unsigned char)prng_next(random_source);
-    return 1;
-}
-
-static int always_seeded(void) {
-    return 1;
-}
-
-static void replace_generator(void) {
-    static const RAND_METHOD method = {.bytes = draw_bytes, .pseudorand = draw_bytes, .status = always_seeded};
-    RAND_set_rand_method(&method);
-}
-
-void tls_draw_from(struct prng *source) {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    if (source) pthread_once(&once, replace_generator);
-    random_source = source;
-}
 
 void tls_seed(struct tls *t, const struct state *s) {
     t->simulated = s->io != NULL;
@@ -83,12 +58,12 @@ static bool write_certificates(const char *names, BIO *const out[3]) {
                                     NULL};
     struct prng random;
     prng_seed(&random, hash_bytes(bytes_str(names), 0), 0);
-    tls_draw_from(&random);
+    library_enter(NULL, &random);
     EVP_PKEY *authority_key = EVP_EC_gen("P-256"), *key = EVP_EC_gen("P-256");
     X509 *authority =
         authority_key ? issue("harrow test authority", authority_key, NULL, authority_key, of_authority) : NULL;
     X509 *nodes = authority && key ? issue("harrow", key, authority, authority_key, of_nodes) : NULL;
-    tls_draw_from(NULL);
+    library_leave();
     bool ok = nodes && PEM_write_bio_X509(out[0], authority) && PEM_write_bio_X509(out[1], nodes) &&
               PEM_write_bio_PrivateKey(out[2], key, NULL, NULL, 0, NULL, NULL);
     X509_free(nodes);
@@ -186,8 +161,7 @@ void tls_free(struct tls *t) {
     *t = (struct tls){0};
 }
 
-bool tls_configure(const struct tls *t, const struct state *s, SSL_CTX *context) {
-    if (s->io) X509_VERIFY_PARAM_set_time(SSL_CTX_get0_param(context), (time_t)(s->io->wall_ns(s->io->ctx) / NS_PER_S));
+bool tls_configure(const struct tls *t, SSL_CTX *context) {
     for (int i = 0; i < sk_X509_num(t->authorities); i++)
         if (!X509_STORE_add_cert(SSL_CTX_get_cert_store(context), sk_X509_value(t->authorities, i))) return false;
     if (!t->key) return true;
@@ -233,9 +207,9 @@ static const char *exchange(struct tls_session *t, struct state *s, int fd, stru
         size_t sent;
         if (in) buffer_reserve(in, RECORD_BYTES);
         ERR_clear_error();
-        tls_enter(&t->settings);
+        library_enter(s->io, tls_random(&t->settings));
         int result = in ? SSL_read(t->ssl, in->data + in->size, RECORD_BYTES) : SSL_connect(t->ssl);
-        tls_draw_from(NULL);
+        library_leave();
         int error = SSL_get_error(t->ssl, result);
         if (in && result > 0) in->size += (size_t)result;
         *closed = error == SSL_ERROR_ZERO_RETURN;
@@ -251,7 +225,7 @@ const char *tls_handshake(struct tls_session *t, struct state *s, int fd, uint32
     tls_seed(&t->settings, s);
     ERR_clear_error();
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    if (context && tls_configure(&t->settings, s, context)) t->ssl = SSL_new(context);
+    if (context && tls_configure(&t->settings, context)) t->ssl = SSL_new(context);
     SSL_CTX_free(context);
     if (!t->ssl) return describe_failure(NULL);
     SSL_set_verify(t->ssl, SSL_VERIFY_PEER, NULL);
@@ -265,9 +239,9 @@ const char *tls_send(struct tls_session *t, struct state *s, int fd, struct byte
     size_t written;
     *sent = 0;
     ERR_clear_error();
-    tls_enter(&t->settings);
+    library_enter(s->io, tls_random(&t->settings));
     bool failed = text.size && !SSL_write_ex(t->ssl, text.data, text.size, &written);
-    tls_draw_from(NULL);
+    library_leave();
     return failed ? describe_failure(t->ssl) : flush(t, s, fd, deadline_ns, sent);
 }
 

@@ -3,12 +3,9 @@
 #pragma once
 
 #include "targets/runtime/internal.h"
+#include "targets/runtime/library_scope.h"
 
 #include <openssl/ssl.h>
-
-/* Makes OpenSSL draw this thread's random numbers from `source`, or from its own generator again if that is NULL. Set
- * it to NULL before you wait, because other calls may then run on the same thread. */
-void tls_draw_from(struct prng *source);
 
 struct tls { /* the settings of a connection; a zeroed struct has no certificates */
     STACK_OF(X509) * authorities, *chain;
@@ -19,12 +16,12 @@ struct tls { /* the settings of a connection; a zeroed struct has no certificate
 /* Reads the table { ca =, certificate =, key = } at index `at`, or raises an error. tls_free is needed either way. */
 void tls_read(lua_State *L, int at, struct tls *t);
 void tls_free(struct tls *t);
-void tls_seed(struct tls *t, const struct state *s); /* call it once for each connection that uses TLS */
-static inline void tls_enter(struct tls *t) {
-    tls_draw_from(t->simulated ? &t->random : NULL);
+void tls_seed(struct tls *t, const struct state *s);   /* call it once for each connection that uses TLS */
+static inline struct prng *tls_random(struct tls *t) { /* for library_enter */
+    return t->simulated ? &t->random : NULL;
 }
-/* Prepares a context for a handshake that begins now. Returns false if OpenSSL refuses the certificate or the key. */
-bool tls_configure(const struct tls *t, const struct state *s, SSL_CTX *context);
+/* Prepares a context for a handshake. Returns false if OpenSSL refuses the certificate or the key. */
+bool tls_configure(const struct tls *t, SSL_CTX *context);
 
 /* A TLS session on a non-blocking socket. Its functions return a failure code, or NULL. */
 struct tls_session {
