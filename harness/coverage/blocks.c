@@ -157,12 +157,17 @@ static bool decode(struct splitter *s, const struct elf_function *f, struct byte
     return true;
 }
 
+static const struct elf_function *function_at(const struct elf_program *p, uint64_t start) {
+    BISECT(size_t, i, 0, p->functions_count, p->functions[i].start < start);
+    return i < p->functions_count && p->functions[i].start == start ? &p->functions[i] : NULL;
+}
+
 /* Returns whether the first call in the steps is one that the compiler has added. */
 static bool is_check(const struct elf_program *p, const struct step *step, const struct step *end) {
     while (step < end && step->kind != STEP_CALL) step++;
     if (step == end) return false;
-    BISECT(size_t, i, 0, p->functions_count, p->functions[i].start < step->target);
-    return i < p->functions_count && p->functions[i].start == step->target && p->functions[i].is_check;
+    const struct elf_function *called = function_at(p, step->target);
+    return called && called->is_check;
 }
 
 static uint64_t hash_folder(const struct listing *l, uint32_t file) {
@@ -180,6 +185,13 @@ static struct source_line first_own_line(const struct splitter *s, const struct 
     for (size_t i = first_row(p, f->start); i < p->rows_count && p->rows[i].address < f->end; i++)
         if (is_own_line(s, p->rows[i].source)) return p->rows[i].source;
     return (struct source_line){0};
+}
+
+/* A cold piece often begins with inlined code, such as a destructor. So it takes the first line of its function. */
+static struct source_line definition_of(const struct splitter *s, const struct elf_function *f) {
+    const struct elf_function *whole = f->split_from ? function_at(&s->program, f->split_from) : NULL;
+    struct source_line line = first_own_line(s, whole ? whole : f);
+    return whole && !line.line ? first_own_line(s, f) : line;
 }
 
 /* Leaves out the lines that were inlined from the code of others. Returns how many it has added. */
@@ -200,7 +212,7 @@ static uint16_t add_lines(const struct splitter *s, uint64_t start, uint64_t end
 /* Rust and C++ inline much of a program into the generic functions of their libraries. Of those, only the blocks with
  * lines of the system count. */
 static void add_blocks(struct splitter *s, const struct elf_function *f) {
-    struct source_line source = first_own_line(s, f);
+    struct source_line source = definition_of(s, f);
     if (!f->is_own && (!f->is_runtime || f->is_generated || !source.line)) return;
     struct listing *l = s->program.listing;
     uint64_t offset = 0;

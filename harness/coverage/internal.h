@@ -8,7 +8,8 @@
  *   listing.c         stores and loads a listing
  *   journal.c         the file that the workers share
  *   collect.c         what a worker notes during a run
- *   parts.c           counts by package, file and function, and writes LCOV
+ *   parts.c           counts by package, file and function
+ *   lcov.c            writes LCOV
  *   summary.c         the result as JSON
  */
 #pragma once
@@ -58,6 +59,7 @@ struct elf_program { /* what the tables of an ELF file say about its code */
         uint64_t start, end;
         char *name, *package; /* owned; `package` may be NULL */
         uint32_t file;        /* a text: the source of its first instruction */
+        uint64_t split_from;  /* of a cold piece: the start of its function; otherwise 0 */
         bool is_own;
         bool is_runtime;   /* of the language's runtime or standard library */
         bool is_generated; /* by the compiler, without a source */
@@ -132,6 +134,19 @@ enum record_kind { RECORD_LISTING = 1, RECORD_RUN };
 void journal_lock(struct code_coverage *c); /* and reads the new records */
 void journal_unlock(const struct code_coverage *c);
 void journal_append(struct code_coverage *c, enum record_kind kind, struct bytes content); /* needs the lock */
+
+/* lcov.c */
+struct lcov_function {
+    const char *name;
+    uint32_t line;
+    bool has_run;
+};
+struct lcov_line {
+    uint32_t number;
+    bool is_reached;
+};
+/* Takes arrays of these two. The lines must ascend; it sorts the functions. */
+void lcov_write_file(struct buffer *out, const char *path, struct buffer *functions, const struct buffer *lines);
 
 /* parts.c */
 /* Sets the summary's totals, appends to its four lists of parts, and appends the LCOV. */

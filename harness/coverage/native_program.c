@@ -13,6 +13,7 @@
 struct span {
     uint64_t start, end;
     const char *symbol; /* NULL if it comes from .eh_frame */
+    uint32_t object;    /* numbers the object files, whose local symbols may have equal names; 0 if it is global */
 };
 
 static struct bytes build_id(Elf *elf) {
@@ -79,8 +80,11 @@ static void read_symbols(Elf *elf, const char *table, struct buffer *spans) {
     GElf_Sym s;
     Elf_Scn *section = section_named(elf, table);
     Elf_Data *data = gelf_getshdr(section, &header) && header.sh_type != SHT_NOBITS ? elf_getdata(section, NULL) : NULL;
+    uint32_t objects = 0;
     for (int i = 0; gelf_getsym(data, i, &s); i++) {
         struct span span = {s.st_value, s.st_value + s.st_size, elf_strptr(elf, header.sh_link, s.st_name)};
+        objects += GELF_ST_TYPE(s.st_info) == STT_FILE;
+        span.object = GELF_ST_BIND(s.st_info) == STB_LOCAL ? objects : 0;
         if (GELF_ST_TYPE(s.st_info) == STT_FUNC && s.st_shndx != SHN_UNDEF && s.st_size)
             buffer_append(spans, &span, sizeof span);
     }
@@ -139,15 +143,40 @@ static int order_spans(const void *a, const void *b) {
     return x->symbol && y->symbol ? strcmp(x->symbol, y->symbol) : !x->symbol - !y->symbol;
 }
 
+/* Maps each symbol to its address, both within its object file and for the whole program. */
+static struct map64 index_symbols(const struct buffer *spans) {
+    struct map64 starts = {0};
+    for (size_t i = 0; i < COUNT_IN(span, *spans); i++) {
+        const struct span *s = &ITEMS_OF(span, *spans)[i];
+        if (!s->symbol) continue;
+        bool is_new;
+        uint64_t *in_program = map64_put(&starts, hash_bytes(bytes_str(s->symbol), 0), &is_new);
+        if (is_new) *in_program = s->start; /* the linker makes hidden symbols local */
+        *map64_put(&starts, hash_bytes(bytes_str(s->symbol), s->object), NULL) = s->start;
+    }
+    return starts;
+}
+
+/* Returns the address of `main` for `main.cold`, and 0 for a symbol of another form. */
+static uint64_t find_split_function(const struct map64 *starts, const struct span *s) {
+    const char *suffix = s->symbol ? strstr(s->symbol, ".cold") : NULL;
+    if (!suffix) return 0;
+    struct bytes name = bytes_of(s->symbol, (size_t)(suffix - s->symbol));
+    const uint64_t *start = map64_get(starts, hash_bytes(name, s->object));
+    if (!start) start = map64_get(starts, hash_bytes(name, 0));
+    return start ? *start : 0;
+}
+
 /* A function without a symbol is named after the symbol before it, which is usually from the same source file. */
 static void add_functions(struct elf_program *p, const struct buffer *spans) {
     struct span named = {.symbol = ""};
+    struct map64 starts = index_symbols(spans);
     uint64_t end = 0;
     for (size_t i = 0; i < COUNT_IN(span, *spans); i++) {
         const struct span *s = &ITEMS_OF(span, *spans)[i];
         if (s->start < end) continue;
         if (s->symbol) named = *s;
-        struct elf_function f = {s->start, end = s->end};
+        struct elf_function f = {s->start, end = s->end, .split_from = find_split_function(&starts, s)};
         name_native_function(&f, named.symbol, listing_text(p->listing, program_line_at(p, f.start).file));
         if (!s->symbol) {
             char *before = f.name;
@@ -157,6 +186,7 @@ static void add_functions(struct elf_program *p, const struct buffer *spans) {
         }
         program_add_function(p, f);
     }
+    map64_free(&starts);
 }
 
 /* A static program contains the C library. If its `main` has lines, the library is the code that has none. */

@@ -1,4 +1,4 @@
-/* Counts the blocks and source lines by program, package, file and function, and writes them as LCOV.
+/* Counts the blocks and source lines by program, package, file and function.
  *
  * A line is reached if any block with it was: also where its function is inlined, or in another program. */
 #include "harness/coverage/internal.h"
@@ -13,7 +13,6 @@ struct part {
     const struct covered_program *program; /* the first that has it */
     json_int_t blocks, reached, lines, lines_reached;
     struct buffer lcov_functions; /* of a file */
-    unsigned functions, functions_reached;
 };
 
 struct counter {
@@ -97,10 +96,8 @@ static void add_lcov_functions(struct counter *c) {
         if (f->level != OF_FUNCTION || !f->first.line) continue;
         bool has_run = f->reached || (f->lines && f->lines_reached == f->lines);
         struct part *file = part_of(c, OF_FILE, f->first);
-        const char *name = listing_text(&c->names, f->first.name);
-        buffer_printf(&file->lcov_functions, "FN:%u,%s\nFNDA:%d,%s\n", f->first.line, name, has_run, name);
-        file->functions++;
-        file->functions_reached += has_run;
+        struct lcov_function entry = {listing_text(&c->names, f->first.name), f->first.line, has_run};
+        buffer_append(&file->lcov_functions, &entry, sizeof entry);
     }
 }
 
@@ -112,14 +109,14 @@ static void write_lcov(struct counter *c, struct buffer *out) {
     add_lcov_functions(c);
     for (size_t i = 0; i < count;) {
         uint32_t name = (uint32_t)(keys[i] >> 32);
-        const struct part *file = part_of(c, OF_FILE, (struct function){.file = name, .line = UINT32_MAX});
-        buffer_printf(out, "TN:\nSF:%s\n", listing_text(&c->names, name));
-        buffer_append(out, file->lcov_functions.data, file->lcov_functions.size);
-        buffer_printf(out, "FNF:%u\nFNH:%u\n", file->functions, file->functions_reached);
-        for (; i < count && keys[i] >> 32 == name; i++)
-            if (keys[i] != keys[i + 1])
-                buffer_printf(out, "DA:%u,%d\n", (uint32_t)keys[i], map64_get(&c->reached_lines, keys[i]) != NULL);
-        buffer_printf(out, "LF:%lld\nLH:%lld\nend_of_record\n", file->lines, file->lines_reached);
+        struct part *file = part_of(c, OF_FILE, (struct function){.file = name, .line = UINT32_MAX});
+        struct buffer lines = {0};
+        for (; i < count && keys[i] >> 32 == name; i++) {
+            struct lcov_line line = {(uint32_t)keys[i], map64_get(&c->reached_lines, keys[i]) != NULL};
+            if (keys[i] != keys[i + 1]) buffer_append(&lines, &line, sizeof line);
+        }
+        lcov_write_file(out, listing_text(&c->names, name), &file->lcov_functions, &lines);
+        buffer_free(&lines);
     }
 }
 
