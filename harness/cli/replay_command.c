@@ -87,6 +87,15 @@ static int check_otlp(const struct cli *c, struct error *e) {
     return error_set(e, "--otlp takes a file, or a URL that begins with http:// or https://, not %s", otlp);
 }
 
+static void write_otlp_file(const struct spans *s, const char *path, FILE *out) {
+    const char *extension = strrchr(path, '.');
+    bool as_lines = extension && strcmp(extension, ".jsonl") == 0;
+    (as_lines ? otlp_write_lines : otlp_write)(s, out);
+    if (!as_lines && !interrupt_count && ftello(out) > OTLP_LINE_BYTES_MAX)
+        fprintf(stderr, "note     %s is one line of over 1 MiB; for a collector to read it, end its name in .jsonl\n",
+                path);
+}
+
 static int write_spans(const struct cli *c, const struct spans *s, uint32_t option, struct error *e) {
     const char *to = c->given[option];
     double bytes = (double)s->count * (option == OPTION_OTLP ? OTLP_SPAN_BYTES : PERFETTO_SPAN_BYTES);
@@ -100,7 +109,10 @@ static int write_spans(const struct cli *c, const struct spans *s, uint32_t opti
     } else {
         FILE *out = fopen(to, "we");
         if (!out) return error_set(e, "cannot write %s: %s", to, strerror(errno));
-        (option == OPTION_OTLP ? otlp_write : perfetto_write)(s, out);
+        if (option == OPTION_OTLP)
+            write_otlp_file(s, to, out);
+        else
+            perfetto_write(s, out);
         if (result_close(out, to, !interrupt_count, e)) return -1;
     }
     if (interrupt_count) return 0;

@@ -48,10 +48,10 @@ static json_t *span_json(const struct spans *s, const struct run_span *span) {
     return o;
 }
 
-/* Returns the resourceSpans of the batch that begins at `first`. */
-static json_t *batch_json(const struct spans *s, uint32_t first) {
+/* Returns the resourceSpans of up to `most` spans from `first` on. */
+static json_t *batch_json(const struct spans *s, uint32_t first, uint32_t most) {
     json_t *resources = json_array(), *lists[NODES_MAX + 1] = {NULL};
-    for (uint32_t i = first; i < s->count && i - first < BATCH_SPANS; i++) {
+    for (uint32_t i = first; i < s->count && i - first < most; i++) {
         uint32_t service = s->items[i].node == NODE_NONE ? 0 : s->items[i].node + 1u;
         if (!lists[service]) {
             lists[service] = json_array();
@@ -70,12 +70,33 @@ static json_t *batch_json(const struct spans *s, uint32_t first) {
 void otlp_write(const struct spans *s, FILE *out) {
     fputs("{\"resourceSpans\":[", out);
     for (uint32_t first = 0; first < s->count && !interrupt_count; first += BATCH_SPANS) {
-        json_t *batch = batch_json(s, first);
+        json_t *batch = batch_json(s, first, BATCH_SPANS);
         if (first) fputc(',', out);
         json_dumpf(batch, out, JSON_COMPACT | JSON_EMBED);
         json_decref(batch);
     }
     fputs("]}\n", out);
+}
+
+static char *request_text(const struct spans *s, uint32_t first, uint32_t most) {
+    json_t *request = json_pack("{s:o}", "resourceSpans", batch_json(s, first, most));
+    char *text = json_dumps(request, JSON_COMPACT);
+    if (!text) out_of_memory((size_t)most * OTLP_SPAN_BYTES);
+    json_decref(request);
+    return text;
+}
+
+void otlp_write_lines(const struct spans *s, FILE *out) {
+    for (uint32_t first = 0, most = BATCH_SPANS; first < s->count && !interrupt_count;) {
+        char *line = request_text(s, first, most);
+        if (strlen(line) >= OTLP_LINE_BYTES_MAX && most > 1) {
+            most /= 2;
+        } else {
+            fprintf(out, "%s\n", line);
+            first += most;
+        }
+        free(line);
+    }
 }
 
 static size_t keep_answer(char *data, size_t size, size_t count, void *ctx) {
@@ -95,8 +116,7 @@ static bool some_were_rejected(const struct buffer *answer) {
 }
 
 static int post_batch(CURL *curl, const struct spans *s, uint32_t first, struct error *e) {
-    json_t *request = json_pack("{s:o}", "resourceSpans", batch_json(s, first));
-    char *body = json_dumps(request, JSON_COMPACT);
+    char *body = request_text(s, first, BATCH_SPANS);
     struct buffer answer = {0};
     long status = 0;
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
@@ -109,7 +129,6 @@ static int post_batch(CURL *curl, const struct spans *s, uint32_t first, struct 
                                                : 0;
     buffer_free(&answer);
     free(body);
-    json_decref(request);
     return failed;
 }
 

@@ -38,7 +38,9 @@ json_t *span_attributes(const struct spans *s, const struct run_span *span); /* 
 
 #define PERFETTO_SPAN_BYTES 400 /* on average */
 #define OTLP_SPAN_BYTES 440
+#define OTLP_LINE_BYTES_MAX (1 << 20) /* what OpenTelemetry's collector reads from a file by default */
 /* These stop early after an interrupt. */
 void perfetto_write(const struct spans *s, FILE *out);
-void otlp_write(const struct spans *s, FILE *out);
+void otlp_write(const struct spans *s, FILE *out);       /* as one JSON document */
+void otlp_write_lines(const struct spans *s, FILE *out); /* as JSON Lines */
 int otlp_send(const struct spans *s, const char *url, struct error *e);

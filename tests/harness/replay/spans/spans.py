@@ -34,6 +34,13 @@ def structure(otlp, perfetto):
         free[e["tid"]] = e["ts"] + e["dur"]
 
 
+def lines(document, jsonl):
+    batches = open(jsonl, "rb").readlines()
+    assert len(batches) > 1 and max(map(len, batches)) <= 1 << 20
+    spans = [span for batch in batches for span in spans_of(json.loads(batch))]
+    assert sorted(map(str, spans)) == sorted(map(str, load(document)))
+
+
 def slow_follower(otlp):
     spans = load(otlp)
     commits = {s["traceId"]: s["end"] for s in spans if s["what"] == "commit"}

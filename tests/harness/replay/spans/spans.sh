@@ -24,6 +24,13 @@ expect "a collector gets the spans, or its failure is reported" python3 "$here/s
 run replay last --perfetto missing/trace.json
 expect_says "a file that cannot be written is reported" "$err" "cannot write missing/trace.json"
 
+echo 'return { time = 1, settle = 1, min_ops = 1, workload = register { clients = 4, rate = 200 } }' >busy.lua
+run run busy.lua --seed 1 --no-report --out busy
+run replay last --out busy --otlp busy.json
+expect_said "a document that is too long for a collector gets a note" 0 'over 1 MiB.*\.jsonl'
+run replay last --out busy --otlp busy.jsonl
+expect "a .jsonl file has the same spans in lines of up to 1 MiB" python3 "$here/spans.py" lines busy.json busy.jsonl
+
 read_with() { # package, format, file
     if node -e "require.resolve('$1/package.json')" 2>/dev/null; then
         expect "$1 reads $3" node "$here/importers.js" "$2" "$3" "$count"
