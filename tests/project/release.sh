@@ -211,7 +211,7 @@ check_actions() {
     expect_none "the GitHub files use no action for an older Node.js" "$(
         cd "$source_tree"
         grep -Eho 'uses: actions/[^ ]+' -r action.yml .github docs/guides/ci.md |
-            grep -Ev '/((checkout|cache)@v([5-9]|[1-9][0-9])|upload-artifact@v([6-9]|[1-9][0-9]))$' || true
+            grep -Ev '/((checkout|cache(/[a-z]+)?)@v([5-9]|[1-9][0-9])|upload-artifact@v([6-9]|[1-9][0-9]))$' || true
     )"
 }
 
