@@ -1,7 +1,7 @@
 -- The latency report as a page, as CSV and as text for a terminal. latency.c makes its figures.
 --
--- The caller sets the report's `command`, `all_plots` (save a plot for each run and group) and `verbose`; and of each
--- of its `runs` the `settings`, the `replay` command and the `baseline`.
+-- The caller sets the report's `command` and `verbose`; and of each of its `runs` the `settings`, the `replay` command
+-- and the `baseline`.
 local native = require "native"
 local axis = require "reports.axis"
 local chart = require "reports.chart"
@@ -255,7 +255,7 @@ local function run_section(report, run, number, saved)
   for i, group in ipairs(run.groups) do
     local name = ("run%d_%d"):format(number, i - 1)
     charts[i] = (group.operation == "" or group.region == "") and group_chart(run, group, name) or false
-    if report.all_plots or is_alone and i == 1 then table.insert(saved, charts[i]) end
+    table.insert(saved, charts[i])
   end
   local others = list.map(run.groups, function(group, i)
     return i > 1 and html.details {

@@ -223,8 +223,8 @@ static int write_latency_report(const struct cli *c, const struct stored_run *ru
     }
     if (c->given[OPTION_OUT]) run_add_option(&command, "--out", c->given[OPTION_OUT]);
     buffer_printf(&command, " --latency");
-    json_t *report = json_pack("{s:o, s:b, s:b, s:o}", "command", json_string_nocheck((char *)command.data),
-                               "all_plots", c->given[OPTION_PLOTS] != NULL, "verbose", c->verbose, "runs", origins);
+    json_t *report = json_pack("{s:o, s:b, s:o}", "command", json_string_nocheck((char *)command.data), "verbose",
+                               c->verbose, "runs", origins);
     int failed = report_latency(in, report, warning, e);
     if (!failed) fputs(render_text("latency.text", report), cli_out(c));
     json_decref(report);

@@ -104,9 +104,8 @@ mapfile -t ids < <(basename -a store/leader-kill-*)
 run report --latency "${ids[@]}"
 expect "a latency report puts its runs on one axis" \
     [ "$(grep -c 'title "run [12] on \(raft\|epaxos\)"' "store/${ids[0]}/latency/runs_percentiles.gp")" -eq 2 ]
-expect "and saves only those plots" [ "$(find "store/${ids[0]}/latency" -name '*.gp' | wc -l)" -eq 2 ]
-run report --latency "${ids[@]}" --plots
-expect "unless all are wanted" [ -s "store/${ids[0]}/latency/run2_1.gp" ]
+expect_same "and saves a plot of each run and kind of operation" "$(cd "store/${ids[0]}/latency" && echo *.gp)" \
+    "$(echo run{1,2}_{0..3}.gp runs_{p99,percentiles}.gp)"
 if command -v sqlite3 >/dev/null; then
     run run silent.lua --seed 1 --time 9 --no-report
     expect "a stored run has its tries" [ "$(sqlite3 store/harrow.db "SELECT DISTINCT outcome FROM tries ORDER BY 1" |

@@ -91,7 +91,9 @@ median() { awk -F , -v key="$1" '$2 " " $7 " " $8 == key { print $11 }' "$folder
 expect "latency is reported by region, before a fault" [ "$(median 'before read near')" = 20.000000 ]
 expect_says "and after it" "$(median 'after read far')" '^4[0-9]\.'
 expect "and during it" [ "$(median 'during read near' | cut -d . -f 1)" -ge 120 ]
-expect "its plots are PNG and SVG" [ -s "$folder/latency/run1_0.png" -a -s "$folder/latency/run1_0.svg" ]
+expect_same "it plots all operations, each region and each kind, as PNG and SVG" \
+    "$(find "$folder/latency" \( -name '*.png' -o -name '*.svg' \) -size +0 -printf '%f\n' | sort | xargs)" \
+    "$(echo run1_{0..3}.{png,svg})"
 hdr=/usr/share/java/hdrhistogram.jar
 if command -v java >/dev/null && [ -f $hdr ]; then
     count=$(awk -F , '$2 $7 $8 ~ /^(run|start)$/ { sum += $9 } END { print sum }' "$folder/latency/latency.csv")
@@ -108,7 +110,8 @@ expect_refused "a span after the end" 'lasted 14' report last --span 90..100
 echo 'return { nodes = 3, time = 8, workload = register { rate = 200, clients = 30 },
   nemesis = function(cluster) sleep(4) cluster:during(process.kill("follower"), 1) end }' >follower.lua
 run run follower.lua --seed 1 --set try_timeout=0.2 --no-report
-run report --latency last --verbose
+run report --latency last --verbose --plots
+expect_status "--plots is still accepted" 0
 expect_says "a latency report names the settings" "$out" 'seed 1, with --set try_timeout=0.2$'
 expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed( +[0-9.]+[*+]*){3}$'
 expect_says "a failover that interrupted nothing says so" "$out" '^failover, median .*no fault caused an outage'
