@@ -161,13 +161,23 @@ local function script_data(data, x, drawn, marks)
   })
 end
 
+-- A page loads no other file, so it can only link to the saved plots.
+local function without_scripts(data)
+  local links = list.map(data.files, function(file)
+    return file.name:find "^%w+%.svg$" and { " ", html.a { href = "./" .. file.name, file.name } }
+  end)
+  return html.noscript(common.note {
+    "The pictures, the history and the logs need JavaScript.", links[1] and " These plots do not:", links,
+  })
+end
+
 function timeline.section(data)
   local x, drawn, marks, op_cuts, line_cuts = data.explanation or {}, {}, timeline.marks(data), cuts_of(data.lists)
   local panels = lane_panels(data, drawn)
   local function button(name, label, sign) return html.button { id = "zoom-" .. name, aria_label = label, sign } end
   return page.section {
     id = "time",
-    html.noscript(common.note "The pictures, the history and the logs need JavaScript."),
+    without_scripts(data),
     html.div { id = "timeline", tabindex = 0,
       html.div { class = "top",
         html.div { class = "controls", html.h2 "Timeline", canvas("overview", "the part that is shown"),

@@ -21,6 +21,12 @@ expect_says "the main phase has its true length" "$page" ' time 3 '
 expect_none "and no other" "$(grep -o 'main phase 0' <<<"$page" || true)"
 
 run_page leader-kill --seed 1 --time 20
+if command -v gnuplot >/dev/null; then
+    expect_says "without JavaScript, a page leads to the plots" "$(grep -o '<noscript>.*</noscript>' store/*/*.html)" \
+        'href="./latency.svg".*href="./throughput.svg"'
+else
+    skip "without JavaScript, a page leads to the plots: gnuplot is not installed"
+fi
 run report --latency last
 p99=$(awk '$1 == "all" {print $6 + 0}' out.txt)
 expect_says "a run and its latency report have the same p99" "$page" " p99 latency $p99.*ms"
