@@ -21,15 +21,18 @@ static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *d
     return true;
 }
 
-static void add_to_group(const struct hunt *h, json_t *groups, const char *name, const struct pool_report *r) {
+/* Returns the group, which `groups` owns. */
+static json_t *add_to_group(const struct hunt *h, json_t *groups, const char *name, const struct pool_report *r) {
     json_t *key = json_text(name);
     name = json_string_value(key);
     const json_t *known = json_object_get(groups, name);
     json_int_t seed = (json_int_t)(h->batch.seeds.first + r->index), count = json_integer_at(known, "count") + 1;
     if (!known || seed < json_integer_at(known, "seed"))
         json_object_set_new(groups, name, json_pack("{s:I, s:o}", "seed", seed, "why", json_text(r->why)));
-    json_object_set_new(json_object_get(groups, name), "count", json_integer(count));
+    json_t *group = json_object_get(groups, name);
+    json_object_set_new(group, "count", json_integer(count));
     json_decref(key);
+    return group;
 }
 
 static bool group_sorts_before(const json_t *group, const json_t *other) {
@@ -58,7 +61,7 @@ static const char *cause_of(const struct pool_report *r) {
 
 static void add_failure(struct hunt *h, const struct pool_report *r) {
     h->failed++;
-    add_to_group(h, h->causes, cause_of(r), r);
+    json_object_set_new(add_to_group(h, h->causes, cause_of(r), r), "check", json_text(r->check));
     if (h->failures_count == FAILURES_MAX) { /* keep the lowest seeds, which may arrive late in a merge */
         if (r->index > h->failures[FAILURES_MAX - 1].index) return;
         h->failures_count--;

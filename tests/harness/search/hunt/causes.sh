@@ -26,6 +26,14 @@ cause="linearizable: a read returned an old value"
 expect "one bug has one cause" [ "$(jq -r '[(.causes | keys[]), .failures[].cause] | unique[]' out.txt)" = "$cause" ]
 expect_says "the terminal names it" "$err" "^    cause: $cause\$"
 
+# The name of this check cannot be cut out of its cause.
+echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { rate = 20 },
+  checks = { check("orders: paid", function() return false, "no" end) } }' >own.lua
+by_check() { jq -c 'reduce .causes[] as $c ({}; .[$c.check] += $c.count)' out.txt; }
+expect_same "causes can be counted by check" "$(by_check)" "{\"linearizable\":$(field seeds_failed <out.txt)}"
+run hunt own.lua --seeds 1..3 -k --no-shrink --no-report --json
+expect_same "whatever the check is called" "$(by_check)" '{"orders: paid":3}'
+
 can "naming crashes" 'local|programs' || finish
 # The first start of the node writes its arguments to the log, and crashes.
 cat >node.sh <<'END'
