@@ -38,7 +38,7 @@ static const int kept_capabilities[] = {CAP_CHOWN,    CAP_DAC_OVERRIDE, CAP_FOWN
 enum handle { OWN_PIDS, PIDS, IPC, HOST, MOUNTS, ROOT, FOLDER, HANDLES };
 
 struct guard_request {
-    enum { GUARD_SIGNAL, GUARD_SHOW, GUARD_AWAIT_EXITS, GUARD_ANSWER } kind;
+    enum { GUARD_SIGNAL, GUARD_SHOW, GUARD_COPY, GUARD_AWAIT_EXITS, GUARD_ANSWER } kind;
     int number;      /* the signal, or the index of the private folder */
     char name[1024]; /* a path in that folder */
 };
@@ -78,6 +78,7 @@ static void serve_requests(const int hidden[COVERED_FOLDERS]) {
         switch (q.kind) {
         case GUARD_SIGNAL: kill(-1, q.number); break;
         case GUARD_SHOW: mount_hidden_entry(hidden[q.number], private_folders[q.number], q.name); break;
+        case GUARD_COPY: run_file_copy(hidden[q.number], q.name); break;
         case GUARD_AWAIT_EXITS: wait(NULL); break; /* with SIGCHLD ignored, it returns when no child is left */
         case GUARD_ANSWER: send(CHANNEL_FD, "", 1, MSG_NOSIGNAL); break;
         }
@@ -203,6 +204,19 @@ void confinement_free(struct confinement *c) {
     free(c);
 }
 
+static bool was_requested(const struct confinement *c, const struct guard_request *q) {
+    for (size_t i = 0; i < c->shown_count; i++)
+        if (c->shown[i].kind == q->kind && c->shown[i].number == q->number && strcmp(c->shown[i].name, q->name) == 0)
+            return true;
+    return false;
+}
+
+static void request_for_each_boot(struct confinement *c, const struct guard_request *q) {
+    c->shown = xrealloc(c->shown, (c->shown_count + 1) * sizeof *c->shown);
+    c->shown[c->shown_count++] = *q;
+    send_request(c, q);
+}
+
 /* Shows an entry of a private folder, and what it links to. Returns false if the machine has no such entry. */
 static bool show_entry(struct confinement *c, int folder, const char *name, size_t size, bool follow) {
     struct guard_request q = {.kind = GUARD_SHOW, .number = folder};
@@ -211,13 +225,10 @@ static bool show_entry(struct confinement *c, int folder, const char *name, size
     if (size >= sizeof q.name) return false;
     memcpy(q.name, name, size);
     if (strcmp(q.name, ".") == 0 || strcmp(q.name, "..") == 0) return false;
-    for (size_t i = 0; i < c->shown_count; i++)
-        if (c->shown[i].number == folder && strcmp(c->shown[i].name, q.name) == 0) return true;
+    if (was_requested(c, &q)) return true;
     snprintf(path, sizeof path, "%s/%s", private_folders[folder], q.name);
     if (lstat(path, &st)) return false;
-    c->shown = xrealloc(c->shown, (c->shown_count + 1) * sizeof *c->shown);
-    c->shown[c->shown_count++] = q;
-    send_request(c, &q);
+    request_for_each_boot(c, &q);
     if (follow && S_ISLNK(st.st_mode) && realpath(path, target)) show_named_entries(c, target, false);
     return true;
 }
@@ -236,10 +247,36 @@ static void show_named_entries(struct confinement *c, const char *text, bool fol
     }
 }
 
+static void provide_run_file(void *confinement, const char *path) {
+    struct guard_request q = {.kind = GUARD_COPY, .number = RUN_FOLDER};
+    if (strncmp(path, RUN_PREFIX, strlen(RUN_PREFIX)) != 0)
+        show_named_entries(confinement, path, false);
+    else if ((size_t)snprintf(q.name, sizeof q.name, "%s", path + strlen(RUN_PREFIX)) < sizeof q.name &&
+             !was_requested(confinement, &q))
+        request_for_each_boot(confinement, &q);
+}
+
+static bool is_in_shared_run_folder(const struct confinement *c, const char *name) {
+    for (size_t i = 0; i < c->shown_count; i++) {
+        const struct guard_request *q = &c->shown[i];
+        size_t size = strlen(q->name);
+        if (q->kind == GUARD_SHOW && q->number == RUN_FOLDER && strncmp(name, q->name, size) == 0 && name[size] == '/')
+            return true;
+    }
+    return false;
+}
+
+/* A shared folder needs no copy. It may also hold a node's disk, where a lookup could wait for a disk fault. */
+static void copy_named_run_files(struct confinement *c, const char *text) {
+    for (const char *at = text; (at = strstr(at, RUN_PREFIX)); at++)
+        if (!is_in_shared_run_folder(c, at + strlen(RUN_PREFIX))) run_file_find(at, provide_run_file, c);
+}
+
 void confinement_show(struct confinement *c, const char *text) {
     pthread_mutex_lock(&c->lock);
     size_t before = c->shown_count;
     show_named_entries(c, text, true);
+    copy_named_run_files(c, text);
     if (c->shown_count > before) await_guard(c);
     pthread_mutex_unlock(&c->lock);
 }
@@ -264,7 +301,7 @@ void confinement_share(struct confinement *c, const char *path) {
         if (strcmp(path, private_folders[i]) == 0) show_all_entries(c, i);
         is_temporary |= strncmp(real, private_folders[i], size) == 0 && (!real[size] || real[size] == '/');
     }
-    int folder = strncmp(real, "/run/", strlen("/run/")) == 0 ? RUN_FOLDER : ROOT_FOLDER;
+    int folder = strncmp(real, RUN_PREFIX, strlen(RUN_PREFIX)) == 0 ? RUN_FOLDER : ROOT_FOLDER;
     const char *name = real + strlen(private_folders[folder]) + 1;
     if (!is_temporary && *name) show_entry(c, folder, name, strlen(name), false);
     await_guard(c);

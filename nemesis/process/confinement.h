@@ -47,7 +47,7 @@ bool confinement_is_empty(const struct confinement *c); /* no program runs in it
 void confinement_share(struct confinement *c, const char *path);
 
 /* For each path below /tmp or /dev/shm that occurs in `text`, makes the machine's entry of that name visible, if there
- * is one: /tmp/a/bin/b shows all of /tmp/a. Any thread may call it. */
+ * is one: /tmp/a/bin/b shows all of /tmp/a. A file below /run is copied instead. Any thread may call it. */
 void confinement_show(struct confinement *c, const char *text);
 
 /* Has the guard signal all processes at once. Returns before it has done so. */

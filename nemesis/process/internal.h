@@ -1,6 +1,6 @@
 /* Private to nemesis/process. launch.c starts children; process.c kills and watches them; slow.c slows them down;
- * intercept.c intercepts their syncs and execs; clock_patch.c patches their clocks; confinement.c and
- * confinement_mounts.c confine them. */
+ * intercept.c intercepts their syncs and execs; clock_patch.c patches their clocks; confinement.c,
+ * confinement_mounts.c and run_files.c confine them. */
 #pragma once
 
 #include <pthread.h>
@@ -24,6 +24,15 @@ int record_failure(struct setup_result *r, const char *subject); /* records errn
 /* Builds the files that programs see. Sets `hidden` to descriptors of the machine's folders that others cover, or to
  * -1. */
 int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r);
+
+/* run_files.c */
+#define RUN_PREFIX "/run/"
+typedef void path_visitor(void *ctx, const char *path);
+/* `text` begins with a path below /run. If that names a file to copy, visits the links that lead to it, and then the
+ * file. Each visited path has no link among its folders, and may lie outside /run. */
+void run_file_find(const char *text, path_visitor *visit, void *ctx);
+/* In the guard: copies a file or link from the machine's /run, which is open as `hidden`. Replaces nothing. */
+void run_file_copy(int hidden, const char *name);
 
 /* descriptors.c */
 #define SPARE_FD_MIN 10                                       /* above the descriptors that a child sets up */
