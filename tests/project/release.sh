@@ -109,53 +109,77 @@ check_changed_program() {
     expect_says "and says why it differs" "$out" 'because the program of the target has changed'
 }
 
-check_baseline() { # sample, its median of latency_p50
+check_baseline() { # sample, its median of latency_p50, pattern of its row in a latency report, its model if any
     unpack "$1"
     cp speed/baseline.json before.json
     run test speed --baseline speed/baseline.json --tolerance 50
     expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
     run test speed --baseline speed/baseline.json --tolerance 50 --set latency_ms=10
     expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"
-    expect_says "$1: it is from another model" "${out//$'\n'/ }" \
-        'from another model.*record it again.*--update-baseline'
+    if grep -qx "#define FIGURES_MODEL ${4:-none}" "$source_tree/history/figures/figures.h"; then
+        expect_none "$1: it is from this model" "$(grep 'another model' out.txt || true)"
+    else
+        expect_says "$1: it is from another model" "${out//$'\n'/ }" \
+            'from another model.*record it again.*--update-baseline'
+    fi
     eval "run $(sed -n 's/^ *harrow \(report .*\)/\1/p' out.txt)"
-    expect_says "$1: a typical run is shown beside its medians" "$out" "^  baseline +- +- +${2:0:4}"
+    expect_says "$1: a typical run is shown beside its medians" "$out" "^  baseline +$3"
     expect "$1: it is unchanged" cmp -s speed/baseline.json before.json
 }
 
-check_shard_run() { # the shard's folder, run, trace hash, text of its explanation, pattern for its replay
-    local name=${2%%-20*}
-    run show "$2" --out "$1"
-    expect_says "$name: a shard's run is shown" "$out" "events, trace hash $3$"
-    run convert "$1/$2" --output exported.jsonl
-    expect "$name: it exports its whole history" cmp -s exported.jsonl "$1/$2/history.jsonl"
-    run report "$2" --out "$1"
-    expect "$name: its report has the stored explanation" grep -qF "$4" "$1/$2/report.html"
-    run replay "$1/$2"
-    expect_says "$name: it replays" "$status ${out//$'\n'/ }" "$5"
+shard=shards/shard-1-of-2
+
+check_shard_run() { # run, trace hash, text of its explanation, pattern for its replay
+    run show "$1" --out $shard
+    expect_says "$1: a shard's run is shown" "$out" "events, trace hash $2$"
+    run convert "$shard/$1" --output exported.jsonl
+    expect "$1: it exports its whole history" cmp -s exported.jsonl "$shard/$1/history.jsonl"
+    run report "$1" --out $shard
+    expect "$1: its report has the stored explanation" grep -qF "$3" "$shard/$1/report.html"
+    run replay "$shard/$1"
+    expect_says "$1: it replays" "$status ${out//$'\n'/ }" "$4"
 }
 
-check_shard() {
-    local shard=shards/shard-1-of-2 build='harrow 0\.2\.0 \(commit 537e766, sources 7f1ab31cdfea\)'
-    local found=stale-reads-20261226-212954-c6c9 shrunk=shrunk-20261226-212957-25d3
-    unpack shard
+check_shard() { # sample, pattern of its build, its runs
+    rm -rf shards shards-before
+    unpack "$1"
     cp -r shards shards-before
-    expect_refused "another build does not merge a shard" "from $build.*merge them with their own build" merge shards
-    expect_refused "nor resume it" "$build; resume it with that build" hunt stale-reads --seeds 1..8 --time 5 \
+    expect_refused "$1: another build does not merge it" "from harrow $2.*merge them with their own build" merge shards
+    expect_refused "$1: nor resume it" "harrow $2; resume it with that build" hunt stale-reads --seeds 1..8 --time 5 \
         --set rate=60 --mutant raft/leader-reads-locally --no-invariants --keep-going --shard 1/2 --out shards
-    expect "and the shard is unchanged" diff -r shards shards-before
+    expect "$1: and it is unchanged" diff -r shards shards-before
 
     run runs --out $shard
-    expect_says "a shard lists its runs" "$(awk 'NR > 1 {print $1, $2, $4, $5, $6}' out.txt | xargs)" \
-        "^$shrunk invalid 9362 3 2 $found invalid 1 54 2$"
-    # Corrections of the simulator have changed what the seed draws. The shrunk scenario depends less on that.
-    check_shard_run $shard $found cd3a87c21a82532c 'its answer reflects index 22, but n1 had committed index 25' \
-        'another run, because the build of harrow has changed .*linearizable failed in the stored run'
-    check_shard_run $shard $shrunk 74d690dfc669ee64 'its answer reflects index 1, but n3 had committed index 4' \
-        '^1 .*linearizable failed .*, and fails again'
+    expect_same "$1: it lists its runs" "$(awk 'NR > 1 {print $1, $2, $4, $5, $6}' out.txt | xargs)" "$3"
+}
+
+check_shard_index() { # the run that the hunt found, its failure
     run index --out $shard
-    expect_says "the index has the result of its hunt" "$(cat $shard/index.html)" \
-        ">invalid<.*$found/report.html.*read by process 168 returned 46.*hunt, 4 seeds"
+    expect_says "$1: the index has the result of its hunt" "$(cat $shard/index.html)" \
+        ">invalid<.*$1/report.html.*$2.*hunt, 4 seeds"
+}
+
+check_shard_of_format_1() {
+    local found=stale-reads-20261226-212954-c6c9 shrunk=shrunk-20261226-212957-25d3
+    check_shard shard '0\.2\.0 \(commit 537e766, sources 7f1ab31cdfea\)' \
+        "$shrunk invalid 9362 3 2 $found invalid 1 54 2"
+    # Corrections of the simulator have changed what the seed draws. The shrunk scenario depends less on that.
+    check_shard_run $found cd3a87c21a82532c 'its answer reflects index 22, but n1 had committed index 25' \
+        'another run, because the build of harrow has changed .*linearizable failed in the stored run'
+    check_shard_run $shrunk 74d690dfc669ee64 'its answer reflects index 1, but n3 had committed index 4' \
+        '^1 .*linearizable failed .*, and fails again'
+    check_shard_index $found 'read by process 168 returned 46'
+}
+
+check_shard_of_format_2() {
+    local found=stale-reads-20261229-235449-891a shrunk=shrunk-20261229-235453-7478
+    check_shard shard-2 '0\.3\.0 \(commit 8bd299f, sources 6751d3e76bf1\)' \
+        "$shrunk invalid 6333 3 2 $found invalid 3 56 3"
+    check_shard_run $found 22947a53cbeb1fa3 'answer reflects index 21, but n1 had committed index 24 at 2.5497 s' \
+        '^1 .*read by client 158 returned 47'
+    check_shard_run $shrunk d4a513d488984f75 'answer reflects index 1, but n2 had committed index 4 at 1.1559 s' \
+        '^1 .*linearizable: key k0'
+    check_shard_index $found 'read by client 158 returned 47'
 }
 
 values() { for key in a1 a2 b gone free; do "$harrow" kv get $key --timeout 60 2>/dev/null || echo -; done | xargs; }
@@ -233,9 +257,11 @@ if command -v sqlite3 >/dev/null; then
 else
     skip "replays of other builds: sqlite3 is not installed"
 fi
-check_baseline baseline '4\.353'
-check_baseline baseline-3 '4\.262'
-check_shard
+check_baseline baseline '4\.353' '- +- +4\.3'
+check_baseline baseline-3 '4\.262' '- +- +4\.2'
+check_baseline baseline-model-4 '4\.268' '225 +0 +4\.27 +5\.30 +8\.38' 4
+check_shard_of_format_1
+check_shard_of_format_2
 unpack members
 check_members raft 41961543
 check_members multipaxos 2153196022

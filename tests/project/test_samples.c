@@ -142,13 +142,21 @@ static void recordings_of_nodes_replay(void **state) {
         const char *name;
         uint64_t inputs, state_hash;
         bool cut;
-    } known[] = {
-        {"recordings/follower", 127, 0xcd2cd9729096ac13},      {"recordings/leader", 275, 0xcd2cd9729096ac13, true},
-        {"recordings/raft-n1", 395, 0xab5fae8fd7ab8c9b},       {"recordings/raft-n2", 231, 0xab5fae8fd7ab8c9b},
-        {"recordings/raft-n3", 31, 0xab5fae8fd7ab8c9b},        {"recordings/multipaxos-n1", 424, 0xab5fae8fd7ab8c9b},
-        {"recordings/multipaxos-n2", 255, 0xab5fae8fd7ab8c9b}, {"recordings/multipaxos-n3", 40, 0xab5fae8fd7ab8c9b}};
+    } known[] = {{"recordings/follower", 127, 0xcd2cd9729096ac13},
+                 {"recordings/leader", 275, 0xcd2cd9729096ac13, true},
+                 {"recordings/raft-n1", 395, 0xab5fae8fd7ab8c9b},
+                 {"recordings/raft-n2", 231, 0xab5fae8fd7ab8c9b},
+                 {"recordings/raft-n3", 31, 0xab5fae8fd7ab8c9b},
+                 {"recordings/multipaxos-n1", 424, 0xab5fae8fd7ab8c9b},
+                 {"recordings/multipaxos-n2", 255, 0xab5fae8fd7ab8c9b},
+                 {"recordings/multipaxos-n3", 40, 0xab5fae8fd7ab8c9b},
+                 {"recordings-4/raft-n1-2", 200, 0x5da5c66c09442c28, true},
+                 {"recordings-4/raft-n2-1", 533, 0x9022cd7632e9d8fa, true},
+                 {"recordings-4/multipaxos-n1-2", 97, 0xae1596c5b7e3ab42, true},
+                 {"recordings-4/multipaxos-n2-1", 298, 0xae1596c5b7e3ab42, true}};
     unpack("recordings");
     unpack("recordings-3");
+    unpack("recordings-4");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct replay_report report;
         struct error e = {0};

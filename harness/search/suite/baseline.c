@@ -169,7 +169,7 @@ json_t *baseline_medians(const struct test *t) {
     return medians_of(t->figures);
 }
 
-static bool is_of_this_model(const json_t *known) { /* the releases recorded no model */
+static bool is_of_this_model(const json_t *known) { /* releases before 0.3.0 recorded no model */
     return json_integer_at(known, "model") == FIGURES_MODEL;
 }
 

@@ -7,6 +7,9 @@ source_tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 for archive in "$source_tree"/tests/samples/targets*.tar.gz; do tar -xzf "$archive"; done
+# A user may have copied a file without its modules. It then gets today's built-in ones.
+mkdir 8bd299f9-without-lib
+cp 8bd299f9/*.* 8bd299f9-without-lib
 
 for file in */*.lua; do
     run draw --target "./$file" --seed 1
@@ -27,12 +30,14 @@ runs 11b9e03/store.lua 1 sim
 runs 11b9e03/redis.lua 1 sim
 [ "${1:-}" = check-all ] || finish
 runs 11b9e03/etcd.lua 3 sim
-for release in c98ebd1 537e766; do
+for release in c98ebd1 537e766 8bd299f9 8bd299f9-without-lib; do
     for name in store redis; do runs $release/$name.lua 1 sim; done
     for name in etcd nats zookeeper; do runs $release/$name.lua 3 sim; done
 done
-runs 537e766/postgres.lua 1 sim
+initdb=$(command -v initdb || true) # the default of these files is the folder of PostgreSQL 15
+for release in 537e766 8bd299f9; do runs "$release/postgres.lua${initdb:+:bin=${initdb%/*}}" 1 sim; done
 runs 11b9e03/store.lua 1 local
 runs c98ebd1/redis.lua 1 local
 runs 537e766/redis.lua 1 local
+runs 8bd299f9/redis.lua 1 local
 finish
