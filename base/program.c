@@ -39,6 +39,12 @@ char *program_find(const char *name) {
     return found ? found : program_find_in(SBIN_FOLDERS, name);
 }
 
+char *program_find_file(const char *name) {
+    struct stat st;
+    bool is_file = *name == '/' && stat(name, &st) == 0 && S_ISREG(st.st_mode) && access(name, R_OK) == 0;
+    return is_file ? xstrdup(name) : program_find(name);
+}
+
 const char *program_exec_failure(const char *path, int error) {
     FILE *in = error == ENOENT ? fopen(path, "re") : NULL;
     if (!in) return strerror(error);

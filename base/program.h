@@ -11,6 +11,8 @@ const char *program_path(void);
 /* Returns the path of the executable, which the caller frees, or NULL. A name with a slash is a path. Other names are
  * looked up in PATH and then in the sbin folders, which hold servers but are not in an ordinary user's PATH. */
 char *program_find(const char *name);
+/* The same, but an absolute path may name any readable file, such as a jar. */
+char *program_find_file(const char *name);
 /* Looks only in `folders`, which is written like PATH, where an empty name is the working folder. */
 char *program_find_in(const char *folders, const char *name);
 /* Explains why execve of `path` failed with the errno value `error`. The text is static. */

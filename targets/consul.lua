@@ -162,7 +162,7 @@ local options = { raft_snapshot_threshold = { 20 }, raft_snapshot_interval = { "
 
 return {
   doc = "Consul: keys, transactions, sessions and locks, accessed through its HTTP API",
-  install = { command = "consul" },
+  install = { command = "consul", version_command = { "consul", "version" } },
   ports = { client = 8500, peer = 8300, gossip = 8301 },
   lacks = { "range", "lock" },
   settings = common.with_options({ reads = { "consistent", "default", "stale" }, node_id = { "fixed", "file" } },

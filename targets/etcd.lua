@@ -97,9 +97,14 @@ local function change_members(via, action, request, already)
   return (later or gateway.busy[reason] or not sent) and retry(reason) or info(reason)
 end
 
+local function server(settings) return settings.bin == "default" and "etcd" or settings.bin end
+
 return {
   doc = "etcd (package etcd-server), accessed through its JSON gateway",
-  install = { package = "etcd-server", command = "etcd" },
+  install = function(settings)
+    return { package = "etcd-server", command = server(settings), version_command = { server(settings), "--version" },
+      hint = "or name the program with the setting bin" }
+  end,
   coverage = { -- consensus, storage and the services; from 3.5 on, the packages have other prefixes
     include = {
       "go.etcd.io/bbolt",
@@ -151,7 +156,7 @@ return {
     end
     local election, heartbeat = timeouts(cluster)
     local argv = {
-      cluster.settings.bin == "default" and "etcd" or cluster.settings.bin,
+      server(cluster.settings),
       "--name", node.name, "--data-dir", node.folder .. "/data",
       "--listen-client-urls", url(node, 2379), "--advertise-client-urls", url(node, 2379),
       "--listen-peer-urls", url(node, 2380), "--initial-advertise-peer-urls", url(node, 2380),

@@ -88,7 +88,8 @@ end
 
 return {
   doc = "Kubernetes' API server on etcd: updates by resource version, lists and watches",
-  install = { command = "kube-apiserver" },
+  install = { command = "kube-apiserver", version_command = { "kube-apiserver", "--version" },
+    also_needs = { "etcd" } },
   settings = common.with_options({
     reads = { "latest", "cache" },
     version = "1.32", -- docs/reference/targets.md says why not a later version

@@ -74,6 +74,16 @@ if "Recovered position: " not in log: sys.exit(log)
 os.execv(sys.argv[1], sys.argv[1:] + ["--wsrep-start-position=" + log.split("Recovered position: ")[1].split()[0] ])
 ]]
 
+local function server() return os.find("mariadbd", "/usr/libexec/mariadbd") or "/usr/sbin/mariadbd" end
+
+-- Galera's library is installed below the same prefix as the server.
+local function galera()
+  local prefix, name = server():match("(.*)/.-/") or "", "/libgalera_smm.so"
+  local _, path = os.find(prefix .. "/lib/galera" .. name, prefix .. "/lib64/galera" .. name,
+    prefix .. "/lib64/galera-4" .. name, prefix .. "/lib" .. name)
+  return path or "/usr/lib/galera" .. name
+end
+
 local function command(program, node, options)
   local argv = { program, "--no-defaults", "--datadir=" .. node.folder .. "/data", "--innodb-buffer-pool-size=32M",
     "--innodb-log-file-size=8M", "--innodb-use-native-aio=0", "--skip-name-resolve" }
@@ -107,7 +117,11 @@ end
 
 return {
   doc = "MariaDB (package mariadb-server) through mysqlclient: alone, or with Galera on several nodes",
-  install = { package = "mariadb-server galera-4 rsync python3-mysqldb", command = "mariadb-install-db" },
+  install = function()
+    return { package = "mariadb-server galera-4 rsync python3-mysqldb", command = server(),
+      version_command = { server(), "--no-defaults", "--version" }, also_needs = { "mariadb-install-db", "mariadb" },
+      test_command = { python, "-Bc", "import MySQLdb" } }
+  end,
   settings = common.with_options({
     isolation = { "repeatable-read", "serializable", "read-committed" },
     flush = { "1", "0", "2" }, -- innodb_flush_log_at_trx_commit
@@ -136,14 +150,14 @@ return {
     local options = { "bind-address=" .. node.address, "socket=/tmp/socket", "innodb-lock-wait-timeout=2",
       "log-warnings=1", "transaction-isolation=" .. s.isolation, "innodb-flush-log-at-trx-commit=" .. s.flush }
     for option, value in common.options_set(s, varied) do options[#options + 1] = option .. "=" .. value end
-    if cluster.size == 1 then return { argv = command("/usr/sbin/mariadbd", node, options) } end
+    if cluster.size == 1 then return { argv = command(server(), node, options) } end
     for i, other in ipairs(cluster.nodes) do addresses[i] = other.address end
     for _, option in ipairs {
-      "wsrep-on=ON", "wsrep-provider=/usr/lib/galera/libgalera_smm.so", "binlog-format=row",
+      "wsrep-on=ON", "wsrep-provider=" .. galera(), "binlog-format=row",
       "wsrep-cluster-address=gcomm://" .. table.concat(addresses, ","), "wsrep-node-address=" .. node.address,
       "wsrep-provider-options=gcache.size=8M", "wsrep-sync-wait=" .. (s.reads == "synced" and 7 or 0),
     } do options[#options + 1] = option end
-    local argv = command("/usr/sbin/mariadbd", node, options)
+    local argv = command(server(), node, options)
     return { argv = table.move(argv, 1, #argv, 4, { python, "-Sc", recover }) }
   end,
 

@@ -171,8 +171,8 @@ local made = false
 local monitor = common.kept(function(node) return http.connect(common.url(node, monitor_port)) end)
 
 return {
-  doc = "NATS JetStream 2.9 (package nats-server): a key-value bucket with a replica on each of up to 5 nodes",
-  install = { package = "nats-server", command = "nats-server" },
+  doc = "NATS JetStream (package nats-server): a key-value bucket with a replica on each of up to 5 nodes",
+  install = { package = "nats-server", command = "nats-server", version_command = { "nats-server", "--version" } },
   sdk_in_command = true,
   ports = { client = client_port, cluster = cluster_port, monitor = monitor_port },
   settings = {

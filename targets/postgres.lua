@@ -66,11 +66,22 @@ local options = {
   wal_compression = { "on" }, wal_level = { "logical" }, wal_log_hints = { "on" }, wal_sync_method = { "fsync" },
 }
 
+-- Returns the folder of the server's programs, or nil if this machine has none.
+local function find_bin(settings)
+  if settings.bin ~= "default" then return settings.bin end
+  local server = os.find("postgres", "/usr/lib/postgresql/*/bin/postgres", "/usr/pgsql-*/bin/postgres",
+    "/usr/lib/postgresql*/bin/postgres", "/usr/local/pgsql/bin/postgres")
+  return server and server:match("(.*)/")
+end
+
+-- harrow cannot search an image or another host, so there it assumes Debian 12's folder.
+local function bin_of(settings) return find_bin(settings) or "/usr/lib/postgresql/15/bin" end
+
 -- Returns a task of upkeep that runs the statements on the primary, whichever node it is given.
 local function on_primary(...)
   local statements = table.concat({ ... }, ";\n")
   return function(cluster)
-    local psql = { cluster.settings.bin .. "/psql", "-X", "-vON_ERROR_STOP=1", "-Uharrow", "-dpostgres", "-h",
+    local psql = { bin_of(cluster.settings) .. "/psql", "-X", "-vON_ERROR_STOP=1", "-Uharrow", "-dpostgres", "-h",
       cluster.nodes[1].address }
     return common.program_outcome(process.run(psql, { stdin = statements }))
   end
@@ -82,9 +93,14 @@ local keep_log = "select pg_create_physical_replication_slot('keep', true) "
 
 return {
   doc = "PostgreSQL (package postgresql) through psycopg2: a primary (node 1) and standbys, without failover",
-  install = { package = "postgresql python3-psycopg2", command = "pg_isready" },
+  install = function(s)
+    local bin, server = find_bin(s), bin_of(s) .. "/postgres"
+    return { package = "postgresql python3-psycopg2", command = server, version_command = { server, "--version" },
+      also_needs = { bin and bin .. "/initdb" or "postgres" }, test_command = { python, "-Bc", "import psycopg2" },
+      hint = "the setting bin names the folder of initdb and postgres, as in --target postgres:bin=FOLDER" }
+  end,
   settings = common.with_options({
-    bin = "/usr/lib/postgresql/15/bin",
+    bin = "default",
     isolation = { "serializable", "repeatable-read", "read-committed" },
     fsync = { "on", "off" },
     standbys = { "asynchronous", "synchronous" },
@@ -106,7 +122,7 @@ return {
 
   prepare = function(cluster, node)
     if node.id > 1 then return { copy = 1, files = { ["data/standby.signal"] = "" } } end
-    local bin = cluster.settings.bin
+    local bin = bin_of(cluster.settings)
     return { commands = {
       { bin .. "/initdb", "-D", "data", "-U", "harrow", "-A", "trust", "--no-locale", "-EUTF8", "--wal-segsize=1" },
       { python, "-Sc", with_input, "create table kv (k text primary key, v jsonb)",
@@ -117,7 +133,7 @@ return {
   node = function(cluster, node)
     local s = cluster.settings
     local argv = {
-      s.bin .. "/postgres", "-D", "data", "--listen_addresses=" .. node.address, "--unix_socket_directories=",
+      bin_of(s) .. "/postgres", "-D", "data", "--listen_addresses=" .. node.address, "--unix_socket_directories=",
       "--hba_file=" .. node.folder .. "/hba.conf", "--shared_buffers=16MB", "--deadlock_timeout=50ms",
       "--fsync=" .. s.fsync, "--wal_retrieve_retry_interval=200ms", "--log_error_verbosity=terse",
       ("--primary_conninfo=host=%s user=harrow application_name=%s"):format(cluster.nodes[1].address, node.name),

@@ -4,6 +4,7 @@
 
 local common = require "lib.common"
 local failure_of = require "lib.redis_failure"
+local program = require "lib.redis_program"
 local upkeep = require "lib.redis_upkeep"
 
 local port, sentinel_port, group = 6379, 26379, "harrow"
@@ -55,7 +56,11 @@ return 1]]
 
 return {
   doc = "Redis or Valkey with Sentinel (package redis-sentinel): a server and a sentinel on each node",
-  install = { package = "redis-server redis-sentinel", command = "redis-sentinel" },
+  install = function()
+    local server, sentinel = program "server", program "sentinel"
+    return { package = server .. " " .. sentinel, command = sentinel, version_command = { sentinel, "--version" },
+      also_needs = { server } }
+  end,
   coverage = require "lib.redis_coverage",
   settings = common.with_options(
     { down_after_ms = 1000, min_replicas = 0, appendfsync = { "always", "everysec", "no" } }, upkeep.options),
@@ -80,9 +85,9 @@ return {
     end
     return {
       programs = {
-        { name = "redis", argv = { "redis-server", node.folder .. "/redis.conf" },
+        { name = "redis", argv = { program "server", node.folder .. "/redis.conf" },
           ready = function() return ask(node, port, "PING") == "PONG" end },
-        { name = "sentinel", argv = { "redis-sentinel", node.folder .. "/sentinel.conf" } },
+        { name = "sentinel", argv = { program "sentinel", node.folder .. "/sentinel.conf" } },
       },
       files = { ["redis.conf"] = both .. table.concat(server, "\n") .. "\n",
         ["sentinel.conf"] = both .. table.concat(sentinel, "\n") .. "\n" },

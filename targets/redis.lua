@@ -1,9 +1,10 @@
--- Redis 7 (Debian's redis-server): node 1 is the primary, the others replicate from it; nobody is promoted. Replication
+-- Redis 7 or later, or Valkey: node 1 is the primary, the others replicate from it; nobody is promoted. Replication
 -- is asynchronous. Reads and writes ask the primary; with reads=any, reads ask the node that the client is bound to,
 -- and may be stale. A value is stored as its JSON text, a list as a Redis list.
 
 local common = require "lib.common"
 local failure_of = require "lib.redis_failure"
+local program = require "lib.redis_program"
 local upkeep = require "lib.redis_upkeep"
 
 local port = 6379
@@ -144,8 +145,11 @@ local function txn(connection, _, given)
 end
 
 return {
-  doc = "Redis 7 (package redis-server): one primary (node 1) and replicas, without failover",
-  install = { package = "redis-server", command = "redis-server" },
+  doc = "Redis or Valkey (package redis-server): one primary (node 1) and replicas, without failover",
+  install = function()
+    local server = program "server"
+    return { package = server, command = server, version_command = { server, "--version" } }
+  end,
   coverage = require "lib.redis_coverage",
   lacks = { "revision", "grant", "failover" },
   ports = { client = port },
@@ -156,7 +160,7 @@ return {
 
   node = function(cluster, node)
     local argv = {
-      "redis-server", "--port", port, "--bind", node.address, "--protected-mode", "no", "--dir", node.folder,
+      program "server", "--port", port, "--bind", node.address, "--protected-mode", "no", "--dir", node.folder,
       "--appendonly", "yes", "--appendfsync", cluster.settings.appendfsync, "--save", "",
       "--repl-diskless-sync-delay", 0, -- by default, a new replica of Redis 7 stays empty for 5 s
     }

@@ -74,7 +74,7 @@ local options = { snapshot_path = { "snapshot" } }
 
 return {
   doc = "Serf (package serf): membership by gossip, accessed through its RPC port",
-  install = { package = "serf", command = "serf" },
+  install = { package = "serf", command = "serf", version_command = { "serf", "version" } },
   ports = { client = rpc_port, gossip = 7946 },
   settings = common.with_options({ profile = { "lan", "local", "wan" }, reconnect = "1s" }, options),
 

@@ -12,7 +12,9 @@
 #include "base/embedded.h"
 #include "base/file.h"
 #include "base/lua_bundle.h"
+#include "base/program.h"
 #include "targets/image/image.h"
+#include "targets/runtime/install.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 #define PROGRAM_COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */
@@ -66,6 +68,7 @@ static int describe_file(struct target *t, struct error *e) {
     free((void *)(uintptr_t)t->text.data);
     t->text = bytes_of(memcpy(xmalloc(whole.size), whole.data, whole.size), whole.size);
     if (read_promises(t, t->spec, &t->promises, e) || read_promises(t, t->name, &t->default_promises, e)) return -1;
+    if (!(t->install = install_read(t->file, t->spec, e))) return -1;
     size_t count;
     const struct third_party_setting *settings = third_party_settings_all(t->file, &count);
     for (size_t i = 0; i < count; i++) {
@@ -75,7 +78,7 @@ static int describe_file(struct target *t, struct error *e) {
     }
     struct third_party_facts facts = third_party_facts(t->file);
     t->driver = DRIVER_TARGET_FILE;
-    t->program = facts.program;
+    t->program = t->install->command;
     t->image = third_party_image(t->file, t->spec);
     t->has_own_folder = is_path(t->spec);
     t->folder = t->has_own_folder ? facts.folder : NULL;
@@ -90,7 +93,8 @@ static int describe_file(struct target *t, struct error *e) {
     t->takes_timeouts = third_party_has(t->file, "takes_timeouts");
     t->several_leaders = third_party_has(t->file, "leaders");
     t->checksums = third_party_has(t->file, "checksums");
-    t->assertions = t->image || third_party_may_assert(t->file);
+    t->assertions = t->image || !third_party_has(t->file, "sdk_in_command") || !t->program ||
+                    program_may_contain(t->program, "ANTITHESIS_");
     t->has_digest = third_party_has(t->file, "digest");
     t->may_exit = third_party_has(t->file, "may_exit");
     t->stays_down = third_party_has(t->file, "stays_down");
@@ -406,7 +410,13 @@ int targets_load_images(struct error *e) {
 const char *target_missing(const struct target *t) {
     static struct error why;
     if (t->image) return image_get(t->image, &why) ? NULL : why.text;
-    return t->file ? third_party_missing(t->file) : NULL;
+    return t->file ? install_missing(t->install) : NULL;
+}
+
+json_t *target_program(const struct target *t) {
+    if (!t->image) return t->file ? install_program(t->install) : NULL;
+    const struct container_image *image = image_get(t->image, &(struct error){""});
+    return image ? json_pack("{s:o, s:s}", "path", json_text(image->name), "version", image->digest) : NULL;
 }
 
 int target_need_file(const struct target *t, struct error *e) {

@@ -2,6 +2,7 @@
  * system, or a node program. Code outside of targets/ asks what a target can do, not which of these it is. */
 #pragma once
 
+#include "base/json.h"
 #include "targets/node/catalogue.h"
 #include "targets/protocols/moments.h"
 #include "targets/runtime/target_file.h"
@@ -66,7 +67,9 @@ struct target {
     char variant[VARIANT_TEXT_MAX];  /* the protocol's name and settings, without `bin` */
     char bin[1024];                  /* the build of harrow whose `harrow node` runs the protocol; "": this one */
 
-    struct third_party_target *file; /* for DRIVER_TARGET_FILE */
+    /* For DRIVER_TARGET_FILE. */
+    struct third_party_target *file;
+    struct install *install;
 
     /* For DRIVER_NODE_PROGRAM: each node is one process that speaks Maelstrom's protocol. */
     char **argv, **env;    /* of that process: an absolute path and the setting `args`; the other settings */
@@ -109,6 +112,9 @@ bool target_outline(const struct target *t, uint32_t size, struct third_party_ou
 typedef void target_file_visitor(void *ctx, const char *name);
 void target_each_file(const struct target *t, uint32_t size, target_file_visitor *visit, void *ctx);
 const char *target_missing(const struct target *t); /* NULL if it is installed here, or else how to install it */
+/* Returns the program that its nodes run on this machine, as program_describe does, or their image with its digest as
+ * the version. It is a new reference, or NULL if the target names neither. */
+json_t *target_program(const struct target *t);
 int target_image(const struct target *t, const struct container_image **out, struct error *e); /* *out may be NULL */
 int targets_load_images(struct error *e); /* of all targets that are loaded */
 /* Returns -1 unless a target file describes it. The error says what it is instead. */

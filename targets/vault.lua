@@ -93,7 +93,7 @@ end
 
 return {
   doc = "Vault with integrated Raft storage: the key-value engine, accessed through its HTTP API",
-  install = { command = "vault" },
+  install = { command = "vault", version_command = { "vault", "version" } },
   ports = { client = 8200, peer = 8201 },
   settings = common.with_options({ unseal = { "once", "repeat" } }, raft_options),
   upkeep = {

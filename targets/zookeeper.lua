@@ -122,9 +122,21 @@ local options = {
   txnLogSizeLimitInKb = { 4 }, maxBatchSize = { 1 }, flushDelay = { 5 }, ["learner.asyncSending"] = { "true" },
 }
 
+-- Returns the class path and the server's jar: those of Apache's archive if its bin is in PATH, or else Debian's.
+local function find_classes()
+  local home = (os.find("zkServer.sh") or ""):match("(.*)/bin/")
+  local jar = home and os.find(home .. "/lib/zookeeper-[0-9]*.jar")
+  if jar then return home .. "/lib/*:" .. home .. "/conf", jar end
+  return "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar", "/usr/share/java/zookeeper.jar"
+end
+
 return {
-  doc = "ZooKeeper 3.8 (package zookeeper), accessed through its own protocol",
-  install = { package = "zookeeper", command = "/usr/share/zookeeper/bin/zkServer.sh" },
+  doc = "ZooKeeper (package zookeeper), accessed through its own protocol",
+  install = function()
+    local classes, jar = find_classes()
+    return { package = "zookeeper", command = jar, also_needs = { "java" },
+      version_command = { "java", "-cp", classes, "org.apache.zookeeper.Version" } }
+  end,
   ports = { client = client_port, peer = peer_port, election = election_port },
   settings = common.with_options({ reads = { "sync", "quorum", "local" }, tick = 500 }, options),
   failover = 20, -- followers wait five ticks for a silent leader; this allows ticks of up to 2 s
@@ -149,8 +161,7 @@ return {
       argv = {
         "java", "-Xmx256m", "-XX:+UseSerialGC", "-Djava.net.preferIPv4Stack=true", "-Dzookeeper.preAllocSize=1024",
         "-Djdk.net.hosts.file=hosts", "-Dorg.slf4j.simpleLogger.showDateTime=true",
-        "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS", "-cp",
-        "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar",
+        "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS", "-cp", (find_classes()),
         "org.apache.zookeeper.server.quorum.QuorumPeerMain", "zoo.cfg",
       },
       files = {

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "harness/worlds/hosts/platform.h"
 
 #define PRAGMA_WORDS_MAX 64 /* the limit on the words in all pragma lines of a scenario */
 
@@ -302,11 +303,9 @@ uint32_t cli_jobs(const struct cli *c) {
 }
 
 void cli_machine(char *text, size_t size) {
-    char model[200] = "unknown processor", *processors = file_read_text("/proc/cpuinfo");
-    const char *line = strstr(processors, "model name");
-    if (line) sscanf(line, "%*[^:]: %199[^\n]", model);
-    free(processors);
+    char *model = platform_cpu();
     snprintf(text, size, "%s, %ld processors", model, processor_count());
+    free(model);
 }
 
 struct run_request cli_request(const struct cli *c) {

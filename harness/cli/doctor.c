@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/program_output.h"
 #include "base/resources.h"
 #include "harness/kernel/kernel.h"
 #include "harness/worlds/hosts/local/namespaces.h"
@@ -156,7 +157,10 @@ static void check_targets(struct doctor *d) {
     json_t *targets = cli_shipped_targets(), *t;
     size_t i;
     json_array_foreach(targets, i, t) {
-        report_need(d, json_text_at(t, "name"), json_text_at(t, "doc"), json_string_at(t, "missing"));
+        const char *name = json_text_at(t, "name"), *missing = json_string_at(t, "missing");
+        json_t *program = missing ? NULL : target_program(target_of(name));
+        report_need(d, name, program ? program_text(program).text : json_text_at(t, "doc"), missing);
+        if (program) json_object_set_new(json_array_get(d->array, json_array_size(d->array) - 1), "program", program);
     }
     json_decref(targets);
 }

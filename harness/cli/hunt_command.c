@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/file.h"
+#include "base/program_output.h"
 #include "harness/search/hunt/hunt.h"
 #include "nemesis/filesystem/filesystem.h"
 
@@ -281,6 +282,9 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
     if (!c->quiet) {
         fprintf(cli_out(c), "first seed %lu\n", o->seed);
         print_header(cli_out(c), o);
+        json_t *program = o->hosts.names ? NULL : target_program(target_of(o->target));
+        if (program) fprintf(cli_out(c), "program  %s\n", program_text(program).text);
+        json_decref(program);
         fflush(cli_out(c));
     }
     if (!c->arguments_count && c->given[OPTION_TIME] && !sets_find(o->sets, o->sets_count, "time"))

@@ -76,11 +76,11 @@ json_t *cli_shipped_targets(void) {
     for (const struct embedded_file *file = embedded_files; file < embedded_files + embedded_files_count; file++) {
         struct error e = {{0}};
         if (!embedded_is_in(file, "targets")) continue;
-        struct third_party_target *t = third_party_load(file->name, bytes_of(file->text, file->size), &e);
+        const char *name = basename(file->name);
+        const struct target *t = target_get(text_printf("%.*s", (int)strcspn(name, "."), name), &e);
         json_array_append_new(
-            rows, t ? target_json(third_party_name(t), third_party_doc(t), third_party_missing(t), settings_json(t))
+            rows, t ? target_json(t->name, third_party_doc(t->file), target_missing(t), settings_json(t->file))
                     : target_json(file->name, "cannot be loaded", e.text, json_array()));
-        third_party_free(t);
     }
     return rows;
 }

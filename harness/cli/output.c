@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/program_output.h"
 #include "reports/console.h"
 #include "reports/render.h"
 
@@ -186,6 +187,8 @@ void print_result(const struct cli *c, const struct run_result *r, const struct 
         findings_print(out, r->findings);
         print_checks(c, r->checks, r->checks_count, r->verdict != VERDICT_INVALID || !cli_is_brief(c));
         fputc('\n', out);
+        for (size_t i = 0; i < json_array_size(r->programs); i++)
+            fprintf(out, "program  %s\n", program_text(json_array_get(r->programs, i)).text);
     }
     run_result_print_warnings(r, out);
     fprintf(out, "verdict  %s\n", cli_verdict_text(r->verdict, out));

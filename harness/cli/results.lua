@@ -129,7 +129,8 @@ function results.doctor(out, features)
   for _, f in ipairs(features) do
     if f.what == "host" then out:line() end
     if out.brief and not f.fix and f.what ~= "host" and f.what ~= "build" then
-      if not f.host then working[#working + 1] = f.what end
+      local version = f.program and f.program.version
+      if not f.host then working[#working + 1] = f.what .. (version and "-" .. version:match("^[%w.]+") or "") end
     elseif out.brief then
       out:describe(("%-14s %s"):format(f.what, f.state), f.fix or f.detail, 24)
     else

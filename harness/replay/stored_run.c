@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/program_output.h"
 #include "harness/replay/graph/graph.h"
+#include "harness/worlds/hosts/platform.h"
 #include "harness/worlds/hosts/programs.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
 #include "harness/worlds/stops.h"
@@ -196,6 +198,23 @@ static void compare_checks(FILE *out, const struct run_info *info, const struct 
     }
 }
 
+/* Names what may explain a replay that differs. Returns whether the target has found another program. */
+static bool print_changes(FILE *out, const struct run_result *result, const char *folder) {
+    char *file = xformat("%s/versions.json", folder);
+    json_t *stored = json_load_file(file, 0, NULL), *changes = json_array();
+    const json_t *was = json_array_get(stored, 0), *is = json_array_get(result->programs, 0);
+    bool is_another = was && is && !json_equal(was, is);
+    if (is_another)
+        fprintf(out, "changed  the program was %s, and is %s\n", program_text(was).text, program_text(is).text);
+    platform_changes(folder, changes);
+    for (size_t i = 0; i < json_array_size(changes); i++)
+        fprintf(out, "changed  %s\n", json_string_value(json_array_get(changes, i)));
+    json_decref(changes);
+    json_decref(stored);
+    free(file);
+    return is_another;
+}
+
 /* Compares the replay with the stored run. Returns -1 if they differ although nothing has changed. */
 static int compare_runs(FILE *out, const struct run_info *info, const struct check_row *rows, size_t count,
                         const struct run_result *result, const char *folder) {
@@ -209,11 +228,11 @@ static int compare_runs(FILE *out, const struct run_info *info, const struct che
                 cut_short ? "interrupted" : info->state);
         return 0;
     }
-    const char *changed = !run_is_of_this_build(info)                       ? "the build of harrow"
-                          : programs_moved(folder, target->folder, program) ? "the path of the target"
-                          : programs_changed(folder, program)               ? "the program of the target"
-                                                                            : NULL;
-    bool same = info->trace_hash == result->trace_hash;
+    bool same = info->trace_hash == result->trace_hash, found_another = !same && print_changes(out, result, folder);
+    const char *changed = !run_is_of_this_build(info)                          ? "the build of harrow"
+                          : programs_moved(folder, target->folder, program)    ? "the path of the target"
+                          : found_another || programs_changed(folder, program) ? "the program of the target"
+                                                                               : NULL;
     if (!same && !changed) {
         fflush(out);
         fprintf(stderr,
@@ -222,8 +241,8 @@ static int compare_runs(FILE *out, const struct run_info *info, const struct che
                 result->trace_hash, info->trace_hash,
                 target->runs_in_process
                     ? "The build is the same, so the simulator is not deterministic, which is a bug."
-                    : "Either a file that the target uses has changed since then, or a program did something that "
-                      "harrow does not control.");
+                    : "Either the machine or a file that the target uses has changed since then, or a program did "
+                      "something that harrow does not control.");
         return -1;
     }
     if (same)

@@ -88,7 +88,8 @@ struct run_result {
     json_t *lost_files;       /* as lost_files_json returns */
     json_t *findings;         /* as findings_json returns */
     json_t *changes;          /* as history_changes returns */
-    json_t *hosts, *links;    /* NULL unless the run was on several machines */
+    json_t *programs;      /* the third-party programs that the nodes ran, each as program_describe returns; or NULL */
+    json_t *hosts, *links; /* NULL unless the run was on several machines */
     uint64_t events, trace_hash;
     double virtual_seconds, wall_seconds;
     uint64_t warmup_ns, main_ns;     /* when the warm-up and the main phase ended */

@@ -53,6 +53,27 @@ static void order_lost_files(const struct runner *r, json_t *files) {
     }
 }
 
+/* Takes ownership of `program`, which may be NULL. */
+static void add_program(json_t **all, json_t *program) {
+    bool is_new = program;
+    for (size_t i = 0; i < json_array_size(*all); i++) is_new &= !json_equal(json_array_get(*all, i), program);
+    if (is_new && !*all) *all = json_array();
+    if (is_new) json_array_append(*all, program);
+    json_decref(program);
+}
+
+static json_t *programs_json(const struct runner *r) {
+    const json_t *hosts = r->world->caveats.hosts, *later = r->world->caveats.later_targets;
+    json_t *all = NULL;
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        add_program(&all, json_incref(json_object_get(json_array_get(hosts, i), "program")));
+    if (r->options->hosts.names && !r->target->image) return all; /* this machine's program did not run */
+    add_program(&all, target_program(r->target));
+    for (size_t i = 0; i < json_array_size(later); i++)
+        add_program(&all, target_program(target_of(json_string_value(json_array_get(later, i)))));
+    return all;
+}
+
 void result_summarize(const struct runner *r, struct run_result *out) {
     const struct history *h = r->history;
     for (uint32_t op = 0; op < h->count; op++) {
@@ -65,6 +86,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     order_lost_files(r, out->lost_files);
     out->findings = findings_json(h);
     out->changes = runner_membership(r) ? history_changes(h) : NULL;
+    out->programs = programs_json(r);
     out->hosts = json_incref(r->world->caveats.hosts);
     out->links = json_incref(r->world->caveats.links);
     out->faults = h->faults_count;
@@ -163,6 +185,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "run", json_text(r->run_id));
     json_object_set_new(root, "scenario", json_text(o->scenario_name));
     json_object_set_new(root, "target", json_text(o->target));
+    if (r->programs) json_object_set(root, "programs", r->programs);
     json_object_set_new(root, "world", json_text(o->world));
     json_object_set_new(root, "seed", json_integer((json_int_t)o->seed));
     json_object_set_new(root, "mutant", json_text_or_null(o->mutant));
@@ -291,6 +314,7 @@ void run_result_free(struct run_result *r) {
     json_decref(r->findings);
     json_decref(r->warnings);
     json_decref(r->changes);
+    json_decref(r->programs);
     json_decref(r->hosts);
     json_decref(r->links);
     *r = (struct run_result){0};

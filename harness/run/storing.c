@@ -203,6 +203,7 @@ void record_finish(struct runner *r, struct run_result *out) {
     int failed = rundb_finish(r->options->rundb, &r->record.info, r->history, rows, out->checks_count, &e);
     check_rows_free(rows, out->checks_count);
     if (failed || (r->interrupted_ns && store_interrupt(r, &e)) ||
+        (out->programs && store_json(r, "versions.json", out->programs, &e)) ||
         (out->warnings && store_json(r, "notes.json", out->warnings, &e))) {
         judge_add_unknown(out, "stored", e.text);
         finish_row(r, "done", verdict_name(out->verdict), out->why); /* the report shows the updated row */

@@ -281,6 +281,7 @@ struct world_caveats {        /* what limits the evidence of a run; the run only
     bool lost_output;         /* because of it, a log lacks lines, which may have shown a failure */
     const char *host_problem; /* names a host that was lost, late or broken, or is NULL; the run is then unknown */
     json_t *hosts, *links;    /* on several machines, after add_final_samples: as in the result; the world owns them */
+    json_t *later_targets;    /* the specs that nodes got during the run, as in an upgrade; or NULL */
     const char *warnings[WORLD_WARNINGS_MAX]; /* see world_warn */
     size_t warnings_count;
 };

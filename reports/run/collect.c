@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "base/json.h"
+#include "base/program_output.h"
 #include "history/failures.h"
 #include "history/member_samples.h"
 #include "reports/render.h"
@@ -296,6 +297,14 @@ static json_t *files_json(const char *folder) {
     return files;
 }
 
+static json_t *program_texts(const char *folder) {
+    json_t *programs = json_load_file(text_printf("%s/versions.json", folder), 0, NULL), *texts = json_array();
+    for (size_t i = 0; i < json_array_size(programs); i++)
+        json_array_append_new(texts, json_text(program_text(json_array_get(programs, i)).text));
+    json_decref(programs);
+    return texts;
+}
+
 static json_t *page_json(const struct report_input *in) {
     json_t *explanation = json_load_file(text_printf("%s/" EXPLANATION_FILE, in->folder), 0, NULL);
     json_t *options = json_loads(text_or(in->run->options_json, "{}"), 0, NULL);
@@ -312,6 +321,7 @@ static json_t *page_json(const struct report_input *in) {
     put(data, "faults_recorded", json_integer(v.h->faults_count));
     put(data, "explanation", explanation);
     put(data, "notes", json_load_file(text_printf("%s/notes.json", in->folder), 0, NULL));
+    put(data, "programs", program_texts(in->folder));
     put(data, "changes", history_changes(v.h));
     put(data, "outcomes", outcomes_json(v.h));
     put(data, "latency", latency_summary(in));

@@ -76,6 +76,7 @@ function details.run(data, figures)
     { "wall time", ("%.3g s"):format(run.wall_seconds) },
     not run.real_time and { "trace hash", html.code(run.trace_hash) } or nil,
   }
+  for i, program in ipairs(data.programs or {}) do table.insert(facts, 2 + i, fact("program", program)) end
   facts = list.flat { facts, figures, list.slice(option_facts(data.options), 1, OPTIONS_MAX) }
   local source, lines = run.source or "", {}
   for line in source:sub(1, SOURCE_BYTES_MAX):gmatch("([^\n]*)\n?") do table.insert(lines, html.span { line, "\n" }) end

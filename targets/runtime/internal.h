@@ -29,8 +29,7 @@ struct third_party_target {
         _Atomic uint32_t incarnations[NODES_MAX];
         _Atomic uint32_t changes; /* counts the changes of the above */
     } roster;
-    char *file_name, *folder, *name, *doc, *package, *command, *image;
-    char *missing;       /* the last result of third_party_missing */
+    char *file_name, *folder, *name, *doc, *image;
     struct arena memory; /* owns the strings and lists that are read from the file */
     struct buffer text;
     uint64_t hash; /* of file_name and text */
@@ -160,11 +159,16 @@ bool is_short_name(const char *name);
 
 /* These read a part of the file's table, as `read` of its row. */
 void setting_read(const struct schema_reader *r, void *setting);
+void install_check_fields(const struct schema_reader *r, void *unused);
 void logs_read(const struct schema_reader *r, void *patterns);
 
 void settings_push(lua_State *L, const char *const *settings);             /* pushes the table cluster.settings */
 void certificates_push(lua_State *L, const struct third_party_cluster *c); /* pushes the table cluster.tls */
 
+/* Pushes a field of the file, or what it returns for the settings if it is a function. Returns the type. */
+int push_for_settings(lua_State *L, const char *field);
+
+int os_find(lua_State *L);         /* install.c; implements os.find */
 void libraries_open(lua_State *L); /* sets the globals of the file */
 /* If the file's table on top of the stack has `client`, adds the functions that talk to this program. */
 void client_program_open(lua_State *L);

@@ -7,7 +7,6 @@
 
 #include "base/lua_bundle.h"
 #include "base/lua_text.h"
-#include "base/program.h"
 
 #define DEFAULT_START_LIMIT_NS (60 * NS_PER_S)
 #define WARNINGS_MAX 64 /* a status() that passes on a whole answer could cause any number of them */
@@ -141,12 +140,6 @@ static const struct schema_field setting_item = {.type = SCHEMA_ANY, .read = set
 #define AT(member) SCHEMA_AT(struct third_party_target, member)
 #define ITEMS(member) SCHEMA_COUNTED_ITEMS(struct third_party_target, member)
 
-static const struct schema_field install_fields[] = {
-    {"package", SCHEMA_STRING, AT(package)},
-    {"command", SCHEMA_STRING, AT(command)},
-    {NULL},
-};
-
 #define PATTERNS(member) SCHEMA_LIST, SCHEMA_COUNTED_ITEMS(struct own_code, member), .item = &word_item
 
 static const struct schema_field coverage_fields[] = {
@@ -160,7 +153,7 @@ static const struct schema_field coverage_fields[] = {
 /* third_party_has knows each of these that is a function or true. */
 static const struct schema_field target_fields[] = {
     {"doc", SCHEMA_STRING, AT(doc), .required = true},
-    {"install", SCHEMA_TABLE, .fields = install_fields, .tolerant = true},
+    {"install", SCHEMA_ANY, .read = install_check_fields},
     {"image", SCHEMA_STRING, AT(image)},
     {"ports", SCHEMA_TABLE},
     {"node", SCHEMA_FUNCTION, .required = true},
@@ -309,7 +302,6 @@ void third_party_free(struct third_party_target *t) {
     free(t->file_name);
     free(t->folder);
     free(t->name);
-    free(t->missing);
     free(t->shared);
     for (size_t i = 0; i < THIRD_PARTY_MOMENTS_MAX; i++) free(t->moments[i].text);
     buffer_free(&t->text);
@@ -322,7 +314,7 @@ struct bytes third_party_source(const struct third_party_target *t) {
 }
 
 struct third_party_facts third_party_facts(const struct third_party_target *t) {
-    return (struct third_party_facts){t->folder, t->command, t->failover_ns, t->compute_limit_ns, t->start_limit_ns};
+    return (struct third_party_facts){t->folder, t->failover_ns, t->compute_limit_ns, t->start_limit_ns};
 }
 
 const char *third_party_name(const struct third_party_target *t) {
@@ -360,26 +352,8 @@ bool third_party_supports(const struct third_party_target *t, const char *featur
     return third_party_has_operation(t, feature) || third_party_has(t, feature);
 }
 
-bool third_party_may_assert(const struct third_party_target *t) {
-    return !third_party_has(t, "sdk_in_command") || !t->command || program_may_contain(t->command, "ANTITHESIS_");
-}
-
 const struct own_code *third_party_own_code(const struct third_party_target *t) {
     return &t->own_code;
-}
-
-const char *third_party_missing(struct third_party_target *t) {
-    free(t->missing);
-    t->missing = NULL;
-    char *path = t->command ? program_find(t->command) : NULL;
-    bool installed = !t->command || path;
-    free(path);
-    if (installed) return NULL;
-    if (t->package)
-        t->missing = xformat("needs the command %s: apt-get install %s", t->command, t->package);
-    else
-        t->missing = xformat("needs the command %s, which is not in PATH", t->command);
-    return t->missing;
 }
 
 int third_party_kinds(const struct third_party_target *t, uint32_t size, struct third_party_kinds *out,

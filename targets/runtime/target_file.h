@@ -76,12 +76,9 @@ const char *third_party_name(const struct third_party_target *t); /* the file's 
 const char *third_party_doc(const struct third_party_target *t);
 struct third_party_facts {
     const char *folder;                                     /* of the file, as an absolute path */
-    const char *program;                                    /* install.command, or NULL */
     uint64_t failover_ns, compute_limit_ns, start_limit_ns; /* the first two are 0 if the file sets none */
 };
 struct third_party_facts third_party_facts(const struct third_party_target *t);
-/* Returns NULL if the system is installed, or else a line that says how to install it (valid until the next call). */
-const char *third_party_missing(struct third_party_target *t);
 /* Returns whether this field of the target file, such as "leader" or "may_exit", is a function or true. */
 bool third_party_has(const struct third_party_target *t, const char *field);
 bool third_party_has_operation(const struct third_party_target *t, const char *f);
@@ -129,8 +126,6 @@ int third_party_changed_timeouts(const struct third_party_target *t, const char 
 /* Sets the election timeout and the heartbeat that the system runs with, if its file has `timeouts`. */
 int third_party_timeouts(const struct third_party_target *t, const char *spec, uint64_t election_timeout_ns,
                          uint64_t heartbeat_ns, double seconds[2], struct error *e);
-/* Returns false if `sdk_in_command` is set, and the installed command is a build without an SDK of Antithesis. */
-bool third_party_may_assert(const struct third_party_target *t);
 
 #define LOG_WINDOW_BYTES 4096u /* what a pattern sees at once; its time can grow with the square of this */
 #define LOG_PATTERNS_MAX 64u   /* of failures and moments together, so that a mask can hold the matches */

@@ -197,8 +197,7 @@ void third_party_settings_free(char **settings) {
     free(settings);
 }
 
-/* Pushes a field of the file, or what it returns for the settings if it is a function. Returns the type. */
-static int push_for_settings(lua_State *L, const char *field) {
+int push_for_settings(lua_State *L, const char *field) {
     state_push_file(L);
     if (lua_getfield(L, -1, field) == LUA_TFUNCTION) {
         state_push_cluster(L);

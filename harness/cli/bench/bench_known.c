@@ -138,22 +138,11 @@ static int hunt_system(const struct cli *c, const struct known_system *system, s
     return failed;
 }
 
-static void note_first_program(void *program, const char *const *argv, const char *const *env) {
-    if (argv && !*(char **)program) *(char **)program = xstrdup(argv[0]);
-}
-
-/* Asks the program that a node would run, which a setting may have chosen. */
 static bool has_version(const struct target *t, const char *version) {
-    char *program = NULL, line[256] = "";
-    third_party_each_command(t->file, t->spec, 1, note_first_program, &program);
-    setenv("HARROW_SERVER", program ? program : t->program, 1); /* so that the path needs no quoting */
-    FILE *in = popen("PATH=$PATH:/usr/sbin \"$HARROW_SERVER\" --version 2>/dev/null", "r");
-    unsetenv("HARROW_SERVER");
-    free(program);
-    if (!in) return false;
-    const char *found = fgets(line, sizeof line, in) ? strstr(line, version) : NULL;
-    pclose(in);
-    return found && strchr(" \n", found[strlen(version)]);
+    json_t *program = target_program(t);
+    bool has = strcmp(json_text_at(program, "version"), version) == 0;
+    json_decref(program);
+    return has;
 }
 
 int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct error *e) {

@@ -18,6 +18,8 @@ static int nodes_change_settings(struct cluster *c, uint32_t nodes, const char *
     const struct target *t = target_get(spec, e);
     free(spec);
     if (!t) return -1;
+    if (!c->world.caveats.later_targets) c->world.caveats.later_targets = json_array();
+    json_array_append_new(c->world.caveats.later_targets, json_string_nocheck(t->spec));
     EACH_PLACE(node, nodes | c->world.activity.vacant) c->node[node].target = t;
     EACH_PLACE(node, nodes & ~c->world.activity.vacant)
         if (check_programs(c, (uint8_t)node, e)) return -1;

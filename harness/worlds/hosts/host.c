@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/program.h"
+#include "harness/worlds/hosts/platform.h"
 
 const char *const host_assertion_files[HOST_ASSERTION_FILES] = {"sdk.jsonl", "local.jsonl"};
 
@@ -16,6 +17,7 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
     *h = (struct host){
         .ops = ops, .files = &local_files, .user = *user, .layout = {user->config->nodes, user->config->spares}};
     programs_init(&h->programs);
+    if (user->target->third_party && user->config->output.folder) h->libraries = json_object();
     if (!user->target->takes_timeouts || !user->config->timeouts_given) return;
     h->layout.election_timeout_ns = user->config->election_timeout_ns;
     h->layout.heartbeat_ns = user->config->heartbeat_ns;
@@ -54,6 +56,13 @@ int host_disk_error(const struct host *h) {
     return error;
 }
 
+static void save_platform(const struct host *h, const char *temporary) {
+    for (size_t i = 0; h->real_time && i < h->programs.count; i++) /* where harrow does not see what they open */
+        platform_add_linked(h->libraries, h->programs.paths[i]);
+    if (h->user.target->image) json_object_clear(h->libraries); /* they are the image's, whose digest is recorded */
+    platform_save(h->libraries, h->user.config->output.folder, temporary);
+}
+
 void host_close_nodes(struct host *h, const char *temporary) {
     for (struct host_node *n = h->node; n < h->node + NODES_MAX; n++) {
         if (n->filesystem) filesystem_free(n->filesystem);
@@ -62,6 +71,8 @@ void host_close_nodes(struct host *h, const char *temporary) {
     }
     const char *folder = h->user.config->output.folder;
     if (folder) programs_save(&h->programs, folder, temporary, h->user.target->folder);
+    if (h->libraries && h->programs.count && h->files == &local_files) save_platform(h, temporary);
+    json_decref(h->libraries);
     programs_free(&h->programs);
 }
 

@@ -158,6 +158,7 @@ struct host {
     /* The confinement of each node, and after them that of the target file's commands. */
     struct confinement *confinement[NODES_MAX + 1];
     struct programs programs; /* all that were executed */
+    json_t *libraries;        /* those of `programs`, see platform.h; NULL if they are not recorded */
     const char *reads_below;  /* in simulated time, `programs` also gets what they read below this folder; or NULL */
     char stray_data[640];     /* the warning that a node wrote data outside its folder, or "" */
     struct channel_hub *hub;  /* holds the connections of harrow's wire protocol; NULL if it is unsupported */

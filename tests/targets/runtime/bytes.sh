@@ -32,25 +32,25 @@ return {
   checks = { check("bytes", all_come_back) },
 }
 END
-check_target() { # TARGET PROGRAM ARGUMENTS...
-    if ! PATH=$PATH:/usr/sbin command -v "$2" >/dev/null; then
+check_target() { # TARGET ARGUMENTS...
+    if lacks "${1%%:*}" >/dev/null; then
         skip "bytes on $1: it is not installed"
         return
     fi
-    run run bytes.lua --target "$1" --seed 1 --no-report "${@:3}"
+    run run bytes.lua --target "$1" --seed 1 --no-report "${@:2}"
     expect_said "$1 stores any bytes" 0 'bytes +valid'
 }
 
 if [ "${1:-}" = check-all ]; then
-    check_target postgres /usr/lib/postgresql/15/bin/postgres
-    check_target mariadb mariadbd
-    check_target zookeeper /usr/share/zookeeper/bin/zkServer.sh
-    check_target redis-sentinel redis-sentinel --set nodes=3
+    check_target postgres
+    check_target mariadb
+    check_target zookeeper
+    check_target redis-sentinel --set nodes=3
     finish
 fi
-check_target etcd etcd
-check_target redis redis-server
-check_target nats nats-server
+check_target etcd
+check_target redis
+check_target nats
 
 cat >text.lua <<'END'
 return {

@@ -117,13 +117,7 @@ check_sides() { # TARGET
     expect_check "$1: a primary that is cut off is no majority" majority_serves unknown 'cut off from it'
     expect_check "$1: and its writes are found" minority_refuses invalid 'n1 acknowledged'
 }
-if [ "${1:-}" = postgres ]; then
-    if [ -x /usr/lib/postgresql/15/bin/postgres ]; then
-        check_sides postgres
-    else
-        skip "the node of PostgreSQL: apt-get install postgresql"
-    fi
-fi
+if [ "${1:-}" = postgres ] && can "the node of PostgreSQL" postgres; then check_sides postgres; fi
 if ! command -v redis-server >/dev/null; then
     skip "the node of Redis: apt-get install redis-server"
     finish

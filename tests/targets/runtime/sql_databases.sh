@@ -10,7 +10,6 @@ part=${1:-check}
 export XDG_CACHE_HOME=$temporary/cache
 
 run_once() { run run "$@" --seed 1 --out store --no-report; }
-has_driver() { /usr/bin/python3 -c "import $1" 2>/dev/null; }
 valid='list-append +valid'
 
 check_postgres() {
@@ -50,15 +49,6 @@ check_mariadb() { # tests/docs/real_bugs.sh has more
 }
 
 can "SQL databases" 'local|programs' || finish
-if [ -x /usr/lib/postgresql/15/bin/postgres ] && has_driver psycopg2; then
-    check_postgres
-else
-    skip "postgres: apt-get install postgresql-15 python3-psycopg2"
-fi
-[ "$part" = check-all ] || finish
-if [ -x /usr/sbin/mariadbd ] && has_driver MySQLdb; then
-    check_mariadb
-else
-    skip "mariadb: apt-get install mariadb-server galera-4 rsync python3-mysqldb"
-fi
+if can postgres postgres; then check_postgres; fi
+if [ "$part" = check-all ] && can mariadb mariadb; then check_mariadb; fi
 finish

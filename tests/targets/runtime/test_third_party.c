@@ -22,6 +22,8 @@
 
 #include "base/clock.h"
 #include "base/embedded.h"
+#include "targets/runtime/install.h"
+#include "targets/target.h"
 #include "tests/support.h"
 
 #define REST "node = print, ready = print, open = print, operations = { read = print }"
@@ -101,7 +103,9 @@ static void a_missing_program_is_named(void **state) {
     struct third_party_target *t = third_party_load("a/mine.lua", bytes_str(text), &e);
     assert_non_null(t);
     assert_string_equal(third_party_name(t), "mine");
-    assert_string_equal(third_party_missing(t), "needs the command no-such-command: apt-get install p");
+    struct install *in = install_read(t, "", &e);
+    assert_string_equal(install_missing(in), "needs the command no-such-command: apt-get install p");
+    install_free(in);
     third_party_free(t);
 }
 
@@ -455,7 +459,7 @@ static void etcd_serves_and_a_stopped_one_is_info(void **state) {
     struct error e = {""};
     struct third_party_target *t = third_party_load(file->name, bytes_of(file->text, file->size), &e);
     assert_non_null(t);
-    if (third_party_missing(t)) {
+    if (target_missing(target_of("etcd"))) {
         third_party_free(t);
         skip_because("etcd is not installed");
     }

@@ -336,7 +336,8 @@ static int ask_target(struct preparer *w, struct third_party_preparation all[NOD
     layout.size = w->config.nodes;
     layout.spares = 0;
     layout.settings = (const char *const *)settings;
-    int failed = !settings || third_party_preparations(w->target->file, &layout, all, e);
+    int failed = !settings || target_image(w->target, &layout.image, e) ||
+                 third_party_preparations(w->target->file, &layout, all, e);
     third_party_settings_free(settings);
     return failed ? -1 : 0;
 }
@@ -451,7 +452,9 @@ int prepare_joining_node(struct cluster *c, const struct third_party_target *fil
     struct node *n = &c->node[node];
     struct third_party_preparation p;
     if (!n->id.incarnation || n->prepare_steps == UINT32_MAX || !third_party_has(file, "prepare")) return 0;
-    int failed = third_party_joining_preparation(file, &c->host->layout, node, &p, e) || take_next_step(c, node, &p, e);
+    struct third_party_cluster layout = c->host->layout;
+    if (target_image(node_target(c, node), &layout.image, e)) return -1;
+    int failed = third_party_joining_preparation(file, &layout, node, &p, e) || take_next_step(c, node, &p, e);
     arena_free(&p.memory);
     return failed ? -1 : 0;
 }

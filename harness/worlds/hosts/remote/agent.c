@@ -20,8 +20,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/embedded.h"
 #include "base/file.h"
 #include "base/program.h"
+#include "base/program_output.h"
 #include "base/resources.h"
 #include "harness/worlds/hosts/local/namespaces.h"
 
@@ -168,12 +170,36 @@ static void follow_program(struct agent *a, const struct link_message *m) {
 }
 
 static void need_program(struct agent *a, const struct link_message *m) {
-    char *name = message_text(m), *path = program_find(name);
-    if (!path && (*name != '/' || access(name, R_OK)))
+    char *name = message_text(m), *path = program_find_file(name);
+    if (!path)
         machine_fail(&a->machine, "n%u needs %s, which is not there%s", node_of(a, m) + 1u, name,
                      strchr(name, '/') ? "; copy it to the same path" : "; install it in a folder of PATH");
     free(path);
     free(name);
+}
+
+static void need_libraries(struct agent *a, const struct link_message *m) {
+    char *name = message_text(m), *path = program_find(name);
+    char *script =
+        xformat("%sunmet_needs \"$0\" 2>/dev/null", embedded_find("harness/worlds/hosts/remote/libraries.sh")->text);
+    bool asked = false;
+    char *needs = path ? program_output((const char *const[]){"sh", "-c", script, path, NULL}, &asked) : NULL;
+    if (asked && *needs) machine_fail(&a->machine, "%s needs %s, or build it for that system", basename(name), needs);
+    free(needs);
+    free(script);
+    free(path);
+    free(name);
+}
+
+static void describe_program(struct agent *a, const struct link_message *m) {
+    const json_t *words = json_object_get(m->json, "version_command");
+    const char **ask = xcalloc(json_array_size(words) + 1, sizeof *ask);
+    for (size_t i = 0; i < json_array_size(words); i++) ask[i] = json_string_value(json_array_get(words, i));
+    char *name = message_text(m);
+    json_t *program = program_describe(name, ask);
+    if (program) agent_send(a, FROM_AGENT_PROGRAM, program, (struct bytes){0});
+    free(name);
+    free(ask);
 }
 
 /* Returns the folder of the image that the message names, beside that of the run, or NULL. The caller frees it. */
@@ -415,6 +441,8 @@ static void execute(struct agent *a, const struct link_message *m) {
     case TO_AGENT_SYNC: answer_sync(a); break;
     case TO_AGENT_DISK: request_disk(a, m); break;
     case TO_AGENT_PIECE: write_piece(a, m); break;
+    case TO_AGENT_LIBRARIES: need_libraries(a, m); break;
+    case TO_AGENT_DESCRIBE: describe_program(a, m); break;
     case TO_AGENT_NEED: need_program(a, m); break;
     case TO_AGENT_IMAGE: keep_image(a, m); break;
     case TO_AGENT_FOLLOW: follow_program(a, m); break;

@@ -153,6 +153,7 @@ static void send_script(const struct session *s, const char *arguments, size_t s
                   system.machine, hash_bytes(bytes_str(harrow_build), size));
     set_variable(&script, "folder", folder ? folder : "");
     set_variable(&script, "build", harrow_build);
+    buffer_printf(&script, "%s", embedded_find("harness/worlds/hosts/remote/libraries.sh")->text);
     buffer_printf(&script, "%.*s}\n", (int)body->size, (const char *)body->text);
     send_all(s, bytes_of(script.data, script.size));
     buffer_free(&script);

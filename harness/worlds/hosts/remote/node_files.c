@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/program.h"
+#include "targets/runtime/install.h"
 
 #define PIECES_PER_WAIT 64            /* bounds the queue while a whole disk is sent */
 #define SUPPLY_BYTES_MAX (256u << 20) /* it is queued all at once */
@@ -231,6 +233,43 @@ static int flush(struct host *h, struct error *e) {
     return remote_sync(r) ? error_set(e, "%s", r->problem) : 0;
 }
 
+/* Returns the word as the node's machine will get it, and sends the file that it names. The caller frees it. */
+static char *supply_word(struct host *h, uint8_t node, const char *word) {
+    const char *folder = h->user.target->folder, *at = folder ? strstr(word, folder) : NULL;
+    if (!at || at[strlen(folder)] != '/') return xstrdup(word);
+    char *there = xformat("%.*s%s%s", (int)(at - word), word, h->layout.nodes[node].here, at + strlen(folder));
+    supply(h, node, bytes_str(there));
+    return there;
+}
+
+/* Returns whether the libraries may be where only the node sees them, or in files that the host gets later. */
+static bool brings_libraries(const struct target *t, const char *const *argv, const char *const *env) {
+    for (; env && *env; env++)
+        if (strncmp(*env, "LD_", 3) == 0) return true;
+    return t->folder && strstr(argv[0], t->folder) && program_may_contain(argv[0], "$ORIGIN");
+}
+
+/* Has each host check that it can load the command's program. Node i is the first one of host i. */
+static void need_libraries(void *host, const char *const *argv, const char *const *env) {
+    if (!argv || brings_libraries(((struct host *)host)->user.target, argv, env)) return;
+    for (uint8_t node = 0; node < remote_of(host)->peers_count; node++) {
+        char *program = supply_word(host, node, argv[0]), *key = xformat("libraries of %s", program);
+        if (is_new_for(remote_of(host)->node[node].peer, key))
+            request_for_node(host, node, TO_AGENT_LIBRARIES, json_object(), bytes_str(program));
+        free(key);
+        free(program);
+    }
+}
+
+static void ask_for_versions(struct host *h, const struct install *in) {
+    json_t *words = json_array();
+    for (const char *const *word = in->version; word && *word; word++) json_array_append_new(words, json_text(*word));
+    for (uint8_t node = 0; in->command && node < remote_of(h)->peers_count; node++)
+        request_for_node(h, node, TO_AGENT_DESCRIBE, json_pack("{s:O}", "version_command", words),
+                         bytes_str(in->command));
+    json_decref(words);
+}
+
 static int check_installed(struct host *h, struct error *e) {
     const struct target *t = h->user.target;
     const char *const argv[] = {t->program, NULL};
@@ -238,6 +277,11 @@ static int check_installed(struct host *h, struct error *e) {
         if (!t->image && t->program && *t->program) need(h, node, (struct host_program){argv}, e);
         for (const struct container_image *image = images_loaded(); image; image = image->next) /* also for upgrades */
             if (supply_image(h, node, image, e)) return -1;
+    }
+    need_libraries(h, (const char *const *)t->argv, (const char *const *)t->env);
+    if (t->file && !t->image) {
+        third_party_each_command(t->file, t->spec, h->layout.size - h->layout.spares, need_libraries, h);
+        ask_for_versions(h, t->install);
     }
     return flush(h, e);
 }

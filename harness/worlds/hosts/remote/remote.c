@@ -114,6 +114,12 @@ static void on_ready(struct peer *p, const struct link_message *m) {
     if (shortage && *shortage) fprintf(stderr, "harrow: host %s: %s\n", p->name, shortage);
 }
 
+static void on_program(struct peer *p, const struct link_message *m) {
+    json_decref(p->program);
+    p->program = json_deep_copy(m->json);
+    json_object_set_new(p->program, "host", json_text(p->name));
+}
+
 /* The agent counts from the same time 0 as the controller. */
 static void on_sample(struct remote *r, const struct remote_node *n, const struct link_message *m) {
     struct world *w = r->host->user.world;
@@ -196,6 +202,7 @@ void remote_handle(struct peer *p, const struct link_message *m) {
     case FROM_AGENT_OUTPUT: files_on_output(p, m); break;
     case FROM_AGENT_NOTICE: files_on_notice(p, m); break;
     case FROM_AGENT_PIECE: files_on_piece(p, m); break;
+    case FROM_AGENT_PROGRAM: on_program(p, m); break;
     case FROM_AGENT_LACKS_IMAGE: p->lacks_image = true; break;
     default: break;
     }
@@ -288,9 +295,9 @@ static json_t *describe_peer(const struct peer *p) {
     struct link_status s = link_status(p->link);
     json_t *nodes = json_array();
     EACH_PLACE(node, p->nodes) json_array_append_new(nodes, json_sprintf("n%u", node + 1));
-    return json_pack("{s:o?, s:o, s:f, s:f, s:f, s:b}", "name", json_string(p->name), "nodes", nodes, "clock_offset",
-                     (double)s.wall_offset_ns / 1e9, "round_trip", (double)s.round_trip_ns / 1e9, "longest_delay",
-                     (double)p->late_worst_ns / 1e9, "lost", p->lost);
+    return json_pack("{s:o?, s:o, s:f, s:f, s:f, s:b, s:O*}", "name", json_string(p->name), "nodes", nodes,
+                     "clock_offset", (double)s.wall_offset_ns / 1e9, "round_trip", (double)s.round_trip_ns / 1e9,
+                     "longest_delay", (double)p->late_worst_ns / 1e9, "lost", p->lost, "program", p->program);
 }
 
 static uint64_t corrected(uint64_t count, int64_t correction) {
@@ -349,6 +356,7 @@ static void free_remote(struct host *h) {
     for (struct peer *p = r->peer; p < r->peer + r->peers_count; p++) {
         link_free(p->link);
         free(p->folder);
+        json_decref(p->program);
     }
     free(r->faults);
     free(r);

@@ -33,7 +33,9 @@ enum message_type {
     TO_AGENT_DISK,   /* data: struct disk_request */
     TO_AGENT_PIECE,
     TO_AGENT_NEED,
-    TO_AGENT_IMAGE, /* keeps the image whose pieces came before, if any; may answer FROM_AGENT_LACKS_IMAGE */
+    TO_AGENT_LIBRARIES, /* data: a program; the agent fails if it exists there but cannot be loaded */
+    TO_AGENT_DESCRIBE,  /* data: a program; the agent answers FROM_AGENT_PROGRAM, as program_describe does */
+    TO_AGENT_IMAGE,     /* keeps the image whose pieces came before, if any; may answer FROM_AGENT_LACKS_IMAGE */
     TO_AGENT_FOLLOW,
     TO_AGENT_FETCH,
     TO_AGENT_TAKEN, /* acknowledges output */
@@ -52,6 +54,7 @@ enum message_type {
     FROM_AGENT_NOTICE,
     FROM_AGENT_PIECE,
     FROM_AGENT_LACKS_IMAGE,
+    FROM_AGENT_PROGRAM,
 };
 
 struct output_head {  /* begins the data of FROM_AGENT_OUTPUT */
@@ -72,8 +75,9 @@ struct peer { /* an agent, as the controller sees it */
     struct remote *remote;
     const char *name;
     struct link *link;
-    uint32_t nodes; /* mask of its nodes */
-    char *folder;   /* the run's folder on that machine; owned, and NULL until the agent is ready */
+    uint32_t nodes;  /* mask of its nodes */
+    char *folder;    /* the run's folder on that machine; owned, and NULL until the agent is ready */
+    json_t *program; /* the target's on that machine, or NULL */
     uv_poll_t poll;
     bool lost, synced, lacks_image;
     uint64_t late_worst_ns; /* the longest delay of a ping or a request */

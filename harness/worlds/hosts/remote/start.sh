@@ -1,5 +1,6 @@
 # Starts harrow on a host. connect.c sends this to a shell's standard input, within braces, so that the shell has read
-# all of it before anything else follows. It first sets folder, copy, build, size, machine and the arguments.
+# all of it before anything else follows. It first sets folder, copy, build, size, machine and the arguments, and
+# sends libraries.sh.
 # shellcheck shell=sh disable=SC2154,SC3067
 say() { printf '\nharrow says %s\n' "$1"; }
 fail() { printf '%s\n' "$*" >&2; exit 1; }
@@ -29,8 +30,8 @@ else
     { head -c "$size" >"$part" && [ "$(wc -c <"$part")" -eq "$size" ] && chmod 755 "$part"; } ||
         fail "cannot copy harrow to $folder"
     if ! is_same "$part"; then
-        missing=$(ldd "$part" 2>/dev/null | sed -n 's/^[[:space:]]*\(.*\) => not found/ \1/p' | tr -d '\n')
-        [ -z "$missing" ] || fail "harrow needs libraries that are missing there:$missing; install them"
+        needs=$(unmet_needs "$part")
+        [ -z "$needs" ] || fail "harrow needs $needs, or build $build there and put it in its PATH"
         fail "the copy of harrow does not run there ($("$part" --build 2>&1 </dev/null | head -n 1));" \
             "name a folder that allows programs, or put a build of $build in its PATH"
     fi

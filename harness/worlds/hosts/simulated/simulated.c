@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "harness/worlds/hosts/platform.h"
 #include "harness/worlds/hosts/simulated/simulated_internal.h"
 #include "nemesis/capture.h"
 
@@ -79,6 +80,7 @@ static void on_open(void *ctx, uint8_t node, int fd) {
 
 static void on_read(void *ctx, int fd) {
     struct simulated *s = ctx;
+    if (s->host.libraries) platform_add_opened(s->host.libraries, fd);
     if (s->host.reads_below) programs_add_file(&s->host.programs, fd, s->host.reads_below);
 }
 

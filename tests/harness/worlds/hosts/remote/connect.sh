@@ -14,6 +14,8 @@ program plain/harrow 'echo another build'
 program arm/uname 'echo Linux other64'
 program bare/chmod :
 program bare/ldd 'printf "\tlibuv.so.1 => not found\n\tlibc.so.6 => /lib/libc.so.6\n\tliblua.so => not found\n"'
+program old/chmod :
+program old/ldd "echo \"x: /lib/libc.so.6: version 'GLIBC_2.38' not found (required by x)\" >&2"
 program noexec/chmod :
 program short/head 'dd count=1 2>/dev/null'
 mkdir installed && ln -s "$harrow" installed/harrow
@@ -27,6 +29,7 @@ cat >hosts <<EOF
 installed f/installed
 arm f/arm
 bare f/bare
+old f/old
 noexec f/noexec
 short f/short
 readonly /dev/null/folder
@@ -40,7 +43,8 @@ copies=("./$odd"/*)
 expect "harrow is copied to the host's folder" cmp -s "$harrow" "${copies[@]}"
 expect_says "the same build in PATH is used" "$out" '^host +ok +installed$'
 expect_says "another architecture" "$out" 'host arm: .*it is Linux other64, .*in its PATH'
-expect_says "missing libraries" "$out" 'host bare: .*missing there: libuv.so.1 liblua.so; install them'
+expect_says "missing libraries" "$out" 'host bare: .*missing there: liblua.so libuv.so.1; install them, or build'
+expect_says "too old a glibc" "$out" 'host old: .*newer libraries .*libc.so.6 \(GLIBC_2.38\); upgrade .*in its PATH'
 expect_says "a folder that forbids programs" "$out" 'host noexec: .*Permission denied.*folder that allows programs'
 expect_says "a copy that breaks off" "$out" 'host short: .*cannot copy harrow to ./f/short'
 expect_says "a folder that cannot be made" "$out" 'host readonly: .*cannot write to /dev/null/folder'

@@ -1,0 +1,134 @@
+/* Reads and checks the field `install`, and implements os.find, with which a target file looks for its programs. */
+#include "targets/runtime/install.h"
+
+#include <glob.h>
+#include <math.h>
+#include <stdlib.h>
+
+#include "base/program.h"
+#include "base/program_output.h"
+#include "targets/runtime/internal.h"
+
+#define WORDS(member) SCHEMA_LIST, SCHEMA_ITEMS(struct install, member), .item = &word_item, .high = INFINITY
+
+static const struct schema_field install_fields[] = {
+    {"package", SCHEMA_STRING, SCHEMA_AT(struct install, package)},
+    {"command", SCHEMA_STRING, SCHEMA_AT(struct install, command)},
+    {"version_command", WORDS(version), .low = 1},
+    {"also_needs", WORDS(needs)},
+    {"test_command", WORDS(test), .low = 1},
+    {"hint", SCHEMA_STRING, SCHEMA_AT(struct install, hint)},
+    {NULL},
+};
+
+void install_check_fields(const struct schema_reader *r, void *unused) {
+    static const struct schema_field row = {"install", SCHEMA_TABLE, .fields = install_fields, .tolerant = true};
+    if (!lua_isfunction(r->L, -1)) schema_read_value(r, &row, &(struct install){0});
+}
+
+static int read_install(lua_State *L) {
+    struct install *in = lua_touserdata(L, 1);
+    if (push_for_settings(L, "install") == LUA_TNIL && !third_party_has(state_of(L)->target, "install")) return 0;
+    struct schema_reader r = result_reader(L, "install");
+    r.memory = &in->memory;
+    r.tolerant = true;
+    schema_read(&r, install_fields, in);
+    return 0;
+}
+
+struct install *install_read(const struct third_party_target *t, const char *spec, struct error *e) {
+    struct install *in = xcalloc(1, sizeof *in);
+    char **settings = third_party_settings(t, spec, e);
+    struct third_party_cluster c = {.settings = (const char *const *)settings};
+    bool failed = !settings || state_run(t, &c, "install cannot use the network or run programs", read_install, in, e);
+    third_party_settings_free(settings);
+    if (!failed) return in;
+    install_free(in);
+    return NULL;
+}
+
+void install_free(struct install *in) {
+    if (!in) return;
+    json_decref(in->program);
+    arena_free(&in->memory);
+    free(in);
+}
+
+static int need_file(const struct install *in, const char *name, struct error *e) {
+    char *path = program_find_file(name);
+    bool found = path;
+    free(path);
+    if (found) return 0;
+    const char *why = strchr(name, '/') ? ", which does not exist" : ", which is not in PATH";
+    return error_set(e, "needs the command %s%s", name, in->package ? "" : why);
+}
+
+static int run_test(const char *const *argv, struct error *e) {
+    bool succeeded;
+    char *output = program_output(argv, &succeeded), *rest = output;
+    const char *last = "it fails without a message";
+    for (const char *line; (line = strsep(&rest, "\n"));)
+        if (*line) last = line;
+    if (!succeeded) error_set(e, "needs more for %s (%.200s)", argv[0], last);
+    free(output);
+    return succeeded ? 0 : -1;
+}
+
+static int check(const struct install *in, struct error *e) {
+    for (const char *const *name = in->needs; name && *name; name++)
+        if (need_file(in, *name, e)) return -1;
+    if (in->command && need_file(in, in->command, e)) return -1;
+    return in->test ? run_test(in->test, e) : 0;
+}
+
+const char *install_missing(struct install *in) {
+    struct error why;
+    if (!in->is_checked && check(in, &why))
+        error_set(&in->missing, "%s%s%s%s%s", why.text, in->package ? ": apt-get install " : "",
+                  in->package ? in->package : "", in->hint ? "; " : "", in->hint ? in->hint : "");
+    in->is_checked = true;
+    return *in->missing.text ? in->missing.text : NULL;
+}
+
+json_t *install_program(struct install *in) {
+    if (!in->program && in->command) in->program = program_describe(in->command, in->version);
+    return json_incref(in->program);
+}
+
+/* Returns the match with the highest version number, or NULL. The caller frees it. */
+static char *find_newest(const char *pattern) {
+    glob_t matches = {0};
+    const char *newest = NULL;
+    size_t count = glob(pattern, 0, NULL, &matches) ? 0 : matches.gl_pathc;
+    for (size_t i = 0; i < count; i++)
+        if (!newest || strverscmp(matches.gl_pathv[i], newest) > 0) newest = matches.gl_pathv[i];
+    char *path = newest ? xstrdup(newest) : NULL;
+    globfree(&matches);
+    return path;
+}
+
+/* Looks in each folder of PATH in turn for the arguments that are names. Sets *argument to the one that it found. */
+static char *find_in_path(lua_State *L, int *argument) {
+    char *folders = xformat("%s:" SBIN_FOLDERS, program_path()), *rest = folders, *path = NULL;
+    for (const char *folder; !path && (folder = strsep(&rest, ":"));)
+        for (int i = 1; !path && i <= lua_gettop(L); i++) {
+            const char *name = lua_tostring(L, *argument = i);
+            if (!strchr(name, '/')) path = program_find_in(*folder ? folder : ".", name);
+        }
+    free(folders);
+    return path;
+}
+
+int os_find(lua_State *L) {
+    const struct third_party_cluster *c = state_of(L)->cluster;
+    int count = lua_gettop(L), argument = 0;
+    for (int i = 1; i == 1 || i <= count; i++) luaL_checkstring(L, i);
+    char real[PATH_MAX], *path = find_in_path(L, &argument);
+    for (int i = 1; !path && i <= count; i++)
+        if (strchr(lua_tostring(L, i), '/')) path = find_newest(lua_tostring(L, argument = i));
+    bool found = path && realpath(path, real) && !(c && c->image); /* an image hides this machine's programs */
+    free(path);
+    lua_pushstring(L, found ? real : NULL);
+    if (found) lua_pushvalue(L, argument);
+    return 1 + found;
+}
