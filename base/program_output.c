@@ -15,9 +15,9 @@
 #include "base/file.h"
 #include "base/program.h"
 
-#define PATIENCE_MS 10000           /* enough to start Java on a busy machine */
-#define OUTPUT_BYTES_MAX (64 << 10) /* enough for a list of several hundred libraries */
-#define BETWEEN_WORDS " \t\r\n,=()\""
+#define PATIENCE_MS 10000              /* enough to start Java on a busy machine */
+#define OUTPUT_BYTES_MAX (64 << 10)    /* enough for a list of several hundred libraries */
+#define BETWEEN_WORDS " \t\r\n,=()\"$" /* Debian's ZooKeeper prints 3.8.0-${mvngit.commit.id} */
 
 /* Starts the command in a process group of its own. Returns 0 or an errno value. */
 static int start(const char *const *argv, int output, int errors, pid_t *pid) {
@@ -72,9 +72,11 @@ char *program_output(const char *const *argv, bool *succeeded) {
 
 /* Returns the first word that begins with a digit, or with "v" and a digit; or NULL. Changes the text. */
 static const char *find_version(char *text) {
-    for (const char *word; (word = strsep(&text, BETWEEN_WORDS));) {
+    for (char *word; (word = strsep(&text, BETWEEN_WORDS));) {
         word += *word == 'v';
-        if (isdigit((unsigned char)*word)) return word;
+        if (!isdigit((unsigned char)*word)) continue;
+        for (char *last = word + strlen(word) - 1; ispunct((unsigned char)*last);) *last-- = 0;
+        return word;
     }
     return NULL;
 }

@@ -47,7 +47,7 @@ cc -o server -xc - -xnone lib/libpace.so.1 "-Wl,-rpath,$PWD/lib" <<'END'
 int pace(void);
 int main(int argc, char **argv) { do usleep(pace()); while (argc == 1); }
 END
-program db-9/db 'db v9.0' "exec $PWD/server \$1"
+program db-9/db 'db 9.0-\${commit}' "exec $PWD/server \$1"
 program db-10/db 'db v10.2, built in 2020' "exec $PWD/server \$1"
 cat >own/db.lua <<END
 local value
