@@ -67,10 +67,10 @@ static const struct compare_row figures[MEASURES] = {
     [MEASURE_BUSIEST] = {.metric = "busiest_node", .unit = "%", .label = "busiest node, busy"},
     [MEASURE_BUSIEST_MESSAGES] = {.metric = "busiest_node_messages", .unit = "1/op", .label = "busiest node, messages"},
     [MEASURE_FIRST_ANSWER] = {.metric = "first_answer", .unit = "ms", .label = "first answer after"},
-    [MEASURE_PARTS + PART_NETWORK] = {.metric = "time_network", .unit = "ms", .label = "mean time: network"},
-    [MEASURE_PARTS + PART_DISK] = {.metric = "time_disk", .unit = "ms", .label = "mean time: disk"},
-    [MEASURE_PARTS + PART_QUEUE] = {.metric = "time_queue", .unit = "ms", .label = "mean time: queue"},
-    [MEASURE_PARTS + PART_LEADER] = {.metric = "time_leader", .unit = "ms", .label = "mean time: leader, retry"},
+    [MEASURE_PARTS + (int) PART_NETWORK] = {.metric = "time_network", .unit = "ms", .label = "mean time: network"},
+    [MEASURE_PARTS + (int) PART_DISK] = {.metric = "time_disk", .unit = "ms", .label = "mean time: disk"},
+    [MEASURE_PARTS + (int) PART_QUEUE] = {.metric = "time_queue", .unit = "ms", .label = "mean time: queue"},
+    [MEASURE_PARTS + (int) PART_LEADER] = {.metric = "time_leader", .unit = "ms", .label = "mean time: leader, retry"},
 };
 const char *const compared_setting_names[COMPARED_SETTINGS] = {
     "nodes", "clients", "latency", "sync", "election_timeout", "heartbeat", "client_timeout", "reads", "leader"};

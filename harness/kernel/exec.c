@@ -22,6 +22,7 @@
 #include <sys/ptrace.h>
 #include <sys/socket.h>
 #include <sys/statfs.h>
+#include <sys/user.h>
 #include <unistd.h>
 
 #define JUMP_BYTES 12
@@ -33,8 +34,11 @@
 #define LEAK_SANITIZER_SYMBOL "__lsan_do_recoverable_leak_check"
 #define TICKS_HEAD_BYTES_MAX 32u
 
-const bool arch_supported = true;
+int kernel_check_cpu(struct error *e) {
+    return 0;
+}
 
+static_assert(DEBUG_REGISTERS_OFFSET == offsetof(struct user, u_debugreg), "the layout that ptrace uses");
 static_assert(WALL_CLOCKS == 0x821 && (WALL_CLOCKS | MONOTONIC_CLOCKS) == 0x8f3 && CLOCK_READ_STEP_NS == 40,
               "the assembly code has these numbers");
 
@@ -398,7 +402,9 @@ bool thread_patch_after_exec(struct thread *t) {
 
 #else
 
-const bool arch_supported = false;
+int kernel_check_cpu(struct error *e) {
+    return error_set(e, "third-party programs in simulated time need an x86-64 CPU; use --world local");
+}
 
 bool thread_patch_after_exec(struct thread *t) {
     return false;

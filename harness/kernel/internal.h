@@ -58,6 +58,8 @@ enum syscall_number {
 #include "harness/kernel/syscalls.def"
 };
 
+#define DEBUG_REGISTERS_OFFSET 848u /* of x86-64, for PTRACE_POKEUSER */
+
 struct registers { /* of x86-64, in the order of ptrace */
     uint64_t r15, r14, r13, r12, rbp, rbx, r11, r10, r9, r8, rax, rcx, rdx, rsi, rdi, orig_rax, rip, cs, eflags, rsp,
         ss;
@@ -431,7 +433,6 @@ bool breakpoints_on_trap(struct thread *t); /* returns true if the SIGTRAP was o
 bool code_read(const struct thread *t, uint64_t at, void *to, size_t size); /* like memory_read, but hides them */
 
 /* exec.c */
-extern const bool arch_supported;
 /* Replaces the clocks and sources of randomness of a program that is stopped at the exit of its exec. */
 bool thread_patch_after_exec(struct thread *t);
 bool thread_emulate_rdtsc(struct thread *t); /* emulates rdtsc after SIGSEGV; false for other causes */

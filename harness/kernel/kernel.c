@@ -57,6 +57,7 @@ void kernel_address(uint8_t host, char out[16]) {
 }
 
 struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
+    if (kernel_check_cpu(e)) return NULL;
     assert(o->hosts <= KERNEL_HOSTS_MAX);
     struct kernel *k = xcalloc(1, sizeof *k);
     k->options = *o;

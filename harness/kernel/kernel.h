@@ -164,3 +164,5 @@ const struct kernel_syscall *kernel_syscall(uint32_t number); /* NULL if x86-64 
 /* Returns NULL if the simulated kernel works on this machine, and otherwise one line with the reason and the remedy.
  * Call it inside harrow's namespaces. */
 const char *kernel_unavailable(void);
+/* The kernel compiles for any CPU, but runs only on x86-64. Elsewhere, returns -1 and sets e. */
+int kernel_check_cpu(struct error *e);

@@ -15,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ptrace.h>
-#include <sys/user.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -109,7 +108,7 @@ void atomics_free(struct host_state *h) {
 }
 
 static bool set_debug_register(pid_t tid, size_t number, uint64_t value) {
-    return ptrace(PTRACE_POKEUSER, tid, offsetof(struct user, u_debugreg) + number * sizeof value, value) == 0;
+    return ptrace(PTRACE_POKEUSER, tid, DEBUG_REGISTERS_OFFSET + number * sizeof value, value) == 0;
 }
 
 /* Each thread has its own registers. They are off while it is stepped, and if `image` is NULL. */

@@ -24,7 +24,6 @@
 #define PROBE_SLEEP_S 3600
 
 int namespaces_prepare(struct kernel *k, struct error *e) {
-    if (!arch_supported) return error_set(e, "programs in simulated time need an x86-64 processor");
     if (filters_prepare(e)) return -1;
     if (network_make(&k->network, &(struct network_options){.endpoints = k->options.hosts}, e) ||
         network_enter(k->network.fabric, e))

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/resources.h"
+#include "harness/kernel/kernel.h"
 #include "harness/worlds/hosts/local/namespaces.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "reports/progress.h"
@@ -114,7 +115,8 @@ int prepare_process(const struct run_options *o, struct error *e) {
     if (o->keep_disks)
         return error_set(
             e, "--keep-disks needs --world local; `harrow replay` saves the simulated disks of a third-party system");
-    return target->runs_in_process ? 0 : prepare_for_programs(e);
+    if (target->runs_in_process) return 0;
+    return kernel_check_cpu(e) ? -1 : prepare_for_programs(e);
 }
 
 double batch_seconds(const struct run_batch *b) {

@@ -58,7 +58,7 @@ enum measure {
     MEASURE_BUSIEST_MESSAGES, /* sent and received by the node with the most, per committed operation */
     MEASURE_FIRST_ANSWER,     /* ms from the first request, in the warm-up too */
     MEASURE_PARTS,            /* ms; the mean of each enum latency_part, in that order */
-    MEASURES = MEASURE_PARTS + LATENCY_PARTS,
+    MEASURES = MEASURE_PARTS + (int)LATENCY_PARTS,
 };
 
 /* The operations whose parts are averaged: all, or those whose latency is near the median or the p99. */

@@ -133,7 +133,7 @@ void node_drop(struct filesystem *f, struct node *n) {
 int node_stat(struct filesystem *f, struct node *n, struct stat *st) {
     if (fstat(n->fd, st)) return errno;
     pthread_mutex_lock(&f->table);
-    st->st_nlink = n->folder && n->trashed ? 0 : st->st_nlink - smaller_of(n->trashed, st->st_nlink);
+    st->st_nlink = n->folder && n->trashed ? 0 : st->st_nlink - (nlink_t)smaller_of(n->trashed, st->st_nlink);
     pthread_mutex_unlock(&f->table);
     uint64_t pages = (space_reserved(f, n->number) + PAGE_BYTES - 1) / PAGE_BYTES;
     st->st_blocks = (blkcnt_t)larger_of((uint64_t)st->st_blocks, pages * (PAGE_BYTES / S_BLKSIZE));

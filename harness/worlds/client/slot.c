@@ -7,12 +7,12 @@ static uint64_t now_ns(const struct client_slot *c) {
 }
 
 void slot_reset(struct client_slot *c, const struct client_slots *all, uint32_t number) {
-    uint8_t nearest[NODES_MAX];
+    uint8_t nearest[NODES_MAX] = {0};
     struct client client = c->client;
     const struct world_config *config = all->config;
     regions_nearest(&config->regions, config->nodes, number, nearest);
     if (config->spares) { /* the founders share the clients as they would without spares */
-        uint8_t founders[NODES_MAX];
+        uint8_t founders[NODES_MAX] = {0};
         regions_nearest(&config->regions, config->nodes - config->spares, number, founders);
         memmove(nearest + 1, nearest, (size_t)((uint8_t *)memchr(nearest, founders[0], config->nodes) - nearest));
         nearest[0] = founders[0];

@@ -172,10 +172,12 @@ static void print_set_times(void) {
 
 static void times_that_a_program_sets_are_kept(void) {
     int fd = creat("file", 0600);
+#ifdef SYS_utime /* arm64 has only utimensat */
     syscall(SYS_utimes, "file", (struct timeval[]){{3, 4}, {5, 6}});
     print_set_times();
     syscall(SYS_utime, "file", &(struct utimbuf){1, 2});
     print_set_times();
+#endif
     TIMED(write(fd, "x", 1) + futimens(fd, (struct timespec[]){{0, UTIME_OMIT}, {7, 8}}));
     print_set_times();
     print_times("file");

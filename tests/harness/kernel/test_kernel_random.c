@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -48,7 +49,7 @@ static void getrandom_fills_a_buffer_of_any_size(void) {
     mprotect(pages + 4096, 4096, PROT_NONE);
     ssize_t size = getrandom(many, sizeof many, 0);
     printf("%zd %d %zd\n", size, ends_with_random_bytes(), getrandom(many, 0, GRND_NONBLOCK));
-    puts(outcome(getrandom(pages + 4096, 8, 0)));
+    puts(outcome(syscall(SYS_getrandom, pages + 4096, 8, 0))); /* the vDSO's getrandom would crash */
     puts(outcome(getrandom(pages, 8, 64)));
 }
 

@@ -31,7 +31,8 @@ static void endless_loops_end(void **state) {
     expect_small_error("goto a ::a:: goto a", "test.lua:1" SPENT);
     expect_small_error("table.sort({1, 2, 3}, function() while true do end end)", "test.lua:1" SPENT);
     expect_small_error("string.gsub('x', 'x', function() while true do end end)", "test.lua:1" SPENT);
-    expect_small_error("local t = setmetatable({}, {__index = function(t, k) return t[k + 1] end})\n"
+    /* One line, because the version of Lua decides whether the budget ends in the loop or in the metamethod. */
+    expect_small_error("\nlocal t = setmetatable({}, {__index = function(t, k) return t[k + 1] end}) "
                        "while true do pcall(function() return t[1] end) end",
                        "test.lua:2" SPENT);
 }
