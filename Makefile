@@ -4,15 +4,18 @@
 #     make                                                      build/harrow, gcc -O2
 #     make BUILD=build/clang CC=clang OPT=-O0                   build/clang/harrow
 #     make BUILD=build/asan SANITIZE=address,undefined          build/asan/harrow
-# A folder is rebuilt when its settings change.
+# A folder is rebuilt when its settings change. compiler.mk has the flags of the compiler and the linker.
 
 ifeq ($(origin CC),default)
 CC := gcc
 endif
 OPT := -O2
+# Optimizing the test cases takes longer than running them.
+TEST_OPT := -O0
 SANITIZE :=
 BUILD := build
-WERROR := -Werror
+# .ci/run sets this to -Werror. Elsewhere, a warning of a newer compiler must not stop the build.
+WERROR ?=
 CFLAGS :=
 LDFLAGS :=
 PREFIX := /usr/local
@@ -21,6 +24,7 @@ DESTDIR :=
 JOBS := $(shell nproc 2>/dev/null || echo 2)
 FUZZ_SECONDS := 300
 BENCH :=
+SYSTEMS :=
 V :=
 
 # Lua's package has another name on each distribution; `lua` may also be an old version.
@@ -34,33 +38,8 @@ PACKAGES_LEAST := $(LUA) >= 5.4, fuse3 >= 3.10, libcurl >= 7.80, openssl >= 3.0,
 # platform.h, so it stays out of the search path.
 PACKAGES_CFLAGS := $(patsubst -I%,-isystem %,$(filter-out %/capstone, \
 	$(shell pkg-config --cflags $(PACKAGES) 2>/dev/null)))
-PACKAGES_LIBS := $(shell pkg-config --libs $(PACKAGES) 2>/dev/null)
-
-# The variants that the checks build in addition to the default one.
-VARIANT_gcc-O0 := CC=gcc OPT=-O0
-VARIANT_clang-O0 := CC=clang OPT=-O0
-VARIANT_clang-O2 := CC=clang OPT=-O2
-# Tracing comparisons guides a long search of the fuzzers, but slows all tests down.
-unguided := -fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls
-VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
-	CFLAGS="-gline-tables-only $(if $(HARROW_GUIDED),,$(unguided))"
-VARIANTS := gcc-O0 clang-O0 clang-O2 sanitize
-GOALS := all
-
-sanitize_flags = $(if $(SANITIZE),-fsanitize=$(1) -fno-sanitize-recover=all -fno-omit-frame-pointer)
-warning_flags := -Wall -Wextra -Wno-missing-field-initializers -Wno-unused-parameter -Wshadow -Wconversion $(WERROR)
-# gcc clears a structure with "rep stos", which is slower than memset for small sizes.
-clear_flags := $(shell $(CC) -mmemset-strategy=libcall:-1:noalign -E -x c /dev/null >/dev/null 2>&1 && \
-	echo -mmemset-strategy=libcall:-1:noalign)
-compile = $(CC) -std=c17 -D_GNU_SOURCE $(OPT) -g -pthread -fno-plt $(warning_flags) $(clear_flags) \
-	$(call sanitize_flags,$(SANITIZE)) -I. $(PACKAGES_CFLAGS) $(CFLAGS) $(object_flags)
-link = $(CC) $(OPT) -g -pthread $(call sanitize_flags,$(SANITIZE)) $(LDFLAGS)
-# There are a hundred test programs, and lld links each in a fraction of the time.
-link_test = $(link) $(if $(shell command -v ld.lld),-fuse-ld=lld)
-link_fuzzer = $(subst fuzzer-no-link,fuzzer,$(link_test))
-libs := $(PACKAGES_LIBS) -lm
-# For the sources of the library of checkers. One object serves the program, the archive and the shared library.
-library_flags := -fPIC -fvisibility=hidden
+# HTTPS needs the libcurl that uses OpenSSL. Debian's other builds have the same headers, but take over -lcurl.
+PACKAGES_LIBS := $(patsubst -lcurl,-l:libcurl.so.4,$(shell pkg-config --libs $(PACKAGES) 2>/dev/null))
 
 # The library of checkers reads files, but not the run database or samples, and does not link jansson.
 sources := $(sort $(shell find base history checkers nemesis targets reports harness -name '*.c'))
@@ -77,20 +56,10 @@ test_support_sources := $(filter-out $(test_sources) $(fuzz_sources),$(call test
 object_of = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 embedded := $(BUILD)/gen/embedded.c
 main_object := $(call object_of,harness/cli/main.c)
-# The code that runs for each simulated event, and for each line of a history file. gcc optimizes it as one unit. It
-# includes every protocol, so that `harrow compare` measures them alike.
-ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
-hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% targets/node/replica.c targets/kv/% targets/wal/% \
-	targets/protocols/% base/operations.c base/members.c \
-	harness/worlds/regions.c harness/run/loop.c harness/script/workloads/workload.c \
-	$(addprefix history/,events.c history.c jsonl.c jsonl_fast_path.c line.c) \
-	nemesis/disk.c nemesis/disk_faults.c nemesis/active.c \
-	base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
-hot_object := $(BUILD)/obj/hot.o
-inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize \
-	-falign-jumps=1 -falign-loops=1
-endif
-hot_parts := $(hot_sources:%.c=$(BUILD)/obj/hot/%.o)
+
+.DEFAULT_GOAL := all
+include compiler.mk
+
 objects := $(call object_of,$(filter-out $(hot_sources),$(sources))) $(hot_object) \
 	$(BUILD)/obj/gen/embedded.o $(BUILD)/obj/gen/build.o
 program := $(BUILD)/harrow
@@ -113,11 +82,14 @@ say = @printf '  %-5s %s\n' $(1) $@
 .DELETE_ON_ERROR:
 .SECONDARY:
 .PHONY: all program libraries deps demo check check-ci check-all test bench install uninstall format lint fuzz \
-	fuzz-smoke valgrind dist deb clean help unit-tests fuzzers variants FORCE
+	fuzz-smoke valgrind dist deb clean help check-systems objects unit-tests fuzzers variants FORCE
 
 all: $(program) $(check_library) $(check_shared) $(dissector) $(man_page) ## build program and libraries (the default)
 
 program: $(program)
+
+# Compiles all C files but the fuzzers, which need clang's runtime. Links nothing.
+objects: $(objects) $(call object_of,$(test_sources) $(test_support_sources))
 
 unit-tests: $(unit_tests)
 
@@ -134,16 +106,6 @@ $(program): $(objects) $(BUILD)/files
 
 archive = $(Q)mkdir -p $(@D) && rm -f $@ && $(AR) rcsD $@ $(filter %.o,$^)
 
-$(call object_of,$(check_library_sources)): private object_flags = $(library_flags)
-# Optimizing the test cases takes longer than running them. With sanitizers, that is true of all cold code.
-cold_sources := $(filter-out harness/worlds/sim/%, \
-	$(filter harness/% reports/% nemesis/% targets/runtime/%,$(sources)))
-$(call object_of,$(cold_sources)): private object_flags = $(if $(findstring fuzzer,$(SANITIZE)),-O0)
-$(call object_of,$(test_sources)): private object_flags = \
-	-O0 $(if $(findstring fuzzer,$(SANITIZE)),-fno-sanitize=fuzzer-no-link)
-
-$(hot_parts) $(hot_object): private object_flags = $(inline_flags) -flto=auto -fvisibility=hidden
-
 $(BUILD)/obj/hot.o: $(hot_parts) $(BUILD)/hot-files
 	$(call say,LTO)
 	$(Q)$(compile) -r -nostdlib -flinker-output=nolto-rel -o $@ $(hot_parts)
@@ -154,7 +116,7 @@ static_zlib = $(filter /%,$(shell $(CC) -print-file-name=libz.a))
 $(BUILD)/obj/libharrow-check.o: $(call object_of,$(check_library_sources)) $(BUILD)/files
 	$(call say,LD)
 	$(Q)$(CC) -r -nostdlib -o $@ $(filter %.o,$^) $(static_zlib) && \
-		objcopy --localize-hidden --wildcard --keep-global-symbol='harrow_*' $@
+		$(OBJCOPY) --localize-hidden --wildcard --keep-global-symbol='harrow_*' $@
 
 $(check_library): $(BUILD)/obj/libharrow-check.o
 	$(call say,AR)
@@ -217,7 +179,7 @@ stamp = @mkdir -p $(@D) && { printf '%s\n' '$(1)' | cmp -s - $@ || printf '%s\n'
 $(BUILD)/flags: FORCE
 	@pkg-config --print-errors --exists '$(PACKAGES_LEAST)' || \
 		{ echo "libraries are missing or too old (see above); 'make deps' installs them" >&2; exit 1; }
-	$(call stamp,$(compile) $(library_flags) $(inline_flags))
+	$(call stamp,$(compile) $(library_flags) $(inline_flags) $(TEST_OPT))
 
 $(BUILD)/hot-files: FORCE
 	$(call stamp,$(hot_sources))
@@ -235,7 +197,7 @@ run_tests = @MAKEFLAGS= HARROW_MAKE='$(MAKE) $(MAKEOVERRIDES)' HARROW_JOBS=$(JOB
 libraries: # whether all libraries are here, in versions that suffice
 	@pkg-config --exists '$(PACKAGES_LEAST)'
 
-deps: ## install what building and checking need (Debian, Ubuntu), if it is missing
+deps: ## install what `make check` needs (Debian, Ubuntu), if it is missing
 	@.ci/deps check
 
 demo: ## build harrow, run a scenario that holds and one that does not, leave the reports in build/demo
@@ -243,15 +205,21 @@ demo: ## build harrow, run a scenario that holds and one that does not, leave th
 	+@$(MAKE) --no-print-directory -j$(JOBS) all
 	@$(program) demo --out $(BUILD)/demo
 
-check: deps ## the tests for each commit, in five minutes; tests/run.sh PATH runs one test or folder
+check: deps ## the tests for each commit; tests/run.sh PATH runs one test or folder
 	$(call run_tests,) check
 
-check-ci: deps ## what CI runs after `make check`: the longer tests, sanitizers and fuzzers
+check-ci: ## what CI runs after `make check`: the longer tests, linters, sanitizers and fuzzers
+	@.ci/deps ci
 	$(call run_tests,) check-ci
 
-check-all: deps ## all tests, for each night: also valgrind, other compilers, more seeds
+check-all: ## all tests, for each night: also valgrind, other compilers, more seeds
+	@.ci/deps ci
 	@.ci/deps all || echo "check-all: tests of the missing programs are skipped" >&2
 	$(call run_tests,60) check-all
+
+check-systems: ## build and test on Debian 13, with the newest compilers, and for arm64; SYSTEMS=NAME for one of them
+	@.ci/deps systems
+	@.ci/systems $(SYSTEMS)
 
 test: ## the unit tests, built plainly
 	$(call run_tests,) unit
@@ -328,4 +296,4 @@ clean: ## remove everything that was built
 	rm -rf build
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' Makefile

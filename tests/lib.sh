@@ -6,6 +6,9 @@ export LC_ALL=C.UTF-8
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 tree=$PWD
 
+# shellcheck source=tests/unpacked.bash
+. tests/unpacked.bash
+
 failures=0
 temporary=$(mktemp -d)
 trap 'rm -rf "$temporary"' EXIT

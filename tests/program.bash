@@ -78,6 +78,13 @@ can() {
     return 1
 }
 
+# Switches to a copy of the unpacked servers if the user of `run` cannot reach them in the tree.
+share_unpacked() {
+    [ -d "$unpacked" ] && ! "${as[@]}" test -x "$unpacked" || return 0
+    cp -a "$unpacked" "$temporary/unpacked"
+    PATH=${PATH//"$unpacked"/"$temporary/unpacked"} unpacked=$temporary/unpacked
+}
+
 # From now on, `run` and "${as[@]}" run commands as an ordinary user with the usual limit on open files. For root, that
 # is the user nobody, who gets this folder and a copy of the program in it. Otherwise, WHAT is skipped.
 as_ordinary_user() { # WHAT
@@ -92,6 +99,7 @@ as_ordinary_user() { # WHAT
         skip "$1: the user nobody cannot use $temporary"
         return 1
     fi
+    share_unpacked
 }
 
 # Whether the user of `run` can open /dev/fuse. A container may deny that although the file is writable.

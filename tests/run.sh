@@ -44,6 +44,9 @@ logs=build/check/$part
 for folder in /usr/lib/ccache /usr/lib64/ccache; do [ ! -d $folder ] || PATH=$folder:$PATH; done
 export CCACHE_DEPEND=1 # it takes the headers from the .d files instead of preprocessing each source twice
 
+# shellcheck source=tests/unpacked.bash
+. tests/unpacked.bash
+
 export LC_ALL=C.UTF-8
 export HARROW_GUIDED=$fuzz_seconds
 export CMOCKA_MESSAGE_OUTPUT=TAP

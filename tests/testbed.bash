@@ -8,13 +8,13 @@
 #     host_leftovers    prints the processes, mounts and interfaces that hosts have gained
 #
 # Each host has its own sshd, processes and /tmp, which holds the home folder /tmp/HOST. It sees the machine's installed
-# programs, but not the tree, the test's files or another host's files.
+# programs, and the unpacked ones in /usr/local, but not the tree, the test's files or another host's files.
 # shellcheck shell=bash disable=SC2034
 testbed_test=$(realpath "$0")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/program.bash"
 
-openssh=$tree/build/openssh
+openssh=$unpacked
 [ ! -x /usr/sbin/sshd ] || openssh=
 PATH=$PATH:/usr/sbin:/sbin
 
@@ -22,7 +22,7 @@ if [ $$ -ne 1 ] || [ -z "${HARROW_TESTBED:-}" ]; then
     isolate=(unshare --net --mount --pid --fork --kill-child --mount-proc)
     [ "$(id -u)" -eq 0 ] || isolate+=(--map-current-user --keep-caps)
     for program in "$openssh/usr/sbin/sshd" ssh ip; do
-        command -v "$program" >/dev/null || { skip "several hosts: there is no ${program##*/}; run make deps"; finish; }
+        command -v "$program" >/dev/null || { skip "several hosts: there is no ${program##*/}; run .ci/deps ci"; finish; }
     done
     "${isolate[@]}" ip link add bridge type bridge 2>err.txt || { skip "several hosts: $(cat err.txt)"; finish; }
     chmod 755 "$temporary"
@@ -41,16 +41,18 @@ unprivileged=()
 [ "$(id -u)" -eq 0 ] || unprivileged=(setpriv --ambient-caps=-all --inh-caps=-all)
 as=("${unprivileged[@]}")
 
+cp "$(command -v ssh)" "$testbed/ssh"
 cat >"$testbed/bin/ssh" <<SH
 #!/bin/sh
-exec "$(command -v ssh)" -F "$testbed/ssh_config" "\$@"
+exec "$testbed/ssh" -F "$testbed/ssh_config" "\$@"
 SH
 cat >"$testbed/bin/enter" <<SH
 #!/bin/sh
 host=\$1
 shift
 exec nsenter --target "\$(cat "$testbed/\$host/pid")" --net --mount --pid \\
-    ${unprivileged[*]} env -i -C "/tmp/\$host" HOME="/tmp/\$host" PATH=/usr/bin:/bin:/usr/sbin:/sbin "\$@"
+    ${unprivileged[*]} env -i -C "/tmp/\$host" HOME="/tmp/\$host" \\
+    PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin "\$@"
 SH
 chmod +x "$testbed"/bin/*
 PATH=$testbed/bin:$PATH
@@ -70,9 +72,10 @@ CONFIG
 ssh-keygen -q -t ed25519 -N '' -C test -f "$testbed/key-$(id -u)"
 
 # The first process of a host, in its new namespaces. Its files move to /run, and then the machine's are covered.
-boot_host() { # name, its files, folders to hide...
-    local name=$1 files=$2 folder
-    shift 2
+boot_host() { # name, its files, the unpacked programs, folders to hide...
+    local name=$1 files=$2 programs=$3 folder
+    shift 3
+    [ ! -d "$programs" ] || mount --bind "$programs" /usr/local
     mount -t tmpfs -o mode=755 tmpfs /run
     cp -r "$files" /run/host
     mkdir /run/sshd
@@ -114,7 +117,7 @@ make_host() { # number
     echo "$name $(cat "$files/key.pub")" >>"$testbed/known_hosts"
     printf 'Host %s\n  HostName %s\n  HostKeyAlias %s\n' "$name" "$address" "$name" >>"$testbed/ssh_config"
     unshare --net --mount --pid --fork --mount-proc bash -ec "$(declare -f boot_host); boot_host \"\$@\"" - \
-        "$name" "$files" "$temporary" "$tree" >"$testbed/$name.log" 2>&1 </dev/null &
+        "$name" "$files" "$unpacked/usr" "$temporary" "$tree" >"$testbed/$name.log" 2>&1 </dev/null &
     disown
     await grep -q 'Server listening' "$testbed/$name.log" ||
         { not_ok "the host $name starts" "$(cat "$testbed/$name.log")"; finish; }
@@ -137,6 +140,7 @@ make_hosts() { # count
 become_nobody() {
     install -m 600 -o 65534 "$testbed/key-0" "$testbed/key-65534"
     as=(setpriv --reuid=65534 --regid=65534 --clear-groups)
+    share_unpacked
 }
 
 # Namespaces that a run makes on a host are not listed: they end with their processes, or are held by a mount.

@@ -3,7 +3,7 @@ on:
   push:
   pull_request:
   schedule:
-    - cron: "17 3 * * *" # nightly: check-all
+    - cron: "17 3 * * *" # nightly: check-all and check-systems
 
 jobs:
   check:
@@ -11,7 +11,7 @@ jobs:
     container:
       image: debian:12
       options: --privileged # the local world needs namespaces, FUSE and ptrace
-    timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 30 }}
+    timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 45 }}
     steps:
       - name: Install make and git
         run: apt-get -qq update && apt-get -qq -y --no-install-recommends install make git ca-certificates
@@ -30,7 +30,7 @@ jobs:
           setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           [ ! -e $setting ] || echo 0 >$setting
       - name: Demo
-        run: make demo
+        run: make demo WERROR=-Werror
       - name: Check
         run: .ci/run ${{ github.event_name == 'schedule' && 'check-all' || 'check' }}
       - name: Keep the logs of a failure
@@ -39,3 +39,21 @@ jobs:
         with:
           name: check-logs
           path: build/check
+
+  systems:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    container:
+      image: debian:13
+      options: --privileged # the systems run in namespaces
+    timeout-minutes: 120
+    steps:
+      - name: Install make
+        run: apt-get -qq update && apt-get -qq -y --no-install-recommends install make ca-certificates
+      - uses: actions/checkout@v6
+      - name: Allow user namespaces, which Ubuntu 24.04 restricts, for the tests as an ordinary user
+        run: |
+          setting=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          [ ! -e $setting ] || echo 0 >$setting
+      - name: Check other systems
+        run: make check-systems

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Embedded files come out byte for byte as they went in, whatever is in them.
-# Tier: check
+# Tier: ci
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 top=$PWD
@@ -22,7 +22,8 @@ cd "$temporary"
 files=(scenarios/empty.lua scenarios/long.lua scenarios/odd.lua)
 "$top/base/embed.sh" "${files[@]}" >embedded.c
 for compiler in gcc clang; do
-    $compiler -std=c17 -Wall -Wextra -Werror -I "$top" -o "embed-$compiler" main.c embedded.c "$top/base/embedded.c"
+    $compiler -std=c17 -Wall -Wextra ${WERROR:+"$WERROR"} -I "$top" -o "embed-$compiler" main.c embedded.c \
+        "$top/base/embedded.c"
     for file in "${files[@]}"; do
         "./embed-$compiler" "$file" >out
         if cmp out "$file" >difference 2>&1; then

@@ -8,7 +8,7 @@
 # spaces, without quoting. The samples of the table NAME.txt are in recorded/NAME/.
 #
 #     tests/checkers/recorded.sh [NAME...]
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/lib.sh
 source "$(dirname "$0")/../lib.sh"
 harrow=$(realpath "${HARROW:-build/harrow}")

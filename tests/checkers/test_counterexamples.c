@@ -1,7 +1,7 @@
 /* Counterexamples, for every check that has them: on small random histories each is invalid by itself, and minimal:
  * without any one of its operations, and without what rests on it, it is valid if the outcome of those is not known.
  * HARROW_TEST_LONG=1 tries a million histories. Then pictures, and the words of particular counterexamples. */
-/* Tier: check */
+/* Tier: ci */
 #include "checkers/checkers.h"
 
 #include <setjmp.h>

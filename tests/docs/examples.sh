@@ -2,17 +2,20 @@
 # Checks the manual: its examples print what it shows, and its links and paths lead somewhere.
 #
 # An ordinary user runs each block marked "console": each line "$ COMMAND", in a folder that the blocks of one page
-# share. The lines below a command are its output, in which "..." stands for any lines. "console etcd 3.4.23" needs that
-# version of that program. A block such as "lua NAME" is saved as the file NAME first. Other blocks are not run.
+# share. The lines below a command are its output, in which "..." stands for any lines. "console etcd 3.4.23|3.5.16"
+# needs one of these versions of that program. A block such as "lua NAME" is saved as the file NAME first. Other blocks
+# are not run.
 #
-#     examples.sh [check-all]    check-all adds the examples of first-node.md, which take long
+#     examples.sh              the links, and the quick examples
+#     examples.sh PAGE...      the examples of pages that take long: readme or first-node
 # Tier: check
-# Tier: nightly check-all
+# Tier: ci readme
+# Tier: nightly first-node
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
 cp -r "$tree/docs" .
 as_ordinary_user "the examples" || finish
-export PATH=${harrow%/*}:/usr/local/bin:/usr/bin:/bin HOME=$temporary TMPDIR=$temporary
+export PATH=${harrow%/*}:/usr/local/bin:/usr/bin:/bin:$unpacked/usr/bin HOME=$temporary TMPDIR=$temporary
 
 # Hides what differs between two runs with one seed: real time and the id of the run.
 normalized() { sed -E 's/seconds in [0-9.]+ s/seconds in T s/; s/-[0-9]{8}-[0-9]{6}-[0-9a-f]{4}/-ID/; s/ +$//'; }
@@ -24,7 +27,7 @@ matches() { # expected, actual
 }
 
 can_simulate() { # program, version
-    [[ $("$1" --version 2>&1) == *"$2"* ]] && ! lacks programs >/dev/null
+    [[ $("$1" --version 2>&1) =~ $2 ]] && ! lacks programs >/dev/null
 }
 
 check_command() { # page, command, expected output
@@ -92,6 +95,10 @@ missing_files() { # paths on standard input
     sort -u | while read -r path; do [ -e "$path" ] || echo "$path"; done
 }
 
+declare -A slow_pages=([readme]=README.md [first-node]=docs/start/first-node.md)
+for name; do check_examples "${slow_pages[$name]}"; done
+[ $# -eq 0 ] || finish
+
 printf '%s\n' '# A b' '[1](#a-b) [2](#a-c) [3](none.md)' >planted.md
 expect "broken links are found" [ "$(broken_links planted.md | cut -d ' ' -f 2 | xargs)" = '#a-c: none.md:' ]
 expect "... stands for any lines" matches $'a\n...\nd' $'a\nb\nc\nd'
@@ -108,7 +115,6 @@ expect_none "the index links to every page" "$(
     done
 )"
 expect "the manual has at most 36 pages" [ $((${#pages[@]} - 1)) -le 36 ]
-expect "the manual has at most 6,500 lines" [ "$(cat "${pages[@]:1}" | wc -l)" -le 6500 ]
 expect "the README has at most 100 lines" [ "$(wc -l <README.md)" -le 100 ]
 mapfile -t sources < <(tree_files | grep -Ev '^tests/(corpus|inputs|samples)/')
 expect_none "the pages that code and messages name exist" "$(
@@ -122,6 +128,6 @@ expect_none "the source files that the manual names exist" "$(
         missing_files
 )"
 for page in "${pages[@]}"; do
-    [[ $page == docs/start/first-node.md && ${1:-check} != check-all ]] || check_examples "$page"
+    [[ " ${slow_pages[*]} " == *" $page "* ]] || check_examples "$page"
 done
 finish

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Whole runs of a node program: which replies the clients accept, the services, topologies, and the counts of messages.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 node=$tree/tests/maelstrom/servers/replies.py

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The procedures of operators happen, alone and with a fault in the middle. With the argument check-all, they also run
 # on etcd, and `harrow node` is upgraded from earlier releases. HARROW_ETCD_35 may name the program of etcd 3.5.
-# Tier: check real-time
+# Tier: ci real-time
 # Tier: nightly real-time check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"

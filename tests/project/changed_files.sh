@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The linters read what is new or changed, and not what has only moved.
-# Tier: check
+# Tier: ci
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . tests/project/changes.bash
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # The test driver itself: it runs the tests of a tier, counts what passed, failed and was skipped, and notices every
 # kind of failure.
-# Tier: check real-time
+# Tier: ci real-time
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 mkdir -p "$temporary/a tree/tests"
-cp tests/{run.sh,report.bash,skip-reasons.txt} "$temporary/a tree/tests/"
+cp tests/{run.sh,report.bash,unpacked.bash,skip-reasons.txt} "$temporary/a tree/tests/"
 cd "$temporary/a tree"
 unset HARROW_ALLOWED_SKIPS GITHUB_STEP_SUMMARY FUZZ_SECONDS HARROW_TEST_FULL
 

@@ -2,7 +2,7 @@
 # The C code is formatted as .clang-format says. It checks the files of the current work (see changes.bash), or with the
 # argument `others` or `all`, those. `tests/project/format.sh fix` formats all files in place.
 # Releases of clang-format differ in details, so only the one the tree is formatted with may judge.
-# Tier: check
+# Tier: ci
 # Tier: ci others
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . tests/project/changes.bash

@@ -104,8 +104,8 @@ judges() { # program
     [ "$status" -eq 1 ] && [[ $said == *"invalid: "*"returned 2, which nobody had written"* ]]
 }
 compiler=${CC:-gcc}
-if "$compiler" -std=c17 -Wall -Wextra -Werror -pedantic "${cflags[@]}" "$example" -o "$temporary/shared" "${libs[@]}" \
-    >"$temporary/log" 2>&1 && judges "$temporary/shared" >>"$temporary/log" 2>&1; then
+if "$compiler" -std=c17 -Wall -Wextra ${WERROR:+"$WERROR"} -pedantic "${cflags[@]}" "$example" -o "$temporary/shared" \
+    "${libs[@]}" >"$temporary/log" 2>&1 && judges "$temporary/shared" >>"$temporary/log" 2>&1; then
     ok "install: the example builds against the shared library and judges"
 else
     not_ok "install: the example builds against the shared library and judges" "$(cat "$temporary/log")"
@@ -137,8 +137,8 @@ expect_none "install: the static example needs no library of harrow" \
 printf '#include <harrow-check.h>\nint main() { harrow_history_free(harrow_history_new()); }\n' >"$temporary/user.cc"
 if ! command -v g++ >/dev/null; then
     skip "install: the header serves C++: g++ is not installed"
-elif g++ -Wall -Wextra -Werror "${cflags[@]}" "$temporary/user.cc" -o "$temporary/user" "${libs[@]}" \
-    >"$temporary/log" 2>&1; then
+elif g++ -Wall -Wextra ${WERROR:+"$WERROR"} "${cflags[@]}" "$temporary/user.cc" -o "$temporary/user" \
+    "${libs[@]}" >"$temporary/log" 2>&1; then
     ok "install: the header serves C++"
 else
     not_ok "install: the header serves C++" "$(cat "$temporary/log")"

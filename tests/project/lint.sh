@@ -7,7 +7,7 @@
 #     tests/project/lint.sh FILE...    these files
 #
 # Each release of a linter has other findings, so only the one that the tree is checked with may judge.
-# Tier: check
+# Tier: ci
 # Tier: ci others
 # Tier: nightly all
 # shellcheck disable=SC2317
@@ -72,7 +72,7 @@ esac
 
 lint cppcheck 2.10 '\.c$' mistake.c 'int f(void) { int a[2] = {0}; return a[2]; }' arrayIndexOutOfBounds
 # shellcheck disable=SC2016
-lint shellcheck 0.9 '\.(sh|bash)$|^\.ci/(run|deps)$' mistake.sh '#!/bin/sh\nrm $1' SC2086
+lint shellcheck 0.9 '\.(sh|bash)$|^\.ci/(run|deps|systems)$' mistake.sh '#!/bin/sh\nrm $1' SC2086
 lint luacheck 1.1 '\.lua$' mistake.lua 'local time = 1\nreturn tmie' W113
 lint eslint 6.4 '^reports/.*\.js$' mistake.js 'const time = 1;\nalert(tmie, time);' no-undef
 finish

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Versions and builds (docs/reference/releases.md), the source archive, and files of earlier releases that
 # test_samples.c does not open.
-# Tier: check real-time
+# Tier: ci real-time
 # shellcheck disable=SC2317 source=tests/program.bash
 source_tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 . "$source_tree/tests/program.bash"

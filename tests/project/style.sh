@@ -54,7 +54,7 @@ only() { printf '%s\n' "${all[@]}" | grep -E "$1" || true; }
 mapfile -t c_files < <(only '\.[ch]$')
 mapfile -t headers < <(only '\.h$')
 mapfile -t lua_files < <(only '\.lua$')
-mapfile -t code < <(only '\.([ch]|def|lua|sh|awk)$|^\.ci/|^Makefile$')
+mapfile -t code < <(only '\.([ch]|def|lua|sh|awk|mk)$|^\.ci/|^Makefile$')
 mapfile -t untabbed < <(only '\.([ch]|lua|sh|awk|md|yml)$|^\.ci/')
 mapfile -t scripts < <(only '\.sh$|^\.ci/')
 sources=("${c_files[@]}" "${lua_files[@]}")

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The pages of runs and of checked histories are written for any scenario, and what they say is true.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

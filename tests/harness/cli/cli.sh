@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The program end to end, as a person or a CI job uses it: exit statuses, the lines that scripts depend on, stored runs
 # after kill -9, hunting, replaying, and the message for each kind of mistake. HARROW names the program.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -36,7 +36,7 @@ cluster() {
     capturing=
     rm -f tcpdump.log # of the cluster before, which would count as settled
     if command -v tcpdump >/dev/null && command -v tshark >/dev/null; then
-        tcpdump --immediate-mode -B 65536 -i lo -U -w "wire-$1.pcap" \
+        tcpdump -Z root --immediate-mode -B 65536 -i lo -U -w "wire-$1.pcap" \
             "tcp port ${ports[0]}$(printf ' or %s' "${ports[@]:1:5}")" 2>tcpdump.log &
         capturing=$!
         await settled || true

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # harrow compare --sweep end to end: the values of ranges, the knee of a node whose capacity is known, the verdicts that
 # a sweep excuses and those that it does not, the files, and the message for each mistake. HARROW names the program.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash disable=SC2317
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

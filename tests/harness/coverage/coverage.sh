@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A hunt measures which code of a C program ran, as gcov does, whatever the order of its workers and shards.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -1,5 +1,5 @@
 /* Threads that wait without a system call or compute for long, and the processors that they see. */
-/* Tier: check no-valgrind */
+/* Tier: ci no-valgrind */
 #include <pthread.h>
 #include <sched.h>
 #include <semaphore.h>

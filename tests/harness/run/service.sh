@@ -2,7 +2,7 @@
 # The checks of service (docs/reference/checks.md) in whole runs: each holds where it should and fails where it should,
 # on Raft and on simulated etcd. Also the planted liveness bugs, expect(), and what checks in Lua see of leaders and
 # sides.
-# Tier: check
+# Tier: ci
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 # judge TARGET FIELDS [ARGUMENT...]: runs a small scenario with these further fields.

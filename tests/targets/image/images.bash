@@ -1,5 +1,5 @@
 # Builds container images from Debian's packages with umoci, and a target file that runs in them.
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154 # lib.sh sets unpacked
 export XDG_CACHE_HOME=$PWD/cache
 
 add_layer() { # image, folder
@@ -9,7 +9,7 @@ add_layer() { # image, folder
 # Makes the OCI folder $1 with BusyBox. Its entry point serves the folder that it is given, and /etc/version has $2.
 make_image() {
     mkdir -p base/{bin,etc,srv}
-    cp /bin/busybox base/bin
+    cp "$(PATH=$unpacked/usr/bin:$PATH command -v busybox)" base/bin # an installed one may need libraries
     for name in sh cat id ls httpd hostname; do ln -sf busybox "base/bin/$name"; done
     echo 'store:x:1234:1234::/srv:/bin/sh' >base/etc/passwd
     echo "$2" >base/etc/version

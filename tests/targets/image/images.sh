@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Nodes in container images (docs/reference/target-file.md): formats, layers, the configuration, bad archives, replays
 # and upgrades.
-# Tier: check
+# Tier: ci
 # shellcheck disable=SC2016
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

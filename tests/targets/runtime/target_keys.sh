@@ -22,7 +22,7 @@ return {
 }
 END
 check_keys() { # TARGET FILE-OF-ITS-SERVER
-    if [ ! -x "$2" ]; then
+    if [ ! -e "$2" ]; then
         skip "odd keys on $1: it is not installed"
         return
     fi
@@ -30,7 +30,7 @@ check_keys() { # TARGET FILE-OF-ITS-SERVER
     expect_says "$1 keeps odd keys apart" "$status $(grep 'ok,' out.txt)" '^0 60 operations ok, 0 failed'
 }
 for reads in leader direct; do check_keys nats:reads=$reads "$(command -v nats-server || true)"; done
-check_keys zookeeper /usr/share/zookeeper/bin/zkServer.sh
+check_keys zookeeper /usr/share/java/zookeeper.jar
 
 # nats.lua, with a server of one key inside its `tcp`. The server refuses the first write with the code in `refusal`,
 # and stores it all the same if `stores` is true.

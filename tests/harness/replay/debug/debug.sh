@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # harrow replay stops at a moment, and hands a node to gdb, a core file or a shell. gdb never asks a debuginfod server.
 #
-# Tier: check
+# Tier: ci
 # Tier: ci moments
 # shellcheck disable=SC2016 # gdb and the shells under test expand these
 # shellcheck source=tests/program.bash

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A workload moves on to a new key before a list or set exceeds the 8,192 elements of the bundled store.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # harrow explain for a third-party system: the faults that a failure needs, and the log lines that only it has.
 #
-# Tier: check
+# Tier: ci
 # Tier: ci timings
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Hunts: drawn scenarios, aimed and late faults, moments, shrinking and explaining.
 #
-# Tier: check
+# Tier: ci
 # Tier: ci draws
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -2,7 +2,7 @@
 # --shard divides a hunt, a suite and a comparison, and a killed shard resumes. Slurm and Kubernetes are represented by
 # their variables.
 #
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 unset "${!SLURM_@}" JOB_COMPLETION_INDEX

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # harrow merge: shards give the result of one hunt, suite or comparison, and a bad set of shards is never valid.
 #
-# Tier: check
+# Tier: ci
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
 shards() { # count, folder, arguments

@@ -46,7 +46,7 @@ expect_nothing_left() { # what
 # How many frames of a capture a filter matches, as another program reads it.
 frames() { # capture filter
     if command -v tcpdump >/dev/null; then
-        tcpdump -nr "$1" "$2" 2>/dev/null | wc -l
+        tcpdump -Z root -nr "$1" "$2" 2>/dev/null | wc -l # an unpacked one has no account to switch to
     else
         tshark -nr "$1" -Y "$2" 2>/dev/null | wc -l
     fi

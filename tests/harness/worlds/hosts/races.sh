@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Preemption finds a race in a small server, and the watchdog ends runs in which simulated time stands still. With the
 # argument check-all, the server in Go is tested, too.
-# Tier: check
+# Tier: ci
 # Tier: nightly check-all
 # shellcheck disable=SC2016 # the nodes expand these
 # shellcheck source=tests/program.bash

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Processors and bandwidth in the simulator: the times that they cause, and how faults, replay and shrinking treat them.
-# Tier: check
+# Tier: ci
 # Tier: nightly real-time check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# Compiles everything without a warning: with the newest gcc and clang of Debian unstable, and Ubuntu's default flags.
+# Both programs must give the recorded traces. .ci/systems runs this as root in a system that it has just made.
+set -euo pipefail
+
+# Ubuntu builds these into its compiler. Fortification needs optimized code, so the tests get some, too.
+ubuntu='-D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fcf-protection -Wformat-security'
+
+newest() { apt-cache pkgnames "$1-" | grep -Ex "$1-[0-9]+" | sort -V | tail -n 1; }
+
+.ci/deps build
+status=0
+for family in gcc clang; do
+    compiler=$(newest $family) traces=build/$family/tests/harness/worlds/sim/test_traces
+    apt-get -qq -y --no-install-recommends install "$compiler" libcmocka-dev >/dev/null
+    ln -sf "/usr/bin/$compiler" /usr/local/bin/$family # compiler.mk tunes only a compiler that is named gcc
+    "$compiler" --version | sed -n 1p
+    make -k -j"$(nproc)" BUILD=build/$family CC=/usr/local/bin/$family WERROR=-Werror TEST_OPT=-Og \
+        CFLAGS="$ubuntu -g0" all objects "$traces" >/dev/null && "$traces" || status=1
+done
+exit $status

@@ -1,0 +1,56 @@
+# How the Makefile compiles and links: variants, warnings, and tuning for speed. None of it may change a simulated run.
+
+# The variants that the checks build in addition to the default one.
+VARIANT_gcc-O0 := CC=gcc OPT=-O0
+VARIANT_clang-O0 := CC=clang OPT=-O0
+VARIANT_clang-O2 := CC=clang OPT=-O2
+# Tracing comparisons guides a long search of the fuzzers, but slows all tests down.
+unguided := -fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls
+VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
+	CFLAGS="-gline-tables-only $(if $(HARROW_GUIDED),,$(unguided))"
+VARIANTS := gcc-O0 clang-O0 clang-O2 sanitize
+GOALS := all
+
+sanitize_flags = $(if $(SANITIZE),-fsanitize=$(1) -fno-sanitize-recover=all -fno-omit-frame-pointer)
+warning_flags := -Wall -Wextra -Wno-missing-field-initializers -Wno-unused-parameter -Wshadow -Wconversion $(WERROR)
+# gcc clears a structure with "rep stos", which is slower than memset for small sizes.
+clear_flags := $(shell $(CC) -mmemset-strategy=libcall:-1:noalign -E -x c /dev/null >/dev/null 2>&1 && \
+	echo -mmemset-strategy=libcall:-1:noalign)
+# The same arithmetic on every CPU. On arm64, char would be unsigned, and clang would round a * b + c only once.
+language_flags := -std=c17 -D_GNU_SOURCE -fsigned-char -ffp-contract=off
+compile = $(CC) $(language_flags) $(OPT) -g -pthread -fno-plt $(warning_flags) $(clear_flags) \
+	$(call sanitize_flags,$(SANITIZE)) -I. $(PACKAGES_CFLAGS) $(CFLAGS) $(object_flags)
+link = $(CC) $(OPT) -g -pthread $(call sanitize_flags,$(SANITIZE)) $(LDFLAGS)
+# There are a hundred test programs, and lld links each in a fraction of the time.
+link_test = $(link) $(if $(shell command -v ld.lld),-fuse-ld=lld)
+link_fuzzer = $(subst fuzzer-no-link,fuzzer,$(link_test))
+# A cross compiler has its own objcopy.
+OBJCOPY ?= $(shell $(CC) -print-prog-name=objcopy)
+libs := $(PACKAGES_LIBS) -lm
+# For the sources of the library of checkers. One object serves the program, the archive and the shared library.
+library_flags := -fPIC -fvisibility=hidden
+
+# The code that runs for each simulated event, and for each line of a history file. gcc optimizes it as one unit. It
+# includes every protocol, so that `harrow compare` measures them alike.
+ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
+hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% targets/node/replica.c targets/kv/% targets/wal/% \
+	targets/protocols/% base/operations.c base/members.c \
+	harness/worlds/regions.c harness/run/loop.c harness/script/workloads/workload.c \
+	$(addprefix history/,events.c history.c jsonl.c jsonl_fast_path.c line.c) \
+	nemesis/disk.c nemesis/disk_faults.c nemesis/active.c \
+	base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
+hot_object := $(BUILD)/obj/hot.o
+inline_flags := --param max-inline-insns-auto=150 --param inline-unit-growth=200 -fno-tree-vectorize \
+	-falign-jumps=1 -falign-loops=1
+endif
+hot_parts := $(hot_sources:%.c=$(BUILD)/obj/hot/%.o)
+
+$(call object_of,$(check_library_sources)): private object_flags = $(library_flags)
+# With sanitizers, optimizing cold code takes longer than running it.
+cold_sources := $(filter-out harness/worlds/sim/%, \
+	$(filter harness/% reports/% nemesis/% targets/runtime/%,$(sources)))
+$(call object_of,$(cold_sources)): private object_flags = $(if $(findstring fuzzer,$(SANITIZE)),-O0)
+$(call object_of,$(test_sources)): private object_flags = \
+	$(TEST_OPT) $(if $(findstring fuzzer,$(SANITIZE)),-fno-sanitize=fuzzer-no-link)
+
+$(hot_parts) $(hot_object): private object_flags = $(inline_flags) -flto=auto -fvisibility=hidden

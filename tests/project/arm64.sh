@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# All C files compile for arm64. This uses arm64's headers of the C library and of Linux, and this machine's headers of
+# the other libraries. `make check-systems` also links and runs the code.
+# Tier: ci
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+headers=/usr/aarch64-linux-gnu/include
+if ! command -v clang >/dev/null || [ ! -d $headers ]; then
+    skip "arm64: clang or libc6-dev-arm64-cross is not installed"
+    finish
+fi
+
+flags="-g0 -isystem $headers -idirafter /usr/include/$(gcc -print-multiarch)"
+if make -k BUILD=build/arm64 CC='clang --target=aarch64-linux-gnu' OPT=-O0 CFLAGS="$flags" objects \
+    >/dev/null 2>"$temporary/log"; then
+    expect_found "arm64: all C files compile" AArch64 "$(readelf -h build/arm64/obj/harness/cli/main.o)"
+else
+    not_ok "arm64: all C files compile" "$(<"$temporary/log")"
+fi
+finish

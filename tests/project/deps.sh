@@ -1,0 +1,91 @@
+#!/usr/bin/env bash
+# The set-up is polite, and a warning stops only CI's build. Stand-ins for apt, dpkg and sudo record what .ci/deps asks
+# of them; `make check-systems` tries the real ones.
+# Tier: check
+# shellcheck disable=SC2016
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+
+compile_command() { env -u WERROR "$@" make -n -C "$tree" BUILD="$PWD/b" "$PWD/b/obj/base/heap.o" | grep ' -c '; }
+expect_none "a warning does not stop a user's build" "$(compile_command | grep -e -Werror)"
+expect_found "it stops that of CI" ' -Werror ' "$(compile_command "$(grep -o 'WERROR=.*' "$tree/.ci/run")")"
+
+command -v dpkg-deb >/dev/null || { skip "the set-up: dpkg is not installed"; finish; }
+umask 022
+mkdir -p bin "a checkout/.ci" server/{DEBIAN,usr/bin}
+cp "$tree/.ci/deps" "a checkout/.ci"
+cat >"a checkout/.ci/packages" <<'END'
+build install g++ liba-dev|libb-dev # a comment
+check unpack server-VERSION
+ci install large
+END
+printf '%s\n' 'Package: server-17' 'Version: 1' 'Architecture: all' 'Maintainer: none' 'Description: none' \
+    >server/DEBIAN/control
+touch server/usr/bin/server
+dpkg-deb --root-owner-group --build server server-17_1_all.deb >/dev/null
+
+export STATE=$PWD PATH=$PWD/bin:$PATH
+stand_in() { printf '#!/bin/sh\n%s\n' "$2" >"bin/$1" && chmod +x "bin/$1"; }
+stand_in sudo 'exec "$@"'
+stand_in dpkg 'echo amd64'
+stand_in dpkg-query 'cat "$STATE/installed"'
+stand_in apt-cache 'case $* in
+    pkgnames) printf "server-%s\n" 9 17 doc ;;
+    show*server-17) echo "Depends: adduser, libx1 (>= 2) | liby1, server-common" ;;
+    *) exit 100 ;;
+esac'
+stand_in apt-get 'case $* in
+    *--no-remove*install*) [ ! -e "$STATE/conflict" ] || { echo "E: Packages need to be removed"; exit 100; } ;;
+esac
+case $* in
+    *--print-uris*) echo "After this operation, 7 MB of additional disk space will be used." ;;
+    *download\ server-17) cp "$STATE/server-17_1_all.deb" . ;;
+    *\ install\ *) echo "$*" | sed "s/.* install //" >>"$STATE/requested" ;;
+esac'
+
+machine_has() { printf 'installed %s\n' "$@" >installed && : >requested; }
+deps() { capture "a checkout/.ci/deps" "$1"; }
+on_terminal() { capture sh -c "echo $1 | script -qec '\"a checkout/.ci/deps\" build' /dev/null"; }
+
+machine_has 'amd64 g++,' 'amd64 liba-dev,' 'arm64 liba-dev,'
+deps build
+expect_same "it is silent if a package is installed for two architectures" 0 "$status$out$err$(<requested)"
+machine_has 'amd64 g++,' 'amd64 other-dev, libc-dev, libb-dev (= 1)'
+deps build
+expect_same "it accepts a package that serves as well" 0 "$status$out$err$(<requested)"
+
+machine_has 'amd64 g++,' 'arm64 liba-dev,'
+deps build
+expect_run "it names the packages and their size first" 0 'will install.* liba-dev .* 7 MB'
+expect_same "without a terminal, it installs what is missing" liba-dev "$(<requested)"
+
+machine_has 'amd64 g++,'
+on_terminal n
+expect_run "on a terminal, it asks" 1 'continue\?.*nothing was installed'
+expect_none "and installs nothing after a no" "$(<requested)"
+on_terminal y
+expect_same "but installs after a yes" liba-dev "$(<requested)"
+
+machine_has 'amd64 g++,'
+touch conflict
+deps build
+expect_run "it stops rather than remove a package" 1 'need to be removed'
+expect_none "and installs nothing then" "$(<requested)"
+rm conflict
+
+machine_has 'amd64 g++,' 'amd64 liba-dev,' 'amd64 server-9,'
+deps check
+expect_same "it accepts any installed version of a server" 0 "$status$out$err$(<requested)"
+
+machine_has 'amd64 g++,' 'amd64 liba-dev,'
+[ "$(id -u)" -ne 0 ] || chown -R 65534 "a checkout"
+deps check
+expect "it unpacks the newest version of a missing server" [ -f "a checkout/build/unpacked/usr/bin/server" ]
+expect_same "and installs only its libraries" libx1 "$(<requested)"
+expect_none "all files belong to the checkout's owner" "$(find "a checkout" ! -uid "$(stat -c %u "a checkout")")"
+machine_has 'amd64 g++,' 'amd64 liba-dev,' 'amd64 libx1,'
+deps check
+expect_same "it unpacks the server only once" 0 "$status$out$err$(<requested)"
+machine_has 'amd64 g++,' 'amd64 liba-dev,'
+deps check
+expect_same "it notices if the server's library is gone" libx1 "$(<requested)"
+finish
