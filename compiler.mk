@@ -24,7 +24,10 @@ link = $(CC) $(OPT) -g -pthread $(call sanitize_flags,$(SANITIZE)) $(LDFLAGS)
 # There are a hundred test programs, and lld links each in a fraction of the time.
 link_test = $(link) $(if $(shell command -v ld.lld),-fuse-ld=lld)
 link_fuzzer = $(subst fuzzer-no-link,fuzzer,$(link_test))
-# A cross compiler has its own objcopy.
+# A cross compiler has its own binutils.
+ifeq ($(origin AR),default)
+AR = $(shell $(CC) -print-prog-name=ar)
+endif
 OBJCOPY ?= $(shell $(CC) -print-prog-name=objcopy)
 libs := $(PACKAGES_LIBS) -lm
 # For the sources of the library of checkers. One object serves the program, the archive and the shared library.

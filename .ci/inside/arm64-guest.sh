@@ -2,13 +2,14 @@
 # The first process of the virtual machine that arm64.sh starts. It tests the faults of real processes.
 [ $$ -eq 1 ] || { echo "only arm64.sh can start this script" >&2 && exit 1; }
 export PATH=/usr/sbin:/usr/bin HOME=/root
-busybox --install -s /usr/bin 2>/dev/null
-mount -t proc proc /proc
+busybox mount -t proc proc /proc
+busybox --install -s /usr/bin
 mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
 mkdir -p /dev/shm /dev/pts
 modprobe -a veth fuse
 echo '127.0.0.1 localhost' >/etc/hosts
+ulimit -Hn 16384
 cd /root || exit
 
 # Emulation is slow, so the scenario demands safety, and nothing within a time.

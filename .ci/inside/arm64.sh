@@ -11,9 +11,10 @@ apt-get -qq -y --no-install-recommends install gcc-aarch64-linux-gnu libc6-dev-a
 # The libraries get a tree of their own, because some cannot be installed for two architectures.
 guest=/srv/guest
 libraries=$(sed -n 's/#.*//; s/|[^ ]*//; s/^build install //p' .ci/packages | grep -Eo '[^ ]+-dev' | paste -sd ,)
-[ -d $guest ] || mmdebstrap --quiet --variant=extract --architectures=arm64 \
-    --include="$libraries,libcmocka-dev,base-files,bash,dash,coreutils,busybox,etcd-server,linux-image-cloud-arm64" \
-    trixie $guest
+programs=base-files,bash,dash,coreutils,diffutils,grep,util-linux,busybox,etcd-server,linux-image-cloud-arm64
+[ -d $guest ] ||
+    mmdebstrap --quiet --variant=extract --architectures=arm64 --include="$libraries,libcmocka-dev,$programs" \
+        trixie $guest
 
 traces=build/tests/harness/worlds/sim/test_traces
 guest_tests=(build/tests/nemesis/test_{process,confinement,syncs,filesystem})
@@ -22,8 +23,7 @@ PKG_CONFIG_LIBDIR+=:$guest/usr/share/pkgconfig
 make -k -j"$(nproc)" CC="aarch64-linux-gnu-gcc --sysroot=$guest" WERROR=-Werror CFLAGS=-g0 \
     program build/libharrow-check.a objects $traces "${guest_tests[@]}" >/dev/null
 
-run_on_arm64() { qemu-aarch64 -L $guest "$@"; }
-run_on_arm64 $traces
+qemu-aarch64 -L $guest $traces
 
 install -D -t $guest/tests "${guest_tests[@]}"
 install build/harrow $guest/usr/bin
@@ -32,5 +32,6 @@ depmod -b $guest "$(ls $guest/usr/lib/modules)"
 (cd $guest && find . ! -name '*.a' ! -path './usr/include/*' ! -path './usr/share/*' ! -path './var/*' |
     cpio --quiet -o -H newc) >/srv/initrd
 timeout 1800 qemu-system-aarch64 -machine virt -cpu max,pauth-impdef=on,sve=off,sme=off -smp 2 -m 3G -nic none \
-    -nographic -no-reboot -kernel $guest/boot/vmlinuz-* -initrd /srv/initrd -append 'quiet panic=-1' | tee /srv/console
+    -nographic -no-reboot -kernel $guest/boot/vmlinuz-* -initrd /srv/initrd -append 'quiet panic=-1 TERM=dumb' |
+    tee /srv/console
 grep '^guest: passed' /srv/console
