@@ -219,6 +219,10 @@ static int open_node(struct filesystem *f, struct node *n, struct fuse_file_info
     if ((file->flags & O_ACCMODE) == O_RDWR) n->may_be_mapped = true;
     struct disk_condition c = filesystem_condition_now(f);
     file->keep_cache = !reads_are_faulty(&c);
+#if FUSE_VERSION >= FUSE_MAKE_VERSION(3, 11)
+    /* Kernels such as Debian 13's lock the file to flush it, so a reader's close would wait for a stalled sync. */
+    file->noflush = (file->flags & O_ACCMODE) == O_RDONLY;
+#endif
     return 0;
 }
 

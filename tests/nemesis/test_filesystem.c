@@ -3,6 +3,10 @@
  * compares it with the simulator's disk. Runs in its own mount namespace, so that nothing stays mounted.
  */
 /* Tier: check real-time no-valgrind */
+#define FUSE_USE_VERSION 31
+#include <fuse_lowlevel.h>
+#include <sys/utsname.h>
+
 #include "nemesis/disk.h"
 #include "tests/nemesis/mounted.h"
 #include "tests/support.h"
@@ -486,6 +490,12 @@ static void a_power_loss_aborts_a_running_sync(void **state) {
     teardown(&p);
 }
 
+static bool can_close_without_flush(void) {
+    struct utsname system;
+    assert_int_equal(uname(&system), 0);
+    return strverscmp(system.release, "5.16") >= 0 && FUSE_VERSION >= FUSE_MAKE_VERSION(3, 11);
+}
+
 static void a_stalled_sync_holds_up_nothing_else(void **state) {
     struct place p;
     setup(&p);
@@ -494,7 +504,8 @@ static void a_stalled_sync_holds_up_nothing_else(void **state) {
     pid_t stalled = start_sync(&p, "f");
     while (counters(&p).syncs_stalled == 0) usleep(1000);
     uint64_t start = monotonic_ns();
-    ok(&p, "echo z >>g; cat f g; mv g h"); /* a write to f itself would wait in the kernel */
+    ok(&p, "echo z >>g; cat g; mv g h"); /* a write to f itself would wait in the kernel */
+    if (can_close_without_flush()) ok(&p, "cat f");
     assert_int_equal(kill(stalled, SIGKILL), 0);
     int status;
     assert_int_equal(waitpid(stalled, &status, 0), stalled);
