@@ -185,6 +185,19 @@ static void wait_simulated(struct http *h) {
     state_wait(h->state, h->fd, events, h->deadline_ns);
 }
 
+/* Returns whether the empty line after the headers has arrived. Interim answers, such as 100 Continue, do not count. */
+static bool has_all_headers(struct http *h) {
+    const char *line = h->head.size ? (const char *)h->head.data : "", *end = line + h->head.size, *first = line;
+    for (const char *newline; (newline = memchr(line, '\n', (size_t)(end - line))); line = newline + 1) {
+        if (*line != '\r' && *line != '\n') continue;
+        const char *space = memchr(first, ' ', (size_t)(line - first));
+        bool is_interim = space && space[1] == '1' && strncmp(space, " 101", 4) != 0;
+        if (!is_interim) return true;
+        first = newline + 1;
+    }
+    return h->answer.size > 0;
+}
+
 /* Runs the request until it ends or `enough` returns true. Returns a failure code, or NULL. */
 static const char *run_request(struct http *h, bool (*enough)(struct http *)) {
     struct state *s = h->state;
@@ -214,7 +227,7 @@ static const char *run_request(struct http *h, bool (*enough)(struct http *)) {
     if (code == CURLE_OK) curl_easy_getinfo(h->easy, CURLINFO_ACTIVESOCKET, &h->idle_fd);
     stop_request(h);
     switch (code) {
-    case CURLE_OK: return NULL;
+    case CURLE_OK: return has_all_headers(h) ? NULL : "lost"; /* libcurl accepts headers that are cut off */
     case CURLE_OPERATION_TIMEDOUT: return "timeout";
     case CURLE_COULDNT_CONNECT:
     case CURLE_COULDNT_RESOLVE_HOST: return h->sent ? "lost" : "connect";
@@ -288,25 +301,26 @@ static void set_tls_options(struct http *h) {
 }
 
 /* libcurl would remove "/.." from the path of a URL, and cut it at "#". Some versions also change the case of "%2f".
- * So harrow writes the path itself, and escapes only "#", and the bytes outside ASCII before the query. */
-static void set_request_target(struct http *h) {
+ * So harrow writes the path itself. It escapes only "#", control characters, and non-ASCII bytes before the query. */
+static void set_url(struct http *h) {
     const char *path = strchr(strstr(h->url, "//") + 2, '/'), *query = strchrnul(path, '?');
-    struct buffer target = {0};
+    struct buffer url = {0};
+    buffer_append(&url, h->url, (size_t)(path - h->url));
     for (const char *at = path; *at; at++) {
-        if (*at == '#' || (!isascii(*at) && at < query))
-            buffer_printf(&target, "%%%02x", (unsigned char)*at);
+        if (isascii(*at) ? *at == '#' || iscntrl(*at) : at < query)
+            buffer_printf(&url, "%%%02x", (unsigned char)*at);
         else
-            buffer_append(&target, at, 1);
+            buffer_append(&url, at, 1);
     }
-    buffer_append(&target, "", 1);
-    curl_easy_setopt(h->easy, CURLOPT_REQUEST_TARGET, (const char *)target.data);
-    buffer_free(&target);
+    buffer_append(&url, "", 1);
+    curl_easy_setopt(h->easy, CURLOPT_URL, (const char *)url.data);
+    curl_easy_setopt(h->easy, CURLOPT_REQUEST_TARGET, (const char *)url.data + (path - h->url));
+    buffer_free(&url);
 }
 
 static void set_curl_options(struct http *h, const char *method, struct bytes body) {
     curl_easy_reset(h->easy);
-    curl_easy_setopt(h->easy, CURLOPT_URL, h->url);
-    set_request_target(h);
+    set_url(h);
     curl_easy_setopt(h->easy, CURLOPT_CONNECT_TO, h->connect_to);
     curl_easy_setopt(h->easy, CURLOPT_HTTPHEADER, h->headers);
     curl_easy_setopt(h->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
@@ -341,12 +355,12 @@ static void set_curl_options(struct http *h, const char *method, struct bytes bo
 }
 
 /* An idle connection is readable if the server has closed it. From 8.22, libcurl looks for that only after a second
- * without use, and a request that no server can get would have an unknown outcome. The multi handle owns the
- * connection, so it is replaced. */
+ * without use, and a request that no server can get would have an unknown outcome. Older versions overlook it if there
+ * are unread bytes, and take those for the next answer. The multi handle owns the connection, so it is replaced. */
 static void drop_closed_connection(struct http *h) {
     struct pollfd idle = {.fd = h->idle_fd, .events = POLLIN};
     h->idle_fd = CURL_SOCKET_BAD;
-    if (curl_library->version_num < 0x081600 || poll(&idle, 1, 0) <= 0) return;
+    if (poll(&idle, 1, 0) <= 0) return;
     curl_multi_cleanup(h->multi);
     if (!(h->multi = curl_multi_init())) out_of_memory(sizeof *h);
 }
@@ -434,15 +448,9 @@ static int http_request(lua_State *L) {
     return perform_request(L, method, 3, 4, 5);
 }
 
-static bool answer_has_started(struct http *h) {
-    static const char end[] = "\r\n\r\n";
-    size_t size = sizeof end - 1;
-    return h->answer.size || (h->head.size >= size && memcmp(h->head.data + h->head.size - size, end, size) == 0);
-}
-
 /* stream(path, body [, options]) returns the status once the answer begins, or else nil, a failure code and `sent`. */
 static int http_stream(lua_State *L) {
-    return send_request(L, "POST", 2, 3, 4, answer_has_started);
+    return send_request(L, "POST", 2, 3, 4, has_all_headers);
 }
 
 static bool has_complete_line(struct http *h) {

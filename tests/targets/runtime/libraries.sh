@@ -10,7 +10,7 @@ gcc -D_GNU_SOURCE -shared -fPIC -o shim.so "$tree/tests/targets/runtime/servers/
 
 # Answers with the request's path, and its number on the connection.
 cat >server.py <<'END'
-import itertools, socket, ssl, threading, time
+import itertools, socket, ssl, threading, time, urllib.parse
 context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 context.load_cert_chain("node.pem")
 
@@ -21,10 +21,16 @@ def serve(s):
         request = s.recv(4096)
         if not request: return
         path = request.split(b" ")[1]
+        if path.startswith(b"/raw/"):
+            s.sendall(urllib.parse.unquote_to_bytes(path[5:]))
+            break
         if path == b"/body" and not request.endswith(b"last"): s.recv(4)
         body = b"%s %d" % (path, number)
         s.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body) + body * (request[:4] != b"HEAD"))
         if path.startswith(b"/close"): break
+        if path == b"/stray":
+            time.sleep(0.01)
+            s.sendall(b"HTTP/1.1 408 Timeout\r\nContent-Length: 0\r\n\r\n")
     time.sleep(0.01)
     if path == b"/close-408": s.sendall(b"HTTP/1.1 408 Timeout\r\nContent-Length: 0\r\n\r\n")
     try:
@@ -52,11 +58,28 @@ local function ask(cluster, node)
   print("closed-tls", after(secure, "/close"))
   print("notified", after(secure, "/close-notify"))
   print("timed-out", after(c, "/close-408"))
+  print("stray", after(c, "/stray"))
+  print("stray", after(secure, "/close-408"))
   assert(tcp.connect(node.address, 8000):start_tls(cluster.tls))
   for _, path in ipairs { "/k/..", "/./a/../b", "/k/%2E%2e", "//%2f%C3%a9?%2f%C3", "/k?", "/a#1", "/\u{e9}?\u{e9}" } do
     print("path", c:get(path))
   end
   print("path", http.connect("http://" .. node.address .. ":8000/prefix/"):get("/.."))
+  print("control", c:get("/\127\1?\27"))
+  local function raw(name, text)
+    local base, path = "http://" .. node.address .. ":8000", "/raw/" .. http.escape(text)
+    print(name, http.connect(base):get(path))
+    print(name, http.connect(base):stream(path, ""))
+  end
+  local status, interim = "HTTP/1.1 200 OK\r\n", "HTTP/1.1 100 Continue\r\n\r\n"
+  for _, text in ipairs { "HTTP/1.1 200", status, status .. "Content-Le", status .. "Content-Length: 0\r\n\r", interim,
+    interim .. status } do
+    raw("cut", text)
+  end
+  for _, text in ipairs { status .. "\r\n", "HTTP/1.0 200 OK\n\n", interim .. status .. "\r\n",
+    status .. "Transfer-Encoding: chunked\r\n\r\n0\r\nTrailer: 1\r\n\r\n" } do
+    raw("whole", text)
+  end
   print("expect", c:post("/body", "last", { headers = { Expect = "100-continue" }, timeout = 0.5 }))
   c:get("/", { headers = { Name = "a\r\nOther: b" } })
   c:request("HEAD", "/", "body")
@@ -86,8 +109,12 @@ check_requests() { # world
     expect_same "$1: an open connection is reused" "$(answers open 1-)" "200 /next 2"
     expect_same "$1: a closed one is replaced" "$(answers 'closed|closed-tls|notified|timed-out' 1,3)" \
         "200 1 200 1 200 1 200 1"
+    expect_same "$1: unread bytes are not the next answer" "$(answers stray 1,3)" "200 1 200 1"
     expect_same "$1: paths arrive as they were written" "$(answers path 2)" \
         '/k/.. /./a/../b /k/%2E%2e //%2f%C3%a9?%2f%C3 /k? /a%231 /%c3%a9?'$'\xc3\xa9'' /prefix/..'
+    expect_same "$1: control characters are escaped" "$(answers control 2)" '/%7f%01?%1b'
+    expect_says "$1: an answer that ends in its headers is lost" "$(answers cut 1-)" '^(nil lost true ?){12}$'
+    expect_says "$1: one that ends after them is not" "$(answers whole 1)" '^(200 ?){8}$'
     expect_same "$1: a node's name needs no resolver" "$(answers name 1)" 200
 }
 

@@ -20,13 +20,6 @@ static void print_clocks(const char *function) {
     fprintf(stderr, "clocks %s %ld %ld %ld\n", function, time(NULL), monotonic.tv_nsec, day.tv_usec);
 }
 
-curl_version_info_data *curl_version_info(CURLversion age) {
-    static curl_version_info_data info;
-    info = *REAL(curl_version_info)(age);
-    info.version_num = 0x081600;
-    return &info;
-}
-
 int SSL_connect(void *ssl) {
     print_clocks(__func__);
     return REAL(SSL_connect)(ssl);
