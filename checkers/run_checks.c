@@ -140,9 +140,13 @@ void check_load(const struct history *h, uint32_t min_ok, struct check_result *o
     for (uint32_t op = 0; op < h->count; op++) ok += h->status[op] == OP_OK;
     result_judged(out, h->count, "operations");
     if (ok < min_ok) {
-        result_set(out, VERDICT_UNKNOWN,
-                   "only %u of %u operations succeeded; at least %u are needed for a meaningful result", ok, h->count,
-                   min_ok);
+        if (ok == h->count)
+            result_set(out, VERDICT_UNKNOWN, "the history has %u operation%s; a meaningful result needs at least %u",
+                       ok, ok == 1 ? "" : "s", min_ok);
+        else
+            result_set(out, VERDICT_UNKNOWN,
+                       "only %u of %u operations succeeded; at least %u are needed for a meaningful result", ok,
+                       h->count, min_ok);
         out->reason = "too few operations succeeded";
     } else {
         result_set(out, VERDICT_VALID, "%u of %u operations succeeded", ok, h->count);

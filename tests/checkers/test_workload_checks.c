@@ -457,6 +457,10 @@ static void load_is_unknown_when_too_low(void **state) {
     assert_int_equal(r.verdict, VERDICT_UNKNOWN);
     assert_string_equal(r.detail, "only 1 of 2 operations succeeded; at least 2 are needed for a meaningful result");
     check_result_free(&r);
+    h->status[1] = OP_OK;
+    check_load(h, 3, &r);
+    assert_string_equal(r.detail, "the history has 2 operations; a meaningful result needs at least 3");
+    check_result_free(&r);
     history_free(h);
 }
 
