@@ -97,7 +97,7 @@ local function change_members(via, action, request, already)
   return (later or gateway.busy[reason] or not sent) and retry(reason) or info(reason)
 end
 
-local function server(settings) return settings.bin == "default" and "etcd" or settings.bin end
+local function server(settings) return settings.bin == "default" and "etcd" or common.program(settings.bin) end
 
 return {
   doc = "etcd (package etcd-server), accessed through its JSON gateway",
@@ -181,7 +181,8 @@ return {
     local members = {}
     for i, other in ipairs(cluster.nodes) do members[i] = other.name .. "=" .. url(other, 2380) end
     return { argv = {
-      "sh", "-c", script, "restore", cluster.settings.etcdctl, "snapshot", "restore", "--name", node.name,
+      "sh", "-c", script, "restore", common.program(cluster.settings.etcdctl),
+      "snapshot", "restore", "--name", node.name,
       "--initial-cluster", table.concat(members, ","), "--initial-cluster-token", "restored" .. cluster.nodes[1].folder,
       "--initial-advertise-peer-urls", url(node, 2380),
     } }

@@ -68,7 +68,7 @@ local options = {
 
 -- Returns the folder of the server's programs, or nil if this machine has none.
 local function find_bin(settings)
-  if settings.bin ~= "default" then return settings.bin end
+  if settings.bin ~= "default" then return common.program(settings.bin .. "/postgres"):match("(.*)/") end
   local server = os.find("postgres", "/usr/lib/postgresql/*/bin/postgres", "/usr/pgsql-*/bin/postgres",
     "/usr/lib/postgresql*/bin/postgres", "/usr/local/pgsql/bin/postgres")
   return server and server:match("(.*)/")

@@ -25,6 +25,7 @@
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
 #include "nemesis/switch/switch.h"
+#include "targets/runtime/install.h"
 
 #define LOW_DISK_SPACE_BYTES (UINT64_C(100) << 20)
 #define PROBE_PORT 7400
@@ -158,6 +159,8 @@ static void check_targets(struct doctor *d) {
     size_t i;
     json_array_foreach(targets, i, t) {
         const char *name = json_text_at(t, "name"), *missing = json_string_at(t, "missing");
+        struct error why;
+        if (!missing && install_try_program(target_of(name)->install, &why)) missing = why.text;
         json_t *program = missing ? NULL : target_program(target_of(name));
         report_need(d, name, program ? program_text(program).text : json_text_at(t, "doc"), missing);
         if (program) json_object_set_new(json_array_get(d->array, json_array_size(d->array) - 1), "program", program);

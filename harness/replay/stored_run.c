@@ -111,9 +111,8 @@ void replay_close(struct replay *r) {
 
 void replay_restore_target(const struct replay *r) {
     char *target = xformat("%s/" SIMULATED_TARGET_FILE, r->folder), path[PATH_MAX];
-    if (programs_changed(r->folder, path))
-        fprintf(stderr, "note: the %s %s has changed since the stored run or is missing, so the replay may differ\n",
-                *path == '/' ? "program" : "image", path);
+    struct error how;
+    if (programs_changed(r->folder, &how)) fprintf(stderr, "note: %s, so the replay may differ\n", how.text);
     target_use_file(r->options.target, target);
     const struct target *t = target_of(r->options.target);
     if (programs_moved(r->folder, t->folder, path))
@@ -229,10 +228,10 @@ static int compare_runs(FILE *out, const struct run_info *info, const struct che
         return 0;
     }
     bool same = info->trace_hash == result->trace_hash, found_another = !same && print_changes(out, result, folder);
-    const char *changed = !run_is_of_this_build(info)                          ? "the build of harrow"
-                          : programs_moved(folder, target->folder, program)    ? "the path of the target"
-                          : found_another || programs_changed(folder, program) ? "the program of the target"
-                                                                               : NULL;
+    const char *changed = !run_is_of_this_build(info)                       ? "the build of harrow"
+                          : programs_moved(folder, target->folder, program) ? "the path of the target"
+                          : found_another || programs_changed(folder, NULL) ? "the program of the target"
+                                                                            : NULL;
     if (!same && !changed) {
         fflush(out);
         fprintf(stderr,

@@ -247,15 +247,6 @@ static void show_named_entries(struct confinement *c, const char *text, bool fol
     }
 }
 
-static void provide_run_file(void *confinement, const char *path) {
-    struct guard_request q = {.kind = GUARD_COPY, .number = RUN_FOLDER};
-    if (strncmp(path, RUN_PREFIX, strlen(RUN_PREFIX)) != 0)
-        show_named_entries(confinement, path, false);
-    else if ((size_t)snprintf(q.name, sizeof q.name, "%s", path + strlen(RUN_PREFIX)) < sizeof q.name &&
-             !was_requested(confinement, &q))
-        request_for_each_boot(confinement, &q);
-}
-
 static bool is_in_shared_run_folder(const struct confinement *c, const char *name) {
     for (size_t i = 0; i < c->shown_count; i++) {
         const struct guard_request *q = &c->shown[i];
@@ -264,6 +255,15 @@ static bool is_in_shared_run_folder(const struct confinement *c, const char *nam
             return true;
     }
     return false;
+}
+
+static void provide_run_file(void *confinement, const char *path) {
+    struct guard_request q = {.kind = GUARD_COPY, .number = RUN_FOLDER};
+    if (strncmp(path, RUN_PREFIX, strlen(RUN_PREFIX)) != 0)
+        show_named_entries(confinement, path, false);
+    else if ((size_t)snprintf(q.name, sizeof q.name, "%s", path + strlen(RUN_PREFIX)) < sizeof q.name &&
+             !was_requested(confinement, &q) && !is_in_shared_run_folder(confinement, q.name))
+        request_for_each_boot(confinement, &q);
 }
 
 /* A shared folder needs no copy. It may also hold a node's disk, where a lookup could wait for a disk fault. */
@@ -278,6 +278,25 @@ void confinement_show(struct confinement *c, const char *text) {
     show_named_entries(c, text, true);
     copy_named_run_files(c, text);
     if (c->shown_count > before) await_guard(c);
+    pthread_mutex_unlock(&c->lock);
+}
+
+void confinement_follow_links(struct confinement *c, const char *text) {
+    pthread_mutex_lock(&c->lock);
+    size_t before = c->shown_count;
+    if (!c->image) run_file_find(text, provide_run_file, c);
+    if (c->shown_count > before) await_guard(c);
+    pthread_mutex_unlock(&c->lock);
+}
+
+void confinement_each_copy(struct confinement *c, path_visitor *visit, void *ctx) {
+    pthread_mutex_lock(&c->lock);
+    for (size_t i = 0; i < c->shown_count; i++) {
+        char path[PATH_MAX];
+        struct stat st;
+        snprintf(path, sizeof path, RUN_PREFIX "%s", c->shown[i].name);
+        if (c->shown[i].kind == GUARD_COPY && lstat(path, &st) == 0 && S_ISREG(st.st_mode)) visit(ctx, path);
+    }
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -322,6 +341,9 @@ void confinement_await(struct confinement *c, bool exits) {
 }
 
 const char *confinement_exec_failure(const struct confinement *c, const char *program, int error) {
+    if (c && !c->image && *program != '/' && error == ENOENT)
+        return "it is not in the folder where it starts, or lacks its interpreter; for a file in your own folder, "
+               "give an absolute path";
     if (!c || !c->image) return program_exec_failure(program, error);
     char *path = xformat("/proc/%d/root/%s", c->guard, program);
     const char *why = program_exec_failure(path, error);

@@ -49,6 +49,10 @@ void confinement_share(struct confinement *c, const char *path);
 /* For each path below /tmp or /dev/shm that occurs in `text`, makes the machine's entry of that name visible, if there
  * is one: /tmp/a/bin/b shows all of /tmp/a. A file below /run is copied instead. Any thread may call it. */
 void confinement_show(struct confinement *c, const char *text);
+/* `text` begins with an absolute path. If that leads through links to a file in those folders, provides it likewise. */
+void confinement_follow_links(struct confinement *c, const char *text);
+typedef void path_visitor(void *ctx, const char *path);
+void confinement_each_copy(struct confinement *c, path_visitor *visit, void *ctx); /* of a file below /run */
 
 /* Has the guard signal all processes at once. Returns before it has done so. */
 void confinement_signal(struct confinement *c, int signal);

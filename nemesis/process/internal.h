@@ -27,8 +27,7 @@ int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDE
 
 /* run_files.c */
 #define RUN_PREFIX "/run/"
-typedef void path_visitor(void *ctx, const char *path);
-/* `text` begins with a path below /run. If that names a file to copy, visits the links that lead to it, and then the
+/* `text` begins with an absolute path. If that names a file to copy, visits the links that lead to it, and then the
  * file. Each visited path has no link among its folders, and may lie outside /run. */
 void run_file_find(const char *text, path_visitor *visit, void *ctx);
 /* In the guard: copies a file or link from the machine's /run, which is open as `hidden`. Replaces nothing. */

@@ -24,6 +24,19 @@ static bool is_pid_or_lock(const char *path) {
     return false;
 }
 
+/* Warns once for each path, however many nodes and commands name it. */
+static void warn_if_unreadable(const char *path) {
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static struct buffer warned; /* the paths, each with its NUL */
+    if (strncmp(path, RUN_PREFIX, strlen(RUN_PREFIX)) != 0 || access(path, R_OK) == 0 || errno != EACCES) return;
+    pthread_mutex_lock(&lock);
+    if (!warned.size || !memmem(warned.data, warned.size, path, strlen(path) + 1)) {
+        buffer_append(&warned, path, strlen(path) + 1);
+        fprintf(stderr, "warning: the target names %s, but your user cannot read it, so the nodes get no copy\n", path);
+    }
+    pthread_mutex_unlock(&lock);
+}
+
 /* Visits the links on the way to `path`, and on the way to their targets. For example, Kubernetes mounts a secret as
  * token -> ..data/token and ..data -> ..DATE. */
 static void visit_links(const char *path, uint32_t depth, path_visitor *visit, void *ctx) {
@@ -34,6 +47,7 @@ static void visit_links(const char *path, uint32_t depth, path_visitor *visit, v
         char target[PATH_MAX] = "";
         if (link && readlink(link, target, sizeof target - 1) > 0) {
             char *next = *target == '/' ? xstrdup(target) : xformat("%s/%s", folder, target);
+            if (!*end) warn_if_unreadable(next);
             visit(ctx, link);
             visit_links(next, depth + 1, visit, ctx);
             free(next);
@@ -44,19 +58,39 @@ static void visit_links(const char *path, uint32_t depth, path_visitor *visit, v
     }
 }
 
-/* A name may contain spaces and the like, so this tries each place where it may end, and takes the longest. */
+/* Returns how long an existing path at the start of `text` can be. This saves most lookups in a long script. */
+static size_t path_size_max(const char *text) {
+    char folder[PATH_MAX];
+    size_t size = 1;
+    for (; text[size] && size < sizeof folder - 1; size++) {
+        if (text[size] != '/') continue;
+        snprintf(folder, sizeof folder, "%.*s", (int)size, text);
+        if (access(folder, F_OK)) break;
+    }
+    return size;
+}
+
+/* A name may contain spaces and the like, so this tries each place where it may end, and takes the longest. In a folder
+ * that the user cannot search, it takes the shortest. */
+static bool find_named_file(const char *text, char path[PATH_MAX]) {
+    struct stat st;
+    for (size_t size = path_size_max(text); size > 0; size--) {
+        if (text[size] && !strchr(AFTER_A_PATH, text[size])) continue;
+        snprintf(path, PATH_MAX, "%.*s", (int)size, text);
+        if (stat(path, &st) == 0) return S_ISREG(st.st_mode);
+    }
+    snprintf(path, PATH_MAX, "%.*s", (int)strcspn(text, AFTER_A_PATH), text);
+    return stat(path, &st) && errno == EACCES;
+}
+
 void run_file_find(const char *text, path_visitor *visit, void *ctx) {
     char path[PATH_MAX], real[PATH_MAX];
-    struct stat st;
-    for (size_t size = strnlen(text, sizeof path - 1); size > 0; size--) {
-        if (text[size] && !strchr(AFTER_A_PATH, text[size])) continue;
-        snprintf(path, sizeof path, "%.*s", (int)size, text);
-        if (stat(path, &st)) continue;
-        if (!S_ISREG(st.st_mode) || is_pid_or_lock(path) || !realpath(path, real)) return;
-        visit_links(path, 0, visit, ctx);
-        visit(ctx, real);
-        return;
-    }
+    if (!find_named_file(text, path) || is_pid_or_lock(path)) return;
+    bool resolved = realpath(path, real);
+    if (resolved && is_pid_or_lock(real)) return;
+    warn_if_unreadable(resolved ? real : path);
+    visit_links(path, 0, visit, ctx);
+    if (resolved) visit(ctx, real);
 }
 
 static int copy_file(int from, int to, const struct stat *st) {

@@ -73,4 +73,12 @@ function common.program_outcome(status, output, errors)
   return status == 0 and ok(nil) or fail(status and errors or output)
 end
 
+-- Makes the relative path of a program absolute, because the user means their own folder, and a node starts in another.
+-- A name without a slash stays as it is.
+function common.program(path)
+  local folder, name = path:match("^([^/].*/)(.*)")
+  local found = folder and os.find((folder:gsub("[\\*?[]", "\\%0")))
+  return found and found .. "/" .. name or path
+end
+
 return common

@@ -63,13 +63,13 @@ static int need_file(const struct install *in, const char *name, struct error *e
     return error_set(e, "needs the command %s%s", name, in->package ? "" : why);
 }
 
-static int run_test(const char *const *argv, struct error *e) {
+static int run_test(const char *const *argv, const char *problem, struct error *e) {
     bool succeeded;
     char *output = program_output(argv, &succeeded), *rest = output;
     const char *last = "it fails without a message";
     for (const char *line; (line = strsep(&rest, "\n"));)
         if (*line) last = line;
-    if (!succeeded) error_set(e, "needs more for %s (%.200s)", argv[0], last);
+    if (!succeeded) error_set(e, "%s %s (%.200s)", problem, argv[0], last);
     free(output);
     return succeeded ? 0 : -1;
 }
@@ -78,7 +78,7 @@ static int check(const struct install *in, struct error *e) {
     for (const char *const *name = in->needs; name && *name; name++)
         if (need_file(in, *name, e)) return -1;
     if (in->command && need_file(in, in->command, e)) return -1;
-    return in->test ? run_test(in->test, e) : 0;
+    return in->test ? run_test(in->test, "needs more for", e) : 0;
 }
 
 const char *install_missing(struct install *in) {
@@ -93,6 +93,12 @@ const char *install_missing(struct install *in) {
 json_t *install_program(struct install *in) {
     if (!in->program && in->command) in->program = program_describe(in->command, in->version);
     return json_incref(in->program);
+}
+
+int install_try_program(struct install *in, struct error *e) {
+    json_decref(install_program(in));
+    bool has_answered = json_string_at(in->program, "version");
+    return has_answered || !in->version ? 0 : run_test(in->version, "repair or reinstall", e);
 }
 
 /* Returns the match with the highest version number, or NULL. The caller frees it. */

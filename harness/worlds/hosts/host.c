@@ -87,6 +87,31 @@ static void show_search_paths(struct confinement *c) {
         if (locates_programs(*variable)) confinement_show(c, *variable);
 }
 
+static bool begins_with(const char *text, const char *prefix) {
+    return *prefix && strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* A lookup on a node's disk could wait for a disk fault. Links such as /dev/stdout would lead to harrow's own files.
+ * confinement_show follows the links in /run. */
+static bool should_follow(const struct host *h, const char *path) {
+    for (uint32_t i = 0; i < h->layout.size; i++)
+        if (begins_with(path, h->layout.nodes[i].folder)) return false;
+    return !begins_with(path, "/dev/") && !begins_with(path, "/proc/") && !begins_with(path, "/run/");
+}
+
+static void show_named_files(const struct host *h, struct confinement *c, const char *text) {
+    confinement_show(c, text);
+    for (const char *at = text; (at = strchr(at, '/')); at++) {
+        if (at > text && !strchr(AFTER_A_PATH, at[-1])) continue;
+        at += strspn(at, "/") - 1; /* as in file:///etc/key */
+        if (should_follow(h, at)) confinement_follow_links(c, at);
+    }
+}
+
+static void record_copy(void *programs, const char *path) {
+    programs_add_path(programs, path);
+}
+
 void host_show_folders(const struct host *h) {
     const struct target *t = h->user.target;
     for (uint32_t i = 0; i <= h->layout.size; i++) {
@@ -96,7 +121,7 @@ void host_show_folders(const struct host *h) {
             (h->real_time ? confinement_share : confinement_show)(c, h->user.config->output.folder);
         if (!t->third_party) continue;
         if (t->folder) confinement_share(c, t->folder);
-        confinement_show(c, t->spec);
+        show_named_files(h, c, t->spec);
         if (h->real_time) show_search_paths(c);
     }
 }
@@ -115,11 +140,12 @@ int host_use_image(struct host *h, uint8_t node, const struct container_image *i
     return 0;
 }
 
-void host_show_command(struct confinement *c, const char *const *argv, const char *const *env) {
+void host_show_command(struct host *h, struct confinement *c, const char *const *argv, const char *const *env) {
     char *program = program_find(argv[0]), *real = program ? realpath(program, NULL) : NULL;
     if (real) confinement_show(c, real);
     free(real);
     free(program);
-    while (*argv) confinement_show(c, *argv++);
-    while (env && *env) confinement_show(c, *env++);
+    while (*argv) show_named_files(h, c, *argv++);
+    while (env && *env) show_named_files(h, c, *env++);
+    confinement_each_copy(c, record_copy, &h->programs);
 }

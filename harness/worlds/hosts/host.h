@@ -197,7 +197,7 @@ void host_close_nodes(struct host *h, const char *temporary);
  * settings and of PATH. */
 void host_show_folders(const struct host *h);
 /* The same for what a command names, in one confinement. `env` may be NULL. */
-void host_show_command(struct confinement *c, const char *const *argv, const char *const *env);
+void host_show_command(struct host *h, struct confinement *c, const char *const *argv, const char *const *env);
 /* Call it before each start of a node's program. Gives the node that program's image and user. */
 int host_use_image(struct host *h, uint8_t node, const struct container_image *image, struct error *e);
 

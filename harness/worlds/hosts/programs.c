@@ -176,11 +176,12 @@ void programs_save(const struct programs *all, const char *folder, const char *t
     FILE *out = fopen(file, "we");
     struct programs written;
     programs_init(&written);
-    bool has_image = false; /* then a path means a file of the machine only in the target's folder */
+    bool has_image = false; /* then a path means a file of the machine only in the target's folder and /run */
     for (size_t i = 0; out && i < all->count; i++)
         if (image_name_of(all->paths[i])) has_image = fprintf(out, "%016x %s\n", 0u, all->paths[i]) > 0;
     for (size_t i = 0; out && i < all->count; i++) {
-        if (has_image && !(here && strncmp(all->paths[i], here, strlen(here)) == 0)) continue;
+        bool is_here = here && strncmp(all->paths[i], here, strlen(here)) == 0;
+        if (has_image && !is_here && strncmp(all->paths[i], "/run/", strlen("/run/")) != 0) continue;
         const char *name = strrchr(all->paths[i], '/') + 1;
         char *path = resolve(xstrdup(all->paths[i]));
         bool named = is_found_as(name, path);
@@ -215,7 +216,19 @@ bool programs_moved(const char *folder, const char *here, char path[PATH_MAX]) {
     return found && strcmp(path, here) != 0;
 }
 
-bool programs_changed(const char *folder, char path[PATH_MAX]) {
+/* `name` led to `path` in the stored run, and leads to `found` now. Both may be NULL. */
+static void describe_change(const char *path, const char *name, const char *found, struct error *how) {
+    if (image_name_of(path))
+        error_set(how, "the image %s has changed since the stored run or is missing", path);
+    else if (name && !is_found_as(name, path))
+        error_set(how, "%s was %s in the stored run, and is now %s", name, path, found ? found : "not in PATH");
+    else
+        error_set(how, "the file %s %s", path,
+                  access(path, R_OK) ? "is missing or unreadable" : "has changed since the stored run");
+}
+
+bool programs_changed(const char *folder, struct error *how) {
+    char path[PATH_MAX];
     FILE *in = open_list(folder);
     uint64_t hash;
     bool changed = false;
@@ -224,6 +237,7 @@ bool programs_changed(const char *folder, char path[PATH_MAX]) {
         if (name) *name++ = 0;
         char *found = name ? program_find(name) : xstrdup(path);
         changed = image_name_of(path) ? image_has_changed(path) : hash && hash_file(found) != hash;
+        if (changed && how) describe_change(path, name, found, how);
         free(found);
     }
     if (in) fclose(in);

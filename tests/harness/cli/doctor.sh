@@ -16,7 +16,10 @@ expect_none "help shows all arguments of each command" "$(
 in_namespace=(unshare --mount)
 [ "$(id -u)" -eq 0 ] || in_namespace+=(--map-root-user)
 mkdir sbin
-printf '#!/bin/sh\nexit 7\n' >sbin/nats-server
+cat >sbin/nats-server <<'END'
+#!/bin/sh
+[ "$1" = --version ] || exit 7
+END
 chmod +x sbin/nats-server
 run_without_sbin_in_path() {
     "${in_namespace[@]}" sh -c 'mount --bind sbin /usr/sbin && PATH=/nowhere exec "$@"' sh "$harrow" "$@" 2>&1 || true

@@ -28,7 +28,11 @@ expect "and a run starts it" grep -rq 'I am .*/valkey-server' store
 if can "PostgreSQL's folder" postgres; then
     expect_says "doctor follows a link in PATH to PostgreSQL" "$doctor" '^postgres +ok .*/pg/18/postgres 18beta1$'
     PATH=$path expect_refused "and so does a run" 'I am .*/pg/18/initdb' run isolation --target postgres
+    expect_refused "bin can be a relative folder" 'I am /.*/pg/18/initdb' run isolation --target postgres:bin=pg/18
 fi
+program 'etcd[3]/etcd' 'etcd Version: 3.5.0'
+run run calm --target 'etcd:bin=etcd[3]/etcd' --no-report
+expect "bin can be a relative path" grep -rqF "I am $PWD/etcd[3]/etcd" store
 PATH=$path expect_refused "bin wins over PATH, and a failure names it" '/absent/initdb.*the setting bin' \
     run isolation --target postgres:bin=/absent
 rm pg/18/initdb
@@ -47,6 +51,10 @@ cc -o server -xc - -xnone lib/libpace.so.1 "-Wl,-rpath,$PWD/lib" <<'END'
 int pace(void);
 int main(int argc, char **argv) { do usleep(pace()); while (argc == 1); }
 END
+mkdir broken
+cc -o broken/redis-server -xc - -xnone lib/libpace.so.1 <<<'int pace(void); int main(void) { return pace(); }'
+PATH=$PWD/broken:$PATH run doctor
+expect_says "doctor shows why a program cannot start" "$out" 'reinstall redis-server .*libpace.so.1'
 program db-9/db 'db 9.0-\${commit}' "exec $PWD/server \$1"
 program db-10/db 'db v10.2, built in 2020' "exec $PWD/server \$1"
 cat >own/db.lua <<END
@@ -86,6 +94,8 @@ expect_says "without a version, it has the hash" "$err" '^program .*db of unknow
 expect_same "asking for the version does not change the trace" "$(jq -r .trace_hash out.txt)" "$hash"
 try ":bin=$PWD/db-9/db" --set to=bin=newest --json
 expect_same "an upgrade has both versions" "$(jq -c '[.programs[].version]' out.txt)" '["9.0","10.2"]'
+try :bin=db-9/db
+expect_says "a relative path in argv gets the reason and the fix" "$out$err" 'give an absolute path'
 try ':test=echo no driver >&2; false'
 expect_said "a failed test command refuses the run" 254 'no driver'
 

@@ -103,13 +103,13 @@ static void format_stamp(const struct cached_disk *d, uint64_t source, char out[
 /* Returns whether the entry is complete, and was made by this build from today's programs and files. `source` is the
  * checksum of the disk that it began with, or 0. */
 static bool entry_is_current(struct cached_disk *d, uint64_t source) {
-    char found[STAMP_BYTES_MAX] = "", expected[STAMP_BYTES_MAX], changed[PATH_MAX];
+    char found[STAMP_BYTES_MAX] = "", expected[STAMP_BYTES_MAX];
     FILE *in = open_part(d, "stamp", "re");
     bool stamped = in && fgets(found, sizeof found, in);
     if (in) fclose(in);
     if (!stamped || copy_disk(d, NULL, &d->checksum)) return false;
     format_stamp(d, source, expected);
-    return strcmp(found, expected) == 0 && !programs_changed(d->entry, changed);
+    return strcmp(found, expected) == 0 && !programs_changed(d->entry, NULL);
 }
 
 /* Makes the entry empty. */

@@ -190,10 +190,10 @@ static void on_process_exit(uv_poll_t *poll, int poll_status, int events) {
 
 /* Sets the environment and the image of a program that is to run in a confinement. Without an image, it adds to the
  * user's environment, whose TMPDIR may be hidden, and whose PATH may lack the folders of servers. */
-static int complete_options(const struct local *l, const struct container_image *image, struct process_options *o,
+static int complete_options(struct local *l, const struct container_image *image, struct process_options *o,
                             struct error *e) {
     const char *const usual[] = {l->path, getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL};
-    host_show_command(o->confinement, o->argv, o->env);
+    host_show_command(&l->host, o->confinement, o->argv, o->env);
     o->env = environment_join(image ? image->env : usual, o->env);
     return image && !(o->in_image = image_find_program(image, o->argv[0], o->env, e)) ? -1 : 0;
 }

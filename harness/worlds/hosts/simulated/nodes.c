@@ -206,10 +206,10 @@ static int save_target_for_replay(struct simulated *s, struct error *e) {
 }
 
 /* Finds the program, and gives it its whole environment. */
-static int complete_program(const struct host *h, uint8_t confinement, const struct container_image *image,
+static int complete_program(struct host *h, uint8_t confinement, const struct container_image *image,
                             struct kernel_program *p, struct error *e) {
     const char **base = environment_join(standard_environment, image ? image->env : NULL);
-    host_show_command(h->confinement[confinement], p->argv, p->environment);
+    host_show_command(h, h->confinement[confinement], p->argv, p->environment);
     p->environment = environment_join(base, p->environment);
     free(base);
     p->path = image ? image_find_program(image, p->argv[0], p->environment, e) : path_find(p->argv[0], e);
@@ -240,7 +240,7 @@ int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, 
 
 int simulated_run_command(void *simulated, const struct third_party_tool *tool, int *status, struct error *e) {
     struct simulated *s = simulated;
-    const struct host *h = &s->host;
+    struct host *h = &s->host;
     uint8_t node = tool->node;
     bool on_node = node != NODE_NONE;
     if (on_node && !kernel_is_running(s->kernel, node)) return error_set(e, TOOL_NODE_IS_DOWN);

@@ -151,7 +151,7 @@ check_path_and_replay() {
     PATH=$installed/bin:$PATH run replay last --out runs
     expect_none "a replay says nothing of programs that are the same" "$(grep changed out.txt err.txt || true)"
     run replay last --out runs
-    expect_says "a replay says when PATH leads to another program" "$err" "$installed/bin/uname has changed"
+    expect_says "a replay says when PATH leads to another program" "$err" "was $installed/bin/uname .* is now /"
     echo >>"$installed/bin/uname"
     PATH=$installed/bin:$PATH run replay last --out runs
     expect_says "a replay says when a program of a script has changed" "$err" "$installed/bin/uname has changed"
