@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compiles everything without a warning: with the newest gcc and clang of Debian unstable, and Ubuntu's default flags.
+# Compiles everything without a warning: with the newest gcc and clang of this Debian, and Ubuntu's default flags.
 # Both programs must give the recorded traces. .ci/systems runs this as root in a system that it has just made.
 set -euo pipefail
 
