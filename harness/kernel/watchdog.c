@@ -205,12 +205,16 @@ static bool sleeps_in_unwatched_io(struct thread *t) {
     return is_stream;
 }
 
-static bool is_time_to_look(struct stretch *s, const struct thread *t) {
+static uint64_t program_cpu_ns(const struct thread *t) { /* 0 if it has ended */
     clockid_t clock;
     struct timespec used;
-    if (t->preemption.steps || clock_getcpuclockid(t->program->pid, &clock) || clock_gettime(clock, &used))
-        return false;
-    uint64_t cpu_ns = (uint64_t)used.tv_sec * NS_PER_S + (uint64_t)used.tv_nsec;
+    if (clock_getcpuclockid(t->program->pid, &clock) || clock_gettime(clock, &used)) return 0;
+    return (uint64_t)used.tv_sec * NS_PER_S + (uint64_t)used.tv_nsec;
+}
+
+static bool is_time_to_look(struct stretch *s, const struct thread *t) {
+    uint64_t cpu_ns = t->preemption.steps ? 0 : program_cpu_ns(t);
+    if (!cpu_ns) return false;
     if (!s->first_cpu_ns) s->first_cpu_ns = cpu_ns;
     s->computed_ns = cpu_ns - s->first_cpu_ns;
     return s->computed_ns >= FIRST_LOOK_NS && s->computed_ns >= s->next_look_ns;
@@ -257,7 +261,14 @@ static void look_for_spin(struct thread *t) {
     enum spin_evidence needed = s->computed_ns >= OVERDUE_NS ? SPIN_LIKELY : SPIN_PROVEN;
     if (slice_is_over(t) && has_slices_left(t)) needed = SPIN_ASSUMED;
     w->slices += needed == SPIN_ASSUMED;
+
+    /* Single steps use the program's CPU time. If that counted as computing, then on a machine with slow steps each look
+     * would cause a longer one, and the program would never run. */
+    uint64_t before_ns = program_cpu_ns(t);
     spin_hold_if_found(t, steps < STEPS_MAX ? steps : STEPS_MAX, needed);
+    uint64_t after_ns = program_cpu_ns(t);
+    if (s->first_cpu_ns && after_ns > before_ns) s->first_cpu_ns += after_ns - before_ns;
+
     if (t->state == THREAD_WAITING) {
         if (!w->fast_ticks_left) set_timer(w, FAST_TICK_NS);
         w->fast_ticks_left = FAST_TICKS;
