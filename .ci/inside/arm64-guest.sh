@@ -9,14 +9,15 @@ mount -t devtmpfs devtmpfs /dev
 mkdir -p /dev/shm /dev/pts
 modprobe -a veth fuse
 echo '127.0.0.1 localhost' >/etc/hosts
+echo 'root:x:0:0::/root:/bin/sh' >/etc/passwd
 ulimit -Hn 16384
 cd /root || exit
 
 # Emulation is slow, so the scenario demands safety, and nothing within a time.
 cat >faults.lua <<'END'
 return {
-  nodes = 3, time = 30,
-  workload = register { keys = 2, clients = 3, rate = 5 },
+  nodes = 3, time = 30, min_ops = 20, client = { timeout = 20 },
+  workload = register { keys = 2, clients = 3, rate = 10 },
   nemesis = function(cluster)
     for _, fault in ipairs { clock.skew("all"), partition.isolate(1), process.kill(2), disk.power_loss(3) } do
       sleep(3)
@@ -28,10 +29,11 @@ return {
 END
 
 verdict=passed
-check() { "$@" || { echo "guest: failed: $*" && verdict=failed; }; }
-refuses_simulated_time() { harrow run faults.lua --target etcd 2>&1 | grep 'x86-64.*--world local'; }
+set -o pipefail
+check() { "$@" 2>&1 | cat || { echo "guest: failed: $*" && verdict=failed; }; }
+refuses_simulated_time() { [[ $(harrow run faults.lua --target etcd 2>&1) == *x86-64*'--world local' ]]; }
 
-harrow doctor
+harrow doctor 2>&1 | cat # on a terminal, harrow would show its progress
 for test in /tests/*; do check "$test"; done
 for target in raft etcd; do check harrow run faults.lua --target $target --world local --seed 1 --no-report; done
 check refuses_simulated_time

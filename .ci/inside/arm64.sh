@@ -31,7 +31,6 @@ install .ci/inside/arm64-guest.sh $guest/init
 depmod -b $guest "$(ls $guest/usr/lib/modules)"
 (cd $guest && find . ! -name '*.a' ! -path './usr/include/*' ! -path './usr/share/*' ! -path './var/*' |
     cpio --quiet -o -H newc) >/srv/initrd
-timeout 1800 qemu-system-aarch64 -machine virt -cpu max,pauth-impdef=on,sve=off,sme=off -smp 2 -m 3G -nic none \
-    -nographic -no-reboot -kernel $guest/boot/vmlinuz-* -initrd /srv/initrd -append 'quiet panic=-1 TERM=dumb' |
-    tee /srv/console
+timeout 1800 qemu-system-aarch64 -machine virt -cpu max,pauth=off,sve=off,sme=off -smp 2 -m 3G -nic none \
+    -nographic -no-reboot -kernel $guest/boot/vmlinuz-* -initrd /srv/initrd -append 'quiet panic=-1' | tee /srv/console
 grep '^guest: passed' /srv/console

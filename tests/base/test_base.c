@@ -233,11 +233,11 @@ static void exponential_draws_have_the_right_distribution(void **state) {
         squares += means * means;
         for (int k = 0; k < 8; k++) beyond[k] += means > 0.25 * (1 << k) ? 1 : 0;
     }
-    assert_true(fabs(sum / DRAWS - 1) < 0.004);
-    assert_true(fabs(squares / DRAWS - 2) < 0.03);
+    assert_true(fabs(sum / (double)DRAWS - 1) < 0.004);
+    assert_true(fabs(squares / (double)DRAWS - 2) < 0.03);
     for (int k = 0; k < 6; k++) {
         double expected = exp(-0.25 * (1 << k));
-        assert_true(fabs(beyond[k] / DRAWS - expected) < 5 * sqrt(expected / DRAWS));
+        assert_true(fabs(beyond[k] / (double)DRAWS - expected) < 5 * sqrt(expected / (double)DRAWS));
     }
     assert_int_equal(prng_exponential(&p, 0), 0);
     for (int i = 0; i < 1000; i++) prng_exponential(&p, UINT64_MAX);

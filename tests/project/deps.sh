@@ -30,7 +30,7 @@ stand_in dpkg 'echo amd64'
 stand_in dpkg-query 'cat "$STATE/installed"'
 stand_in apt-cache 'case $* in
     pkgnames) printf "server-%s\n" 9 17 doc ;;
-    show*server-17) echo "Depends: adduser, libx1 (>= 2) | liby1, server-common" ;;
+    show*server-17) echo "Installed-Size: 3000"; echo "Depends: adduser, libx1 (>= 2) | liby1, server-common" ;;
     *) exit 100 ;;
 esac'
 stand_in apt-get 'case $* in
@@ -79,6 +79,7 @@ expect_same "it accepts any installed version of a server" 0 "$status$out$err$(<
 machine_has 'amd64 g++,' 'amd64 liba-dev,'
 [ "$(id -u)" -ne 0 ] || chown -R 65534 "a checkout"
 deps check
+expect_run "it names what it will unpack, and the size" 0 'will unpack.* server-\* .* 3 MB'
 expect "it unpacks the newest version of a missing server" [ -f "a checkout/build/unpacked/usr/bin/server" ]
 expect_same "and installs only its libraries" libx1 "$(<requested)"
 expect_none "all files belong to the checkout's owner" "$(find "a checkout" ! -uid "$(stat -c %u "a checkout")")"

@@ -99,7 +99,7 @@ static void close_change(struct membership *m, struct change *c) {
     uint32_t left = 0, strays = m->joining;
     c->open = false;
     record_end(m, c);
-    EACH_PLACE(place, c->asked && is_confirmed(m) ? c->request.remove & ~members_all(&m->current) : 0)
+    EACH_PLACE(place, c->asked && is_confirmed(m) ? c->request.remove & ~(uint32_t)members_all(&m->current) : 0)
         if (c->request.id[place].incarnation == m->id[place].incarnation) left |= 1u << place;
     m->removed |= left;
     EACH_OPEN(other, m) strays &= ~(other->wanted.add | other->wanted.learners);
@@ -174,7 +174,7 @@ static void admit(struct membership *m, struct change *c) {
 /* Gives each place that the change adds a new node, unless it has one that is still waiting to join. */
 static void enlist_newcomers(struct membership *m, struct change *c) {
     struct world *w = m->world;
-    EACH_PLACE(place, (c->wanted.add | c->wanted.learners) & ~members_all(&m->current)) {
+    EACH_PLACE(place, (c->wanted.add | c->wanted.learners) & ~(uint32_t)members_all(&m->current)) {
         if (!((m->joining & ~w->roster.dead) >> place & 1)) {
             retire(m, 1u << place);
             m->id[place] = w->membership->enlist(w, (uint8_t)place);

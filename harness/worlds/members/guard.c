@@ -40,7 +40,7 @@ static uint32_t neighbours(const struct membership *m, uint32_t node, uint32_t a
 
 enum safety guard_change(const struct membership *m, const struct change *c) {
     /* A new node counts as running: some targets start it only after the cluster has accepted it. */
-    uint32_t newcomers = (c->wanted.add | c->wanted.learners) & ~members_all(&m->current);
+    uint32_t newcomers = (c->wanted.add | c->wanted.learners) & ~(uint32_t)members_all(&m->current);
     uint32_t alive = ~views_dead(m) | (c->asked ? 0 : newcomers), running = (m->up | newcomers) & alive;
     struct prospect others = open_changes(m, c);
     EACH_PLACE(node, running & members_voting(&m->current))

@@ -42,7 +42,7 @@ static void talk_to(const char *address) {
     printf("%zd", recvfrom(fd, data, 5, MSG_TRUNC, &from.any, &from.size));
     printf(" from the server: %d\n", !strcmp(address_text(&from), address) && ntohs(from.v4.sin_port) == PORT);
     connect_at(fd, address, PORT);
-    write(fd, "", 0);
+    if (write(fd, "", 0) != 0) puts("cannot send an empty datagram");
     printf("%zd\n", read(fd, data, sizeof data));
     struct iovec buffers[2] = {{data, 1}, {data, 2}};
     struct mmsghdr messages[2] = {{{.msg_iov = buffers, .msg_iovlen = 1}}, {{.msg_iov = buffers, .msg_iovlen = 2}}};
