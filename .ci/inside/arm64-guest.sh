@@ -13,10 +13,10 @@ echo 'root:x:0:0::/root:/bin/sh' >/etc/passwd
 ulimit -Hn 16384
 cd /root || exit
 
-# Emulation is slow, so the scenario demands safety, and nothing within a time.
+# Emulation is slow, so the scenario demands safety, and allows much time to recover.
 cat >faults.lua <<'END'
 return {
-  nodes = 3, time = 30, min_ops = 20, client = { timeout = 20 },
+  nodes = 3, time = 30, settle = 120, min_ops = 10, client = { timeout = 20 },
   workload = register { keys = 2, clients = 3, rate = 10 },
   nemesis = function(cluster)
     for _, fault in ipairs { clock.skew("all"), partition.isolate(1), process.kill(2), disk.power_loss(3) } do
