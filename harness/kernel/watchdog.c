@@ -262,8 +262,8 @@ static void look_for_spin(struct thread *t) {
     if (slice_is_over(t) && has_slices_left(t)) needed = SPIN_ASSUMED;
     w->slices += needed == SPIN_ASSUMED;
 
-    /* Single steps use the program's CPU time. If that counted as computing, then on a machine with slow steps each look
-     * would cause a longer one, and the program would never run. */
+    /* Single steps use the program's CPU time. If that counted as computing, then on a machine with slow steps, each
+     * look would cause a longer one, and the program would never run. */
     uint64_t before_ns = program_cpu_ns(t);
     spin_hold_if_found(t, steps < STEPS_MAX ? steps : STEPS_MAX, needed);
     uint64_t after_ns = program_cpu_ns(t);
