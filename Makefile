@@ -188,7 +188,7 @@ $(BUILD)/gen/build.c: FORCE
 	$(call stamp,const char harrow_build[] = "$(version) ($(origin_of_sources))";)
 
 $(BUILD)/files: FORCE
-	$(call stamp,$(link) $(libs) $(objects) $(embedded_files) $(test_support_sources))
+	$(call stamp,$(link) $(libs) $(objects) $(check_library_sources) $(embedded_files) $(test_support_sources))
 
 -include $(patsubst %.o,%.d,$(objects) $(hot_parts) $(call object_of,$(hot_sources) $(call tests_named,*.c)))
 

@@ -16,6 +16,7 @@ run test suite --target raft --seeds 1 -j 1
 expect_says "a suite leaves out what needs a node program" "$status $err" '^0 left out .*broadcast.lua: it needs a node'
 expect_refused "a misspelt fault is refused" "no fault 'partitions'; the faults are" run lin-kv --set faults=partitions
 
+can "the workloads on a node program" 'local|programs' || finish
 PATH=/usr/bin:$PATH # the launcher of a version manager takes longer than a whole run
 if ! command -v python3 >/dev/null; then
     skip "python3 is not installed"

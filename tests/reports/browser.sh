@@ -6,6 +6,7 @@
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
 . "$here/../program.bash"
+can "the pages of a program's runs" 'local|programs' || finish
 
 # Each text tries to end the element, attribute, script or comment that holds it.
 markup="</script><script>window.hacked=1</script><img src=x onerror=window.hacked=1>\"'<!--<script>"

@@ -66,6 +66,7 @@ return {
 END
 echo 'return { nodes = 1, time = 1, settle = 1, min_ops = 1,
   workload = register { keys = 1, clients = 1, rate = 10, mix = { read = 1 } } }' >few.lua
+can "the header traceparent" 'local|programs' || finish
 run run few.lua --target ./echo.lua --seed 1 --set traceparent=true --no-report --out http
 expect_status "a run that sends traceparent is valid" 0
 run replay last --out http --otlp http.json

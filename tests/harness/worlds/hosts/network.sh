@@ -5,10 +5,7 @@
 # shellcheck disable=SC2317 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
-if ! unshare -Urm true 2>/dev/null; then
-    skip "faults of the network: this user cannot create namespaces"
-    finish
-fi
+can "the network of programs" 'local|programs' || finish
 
 cat >node.pl <<'END'
 use Socket;
