@@ -10,9 +10,9 @@ if ! command -v clang >/dev/null || [ ! -d $headers ]; then
     finish
 fi
 
-flags="-g0 -isystem $headers -idirafter /usr/include/$(gcc -print-multiarch)"
-if make -k BUILD=build/arm64 CC='clang --target=aarch64-linux-gnu' OPT=-O0 CFLAGS="$flags" objects \
-    >/dev/null 2>"$temporary/log"; then
+# Those of arm64 must come first, because pkg-config adds this machine's folder for libcurl.
+compiler="clang --target=aarch64-linux-gnu -isystem $headers -idirafter /usr/include/$(gcc -print-multiarch)"
+if make -k BUILD=build/arm64 CC="$compiler" OPT=-O0 CFLAGS=-g0 objects >/dev/null 2>"$temporary/log"; then
     expect_found "arm64: all C files compile" AArch64 "$(readelf -h build/arm64/obj/harness/cli/main.o)"
 else
     not_ok "arm64: all C files compile" "$(<"$temporary/log")"

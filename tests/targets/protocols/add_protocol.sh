@@ -7,7 +7,7 @@
 
 copy=$temporary/tree
 mkdir -p "$copy/build"
-cp -a Makefile base checkers harness history nemesis reports scenarios targets "$copy"
+cp -a Makefile ./*.mk base checkers harness history nemesis reports scenarios targets "$copy"
 for part in obj gen flags files; do # what is built already need not be built again
     [ ! -e "build/$part" ] || cp -a "build/$part" "$copy/build"
 done
