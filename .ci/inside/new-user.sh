@@ -40,7 +40,7 @@ as_user 'cd; harrow run first.lua --seed 1; harrow run first.lua --seed 1 --worl
 
 as_user 'rm -r build/unpacked; sudo make deps'
 [ -z "$(find . ! -user tester)" ]
-[ -z "$(as_user 'make --silent deps' 2>&1)" ]
+[ -z "$(as_user 'make --silent deps 2>&1')" ]
 
 accounts_and_services | diff /root/before -
 [ -z "$(packages | comm -23 /root/packages -)" ]
