@@ -62,9 +62,11 @@ struct sync_request {
 struct sim_disk_state {
     struct inode *inodes;
     size_t inodes_count, inodes_capacity;
+    size_t named_below; /* if not 0: the inodes below it have names, and the marks of all others are current */
     struct directory visible, durable;
     struct name_change *name_changes;
     size_t name_changes_count, name_changes_capacity;
+    size_t removals_below; /* all name changes below it are removals */
     struct sync_request *syncs;
     size_t syncs_count, syncs_capacity;
     uint32_t *handles; /* for each handle index, its inode + 1, or 0 if the handle is closed */
@@ -73,15 +75,30 @@ struct sim_disk_state {
     uint32_t generation; /* incremented at each crash, which invalidates older handles */
 };
 
-/* Marks each inode that a name, a name change, a handle or a sync refers to. */
-static void mark_used_inodes(struct sim_disk_state *s) {
+static bool mark_inode(struct sim_disk_state *s, uint32_t inode) { /* returns whether it had no mark */
+    bool was_used = s->inodes[inode].used;
+    s->inodes[inode].used = true;
+    return !was_used;
+}
+
+/* Marks each inode that a name, a name change, a handle or a sync refers to. Returns whether one has only a handle or a
+ * sync left. */
+static bool mark_used_inodes(struct sim_disk_state *s) {
     for (size_t i = 0; i < s->inodes_count; i++) s->inodes[i].used = false;
     for (size_t i = 0; i < s->visible.count; i++) s->inodes[s->visible.entries[i].inode].used = true;
     for (size_t i = 0; i < s->durable.count; i++) s->inodes[s->durable.entries[i].inode].used = true;
     for (size_t i = 0; i < s->name_changes_count; i++) s->inodes[s->name_changes[i].inode].used = true;
-    for (size_t i = 0; i < s->syncs_count; i++) s->inodes[s->syncs[i].inode].used = true;
+
+    bool has_nameless = false;
+    for (size_t i = 0; i < s->syncs_count; i++) has_nameless |= mark_inode(s, s->syncs[i].inode);
     for (size_t i = 0; i < s->handles_count; i++)
-        if (s->handles[i]) s->inodes[s->handles[i] - 1].used = true;
+        if (s->handles[i]) has_nameless |= mark_inode(s, s->handles[i] - 1);
+    return has_nameless;
+}
+
+/* Call when a removal leaves the list of name changes, or the directory is replaced. Only that frees a named inode. */
+static void restart_searches(struct sim_disk_state *s) {
+    s->named_below = s->removals_below = 0;
 }
 
 static void inode_clear(struct inode *inode) {
@@ -90,15 +107,18 @@ static void inode_clear(struct inode *inode) {
     inode->changes_settled = 0;
 }
 
+/* Returns the lowest free inode. A log removes thousands of files without a sync of the directory, and their inodes
+ * stay in use, so the search continues where the last one ended. */
 static uint32_t inode_new(struct sim_disk_state *s) {
-    uint32_t at = 0;
-    mark_used_inodes(s);
+    uint32_t at = (uint32_t)s->named_below;
+    bool has_nameless = at == 0 && mark_used_inodes(s);
     while (at < s->inodes_count && s->inodes[at].used) at++;
     if (at == s->inodes_count) {
         ARRAY_ROOM(s->inodes, s->inodes_count, s->inodes_capacity);
         s->inodes[s->inodes_count++] = (struct inode){0};
     }
     inode_clear(&s->inodes[at]);
+    s->named_below = has_nameless ? 0 : at + 1;
     return at;
 }
 
@@ -182,19 +202,28 @@ static void name_change_add(struct sim_disk_state *s, bool created, uint32_t ino
 }
 
 static void name_change_apply(struct sim_disk_state *s, const struct name_change *c) {
-    if (c->created)
+    if (c->created) {
         directory_set(&s->durable, c->name, c->inode);
-    else
+    } else {
         directory_remove(&s->durable, c->name, c->inode);
+        restart_searches(s);
+    }
 }
 
 /* Makes the creation of a file's name durable, and with it every earlier change of that same name. */
 static void make_name_durable(struct sim_disk_state *s, uint32_t inode) {
-    size_t end = s->name_changes_count, left = 0;
-    while (end > 0 && !(s->name_changes[end - 1].created && s->name_changes[end - 1].inode == inode)) end--;
-    if (end == 0) return;
+    size_t end = s->name_changes_count;
+    while (s->removals_below < end && !s->name_changes[s->removals_below].created) s->removals_below++;
+    size_t first = s->removals_below;
+    while (end > first && !(s->name_changes[end - 1].created && s->name_changes[end - 1].inode == inode)) end--;
+    if (end == first) return;
     struct name_change created = s->name_changes[end - 1]; /* a copy, as the loop overwrites it */
-    for (size_t i = 0; i < s->name_changes_count; i++) {
+
+    /* A removal that precedes all creations is that of a durable name. */
+    bool is_durable;
+    directory_find(&s->durable, created.name, &is_durable);
+    size_t left = is_durable ? 0 : first;
+    for (size_t i = left; i < s->name_changes_count; i++) {
         const struct name_change *c = &s->name_changes[i];
         if (i < end && strcmp(c->name, created.name) == 0)
             name_change_apply(s, c);
@@ -494,6 +523,7 @@ void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate) {
     struct sim_disk_state *s = d->state;
     sim_disk_process_crash(d);
     keep_or_drop_name_changes(d, fate);
+    restart_searches(s);
     mark_used_inodes(s);
     for (uint32_t i = 0; i < s->inodes_count; i++) {
         struct inode *inode = &s->inodes[i];
@@ -533,6 +563,7 @@ void sim_disk_clear(struct sim_disk *d) {
     for (size_t i = 0; i < s->inodes_count; i++) inode_clear(&s->inodes[i]);
     s->visible.count = s->durable.count = 0;
     s->name_changes_count = s->syncs_count = s->handles_count = 0;
+    restart_searches(s);
     s->generation = 0; /* each run must get the same handles */
     d->condition = (struct disk_condition){0};
     d->counters = (struct disk_counters){0};
