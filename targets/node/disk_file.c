@@ -202,6 +202,16 @@ static const struct disk_ops operations = {file_open,   file_close,    file_size
                                            file_write,  file_truncate, file_sync, file_sync_now,
                                            file_remove, file_sync_dir, file_list};
 
+/* A folder's name is durable only after a sync of its parent. Until then, a power loss can take the whole log with it.
+ * If the parent cannot be read or synced, the whole file system is synced instead. */
+static int sync_parent(int folder) {
+    int parent = openat(folder, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int error = parent < 0 || fsync(parent) ? errno : 0;
+    if (parent >= 0) close(parent);
+    if (error == EACCES || error == EINVAL || error == EROFS) error = syncfs(folder) ? errno : 0;
+    return error;
+}
+
 int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
                    void (*on_synced)(void *ctx, uint64_t cookie, int status), void *ctx, struct error *e) {
     *d = (struct disk_file){.base = {&operations}, .loop = loop, .lock = -1, .on_synced = on_synced, .ctx = ctx};
@@ -211,6 +221,14 @@ int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
     }
     d->folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d->folder < 0) return error_set(e, "data folder %s: %s", path, strerror(errno));
+
+    /* The lock follows the sync, so this also covers a folder that the user or an interrupted start has made. */
+    int error = faccessat(d->folder, LOCK_NAME, F_OK, 0) ? sync_parent(d->folder) : 0;
+    if (error) {
+        disk_file_close(d);
+        return error_set(e, "data folder %s: cannot sync its parent: %s", path, strerror(error));
+    }
+
     d->lock = openat(d->folder, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     d->has_member = d->lock < 0 && errno == EISDIR;
     if (d->lock < 0 && !d->has_member) {

@@ -1,0 +1,47 @@
+/* A node's new data folder survives a power loss, on a file system where a name needs a sync of its own folder. */
+/* Tier: check real-time no-valgrind */
+#include "targets/node/disk_file.h"
+#include "tests/nemesis/mounted.h"
+
+/* A child opens the folder, because this process serves the file system. */
+static void open_data_folder(const struct place *p) {
+    pid_t child = fork();
+    if (child == 0) {
+        struct disk_file disk;
+        struct error e;
+        _exit(chdir(p->top) || disk_file_open(&disk, "data", NULL, NULL, NULL, &e));
+    }
+    int status;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
+static void expect_folder_to_survive(const char *preparation) {
+    struct place p;
+    setup(&p);
+    filesystem_configure(p.f, (struct filesystem_settings){.folder_sync = true});
+    ok(&p, preparation);
+    open_data_folder(&p);
+    ok(&p, "mkdir unsynced");
+    power_loss(&p, all_lost);
+    ok(&p, "test -d data && test ! -e unsynced");
+    teardown(&p);
+}
+
+static void a_folder_that_the_node_makes_survives(void **state) {
+    expect_folder_to_survive("true");
+}
+
+static void a_folder_that_the_user_has_just_made_survives(void **state) {
+    expect_folder_to_survive("mkdir data");
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_folder_that_the_node_makes_survives),
+        cmocka_unit_test(a_folder_that_the_user_has_just_made_survives),
+    };
+    unavailable = filesystem_unavailable();
+    if (!unavailable && !enter_namespace()) unavailable = "no mount namespace can be made";
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
