@@ -7,6 +7,25 @@ struct bytes chunk_at(const struct effects *fx, uint64_t offset, size_t bytes_ma
     return bytes_of(fx->snapshot.data + offset, *last ? left : bytes_max);
 }
 
+bool backoff_is_due(struct backoff *b) {
+    if (++b->waited <= 1u << b->doublings) return false;
+    if (b->doublings < BACKOFF_DOUBLINGS_MAX) b->doublings++;
+    b->waited = 0;
+    b->repeated = true;
+    return true;
+}
+
+void backoff_on_answer(struct backoff *b) {
+    while (!b->repeated && b->doublings && b->waited < 1u << (b->doublings - 1)) b->doublings--;
+    b->waited = 0;
+    b->repeated = false;
+}
+
+bool chunk_is_due(struct sender *s) {
+    if (!s->wanted) s->sent = false;
+    return s->wanted && (!s->sent || backoff_is_due(&s->backoff));
+}
+
 struct bytes chunk_next(struct sender *s, const struct effects *fx, size_t bytes_max, bool *last) {
     if (s->index != fx->snapshot_index) {
         s->index = fx->snapshot_index;
@@ -19,6 +38,7 @@ struct bytes chunk_next(struct sender *s, const struct effects *fx, size_t bytes
 bool chunk_answered(struct sender *s, const struct effects *fx, uint64_t index, uint64_t answered, uint64_t wanted) {
     if (index != s->index || answered != s->offset) return false;
     s->catching_up = true;
+    backoff_on_answer(&s->backoff);
     if (index == fx->snapshot_index && wanted <= fx->snapshot.size) s->offset = wanted;
     return true;
 }

@@ -11,13 +11,28 @@ struct bytes chunk_at(const struct effects *fx, uint64_t offset, size_t bytes_ma
  * been silent for this many election timeouts. Loading a snapshot takes time, and messages may be lost. */
 enum { CATCH_UP_PATIENCE_TIMEOUTS = 10 };
 
+/* Decides when to repeat a chunk, or the request for one. On a slow link, each needless copy delays the next chunk,
+ * which then gets more copies. So the timeout doubles with each repeat. It falls again only after an answer that needed
+ * no repeat, since only that shows how long an answer takes (Karn's algorithm). Zero-initialise. */
+struct backoff {
+    uint8_t waited;    /* heartbeats since the last send */
+    uint8_t doublings; /* the timeout is 2^doublings heartbeats */
+    bool repeated;
+};
+enum { BACKOFF_DOUBLINGS_MAX = 4 };     /* bounds the wait after a link has healed */
+bool backoff_is_due(struct backoff *b); /* call at each heartbeat while an answer is missing */
+void backoff_on_answer(struct backoff *b);
+
 /* The transfer to one replica; all zero if there is none. */
 struct sender {
     bool wanted;            /* the replica needs entries that were compacted */
-    bool sent;              /* a chunk was sent since the last heartbeat */
+    bool sent;              /* a chunk was sent since then */
     bool catching_up;       /* it has answered a chunk, and has not reached the recent entries yet */
     uint64_t index, offset; /* the snapshot's index, and the offset of the chunk in flight */
+    struct backoff backoff;
 };
+/* Call at each heartbeat. Returns true if the first chunk must be sent, or the present one again. */
+bool chunk_is_due(struct sender *s);
 /* Returns the chunk to send now. A newer snapshot on offer restarts the transfer. */
 struct bytes chunk_next(struct sender *s, const struct effects *fx, size_t bytes_max, bool *last);
 /* Returns whether this answer to the chunk at offset `answered` is the expected one, and if so continues at offset

@@ -30,6 +30,18 @@ struct observer {
     char broken[64], text[400]; /* the first violation: name of the invariant and explanation; empty while all hold */
 };
 
+/* What a message means for reads and leases; see read_invariants.h. */
+struct meaning {
+    enum {
+        MEANS_NOTHING,      /* this includes the refusal of a term */
+        MEANS_QUESTION,     /* the receiver may answer with a confirmation, or by vouching */
+        MEANS_CONFIRMATION, /* the sender knows no later term */
+        MEANS_VOUCHING,     /* a quorum has confirmed the sender's term, on behalf of the receiver */
+        MEANS_HANDOVER,     /* frees the voters from the sender's lease */
+    } kind;
+    uint64_t term; /* 0 if the protocol has none */
+};
+
 struct invariants { /* `boot` and the functions after it may be NULL */
     void *(*create)(void);
     void (*destroy)(void *state);
@@ -51,6 +63,9 @@ struct invariants { /* `boot` and the functions after it may be NULL */
     /* Checks what the leader of `term` believes a member to hold (`matched` in protocol.h). Called after `step`: for
      * all members when the node has begun to lead, and then for the sender of each message. */
     void (*matched)(struct observer *o, uint8_t leader, uint64_t term, uint8_t member, uint64_t index);
+    /* Turns on the invariants of reads and leases. */
+    struct meaning (*meaning)(struct bytes message);
+    bool elects_during_lease; /* the new leader, and not its voters, waits for a lease to end */
 };
 
 /* Reports a violation. Only the first counts: later ones follow from it. */

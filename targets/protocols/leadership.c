@@ -25,6 +25,7 @@ void leadership_begin(struct leadership *l, uint64_t now_ns) {
 
 void leadership_end(struct leadership *l, struct effects *fx) {
     read_queue_drop(&l->reads, fx);
+    l->lease_until_ns = 0;
     l->transfer_to = NODE_NONE;
     sometimes(fx, l->change.token, "a leader stepped down during a change of members");
     if (l->change.token)

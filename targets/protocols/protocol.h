@@ -242,6 +242,7 @@ struct probe {
     uint64_t refused_messages; /* as in struct effects: set by the driver */
     uint8_t refused_from;
     bool recovering; /* it has restarted, and counts as failed until others have told it its state; see `forgets` */
+    uint64_t lease_end_ns; /* with lease reads, it serves them without asking until this time; 0 if it has no lease */
 };
 
 /* Receives the fields of a replica's state in a fixed order, for dumps and state hashes. */
@@ -249,6 +250,9 @@ struct visitor {
     void *ctx;
     void (*word)(void *ctx, const char *name, uint64_t value);
 };
+
+/* Whether a replica has this planted bug. To read the correct protocol, take every PLANTED_BUG as false. */
+#define PLANTED_BUG(replica, bug) ((replica)->rules->bug)
 
 /* A planted bug, chosen at run time. */
 struct mutant {

@@ -26,10 +26,14 @@ local function fitting_size() -- the kinds of a target may need another number o
   return nodes_of(2) and 2 or 1
 end
 local sequential, forgets = supports "session_reads", supports "forgets"
+-- Some runs have one election after another while messages are late, so that those of earlier terms keep arriving.
+local elections = param("elections", tunable and any_fault and not avoid
+  and not (given "quorum" or given "procedure") and chance(0.2))
 local function drawn_size() -- two seeds in 53 have one or two nodes, which rule out most faults
-  local size, sizes = pick(3, 3, 3, 3, 5, 5, 5, 4, 7), {}
+  local size, sizes = elections and pick(3, 5, 5, 7) or pick(3, 3, 3, 3, 5, 5, 5, 4, 7), {}
   for i = 1, 53 do sizes[i] = i > 51 and i - 51 or size end
-  return any_fault and not (given "quorum" or given "procedure" or given "members") and in_turn(sizes) or size
+  return any_fault and not (given "quorum" or given "procedure" or given "members" or given "elections")
+    and in_turn(sizes) or size
 end
 local nodes = param("nodes", tunable and drawn_size() or fitting_size())
 local read_mode = tunable and param("reads", sequential and "local" or pick("index", "index", "lease", "lease", "log"))
@@ -290,15 +294,19 @@ local procedures = offered({
     "operator.restore { age = <1|6>T, down = 1T, $start }", needs = "restore", alone = true },
 }, "procedure", true)
 local procedure = #procedures > 0 and (asked_procedure ~= "any"
-  or small and any_fault and not members_wanted and given "quorum" ~= "true" and chance(0.07)) and choose(procedures)
+  or small and any_fault and not members_wanted and given "quorum" ~= "true" and given "elections" ~= "true"
+  and chance(0.07)) and choose(procedures)
 local operation = procedure and procedure[1]
 if operation == "restore" then workload = { "set", 1, 'set { $load, keys = 2, mix = { ["set-add"] = 1 } }' } end
 
 -- A test of liveness: a minority stays faulty to the end, and the others must keep serving.
 local simple = workload[1] == "register" or workload[1] == "append"
 local can_test_quorum = tunable and simple and nodes >= 3
-local quorum = param("quorum",
-  can_test_quorum and size ~= "heavy" and any_fault and not members_wanted and not procedure and chance(0.14))
+elections = param("elections", elections and simple and small and nodes >= 3 and not procedure)
+if elections and nodes < 3 then error("--set elections=true needs --set nodes=3 or more", 0) end
+local quorum = param("quorum", can_test_quorum and size ~= "heavy" and any_fault
+  and not (members_wanted or procedure or elections) and chance(0.25))
+if elections and (quorum or procedure) then error("--set elections=true needs quorum=false and procedure=none", 0) end
 if procedure and (quorum or members_wanted) then error("--set procedure needs quorum=false and members=false", 0) end
 if quorum and members_wanted then error("--set quorum=true needs fixed members; use --set members=false", 0) end
 if quorum and not can_test_quorum then
@@ -323,6 +331,7 @@ else
   rate = not tunable and 30 or crowded and pick(30, 100) or simple and pick(10, 20, 60) or pick(15, 30)
   keys, time = pick(1, 1, 2, 5), tunable and 10 or 20
 end
+if not small and workload[1] == "register" and chance(0.3) then keys = 2000 end -- snapshots of many chunks
 
 -- The system first gets time to serve, or the faults might leave nothing to check. A few runs disturb its start, too.
 local calm = chance(0.03) and 0 or 3 * timeout + (simple and 0.5 or 2)
@@ -395,7 +404,7 @@ end
 
 local rows, has_starter = {}, false
 local count = (#faults == 0 or procedure and procedure.alone) and 0
-  or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
+  or elections and pick(0, 0, 0, 1) or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 local feared = rows_where(function(row) return workload.fears and workload.fears[row[1]] end)
 for i = 1, count do
   rows[i] = choose(i == 1 and #feared > 0 and chance(0.5) and feared
@@ -416,6 +425,25 @@ for i, row in ipairs(rows) do
   local aim = when and ("when = %s, "):format(one_of(all_moments)) or (composed or row.focus) and "on = $one, " or ""
   add_nemesis(fault, aim, calm + (begins_mildly and 0 or math.min(3 * timeout, time / 8)),
     schedule_of(begins_mildly))
+end
+
+if elections then
+  add_nemesis("network.late { p = <0.15|0.3>, by = { 0.2T, <3|10>T } }", "", calm, "max = 1T, duration = 86400")
+  local restarts = { 'process.restart("random", { down = 0.01 })', "min = 0.3T, max = 2T, duration = 0.1T" }
+  local timeouts = { 'network.delay { from = "leader", by = { 1T, 2.5T }, jitter = 0 }',
+    "min = 0.3T, max = 1T, duration = { 1T, 2.5T }" }
+  -- The first successor is slow, so that two handovers overlap.
+  local handovers = { [[function(cluster)
+        local successor = cluster:random_node()
+        local slow = cluster:start(network.delay { from = successor, by = { 0.3T, 2T }, jitter = 0 })
+        cluster:transfer(successor)
+        sleep(uniform(0, 0.2T))
+        cluster:transfer(cluster:random_node())
+        sleep(1T)
+        cluster:stop(slow)
+      end]], "min = 0.2T, max = 1T" }
+  local cause = supports "transfer" and pick(restarts, timeouts, timeouts, handovers, handovers) or restarts
+  add_nemesis(cause[1], "", calm, cause[2])
 end
 
 -- Upkeep comes on top of the faults, so that they interrupt it.
@@ -459,7 +487,8 @@ if procedure then
   if operation == "restore" then checks = "  checks = { restored() },\n" end
 end
 
-local latency = param("latency", math.min(pick(0.0002, 0.0005, 0.002, 0.01, 0.03), timeout / 20))
+local latency = param("latency", elections and timeout / pick(8, 20)
+  or math.min(pick(0.0002, 0.0005, 0.002, 0.01, 0.03), timeout / 20))
 local network = ("latency = %g, jitter = %g"):format(latency, latency / 2)
 if param("regions", operation == "evacuate" or not given "latency" and chance(0.1)) then
   local placement = {}
@@ -520,7 +549,7 @@ end
 
 local spares = procedure and procedure.spares or 0
 if param("members", members_wanted or any_fault and supports "membership" and not faults_end and chance(0.17)) then
-  spares = math.min(tunable and pick(2, 3, 4) or 2, 15 - nodes)
+  spares = math.min(tunable and pick(1, 1, 2, 3, 4) or 2, 15 - nodes) -- with one, a place is soon used again
   local fewest = math.min(nodes, tunable and pick(1, 2, 3, 3) or 3)
   local most = math.max(nodes, nodes + spares - random(0, 1))
   if fewest < 3 and chance(0.5) then most = fewest + 1 end -- clusters of one or two voters have their own bugs

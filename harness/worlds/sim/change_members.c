@@ -26,6 +26,7 @@ static struct member_id enlist(struct world *w, uint8_t node) {
     n->probe = (struct probe){.leader = NODE_NONE};
     w->activity.vacant &= ~(1u << node);
     faults_reapply(&s->faults, node);
+    if (checks_reads(s)) reads_observe_reset(&s->reads, node, true);
     if (s->config.invariants) oracle_enlist(s->oracle, node, n->incarnation);
     if (world_is_traced(w))
         trace_node(s, NOTE_STEP, node, "is set up with an empty disk, as incarnation %u", n->incarnation);

@@ -44,6 +44,16 @@ static void start_node(void *world, uint8_t node) {
     node_start_soon(&((struct sim *)world)->node[node]);
 }
 
+static void observe_drift(struct sim *s) {
+    int64_t slowest_ppm = INT64_MAX, fastest_ppm = INT64_MIN;
+    for (uint32_t i = 0; i < s->nodes; i++) {
+        int64_t drift_ppm = s->node[i].clock.drift_ppm;
+        if (drift_ppm < slowest_ppm) slowest_ppm = drift_ppm;
+        if (drift_ppm > fastest_ppm) fastest_ppm = drift_ppm;
+    }
+    reads_observe_drift(&s->reads, slowest_ppm, fastest_ppm);
+}
+
 static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
     struct sim *s = world;
     struct sim_node *n = &s->node[node];
@@ -52,6 +62,7 @@ static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, con
     if (kind == FAULT_CLOCK &&
         (c->clock.drift_ppm != n->clock.drift_ppm || c->clock.wall_offset_ns != n->clock.wall_offset_ns))
         n->clock = (struct sim_clock){s->now_ns, node_clock(n), c->clock.drift_ppm, c->clock.wall_offset_ns};
+    if (kind == FAULT_CLOCK) observe_drift(s);
     if (kind != FAULT_PAUSE || c->paused == n->paused) return false;
     n->paused = c->paused;
     if (world_is_traced(&s->world)) trace_node(s, NOTE_STEP, n->id, "%s", n->paused ? "is stopped" : "continues");

@@ -65,12 +65,15 @@ static void env_send(void *ctx, uint8_t to, uint8_t message_kind, struct bytes b
     s->counters.messages++;
     s->counters.message_bytes += bytes.size;
     count_message(s, n->id, bytes.size);
+    struct read_note note = {0};
+    if (checks_reads(s)) note = reads_observe_send(&s->reads, n->id, node_members(n), to, bytes);
     if (!n->has_costs && network_drops(s, n->id, to, message_kind)) return;
     uint32_t id = frame_new(s, bytes);
     struct frame *f = s->frames + id;
     f->from = n->id;
     f->to = to;
     f->kind = message_kind;
+    f->read_note = note;
     f->incarnation = n->incarnation;
     send_frame(n, id);
 }
@@ -138,6 +141,8 @@ NEVER_INLINE static void observe_slow_path(struct sim_node *n, const struct effe
 static void env_observe(void *ctx, const struct effect *e) {
     struct sim_node *n = ctx;
     struct sim *s = n->sim;
+    if (e->kind == EFFECT_READ_READY && checks_reads(s))
+        reads_observe_served(&s->reads, n->id, node_members(n), e->token);
     if (s->booting || world_is_traced(&s->world) || e->kind == EFFECT_ROLE)
         observe_slow_path(n, e);
     else if (s->config.invariants)
@@ -157,9 +162,11 @@ static void env_durable(void *ctx, uint64_t written) {
 
 static void env_before_step(void *ctx, const void *state, const struct event *ev) {
     const struct sim_node *n = ctx;
-    const struct sim *s = n->sim;
+    struct sim *s = n->sim;
     const struct stops *stops = s->world.caller.observers.stops;
-    stops->on_step(stops->ctx, &(struct replica_step){n->id, s->now_ns, (uintptr_t)s->protocol->step, state, ev});
+    if (ev->kind == EVENT_READ && checks_reads(s)) reads_observe_arrival(&s->reads, n->id, ev->read.token);
+    if (stops && stops->on_step)
+        stops->on_step(stops->ctx, &(struct replica_step){n->id, s->now_ns, (uintptr_t)s->protocol->step, state, ev});
 }
 
 void node_start_sync(struct sim_node *n, uint64_t duration_ns, uint64_t payload) {
@@ -267,7 +274,8 @@ void node_boot(struct sim_node *n) {
     if (s->protocol->invariants && !world_is_traced(&s->world)) env.unobserved = s->protocol->invariants->ignored;
     env.unobserved.kinds &= ~(1u << EFFECT_ROLE);
     const struct stops *stops = s->world.caller.observers.stops;
-    if (stops && stops->on_step) env.before_step = env_before_step;
+    if (checks_reads(s) || (stops && stops->on_step)) env.before_step = env_before_step;
+    if (checks_reads(s)) env.unobserved.kinds &= ~(1u << EFFECT_READ_READY);
     if (n->has_costs) env.unobserved.kinds &= ~(1u << EFFECT_APPLY | 1u << EFFECT_READ_READY);
     struct config c = replica_config(s, n->id);
     c.seed = hash_mix(c.seed, n->generation);
@@ -321,6 +329,7 @@ void node_crash(struct sim_node *n, const struct disk_crash *power_loss) {
     memset(n->timer_sequence, 0, sizeof n->timer_sequence);
     memset(n->syncs, 0, sizeof n->syncs);
     if (n->sim->config.invariants) oracle_crash(n->sim->oracle, n->id);
+    if (checks_reads(n->sim)) reads_observe_reset(&n->sim->reads, n->id, false);
 }
 
 void node_terminate(struct sim_node *n, uint64_t grace_ns) {
@@ -348,6 +357,7 @@ void node_after_step(struct sim_node *n) {
     if (world_is_traced(&s->world)) trace_state(n);
     if (s->config.invariants) { /* check a stopped replica too: its last step may have answered a client */
         oracle_step(s->oracle, n->id, &n->probe, n->replica);
+        if (checks_reads(s)) reads_observe_step(&s->reads, n->id, node_members(n), &n->probe);
         const char *broken = replica_check(n->replica);
         if (broken) oracle_assertion(s->oracle, n->id, broken);
     }

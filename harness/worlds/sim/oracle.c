@@ -55,6 +55,25 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, ui
     if (o->invariants) o->invariants->reset(&o->observer);
 }
 
+static uint64_t time_of_node(void *sim, uint8_t node) {
+    return node_time(&((const struct sim *)sim)->node[node]);
+}
+
+void oracle_reset_reads(struct sim *s) {
+    const struct invariants *invariants = s->protocol->invariants;
+    enum read_mode mode = s->protocol->reads_known >> s->config.reads & 1 ? s->config.reads : READ_LOG;
+    bool applies = (mode == READ_INDEX || mode == READ_LEASE) && !s->variant.session_reads;
+    map64_free(&s->reads.arrival_of);
+    s->reads =
+        (struct reads_observed){.observer = applies && invariants && invariants->meaning ? &s->oracle->observer : NULL,
+                                .clock_ns = time_of_node,
+                                .ctx = s,
+                                .election_timeout_ns = s->config.election_timeout_ns,
+                                .drift_ppm_max = s->config.clock_drift_ppm_max,
+                                .leases = mode == READ_LEASE};
+    for (uint8_t node = 0; node < s->nodes; node++) reads_observe_reset(&s->reads, node, true);
+}
+
 void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation) {
     o->observer.node[node] = (struct node_seen){0};
     o->observer.incarnation[node] = incarnation;

@@ -213,6 +213,7 @@ static void sim_free(struct world *w) {
     sim_network_free(s);
     clients_free(s);
     oracle_free(s->oracle);
+    map64_free(&s->reads.arrival_of);
     heap_free(&s->heap);
     free(s->paths.waits);
     free(s->wakes);
@@ -315,6 +316,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     sim_faults_reset(s);
     network_reset(s);
     oracle_reset(s->oracle, s->protocol, s->nodes, sim_founders(s));
+    oracle_reset_reads(s);
     clients_reset(s);
     for (uint8_t i = 0; i < s->nodes; i++) node_reset(s, i);
     return 0;

@@ -14,6 +14,7 @@
 #include "harness/worlds/client/slot.h"
 #include "nemesis/active.h"
 #include "nemesis/disk.h"
+#include "targets/protocols/read_invariants.h"
 
 enum event_type {
     EV_FRAME,
@@ -66,7 +67,8 @@ struct frame {        /* a message in flight between nodes, or between a node an
     uint64_t checksum;    /* the hash of the bytes as sent; only set when corrupted */
     uint32_t size, capacity;
     uint8_t *data;
-    struct sim_link *link; /* set by network_send */
+    struct sim_link *link;      /* set by network_send */
+    struct read_note read_note; /* set only between nodes, and if the reads are checked */
 };
 
 struct sync_request {
@@ -184,6 +186,7 @@ struct sim {
     struct critical_paths paths;
     struct faults faults;
     struct oracle *oracle;
+    struct reads_observed reads;    /* its observer is NULL if this run has no such invariants */
     struct capture *capture;        /* NULL without --pcap */
     struct world_counters counters; /* excludes syncs, CPU time, and the commits of running replicas */
 };
@@ -239,14 +242,22 @@ void node_start_soon(struct sim_node *n); /* after the time that a process takes
 /* Returns false if the node is paused or slowed, or has costs. The input has then been passed on. */
 bool node_may_run(struct sim_node *n, const struct heap_item *item);
 void node_resume(struct sim_node *n);
-static inline uint64_t node_clock(struct sim_node *n) { /* reads the node's monotonic clock, which may drift */
+static inline uint64_t node_time(const struct sim_node *n) { /* on the node's monotonic clock, which may drift */
     const struct sim_clock *c = &n->clock;
     uint64_t elapsed = n->sim->now_ns - c->base_true_ns;
-    n->clock_readings++;
     if (!c->drift_ppm) return c->base_local_ns + elapsed;
     int64_t extra = (int64_t)(elapsed / PPM) * c->drift_ppm + (int64_t)(elapsed % PPM) * c->drift_ppm / (int64_t)PPM;
-    n->clock_readings_off++;
     return c->base_local_ns + elapsed + (uint64_t)extra;
+}
+static inline uint64_t node_clock(struct sim_node *n) { /* the node itself reads it, so a fault has an effect */
+    n->clock_readings++;
+    n->clock_readings_off += n->clock.drift_ppm != 0;
+    return node_time(n);
+}
+static inline const struct members *node_members(const struct sim_node *n) {
+    uint64_t index;
+    bool committed;
+    return replica_members(n->replica, &index, &committed);
 }
 void node_after_step(struct sim_node *n);
 void node_start_sync(struct sim_node *n, uint64_t duration_ns, uint64_t payload); /* the disk begins its work */
@@ -328,6 +339,10 @@ void trace_completion(struct sim *s, const struct completion *c);
 struct oracle *oracle_new(void);
 void oracle_free(struct oracle *o);
 void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, uint16_t founders);
+void oracle_reset_reads(struct sim *s); /* after oracle_reset */
+static inline bool checks_reads(const struct sim *s) {
+    return s->config.invariants && s->reads.observer;
+}
 /* Call when a place gets a new node with an empty disk, before it boots. */
 void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation);
 

@@ -172,6 +172,7 @@ static void start(void *state, const struct config *c, const struct durable *d, 
 static void probe(const void *state, struct probe *out) {
     const struct chain_node *r = state;
     *out = (struct probe){.role = r->role, .vote = r->vote, .leader = r->head, .term = r->epoch};
+    out->lease_end_ns = r->lead.lease_until_ns;
     log_probe(&r->log, out);
 }
 

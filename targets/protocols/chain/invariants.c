@@ -100,8 +100,21 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
                          U(p->commit_index), mask_count(holders), order->length, o->nodes);
 }
 
+/* With wants_ack, these two messages only probe links. */
+static struct meaning meaning(struct bytes message) {
+    struct chain_message m;
+    if (!chain_message_decode(message, &m) || m.wants_ack) return (struct meaning){MEANS_NOTHING};
+    switch (m.kind) {
+    case CHAIN_CONFIRM: return (struct meaning){MEANS_QUESTION, m.epoch};
+    case CHAIN_CONFIRMED: return (struct meaning){MEANS_CONFIRMATION, m.epoch};
+    default: return (struct meaning){MEANS_NOTHING};
+    }
+}
+
 const struct invariants chain_invariants = {
     LOG_INVARIANTS,
+    .meaning = meaning,
+    .elects_during_lease = true,
     .create = logs_observe_create,
     .destroy = logs_observe_destroy,
     .reset = logs_observe_reset,

@@ -43,7 +43,7 @@ void chain_become_head(struct chain_node *r, struct effects *fx) {
     for (uint8_t i = 0; i < r->c.nodes; i++) r->watched[i] = (struct watched){.progress_ns = r->now};
     r->lap_ns = r->now;
     r->lap_commit = 0;
-    r->waits_for_lease = lease_is_outstanding(r) && !r->rules->ignores_old_lease;
+    r->waits_for_lease = lease_is_outstanding(r) && !PLANTED_BUG(r, ignores_old_lease);
     sometimes(fx, true, "a node became the head");
     sometimes(fx, r->waits_for_lease, "a new head waited for the lease of a former tail");
     sometimes(fx, r->log.last > r->log.commit, "a new head had unacknowledged updates");

@@ -6,12 +6,12 @@
  * the epoch of its restart, and the head replaces it. */
 static bool serves(const struct chain_node *r) {
     bool in_chain = order_position(&r->order, r->c.self) < r->order.length;
-    return (r->rules->all_answer_queries ? in_chain : chain_is_tail(r)) && r->epoch != r->restart_epoch;
+    return (PLANTED_BUG(r, all_answer_queries) ? in_chain : chain_is_tail(r)) && r->epoch != r->restart_epoch;
 }
 
 /* The head's first entry of an epoch follows all that earlier epochs have committed ("Extending a chain"). */
 static bool is_ready(const struct chain_node *r) {
-    return serves(r) && (chain_has_worked(r) || r->rules->serves_without_history);
+    return serves(r) && (chain_has_worked(r) || PLANTED_BUG(r, serves_without_history));
 }
 
 static bool is_unconfirmed(const struct chain_node *r) {
@@ -37,10 +37,10 @@ void chain_serve_queries(struct chain_node *r, struct effects *fx) {
 
 void chain_on_query(struct chain_node *r, uint64_t token, struct effects *fx) {
     uint8_t tail = r->order.length && !chain_is_tail(r) ? order_tail(&r->order) : NODE_NONE;
-    if (serves(r) && (!is_unconfirmed(r) || r->rules->queries_unconfirmed)) tail = r->c.self;
+    if (serves(r) && (!is_unconfirmed(r) || PLANTED_BUG(r, queries_unconfirmed))) tail = r->c.self;
     if (!leadership_takes_read(&r->lead, &r->c, tail, r->log.applied, token, fx)) return;
     sometimes(fx, !is_ready(r), "a query reached a new tail before the history");
-    bool certain = r->now < r->lead.lease_until_ns || r->rules->queries_unconfirmed;
+    bool certain = r->now < r->lead.lease_until_ns || PLANTED_BUG(r, queries_unconfirmed);
     leadership_add_read(&r->lead, token, r->log.commit, certain);
     chain_serve_queries(r, fx);
 }

@@ -79,7 +79,7 @@ static void acknowledge(struct chain_node *r, struct effects *fx) {
 void chain_advance(struct chain_node *r, struct effects *fx) {
     /* An entry of an earlier epoch could still be replaced, until one of this epoch commits behind it. */
     uint64_t held = chain_held(r);
-    bool commits = chain_is_tail(r) || (r->rules->head_commits && r->role == ROLE_LEADER);
+    bool commits = chain_is_tail(r) || (PLANTED_BUG(r, head_commits) && r->role == ROLE_LEADER);
     if (commits && log_term(&r->log, held) == r->epoch && raise_commit(r, held)) acknowledge(r, fx);
     EACH_PLACE(to, r->targets) chain_forward(r, (uint8_t)to, false, fx);
     while (log_apply_next(&r->log, fx)) continue;

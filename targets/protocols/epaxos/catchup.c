@@ -99,7 +99,6 @@ static void request_chunk(struct epaxos *e, struct effects *fx) {
                                .offset = e->receiver.offset,
                                .count = e->receive_window};
     for (uint8_t r = 0; r < e->c.nodes; r++) m.vector[r] = e->rows[r].base - 1;
-    e->receive_asked_ns = e->now;
     epaxos_send(e, e->receive_from, &m, 0, fx);
 }
 
@@ -113,6 +112,7 @@ void epaxos_on_offer(struct epaxos *e, uint8_t from, struct effects *fx) {
     if (e->receiving || e->installing) return;
     e->receiving = true;
     e->receive_from = from;
+    e->receive_backoff = (struct backoff){0};
     e->receiver = (struct receiver){0};
     e->receive_window = 1;
     e->receive_deadline_ns = e->now + 2 * e->c.election_timeout_ns;
@@ -168,7 +168,7 @@ void epaxos_on_chunk(struct epaxos *e, uint8_t from, const struct epaxos_message
     uint64_t keep_from = first_kept(e);
     if (m->last) rewrite_live(e, m->vector, keep_from, fx);
     chunk_take(&e->receiver, m->data, m->last, fx)->token = keep_from;
-    e->receive_asked_ns = e->now;
+    backoff_on_answer(&e->receive_backoff);
     e->receive_deadline_ns = e->now + 2 * e->c.election_timeout_ns;
     if (m->last) {
         e->log_first = keep_from;
@@ -274,7 +274,29 @@ static void fetch(struct epaxos *e, uint16_t from, uint8_t replica, struct effec
     if (!from || row->committed == EPAXOS_NUMBER_MAX) return;
     struct epaxos_message m = {.kind = EPAXOS_FETCH, .id = {replica, row->committed + 1}, .count = FETCH_MAX};
     row->fetched = row->committed + FETCH_MAX;
+    row->answered_ns = 0;
     epaxos_send_masked(e, from, &m, 0, fx);
+}
+
+static bool is_far_behind(const struct epaxos *e, uint8_t replica) {
+    return executed_by(e, (struct epaxos_id){replica, e->rows[replica].committed + FETCH_MAX / 2});
+}
+
+/* A replica that is far behind gets answers as large as a chunk, so it repeats its request like one for a chunk. An
+ * answer may bring less than was asked for, so it counts as complete when its commits stop coming. */
+static bool awaits_fetch(struct epaxos *e, uint8_t replica) {
+    struct row *row = &e->rows[replica];
+    if (!row->fetched || !is_far_behind(e, replica)) {
+        row->backoff = (struct backoff){0};
+        return false;
+    }
+
+    if (!row->answered_ns) return !backoff_is_due(&row->backoff);
+    return e->now - row->answered_ns < e->c.heartbeat_ns / 2;
+}
+
+bool catchup_will_bring(const struct epaxos *e, struct epaxos_id id) {
+    return e->now < e->catching_up_until_ns && executed_by(e, id);
 }
 
 /* Asks for the commits that a peer has executed. A leader may also have commits that it cannot execute, because it
@@ -285,6 +307,7 @@ static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
     bool open = row->committed < row->high, stuck = open && row->first_open == row->committed + 1;
     if (!from && stuck && e->waiting.count > 0) from = (uint16_t)(1u << replica & epaxos_others(e));
     row->first_open = open ? row->committed + 1 : 0;
+    if (awaits_fetch(e, replica)) return;
     row->fetched = 0;
     fetch(e, from, replica, fx);
 }
@@ -292,6 +315,12 @@ static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
 /* Once a fetch has brought all that it could, the next one does not wait for a tick. */
 void catchup_on_commit(struct epaxos *e, uint8_t from, struct epaxos_id id, struct effects *fx) {
     struct row *row = &e->rows[id.replica];
+    if (id.number <= row->fetched && id.number + FETCH_MAX > row->fetched) {
+        if (!row->answered_ns) backoff_on_answer(&row->backoff);
+        row->answered_ns = e->now;
+        if (is_far_behind(e, id.replica)) e->catching_up_until_ns = e->now + e->c.election_timeout_ns;
+    }
+
     if (row->fetched == 0 || row->committed < row->fetched) return;
     row->fetched = 0;
     bool behind = row->committed + FETCH_MAX / 2 < row->high || e->peer_frontier[from][id.replica] > row->committed;
@@ -341,7 +370,7 @@ void catchup_on_tick(struct epaxos *e, struct effects *fx) {
     epaxos_maybe_snapshot(e, fx); /* one that was postponed for a transfer may be all that execution waits for */
     if (e->installing) return;
     if (e->receiving && e->now < e->receive_deadline_ns) {
-        if (e->now - e->receive_asked_ns >= e->c.election_timeout_ns / 2) epaxos_ask_for_less(e, fx);
+        if (backoff_is_due(&e->receive_backoff)) epaxos_ask_for_less(e, fx);
         return;
     }
     if (e->receiving) {

@@ -43,8 +43,8 @@ static void send_preaccept(struct epaxos *e, struct instance *i, uint16_t to, st
 
 static void preaccept_progress(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint32_t replies = mask_count(i->p.replies);
-    if (i->promised > 0 || replies < epaxos_fast_quorum(e->c.nodes) - e->rules->small_fast_quorum) return;
-    if (i->p.unchanged == i->p.replies || e->rules->fast_despite_changes) /* step 11 */
+    if (i->promised > 0 || replies < epaxos_fast_quorum(e->c.nodes) - PLANTED_BUG(e, small_fast_quorum)) return;
+    if (i->p.unchanged == i->p.replies || PLANTED_BUG(e, fast_despite_changes)) /* step 11 */
         commit_decide(e, i, ENTRY_COMMAND, &i->p.original, true, fx);
     else
         commit_propose(e, i, 0, ENTRY_COMMAND, &i->p.at, fx);
@@ -101,7 +101,7 @@ void commit_on_preaccept_reply(struct epaxos *e, uint8_t from, const struct epax
     i->p.replies |= bit;
     if (m->original) i->p.unchanged |= bit;
     for (uint8_t r = 0; r < e->c.nodes; r++) /* step 14 */
-        if (i->p.at.deps[r] < m->at.deps[r] && !e->rules->omits_union) i->p.at.deps[r] = m->at.deps[r];
+        if (i->p.at.deps[r] < m->at.deps[r] && !PLANTED_BUG(e, omits_union)) i->p.at.deps[r] = m->at.deps[r];
     if (i->p.at.seq < m->at.seq) i->p.at.seq = m->at.seq;
     preaccept_progress(e, i, fx);
 }

@@ -20,6 +20,8 @@ static bool work_on(struct epaxos *e, struct instance *i, struct effects *fx) {
     if (i->status >= EPAXOS_COMMITTED || i->due_ns > e->now) return false;
     if (i->p.phase == PHASE_PREACCEPT || i->p.phase == PHASE_ACCEPT) {
         commit_on_due(e, i, fx);
+    } else if (catchup_will_bring(e, i->id)) {
+        return false;
     } else if (i->attempts == 0 && executed_elsewhere(e, i->id)) {
         i->attempts = 1; /* a replica that executed it may have forgotten it; then only recovery or a snapshot helps */
         epaxos_set_due(e, i);

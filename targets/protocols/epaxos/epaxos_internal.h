@@ -68,16 +68,18 @@ struct instance { /* the fields that list scans read come first, for the cache *
     struct proposal p;              /* while its phase is IDLE, the other fields are unused */
 };
 
-struct row {             /* the instances of one leader: numbers base..base + instances - 1 have a place */
-    uint32_t base;       /* lower instances are executed and dropped */
-    uint32_t high;       /* the highest number heard of */
-    uint32_t frontier;   /* executed up to here */
-    uint32_t stable;     /* may be forgotten up to here; see stability.c */
-    uint32_t ceiling;    /* the highest executed */
-    uint32_t committed;  /* committed up to here */
-    uint32_t floor;      /* attributes up to here may be forgotten, so new commands depend on them */
-    uint32_t first_open; /* at the last tick; 0: none */
-    uint32_t fetched;    /* the last instance that the pending fetch asks for; 0: none */
+struct row {                /* the instances of one leader: numbers base..base + instances - 1 have a place */
+    uint32_t base;          /* lower instances are executed and dropped */
+    uint32_t high;          /* the highest number heard of */
+    uint32_t frontier;      /* executed up to here */
+    uint32_t stable;        /* may be forgotten up to here; see stability.c */
+    uint32_t ceiling;       /* the highest executed */
+    uint32_t committed;     /* committed up to here */
+    uint32_t floor;         /* attributes up to here may be forgotten, so new commands depend on them */
+    uint32_t first_open;    /* at the last tick; 0: none */
+    struct backoff backoff; /* of fetches */
+    uint64_t answered_ns;   /* when the latest commit of the present fetch came, or 0 */
+    uint32_t fetched;       /* the last instance that the pending fetch asks for; 0: none */
 };
 
 struct touched { /* the highest instances that touched a key in one bucket */
@@ -131,12 +133,14 @@ struct epaxos {
     uint32_t sent_frontier[NODES_MAX];
     uint64_t unreported_bytes; /* of the commands executed since the last report */
     uint32_t ticks, fetch_from;
+    uint64_t catching_up_until_ns; /* it is far behind, and its fetches are being answered */
 
     bool receiving, installing;
     uint8_t receive_from;
-    struct receiver receiver;                       /* its term is unused, and always 1 */
-    uint32_t receive_window;                        /* chunks to ask for at once */
-    uint64_t receive_asked_ns, receive_deadline_ns; /* when it last asked or got a chunk, and when it gives up */
+    struct receiver receiver; /* its term is unused, and always 1 */
+    uint32_t receive_window;  /* chunks to ask for at once */
+    struct backoff receive_backoff;
+    uint64_t receive_deadline_ns;      /* when it gives up */
     uint64_t useless_index[NODES_MAX]; /* of each peer's last snapshot that lacked something forgotten here */
     uint64_t serving_until_ns;         /* until then, the current snapshot is being sent */
 
@@ -267,6 +271,8 @@ void stability_on_state(struct epaxos *e, uint8_t from, const struct epaxos_mess
 void catchup_on_tick(struct epaxos *e, struct effects *fx);
 void catchup_rejoin(struct epaxos *e, struct effects *fx);
 void catchup_on_commit(struct epaxos *e, uint8_t from, struct epaxos_id id, struct effects *fx);
+/* Whether the commit is about to be fetched. Recovering it as well would only load the links. */
+bool catchup_will_bring(const struct epaxos *e, struct epaxos_id id);
 void catchup_on_fetch(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx);
 void epaxos_maybe_snapshot(struct epaxos *e, struct effects *fx);
 void epaxos_on_snapshot_taken(struct epaxos *e, uint64_t index, struct effects *fx);

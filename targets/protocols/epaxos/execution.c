@@ -23,7 +23,7 @@ void execution_advance(struct epaxos *e, uint8_t replica) {
 
 /* Whether the instance is still blocked by the dependency that the last search found. */
 static bool is_blocked(const struct epaxos *e, const struct instance *i) {
-    return i->waits_for.number > e->rows[i->waits_for.replica].committed && !e->rules->executes_early;
+    return i->waits_for.number > e->rows[i->waits_for.replica].committed && !PLANTED_BUG(e, executes_early);
 }
 
 /* Looks for a dependency that is not committed. */
@@ -88,7 +88,7 @@ static uint32_t next_edge(struct epaxos *e, struct frame *f) {
 }
 
 static bool executes_before(const struct epaxos *e, const struct instance *a, const struct instance *b) {
-    if (a->at.seq != b->at.seq || e->rules->orders_by_seq_alone) return a->at.seq < b->at.seq;
+    if (a->at.seq != b->at.seq || PLANTED_BUG(e, orders_by_seq_alone)) return a->at.seq < b->at.seq;
     return a->id.replica != b->id.replica ? a->id.replica < b->id.replica : a->id.number < b->id.number;
 }
 

@@ -179,7 +179,7 @@ void epaxos_record(struct epaxos *e, struct instance *i, struct effects *fx) {
                               .fast = i->fast,
                               .has_command = i->has_command,
                               .knows_leader = i->knows_leader,
-                              .promised = e->rules->records_no_promise ? i->accepted : i->promised,
+                              .promised = PLANTED_BUG(e, records_no_promise) ? i->accepted : i->promised,
                               .accepted = i->accepted,
                               .at = i->at,
                               .command = epaxos_command(e, i)};

@@ -101,7 +101,7 @@ void recovery_on_try(struct epaxos *e, uint8_t from, const struct epaxos_message
         /* Only replicas that promised are asked, so a higher ballot than the promised one is invalid. */
         if (m->ballot > i->promised || !epaxos_keep_command(e, i, m->data)) return;
         note_try(e, i, &m->at, fx);
-        if (!e->rules->ignores_conflicts) epaxos_conflicts(e, i, m->at.deps, &reply);
+        if (!PLANTED_BUG(e, ignores_conflicts)) epaxos_conflicts(e, i, m->at.deps, &reply);
     }
     epaxos_send(e, from, &reply, i->written, fx);
 }
@@ -127,12 +127,12 @@ static void prepare_decide(struct epaxos *e, struct instance *i, struct effects 
     struct proposal *p = &i->p;
     uint32_t crashes = e->c.nodes - epaxos_fast_quorum(e->c.nodes);
     uint32_t preaccepts = mask_count(p->unchanged);
-    bool leader_answered = p->replies >> i->id.replica & 1 && !e->rules->ignores_leader; /* SOSP'13 4.7 */
+    bool leader_answered = p->replies >> i->id.replica & 1 && !PLANTED_BUG(e, ignores_leader); /* SOSP'13 4.7 */
     if (p->best_status == EPAXOS_ACCEPTED)
         commit_propose(e, i, p->ballot, p->entry_kind, &p->at, fx);
     else if (leader_answered || preaccepts == 0 || preaccepts + crashes < mask_count(p->replies))
         propose_noop(e, i, fx); /* it was not fast-committed, and cannot be now */
-    else if (preaccepts + 1 >= epaxos_majority(e) || e->rules->never_tries) /* the shortcut */
+    else if (preaccepts + 1 >= epaxos_majority(e) || PLANTED_BUG(e, never_tries)) /* the shortcut */
         commit_propose(e, i, p->ballot, ENTRY_COMMAND, &p->original, fx);
     else
         try_preaccept(e, i, fx);
@@ -171,7 +171,7 @@ static uint64_t rounds_to_skip(const struct instance *i) {
 
 /* The ballot that an answer to Prepare reports for its value (Sutra 2019, section 4). */
 static uint32_t voted_ballot(const struct epaxos *e, const struct instance *i) {
-    return e->rules->has_one_ballot && i->promised > i->accepted ? i->promised : i->accepted;
+    return PLANTED_BUG(e, has_one_ballot) && i->promised > i->accepted ? i->promised : i->accepted;
 }
 
 static void send_prepare(struct epaxos *e, struct instance *i, struct effects *fx) {
@@ -188,8 +188,8 @@ static void start(struct epaxos *e, struct instance *i, struct effects *fx) {
     if (i->attempts < UINT8_MAX) i->attempts++;
     epaxos_record(e, i, fx);
     i->p = (struct proposal){.phase = PHASE_PREPARE, .ballot = ballot};
-    merge_prepare(&i->p, e->c.self, i->status, voted, i->entry_kind, i->original || e->rules->trusts_own_preaccept,
-                  &i->at);
+    merge_prepare(&i->p, e->c.self, i->status, voted, i->entry_kind,
+                  i->original || PLANTED_BUG(e, trusts_own_preaccept), &i->at);
     sometimes(fx, true, "the recovery of an instance began");
     sometimes(fx, highest > 0, "an instance was recovered a second time");
     send_prepare(e, i, fx);

@@ -22,7 +22,7 @@ static void ask_for_promises(struct multipaxos *p, uint64_t ballot, struct effec
 }
 
 static uint64_t next_ballot(const struct multipaxos *p) {
-    return ballot_of(ballot_round(p->seen) + 1, p->rules->shares_ballots ? 0 : p->c.self);
+    return ballot_of(ballot_round(p->seen) + 1, PLANTED_BUG(p, shares_ballots) ? 0 : p->c.self);
 }
 
 /* Proposes a slot again under the new ballot: what phase 1 has found, or else what is accepted here, which is still the
@@ -36,7 +36,7 @@ static bool propose_again(struct multipaxos *p, uint64_t number, struct effects 
         value = slots_value(&p->slots, slot->found_place, &kind);
     else if (slot && slot->ballot)
         value = slots_value(&p->slots, slot->place, &kind);
-    else if (p->rules->skips_gaps)
+    else if (PLANTED_BUG(p, skips_gaps))
         return true;
     sometimes(fx, !found && !(slot && slot->ballot) && number < p->found_top, "a new leader filled a gap");
     p->pending_bytes += value.size;
@@ -124,8 +124,16 @@ void mp_on_election_timer(struct multipaxos *p, struct effects *fx) {
  * this. */
 static bool sticks_to_leader(const struct multipaxos *p, uint8_t candidate) {
     if (p->role == ROLE_LEADER) return true;
-    if (p->leader == candidate) return false; /* the known leader asks: it has stepped down */
+    /* A leader that asks for votes has stepped down. A late request of its place's former node does not show that. */
+    if (p->leader == candidate && p->sender_incarnation >= p->leader_incarnation) return false;
     return p->now - p->contact_ns < p->c.election_timeout_ns;
+}
+
+/* A handover ends the lease of its own ballot, and that ballot's election has outlasted all earlier leases. It says
+ * nothing about later ones. For example, ballot 5 hands over to a slow node, which prepares ballot 9. Meanwhile ballot
+ * 7 is elected and takes a lease. Its acceptors must refuse ballot 9. */
+static bool is_released(const struct multipaxos *p) {
+    return p->promised <= p->handed_over || PLANTED_BUG(p, handover_ends_any_lease);
 }
 
 /* A page of what is accepted from the asked-for slot on, as far as it fits. */
@@ -171,7 +179,7 @@ void mp_on_prepare(struct multipaxos *p, uint8_t from, const struct multipaxos_m
         if (!sticks_to_leader(p, from)) refuse_promise(p, from, m, fx);
         return;
     }
-    if (m->ballot > p->promised && !m->handover && sticks_to_leader(p, from)) return;
+    if (m->ballot > p->promised && !(m->handover && is_released(p)) && sticks_to_leader(p, from)) return;
     /* A nearby acceptor sends its last page early, hears nothing more, and would depose the candidate every time. */
     if (m->canvass && p->now < p->paging_until_ns && from != ballot_node(p->promised)) return;
     if (m->canvass) {
@@ -218,7 +226,7 @@ static bool merge(struct multipaxos *p, const struct multipaxos_message *m, stru
         uint64_t known = slot ? slot->ballot : 0;
         if (slot && slot->found_for == p->promised && slot->found_place) known = slot->found_ballot;
         if (e.slot > p->found_top) p->found_top = e.slot;
-        if (!replaces_found(e.ballot, known, p->rules->keeps_first_value)) continue;
+        if (!replaces_found(e.ballot, known, PLANTED_BUG(p, keeps_first_value))) continue;
         struct slot *noted = note_found(p, &e, fx);
         if (!noted) return false;
         noted->found_for = p->promised;
@@ -238,7 +246,7 @@ void mp_on_promise(struct multipaxos *p, uint8_t from, const struct multipaxos_m
         return;
     }
     sometimes(fx, !m->canvass && m->ballot < p->promised, "a vote arrived in a later election");
-    if (m->ballot != (p->canvassing ? next_ballot(p) : p->promised) && !p->rules->counts_old_promises) return;
+    if (m->ballot != (p->canvassing ? next_ballot(p) : p->promised) && !PLANTED_BUG(p, counts_old_promises)) return;
     if (!p->canvassing) {
         if (m->slot != p->page_from[from]) return; /* a duplicate; asking again would double every later page */
         if (!merge(p, m, fx)) {
@@ -264,8 +272,20 @@ void mp_on_transfer(struct multipaxos *p, uint8_t to, struct effects *fx) {
 
 void mp_hand_over(struct multipaxos *p, struct effects *fx) {
     sometimes(fx, true, "a leader handed over");
+    p->handed_over = p->promised;
     struct multipaxos_message m = {.kind = MULTIPAXOS_HANDOVER, .ballot = p->promised};
     mp_send(p, p->lead.transfer_to, &m, 0, fx);
+}
+
+/* The successor passes the message on before its prepare, so that the acceptors know which ballot has handed over. The
+ * prepare itself cannot say so, because releases up to 0.3.0 refuse a new field. They ignore the copy. */
+void mp_on_handover(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx) {
+    if (m->ballot > p->handed_over) p->handed_over = m->ballot;
+    bool is_successor = m->ballot == p->promised && p->role == ROLE_FOLLOWER && from == p->leader;
+    if (!is_successor || p->installing || !mp_may_campaign(p)) return;
+
+    EACH_PLACE(to, members_voting(&p->members) & other_places(&p->c) & ~(1u << from)) mp_send(p, (uint8_t)to, m, 0, fx);
+    mp_campaign(p, true, fx);
 }
 
 void mp_transfer_progress(struct multipaxos *p, struct effects *fx) {

@@ -29,5 +29,17 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     (e->kind == EFFECT_SEND ? on_send : slots_observe_effect)(o, node, e);
 }
 
-const struct invariants multipaxos_invariants = {SLOTS_INVARIANTS, .effect = effect, .matched = slots_observe_matched,
+static struct meaning meaning(struct bytes message) {
+    struct multipaxos_message m;
+    if (!multipaxos_decode(message, &m)) return (struct meaning){MEANS_NOTHING};
+    switch (m.kind) {
+    case MULTIPAXOS_ACCEPT: return (struct meaning){MEANS_QUESTION, m.ballot};
+    case MULTIPAXOS_ACCEPTED: return (struct meaning){m.success ? MEANS_CONFIRMATION : MEANS_NOTHING, m.ballot};
+    case MULTIPAXOS_HANDOVER: return (struct meaning){MEANS_HANDOVER, m.ballot};
+    default: return (struct meaning){MEANS_NOTHING};
+    }
+}
+
+const struct invariants multipaxos_invariants = {SLOTS_INVARIANTS, .meaning = meaning, .effect = effect,
+                                                 .matched = slots_observe_matched,
                                                  .ignored.messages = 1u << MULTIPAXOS_ACCEPT};

@@ -76,7 +76,7 @@ void mp_enter_configuration(struct multipaxos *p, struct effects *fx) {
     p->lead.change.token = 0;
     mp_become_follower(p, NODE_NONE, fx);
     p->lead.change.token = token;
-    if (p->rules->keeps_ballot) {
+    if (PLANTED_BUG(p, keeps_ballot)) {
         p->found_top = p->slots.top;
         mp_become_leader(p, fx);
     } else {

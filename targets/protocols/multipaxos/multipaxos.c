@@ -143,7 +143,7 @@ static bool is_heeded(struct multipaxos *p, uint8_t from, uint32_t incarnation, 
         if (members_include(&p->members, from, incarnation)) return true;
         if (members_all(&p->members) >> from & 1) {
             sometimes(fx, true, "another incarnation of a member answered");
-            return p->rules->ignores_incarnations;
+            return PLANTED_BUG(p, ignores_incarnations);
         }
         return p->role == ROLE_LEADER && m->ballot == p->promised && leadership_has_peer(&p->lead, from, incarnation);
     default: return true;
@@ -155,6 +155,7 @@ static void on_message(struct multipaxos *p, uint8_t from, uint32_t incarnation,
     struct multipaxos_message m;
     if (!accept_message(&p->c, from, multipaxos_decode(bytes, &m), fx)) return;
     if (!is_heeded(p, from, incarnation, &m, fx)) return;
+    p->sender_incarnation = incarnation;
     if (!m.canvass) mp_heard(p, m.ballot);
     switch (m.kind) {
     case MULTIPAXOS_PREPARE: mp_on_prepare(p, from, &m, fx); break;
@@ -163,11 +164,7 @@ static void on_message(struct multipaxos *p, uint8_t from, uint32_t incarnation,
     case MULTIPAXOS_ACCEPTED: mp_on_accepted(p, from, &m, fx); break;
     case MULTIPAXOS_SNAPSHOT: mp_on_snapshot(p, from, &m, fx); break;
     case MULTIPAXOS_SNAPSHOT_REPLY: mp_on_snapshot_reply(p, from, &m, fx); break;
-    case MULTIPAXOS_HANDOVER:
-        if (m.ballot == p->promised && p->role == ROLE_FOLLOWER && from == p->leader && !p->installing &&
-            mp_may_campaign(p))
-            mp_campaign(p, true, fx);
-        break;
+    case MULTIPAXOS_HANDOVER: mp_on_handover(p, from, &m, fx); break;
     default: break;
     }
 }
@@ -249,7 +246,8 @@ static void probe(const void *state, struct probe *out) {
                           .last_index = last,
                           .commit_index = p->commit,
                           .applied_index = p->applied,
-                          .durable_index = p->held_durable};
+                          .durable_index = p->held_durable,
+                          .lease_end_ns = p->lead.lease_until_ns};
 }
 
 static uint64_t matched(const void *state, uint8_t node) {

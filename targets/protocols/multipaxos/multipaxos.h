@@ -51,7 +51,7 @@ void multipaxos_entry_write(struct writer *w, uint8_t message_kind, const struct
 struct multipaxos_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool shares_ballots, keeps_first_value, skips_gaps, counts_old_promises;
     bool accepts_without_promise, small_quorum, counts_old_accepts, reads_before_found, lease_never_ends;
-    bool insists_on_snapshot, ignores_incarnations, keeps_ballot, ignores_snapshot_members;
+    bool insists_on_snapshot, ignores_incarnations, keeps_ballot, ignores_snapshot_members, handover_ends_any_lease;
 };
 
 extern const struct protocol multipaxos_protocol;

@@ -34,6 +34,7 @@ struct multipaxos {
     uint64_t promised_ns;     /* when `promised` last rose */
     uint64_t paging_until_ns; /* until then, the candidate is assumed to be still reading promise pages */
     uint64_t contact_ns;      /* when a leader was last heard, or the start */
+    uint32_t sender_incarnation, leader_incarnation; /* of the present message, and of `leader` on a follower */
     struct election_timer election;
 
     /* Acceptor: up to `held` every slot is chosen, or accepted at the ballot held_ballot; up to `held_durable` also
@@ -41,6 +42,7 @@ struct multipaxos {
     uint64_t held_ballot, held, held_durable;
 
     bool canvassing, handover_campaign;
+    uint64_t handed_over;          /* the highest ballot whose leader is known to have handed over */
     uint32_t promises;             /* mask of the nodes whose promises are complete */
     uint64_t page_from[NODES_MAX]; /* by node: where the next page of its promise is to begin */
     uint64_t found_top;
@@ -92,6 +94,7 @@ void mp_send(struct multipaxos *p, uint8_t to, const struct multipaxos_message *
 /* election.c */
 void mp_reset_election_timer(struct multipaxos *p, struct effects *fx);
 void mp_on_election_timer(struct multipaxos *p, struct effects *fx);
+void mp_on_handover(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx);
 void mp_campaign(struct multipaxos *p, bool handover, struct effects *fx);
 void mp_become_leader(struct multipaxos *p, struct effects *fx); /* phase 1 is complete */
 void mp_on_prepare(struct multipaxos *p, uint8_t from, const struct multipaxos_message *m, struct effects *fx);

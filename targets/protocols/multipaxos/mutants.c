@@ -40,5 +40,8 @@ const struct mutant multipaxos_mutants[] = {
     {"multipaxos/snapshot-without-members", "P19", "anything",
      "keeps its old configuration when it installs a snapshot", "cf. openraft#1808",
      .rules = BROKEN(ignores_snapshot_members)},
+    {"multipaxos/handover-ends-any-lease", "P31", "anything",
+     "lets a late handover override the lease of a later leader", "harrow 0.3.0",
+     .rules = BROKEN(handover_ends_any_lease)},
     {.id = NULL},
 };

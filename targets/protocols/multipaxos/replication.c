@@ -78,7 +78,7 @@ void mp_reset_peer(struct multipaxos *p, uint8_t place) {
 
 void mp_lead(struct multipaxos *p, struct effects *fx) {
     for (uint8_t i = 0; i < p->c.nodes; i++) mp_reset_peer(p, i);
-    p->accept_quorum = p->rules->small_quorum ? one_too_few(mask_count(p->members.voters)) : QUORUM_OF_MEMBERS;
+    p->accept_quorum = PLANTED_BUG(p, small_quorum) ? one_too_few(mask_count(p->members.voters)) : QUORUM_OF_MEMBERS;
     p->closed = p->stop || !(members_voting(&p->members) >> p->c.self & 1);
     p->recovered_to = p->found_top;
     p->own_next = p->commit + 1;
@@ -96,9 +96,7 @@ void mp_on_heartbeat_timer(struct multipaxos *p, struct effects *fx) {
     }
     EACH_PLACE(to, p->lead.peers) {
         struct peer *peer = &p->peers[to];
-        struct sender *snapshot = &p->lead.members[to].snapshot;
-        if (snapshot->wanted && !snapshot->sent) mp_send_chunk(p, (uint8_t)to, fx);
-        snapshot->sent = false;
+        if (chunk_is_due(&p->lead.members[to].snapshot)) mp_send_chunk(p, (uint8_t)to, fx);
         peer->inflight = 0;
         if (peer->mark_round != UINT64_MAX) continue; /* still unanswered; a round trip may exceed a heartbeat */
         peer->mark = peer->next;
@@ -172,7 +170,7 @@ void mp_on_accepted(struct multipaxos *p, uint8_t from, const struct multipaxos_
     }
     if (p->role != ROLE_LEADER) return;
     sometimes(fx, m->ballot < p->promised, "a leader got an answer from an earlier ballot");
-    if (m->ballot != p->promised && !p->rules->counts_old_accepts) return;
+    if (m->ballot != p->promised && !PLANTED_BUG(p, counts_old_accepts)) return;
     uint64_t top = p->slots.top;
     /* This leader never sent those slots. */
     if (m->held > top || m->index > top || m->slot > top + 1 || m->entries > top + 1 - m->slot) return;
@@ -202,8 +200,8 @@ void mp_on_accepted(struct multipaxos *p, uint8_t from, const struct multipaxos_
 void mp_on_read(struct multipaxos *p, uint64_t token, struct effects *fx) {
     if (!leadership_takes_read(&p->lead, &p->c, p->leader, p->applied, token, fx)) return;
     /* An earlier leader may have got the values chosen that phase 1 has found. */
-    uint64_t index = p->commit > p->recovered_to || p->rules->reads_before_found ? p->commit : p->recovered_to;
-    bool holds = p->now < p->lead.lease_until_ns || (p->rules->lease_never_ends && p->lead.lease_until_ns);
+    uint64_t index = p->commit > p->recovered_to || PLANTED_BUG(p, reads_before_found) ? p->commit : p->recovered_to;
+    bool holds = p->now < p->lead.lease_until_ns || (PLANTED_BUG(p, lease_never_ends) && p->lead.lease_until_ns);
     bool leased = p->c.reads == READ_LEASE && holds && !p->lead.lease_forbidden;
     if (leadership_add_read(&p->lead, token, index, leased) && !fx->more_events) mp_new_round(p, fx);
     mp_reads_on_round(p, fx);
@@ -223,12 +221,13 @@ bool mp_accept_leader(struct multipaxos *p, uint8_t from, uint64_t ballot, struc
         return false;
     }
     if (ballot > p->promised || p->role != ROLE_FOLLOWER || p->leader != from) {
-        if (!p->rules->accepts_without_promise) mp_promise(p, ballot, fx); /* 2001, section 2.2, phase 2b */
+        if (!PLANTED_BUG(p, accepts_without_promise)) mp_promise(p, ballot, fx); /* 2001, section 2.2, phase 2b */
         mp_become_follower(p, from, fx);
     } else {
         mp_reset_election_timer(p, fx);
     }
     p->contact_ns = p->now;
+    p->leader_incarnation = p->sender_incarnation;
     return true;
 }
 

@@ -92,7 +92,7 @@ void mp_on_snapshot(struct multipaxos *p, uint8_t from, const struct multipaxos_
         answer_snapshot(p, from, m->index <= p->held_durable ? m->index : p->slots.snapshot_index, true, m->offset, fx);
         return;
     }
-    if (p->rules->insists_on_snapshot && p->receiver.offset && p->receiver.index != m->index) return;
+    if (PLANTED_BUG(p, insists_on_snapshot) && p->receiver.offset && p->receiver.index != m->index) return;
     switch (chunk_judge(&p->receiver, m->index, m->answered, m->offset, m->data.size)) {
     case CHUNK_WANTED: take_chunk(p, from, m, fx); break;
     case CHUNK_NOT_NEXT: answer_snapshot(p, from, m->index, false, m->offset, fx); break;
@@ -105,7 +105,7 @@ void mp_on_installed(struct multipaxos *p, uint64_t index, struct bytes header, 
     p->installing = false;
     p->receiver = (struct receiver){0};
     uint64_t members_slot = p->members_slot;
-    if (!p->rules->ignores_snapshot_members) mp_restore_members(p, index, header, fx);
+    if (!PLANTED_BUG(p, ignores_snapshot_members)) mp_restore_members(p, index, header, fx);
     sometimes(fx, p->members_slot != members_slot, "a snapshot brought other members");
     /* These requests may have been applied elsewhere. */
     bool is_member = members_include(&p->members, p->c.self, p->c.incarnation);

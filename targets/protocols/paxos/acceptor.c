@@ -4,7 +4,8 @@
 
 uint64_t px_bound(const struct paxos *p, const struct slot *slot) {
     if (!slot) return 0;
-    return slot->promised > slot->ballot || p->rules->accepts_without_promise ? slot->promised : slot->ballot; /* P1a */
+    return slot->promised > slot->ballot || PLANTED_BUG(p, accepts_without_promise) ? slot->promised
+                                                                                    : slot->ballot; /* P1a */
 }
 
 /* Returns false if the slot is already chosen, or there is no room for it. */

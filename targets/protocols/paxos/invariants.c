@@ -16,4 +16,15 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     (e->kind == EFFECT_SEND ? on_send : slots_observe_effect)(o, node, e);
 }
 
-const struct invariants paxos_invariants = {SLOTS_INVARIANTS, .effect = effect};
+/* Without a leader, there is no term to confirm. A quorum must still have answered after the read arrived. */
+static struct meaning meaning(struct bytes message) {
+    struct paxos_message m;
+    if (!paxos_decode(message, &m)) return (struct meaning){MEANS_NOTHING};
+    switch (m.kind) {
+    case PAXOS_READ: return (struct meaning){MEANS_QUESTION};
+    case PAXOS_READ_REPLY: return (struct meaning){MEANS_CONFIRMATION};
+    default: return (struct meaning){MEANS_NOTHING};
+    }
+}
+
+const struct invariants paxos_invariants = {SLOTS_INVARIANTS, .meaning = meaning, .effect = effect};

@@ -117,7 +117,8 @@ void px_on_fetch(struct paxos *p, uint8_t from, const struct paxos_message *m, s
 
 void px_on_gossip_timer(struct paxos *p, struct effects *fx) {
     struct paxos_message m = {.kind = PAXOS_CHOSEN, .slot = p->commit + 1, .commit = p->commit};
-    p->fetched = false;
+    bool awaits_chunk = p->fetched && p->receiver.offset && p->now < p->receive_deadline_ns;
+    if (!awaits_chunk || backoff_is_due(&p->backoff)) p->fetched = false;
     p->queue.offered_to = 0;
     px_broadcast(p, &m, 0, fx);
     px_reads_ask_again(p, fx);
@@ -148,6 +149,7 @@ void px_snapshot_maybe(struct paxos *p, struct effects *fx) {
 
 static void take_chunk(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx) {
     stay_with_source(p);
+    backoff_on_answer(&p->backoff);
     uint64_t keep_from = m->last ? slots_receive_snapshot(&p->slots, m->slot, fx) : 0;
     chunk_take(&p->receiver, m->data, m->last, fx)->token = keep_from;
     if (!m->last) {

@@ -124,7 +124,7 @@ static void start(void *state, const struct config *c, const struct durable *d, 
     p->durable_written = fx->written;
     p->rtt_ns = c->heartbeat_ns / 4;
     /* Late answers from before a restart must not count. */
-    p->read_round = p->read_confirmed = p->rules->reuses_read_rounds ? 0 : now_ns;
+    p->read_round = p->read_confirmed = PLANTED_BUG(p, reuses_read_rounds) ? 0 : now_ns;
     effect_role(ROLE_PEER, 0, fx);
     effect_timer(TIMER_GOSSIP, c->heartbeat_ns, fx);
     px_apply(p, fx);

@@ -70,7 +70,8 @@ struct paxos {
     uint64_t read_confirmed, read_index;
     uint32_t read_replies;
 
-    bool fetched; /* asked since the last gossip */
+    bool fetched; /* asked since the last gossip, or for a chunk that is not yet overdue */
+    struct backoff backoff;
     struct receiver receiver;
     uint8_t receive_from;
     uint64_t receive_deadline_ns; /* after this, another replica than receive_from may be the source */

@@ -54,7 +54,7 @@ static void prepare(struct paxos *p, struct effects *fx) {
     uint64_t highest = p->seen;
     if (known && known->promised > highest) highest = known->promised;
     if (known && known->ballot > highest) highest = known->ballot;
-    uint64_t ballot = ballot_of(ballot_round(highest) + 1, p->rules->shares_ballots ? 0 : p->c.self);
+    uint64_t ballot = ballot_of(ballot_round(highest) + 1, PLANTED_BUG(p, shares_ballots) ? 0 : p->c.self);
     struct slot_record promise = {.slot = p->slot, .ballot = ballot, .type = RECORD_PROMISED};
     const struct slot *slot = slots_record(&p->slots, &promise, fx);
     if (!slot) { /* no room before the next snapshot */
@@ -142,7 +142,7 @@ static void count_promises(struct paxos *p, struct effects *fx) {
 }
 
 static void count_accepts(struct paxos *p, struct effects *fx) {
-    if (mask_count(p->accepts) < (p->rules->small_quorum ? one_too_few : majority_of)(p->c.nodes)) return;
+    if (mask_count(p->accepts) < (PLANTED_BUG(p, small_quorum) ? one_too_few : majority_of)(p->c.nodes)) return;
     measure_phase(p);
     p->backoffs = 0;
     p->rival = NODE_NONE;
@@ -184,9 +184,9 @@ static bool refused(struct paxos *p, const struct paxos_message *m, struct effec
 void px_on_promise(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx) {
     if (p->proposer != PROPOSER_PREPARING || m->slot != p->slot || refused(p, m, fx)) return;
     sometimes(fx, m->ballot < p->ballot, "a promise arrived during a later ballot");
-    if (m->ballot != p->ballot && !p->rules->counts_old_promises) return;
+    if (m->ballot != p->ballot && !PLANTED_BUG(p, counts_old_promises)) return;
     if (m->data.size > p->c.limits.message_bytes_max) return;
-    if (replaces_found(m->accepted, p->found_ballot, p->rules->keeps_first_value))
+    if (replaces_found(m->accepted, p->found_ballot, PLANTED_BUG(p, keeps_first_value)))
         remember(p, m->accepted, m->value_kind, m->data);
     p->promises |= 1u << from;
     count_promises(p, fx);

@@ -4,7 +4,7 @@
 #include "targets/protocols/paxos/paxos_internal.h"
 
 static uint64_t own_answer(const struct paxos *p) {
-    return p->slots.top > p->commit && !p->rules->reads_ignore_accepts ? p->slots.top : p->commit;
+    return p->slots.top > p->commit && !PLANTED_BUG(p, reads_ignore_accepts) ? p->slots.top : p->commit;
 }
 
 static void ask(struct paxos *p, struct effects *fx) {

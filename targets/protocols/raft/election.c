@@ -29,9 +29,10 @@ static void become_leader(struct raft *r, struct effects *fx) {
 
 static void count_votes(struct raft *r, struct effects *fx) {
     struct members counted = membership_counted(r);
-    if (r->rules->needs_every_vote && !r->pre_voting && members_voting(&counted) & ~r->votes_mask) return;
+    if (PLANTED_BUG(r, needs_every_vote) && !r->pre_voting && members_voting(&counted) & ~r->votes_mask) return;
     bool wins = members_is_quorum(&counted, r->votes_mask);
-    if (r->rules->counts_duplicate_votes) wins = r->votes_replies >= majority_of(mask_count(members_voting(&counted)));
+    if (PLANTED_BUG(r, counts_duplicate_votes))
+        wins = r->votes_replies >= majority_of(mask_count(members_voting(&counted)));
     if (!wins) return;
     if (r->pre_voting)
         election_campaign(r, false, fx);
@@ -90,7 +91,7 @@ void election_on_timer(struct raft *r, struct effects *fx) {
         election_reset_timer(r, fx);
     else if (!membership_may_campaign(r))
         wait_for_leader(r, fx);
-    else if (r->rules->lacks_pre_vote_and_check_quorum)
+    else if (PLANTED_BUG(r, lacks_pre_vote_and_check_quorum))
         election_campaign(r, false, fx);
     else
         start_pre_vote(r, fx);
@@ -99,31 +100,37 @@ void election_on_timer(struct raft *r, struct effects *fx) {
 /* Leader stickiness: a replica that heard a leader within the minimum election timeout refuses other candidates (thesis
  * 4.2.3). Lease reads depend on this (6.4.1). The leader also refuses them, until check-quorum makes it step down. */
 static bool sticks_to_leader(const struct raft *r, uint8_t candidate) {
-    if (r->rules->lacks_pre_vote_and_check_quorum) return false;
+    if (PLANTED_BUG(r, lacks_pre_vote_and_check_quorum)) return false;
     if (r->role == ROLE_LEADER) return true;
-    bool heard = r->now - r->contact_ns < r->c.election_timeout_ns && !r->rules->votes_despite_lease;
-    if (r->rules->refuses_known_leader) return heard || r->leader != NODE_NONE;
-    return heard && candidate != r->leader; /* a leader that asks for votes has stepped down */
+    bool heard = r->now - r->contact_ns < r->c.election_timeout_ns && !PLANTED_BUG(r, votes_despite_lease);
+    if (PLANTED_BUG(r, refuses_known_leader)) return heard || r->leader != NODE_NONE;
+
+    /* A leader that asks for votes has stepped down. A late request of its place's former node does not show that. */
+    return heard && !(candidate == r->leader && r->sender_incarnation >= r->leader_incarnation);
 }
 
 static bool log_suffices(const struct raft *r, const struct raft_message *m) {
-    return !log_is_newer(&r->log, m->log_term, m->index) || r->rules->votes_for_any_log; /* 5.4.1 */
+    return !log_is_newer(&r->log, m->log_term, m->index) || PLANTED_BUG(r, votes_for_any_log); /* 5.4.1 */
 }
 
 void election_on_request(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
     struct raft_message reply = {.kind = RAFT_VOTE_REPLY, .pre_vote = m->pre_vote, .term = r->term};
     uint32_t voters = members_voting(&r->latest.members);
-    if (r->rules->answers_only_voters && !(voters >> r->c.self & voters >> from & 1)) return;
+    if (PLANTED_BUG(r, answers_only_voters) && !(voters >> r->c.self & voters >> from & 1)) return;
     if (m->pre_vote) {
         reply.success = m->term > r->term && !sticks_to_leader(r, from) && log_suffices(r, m);
         if (reply.success) reply.term = m->term;
         if (reply.term) raft_send(r, from, &reply, 0, fx);
         return;
     }
+
+    /* A transfer overrides stickiness. It comes from the leader of the term before, which has given up its lease, and
+     * whose own election has outlasted all earlier leases. */
     if (m->term > r->term) {
         if (!m->transfer && sticks_to_leader(r, from)) return;
         raft_become_follower(r, m->term, NODE_NONE, fx);
     }
+
     bool free_to_vote = r->vote == NODE_NONE || r->vote == from;
     reply.term = r->term;
     bool undecided = r->role == ROLE_FOLLOWER || r->pre_voting;
@@ -138,10 +145,18 @@ void election_on_request(struct raft *r, uint8_t from, const struct raft_message
     raft_send(r, from, &reply, 0, fx); /* withheld until term and vote are durable (Figure 2: "persistent state") */
 }
 
+/* Stickiness guards the entry into a later term, because a replica has a free vote there. So it must hold for replies,
+ * too: a late one to an old pre-vote would otherwise let this follower vote while a lease rests on it. */
+void election_on_later_reply(struct raft *r, uint8_t from, uint64_t term, struct effects *fx) {
+    assert(term > r->term);
+    if (r->role == ROLE_FOLLOWER && sticks_to_leader(r, from) && !PLANTED_BUG(r, reply_ends_stickiness)) return;
+    raft_become_follower(r, term, NODE_NONE, fx);
+}
+
 void election_on_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
     if (r->role != ROLE_CANDIDATE || m->pre_vote != r->pre_voting || !m->success) return;
     sometimes(fx, !m->pre_vote && m->term < r->term, "a vote arrived in a later election");
-    if (m->term != (r->pre_voting ? r->term + 1 : r->term) && !r->rules->counts_old_votes) return;
+    if (m->term != (r->pre_voting ? r->term + 1 : r->term) && !PLANTED_BUG(r, counts_old_votes)) return;
     r->votes_mask |= 1u << from;
     r->votes_replies++;
     count_votes(r, fx);
@@ -150,7 +165,7 @@ void election_on_reply(struct raft *r, uint8_t from, const struct raft_message *
 void transfer_on_request(struct raft *r, uint8_t to, struct effects *fx) {
     if (r->role == ROLE_LEADER && !r->retiring && leadership_transfer(&r->lead, &r->c, to, r->now))
         transfer_progress(r, fx);
-    if (r->rules->transfers_for_ever && !r->retiring) r->lead.transfer_deadline_ns = UINT64_MAX;
+    if (PLANTED_BUG(r, transfers_for_ever) && !r->retiring) r->lead.transfer_deadline_ns = UINT64_MAX;
 }
 
 void transfer_progress(struct raft *r, struct effects *fx) {

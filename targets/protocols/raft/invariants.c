@@ -198,6 +198,7 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
 static void on_refusal(struct observer *o, uint8_t node, uint8_t candidate) {
     const struct chain *log = log_of(o, node);
     struct raft_message asked;
+    if (o->input_incarnation != o->incarnation[candidate]) return; /* it may be a predecessor of the leader */
     if (o->node[node].leader != candidate || !raft_message_decode(o->input, &asked) || asked.kind != RAFT_VOTE_REQUEST)
         return;
     if (asked.pre_vote && asked.term > o->node[node].term && asked.index >= log->last &&
@@ -319,8 +320,21 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
     check_configuration_in_use(o, node, latest);
 }
 
+static struct meaning meaning(struct bytes message) {
+    struct raft_message m;
+    if (!raft_message_decode(message, &m)) return (struct meaning){MEANS_NOTHING};
+    switch (m.kind) {
+    case RAFT_APPEND_REQUEST: return (struct meaning){MEANS_QUESTION, m.term};
+    case RAFT_APPEND_REPLY:
+        return (struct meaning){raft_reply_accepts_term(&m) ? MEANS_CONFIRMATION : MEANS_NOTHING, m.term};
+    case RAFT_TIMEOUT_NOW: return (struct meaning){MEANS_HANDOVER, m.term};
+    default: return (struct meaning){MEANS_NOTHING};
+    }
+}
+
 const struct invariants raft_invariants = {
     LOG_INVARIANTS,
+    .meaning = meaning,
     .create = create,
     .destroy = destroy,
     .reset = reset,

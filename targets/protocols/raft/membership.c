@@ -3,13 +3,13 @@
 #include "targets/protocols/raft/raft_internal.h"
 
 const struct raft_configuration *membership_in_use(const struct raft *r) {
-    return r->rules->configures_on_apply ? &r->as_applied : &r->latest;
+    return PLANTED_BUG(r, configures_on_apply) ? &r->as_applied : &r->latest;
 }
 
 struct members membership_counted(const struct raft *r) {
     struct members m = membership_in_use(r)->members;
-    if (r->rules->joint_is_union) m.voters |= m.outgoing, m.outgoing = 0;
-    if (r->rules->ignores_incarnations) memset(m.id, 0, sizeof m.id);
+    if (PLANTED_BUG(r, joint_is_union)) m.voters |= m.outgoing, m.outgoing = 0;
+    if (PLANTED_BUG(r, ignores_incarnations)) memset(m.id, 0, sizeof m.id);
     return m;
 }
 
@@ -27,8 +27,8 @@ static bool is_among(const struct raft *r, const struct members *m, uint32_t pla
 bool membership_may_campaign(const struct raft *r) {
     const struct members *m = &membership_in_use(r)->members;
     bool voted_before = is_among(r, &r->previous, members_voting(&r->previous));
-    if (is_among(r, m, members_voting(m) | (r->rules->learners_campaign ? m->learners : 0))) return true;
-    return voted_before && r->latest.index > r->log.commit && !r->rules->only_voters_campaign;
+    if (is_among(r, m, members_voting(m) | (PLANTED_BUG(r, learners_campaign) ? m->learners : 0))) return true;
+    return voted_before && r->latest.index > r->log.commit && !PLANTED_BUG(r, only_voters_campaign);
 }
 
 static void configure_leader(struct raft *r) {
@@ -56,7 +56,7 @@ void membership_on_apply(struct raft *r, uint64_t index, struct effects *fx) {
     r->as_applied = configuration_at(r, index);
     sometimes(fx, r->role == ROLE_LEADER, "a leader committed a configuration");
     if (r->latest.index < index) r->latest = r->as_applied; /* only after a planted bug has lost it */
-    if (r->rules->configures_on_apply) configure_leader(r);
+    if (PLANTED_BUG(r, configures_on_apply)) configure_leader(r);
 }
 
 void membership_search_log(struct raft *r) {
@@ -68,7 +68,8 @@ void membership_search_log(struct raft *r) {
 
 /* The header is the index of the configuration's entry, and the configuration. For the founders it is empty. */
 struct bytes membership_header(const struct raft *r, struct effects *fx) {
-    const struct raft_configuration *saved = r->rules->snapshots_latest_configuration ? &r->latest : &r->as_applied;
+    const struct raft_configuration *saved =
+        PLANTED_BUG(r, snapshots_latest_configuration) ? &r->latest : &r->as_applied;
     sometimes(fx, r->latest.index > r->log.applied, "a snapshot was taken while a configuration was uncommitted");
     if (saved->index == 0) return bytes_of(NULL, 0);
     struct writer w = effects_scratch(fx);
@@ -124,10 +125,10 @@ static void retire(struct raft *r, struct effects *fx) {
 /* The latest configuration must have committed (thesis 4.1), and so must this leader's first entry (Ongaro, raft-dev,
  * 2015). */
 static bool may_reconfigure(const struct raft *r) {
-    if (r->rules->leaves_joint_early && r->latest.members.outgoing && r->latest.index < r->term_start_index)
+    if (PLANTED_BUG(r, leaves_joint_early) && r->latest.members.outgoing && r->latest.index < r->term_start_index)
         return true;
-    return (r->latest.index <= r->log.commit || r->rules->changes_without_majority) &&
-           (r->term_start_index <= r->log.commit || r->rules->changes_before_own_commit);
+    return (r->latest.index <= r->log.commit || PLANTED_BUG(r, changes_without_majority)) &&
+           (r->term_start_index <= r->log.commit || PLANTED_BUG(r, changes_before_own_commit));
 }
 
 void membership_advance(struct raft *r, struct effects *fx) {

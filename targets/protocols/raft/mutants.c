@@ -113,5 +113,11 @@ const struct mutant raft_mutants[] = {
     {"raft/wiped-node-keeps-id", "R47", "interrupted-change",
      "takes a node with an empty disk for the earlier node in its place", "openraft#2002, etcd#21178",
      .client_visible = true, .rules = BROKEN(ignores_incarnations)},
+    {"raft/refusal-confirms-round", "R63", "anything",
+     "takes the refusal of a heartbeat from an earlier term as a confirmation", "harrow 0.3.0",
+     .rules = BROKEN(refusal_confirms_round)},
+    {"raft/vote-after-late-reply", "R64", "anything",
+     "votes during the leader's lease if a reply has already raised its term", "harrow 0.3.0",
+     .rules = BROKEN(reply_ends_stickiness)},
     {.id = NULL},
 };

@@ -28,10 +28,10 @@ void raft_become_follower(struct raft *r, uint64_t term, uint8_t leader, struct 
         effect_timer(TIMER_HEARTBEAT, UINT64_MAX, fx);
         sometimes(fx, r->lead.reads.count, "a read waited while its leader was deposed");
         leadership_end(&r->lead, fx);
-        if (r->rules->refuses_pending_writes) refuse_pending_writes(r, fx);
+        if (PLANTED_BUG(r, refuses_pending_writes)) refuse_pending_writes(r, fx);
     }
     bool later = term > r->term;
-    uint8_t vote = later || (r->rules->forgets_vote && r->role != ROLE_FOLLOWER) ? NODE_NONE : r->vote;
+    uint8_t vote = later || (PLANTED_BUG(r, forgets_vote) && r->role != ROLE_FOLLOWER) ? NODE_NONE : r->vote;
     if (later || vote != r->vote) raft_write_meta(r, term, vote, fx);
     r->leader = leader;
     r->pre_voting = false;
@@ -60,13 +60,13 @@ void raft_apply(struct raft *r, struct effects *fx) {
 }
 
 static bool may_propose(const struct raft *r, size_t size) {
-    if (r->rules->read_only_after_failover && r->term_start_index > 1) return false;
+    if (PLANTED_BUG(r, read_only_after_failover) && r->term_start_index > 1) return false;
     return r->lead.transfer_to == NODE_NONE && log_has_room(&r->log, &r->c, size);
 }
 
 static void on_propose(struct raft *r, uint64_t token, struct bytes command, struct effects *fx) {
     assert(token != 0);
-    if (r->rules->second_node_refuses_writes && r->c.self == 1) {
+    if (PLANTED_BUG(r, second_node_refuses_writes) && r->c.self == 1) {
         effect_respond(token, STATUS_BUSY, r->leader, fx);
     } else if (r->role != ROLE_LEADER) {
         effect_respond(token, STATUS_NOT_LEADER, r->leader, fx);
@@ -87,7 +87,8 @@ static bool heeds_reply(const struct raft *r, uint8_t from, uint32_t incarnation
 static void on_message(struct raft *r, uint8_t from, uint32_t incarnation, struct bytes bytes, struct effects *fx) {
     struct raft_message m;
     if (!accept_message(&r->c, from, raft_message_decode(bytes, &m), fx)) return;
-    if (r->rules->ignores_incarnations) incarnation = 0;
+    if (PLANTED_BUG(r, ignores_incarnations)) incarnation = 0;
+    r->sender_incarnation = incarnation;
     switch (m.kind) {
     case RAFT_VOTE_REQUEST:
         if (r->role == ROLE_LEADER) membership_invite(r, from, incarnation);
@@ -106,7 +107,7 @@ static void on_message(struct raft *r, uint8_t from, uint32_t incarnation, struc
     /* A granted pre-vote echoes a term that nobody is in yet. */
     bool granted_pre_vote = m.kind == RAFT_VOTE_REPLY && m.pre_vote && m.success;
     if (m.term > r->term && !granted_pre_vote) {
-        raft_become_follower(r, m.term, NODE_NONE, fx);
+        election_on_later_reply(r, from, m.term, fx);
         return;
     }
     switch (m.kind) {
@@ -172,11 +173,11 @@ static void start(void *state, const struct config *c, const struct durable *d, 
     log_read_vote(d->meta, &r->term, &r->vote);
     membership_load_header(r, d->snapshot_header, fx);
     r->latest = r->as_applied;
-    if (!r->rules->forgets_configuration) membership_search_log(r);
+    if (!PLANTED_BUG(r, forgets_configuration)) membership_search_log(r);
     sometimes(fx, r->latest.members.outgoing, "a node restarted in a joint configuration");
     r->leader = NODE_NONE;
     /* A lease granted before the crash may still be valid, so act as if the leader had just been heard. */
-    r->contact_ns = r->rules->disloyal_after_restart ? 0 : now_ns;
+    r->contact_ns = PLANTED_BUG(r, disloyal_after_restart) ? 0 : now_ns;
     raft_set_role(r, ROLE_FOLLOWER, fx);
     election_reset_timer(r, fx);
 }
@@ -184,6 +185,7 @@ static void start(void *state, const struct config *c, const struct durable *d, 
 static void probe(const void *state, struct probe *out) {
     const struct raft *r = state;
     *out = (struct probe){.role = r->role, .vote = r->vote, .leader = r->leader, .term = r->term};
+    out->lease_end_ns = r->lead.lease_until_ns;
     log_probe(&r->log, out);
 }
 

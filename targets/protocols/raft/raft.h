@@ -32,6 +32,11 @@ struct raft_message {
     uint32_t entries;  /* APPEND_REQUEST: how many */
 };
 
+/* Whether an APPEND_REPLY certainly answers a request of its own term. Only such a request gets a hint. */
+static inline bool raft_reply_accepts_term(const struct raft_message *m) {
+    return m->success || m->index || m->log_term;
+}
+
 /* Returns the size, or 0 if it did not fit. */
 size_t raft_message_encode(const struct raft_message *m, uint8_t *out, size_t capacity);
 /* Returns false for an unknown kind, a wrong length or malformed entries. Entries have the indices prev + 1 and up. */
@@ -44,8 +49,8 @@ struct raft_rules { /* the planted bugs of mutants.c; all false in correct code 
     bool commits_old_term, commits_past_match, stops_at_old_entry, counts_old_replies, lets_match_fall;
     bool truncates_always, truncates_after_purged, keeps_durable_index, takes_older_snapshot, never_sends_snapshots;
     bool refuses_pending_writes, read_only_after_failover, second_node_refuses_writes;
-    bool reads_before_own_commit, reads_without_round, reads_by_earlier_round;
-    bool lease_from_answer, lease_after_transfer, votes_despite_lease, disloyal_after_restart;
+    bool reads_before_own_commit, reads_without_round, reads_by_earlier_round, refusal_confirms_round;
+    bool lease_from_answer, lease_after_transfer, votes_despite_lease, disloyal_after_restart, reply_ends_stickiness;
     bool configures_on_apply, forgets_configuration, keeps_stale_configuration, snapshots_latest_configuration;
     bool changes_before_own_commit, changes_without_majority, leaves_joint_early, joint_is_union, ignores_incarnations;
     bool answers_only_voters, learners_campaign, only_voters_campaign;

@@ -26,7 +26,8 @@ struct raft {
     uint64_t meta_written;
 
     uint8_t role, leader;
-    uint64_t contact_ns; /* when a leader was last heard, or the start */
+    uint64_t contact_ns;                             /* when a leader was last heard, or the start */
+    uint32_t sender_incarnation, leader_incarnation; /* of the present message, and of `leader` on a follower */
     struct election_timer election;
 
     bool pre_voting, transfer_campaign;
@@ -63,6 +64,7 @@ static inline void raft_send(struct raft *r, uint8_t to, const struct raft_messa
 void election_reset_timer(struct raft *r, struct effects *fx);
 void election_on_timer(struct raft *r, struct effects *fx);
 void election_on_request(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
+void election_on_later_reply(struct raft *r, uint8_t from, uint64_t term, struct effects *fx);
 void election_on_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx);
 void election_on_persisted(struct raft *r, uint64_t written, struct effects *fx);
 void election_campaign(struct raft *r, bool transfer, struct effects *fx);

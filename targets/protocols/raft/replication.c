@@ -22,7 +22,7 @@ static void replication_send(struct raft *r, uint8_t to, bool heartbeat, struct 
 /* A newer snapshot restarts the transfer. */
 static void snapshot_send_chunk(struct raft *r, uint8_t to, struct effects *fx) {
     struct sender *s = &r->lead.members[to].snapshot;
-    if (fx->snapshot_index == 0 || r->rules->never_sends_snapshots) return;
+    if (fx->snapshot_index == 0 || PLANTED_BUG(r, never_sends_snapshots)) return;
     struct raft_message m = {.kind = RAFT_SNAPSHOT_REQUEST, .term = r->term, .log_term = fx->snapshot_term};
     m.data = chunk_next(s, fx, r->c.limits.message_bytes_max - MESSAGE_FRAME_BYTES, &m.last);
     m.index = s->index;
@@ -63,14 +63,13 @@ void replication_start(struct raft *r, struct effects *fx) {
 
 void replication_on_timer(struct raft *r, struct effects *fx) {
     if (!leadership_is_heard(&r->lead, &r->c, QUORUM_OF_MEMBERS, r->now) &&
-        !r->rules->lacks_pre_vote_and_check_quorum) {
+        !PLANTED_BUG(r, lacks_pre_vote_and_check_quorum)) {
         raft_become_follower(r, r->term, NODE_NONE, fx);
         return;
     }
     EACH_PLACE(to, r->lead.peers) {
         struct member *member = &r->lead.members[to];
         if (flow_on_heartbeat(&r->flows[to], member)) snapshot_send_chunk(r, (uint8_t)to, fx);
-        member->snapshot.sent = false; /* so the next heartbeat repeats this chunk, too */
     }
     effect_timer(TIMER_HEARTBEAT, r->c.heartbeat_ns, fx);
     replication_new_round(r, fx);
@@ -79,10 +78,10 @@ void replication_on_timer(struct raft *r, struct effects *fx) {
 void replication_advance_commit(struct raft *r, struct effects *fx) {
     uint64_t index =
         leadership_reached(&r->lead, &r->c, offsetof(struct member, match), r->log.durable_index, QUORUM_OF_MEMBERS);
-    if (index == r->log.commit || (index < r->log.commit && !r->rules->lets_match_fall)) return;
-    uint64_t term = log_term(&r->log, r->rules->stops_at_old_entry ? r->log.commit + 1 : index);
+    if (index == r->log.commit || (index < r->log.commit && !PLANTED_BUG(r, lets_match_fall))) return;
+    uint64_t term = log_term(&r->log, PLANTED_BUG(r, stops_at_old_entry) ? r->log.commit + 1 : index);
     sometimes(fx, term < r->term, "a majority held an uncommitted entry of an earlier term");
-    if (term != r->term && !r->rules->commits_old_term) return; /* 5.4.2, Figure 8 */
+    if (term != r->term && !PLANTED_BUG(r, commits_old_term)) return; /* 5.4.2, Figure 8 */
     r->log.commit = index;
     raft_apply(r, fx);
     reads_on_round(r, fx);
@@ -90,15 +89,15 @@ void replication_advance_commit(struct raft *r, struct effects *fx) {
 
 static void on_contact(struct raft *r, uint8_t from, uint64_t round, struct effects *fx) {
     if (!leadership_on_answer(&r->lead, &r->c, QUORUM_OF_MEMBERS, from, round, r->now)) return;
-    if (r->rules->lease_after_transfer && r->lead.transfer_to == NODE_NONE) r->lead.lease_forbidden = false;
+    if (PLANTED_BUG(r, lease_after_transfer) && r->lead.transfer_to == NODE_NONE) r->lead.lease_forbidden = false;
     uint64_t sent_ns = leadership_confirmed_sent_ns(&r->lead);
-    leadership_extend_lease(&r->lead, &r->c, r->rules->lease_from_answer ? r->now : sent_ns);
+    leadership_extend_lease(&r->lead, &r->c, PLANTED_BUG(r, lease_from_answer) ? r->now : sent_ns);
     reads_on_round(r, fx);
 }
 
 static void on_matched(struct raft *r, uint8_t from, uint64_t index, struct effects *fx) {
     struct member *member = &r->lead.members[from];
-    if (r->rules->lets_match_fall && index < member->match) member->match = index;
+    if (PLANTED_BUG(r, lets_match_fall) && index < member->match) member->match = index;
     if (!flow_on_match(&r->flows[from], member, &r->log, index)) return;
     if (member->match > r->log.commit) replication_advance_commit(r, fx);
     if (r->flows[from].next <= r->log.last) replication_send(r, from, false, fx);
@@ -108,8 +107,13 @@ static void on_matched(struct raft *r, uint8_t from, uint64_t index, struct effe
 void replication_on_append_reply(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
     if (r->role != ROLE_LEADER) return;
     sometimes(fx, m->term < r->term, "a leader got an answer from an earlier term");
-    if (m->term != r->term && !r->rules->counts_old_replies) return;
-    on_contact(r, from, m->round, fx);
+    if (m->term != r->term && !PLANTED_BUG(r, counts_old_replies)) return;
+
+    /* Rounds begin again in each term. The refusal of an earlier term has the follower's term, and may answer a request
+     * from an earlier time that this replica led. Followers of release 0.3.0 or earlier echo its round. */
+    bool confirms = raft_reply_accepts_term(m) || PLANTED_BUG(r, refusal_confirms_round);
+    on_contact(r, from, confirms ? m->round : 0, fx);
+
     if (m->success)
         on_matched(r, from, m->index, fx);
     else if (flow_on_refusal(&r->flows[from], &r->lead.members[from], &r->log, m->rejected, m->index, m->log_term))
@@ -118,12 +122,13 @@ void replication_on_append_reply(struct raft *r, uint8_t from, const struct raft
 
 void reads_on_request(struct raft *r, uint64_t token, struct effects *fx) {
     if (!leadership_takes_read(&r->lead, &r->c, r->leader, r->log.applied, token, fx)) return;
-    bool current = log_term(&r->log, r->log.commit) == r->term || r->rules->reads_before_own_commit; /* 6.4, step 1 */
+    bool current =
+        log_term(&r->log, r->log.commit) == r->term || PLANTED_BUG(r, reads_before_own_commit); /* 6.4, step 1 */
     uint64_t index = current || r->log.commit >= r->term_start_index ? r->log.commit : r->term_start_index;
     bool leased = r->c.reads == READ_LEASE && r->now < r->lead.lease_until_ns && !r->lead.lease_forbidden;
-    bool certain = leased || r->rules->reads_without_round; /* 6.4, step 3 */
+    bool certain = leased || PLANTED_BUG(r, reads_without_round); /* 6.4, step 3 */
     sometimes(fx, !current, "a read arrived before the new leader's first commit");
-    if (r->rules->reads_by_earlier_round && !certain && r->lead.round_confirmed < r->lead.round)
+    if (PLANTED_BUG(r, reads_by_earlier_round) && !certain && r->lead.round_confirmed < r->lead.round)
         read_queue_add(&r->lead.reads, token, index, r->lead.round_confirmed + 1);
     else if (leadership_add_read(&r->lead, token, index, certain) && !fx->more_events)
         replication_new_round(r, fx);
@@ -145,7 +150,7 @@ void replication_end_turn(void *state, struct effects *fx) {
 /* Accepts the sender as leader, and its term. Returns false if the term is older, or this replica leads it. */
 static bool follower_accept_leader(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
     sometimes(fx, m->term < r->term, "a message of a deposed leader arrived");
-    if (m->term < r->term && !(r->rules->obeys_old_leader && r->leader == NODE_NONE)) return false;
+    if (m->term < r->term && !(PLANTED_BUG(r, obeys_old_leader) && r->leader == NODE_NONE)) return false;
     if (m->term == r->term && r->role == ROLE_LEADER) {
         effect_add(fx, EFFECT_FATAL)->reason = "two leaders in one term";
         return false;
@@ -155,12 +160,15 @@ static bool follower_accept_leader(struct raft *r, uint8_t from, const struct ra
     else
         election_reset_timer(r, fx);
     r->contact_ns = r->now;
-    if (r->rules->clears_vote_for_leader && r->vote != NODE_NONE) raft_write_meta(r, r->term, NODE_NONE, fx);
+    r->leader_incarnation = r->sender_incarnation;
+    if (PLANTED_BUG(r, clears_vote_for_leader) && r->vote != NODE_NONE) raft_write_meta(r, r->term, NODE_NONE, fx);
     return true;
 }
 
 static void reject(struct raft *r, uint8_t from, const struct raft_message *m, struct effects *fx) {
-    struct raft_message reply = {.kind = RAFT_APPEND_REPLY, .term = r->term, .round = m->round, .rejected = m->index};
+    struct raft_message reply = {.kind = RAFT_APPEND_REPLY, .term = r->term, .rejected = m->index};
+    /* A leader of release 0.3.0 or earlier counts the round of a refusal, so it must not get one of another term. */
+    if (m->term == r->term || PLANTED_BUG(r, refusal_confirms_round)) reply.round = m->round;
     if (m->term == r->term) { /* the hint: where our log may meet the leader's (5.3, the last paragraphs) */
         reply.index = log_meeting_point(&r->log, m->index, m->log_term);
         reply.log_term = log_term(&r->log, reply.index);
@@ -202,14 +210,14 @@ void follower_on_append(struct raft *r, uint8_t from, const struct raft_message 
         return;
     }
     uint64_t cut = batch_conflict(&batch, &r->log); /* Figure 2, AppendEntries rule 3 */
-    if (r->rules->truncates_always && m->index < r->log.last) cut = m->index + 1;
-    if (r->rules->truncates_after_purged && m->index < r->log.base_index && r->log.base_index < r->log.last)
+    if (PLANTED_BUG(r, truncates_always) && m->index < r->log.last) cut = m->index + 1;
+    if (PLANTED_BUG(r, truncates_after_purged) && m->index < r->log.base_index && r->log.base_index < r->log.last)
         cut = r->log.first;
     uint64_t durable = r->log.durable_index;
     if (cut && !truncate_log(r, cut, fx)) return;
     uint64_t matched = append_new(r, &batch, fx);
-    if (r->rules->keeps_durable_index) r->log.durable_index = durable < r->log.last ? durable : r->log.last;
-    uint64_t commit = r->rules->commits_past_match ? r->log.last : matched; /* rule 5 */
+    if (PLANTED_BUG(r, keeps_durable_index)) r->log.durable_index = durable < r->log.last ? durable : r->log.last;
+    uint64_t commit = PLANTED_BUG(r, commits_past_match) ? r->log.last : matched; /* rule 5 */
     if (commit > m->commit) commit = m->commit;
     if (commit > r->log.commit) {
         r->log.commit = commit;
@@ -253,7 +261,8 @@ void snapshot_on_chunk(struct raft *r, uint8_t from, const struct raft_message *
         return;
     }
     if (r->log.installing) return;
-    if (m->index <= r->log.commit && !r->rules->takes_older_snapshot) { /* it must not replace what is committed */
+    if (m->index <= r->log.commit &&
+        !PLANTED_BUG(r, takes_older_snapshot)) { /* it must not replace what is committed */
         uint64_t held = m->index <= r->log.durable_index ? m->index : r->log.snapshot_index;
         answer_snapshot(r, from, held, true, m->offset, fx);
         return;
@@ -267,7 +276,7 @@ void snapshot_on_installed(struct raft *r, const struct event *ev, struct effect
     bool retained = log_on_snapshot_installed(&r->log, ev, r->leader, fx); /* Figure 13, step 6 */
     sometimes(fx, uncommitted && !retained, "a snapshot replaced a log with an uncommitted configuration");
     membership_load_header(r, ev->snapshot.header, fx);
-    if (!(uncommitted && r->rules->keeps_stale_configuration)) membership_search_log(r);
+    if (!(uncommitted && PLANTED_BUG(r, keeps_stale_configuration))) membership_search_log(r);
     if (r->role == ROLE_FOLLOWER && r->leader == r->log.installing_from)
         answer_snapshot(r, r->leader, ev->snapshot.index, true, 0, fx);
     raft_apply(r, fx);

@@ -150,8 +150,22 @@ static void matched(struct observer *o, uint8_t leader, uint64_t view, uint8_t m
     if (!observed(o)->diskless) logs_observe_matched(o, leader, view, member, op);
 }
 
+/* A PREPARE_OK without a round refuses an earlier view, or ends a state transfer. */
+static struct meaning meaning(struct bytes message) {
+    struct vr_message m;
+    if (!vr_message_decode(message, &m)) return (struct meaning){MEANS_NOTHING};
+    switch (m.kind) {
+    case VR_PREPARE:
+    case VR_COMMIT:
+    case VR_START_VIEW: return (struct meaning){MEANS_QUESTION, m.view};
+    case VR_PREPARE_OK: return (struct meaning){m.round ? MEANS_CONFIRMATION : MEANS_NOTHING, m.view};
+    default: return (struct meaning){MEANS_NOTHING};
+    }
+}
+
 const struct invariants vr_invariants = {
     LOG_INVARIANTS,
+    .meaning = meaning,
     .create = create,
     .destroy = logs_observe_destroy,
     .reset = reset,

@@ -130,7 +130,7 @@ static void join_view(struct vr *v, const struct vr_message *m, struct effects *
     bool missed = m->view > v->view && m->kind != VR_START_VIEW;
     sometimes(fx, missed && v->log.last > v->log.commit, "a replica with uncommitted entries had missed a view change");
     vr_enter(v, m->view, VR_NORMAL, fx);
-    if (missed && v->rules->truncates_for_state_transfer && v->log.commit < v->log.last && !v->log.installing)
+    if (missed && PLANTED_BUG(v, truncates_for_state_transfer) && v->log.commit < v->log.last && !v->log.installing)
         log_truncate(&v->log, v->log.commit + 1, NODE_NONE, fx);
 }
 

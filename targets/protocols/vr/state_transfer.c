@@ -17,6 +17,11 @@ void vr_transfer_from(struct vr *v, uint8_t source) {
 void vr_transfer_ask(struct vr *v, struct effects *fx) {
     struct transfer *t = &v->transfer;
     if (t->source == NODE_NONE || v->log.installing || v->now < t->retry_ns) return;
+    if (t->retry_ns && v->log.receiver.offset && !backoff_is_due(&t->backoff)) { /* a chunk may take much longer */
+        t->retry_ns = v->now + v->c.heartbeat_ns;
+        return;
+    }
+
     t->patience_ns = t->patience_ns ? 2 * t->patience_ns : v->c.heartbeat_ns;
     if (t->patience_ns > v->c.election_timeout_ns / 2) t->patience_ns = v->c.election_timeout_ns / 2;
     t->retry_ns = v->now + t->patience_ns;
@@ -79,6 +84,7 @@ bool vr_transfer_take(struct vr *v, const struct vr_message *m, struct effects *
 /* A request was answered. A new primary does not give up while its transfer advances. */
 static void proceed(struct vr *v, bool wants_more, struct effects *fx) {
     v->transfer.retry_ns = v->transfer.patience_ns = 0;
+    backoff_on_answer(&v->transfer.backoff);
     if (v->role == ROLE_CANDIDATE) vr_view_change_trust(v, fx);
     if (wants_more) vr_transfer_ask(v, fx);
 }

@@ -118,13 +118,13 @@ void vr_view_change_on_report(struct vr *v, uint8_t from, const struct vr_messag
 
 /* Whether the log that ends at `a` is a better start for a new view than the one that ends at `b` (4.2, step 3). */
 static bool is_later(const struct vr *v, struct viewstamp a, struct viewstamp b) {
-    return a.view == b.view || v->rules->prefers_longest_log ? a.op > b.op : a.view > b.view;
+    return a.view == b.view || PLANTED_BUG(v, prefers_longest_log) ? a.op > b.op : a.view > b.view;
 }
 
 /* Starts the view when this log is at least as late as those of a quorum. Until then, copies the latest of a quorum. */
 void vr_view_change_continue(struct vr *v, struct effects *fx) {
     if (v->meta_written || v->log.installing) return;
-    uint32_t reports = 1, covered = 1, quorum = (v->rules->small_quorum ? one_too_few : majority_of)(v->c.nodes);
+    uint32_t reports = 1, covered = 1, quorum = (PLANTED_BUG(v, small_quorum) ? one_too_few : majority_of)(v->c.nodes);
     uint8_t latest = NODE_NONE;
     for (uint8_t i = 0; i < v->c.nodes; i++) {
         if (!vr_has_report(v, i)) continue;

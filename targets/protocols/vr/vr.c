@@ -64,7 +64,8 @@ static void on_message(struct vr *v, uint8_t from, struct bytes bytes, struct ef
     if (!vr_is_current(v, from, m.vector.starts[from])) return;
     if (m.view > v->highest_view) v->highest_view = m.view;
     bool for_recovery = m.kind == VR_RECOVERY_RESPONSE || m.kind == VR_NEW_STATE || m.kind == VR_CHECKPOINT;
-    if (v->rules->changes_view_while_recovering) for_recovery |= m.kind == VR_START_VIEW_CHANGE && m.view > v->view;
+    if (PLANTED_BUG(v, changes_view_while_recovering))
+        for_recovery |= m.kind == VR_START_VIEW_CHANGE && m.view > v->view;
     if (v->status == VR_RECOVERING && !for_recovery) return; /* it takes part in nothing else (4.3) */
     switch ((enum vr_message_kind)m.kind) {
     case VR_PREPARE:
@@ -164,6 +165,7 @@ static void probe(const void *state, struct probe *out) {
                           .leader = v->leader,
                           .term = v->view,
                           .recovering = v->status == VR_RECOVERING};
+    out->lease_end_ns = v->lead.lease_until_ns;
     log_probe(&v->log, out);
 }
 

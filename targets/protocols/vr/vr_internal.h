@@ -28,6 +28,7 @@ struct transfer {
     uint64_t matched;               /* the two logs are equal up to here */
     uint64_t asked_at;              /* `matched` as of the last GET_STATE */
     uint64_t retry_ns, patience_ns; /* when that may be repeated, and how long it was given */
+    struct backoff backoff;         /* of requests for chunks */
 };
 
 struct vr {
@@ -70,7 +71,7 @@ static inline uint32_t vr_frame_bytes(const struct vr *v) {
 }
 /* A message stops counting when its sender is known to have restarted, since it has then forgotten what it said. */
 static inline bool vr_is_current(const struct vr *v, uint8_t from, uint32_t sent_in_start) {
-    return sent_in_start >= v->vector.starts[from] || v->rules->ignores_restarts;
+    return sent_in_start >= v->vector.starts[from] || PLANTED_BUG(v, ignores_restarts);
 }
 static inline bool vr_has_report(const struct vr *v, uint8_t from) {
     return v->reports[from].view && vr_is_current(v, from, v->reports[from].start);

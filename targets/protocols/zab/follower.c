@@ -13,7 +13,7 @@ bool zab_follower_heeds(struct zab *z, uint8_t from, struct effects *fx) {
 
 /* Step f.2.1 is atomic in the paper. A disk must get the history, then the current epoch, then the acknowledgement. */
 static void enter_epoch(struct zab *z, struct effects *fx) {
-    if (!z->newleader_waits || (z->log.last < z->initial_last && !z->rules->epoch_before_history)) return;
+    if (!z->newleader_waits || (z->log.last < z->initial_last && !PLANTED_BUG(z, epoch_before_history))) return;
     if (z->epochs.current != z->epochs.accepted) {
         sometimes(fx, true, "a follower was writing its current epoch");
         zab_write_epochs(z, (struct zab_epochs){z->epochs.accepted, z->epochs.accepted, z->epochs.promised_to}, fx);

@@ -114,8 +114,23 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
                          U(p->commit_index), node + 1u, holders, o->nodes, U(p->term));
 }
 
+static struct meaning meaning(struct bytes message) {
+    struct zab_message m;
+    if (!zab_message_decode(message, &m)) return (struct meaning){MEANS_NOTHING};
+    switch (m.kind) {
+    case ZAB_PING:
+    case ZAB_PROPOSAL:
+    case ZAB_DIFF:
+    case ZAB_SYNC: return (struct meaning){MEANS_QUESTION, m.epoch};
+    case ZAB_ACK: return (struct meaning){MEANS_CONFIRMATION, m.epoch};
+    case ZAB_SYNCED: return (struct meaning){MEANS_VOUCHING, m.epoch};
+    default: return (struct meaning){MEANS_NOTHING};
+    }
+}
+
 const struct invariants zab_invariants = {
     LOG_INVARIANTS,
+    .meaning = meaning,
     .create = logs_observe_create,
     .destroy = logs_observe_destroy,
     .reset = logs_observe_reset,

@@ -48,7 +48,7 @@ void zab_reads_on_request(struct zab *z, uint64_t token, uint64_t seen_index, st
     } else {
         bool local = z->c.reads == READ_LOCAL;
         sometimes(fx, seen_index > z->log.applied, "a client had seen more than the node that it read from");
-        if (z->rules->ignores_seen_index) seen_index = 0;
+        if (PLANTED_BUG(z, ignores_seen_index)) seen_index = 0;
         if (z->lead.reads.count == 0) z->reads_moved_ns = z->now;
         leadership_add_read(&z->lead, token, local ? seen_index : z->log.commit, local || z->c.nodes == 1);
         zab_reads_serve(z, fx);
@@ -60,7 +60,7 @@ void zab_reads_on_request(struct zab *z, uint64_t token, uint64_t seen_index, st
 void zab_reads_on_sync(struct zab *z, uint8_t from, uint64_t sync, struct effects *fx) {
     struct learner *l = &z->learners[from];
     if (z->phase != PHASE_BROADCAST || (l->sync_round && l->sync == sync)) return;
-    if (zab_quorum(z) <= 2 || z->rules->syncs_without_quorum) {
+    if (zab_quorum(z) <= 2 || PLANTED_BUG(z, syncs_without_quorum)) {
         zab_send(z, from, &(struct zab_message){.kind = ZAB_SYNCED, .round = sync, .commit = z->log.commit}, 0, fx);
         return;
     }

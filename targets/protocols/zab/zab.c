@@ -25,6 +25,9 @@ void zab_write_epochs(struct zab *z, struct zab_epochs epochs, struct effects *f
     write_u64(&w, epochs.accepted);
     write_u64(&w, epochs.current);
     write_u8(&w, epochs.promised_to);
+    /* No snapshot is put together from two leaders. Within an epoch, the transfer survives a loss of contact: on a slow
+     * link, each chunk can delay the heartbeats for that long. */
+    if (epochs.accepted > z->epochs.accepted && !z->log.installing) z->log.receiver = (struct receiver){0};
     z->epochs = epochs;
     z->epochs_written = effect_meta(bytes_of(meta, w.size), epochs.accepted, epochs.promised_to, fx);
 }
@@ -40,7 +43,6 @@ void zab_become(struct zab *z, enum zab_state state, uint8_t leader, struct effe
     leadership_begin(&z->lead, z->now);
     /* A late answer to an earlier sync must not fit a new one, not even after a restart. */
     if (state == ZAB_FOLLOWING) z->lead.round = z->lead.round_confirmed = prng_below(&z->prng, UINT64_C(1) << 60);
-    if (!z->log.installing) z->log.receiver = (struct receiver){0}; /* no snapshot is put together from two leaders */
     z->state = (uint8_t)state;
     z->leader = leader;
     z->stands = z->newleader_waits = false;
@@ -72,7 +74,8 @@ void zab_commit(struct zab *z, uint64_t index, struct effects *fx) {
     if (index > log->last) index = log->last;
     if (index > log->commit) log->commit = index;
     while (log_apply_next(log, fx)) {
-        if (z->rules->forgets_synchronized_entries && log->applied >= z->diff_first && log->applied <= z->diff_last)
+        if (PLANTED_BUG(z, forgets_synchronized_entries) && log->applied >= z->diff_first &&
+            log->applied <= z->diff_last)
             log_item(log, log->applied)->kind = ENTRY_NOOP;
     }
     bool sending = z->state == ZAB_LEADING && leadership_sends_snapshot(&z->lead, &z->c, log->snapshot_index, z->now);

@@ -75,7 +75,7 @@ for target in vr zab etcd; do
 done
 
 for sets in 'quorum=true workload=register,append' sided=true try_timeout=0.7 heartbeat=0.2 rate=0 members=false \
-    latency=0.003; do
+    elections=true latency=0.003; do
     read -ra options <<<"--set ${sets// / --set }"
     expect_none "the rest of each draw fits --set $sets" "$(draw_seeds 30 "${options[@]}" 2>&1 >fitted.lua)"
 done

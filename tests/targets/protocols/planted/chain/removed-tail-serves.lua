@@ -1,4 +1,4 @@
--- chain/removed-tail-serves fails invariants: reads are current.
+-- chain/removed-tail-serves fails invariants: reads rest on a quorum.
 -- harrow: --target chain --seed 1
 return {
   nodes = 3, clients = 3, time = 1.2, settle = 10, min_ops = 1, stable = true,

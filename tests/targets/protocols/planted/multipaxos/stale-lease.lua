@@ -1,4 +1,4 @@
--- multipaxos/stale-lease fails invariants: reads are current.
+-- multipaxos/stale-lease fails invariants: leases rest on a quorum.
 -- harrow: --target multipaxos --seed 3605
 return {
   nodes = 3, clients = 3, time = 1.2, settle = 10, min_ops = 1, stable = true,

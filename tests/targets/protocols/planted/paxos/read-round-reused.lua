@@ -1,4 +1,4 @@
--- paxos/read-round-reused fails invariants: reads are current.
+-- paxos/read-round-reused fails invariants: reads rest on a quorum.
 -- harrow: --target paxos --seed 29
 return {
   nodes = 3, clients = 2, time = 5.6, settle = 36, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- raft/leader-reads-locally fails invariants: reads are current.
+-- raft/leader-reads-locally fails invariants: reads rest on a quorum.
 -- harrow: --target raft --seed 4316
 return {
   nodes = 3, clients = 3, time = 0.9, settle = 10, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- raft/lease-after-transfer fails invariants: reads are current.
+-- raft/lease-after-transfer fails invariants: leases exclude writes.
 -- harrow: --target raft --seed 1916
 return {
   nodes = 3, clients = 1, time = 0.9, settle = 36, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- raft/lease-from-ack fails invariants: reads are current.
+-- raft/lease-from-ack fails invariants: leases rest on a quorum.
 -- harrow: --target raft --seed 56
 return {
   nodes = 3, clients = 1, time = 1.2, settle = 10, min_ops = 1, stable = true,

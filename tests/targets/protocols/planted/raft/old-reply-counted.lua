@@ -1,4 +1,4 @@
--- raft/old-reply-counted fails invariants: reads are current.
+-- raft/old-reply-counted fails invariants: leases rest on a quorum.
 -- harrow: --target raft --seed 8196
 return {
   nodes = 3, clients = 10, time = 8.6, settle = 42, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- raft/read-by-earlier-round fails invariants: reads are current.
+-- raft/read-by-earlier-round fails invariants: reads rest on a quorum.
 -- harrow: --target raft --seed 3619
 return {
   nodes = 3, clients = 1, time = 1.2, settle = 42, min_ops = 1, stable = true,

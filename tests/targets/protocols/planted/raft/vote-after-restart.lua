@@ -1,4 +1,4 @@
--- raft/vote-after-restart fails invariants: reads are current.
+-- raft/vote-after-restart fails invariants: voters keep a lease.
 -- harrow: --target raft --seed 4628
 return {
   nodes = 3, clients = 3, time = 1.2, settle = 42, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- raft/vote-despite-lease fails invariants: reads are current.
+-- raft/vote-despite-lease fails invariants: voters keep a lease.
 -- harrow: --target raft --seed 8412
 return {
   nodes = 3, clients = 1, time = 1.2, settle = 42, min_ops = 1, stable = true,

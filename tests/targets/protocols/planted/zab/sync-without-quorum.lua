@@ -1,4 +1,4 @@
--- zab/sync-without-quorum fails invariants: reads are current.
+-- zab/sync-without-quorum fails invariants: reads rest on a quorum.
 -- harrow: --target zab --seed 1
 return {
   nodes = 5, time = 5, min_ops = 1, stable = true,
