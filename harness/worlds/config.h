@@ -100,6 +100,7 @@ struct world_config {
     bool timeouts_given;          /* the scenario sets one of these two */
     uint32_t clock_drift_ppm_max; /* the drift that lease reads tolerate */
     uint32_t snapshot_entries;    /* nodes take a snapshot after this many applied entries */
+    uint32_t snapshot_bytes;      /* snapshots of a larger store are incremental; 0: never */
     uint32_t message_bytes;       /* the largest message between nodes; limits the batch of an append */
     bool message_bytes_given;     /* the scenario sets it; otherwise a node process allows larger messages */
     uint32_t log_entries;         /* capacity of a simulated node's log, a power of two; 0: the maximum */

@@ -152,6 +152,7 @@ struct world_counters { /* totals over all nodes; counting starts before time 0 
     uint64_t fast_commits, slow_commits; /* as in struct probe; 0 where there is no fast path */
     /* Processor time of the node processes. The simulator counts its whole thread, including clients and checks. */
     uint64_t cpu_ns;
+    uint64_t peak_memory_bytes; /* of the largest program that runs now; 0 outside the local world */
     struct node_counters node[NODES_MAX];
 };
 #define COUNT_UNKNOWN UINT64_MAX

@@ -230,6 +230,20 @@ uint64_t process_cpu_ns(const struct process *p) {
     return cpu_ns > p->ended_cpu_ns ? cpu_ns : p->ended_cpu_ns;
 }
 
+static void add_peak_memory(void *total, int folder, pid_t id) {
+    static const char field[] = "\nVmHWM:";
+    char status[4096] = "";
+    read_file_at(folder, "status", status, sizeof status - 1);
+    const char *line = strstr(status, field);
+    if (line) *(uint64_t *)total += strtoull(line + strlen(field), NULL, 10) << 10;
+}
+
+uint64_t process_peak_memory_bytes(const struct process *p) {
+    uint64_t bytes = 0;
+    if (!p->ended) each_process(p, add_peak_memory, &bytes);
+    return bytes;
+}
+
 uint64_t read_auxv(int folder, const char *name, uint64_t type) {
     Elf64_auxv_t entries[64];
     size_t count = read_file_at(folder, name, (char *)entries, sizeof entries) / sizeof *entries;

@@ -78,6 +78,7 @@ void process_slow(struct process *p, uint32_t percent);
 uint64_t process_slow_stops(const struct process *p); /* returns how often process_slow has stopped p */
 /* Returns the user and system time of all processes so far. */
 uint64_t process_cpu_ns(const struct process *p);
+uint64_t process_peak_memory_bytes(const struct process *p); /* resident, with its children; 0 once it has ended */
 void process_each_thread(const struct process *p, folder_visitor *visit, void *ctx);
 
 /* Sets the offset and drift of the clocks of all processes; needs patch_clock. Returns 0, or -1 with e set. */

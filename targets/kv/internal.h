@@ -1,65 +1,63 @@
 /* Private to the store. Each part contributes to the hash: the map from keys to entries (table.c), client sessions
  * (session_table.c), leases (lease_table.c) and changes for watches (change_log.c). Commands are in kv.c and
- * primitives.c, their encoding in codec.c, and snapshots in snapshot_format.c.
- *
- * Freed entries, sessions and undo records keep their buffers, so a store that the simulator clears and refills soon
- * stops allocating. */
+ * primitives.c, their encoding in codec.c, and snapshots in snapshot_*.c. */
 #pragma once
 
 #include "base/codec.h"
 #include "targets/kv/kv.h"
+#include "targets/kv/tree.h"
 
 #define KV_LIST_LENGTH_MAX (KV_VALUE_BYTES_MAX / 8)
 /* Results that sessions keep for retries, all together; beyond it, the least recently used sessions expire early. */
 #define KV_SESSION_RESULTS_BYTES_MAX ((size_t)16 << 20)
-#define KV_NONE UINT32_MAX
 
-struct kv_content { /* what a key holds */
-    uint8_t kind;   /* enum kv_value_kind; KV_ABSENT only while a command runs */
-    int64_t counter;
-    struct buffer bytes;
-    uint64_t value_hash;
-    uint64_t revision;
-    uint64_t created, version, lease; /* as in struct kv_row; version is 0 until the store tracks them */
+struct kv_key { /* a copy of a key */
+    uint8_t size, data[KV_KEY_BYTES_MAX];
 };
-struct kv_entry {
-    struct buffer key;
-    uint64_t key_hash;
-    struct kv_content content;
-    uint32_t next; /* the next entry with this hash, or in the free list; or KV_NONE */
-    bool in_table;
-};
-struct kv_table {
-    struct kv_entry *entries;
-    uint32_t entries_count, entries_capacity, free_first, free_count;
-    struct map64 by_hash; /* maps a key's hash to its entry's number plus one, or to 0 once deleted */
-    uint64_t hash;        /* the sum of all entries' hashes, so the order of changes does not matter */
-};
-
-uint32_t kv_table_find(const struct kv_table *t, struct bytes key, uint64_t key_hash); /* KV_NONE when not there */
-uint32_t kv_table_insert(struct kv_table *t, struct bytes key, uint64_t key_hash);     /* the key must be absent */
-void kv_table_erase(struct kv_table *t, uint32_t entry);
-static inline uint32_t kv_table_count(const struct kv_table *t) {
-    return t->entries_count - t->free_count;
+static inline struct bytes kv_key_bytes(const struct kv_key *key) {
+    return bytes_of(key->data, key->size);
 }
-struct kv_selection {
-    struct bytes prefix;
-    const struct bytes *after; /* only keys above this one; NULL: all */
-    uint64_t lease;            /* only keys of this lease; 0: all */
-    uint32_t limit;            /* only this many of the lowest keys; 0: all */
-};
-/* The selected entries, by key. The caller frees the array. */
-struct kv_entry **kv_table_sorted(const struct kv_table *t, struct kv_selection which, uint32_t *count);
-void kv_table_clear(struct kv_table *t);
-void kv_table_free(struct kv_table *t);
-
+static inline void kv_key_set(struct kv_key *key, struct bytes to) {
+    assert(to.size <= KV_KEY_BYTES_MAX);
+    key->size = (uint8_t)to.size;
+    if (to.size) memcpy(key->data, to.data, to.size);
+}
 static inline uint64_t kv_key_hash(struct bytes key) {
     return hash_bytes(key, 0);
 }
-uint64_t kv_entry_hash(const struct kv_entry *e); /* 0 for an absent one */
-struct kv_value kv_content_value(const struct kv_content *c);
-void kv_content_set(struct kv_content *c, const struct kv_value *v);
-void kv_content_push(struct kv_content *c, int64_t element); /* c holds a list */
+
+/* A key and what it holds. Until the store tracks details, each write counts as the one that created the key. */
+struct kv_entry {
+    struct kv_row row;
+    uint64_t value_hash;
+};
+static inline struct kv_entry kv_absent(struct bytes key) {
+    return (struct kv_entry){.row.key = key};
+}
+static inline bool kv_exists(const struct kv_entry *e) {
+    return e->row.value.kind != KV_ABSENT;
+}
+uint64_t kv_value_hash(const struct kv_value *v);                       /* of a list: hash_mix of each element */
+struct kv_entry kv_entry_decode(struct bytes key, struct bytes stored); /* an item of `entries` or `unsaved` */
+
+struct kv_table {
+    struct tree entries;
+    struct tree by_lease; /* for each key with a lease: the lease's hash followed by the key, without a value */
+    struct tree unsaved;  /* the entries that have changed since the last save; deleted ones are absent */
+    bool tracks_unsaved;
+    /* Sums over all entries, so the order of changes does not matter. Both hashes are kept at all times, so that the
+     * store can begin to track details at no cost. */
+    uint64_t count, rows_bytes, hash, detailed_hash;
+};
+
+/* The result has the caller's key. Its value is valid until the table changes. */
+struct kv_entry kv_table_get(const struct kv_table *t, struct bytes key);
+/* An absent entry deletes the key. `e` must not point into the table. */
+void kv_table_set(struct kv_table *t, const struct kv_entry *e);
+/* The same, for a caller that knows what the key holds now. */
+void kv_table_replace(struct kv_table *t, const struct kv_entry *old, const struct kv_entry *e);
+bool kv_table_first_of_lease(const struct kv_table *t, uint64_t lease, struct kv_key *out); /* false if it has no key */
+void kv_table_clear(struct kv_table *t);                                                    /* also frees its memory */
 
 struct kv_session {
     uint64_t id, sequence;
@@ -127,11 +125,19 @@ bool kv_value_at(const struct kv_changes *c, struct bytes key, uint64_t revision
 void kv_changes_clear(struct kv_changes *c);
 void kv_changes_free(struct kv_changes *c);
 
-struct kv_undo { /* how to undo one operation */
-    uint32_t entry;
-    bool pushed;      /* the operation appended to a list, so undo only shortens it */
-    size_t pushed_at; /* the list's earlier size */
-    struct kv_content saved;
+struct kv_parts { /* see snapshot_parts.c */
+    uint64_t whole_bytes_max;
+    struct kv_position {
+        uint64_t pass;
+        struct kv_key key;
+    } * ends;                        /* for each part that is still needed, where the next slice began */
+    uint32_t first, count, capacity; /* a queue */
+};
+void kv_parts_begin(struct kv *kv); /* call when the store equals a whole snapshot on disk */
+
+struct kv_undo {           /* how to undo one operation */
+    struct kv_entry saved; /* its key points into the command */
+    struct buffer value;   /* holds the saved value */
 };
 struct kv {
     struct kv_rules rules;
@@ -139,6 +145,7 @@ struct kv {
     bool partial_order;
     uint64_t revision_given; /* the highest revision that the current command assigned */
     struct kv_table table;
+    struct kv_parts parts;
     struct kv_sessions sessions;
     struct kv_undo undo[KV_OPS_MAX];
     uint32_t undo_count;
@@ -153,24 +160,32 @@ struct kv {
     struct buffer rows; /* of the last answer */
 };
 
-/* The key of an operation, looked up. */
-struct kv_target {
-    struct bytes key;
-    uint64_t key_hash;
-    uint32_t entry;                   /* KV_NONE: not in the table */
-    const struct kv_content *content; /* NULL: absent */
-};
 bool kv_value_equal(const struct kv_value *a, const struct kv_value *b);
 
 /* In primitives.c. */
 void kv_begin_details(struct kv *kv);
-enum kv_status kv_run_primitive(struct kv *kv, const struct kv_target *target, const struct kv_op *op,
+enum kv_status kv_run_primitive(struct kv *kv, const struct kv_entry *target, const struct kv_op *op,
                                 struct kv_value *answer);
-struct kv_row kv_row_of(const struct kv_entry *e);
 void kv_note_changes(struct kv *kv); /* of the current command, which has succeeded */
 
 /* In kv.c. */
-struct kv_content *kv_begin_change(struct kv *kv, uint32_t at, bool push);
+struct kv_undo *kv_begin_change(struct kv *kv, const struct kv_entry *target); /* copies it, for undo */
+
+/* In snapshot_format.c. A snapshot is a head, which ends with the number of rows, then the rows, and a tail. */
+void kv_put_snapshot_head(const struct kv *kv, struct buffer *out);
+struct kv_row_writer {
+    struct buffer *out;
+    bool detailed;
+    uint32_t count;
+};
+tree_visitor kv_put_snapshot_row; /* its context is a kv_row_writer */
+void kv_put_snapshot_tail(const struct kv *kv, struct buffer *out);
+enum kv_rows_use {
+    KV_ROWS_OF_WHOLE, /* they are sorted, and fill an empty table */
+    KV_ROWS_TO_CHECK, /* the same, but they are not stored */
+    KV_ROWS_OF_PART,  /* they replace or delete entries, in any order */
+};
+int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use, struct error *e); /* -1 leaves kv empty */
 
 #define KV_ROWS_BYTES_MAX ((size_t)32 << 10) /* per answer, but a revision is never split */
 
@@ -229,8 +244,12 @@ CODEC kv_code_result_header(struct codec *c, struct kv_result *r) {
 static inline size_t kv_value_encoded_size(const struct kv_value *v) {
     return v->kind == KV_ABSENT ? 1 : v->kind == KV_COUNTER ? 9 : 5 + v->bytes.size;
 }
+#define KV_ROW_DETAILS_BYTES (3 * sizeof(uint64_t)) /* created, version and lease */
+static inline size_t kv_row_size(const struct kv_row *row) {
+    return 1 + row->key.size + sizeof row->changed + KV_ROW_DETAILS_BYTES + kv_value_encoded_size(&row->value);
+}
 static inline void kv_push_row(struct buffer *b, const struct kv_row *row) {
-    size_t size = 1 + row->key.size + 4 * sizeof(uint64_t) + kv_value_encoded_size(&row->value);
+    size_t size = kv_row_size(row);
     buffer_reserve(b, size);
     struct codec c = codec_writer(b->data + b->size, size);
     kv_code_row(&c, (struct kv_row *)row);

@@ -1,106 +1,63 @@
 /* Commands: the operations, atomicity by undo, and sessions by which each command applies once.
  *
  * Operations run one after another and each sees what those before it did. A mutation saves what it replaces; if a
- * later operation fails, the saved contents go back in reverse. A key that is deleted keeps an absent entry until the
- * command is over, so that undo and a later operation on the same key find it. */
+ * later operation fails, the saved contents go back in reverse. */
 #include "targets/kv/internal.h"
 
 #include <stdlib.h>
 
-struct kv_content *kv_begin_change(struct kv *kv, uint32_t at, bool push) {
+struct kv_undo *kv_begin_change(struct kv *kv, const struct kv_entry *target) {
     assert(kv->undo_count < KV_OPS_MAX);
-    struct kv_entry *e = &kv->table.entries[at];
     struct kv_undo *undo = &kv->undo[kv->undo_count++];
-    struct buffer spare = undo->saved.bytes;
-    spare.size = 0;
-    kv->table.hash -= kv_entry_hash(e);
-    undo->entry = at;
-    undo->pushed = push;
-    undo->pushed_at = e->content.bytes.size;
-    undo->saved = e->content;
-    *(push ? &undo->saved.bytes : &e->content.bytes) = spare;
-    return &e->content;
+    struct bytes value = target->row.value.bytes;
+    undo->value.size = 0;
+    buffer_reserve(&undo->value, value.size + sizeof(int64_t)); /* an append builds its list here */
+    buffer_append(&undo->value, value.data, value.size);
+    undo->saved = *target;
+    undo->saved.row.value.bytes.data = undo->value.data;
+    return undo;
 }
 
-static void end_change(struct kv *kv, uint32_t at) {
-    struct kv_entry *e = &kv->table.entries[at];
-    const struct kv_content *before = &kv->undo[kv->undo_count - 1].saved;
-    uint64_t own = before->kind == KV_ABSENT ? 1 : before->revision + 1;
-    e->content.revision = kv->partial_order ? own : kv->revision + 1;
-    if (e->content.revision > kv->revision_given) kv->revision_given = e->content.revision;
-    if (kv->detailed) {
-        bool fresh = before->kind == KV_ABSENT;
-        e->content.created = fresh ? e->content.revision : before->created;
-        e->content.version = fresh ? 1 : before->version + 1;
-        e->content.lease = kv->rules.keep_first_lease && !fresh ? before->lease : 0;
-        bool further = !fresh && kv->undo_count > 1;
-        if (further && kv->rules.version_stands_still) e->content.version = before->version;
-        if (further && kv->rules.changed_stands_still) e->content.revision = before->revision;
+/* Gives the key its new value, or deletes it. */
+static void end_change(struct kv *kv, const struct kv_entry *target, const struct kv_value *value,
+                       uint64_t value_hash) {
+    const struct kv_row *before = &target->row;
+    uint64_t revision = (kv->partial_order ? before->changed : kv->revision) + 1;
+    if (revision > kv->revision_given) kv->revision_given = revision;
+    struct kv_entry e = {{before->key, .changed = revision, .created = revision, .version = 1, .value = *value},
+                         value_hash};
+    if (kv->detailed && kv_exists(target) && kv_exists(&e)) {
+        e.row.created = before->created;
+        e.row.version = before->version + 1;
+        if (kv->rules.keep_first_lease) e.row.lease = before->lease;
+        if (kv->rules.version_stands_still && kv->undo_count > 1) e.row.version = before->version;
+        if (kv->rules.changed_stands_still && kv->undo_count > 1) e.row.changed = before->changed;
     }
-    kv->table.hash += kv_entry_hash(e);
-}
-
-static void erase_absent(struct kv *kv) {
-    for (uint32_t i = 0; i < kv->undo_count; i++) {
-        const struct kv_entry *e = &kv->table.entries[kv->undo[i].entry];
-        if (e->in_table && e->content.kind == KV_ABSENT) kv_table_erase(&kv->table, kv->undo[i].entry);
-    }
-    kv->undo_count = 0;
+    kv_table_replace(&kv->table, target, &e);
 }
 
 static void roll_back(struct kv *kv) {
-    if (kv->rules.keep_half) {
-        erase_absent(kv);
-        return;
-    }
-    for (uint32_t i = kv->undo_count; i-- > 0;) {
-        struct kv_undo *undo = &kv->undo[i];
-        struct kv_entry *e = &kv->table.entries[undo->entry];
-        struct buffer now = e->content.bytes, saved = undo->saved.bytes;
-        kv->table.hash -= kv_entry_hash(e);
-        e->content = undo->saved;
-        if (undo->pushed) {
-            e->content.bytes = now;
-            e->content.bytes.size = undo->pushed_at;
-            undo->saved.bytes = saved;
-        } else {
-            undo->saved.bytes = now;
-        }
-        kv->table.hash += kv_entry_hash(e);
-    }
-    erase_absent(kv);
-}
-
-static struct kv_target look_up(const struct kv_table *t, struct bytes key) {
-    struct kv_target target = {.key = key, .key_hash = kv_key_hash(key)};
-    target.entry = kv_table_find(t, key, target.key_hash);
-    if (target.entry != KV_NONE && t->entries[target.entry].content.kind != KV_ABSENT)
-        target.content = &t->entries[target.entry].content;
-    return target;
-}
-
-static struct kv_value value_of(const struct kv_target *target) {
-    return target->content ? kv_content_value(target->content) : (struct kv_value){.kind = KV_ABSENT};
+    if (kv->rules.keep_half) kv->undo_count = 0;
+    while (kv->undo_count > 0) kv_table_set(&kv->table, &kv->undo[--kv->undo_count].saved);
 }
 
 static struct kv_value counter_value(int64_t n) {
     return (struct kv_value){.kind = KV_COUNTER, .counter = n};
 }
 
-static enum kv_status put(struct kv *kv, const struct kv_target *target, const struct kv_value *value) {
+static enum kv_status put(struct kv *kv, const struct kv_entry *target, const struct kv_value *value) {
     if (value->bytes.size > KV_VALUE_BYTES_MAX) return KV_TOO_LARGE;
-    uint32_t at = target->entry;
-    if (at == KV_NONE) at = kv_table_insert(&kv->table, target->key, target->key_hash);
-    kv_content_set(kv_begin_change(kv, at, false), value);
-    end_change(kv, at);
+    assert(value->kind != KV_ABSENT);
+    kv_begin_change(kv, target);
+    end_change(kv, target, value, kv_value_hash(value));
     return KV_OK;
 }
 
-static enum kv_status delete_key(struct kv *kv, const struct kv_target *target, struct kv_value *answer) {
-    *answer = counter_value(target->content != NULL);
-    if (!target->content) return KV_OK;
-    kv_begin_change(kv, target->entry, false)->kind = KV_ABSENT;
-    end_change(kv, target->entry);
+static enum kv_status delete_key(struct kv *kv, const struct kv_entry *target, struct kv_value *answer) {
+    *answer = counter_value(kv_exists(target));
+    if (!kv_exists(target)) return KV_OK;
+    kv_begin_change(kv, target);
+    end_change(kv, target, &(struct kv_value){.kind = KV_ABSENT}, 0);
     return KV_OK;
 }
 
@@ -108,10 +65,10 @@ bool kv_value_equal(const struct kv_value *a, const struct kv_value *b) {
     return a->kind == b->kind && a->counter == b->counter && bytes_equal(a->bytes, b->bytes);
 }
 
-static enum kv_status cas(struct kv *kv, const struct kv_target *target, const struct kv_op *op,
+static enum kv_status cas(struct kv *kv, const struct kv_entry *target, const struct kv_op *op,
                           struct kv_value *answer) {
     if (op->value.bytes.size > KV_VALUE_BYTES_MAX) return KV_TOO_LARGE;
-    struct kv_value current = value_of(target);
+    struct kv_value current = target->row.value;
     if (!kv_value_equal(&current, &op->expected)) {
         *answer = current;
         return KV_CAS_MISMATCH;
@@ -119,34 +76,36 @@ static enum kv_status cas(struct kv *kv, const struct kv_target *target, const s
     return put(kv, target, &op->value);
 }
 
-static enum kv_status append(struct kv *kv, const struct kv_target *target, int64_t element, struct kv_value *answer) {
-    if (target->content && target->content->kind != KV_LIST) return KV_WRONG_TYPE;
-    size_t length = target->content ? target->content->bytes.size / sizeof element : 0;
+static enum kv_status append(struct kv *kv, const struct kv_entry *target, int64_t element, struct kv_value *answer) {
+    if (kv_exists(target) && target->row.value.kind != KV_LIST) return KV_WRONG_TYPE;
+    size_t length = target->row.value.bytes.size / sizeof element;
     if (length == KV_LIST_LENGTH_MAX) return KV_TOO_LARGE;
     *answer = counter_value((int64_t)length + 1);
-    if (!target->content)
+    if (!kv_exists(target))
         return put(kv, target, &(struct kv_value){.kind = KV_LIST, .bytes = bytes_of(&element, sizeof element)});
-    kv_content_push(kv_begin_change(kv, target->entry, true), element);
-    end_change(kv, target->entry);
+    struct buffer *list = &kv_begin_change(kv, target)->value;
+    buffer_append(list, &element, sizeof element);
+    end_change(kv, target, &(struct kv_value){.kind = KV_LIST, .bytes = bytes_of(list->data, list->size)},
+               hash_mix(target->value_hash, (uint64_t)element));
     return KV_OK;
 }
 
 /* A set is a list without repetitions. */
-static enum kv_status set_add(struct kv *kv, const struct kv_target *target, int64_t element, struct kv_value *answer) {
-    bool list = target->content && target->content->kind == KV_LIST;
-    size_t size = list ? target->content->bytes.size : 0;
+static enum kv_status set_add(struct kv *kv, const struct kv_entry *target, int64_t element, struct kv_value *answer) {
+    bool list = target->row.value.kind == KV_LIST;
+    size_t size = list ? target->row.value.bytes.size : 0;
     for (size_t at = 0; at < size; at += sizeof element) {
-        if (memcmp(target->content->bytes.data + at, &element, sizeof element) != 0) continue;
+        if (memcmp(target->row.value.bytes.data + at, &element, sizeof element) != 0) continue;
         *answer = counter_value((int64_t)(size / sizeof element));
         return KV_OK;
     }
     return append(kv, target, element, answer);
 }
 
-static enum kv_status add(struct kv *kv, const struct kv_target *target, int64_t delta, struct kv_value *answer) {
-    if (target->content && target->content->kind != KV_COUNTER) return KV_WRONG_TYPE;
+static enum kv_status add(struct kv *kv, const struct kv_entry *target, int64_t delta, struct kv_value *answer) {
+    if (kv_exists(target) && target->row.value.kind != KV_COUNTER) return KV_WRONG_TYPE;
     int64_t sum;
-    if (__builtin_add_overflow(target->content ? target->content->counter : 0, delta, &sum)) return KV_TOO_LARGE;
+    if (__builtin_add_overflow(target->row.value.counter, delta, &sum)) return KV_TOO_LARGE;
     *answer = counter_value(sum);
     return put(kv, target, answer);
 }
@@ -155,9 +114,9 @@ static enum kv_status add(struct kv *kv, const struct kv_target *target, int64_t
 static enum kv_status run_op(struct kv *kv, const struct kv_op *op, struct kv_value *answer) {
     *answer = (struct kv_value){.kind = KV_ABSENT};
     if (op->key.size > KV_KEY_BYTES_MAX) return KV_TOO_LARGE;
-    struct kv_target target = look_up(&kv->table, op->key);
+    struct kv_entry target = kv_table_get(&kv->table, op->key);
     switch (op->f) {
-    case OP_READ: *answer = value_of(&target); return KV_OK;
+    case OP_READ: *answer = target.row.value; return KV_OK;
     case OP_WRITE: return put(kv, &target, &op->value);
     case OP_DELETE: return delete_key(kv, &target, answer);
     case OP_CAS: return cas(kv, &target, op, answer);
@@ -236,7 +195,7 @@ static void commit(struct kv *kv) {
     kv->revision += kv->undo_count > 0;
     answer_revisions(kv);
     if (kv->detailed) kv_note_changes(kv);
-    erase_absent(kv);
+    kv->undo_count = 0;
 }
 
 /* Runs the operations from begin to end. Returns false if one failed. The result then reports the failure, unless it
@@ -388,12 +347,23 @@ size_t kv_read(struct kv *kv, struct bytes command, uint8_t *out, size_t capacit
 
 size_t kv_refusal(const struct kv *kv, const struct kv_command *c, uint8_t *out, size_t capacity) {
     if (!kv->rules.refuse_cas_unordered || c->ops_count != 1 || c->ops[0].f != OP_CAS) return 0;
-    struct kv_target target = look_up(&kv->table, c->ops[0].key);
-    struct kv_value current = value_of(&target);
+    struct kv_entry target = kv_table_get(&kv->table, c->ops[0].key);
+    struct kv_value current = target.row.value;
     if (kv_value_equal(&current, &c->ops[0].expected)) return 0;
     struct kv_result result = {.status = KV_CAS_MISMATCH, .revision = kv->revision, .values_count = 1};
     result.values[0] = current;
     return kv_result_encode(&result, out, capacity);
+}
+
+bool kv_exceeds_quota(const struct kv *kv, const struct kv_command *c, uint64_t quota_bytes) {
+    if (kv->table.rows_bytes + kv->sessions.results_bytes < quota_bytes) return false;
+    const struct kv_session *session = c->session ? kv_session_find(&kv->sessions, c->session) : NULL;
+    if (session && session->sequence == c->sequence) return false; /* a retry only fetches its result */
+    for (uint8_t i = 0; i < c->ops_count; i++) {
+        uint8_t f = c->ops[i].f;
+        if (f != OP_READ && f != OP_DELETE && !kv_is_primitive(f)) return true;
+    }
+    return false;
 }
 
 static uint32_t touch(struct footprint *out, uint32_t count, uint64_t key, bool reads_only) {
@@ -441,6 +411,7 @@ void kv_clear(struct kv *kv) {
     kv->detailed = false;
     kv->restarted = true;
     kv_table_clear(&kv->table);
+    kv_parts_begin(kv);
     kv_sessions_clear(&kv->sessions);
     kv_leases_clear(&kv->leases);
     kv_changes_clear(&kv->changes);
@@ -448,12 +419,13 @@ void kv_clear(struct kv *kv) {
 
 void kv_free(struct kv *kv) {
     if (!kv) return;
-    kv_table_free(&kv->table);
+    kv_table_clear(&kv->table);
+    free(kv->parts.ends);
     kv_sessions_free(&kv->sessions);
     kv_leases_free(&kv->leases);
     kv_changes_free(&kv->changes);
     buffer_free(&kv->rows);
-    for (size_t i = 0; i < KV_OPS_MAX; i++) buffer_free(&kv->undo[i].saved.bytes);
+    for (size_t i = 0; i < KV_OPS_MAX; i++) buffer_free(&kv->undo[i].value);
     buffer_free(&kv->result);
     free(kv);
 }
@@ -464,7 +436,8 @@ uint64_t kv_revision(const struct kv *kv) {
 
 uint64_t kv_hash(const struct kv *kv) {
     uint64_t sessions = hash_mix(hash_mix(kv->sessions.hash, kv->sessions.id_last), kv->sessions.clock);
-    uint64_t hash = hash_mix(hash_mix(kv->table.hash, kv->revision), sessions);
+    uint64_t table = kv->detailed ? kv->table.detailed_hash : kv->table.hash;
+    uint64_t hash = hash_mix(hash_mix(table, kv->revision), sessions);
     uint64_t changes = hash_mix(kv->changes.hash, kv->changes.compacted);
     return kv->detailed ? hash_mix(hash_mix(hash, hash_mix(kv->leases.hash, kv->leases.stamp_last)), changes) : hash;
 }

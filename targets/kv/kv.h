@@ -23,6 +23,10 @@
 #define KV_SESSIONS_RAISED_MAX 8192 /* twice the clients that harrow allows, since clients abandon sessions */
 #define KV_RESULT_BYTES_MAX (KV_OPS_MAX * 16 + (1 << 20))
 
+/* A replica accepts a snapshot of PROTOCOL_SNAPSHOT_BYTES_MAX. The last quarter of that is left for the commands that
+ * are in the log when the quota is reached (64 MiB, and the rows' headers), and for leases and changes. */
+#define KV_QUOTA_BYTES (PROTOCOL_SNAPSHOT_BYTES_MAX / 4 * 3)
+
 #define KV_LEASES_MAX 1024 /* each renewal scans all leases */
 /* The number of changes kept for watches, unless they are large. At twice this number, the older half is compacted. */
 #define KV_CHANGES_MAX 4096u
@@ -174,7 +178,7 @@ struct kv *kv_new(const struct kv_rules *rules);
  * earlier releases, fails with KV_TOO_LARGE beyond KV_SESSIONS_MAX. */
 void kv_set_partial_order(struct kv *kv, bool on);
 void kv_free(struct kv *kv);
-void kv_clear(struct kv *kv); /* empties the store, but keeps its memory */
+void kv_clear(struct kv *kv); /* empties the store */
 
 /* Applies a command (encoded) and encodes its result into `out` (KV_RESULT_BYTES_MAX always suffices). A retry of the
  * session's last sequence number returns the stored result and changes nothing. Returns the result's size, 0 if it
@@ -186,6 +190,9 @@ size_t kv_read(struct kv *kv, struct bytes command, uint8_t *out, size_t capacit
 /* Whether kv_read can serve this command. The first command with a primitive must go through the log, so that all
  * replicas start to track versions, leases and changes at the same point. */
 bool kv_can_read(const struct kv *kv, const struct kv_command *c);
+/* Whether the store is full and the command would write a value. Replicas ask before they propose a command, and always
+ * apply what is in the log, so they agree with releases that have no quota. */
+bool kv_exceeds_quota(const struct kv *kv, const struct kv_command *c, uint64_t quota_bytes);
 
 struct kv_lease {
     struct buffer name;
@@ -225,3 +232,21 @@ uint64_t kv_revision(const struct kv *kv);
 uint64_t kv_hash(const struct kv *kv);                                 /* of keys, values, revisions and sessions */
 void kv_snapshot(const struct kv *kv, struct buffer *out);             /* appends; equal states give equal bytes */
 int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e); /* -1 leaves kv empty */
+bool kv_can_restore(const struct kv *kv, struct bytes snapshot);
+
+/* Saving to disk. A store with rows of up to this many bytes is saved whole, and a larger one in parts, each in
+ * proportion to the changes since the last (snapshot_parts.c). With the default, 0, every store is saved whole. */
+void kv_set_whole_bytes_max(struct kv *kv, uint64_t bytes);
+/* Appends a snapshot or a part. Returns how many of the preceding ones are needed to load it. A snapshot that was
+ * restored counts as one of them. */
+uint32_t kv_save(struct kv *kv, struct buffer *out);
+/* Call on an empty store with each needed result of kv_save, oldest first. -1 leaves kv empty. */
+int kv_load(struct kv *kv, struct bytes saved, bool is_last, struct error *e);
+bool kv_saves_parts(const struct kv *kv); /* whether it was large when it was last saved or loaded */
+
+/* An image reads like `prefix` followed by the present kv_snapshot, whatever happens to the store later. The cost of
+ * making one does not depend on the number of keys. */
+struct kv_image *kv_image_new(const struct kv *kv, struct bytes prefix);
+void kv_image_free(struct kv_image *image);
+uint64_t kv_image_size(const struct kv_image *image);
+struct bytes kv_image_read(struct kv_image *image, uint64_t offset, size_t size); /* valid until the next read */

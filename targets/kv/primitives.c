@@ -3,8 +3,6 @@
  * release without this data. */
 #include "targets/kv/internal.h"
 
-#include <stdlib.h>
-
 const struct kv_primitive_row kv_primitives[] = {
 #define PRIMITIVE(constant, name, code, argument) {name, code, ARGUMENT_##argument},
 #include "targets/kv/primitives.def"
@@ -22,29 +20,7 @@ uint8_t kv_function_named(const char *name) {
 void kv_begin_details(struct kv *kv) {
     if (kv->detailed || kv->partial_order) return;
     kv->detailed = true;
-    kv->table.hash = 0;
-    for (uint32_t i = 0; i < kv->table.entries_count; i++) {
-        struct kv_entry *e = &kv->table.entries[i];
-        if (!e->in_table) continue;
-        e->content.created = e->content.revision;
-        e->content.version = 1;
-        kv->table.hash += kv_entry_hash(e);
-    }
     kv->changes.compacted = kv->revision;
-}
-
-static struct bytes key_of(const struct kv_entry *e) {
-    return bytes_of(e->key.data, e->key.size);
-}
-
-struct kv_row kv_row_of(const struct kv_entry *e) {
-    const struct kv_content *c = &e->content;
-    return (struct kv_row){.key = key_of(e),
-                           .changed = c->revision,
-                           .created = c->created,
-                           .version = c->version,
-                           .lease = c->lease,
-                           .value = kv_content_value(c)};
 }
 
 static struct kv_row deletion(struct bytes key, uint64_t revision) {
@@ -53,21 +29,17 @@ static struct kv_row deletion(struct bytes key, uint64_t revision) {
 
 static bool changed_before(const struct kv *kv, uint32_t undo) {
     for (uint32_t i = 0; i < undo; i++)
-        if (kv->undo[i].entry == kv->undo[undo].entry) return true;
+        if (bytes_equal(kv->undo[i].saved.row.key, kv->undo[undo].saved.row.key)) return true;
     return false;
 }
 
 void kv_note_changes(struct kv *kv) {
     for (uint32_t i = 0; i < kv->undo_count; i++) {
-        const struct kv_entry *e = &kv->table.entries[kv->undo[i].entry];
         if (changed_before(kv, i)) continue;
-        if (e->content.kind == KV_ABSENT) {
-            struct kv_row row = deletion(key_of(e), kv->revision);
-            if (kv->undo[i].saved.kind != KV_ABSENT) kv_change_add(&kv->changes, &row);
-        } else if (e->content.revision == kv->revision) { /* otherwise it was only attached */
-            struct kv_row row = kv_row_of(e);
-            kv_change_add(&kv->changes, &row);
-        }
+        struct kv_entry e = kv_table_get(&kv->table, kv->undo[i].saved.row.key);
+        if (!kv_exists(&e) && kv_exists(&kv->undo[i].saved)) e.row = deletion(e.row.key, kv->revision);
+        /* Otherwise the key was only attached, or was created and deleted again. */
+        if (e.row.changed == kv->revision) kv_change_add(&kv->changes, &e.row);
     }
 }
 
@@ -75,21 +47,20 @@ static struct kv_value number(uint64_t n) {
     return (struct kv_value){.kind = KV_COUNTER, .counter = (int64_t)n};
 }
 
-static struct kv_value compared(const struct kv *kv, const struct kv_target *t, enum kv_compared what) {
-    static const struct kv_content absent = {0};
-    bool unseen = kv->rules.compare_lags && t->content && t->content->created == kv->revision;
-    const struct kv_content *c = t->content && !unseen ? t->content : &absent;
+static struct kv_value compared(const struct kv *kv, const struct kv_entry *t, enum kv_compared what) {
+    static const struct kv_row absent = {0};
+    const struct kv_row *c = kv->rules.compare_lags && t->row.created == kv->revision ? &absent : &t->row;
     switch (what) {
-    case KV_OF_VALUE: return kv_content_value(c);
-    case KV_OF_VERSION: return number(kv->partial_order ? c->revision : c->version);
-    case KV_OF_CREATED: return number(kv->partial_order ? c->revision > 0 : c->created);
-    case KV_OF_CHANGED: return number(c->revision);
+    case KV_OF_VALUE: return c->value;
+    case KV_OF_VERSION: return number(kv->partial_order ? c->changed : c->version);
+    case KV_OF_CREATED: return number(kv->partial_order ? c->changed > 0 : c->created);
+    case KV_OF_CHANGED: return number(c->changed);
     case KV_OF_LEASE: return number(c->lease);
     }
     return (struct kv_value){0};
 }
 
-static enum kv_status compare(const struct kv *kv, const struct kv_target *t, const struct kv_op *op,
+static enum kv_status compare(const struct kv *kv, const struct kv_entry *t, const struct kv_op *op,
                               struct kv_value *answer) {
     int64_t how = op->value.counter;
     if (op->value.kind != KV_COUNTER || how < 0 || how > KV_COMPARED(KV_OF_LEASE, KV_GREATER)) return KV_BAD_COMMAND;
@@ -106,40 +77,46 @@ static enum kv_status compare(const struct kv *kv, const struct kv_target *t, co
     return holds ? KV_OK : KV_CAS_MISMATCH;
 }
 
+struct range_walk {
+    struct kv *kv;
+    struct bytes prefix;
+    const struct bytes *after; /* may be NULL */
+    uint64_t count, skipped, limit;
+};
+
+static bool add_to_range(void *ctx, struct bytes key, struct bytes stored) {
+    struct range_walk *w = ctx;
+    struct kv *kv = w->kv;
+    if (key.size < w->prefix.size || !bytes_equal(bytes_of(key.data, w->prefix.size), w->prefix)) return false;
+    if ((w->after && bytes_equal(key, *w->after)) || ++w->count <= w->skipped) return true;
+    struct kv_entry e = kv_entry_decode(key, stored);
+    if (!(kv->rules.range_lags && e.row.created == kv->revision)) kv_push_row(&kv->rows, &e.row);
+    return w->count - w->skipped < w->limit && kv->rows.size <= KV_VALUE_BYTES_MAX;
+}
+
 /* RANGE and PAGE. The answer ends with the first row that makes it larger than the largest value. */
 static enum kv_status range(struct kv *kv, const struct kv_op *op) {
-    enum { ROW_BYTES_MIN = 32, ROWS_MAX = KV_VALUE_BYTES_MAX / ROW_BYTES_MIN };
-    int64_t limit = op->value.counter;
-    uint32_t count;
-    struct kv_selection which = {.prefix = op->key,
-                                 .limit = limit > 0 && limit < ROWS_MAX ? (uint32_t)limit : ROWS_MAX};
-    if (op->f == KV_PAGE && op->expected.kind == KV_BYTES) which.after = &op->expected.bytes;
-    uint32_t wanted = which.limit;
-    if (kv->rules.limit_keeps_last) which.limit = 0;
-    struct kv_entry **found = kv_table_sorted(&kv->table, which, &count);
-    for (uint32_t i = count > wanted ? count - wanted : 0; i < count && kv->rows.size <= KV_VALUE_BYTES_MAX; i++) {
-        struct kv_row row = kv_row_of(found[i]);
-        if (kv->rules.range_lags && row.created == kv->revision) continue;
-        kv_push_row(&kv->rows, &row);
+    struct range_walk w = {kv, op->key, .limit = op->value.counter > 0 ? (uint64_t)op->value.counter : UINT64_MAX};
+    if (op->f == KV_PAGE && op->expected.kind == KV_BYTES) w.after = &op->expected.bytes;
+    struct bytes from = w.after && kv_key_order(*w.after, w.prefix) > 0 ? *w.after : w.prefix;
+    if (kv->rules.limit_keeps_last) {
+        struct range_walk all = {kv, w.prefix, w.after, .skipped = UINT64_MAX};
+        tree_walk(&kv->table.entries, from, add_to_range, &all);
+        w.skipped = all.count > w.limit ? all.count - w.limit : 0;
     }
-    free(found);
+    tree_walk(&kv->table.entries, from, add_to_range, &w);
     return op->f == KV_PAGE || kv->rows.size <= KV_VALUE_BYTES_MAX ? KV_OK : KV_TOO_LARGE;
 }
 
 /* Needs no undo, because it is alone in its command. All keys are deleted in one revision. */
 static void revoke(struct kv *kv, struct kv_lease *lease) {
-    uint32_t count;
-    uint64_t name_hash = lease->name_hash, deleted = 0;
-    struct kv_entry **all = kv_table_sorted(&kv->table, (struct kv_selection){.lease = name_hash}, &count);
-    for (uint32_t i = 0; i < count; i++) {
+    uint64_t deleted = 0;
+    for (struct kv_key key; kv_table_first_of_lease(&kv->table, lease->name_hash, &key); deleted++) {
         if (kv->rules.leave_a_key && deleted) break;
-        struct kv_row row = deletion(key_of(all[i]), kv->revision + 1);
-        if (!kv->rules.hide_expiry) kv_change_add(&kv->changes, &row);
-        kv->table.hash -= kv_entry_hash(all[i]);
-        kv_table_erase(&kv->table, (uint32_t)(all[i] - kv->table.entries));
-        deleted++;
+        struct kv_entry gone = {deletion(kv_key_bytes(&key), kv->revision + 1)};
+        if (!kv->rules.hide_expiry) kv_change_add(&kv->changes, &gone.row);
+        kv_table_set(&kv->table, &gone);
     }
-    free(all);
     kv->revision += deleted > 0;
     kv_lease_remove(&kv->leases, lease);
 }
@@ -167,14 +144,14 @@ static enum kv_status run_on_lease(struct kv *kv, const struct kv_op *op, struct
     return KV_OK;
 }
 
-static enum kv_status attach(struct kv *kv, const struct kv_target *t, struct bytes name) {
+static enum kv_status attach(struct kv *kv, const struct kv_entry *t, struct bytes name) {
     const struct kv_lease *lease = kv_lease_find(&kv->leases, kv_key_hash(name));
     if (!lease && kv->rules.attach_to_nothing) return KV_OK;
-    if (!lease || !t->content) return KV_NO_LEASE;
-    if (kv->rules.keep_first_lease && t->content->lease) return KV_OK;
-    uint64_t name_hash = lease->name_hash;
-    kv_begin_change(kv, t->entry, true)->lease = name_hash;
-    kv->table.hash += kv_entry_hash(&kv->table.entries[t->entry]);
+    if (!lease || !kv_exists(t)) return KV_NO_LEASE;
+    if (kv->rules.keep_first_lease && t->row.lease) return KV_OK;
+    struct kv_entry attached = kv_begin_change(kv, t)->saved;
+    attached.row.lease = lease->name_hash;
+    kv_table_replace(&kv->table, t, &attached);
     return KV_OK;
 }
 
@@ -195,13 +172,13 @@ static enum kv_status compact(struct kv *kv, int64_t revision) {
     return KV_OK;
 }
 
-static enum kv_status past(struct kv *kv, const struct kv_target *t, int64_t revision, struct kv_value *answer) {
+static enum kv_status past(struct kv *kv, const struct kv_entry *t, int64_t revision, struct kv_value *answer) {
     struct kv_value now = compared(kv, t, KV_OF_VALUE);
     bool kept = revision >= (int64_t)kv->changes.compacted && revision <= (int64_t)kv->revision;
-    if (!kept || !kv_value_at(&kv->changes, t->key, (uint64_t)revision, now, answer)) return KV_COMPACTED;
+    if (!kept || !kv_value_at(&kv->changes, t->row.key, (uint64_t)revision, now, answer)) return KV_COMPACTED;
     if (kv->rules.past_is_present) *answer = now;
     while (kv->rules.past_misses_deletion && answer->kind == KV_ABSENT && revision > (int64_t)kv->changes.compacted)
-        (void)kv_value_at(&kv->changes, t->key, (uint64_t)--revision, now, answer);
+        (void)kv_value_at(&kv->changes, t->row.key, (uint64_t)--revision, now, answer);
     return KV_OK;
 }
 
@@ -214,7 +191,7 @@ static void list_leases(struct kv *kv) {
     }
 }
 
-static enum kv_status run_detailed(struct kv *kv, const struct kv_target *t, const struct kv_op *op,
+static enum kv_status run_detailed(struct kv *kv, const struct kv_entry *t, const struct kv_op *op,
                                    struct kv_value *answer) {
     enum kv_status status = KV_OK;
     kv->rows.size = 0;
@@ -235,7 +212,7 @@ static enum kv_status run_detailed(struct kv *kv, const struct kv_target *t, con
     return status;
 }
 
-enum kv_status kv_run_primitive(struct kv *kv, const struct kv_target *t, const struct kv_op *op,
+enum kv_status kv_run_primitive(struct kv *kv, const struct kv_entry *t, const struct kv_op *op,
                                 struct kv_value *answer) {
     if (op->f == KV_COMPARE) return compare(kv, t, op, answer);
     if (op->f == KV_ELSE) return KV_OK;

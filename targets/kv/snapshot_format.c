@@ -2,8 +2,6 @@
  * last use, and nothing redundant is stored. kv_restore validates everything and accepts only this form. */
 #include "targets/kv/internal.h"
 
-#include <stdlib.h>
-
 #define SNAPSHOT_MAGIC UINT32_C(0x31534b48)          /* "HKS1" */
 #define SNAPSHOT_DETAILED_MAGIC UINT32_C(0x32534b48) /* "HKS2": with versions, leases and changes */
 
@@ -15,32 +13,32 @@ static void put_u32(struct buffer *b, uint32_t v) {
     buffer_append(b, &v, sizeof v);
 }
 
-static void put_entry(struct buffer *out, const struct kv_entry *e) {
-    struct kv_value value = kv_content_value(&e->content);
-    struct bytes key = bytes_of(e->key.data, e->key.size);
-    size_t size = 1 + key.size + 8 + kv_value_encoded_size(&value);
-    buffer_reserve(out, size);
-    struct codec c = codec_writer(out->data + out->size, size);
-    write_u8(&c.out, (uint8_t)key.size);
-    kv_code_raw(&c, &key, key.size);
-    write_u64(&c.out, e->content.revision);
-    kv_code_value(&c, &value);
-    assert(!c.out.failed && c.out.size == size);
-    out->size += size;
+/* A snapshot without details has only the revision of the last change. */
+CODEC code_snapshot_row(struct codec *c, struct kv_row *row, bool detailed) {
+    if (detailed) {
+        kv_code_row(c, row);
+        return;
+    }
+    uint8_t key_size = (uint8_t)row->key.size;
+    code_u8(c, &key_size);
+    kv_code_raw(c, &row->key, key_size);
+    code_u64(c, &row->changed);
+    kv_code_value(c, &row->value);
+    row->created = row->changed;
+    row->version = 1;
 }
 
-static void put_table(struct buffer *out, const struct kv *kv) {
-    uint32_t count;
-    struct kv_entry **sorted = kv_table_sorted(&kv->table, (struct kv_selection){0}, &count);
-    put_u32(out, count);
-    for (uint32_t i = 0; i < count; i++) {
-        struct kv_row row = kv_row_of(sorted[i]);
-        if (kv->detailed)
-            kv_push_row(out, &row);
-        else
-            put_entry(out, sorted[i]);
-    }
-    free(sorted);
+bool kv_put_snapshot_row(void *ctx, struct bytes key, struct bytes stored) {
+    struct kv_row_writer *w = ctx;
+    struct kv_entry e = kv_entry_decode(key, stored);
+    size_t room = kv_row_size(&e.row);
+    buffer_reserve(w->out, room);
+    struct codec c = codec_writer(w->out->data + w->out->size, room);
+    code_snapshot_row(&c, &e.row, w->detailed);
+    assert(!c.out.failed);
+    w->out->size += c.out.size;
+    w->count++;
+    return true;
 }
 
 static void put_leases(struct buffer *out, const struct kv_leases *l) {
@@ -77,58 +75,64 @@ static void put_sessions(struct buffer *out, const struct kv_sessions *s, bool f
     }
 }
 
-void kv_snapshot(const struct kv *kv, struct buffer *out) {
+void kv_put_snapshot_head(const struct kv *kv, struct buffer *out) {
     put_u32(out, kv->detailed ? SNAPSHOT_DETAILED_MAGIC : SNAPSHOT_MAGIC);
     put_u64(out, kv->revision);
     if (kv->detailed) {
         put_leases(out, &kv->leases);
         put_changes(out, &kv->changes, kv->rules.forget_changes_in_snapshot);
     }
-    put_table(out, kv);
+    put_u32(out, (uint32_t)kv->table.count);
+}
+
+void kv_put_snapshot_tail(const struct kv *kv, struct buffer *out) {
     put_sessions(out, &kv->sessions, kv->rules.forget_sessions_in_snapshot);
+}
+
+void kv_snapshot(const struct kv *kv, struct buffer *out) {
+    kv_put_snapshot_head(kv, out);
+    tree_walk(&kv->table.entries, (struct bytes){0}, kv_put_snapshot_row, &(struct kv_row_writer){out, kv->detailed});
+    kv_put_snapshot_tail(kv, out);
 }
 
 /* Each reader returns what is wrong, or NULL. */
 
-/* A snapshot without details has only the revision of the last change. */
-static struct kv_row take_row(const struct kv *kv, struct codec *c) {
-    struct kv_row row = {0};
-    if (kv->detailed) {
-        kv_code_row(c, &row);
-        return row;
-    }
-    size_t key_size = read_u8(&c->in);
-    row.key = bytes_of(reader_take(&c->in, key_size), key_size);
-    row.changed = read_u64(&c->in);
-    kv_code_value(c, &row.value);
-    return row;
-}
-
-static bool has_good_details(const struct kv *kv, const struct kv_row *row) {
-    if (!kv->detailed) return true;
-    bool leased = row->lease == 0 || kv_lease_find(&kv->leases, row->lease);
-    return row->created > 0 && row->created <= row->changed && row->version > 0 && leased;
-}
-
-static const char *take_entry(struct kv *kv, struct codec *c, struct bytes *previous_key, bool first) {
-    struct kv_row row = take_row(kv, c);
-    if (c->in.failed) return "a key or value is truncated or has an unknown type";
-    if (row.value.kind == KV_ABSENT || row.value.kind == KV_ROWS || row.value.bytes.size > KV_VALUE_BYTES_MAX)
+static const char *check_row(const struct kv *kv, const struct kv_row *row) {
+    if (row->value.kind == KV_ABSENT || row->value.kind == KV_ROWS || row->value.bytes.size > KV_VALUE_BYTES_MAX)
         return "a value is absent or too large";
-    if (!first && kv_key_order(*previous_key, row.key) >= 0) return "the keys are not sorted";
     /* Where the store does not order all changes, each key counts its own, and a command may change it twice. */
-    if (row.changed == 0 || (row.changed > kv->revision && !kv->partial_order))
+    if (row->changed == 0 || (row->changed > kv->revision && !kv->partial_order))
         return "a key's revision is out of range";
-    if (!has_good_details(kv, &row)) return "a key's version or lease is invalid";
-    *previous_key = row.key;
-    uint32_t at = kv_table_insert(&kv->table, row.key, kv_key_hash(row.key)); /* may move the entries */
-    struct kv_entry *e = &kv->table.entries[at];
-    kv_content_set(&e->content, &row.value);
-    e->content.revision = row.changed;
-    e->content.created = kv->rules.forget_created_in_snapshot && kv->detailed ? row.changed : row.created;
-    e->content.version = row.version;
-    e->content.lease = kv->rules.forget_leases_in_snapshot ? 0 : row.lease;
-    kv->table.hash += kv_entry_hash(e);
+    bool lacks_lease = row->lease && !kv_lease_find(&kv->leases, row->lease);
+    if (row->created == 0 || row->created > row->changed || row->version == 0 || lacks_lease)
+        return "a key's version or lease is invalid";
+    return NULL;
+}
+
+static void store_row(struct kv *kv, const struct kv_row *row, enum kv_rows_use use) {
+    struct kv_entry e = {*row, kv_value_hash(&row->value)};
+    if (kv->rules.forget_created_in_snapshot) e.row.created = row->changed;
+    if (kv->rules.forget_leases_in_snapshot) e.row.lease = 0;
+    struct kv_entry old = use == KV_ROWS_OF_PART ? kv_table_get(&kv->table, row->key) : kv_absent(row->key);
+    kv_table_replace(&kv->table, &old, &e);
+}
+
+static const char *take_rows(struct kv *kv, struct codec *c, enum kv_rows_use use) {
+    uint32_t count = read_u32(&c->in);
+    struct bytes previous_key = {0};
+    for (uint32_t i = 0; i < count; i++) {
+        struct kv_row row = {0};
+        code_snapshot_row(c, &row, kv->detailed);
+        if (c->in.failed) return "a key or value is truncated or has an unknown type";
+        bool deletes = use == KV_ROWS_OF_PART && row.value.kind == KV_ABSENT && !row.lease;
+        const char *wrong = deletes ? NULL : check_row(kv, &row);
+        if (wrong) return wrong;
+        if (use != KV_ROWS_OF_PART && i > 0 && kv_key_order(previous_key, row.key) >= 0)
+            return "the keys are not sorted";
+
+        previous_key = row.key;
+        if (use != KV_ROWS_TO_CHECK) store_row(kv, &row, use);
+    }
     return NULL;
 }
 
@@ -200,7 +204,7 @@ static const char *take_sessions(struct kv *kv, struct reader *r) {
     return NULL;
 }
 
-static const char *take_snapshot(struct kv *kv, struct codec *c) {
+static const char *take_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use) {
     struct reader *r = &c->in;
     uint32_t magic = read_u32(r);
     if (magic != SNAPSHOT_MAGIC && magic != SNAPSHOT_DETAILED_MAGIC) return "not a snapshot of this store";
@@ -208,42 +212,46 @@ static const char *take_snapshot(struct kv *kv, struct codec *c) {
     kv->detailed = magic == SNAPSHOT_DETAILED_MAGIC;
     const char *wrong = kv->detailed ? take_leases(&kv->leases, r) : NULL;
     if (!wrong && kv->detailed) wrong = take_changes(kv, r);
-    if (wrong) return wrong;
-    uint32_t count = read_u32(r);
-    struct bytes previous_key = {0};
-    for (uint32_t i = 0; i < count; i++) {
-        wrong = take_entry(kv, c, &previous_key, i == 0);
-        if (wrong) return wrong;
-    }
-    wrong = take_sessions(kv, r);
+    if (!wrong) wrong = take_rows(kv, c, use);
+    if (!wrong) wrong = take_sessions(kv, r);
     if (wrong) return wrong;
     return r->offset == r->size ? NULL : "bytes behind the end";
 }
 
-/* A planted bug: adds the keys that the snapshot lacks, and frees their table. */
-static void keep_old_keys(struct kv_table *t, struct kv_table *old) {
-    for (uint32_t i = 0; i < old->entries_count; i++) {
-        struct kv_entry *from = &old->entries[i];
-        struct bytes key = bytes_of(from->key.data, from->key.size);
-        if (!from->in_table || kv_table_find(t, key, from->key_hash) != KV_NONE) continue;
-        uint32_t at = kv_table_insert(t, key, from->key_hash);
-        struct kv_content unused = t->entries[at].content;
-        t->entries[at].content = from->content;
-        from->content = unused;
-        t->hash += kv_entry_hash(&t->entries[at]);
-    }
-    kv_table_free(old);
-}
-
-int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e) {
-    struct kv_table old = kv->table;
-    if (kv->rules.keep_keys_at_restore) kv->table = (struct kv_table){0};
-    kv_clear(kv);
-    struct codec c = codec_reader(snapshot);
-    const char *wrong = take_snapshot(kv, &c);
-    if (kv->rules.keep_keys_at_restore) keep_old_keys(&kv->table, &old);
+int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use, struct error *e) {
+    kv_sessions_clear(&kv->sessions);
+    kv_leases_clear(&kv->leases);
+    kv_changes_clear(&kv->changes);
+    const char *wrong = take_snapshot(kv, c, use);
     if (!wrong && kv->rules.revision_falls) kv->revision -= kv->revision / 8;
     if (!wrong) return 0;
     kv_clear(kv);
-    return error_set(e, "bad store snapshot of %zu bytes, at byte %zu: %s", snapshot.size, c.in.offset, wrong);
+    return error_set(e, "bad store snapshot of %zu bytes, at byte %zu: %s", c->in.size, c->in.offset, wrong);
+}
+
+bool kv_can_restore(const struct kv *kv, struct bytes snapshot) {
+    struct kv *trial = kv_new(&kv->rules);
+    kv_set_partial_order(trial, kv->partial_order);
+    struct codec c = codec_reader(snapshot);
+    int failed = kv_read_snapshot(trial, &c, KV_ROWS_TO_CHECK, NULL);
+    kv_free(trial);
+    return !failed;
+}
+
+/* A planted bug: adds a key that the snapshot lacks. */
+static bool keep_old_key(void *ctx, struct bytes key, struct bytes stored) {
+    struct kv_entry old = kv_entry_decode(key, stored), restored = kv_table_get(ctx, key);
+    if (!kv_exists(&restored)) kv_table_replace(ctx, &restored, &old);
+    return true;
+}
+
+int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e) {
+    struct tree kept = kv->rules.keep_keys_at_restore ? tree_copy(&kv->table.entries) : (struct tree){0};
+    kv_clear(kv);
+    struct codec c = codec_reader(snapshot);
+    int failed = kv_read_snapshot(kv, &c, KV_ROWS_OF_WHOLE, e);
+    if (!failed) tree_walk(&kept, (struct bytes){0}, keep_old_key, &kv->table);
+    tree_clear(&kept);
+    kv_parts_begin(kv);
+    return failed;
 }

@@ -1,141 +1,122 @@
-/* The map from keys to entries: an array of entries, which are found by the hash of their key. Those of one hash are
- * chained. */
+/* The map from keys to entries. Every change goes through kv_table_replace, which keeps the totals and the indexes up
+ * to date, so that nothing has to scan the table. */
 #include "targets/kv/internal.h"
 
-#include <stdlib.h>
-
-#define STALE_MAX 64 /* hashes of deleted keys that may stay; more if the table has as many keys */
 #define LIST_HASH_EMPTY UINT64_C(0x6c697374)
 
-uint32_t kv_table_find(const struct kv_table *t, struct bytes key, uint64_t key_hash) {
-    const uint64_t *first = map64_get(&t->by_hash, key_hash);
-    uint32_t at = first ? (uint32_t)*first - 1 : KV_NONE; /* 0 - 1 is KV_NONE */
-    while (at != KV_NONE && !bytes_equal(bytes_of(t->entries[at].key.data, t->entries[at].key.size), key))
-        at = t->entries[at].next;
-    return at;
+/* In a tree, an entry is this header, then the details unless they are those of a new key, and then the value. */
+struct __attribute__((packed)) entry_header {
+    uint64_t value_hash, changed;
+    uint8_t kind;
+    bool has_details;
+};
+struct entry_details {
+    uint64_t created, version, lease;
+};
+
+static void store_entry(struct tree *t, const struct kv_entry *e) {
+    const struct kv_row *row = &e->row;
+    bool has_details = row->created != row->changed || row->version != 1 || row->lease;
+    struct entry_header header = {e->value_hash, row->changed, row->value.kind, has_details};
+    struct entry_details details = {row->created, row->version, row->lease};
+    size_t value_at = sizeof header + (has_details ? sizeof details : 0);
+    bool is_counter = row->value.kind == KV_COUNTER;
+
+    uint8_t *out = tree_put(t, row->key, value_at + (is_counter ? sizeof row->value.counter : row->value.bytes.size));
+    memcpy(out, &header, sizeof header);
+    if (has_details) memcpy(out + sizeof header, &details, sizeof details);
+    if (is_counter)
+        memcpy(out + value_at, &row->value.counter, sizeof row->value.counter);
+    else if (row->value.bytes.size)
+        memcpy(out + value_at, row->value.bytes.data, row->value.bytes.size);
 }
 
-static void chain(struct kv_table *t, uint32_t entry) {
-    uint64_t *first = map64_put(&t->by_hash, t->entries[entry].key_hash, NULL);
-    t->entries[entry].next = (uint32_t)*first - 1;
-    *first = entry + 1;
+struct kv_entry kv_entry_decode(struct bytes key, struct bytes stored) {
+    struct entry_header header;
+    memcpy(&header, stored.data, sizeof header);
+    struct entry_details details = {.created = header.changed, .version = 1};
+    if (header.has_details) memcpy(&details, stored.data + sizeof header, sizeof details);
+    size_t value_at = sizeof header + (header.has_details ? sizeof details : 0);
+
+    struct kv_value value = {.kind = header.kind};
+    if (value.kind == KV_COUNTER)
+        memcpy(&value.counter, stored.data + value_at, sizeof value.counter);
+    else
+        value.bytes = bytes_of(stored.data + value_at, stored.size - value_at);
+    return (struct kv_entry){{key, header.changed, details.created, details.version, details.lease, value},
+                             header.value_hash};
 }
 
-static void forget_stale(struct kv_table *t) {
-    if (t->by_hash.count <= 2 * (size_t)kv_table_count(t) + STALE_MAX) return;
-    map64_clear(&t->by_hash);
-    for (uint32_t i = 0; i < t->entries_count; i++)
-        if (t->entries[i].in_table) chain(t, i);
+struct kv_entry kv_table_get(const struct kv_table *t, struct bytes key) {
+    struct bytes stored;
+    return tree_get(&t->entries, key, &stored) ? kv_entry_decode(key, stored) : kv_absent(key);
 }
 
-uint32_t kv_table_insert(struct kv_table *t, struct bytes key, uint64_t key_hash) {
-    forget_stale(t);
-    uint32_t entry = t->free_count ? t->free_first : t->entries_count;
-    if (t->free_count) {
-        t->free_first = t->entries[entry].next;
-        t->free_count--;
-    } else {
-        ARRAY_ROOM(t->entries, t->entries_count, t->entries_capacity);
-        t->entries[t->entries_count++] = (struct kv_entry){0};
-    }
-    struct kv_entry *e = &t->entries[entry];
-    e->key.size = 0;
-    buffer_append(&e->key, key.data, key.size);
-    e->key_hash = key_hash;
-    e->content.kind = KV_ABSENT;
-    e->content.counter = 0;
-    e->content.bytes.size = 0;
-    e->content.created = e->content.version = e->content.lease = 0;
-    e->in_table = true;
-    chain(t, entry);
-    return entry;
+/* `sign` is 1 to add the entry, and UINT64_MAX to subtract it. */
+static ALWAYS_INLINE void add_to_totals(struct kv_table *t, const struct kv_entry *e, uint64_t key_hash,
+                                        uint64_t sign) {
+    if (!kv_exists(e)) return;
+    uint64_t hash = hash_mix(hash_mix(key_hash, e->value_hash), e->row.changed);
+    t->hash += sign * hash;
+    t->detailed_hash += sign * hash_mix(hash_mix(hash_mix(hash, e->row.created), e->row.version), e->row.lease);
+    t->count += sign;
+    t->rows_bytes += sign * kv_row_size(&e->row);
 }
 
-static void release(struct kv_table *t, uint32_t entry) {
-    t->entries[entry].in_table = false;
-    t->entries[entry].next = t->free_first;
-    t->free_first = entry;
-    t->free_count++;
+static void move_to_lease(struct kv_table *t, struct bytes key, uint64_t from, uint64_t to) {
+    uint8_t both[sizeof from + KV_KEY_BYTES_MAX];
+    if (key.size) memcpy(both + sizeof from, key.data, key.size);
+    memcpy(both, &from, sizeof from);
+    if (from) tree_erase(&t->by_lease, bytes_of(both, sizeof from + key.size));
+    memcpy(both, &to, sizeof to);
+    if (to) tree_put(&t->by_lease, bytes_of(both, sizeof to + key.size), 0);
 }
 
-void kv_table_erase(struct kv_table *t, uint32_t entry) {
-    uint64_t *first = map64_get(&t->by_hash, t->entries[entry].key_hash);
-    uint32_t next = t->entries[entry].next, at = (uint32_t)*first - 1;
-    if (at == entry) *first = next + 1; /* KV_NONE + 1 is 0 */
-    while (at != entry && t->entries[at].next != entry) at = t->entries[at].next;
-    if (at != entry) t->entries[at].next = next;
-    release(t, entry);
+void kv_table_replace(struct kv_table *t, const struct kv_entry *old, const struct kv_entry *e) {
+    struct bytes key = e->row.key;
+    assert(key.size <= KV_KEY_BYTES_MAX && (kv_exists(e) || !e->row.lease));
+    uint64_t key_hash = kv_key_hash(key);
+    add_to_totals(t, old, key_hash, UINT64_MAX);
+    add_to_totals(t, e, key_hash, 1);
+    if (old->row.lease != e->row.lease) move_to_lease(t, key, old->row.lease, e->row.lease);
+    if (t->tracks_unsaved) store_entry(&t->unsaved, e);
+
+    if (kv_exists(e))
+        store_entry(&t->entries, e);
+    else
+        tree_erase(&t->entries, key);
 }
 
-int kv_key_order(struct bytes a, struct bytes b) {
-    size_t shared = a.size < b.size ? a.size : b.size;
-    int order = shared ? memcmp(a.data, b.data, shared) : 0;
-    return order ? order : a.size < b.size ? -1 : a.size > b.size;
+void kv_table_set(struct kv_table *t, const struct kv_entry *e) {
+    struct kv_entry old = kv_table_get(t, e->row.key);
+    kv_table_replace(t, &old, e);
 }
 
-static int by_key(const void *a, const void *b) {
-    const struct buffer *x = &(*(struct kv_entry *const *)a)->key, *y = &(*(struct kv_entry *const *)b)->key;
-    return kv_key_order(bytes_of(x->data, x->size), bytes_of(y->data, y->size));
+static bool take_first_key(void *ctx, struct bytes key, struct bytes value) {
+    *(struct bytes *)ctx = key;
+    return false;
 }
 
-static bool is_selected(const struct kv_entry *e, const struct kv_selection *which) {
-    struct bytes key = bytes_of(e->key.data, e->key.size), prefix = which->prefix;
-    if (!e->in_table || e->content.kind == KV_ABSENT || (which->lease && e->content.lease != which->lease))
-        return false;
-    if (key.size < prefix.size || (prefix.size && memcmp(key.data, prefix.data, prefix.size) != 0)) return false;
-    return !which->after || kv_key_order(key, *which->after) > 0;
-}
-
-/* With a limit, it never sorts more than twice as many entries at once: it then drops the upper half, and from then on
- * skips every key above the lower half. */
-struct kv_entry **kv_table_sorted(const struct kv_table *t, struct kv_selection which, uint32_t *count) {
-    size_t all = kv_table_count(t), limit = which.limit && which.limit < all ? which.limit : all;
-    size_t capacity = 2 * limit < all ? 2 * limit : all + 1, found = 0;
-    struct kv_entry **sorted = xmalloc(capacity * sizeof *sorted);
-    bool dropped = false;
-    for (uint32_t i = 0; i < t->entries_count; i++) {
-        struct kv_entry *e = &t->entries[i];
-        if (!is_selected(e, &which) || (dropped && by_key(&e, &sorted[limit - 1]) > 0)) continue;
-        sorted[found++] = e;
-        if (found < capacity) continue;
-        qsort(sorted, found, sizeof *sorted, by_key);
-        found = limit;
-        dropped = true;
-    }
-    qsort(sorted, found, sizeof *sorted, by_key);
-    *count = (uint32_t)(found < limit ? found : limit);
-    return sorted;
+bool kv_table_first_of_lease(const struct kv_table *t, uint64_t lease, struct kv_key *out) {
+    struct bytes both = {0};
+    tree_walk(&t->by_lease, bytes_of(&lease, sizeof lease), take_first_key, &both);
+    if (!both.size || memcmp(both.data, &lease, sizeof lease) != 0) return false;
+    kv_key_set(out, bytes_of(both.data + sizeof lease, both.size - sizeof lease));
+    return true;
 }
 
 void kv_table_clear(struct kv_table *t) {
-    for (uint32_t i = 0; i < t->entries_count; i++)
-        if (t->entries[i].in_table) release(t, i);
-    map64_clear(&t->by_hash);
-    t->hash = 0;
-}
-
-void kv_table_free(struct kv_table *t) {
-    for (uint32_t i = 0; i < t->entries_count; i++) {
-        buffer_free(&t->entries[i].key);
-        buffer_free(&t->entries[i].content.bytes);
-    }
-    free(t->entries);
-    map64_free(&t->by_hash);
+    tree_clear(&t->entries);
+    tree_clear(&t->by_lease);
+    tree_clear(&t->unsaved);
     *t = (struct kv_table){0};
 }
 
-uint64_t kv_entry_hash(const struct kv_entry *e) {
-    if (e->content.kind == KV_ABSENT) return 0;
-    const struct kv_content *c = &e->content;
-    uint64_t hash = hash_mix(hash_mix(e->key_hash, c->value_hash), c->revision);
-    return c->version ? hash_mix(hash_mix(hash_mix(hash, c->created), c->version), c->lease) : hash;
+int kv_key_order(struct bytes a, struct bytes b) {
+    return tree_key_order(a, b);
 }
 
-struct kv_value kv_content_value(const struct kv_content *c) {
-    return (struct kv_value){c->kind, c->counter, bytes_of(c->bytes.data, c->bytes.size)};
-}
-
-static uint64_t value_hash(const struct kv_value *v) {
+uint64_t kv_value_hash(const struct kv_value *v) {
     if (v->kind == KV_COUNTER) return hash_mix(KV_COUNTER, (uint64_t)v->counter);
     if (v->kind == KV_BYTES) return hash_bytes(v->bytes, KV_BYTES);
     uint64_t hash = LIST_HASH_EMPTY, element;
@@ -144,19 +125,4 @@ static uint64_t value_hash(const struct kv_value *v) {
         hash = hash_mix(hash, element);
     }
     return hash;
-}
-
-void kv_content_set(struct kv_content *c, const struct kv_value *v) {
-    assert(v->kind != KV_ABSENT);
-    c->kind = v->kind;
-    c->counter = v->counter;
-    c->bytes.size = 0;
-    buffer_append(&c->bytes, v->bytes.data, v->bytes.size);
-    c->value_hash = value_hash(v);
-}
-
-void kv_content_push(struct kv_content *c, int64_t element) {
-    assert(c->kind == KV_LIST);
-    buffer_append(&c->bytes, &element, sizeof element);
-    c->value_hash = hash_mix(c->value_hash, (uint64_t)element);
 }

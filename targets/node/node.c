@@ -336,6 +336,8 @@ static struct config replica_config(const struct node_options *o) {
                            .reads = o->reads,
                            .snapshot_entries = snapshot_entries(o),
                            .snapshot_trailing = snapshot_entries(o) / 4,
+                           .snapshot_bytes = o->snapshot_bytes,
+                           .quota_bytes = KV_QUOTA_BYTES,
                            .limits = {.log_entries_max = log_entries_max(o->protocol),
                                       .log_bytes_max = 64u << 20,
                                       .entry_bytes_max = o->message_bytes - ENTRY_FRAME_BYTES,

@@ -16,7 +16,7 @@
 
 enum record_type {
     RECORD_HEADER = 1, /* u16 version, u32 size and name of the protocol; bytes: the mutant's id */
-    RECORD_START,      /* input; then the config but its rules; bytes: u32 incarnation and the founders */
+    RECORD_START,      /* input; then the config; bytes: u32 incarnation, founders, u32 snapshot_bytes, quota_bytes */
     RECORD_STOP,       /* input */
     RECORD_MESSAGE,    /* input, u8 from; bytes: the message */
     RECORD_TIMER,      /* input, u8 id */

@@ -195,10 +195,12 @@ static void write_input(struct recorder *r, struct record *input) {
 int recorder_start(struct recorder *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
                    struct error *e) {
     if (!r->recording) return replica_start(r->replica, c, env, now_ns, e);
-    uint8_t tail[sizeof c->incarnation + MEMBERS_BYTES_MAX];
+    uint8_t tail[3 * sizeof(uint32_t) + MEMBERS_BYTES_MAX];
     struct writer w = {.data = tail, .capacity = sizeof tail};
     write_u32(&w, c->incarnation);
     members_write(&w, &c->founders);
+    write_u32(&w, c->snapshot_bytes);
+    write_u32(&w, c->quota_bytes);
     write_input(
         r, &(struct record){.type = RECORD_START, .now_ns = now_ns, .config = *c, .bytes = bytes_of(tail, w.size)});
     struct replica_env through = interceptor_env(&r->interceptor, env);

@@ -72,10 +72,15 @@ static bool config_is_sane(const struct config *c) {
            l->inflight_max && l->entry_bytes_max && l->message_bytes_max > l->entry_bytes_max;
 }
 
-static bool read_founders(struct reader *r, struct config *c) {
+/* Earlier versions end sooner. What they lack stays 0, which gives their behaviour. */
+static bool read_config_tail(struct reader *r, struct config *c) {
     if (r->offset == r->size) return true;
     c->incarnation = read_u32(r);
-    return members_read(r, &c->founders) && !(members_all(&c->founders) >> c->nodes) && r->offset == r->size;
+    if (!members_read(r, &c->founders) || members_all(&c->founders) >> c->nodes) return false;
+    if (r->offset == r->size) return true;
+    c->snapshot_bytes = read_u32(r);
+    c->quota_bytes = read_u32(r);
+    return !r->failed && r->offset == r->size;
 }
 
 static bool read_fields(struct codec *c, struct record *r) {
@@ -91,7 +96,7 @@ static bool read_fields(struct codec *c, struct record *r) {
     case RECORD_DISK: return true;
     case RECORD_REQUEST: return has_token;
     case RECORD_CHANGE: return has_token && member_change_read(&tail, &r->change);
-    case RECORD_START: return config_is_sane(&r->config) && read_founders(&tail, &r->config);
+    case RECORD_START: return config_is_sane(&r->config) && read_config_tail(&tail, &r->config);
     default: return r->type > 0 && r->type < RECORD_TYPES && r->bytes.size == 0;
     }
 }

@@ -6,7 +6,7 @@
 
 #include "targets/node/backlog_store.h"
 #include "targets/node/catalogue.h"
-#include "targets/wal/wal.h"
+#include "targets/node/snapshot.h"
 
 enum { WITHHELD_MAX = 4096 };
 static const uint64_t READ_TOKEN = UINT64_C(1) << 63;
@@ -29,7 +29,7 @@ struct pending_read {
 struct pending_snapshot {
     uint64_t index, term, written; /* `written` is 0 if none is pending */
     bool keeps_offer;
-    struct buffer data;
+    struct snapshot content;
 };
 
 struct replica {
@@ -56,7 +56,8 @@ struct replica {
     uint32_t *free_reads, free_reads_count, reads_capacity;
     uint32_t reads_used, reads_initialised; /* the slots used since the last start, and the slots ever initialised */
     struct pending_snapshot taken, received;
-    struct buffer receiving, snapshot; /* chunks so far; the snapshot on offer */
+    struct buffer receiving; /* the chunks so far */
+    struct snapshot offered;
     struct backlog backlog;
     uint8_t *result; /* KV_RESULT_BYTES_MAX */
 };
@@ -93,10 +94,10 @@ void replica_free(struct replica *r) {
     for (uint32_t i = 0; i < r->reads_initialised; i++) buffer_free(&r->reads[i].command);
     buffer_free(&r->withheld_bytes);
     lease_clock_free(&r->leases);
-    buffer_free(&r->taken.data);
-    buffer_free(&r->received.data);
+    snapshot_free(&r->taken.content);
+    snapshot_free(&r->received.content);
     buffer_free(&r->receiving);
-    buffer_free(&r->snapshot);
+    snapshot_free(&r->offered);
     backlog_free(&r->backlog);
     kv_free(r->kv);
     free(r->state);
@@ -229,39 +230,16 @@ static void respond(struct replica *r, const struct effect *e) {
     r->env.respond(r->env.ctx, token, (enum status)e->status, e->to, bytes_of(reason, strlen(reason)), 0);
 }
 
-/* A snapshot consists of the size of the protocol's header, that header, and the store. */
-static int restore(struct kv *kv, struct bytes snapshot, struct bytes *header, struct error *e) {
-    struct reader r = {.data = snapshot.data, .size = snapshot.size};
-    *header = read_bytes(&r);
-    if (r.failed) return error_set(e, "a snapshot of %zu bytes is cut short", snapshot.size);
-    return kv_restore(kv, bytes_of(snapshot.data + r.offset, r.size - r.offset), e);
-}
-
 static void take_snapshot(struct replica *r, const struct effect *e) {
     struct pending_snapshot *s = &r->taken;
     sometimes(&r->fx, true, "a snapshot was being written");
-    uint32_t header_size = (uint32_t)e->bytes.size;
-    s->data.size = 0;
-    buffer_append(&s->data, &header_size, sizeof header_size);
-    buffer_append(&s->data, e->bytes.data, header_size);
-    kv_snapshot(r->kv, &s->data);
+    /* A part continues the last file, so the store must have that file's state. */
+    assert(!r->received.written || !kv_saves_parts(r->kv));
     s->keeps_offer = e->keeps_offer;
     s->index = e->index;
     s->term = e->term;
-    s->written = wal_snapshot(r->wal, e->index, e->term, bytes_of(s->data.data, s->data.size), e->token, false);
+    s->written = snapshot_take(&s->content, r->kv, r->wal, e);
     assert(s->written == e->written);
-}
-
-/* Restores a snapshot into a store of its own, and gives that store's hash. Returns false if it does not restore. */
-static bool try_restore(const struct replica *r, const struct buffer *snapshot, uint64_t *hash) {
-    struct error e;
-    struct bytes header;
-    struct kv *kv = kv_new(kv_rules_of(r));
-    kv_set_partial_order(kv, !r->protocol->orders_all);
-    bool well = restore(kv, bytes_of(snapshot->data, snapshot->size), &header, &e) == 0;
-    *hash = kv_hash(kv);
-    kv_free(kv);
-    return well;
 }
 
 static void receive_snapshot(struct replica *r, const struct effect *e) {
@@ -271,19 +249,19 @@ static void receive_snapshot(struct replica *r, const struct effect *e) {
     sometimes(&r->fx, !e->last, "part of a snapshot had arrived");
     sometimes(&r->fx, e->last, "a received snapshot was being installed");
     if (!e->last) return;
-    uint64_t hash;
-    if (!try_restore(r, &r->receiving, &hash)) { /* before it is written, so that no restart finds an invalid one */
+
+    struct pending_snapshot *s = &r->received;
+    struct bytes data = bytes_of(r->receiving.data, r->receiving.size);
+    snapshot_free(&s->content);
+    s->content.data = r->receiving;
+    r->receiving = (struct buffer){0};
+    if (!snapshot_is_valid(&s->content, r->kv)) { /* before it is written, so that no restart finds an invalid one */
         stop_fatally(r, true, "a snapshot from another replica does not restore");
         return;
     }
-    struct pending_snapshot *s = &r->received;
-    struct buffer swap = s->data;
-    s->data = r->receiving;
-    r->receiving = swap;
-    r->receiving.size = 0;
     s->index = e->index;
     s->term = e->term;
-    s->written = wal_snapshot(r->wal, e->index, e->term, bytes_of(s->data.data, s->data.size), e->token, e->reset);
+    s->written = wal_snapshot(r->wal, e->index, e->term, data, 0, e->token, e->reset);
     assert(s->written == e->written);
     if (e->reset) mark_log(r, e->written, e->index);
 }
@@ -353,20 +331,18 @@ static void step(struct replica *r, const struct event *ev) {
 static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now_ns, struct error *e) {
     kv_clear(r->kv);
     lease_clock_lead(&r->leases, false);
-    r->snapshot.size = 0;
+    kv_set_whole_bytes_max(r->kv, r->config.snapshot_bytes);
+    snapshot_clear(&r->offered);
+    snapshot_clear(&r->taken.content);
     r->fx.snapshot_index = rec->snapshot_index;
     r->fx.snapshot_term = rec->snapshot_term;
     backlog_reset(&r->backlog, rec->snapshot_index, rec->snapshot_term);
-    struct bytes header = {0};
-    if (rec->snapshot_index) {
-        if (restore(r->kv, rec->snapshot, &header, e) != 0) return -1;
-        buffer_append(&r->snapshot, rec->snapshot.data, rec->snapshot.size);
-    }
-    r->fx.snapshot = bytes_of(r->snapshot.data, r->snapshot.size);
+    if (rec->snapshot_index && snapshot_load(&r->offered, r->kv, r->wal, rec, e)) return -1;
+    snapshot_offer(&r->offered, &r->fx);
     struct durable d = {.meta = bytes_of(rec->meta, rec->meta_size),
                         .snapshot_index = rec->snapshot_index,
                         .snapshot_term = rec->snapshot_term,
-                        .snapshot_header = header,
+                        .snapshot_header = snapshot_header(&r->offered),
                         .entries = rec->entries,
                         .entries_count = rec->entries_count};
     r->last_index = rec->entries_count ? rec->entries[rec->entries_count - 1].index : rec->snapshot_index;
@@ -483,6 +459,14 @@ void replica_change(struct replica *r, uint64_t now_ns, uint64_t token, const st
     execute_all(r, r->fx.written != written);
 }
 
+/* A follower may lag, so it leaves the decision to the leader. */
+static bool refuse_if_full(struct replica *r, uint64_t token, const struct kv_command *c) {
+    if (!r->leases.leads || !r->config.quota_bytes || !kv_exceeds_quota(r->kv, c, r->config.quota_bytes)) return false;
+    struct bytes reason = bytes_str("the store has reached its quota; delete keys to make room");
+    r->env.respond(r->env.ctx, token, STATUS_REFUSED, NODE_NONE, reason, 0);
+    return true;
+}
+
 void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct bytes command) {
     assert(token != 0 && !(token & READ_TOKEN));
     if (!r->running) return;
@@ -498,6 +482,7 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
         answer(r, token, refusal, NO_INDEX);
         return;
     }
+    if (known && refuse_if_full(r, token, &c)) return;
     bool read = known && c.session == 0 && kv_command_reads_only(&c) && kv_can_read(r->kv, &c);
     /* Any replica may serve this, since the answer includes its revision. */
     if (read && c.ops_count == 1 && c.ops[0].f == KV_CHANGES) {
@@ -524,13 +509,13 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
     step(r, &ev);
 }
 
-static void snapshot_durable(struct replica *r, struct pending_snapshot *s) {
-    struct buffer swap = r->snapshot;
-    r->snapshot = s->data;
-    s->data = swap;
+static void offer(struct replica *r, struct pending_snapshot *s) {
+    struct snapshot swap = r->offered;
+    r->offered = s->content;
+    s->content = swap;
     r->fx.snapshot_index = s->index;
     r->fx.snapshot_term = s->term;
-    r->fx.snapshot = bytes_of(r->snapshot.data, r->snapshot.size);
+    snapshot_offer(&r->offered, &r->fx);
 }
 
 static struct event snapshot_event(struct pending_snapshot *s, enum event_kind kind, uint64_t now_ns) {
@@ -541,22 +526,21 @@ static struct event snapshot_event(struct pending_snapshot *s, enum event_kind k
 static void finish_snapshots(struct replica *r, uint64_t now_ns) {
     if (r->taken.written && r->taken.written <= r->durable_written) {
         struct event ev = snapshot_event(&r->taken, EVENT_SNAPSHOT_TAKEN, now_ns);
-        bool keeps = r->taken.keeps_offer && !backlog_is_too_long(&r->backlog, r->snapshot.size, &r->config.limits);
+        bool keeps = r->taken.keeps_offer && !backlog_is_too_long(&r->backlog, r->fx.snapshot.size, &r->config.limits);
         if (r->taken.index > r->fx.snapshot_index && !keeps) {
-            snapshot_durable(r, &r->taken);
+            offer(r, &r->taken);
             backlog_compact(&r->backlog, r->taken.index, r->taken.term);
         }
+        snapshot_clear(&r->taken.content);
         step(r, &ev);
     }
     if (r->running && r->received.written && r->received.written <= r->durable_written) {
-        struct error e;
         struct event ev = snapshot_event(&r->received, EVENT_SNAPSHOT_INSTALLED, now_ns);
-        snapshot_durable(r, &r->received);
+        snapshot_clear(&r->offered); /* first, or its image would keep the old store in memory beside the new one */
+        snapshot_install(&r->received.content, r->kv);
+        offer(r, &r->received);
         backlog_reset(&r->backlog, r->received.index, r->received.term);
-        if (restore(r->kv, r->fx.snapshot, &ev.snapshot.header, &e) != 0) {
-            stop_fatally(r, true, "a snapshot from another replica does not restore");
-            return;
-        }
+        ev.snapshot.header = snapshot_header(&r->offered);
         step(r, &ev);
     }
 }
@@ -615,8 +599,11 @@ uint64_t replica_state_hash(const struct replica *r) {
 }
 
 uint64_t replica_snapshot_hash(const struct replica *r) {
-    uint64_t hash;
-    return try_restore(r, &r->taken.data, &hash) ? hash : 0;
+    struct kv *kv = kv_new(kv_rules_of(r));
+    kv_set_partial_order(kv, !r->protocol->orders_all);
+    uint64_t hash = kv_restore(kv, snapshot_store(&r->taken.content), NULL) ? 0 : kv_hash(kv);
+    kv_free(kv);
+    return hash;
 }
 
 void replica_visit(const struct replica *r, const struct visitor *v) {

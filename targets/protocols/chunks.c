@@ -4,7 +4,9 @@
 struct bytes chunk_at(const struct effects *fx, uint64_t offset, size_t bytes_max, bool *last) {
     size_t left = fx->snapshot.size - (size_t)offset;
     *last = left <= bytes_max;
-    return bytes_of(fx->snapshot.data + offset, *last ? left : bytes_max);
+    size_t size = *last ? left : bytes_max;
+    if (fx->snapshot_image) return fx->read_image(fx->snapshot_image, offset, size);
+    return bytes_of(fx->snapshot.data + offset, size);
 }
 
 bool backoff_is_due(struct backoff *b) {

@@ -4,7 +4,7 @@
 
 #include "targets/protocols/protocol.h"
 
-/* Returns at most bytes_max of the snapshot on offer, starting at `offset`. */
+/* Returns at most bytes_max of the snapshot on offer, starting at `offset`. They are valid until the next call. */
 struct bytes chunk_at(const struct effects *fx, uint64_t offset, size_t bytes_max, bool *last);
 
 /* A source keeps its snapshot on offer (backlog.h) for a replica that has begun to catch up, until that replica has

@@ -62,6 +62,8 @@ struct config {
      * interfering commands. */
     uint32_t (*footprint)(struct bytes command, struct footprint *out);
     uint8_t settings[PROTOCOL_SETTINGS_MAX]; /* for each of the protocol's settings, the position of its value */
+    /* For the driver: the largest store that is saved whole, and the store's quota. 0 means no limit. */
+    uint32_t snapshot_bytes, quota_bytes;
 };
 
 static inline struct members config_founders(const struct config *c) {
@@ -177,7 +179,7 @@ enum status {
     STATUS_NOT_LEADER,
     STATUS_BUSY,
     STATUS_UNKNOWN,
-    /* These two answer only a change of members, and come with a `reason`. */
+    /* These two come with a `reason`. They answer a change of members; the first also a write to a full store. */
     STATUS_REFUSED,  /* nothing was changed */
     STATUS_GIVEN_UP, /* a learner did not catch up; it stays a learner */
 };
@@ -198,6 +200,7 @@ struct effect { /* enum effect_kind lists the fields that each kind uses */
 };
 
 struct backlog;
+struct kv_image;
 
 struct effect_set {
     uint32_t kinds;    /* one bit for each effect_kind but SEND */
@@ -217,7 +220,9 @@ struct effects {
     /* The snapshot on offer to other replicas: the newest durable one without keeps_offer; empty if there is none. The
      * driver sets it before each call. */
     uint64_t snapshot_index, snapshot_term;
-    struct bytes snapshot;
+    struct bytes snapshot; /* read it with chunks.h: a large one has no `data`, but the next two */
+    struct kv_image *snapshot_image;
+    struct bytes (*read_image)(struct kv_image *image, uint64_t offset, size_t size);
     const struct backlog *backlog; /* the entries after it; NULL unless the protocol has orders_all */
     struct moments_reached moments;
     uint64_t timeout_random; /* if not 0, election timeouts come from this number instead of the replica's prng */

@@ -46,23 +46,28 @@ CODEC code_reference(struct codec *c, struct wal_snapshot_reference *s) {
     code_u64s(c, &s->id, &s->index, &s->term, &s->size, &s->checksum);
 }
 
-CODEC code_snapshot_header(struct codec *c, struct wal_snapshot_reference *s) {
-    uint32_t magic = WAL_SNAPSHOT_MAGIC, zero = 0;
-    code_u32s(c, &magic, &zero);
+static uint32_t snapshot_magic(uint32_t earlier) {
+    return earlier ? WAL_DEPENDENT_SNAPSHOT_MAGIC : WAL_SNAPSHOT_MAGIC;
+}
+
+CODEC code_snapshot_header(struct codec *c, struct wal_snapshot_reference *s, uint32_t *earlier) {
+    uint32_t magic = c->reads ? 0 : snapshot_magic(*earlier);
+    code_u32s(c, &magic, earlier);
     code_reference(c, s);
-    if (magic != WAL_SNAPSHOT_MAGIC) c->in.failed = true;
+    if (magic != snapshot_magic(*earlier) || *earlier >= s->id) c->in.failed = true;
     code_seal(c);
 }
 
-void wal_snapshot_header_encode(const struct wal_snapshot_reference *s, uint8_t out[WAL_SNAPSHOT_HEADER_BYTES]) {
+void wal_snapshot_header_encode(const struct wal_snapshot_reference *s, uint32_t earlier,
+                                uint8_t out[WAL_SNAPSHOT_HEADER_BYTES]) {
     struct codec c = codec_writer(out, WAL_SNAPSHOT_HEADER_BYTES);
-    code_snapshot_header(&c, (struct wal_snapshot_reference *)s);
+    code_snapshot_header(&c, (struct wal_snapshot_reference *)s, &earlier);
     assert(!c.out.failed && c.out.size == WAL_SNAPSHOT_HEADER_BYTES);
 }
 
-bool wal_snapshot_header_decode(struct bytes b, struct wal_snapshot_reference *s) {
+bool wal_snapshot_header_decode(struct bytes b, struct wal_snapshot_reference *s, uint32_t *earlier) {
     struct codec c = codec_reader(b);
-    code_snapshot_header(&c, s);
+    code_snapshot_header(&c, s, earlier);
     return !c.in.failed;
 }
 

@@ -11,6 +11,8 @@
 
 #define WAL_BATCH_MAGIC UINT32_C(0x314c5748)    /* "HWL1" */
 #define WAL_SNAPSHOT_MAGIC UINT32_C(0x31535748) /* "HWS1" */
+/* For a snapshot that depends on earlier ones. Releases without those would delete them, so they must refuse it. */
+#define WAL_DEPENDENT_SNAPSHOT_MAGIC UINT32_C(0x32535748) /* "HWS2" */
 #define WAL_BATCH_HEADER_BYTES 56
 #define WAL_SNAPSHOT_HEADER_BYTES 56
 #define WAL_RECORD_HEADER_BYTES 24
@@ -31,8 +33,9 @@ struct wal_snapshot_reference {
     uint64_t index, term;
     uint64_t size, checksum; /* of the data */
 };
-void wal_snapshot_header_encode(const struct wal_snapshot_reference *s, uint8_t out[WAL_SNAPSHOT_HEADER_BYTES]);
-bool wal_snapshot_header_decode(struct bytes b, struct wal_snapshot_reference *s);
+void wal_snapshot_header_encode(const struct wal_snapshot_reference *s, uint32_t earlier,
+                                uint8_t out[WAL_SNAPSHOT_HEADER_BYTES]);
+bool wal_snapshot_header_decode(struct bytes b, struct wal_snapshot_reference *s, uint32_t *earlier);
 
 uint64_t wal_checksum(struct bytes b);
 
@@ -87,7 +90,7 @@ struct wal_segment {
 /* A snapshot whose file is written. Its record joins a batch once the file is durable. */
 struct wal_snapshot_job {
     struct wal_snapshot_reference snapshot;
-    uint32_t file;
+    uint32_t earlier, file;
     bool reset;
     size_t record_at;        /* the offset of its record in `out` */
     uint64_t write_number;   /* of that record */
@@ -114,7 +117,8 @@ struct wal {
     struct wal_snapshot_job *jobs;
     size_t jobs_count, jobs_capacity;
     bool reset_next; /* the first record that waits is a snapshot that drops all entries */
-    uint64_t next_snapshot_id, durable_snapshot_id;
+    uint64_t oldest_snapshot_id, next_snapshot_id; /* the files in this range exist */
+    uint64_t needed_snapshot_id;                   /* the oldest one that is needed once the next batch is durable */
 
     struct wal_state accepted; /* after all records */
     struct wal_state batched;  /* after all batches written, so before the first record that waits */

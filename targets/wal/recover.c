@@ -85,9 +85,8 @@ static int file_size(struct recovery *r, const char *name, uint64_t *size) {
     return error ? io_error(r, "size", name, error) : 0;
 }
 
-/* Appends a whole file to the recovered memory. That memory was reserved earlier, so pointers into it stay valid. */
-static int file_read(struct recovery *r, const char *name, uint64_t size, const uint8_t **data) {
-    struct buffer *memory = &r->out->memory;
+/* Appends a whole file to `memory`. That was reserved earlier, so pointers into it stay valid. */
+static int file_read(struct recovery *r, const char *name, uint64_t size, struct buffer *memory, const uint8_t **data) {
     assert(size <= memory->capacity - memory->size);
     uint32_t file;
     int error = r->disk->ops->open(r->disk, name, false, &file);
@@ -106,7 +105,7 @@ static int read_segments(struct recovery *r) {
     for (size_t i = 0; i < r->names_count; i++) {
         if (!wal_file_number(WAL_SNAPSHOT_PREFIX, r->names[i], &number)) continue;
         if (file_size(r, r->names[i], &size)) return -1;
-        total += size;
+        if (size > total) total = size; /* only one of them is read */
     }
     for (size_t i = 0; i < r->segments_count; i++) {
         wal_file_name(WAL_SEGMENT_PREFIX, r->segments[i].number, name);
@@ -116,7 +115,7 @@ static int read_segments(struct recovery *r) {
     buffer_reserve(&r->out->memory, (size_t)total + 1); /* never NULL, also when all files are empty */
     for (size_t i = 0; i < r->segments_count; i++) {
         wal_file_name(WAL_SEGMENT_PREFIX, r->segments[i].number, name);
-        if (file_read(r, name, r->segments[i].size, &r->segments[i].data)) return -1;
+        if (file_read(r, name, r->segments[i].size, &r->out->memory, &r->segments[i].data)) return -1;
     }
     return 0;
 }
@@ -258,21 +257,26 @@ static int finish_entries(struct recovery *r) {
     return 0;
 }
 
+static int check_snapshots_exist(struct recovery *r, uint64_t first, uint64_t last) {
+    uint64_t id;
+    for (size_t i = 0; i < r->names_count; i++) /* they are sorted */
+        if (wal_file_number(WAL_SNAPSHOT_PREFIX, r->names[i], &id) && id == first) first++;
+    return first > last ? 0 : corrupt(r, WAL_SNAPSHOT_PREFIX, first, 0, "the snapshot's file is gone");
+}
+
 static int load_snapshot(struct recovery *r) {
     const struct wal_snapshot_reference *wanted = &r->state.snapshot;
     if (wanted->id == 0) return 0;
     char name[DISK_NAME_MAX + 1];
     wal_file_name(WAL_SNAPSHOT_PREFIX, wanted->id, name);
-    bool exists = false;
-    for (size_t i = 0; i < r->names_count; i++) exists |= strcmp(r->names[i], name) == 0;
-    if (!exists) return corrupt(r, WAL_SNAPSHOT_PREFIX, wanted->id, 0, "the snapshot's file is gone");
+    if (check_snapshots_exist(r, wanted->id, wanted->id)) return -1;
     uint64_t size;
     const uint8_t *data = NULL;
-    if (file_size(r, name, &size) || file_read(r, name, size, &data)) return -1;
+    if (file_size(r, name, &size) || file_read(r, name, size, &r->out->memory, &data)) return -1;
     struct wal_snapshot_reference found;
-    if (!wal_snapshot_header_decode(bytes_of(data, (size_t)size), &found) || found.id != wanted->id ||
-        found.index != wanted->index || found.term != wanted->term || found.size != wanted->size ||
-        found.checksum != wanted->checksum)
+    if (!wal_snapshot_header_decode(bytes_of(data, (size_t)size), &found, &r->out->earlier_snapshots) ||
+        found.id != wanted->id || found.index != wanted->index || found.term != wanted->term ||
+        found.size != wanted->size || found.checksum != wanted->checksum)
         return corrupt(r, WAL_SNAPSHOT_PREFIX, wanted->id, 0, "the header of the snapshot file does not match the log");
     struct bytes body = bytes_of(data + WAL_SNAPSHOT_HEADER_BYTES, (size_t)size - WAL_SNAPSHOT_HEADER_BYTES);
     if (body.size != wanted->size || wal_checksum(body) != wanted->checksum)
@@ -280,7 +284,12 @@ static int load_snapshot(struct recovery *r) {
     r->out->snapshot = body;
     r->out->snapshot_index = wanted->index;
     r->out->snapshot_term = wanted->term;
-    return 0;
+    return check_snapshots_exist(r, wanted->id - r->out->earlier_snapshots, wanted->id);
+}
+
+/* Ids begin at 1. */
+static uint64_t oldest_snapshot_id(const struct recovery *r) {
+    return r->state.snapshot.id ? r->state.snapshot.id - r->out->earlier_snapshots : 1;
 }
 
 /* Removes files that the log no longer refers to, because a crash prevented or undid their removal. */
@@ -288,7 +297,8 @@ static int remove_strays(struct recovery *r) {
     for (size_t i = 0; i < r->names_count; i++) {
         uint64_t number;
         bool stray = false;
-        if (wal_file_number(WAL_SNAPSHOT_PREFIX, r->names[i], &number)) stray = number != r->state.snapshot.id;
+        if (wal_file_number(WAL_SNAPSHOT_PREFIX, r->names[i], &number))
+            stray = number < oldest_snapshot_id(r) || number > r->state.snapshot.id;
         if (wal_file_number(WAL_SEGMENT_PREFIX, r->names[i], &number)) stray = number < r->segments[0].number;
         if (!stray) continue;
         int error = r->disk->ops->remove(r->disk, r->names[i]);
@@ -332,7 +342,7 @@ static void continue_from(struct wal *w, const struct recovery *r) {
     w->reset_segment = r->reset_segment;
     w->accepted = w->batched = r->state;
     w->next_snapshot_id = r->state.snapshot.id + 1; /* any greater one was a stray */
-    w->durable_snapshot_id = r->state.snapshot.id;
+    w->oldest_snapshot_id = w->needed_snapshot_id = oldest_snapshot_id(r);
 }
 
 static int recover(struct recovery *r, struct wal *w) {
@@ -368,6 +378,29 @@ enum wal_status wal_open(struct disk *disk, struct wal_options options, struct w
     free(r.segments);
     *opened = failed ? NULL : w;
     return !failed ? WAL_OK : r.is_corrupt ? WAL_CORRUPT : WAL_IO;
+}
+
+int wal_read_snapshot(struct wal *w, uint32_t age, struct buffer *out, struct error *e) {
+    struct recovery r = {.disk = w->disk, .e = e};
+    uint64_t id = w->accepted.snapshot.id - age, size = 0;
+    assert(id >= w->needed_snapshot_id);
+    char name[DISK_NAME_MAX + 1];
+    wal_file_name(WAL_SNAPSHOT_PREFIX, id, name);
+    if (file_size(&r, name, &size)) return -1;
+    out->size = 0;
+    buffer_reserve(out, (size_t)size + 1);
+    const uint8_t *data = NULL;
+    if (file_read(&r, name, size, out, &data)) return -1;
+
+    struct wal_snapshot_reference found;
+    uint32_t earlier;
+    if (!wal_snapshot_header_decode(bytes_of(data, (size_t)size), &found, &earlier) || found.id != id)
+        return corrupt(&r, WAL_SNAPSHOT_PREFIX, id, 0, "the header of the snapshot file is wrong");
+    out->size -= WAL_SNAPSHOT_HEADER_BYTES;
+    memmove(out->data, out->data + WAL_SNAPSHOT_HEADER_BYTES, out->size);
+    if (out->size != found.size || wal_checksum(bytes_of(out->data, out->size)) != found.checksum)
+        return corrupt(&r, WAL_SNAPSHOT_PREFIX, id, WAL_SNAPSHOT_HEADER_BYTES, "the snapshot's data is wrong");
+    return 0;
 }
 
 void wal_recovered_free(struct wal_recovered *r) {

@@ -71,12 +71,12 @@ uint64_t wal_meta(struct wal *w, struct bytes meta) {
 
 /* Writes the file at once: nothing refers to it yet, and the caller's data need not be kept. */
 static int write_snapshot_file(struct wal *w, const struct wal_snapshot_reference *s, struct bytes data,
-                               uint32_t *file) {
+                               uint32_t earlier, uint32_t *file) {
     const struct disk_ops *ops = w->disk->ops;
     char name[DISK_NAME_MAX + 1];
     wal_file_name(WAL_SNAPSHOT_PREFIX, s->id, name);
     uint8_t header[WAL_SNAPSHOT_HEADER_BYTES];
-    wal_snapshot_header_encode(s, header);
+    wal_snapshot_header_encode(s, earlier, header);
     int error = ops->open(w->disk, name, true, file);
     if (error) return fail(w, "open", name, error);
     error = ops->write(w->disk, *file, 0, header, sizeof header);
@@ -86,14 +86,17 @@ static int write_snapshot_file(struct wal *w, const struct wal_snapshot_referenc
     return fail(w, "write", name, error);
 }
 
-uint64_t wal_snapshot(struct wal *w, uint64_t index, uint64_t term, struct bytes data, uint64_t keep_from, bool reset) {
+uint64_t wal_snapshot(struct wal *w, uint64_t index, uint64_t term, struct bytes data, uint32_t earlier,
+                      uint64_t keep_from, bool reset) {
     assert(index < UINT64_MAX);
     if (!accept(w, 0)) return w->written;
+    assert(w->needed_snapshot_id + earlier <= w->next_snapshot_id);
     struct wal_snapshot_reference snapshot = {w->next_snapshot_id++, index, term, data.size, wal_checksum(data)};
     uint32_t file;
-    if (write_snapshot_file(w, &snapshot, data, &file)) return w->written;
+    if (write_snapshot_file(w, &snapshot, data, earlier, &file)) return w->written;
     ARRAY_ROOM(w->jobs, w->jobs_count, w->jobs_capacity);
-    w->jobs[w->jobs_count++] = (struct wal_snapshot_job){snapshot, file, reset, w->out.size, w->written, w->accepted};
+    w->jobs[w->jobs_count++] =
+        (struct wal_snapshot_job){snapshot, earlier, file, reset, w->out.size, w->written, w->accepted};
     wal_state_snapshot(&w->accepted, &snapshot, keep_from, reset);
     wal_put_snapshot(&w->out, &snapshot, keep_from, reset);
     return w->written;
@@ -204,10 +207,8 @@ static int remove_file(struct wal *w, const char *prefix, uint64_t number) {
 
 /* Removes what the durable log no longer refers to. A removal that a power loss undoes is repeated by recovery. */
 static int remove_obsolete(struct wal *w) {
-    uint64_t old_snapshot = w->durable_snapshot_id;
-    w->durable_snapshot_id = w->batched.snapshot.id;
-    if (old_snapshot && old_snapshot != w->durable_snapshot_id && remove_file(w, WAL_SNAPSHOT_PREFIX, old_snapshot))
-        return -1;
+    for (; w->oldest_snapshot_id < w->needed_snapshot_id; w->oldest_snapshot_id++)
+        if (remove_file(w, WAL_SNAPSHOT_PREFIX, w->oldest_snapshot_id)) return -1;
     size_t gone = 0;
     while (gone + 1 < w->segments_count &&
            (w->segments[gone].entries_end <= w->batched.keep_from || w->segments[gone].number < w->reset_segment)) {
@@ -226,6 +227,7 @@ static void snapshot_durable(struct wal *w) {
     struct wal_snapshot_job *job = &w->jobs[0];
     w->disk->ops->close(w->disk, job->file);
     w->reset_next = job->reset;
+    w->needed_snapshot_id = job->snapshot.id - job->earlier;
     w->jobs_count--;
     memmove(job, job + 1, w->jobs_count * sizeof *job);
 }

@@ -1,4 +1,4 @@
-/* The write-ahead log of one node: an append-only record stream in segment files, plus one snapshot file, on the
+/* The write-ahead log of one node: an append-only record stream in segment files, plus snapshot files, on the
  * `struct disk` of base.h. The simulator and the node process run this same code; the faults happen below it.
  *
  * What it stores, in the order of the calls: log entries, truncations of the log's tail, a small meta blob (term,
@@ -37,6 +37,7 @@ struct wal_recovered {
     size_t meta_size;                       /* 0: never written */
     uint64_t snapshot_index, snapshot_term; /* 0, 0: none */
     struct bytes snapshot;
+    uint32_t earlier_snapshots; /* how many it depends on; see wal_read_snapshot */
     /* Contiguous indices, ascending, none below the last keep_from; may start at or below snapshot_index. */
     struct entry *entries;
     size_t entries_count;
@@ -54,6 +55,9 @@ enum wal_status {
  * frees `out` with wal_recovered_free. The disk must outlive the log. */
 enum wal_status wal_open(struct disk *disk, struct wal_options options, struct wal **w, struct wal_recovered *out,
                          struct error *e);
+/* Reads and checks a snapshot that the recovered one depends on. The one just before it has the age 1. They are read
+ * one at a time to save memory. */
+int wal_read_snapshot(struct wal *w, uint32_t age, struct buffer *out, struct error *e);
 void wal_recovered_free(struct wal_recovered *r);
 void wal_close(struct wal *w); /* frees memory; writes nothing */
 
@@ -64,11 +68,12 @@ uint64_t wal_append_lazily(struct wal *w, uint64_t index, uint64_t term, uint8_t
 void wal_need(struct wal *w, uint64_t written);
 uint64_t wal_truncate(struct wal *w, uint64_t index); /* removes this entry and all after it */
 uint64_t wal_meta(struct wal *w, struct bytes meta);
-/* Copies `data` to a new snapshot file, syncs it, logs the switch, and then removes the old file. Segments with only
- * entries below keep_from are deleted. `reset` drops all entries as of this write; use it for a received snapshot whose
- * (index, term) is not in the log. Recovery skips all entries below the greatest keep_from since the last reset, even
- * those appended later. */
-uint64_t wal_snapshot(struct wal *w, uint64_t index, uint64_t term, struct bytes data, uint64_t keep_from, bool reset);
+/* Copies `data` to a new snapshot file, syncs it, logs the switch, and then removes the old files, but for the last
+ * `earlier` ones, on which the new one depends. Segments with only entries below keep_from are deleted. `reset` drops
+ * all entries as of this write; use it for a received snapshot whose (index, term) is not in the log. Recovery skips
+ * all entries below the greatest keep_from since the last reset, even those appended later. */
+uint64_t wal_snapshot(struct wal *w, uint64_t index, uint64_t term, struct bytes data, uint32_t earlier,
+                      uint64_t keep_from, bool reset);
 
 /* Writes the pending batch and starts a sync, unless the batch is empty or a sync is running. Returns nonzero if the
  * log has failed. */

@@ -2,7 +2,7 @@
  *
  * `harrow bench local` compares the bundled store with etcd on the same machine and network. It measures puts and
  * linearizable gets with 1, 16 and 64 clients, each with one operation at a time. The CPU time is that of the three
- * node processes during the load.
+ * node processes during the load. Then it fills both stores with a million keys, and measures puts again.
  *
  * `harrow bench third-party` compares the CPU time of a third-party system in simulated time and in real time. The two
  * kinds of run alternate. The CPU time includes harrow and all nodes, from their start. */
@@ -13,18 +13,31 @@
 
 #define CASE_DEFAULT_NS (5 * NS_PER_S)
 #define ROUNDS 3
+enum { FEW_KEYS = 1000, MANY_KEYS = 1000000, KEY_AND_VALUE_BYTES = 116 /* as in data.lua */ };
 
 struct trial { /* one run of a scenario of this folder */
     const char *scenario, *world, *target;
     struct script_set sets[2];
     uint64_t time_ns;           /* 0: as usual */
     uint16_t f;                 /* the operation whose latency is measured */
-    struct quantiles latency;   /* run_trial sets this and the next two */
+    struct quantiles latency;   /* run_trial sets this and the rest */
     uint64_t nodes_ns, used_ns; /* the CPU time of the nodes under load, and of the whole run */
+    uint64_t peak_memory_bytes;
+    uint32_t keys_filled, new_leaders;
 };
 
 uint64_t total_cpu_ns(void) {
     return clock_ns(CLOCK_PROCESS_CPUTIME_ID) + ended_children_ns();
+}
+
+/* Counts the steps of successful transactions, and the leaders that were elected after the first answer. */
+static void count_events(struct trial *t, const struct history *h) {
+    for (uint32_t i = 0; i < h->count; i++)
+        if (h->f[i] == OP_TXN && h->status[i] == OP_OK) t->keys_filled += h->argument[i].size;
+    for (uint32_t i = 0; h->count && i < h->samples_count; i++) {
+        const struct sample *s = &h->samples[i];
+        t->new_leaders += s->kind == SAMPLE_ROLE && s->role == ROLE_LEADER && s->time_ns > h->complete_ns[0];
+    }
 }
 
 static int run_trial(struct cli *c, struct trial *t, struct error *e) {
@@ -42,9 +55,11 @@ static int run_trial(struct cli *c, struct trial *t, struct error *e) {
     uint64_t before_ns = total_cpu_ns();
     failed = failed || runner_run(r, &o, &result, e);
     t->latency = history_latency(runner_history(r), t->f);
+    count_events(t, runner_history(r));
     runner_free(r); /* ends the nodes, so that their CPU time is counted */
     t->used_ns = total_cpu_ns() - before_ns;
     t->nodes_ns = result.counters.cpu_ns;
+    t->peak_memory_bytes = result.counters.peak_memory_bytes;
     run_result_free(&result);
     if (o.rundb) rundb_close(o.rundb);
     scenario_source_free(&source);
@@ -55,38 +70,80 @@ static double to_ms(uint64_t ns) {
     return (double)ns / 1e6;
 }
 
-/* Measures one target under one load, prints the figures, and adds them to `all`. */
-static void measure_load(struct cli *c, const char *target, const char *mix, const char *clients, json_t *all) {
+/* Each function that measures a case finishes its line, and returns its metrics. */
+static json_t *not_measured(struct cli *c, const struct error *e) {
+    fprintf(cli_out(c), "not measured: %s\n", e->text);
+    return json_pack("{s:o}", "not_measured", json_text(e->text));
+}
+
+static json_t *print_latency(struct cli *c, const struct quantiles *q, uint64_t time_ns) {
+    double per_second = (double)q->count / ns_to_seconds(time_ns);
+    fprintf(cli_out(c), "%8.0f /s  p50 %6.2f  p90 %6.2f  p99 %6.2f  p99.9 %6.2f ms", per_second, to_ms(q->p50_ns),
+            to_ms(q->p90_ns), to_ms(q->p99_ns), to_ms(q->p999_ns));
+    return json_pack("{s:f, s:f, s:f, s:f, s:f}", "per_second", per_second, "p50_ms", to_ms(q->p50_ns), "p90_ms",
+                     to_ms(q->p90_ns), "p99_ms", to_ms(q->p99_ns), "p999_ms", to_ms(q->p999_ns));
+}
+
+static json_t *measure_load(struct cli *c, const char *target, const char *mix, const char *clients) {
     struct trial t = {"harness/cli/bench/local.lua",
                       "local",
                       target,
                       {{"clients", clients}, {"mix", mix}},
                       cli_number(c, OPTION_FOR, CASE_DEFAULT_NS),
                       strcmp(mix, "put") == 0 ? OP_WRITE : OP_READ};
-    const struct quantiles *q = &t.latency;
     struct error e = {{0}};
-    char name[32];
-    snprintf(name, sizeof name, "%s_%s_%s", target, mix, clients);
-    if (run_trial(c, &t, &e)) {
-        fprintf(cli_out(c), "%-6s %-4s %3s clients  not measured: %s\n", target, mix, clients, e.text);
-        json_object_set_new(all, name, json_pack("{s:o}", "not_measured", json_text(e.text)));
-        return;
-    }
-    double per_second = (double)q->count / ns_to_seconds(t.time_ns);
-    double cpu_us = q->count ? (double)t.nodes_ns / 1e3 / (double)q->count : 0;
-    fprintf(cli_out(c),
-            "%-6s %-4s %3s clients  %8.0f /s  p50 %6.2f  p90 %6.2f  p99 %6.2f  p99.9 %6.2f ms  %6.1f us CPU\n", target,
-            mix, clients, per_second, to_ms(q->p50_ns), to_ms(q->p90_ns), to_ms(q->p99_ns), to_ms(q->p999_ns), cpu_us);
-    json_object_set_new(all, name,
-                        json_pack("{s:f, s:f, s:f, s:f, s:f, s:f}", "per_second", per_second, "p50_ms",
-                                  to_ms(q->p50_ns), "p90_ms", to_ms(q->p90_ns), "p99_ms", to_ms(q->p99_ns), "p999_ms",
-                                  to_ms(q->p999_ns), "cpu_us_per_op", cpu_us));
+    int failed = run_trial(c, &t, &e);
+    fprintf(cli_out(c), "%-6s %-4s %3s clients  ", target, mix, clients);
+    if (failed) return not_measured(c, &e);
+
+    json_t *metrics = print_latency(c, &t.latency, t.time_ns);
+    double cpu_us = t.latency.count ? (double)t.nodes_ns / 1e3 / (double)t.latency.count : 0;
+    fprintf(cli_out(c), "  %6.1f us CPU\n", cpu_us);
+    json_object_set_new(metrics, "cpu_us_per_op", json_real(cpu_us));
+    return metrics;
+}
+
+static json_t *measure_with_keys(struct cli *c, const char *target, uint32_t keys) {
+    uint64_t time_ns = cli_number(c, OPTION_FOR, CASE_DEFAULT_NS);
+    char count[16], seconds[32];
+    snprintf(count, sizeof count, "%u", keys);
+    snprintf(seconds, sizeof seconds, "%g", ns_to_seconds(time_ns));
+    struct trial t = {
+        "harness/cli/bench/data.lua", "local", target, {{"count", count}, {"seconds", seconds}}, .f = OP_WRITE};
+    struct error e = {{0}};
+    fflush(cli_out(c));
+    int failed = interrupt_count ? error_set(&e, "interrupted") : run_trial(c, &t, &e);
+    if (!failed && t.keys_filled != keys) failed = error_set(&e, "only %u keys were written", t.keys_filled);
+    fprintf(cli_out(c), "%-6s put %7u keys  ", target, keys);
+    if (failed) return not_measured(c, &e);
+
+    json_t *metrics = print_latency(c, &t.latency, time_ns);
+    fprintf(cli_out(c), "  %4.0f MB  %u new leader%s\n", (double)t.peak_memory_bytes / 1e6, t.new_leaders,
+            plural(t.new_leaders));
+    json_object_update_new(metrics, json_pack("{s:I, s:I}", "peak_memory_bytes", (json_int_t)t.peak_memory_bytes,
+                                              "new_leaders", (json_int_t)t.new_leaders));
+    return metrics;
 }
 
 /* Returns 0 unless both cases have the figure. */
 static double ratio(const json_t *all, const char *raft, const char *etcd, const char *figure) {
     double divisor = json_number_at(json_object_get(all, etcd), figure);
     return divisor > 0 ? json_number_at(json_object_get(all, raft), figure) / divisor : 0;
+}
+
+static void measure_large_store(struct cli *c, json_t *all) {
+    FILE *out = cli_out(c);
+    fprintf(out, "\n64 clients, keys of 16 bytes and values of 100; filling etcd takes minutes; memory is the peak of "
+                 "the largest node\n");
+    json_object_set_new(all, "raft_few_keys", measure_with_keys(c, "raft", FEW_KEYS));
+    json_object_set_new(all, "raft_many_keys", measure_with_keys(c, "raft", MANY_KEYS));
+    json_object_set_new(all, "etcd_many_keys", measure_with_keys(c, "etcd", MANY_KEYS));
+
+    double puts = ratio(all, "raft_many_keys", "raft_few_keys", "per_second");
+    double memory = json_number_at(json_object_get(all, "raft_many_keys"), "peak_memory_bytes");
+    if (puts > 0)
+        fprintf(out, "raft with a million keys: %.2f times its puts with a thousand; memory is %.1f times the data\n",
+                puts, memory / MANY_KEYS / KEY_AND_VALUE_BYTES);
 }
 
 int bench_local(struct cli *c) {
@@ -100,7 +157,9 @@ int bench_local(struct cli *c) {
         for (size_t n = 0; n < 3; n++) {
             for (size_t t = 0; t < 2 && !interrupt_count; t++) { /* alternate targets, so noise affects both */
                 fflush(out);
-                measure_load(c, targets[t], mixes[m], clients[n], figures);
+                char name[32];
+                snprintf(name, sizeof name, "%s_%s_%s", targets[t], mixes[m], clients[n]);
+                json_object_set_new(figures, name, measure_load(c, targets[t], mixes[m], clients[n]));
             }
         }
     }
@@ -116,6 +175,7 @@ int bench_local(struct cli *c) {
         json_object_update_new(
             figures, json_pack("{s:f, s:f, s:f}", "puts_ratio", puts, "gets_ratio", gets, "cpu_per_put_ratio", cpu));
     }
+    if (!interrupt_count) measure_large_store(c, figures);
     bench_print_figures(c, "local", figures);
     return both ? EXIT_VALID : EXIT_UNKNOWN;
 }

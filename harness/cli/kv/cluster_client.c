@@ -215,6 +215,7 @@ static int send_request_once(struct kv_cluster *k, struct bytes frame, struct bu
     *leader = r.leader;
     if (status == STATUS_OK && r.index != NO_INDEX && r.index > k->seen_index) k->seen_index = r.index;
     if (status == STATUS_OK && kv_result_decode(r.result, result)) return 1;
+    k->is_full = status == STATUS_REFUSED;
     k->ambiguous |= status == STATUS_UNKNOWN || status == STATUS_OK;
     snprintf(k->why, sizeof k->why, "%s: %s", name,
              status == STATUS_NOT_LEADER ? "this node is not the leader"
@@ -231,7 +232,7 @@ int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *mem
     if (reads && !c->session) sent.sequence = k->seen_index;
     if (k->served[reads]) k->node = k->served[reads] - 1;
     k->token++;
-    k->ambiguous = false;
+    k->ambiguous = k->is_full = false;
     buffer_append(&frame, &k->token, sizeof k->token);
     size_t room = 64;
     for (uint8_t i = 0; i < c->ops_count; i++)
@@ -244,6 +245,7 @@ int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *mem
     for (uint32_t tries = 1; !found && !kv_pause(k, 0) && monotonic_ns() < k->deadline_ns; tries++) {
         uint8_t leader;
         found = send_request_once(k, bytes_of(frame.data, frame.size), memory, result, &leader);
+        if (k->is_full) break;
         if (!found) choose_next_node(k, leader, tries);
     }
     if (found) k->turn = 0;

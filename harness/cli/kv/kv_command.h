@@ -80,6 +80,7 @@ struct kv_cluster {
     uint64_t interrupted_ns;
     uint64_t token;      /* matches a reply with its request */
     bool ambiguous;      /* a command was sent, and its outcome is unknown */
+    bool is_full;        /* the last command was refused because of the store's quota */
     char why[400];       /* the last error */
     struct buffer reply; /* the memory of the last result of kv_perform */
 
@@ -109,7 +110,7 @@ void kv_cluster_close(struct kv_cluster *k);
 int kv_ask(struct kv_cluster *k, uint32_t node, enum wire_type type, struct bytes frame, enum wire_type want,
            uint64_t try_ns, struct buffer *answer);
 /* Tries a command on one node after another until it has a result, which points into *memory. Returns -1 at the
- * deadline or after an interrupt; k->ambiguous says whether the command may have taken effect. */
+ * deadline, after an interrupt or with k->is_full; k->ambiguous says whether the command may have taken effect. */
 int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *memory, struct kv_result *result);
 
 struct kv_listing {

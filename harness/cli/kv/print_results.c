@@ -112,6 +112,16 @@ static int report_refusal(const struct kv_options *c, const struct kv_command *c
     return r->status == KV_NO_SESSION || r->status == KV_STALE ? EXIT_UNKNOWN : EXIT_INVALID;
 }
 
+static int report_full_store(const struct kv_options *c, const struct kv_cluster *k) {
+    const char *why = "the store is full";
+    if (c->json)
+        kv_print_json(c, k->ambiguous ? json_pack("{s:s, s:b, s:s}", "status", "unknown", "ambiguous", true, "why", why)
+                                      : json_pack("{s:s}", "status", why));
+    fprintf(stderr, "harrow kv: %s (its quota is %d MiB), and the write %s; delete keys to make room\n", why,
+            (int)(KV_QUOTA_BYTES >> 20), k->ambiguous ? "may or may not have happened" : "did not happen");
+    return k->ambiguous ? EXIT_UNKNOWN : EXIT_INVALID;
+}
+
 int kv_perform(const struct kv_options *c, struct kv_cluster *k, struct kv_command *command, struct kv_result *result) {
     bool writes = !kv_command_reads_only(command);
     for (uint8_t i = 0; i < command->ops_count; i++)
@@ -128,7 +138,8 @@ int kv_perform(const struct kv_options *c, struct kv_cluster *k, struct kv_comma
         command->session = result->session;
         command->sequence = kv_sequence_base((uint32_t)hash_mix(monotonic_ns(), (uint64_t)getpid())) + 1;
     }
-    if (kv_call(k, command, &k->reply, result)) return report_timeout(c, k, writes);
+    if (kv_call(k, command, &k->reply, result))
+        return k->is_full ? report_full_store(c, k) : report_timeout(c, k, writes);
     if (result->status == KV_TOO_LARGE && command->ops[result->failed_at].f == KV_RANGE) return 0;
     return result->status == KV_OK || result->status == KV_CAS_MISMATCH ? 0 : report_refusal(c, command, result);
 }

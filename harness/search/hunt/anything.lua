@@ -517,10 +517,11 @@ if tunable then
   client = ("%s, try_timeout = %g"):format(client, param("try_timeout", math.min(op_timeout, timeout * tries)))
   cluster = ([[ stable = true,
   cluster = { election_timeout = %g, heartbeat = %.3g, reads = %q, snapshot_entries = %s, message_bytes = %s,
-    log_entries = %s, segment_bytes = %s, sync = %s, costs = %q,
+    log_entries = %s, segment_bytes = %s, snapshot_bytes = %s, sync = %s, costs = %q,
     clock_drift_ppm = %s%s },]]):format(timeout, param("heartbeat", timeout / pick(3, 3, 5)),
     read_mode, param("snapshot_entries", snapshot_entries),
     param("message_bytes", pick(512, 2048, 16384)), log_entries, param("segment_bytes", pick(512, 8192, 8 << 20)),
+    param("snapshot_bytes", pick(64, 1024, 1 << 20, 1 << 20)),
     pick("{ 0.0002, 0.002 }", "{ 0.0002, 0.002 }", "{ 0.002, 0.01 }"),
     param("costs", chance(0.15) and "measured" or "none"), param("clock_drift_ppm", pick(50000, 50000, 200000)),
     any_fault and supports "transfer" and not faults_end and chance(0.04) and ", leader = " .. random(nodes) or "")

@@ -227,8 +227,10 @@ struct client_action client_on_reply(struct client *c, const struct client_rules
         if (c->pinned && (!c->ambiguous || c->reads_only || c->state == CLIENT_OPENING))
             return fail_op(c, h, ERROR_OTHER, "not the leader");
         break;
-    case STATUS_REFUSED: /* these two answer only changes of the members */
-    case STATUS_GIVEN_UP:
+    case STATUS_REFUSED: /* an earlier try may still take effect */
+        return c->ambiguous ? end_op(c, h, OP_INFO, VALUE_OF_NIL, "the store is full")
+                            : fail_op(c, h, ERROR_OTHER, "the store is full");
+    case STATUS_GIVEN_UP: /* answers only changes of the members */
     case STATUS_BUSY: leader = NODE_NONE; break;
     }
     return retry_on_next_node(c, rules, leader, p);

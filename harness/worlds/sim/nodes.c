@@ -47,6 +47,8 @@ static struct config replica_config(const struct sim *s, uint8_t id) {
                             .reads = c->reads,
                             .snapshot_entries = snapshot,
                             .snapshot_trailing = snapshot / 4,
+                            .snapshot_bytes = c->snapshot_bytes,
+                            .quota_bytes = KV_QUOTA_BYTES,
                             .limits = replica_limits(c->message_bytes, entries)};
     memcpy(config.settings, s->settings, sizeof s->settings);
     return config;

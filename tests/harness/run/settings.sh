@@ -32,6 +32,7 @@ cluster.election_timeout|0.27|hash argv - -|--election-timeout 270
 cluster.heartbeat|0.02|hash argv - -|--heartbeat 20
 cluster.clock_drift_ppm|500000|hash argv - -|--clock-drift-ppm 500000|cluster.reads, cluster.heartbeat = "lease", 0.25
 cluster.snapshot_entries|7|hash argv - -|--snapshot-entries 7
+cluster.snapshot_bytes|64|shared argv - -|--snapshot-bytes 64
 cluster.message_bytes|512|hash argv - -|--message-bytes 512|clients, rate = 200, 0
 cluster.log_entries|256|hash - - -
 cluster.segment_bytes|256|seen - - -|wal-0*[1-9a-f].: write|nemesis = function(c) sleep(1) c:start(disk.full(1)) end

@@ -36,7 +36,9 @@ static void recode(struct bytes b) {
 
 static void restore_is_canonical(struct kv *kv, struct bytes snapshot) {
     struct error e = {{0}};
-    if (kv_restore(kv, snapshot, &e) == 0) {
+    bool restored = kv_restore(kv, snapshot, &e) == 0;
+    assert(restored == kv_can_restore(kv, snapshot));
+    if (restored) {
         struct buffer again = {0};
         kv_snapshot(kv, &again);
         assert(bytes_equal(bytes_of(again.data, again.size), snapshot));
@@ -96,6 +98,18 @@ static void restore_damaged(struct kv *kv, struct bytes snapshot, uint64_t damag
     free(copy);
 }
 
+/* A damaged part of an incremental snapshot is refused, or leaves a store that works. */
+static void load_damaged_part(struct kv *kv, uint64_t damage) {
+    struct buffer saved = {0};
+    kv_set_whole_bytes_max(kv, 1);
+    kv_save(kv, &saved); /* the first save is whole */
+    saved.size = 0;
+    kv_save(kv, &saved);
+    saved.data[(damage >> 8) % saved.size] ^= (uint8_t)damage;
+    if (kv_load(kv, bytes_of(saved.data, saved.size), true, NULL) == 0) kv_save(kv, &saved);
+    buffer_free(&saved);
+}
+
 static void run_commands(struct kv *kv, struct reader *r, uint8_t *out) {
     uint8_t command[2048];
     while (r->offset < r->size && !r->failed) {
@@ -110,7 +124,9 @@ static void run_commands(struct kv *kv, struct reader *r, uint8_t *out) {
     struct kv *other = kv_new(NULL);
     int status = kv_restore(other, bytes_of(snapshot.data, snapshot.size), NULL);
     assert(status == 0 && kv_hash(other) == kv_hash(kv) && kv_revision(other) == kv_revision(kv));
-    restore_damaged(other, bytes_of(snapshot.data, snapshot.size), hash_bytes(bytes_of(r->data, r->size), 0));
+    uint64_t damage = hash_bytes(bytes_of(r->data, r->size), 0);
+    load_damaged_part(other, damage);
+    restore_damaged(other, bytes_of(snapshot.data, snapshot.size), damage);
     kv_free(other);
     buffer_free(&snapshot);
 }

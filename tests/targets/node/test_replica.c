@@ -536,6 +536,66 @@ static void a_rotten_log_is_refused_with_the_place(void **state) {
     host_free(h);
 }
 
+static enum status runs_on_key(struct host *h, uint8_t f, uint32_t key) {
+    struct kv_command c = add(0, 0);
+    c.ops[0].f = f;
+    c.ops[0].key = bytes_of(&key, sizeof key);
+    h->answers_count = 0;
+    requests(h, 1, &c);
+    while (h->answers_count == 0) syncs(h);
+    return h->answers[0].status;
+}
+
+static void a_full_store_refuses_writes_until_keys_are_deleted(void **state) {
+    struct config config = small_config(1);
+    config.quota_bytes = 10 * (4 + 42); /* each key has 4 bytes, and a counter's row 42 more */
+    struct host *h = leader_new(config);
+    for (uint32_t key = 0; key < 10; key++) assert_int_equal(runs_on_key(h, OP_ADD, key), STATUS_OK);
+    uint64_t appends = h->appends;
+    assert_int_equal(runs_on_key(h, OP_ADD, 10), STATUS_REFUSED);
+    assert_int_equal(runs_on_key(h, OP_WRITE, 0), STATUS_REFUSED);
+    assert_int_equal(h->appends, appends);
+
+    assert_int_equal(runs_on_key(h, OP_READ, 0), STATUS_OK);
+    assert_int_equal(runs_on_key(h, OP_DELETE, 0), STATUS_OK);
+    assert_int_equal(runs_on_key(h, OP_ADD, 10), STATUS_OK);
+    host_free(h);
+}
+
+static void incremental_snapshots_survive_crashes_and_each_file_is_checked(void **state) {
+    struct config config = small_config(1);
+    config.snapshot_entries = 4;
+    config.snapshot_bytes = 256;
+    struct host *h = leader_new(config);
+    for (uint32_t i = 0; i < 1000; i++) {
+        runs_on_key(h, i % 7 ? OP_ADD : OP_DELETE, (uint32_t)prng_below(&h->prng, 100));
+        uint64_t hash = replica_state_hash(h->replica);
+        while (h->sync_pending && prng_below(&h->prng, 2)) syncs(h);
+        if (prng_below(&h->prng, 4)) continue;
+        crashes(h, i % 2);
+        leads_again(h);
+        assert_int_equal(replica_state_hash(h->replica), hash);
+    }
+    settles(h);
+    replica_stop(h->replica);
+
+    struct disk *d = &h->disk.base;
+    char names[32][DISK_NAME_MAX + 1]; /* the oldest snapshot comes first */
+    assert_in_range(d->ops->list(d, names, 32), 8, 32);
+    uint32_t file;
+    assert_int_equal(d->ops->open(d, names[0], false, &file), 0);
+    assert_int_equal(d->ops->write(d, file, 200, "rot", 3), 0);
+    d->ops->close(d, file);
+    struct error e;
+    assert_int_equal(boots(h, &e), -1);
+    assert_true(strstr(e.text, names[0]) && strstr(e.text, "data is wrong"));
+
+    assert_int_equal(d->ops->remove(d, names[1]), 0);
+    assert_int_equal(boots(h, &e), -1);
+    assert_true(strstr(e.text, names[1]) && strstr(e.text, "is gone"));
+    host_free(h);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_vote_is_withheld_until_the_sync_has_ended),
@@ -554,6 +614,8 @@ int main(void) {
         cmocka_unit_test(a_refused_write_stops_the_replica),
         cmocka_unit_test(a_snapshot_that_cannot_be_written_stops_the_replica),
         cmocka_unit_test(a_rotten_log_is_refused_with_the_place),
+        cmocka_unit_test(a_full_store_refuses_writes_until_keys_are_deleted),
+        cmocka_unit_test(incremental_snapshots_survive_crashes_and_each_file_is_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

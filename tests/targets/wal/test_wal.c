@@ -236,7 +236,7 @@ static void meta_survives_the_deletion_of_the_segment_it_was_written_in(void **s
         wal_append(x->wal, i, 7, 0, bytes_str("entry"));
         wal_world_settle(x);
     }
-    wal_snapshot(x->wal, 10, 7, bytes_str("all ten"), 10, false);
+    wal_snapshot(x->wal, 10, 7, bytes_str("all ten"), 0, 10, false);
     wal_world_settle(x);
     assert_int_equal(files_on(&x->disk),
                      3); /* the segment of entry 10, the one of the snapshot's record, the snapshot */
@@ -258,7 +258,7 @@ static void an_installed_snapshot_lets_all_older_segments_go(void **state) {
         wal_append(x->wal, i, 1, 0, bytes_str("of a deposed leader"));
         wal_world_settle(x);
     }
-    wal_snapshot(x->wal, 5, 2, bytes_str("installed"), 6, true);
+    wal_snapshot(x->wal, 5, 2, bytes_str("installed"), 0, 6, true);
     wal_world_settle(x);
     assert_int_equal(files_on(&x->disk), 2);
     wal_append(x->wal, 6, 2, 0, bytes_str("of the new one"));
@@ -407,7 +407,7 @@ static void the_only_segment_left_is_not_taken_for_torn(void **state) {
         wal_append(x->wal, i, 1, 0, bytes_str("entry"));
         wal_world_settle(x);
     }
-    wal_snapshot(x->wal, 3, 1, bytes_str("all three"), 4, false);
+    wal_snapshot(x->wal, 3, 1, bytes_str("all three"), 0, 4, false);
     wal_world_settle(x);
     struct disk_image image;
     disk_image_take(&image, &x->disk);

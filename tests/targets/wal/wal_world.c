@@ -265,7 +265,7 @@ void wal_world_snapshot(struct wal_world *x, uint64_t index, uint64_t keep_from,
                                 .hash = hash_bytes(data, 0),
                                 .keep_from = keep_from,
                                 .reset = reset};
-    uint64_t number = wal_snapshot(x->wal, index, write.entry.term, data, keep_from, reset);
+    uint64_t number = wal_snapshot(x->wal, index, write.entry.term, data, 0, keep_from, reset);
     x->seen.snapshots++;
     x->seen.resets += reset;
     told(x, write, number);

@@ -39,7 +39,11 @@ void counters_read(const struct host *h, struct world_counters *out) {
         }
         if (out->syncs != COUNT_UNKNOWN) out->syncs += node_syncs(n);
         out->cpu_ns += n->ended_cpu_ns;
-        for (struct local_program *p = NULL; (p = next_program(n, p));) out->cpu_ns += process_cpu_ns(p->process);
+        for (struct local_program *p = NULL; (p = next_program(n, p));) {
+            out->cpu_ns += process_cpu_ns(p->process);
+            uint64_t peak_bytes = process_peak_memory_bytes(p->process);
+            if (peak_bytes > out->peak_memory_bytes) out->peak_memory_bytes = peak_bytes;
+        }
     }
 }
 
