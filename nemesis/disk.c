@@ -11,6 +11,8 @@
  *   and no later sync writes them. The sync chooses which writes are lost; they disappear at the next power loss.
  *
  * Each file has its cached bytes (`visible`), its bytes on disk (`durable`), and the list of changes between them.
+ * Most files only grow. Their bytes on disk are a prefix of the cached ones and the unsynced writes are the rest, so
+ * they need only `visible`.
  */
 #include "nemesis/disk.h"
 
@@ -30,27 +32,24 @@ struct change { /* an unsynced change of a file */
 };
 
 struct inode {
-    struct buffer visible, durable;
-    struct buffer pending; /* the bytes of the unsynced writes */
+    char name[DISK_NAME_MAX + 1]; /* there are no renames or links */
+    struct buffer visible;
+    bool has_copies;                /* whether the next two are in use; see make_copies() */
+    struct buffer durable, pending; /* `pending` has the bytes of the unsynced writes */
     struct change *changes;
     size_t changes_count, changes_capacity;
     uint64_t changes_settled; /* the number of changes before changes[0], since the file was created */
     bool used;                /* as of the last mark_used_inodes() */
 };
 
-struct dir_entry {
-    char name[DISK_NAME_MAX + 1];
-    uint32_t inode;
-};
-struct directory { /* sorted by name */
-    struct dir_entry *entries;
+struct directory {
+    uint32_t *inodes; /* sorted by name */
     size_t count, capacity;
 };
 
 struct name_change { /* an unsynced change of the directory */
     bool created;    /* true if the name was created, false if it was removed */
     uint32_t inode;
-    char name[DISK_NAME_MAX + 1];
 };
 
 struct sync_request {
@@ -85,8 +84,8 @@ static bool mark_inode(struct sim_disk_state *s, uint32_t inode) { /* returns wh
  * sync left. */
 static bool mark_used_inodes(struct sim_disk_state *s) {
     for (size_t i = 0; i < s->inodes_count; i++) s->inodes[i].used = false;
-    for (size_t i = 0; i < s->visible.count; i++) s->inodes[s->visible.entries[i].inode].used = true;
-    for (size_t i = 0; i < s->durable.count; i++) s->inodes[s->durable.entries[i].inode].used = true;
+    for (size_t i = 0; i < s->visible.count; i++) s->inodes[s->visible.inodes[i]].used = true;
+    for (size_t i = 0; i < s->durable.count; i++) s->inodes[s->durable.inodes[i]].used = true;
     for (size_t i = 0; i < s->name_changes_count; i++) s->inodes[s->name_changes[i].inode].used = true;
 
     bool has_nameless = false;
@@ -103,13 +102,14 @@ static void restart_searches(struct sim_disk_state *s) {
 
 static void inode_clear(struct inode *inode) {
     inode->visible.size = inode->durable.size = inode->pending.size = 0;
+    inode->has_copies = false;
     inode->changes_count = 0;
     inode->changes_settled = 0;
 }
 
 /* Returns the lowest free inode. A log removes thousands of files without a sync of the directory, and their inodes
  * stay in use, so the search continues where the last one ended. */
-static uint32_t inode_new(struct sim_disk_state *s) {
+static uint32_t inode_new(struct sim_disk_state *s, const char *name) {
     uint32_t at = (uint32_t)s->named_below;
     bool has_nameless = at == 0 && mark_used_inodes(s);
     while (at < s->inodes_count && s->inodes[at].used) at++;
@@ -118,6 +118,7 @@ static uint32_t inode_new(struct sim_disk_state *s) {
         s->inodes[s->inodes_count++] = (struct inode){0};
     }
     inode_clear(&s->inodes[at]);
+    strcpy(s->inodes[at].name, name);
     s->named_below = has_nameless ? 0 : at + 1;
     return at;
 }
@@ -138,6 +139,21 @@ static void contents_write(struct buffer *b, uint64_t offset, const void *data, 
     }
     if (offset + size > b->size) contents_resize(b, offset + size);
     memcpy(b->data + offset, data, size);
+}
+
+/* Fills `durable` and `pending`. Call before anything but an append or a successful sync changes the file. */
+static void make_copies(struct inode *inode) {
+    if (inode->has_copies) return;
+    inode->has_copies = true;
+    inode->durable.size = inode->pending.size = 0;
+    size_t synced = inode->changes_count ? (size_t)inode->changes[0].offset : inode->visible.size;
+    buffer_append(&inode->durable, inode->visible.data, synced);
+    for (size_t i = 0; i < inode->changes_count; i++) {
+        struct change *c = &inode->changes[i];
+        c->data_at = inode->pending.size;
+        assert(c->kind == CHANGE_WRITE && c->offset == synced + c->data_at);
+        if (c->size) buffer_append(&inode->pending, inode->visible.data + c->offset, (size_t)c->size);
+    }
 }
 
 static void change_add(struct inode *inode, struct change change) {
@@ -162,50 +178,45 @@ static void changes_drop(struct inode *inode, size_t count) {
     }
     memmove(inode->changes, inode->changes + count, inode->changes_count * sizeof *inode->changes);
     size_t shift = inode->changes[0].data_at;
+    if (shift == 0) return;
     inode->pending.size -= shift;
     memmove(inode->pending.data, inode->pending.data + shift, inode->pending.size);
     for (size_t i = 0; i < inode->changes_count; i++) inode->changes[i].data_at -= shift;
 }
 
 /* Returns the index of the name, or the index at which to insert it. */
-static size_t directory_find(const struct directory *d, const char *name, bool *found) {
-    BISECT(size_t, at, 0, d->count, strcmp(d->entries[at].name, name) < 0);
-    *found = at < d->count && strcmp(d->entries[at].name, name) == 0;
+static size_t directory_find(const struct sim_disk_state *s, const struct directory *d, const char *name, bool *found) {
+    BISECT(size_t, at, 0, d->count, strcmp(s->inodes[d->inodes[at]].name, name) < 0);
+    *found = at < d->count && strcmp(s->inodes[d->inodes[at]].name, name) == 0;
     return at;
 }
 
-static void directory_remove(struct directory *d, const char *name, uint32_t inode) {
-    bool found;
-    size_t at = directory_find(d, name, &found);
-    if (!found || d->entries[at].inode != inode) return;
+static void directory_remove(struct directory *d, size_t at) {
     d->count--;
-    memmove(&d->entries[at], &d->entries[at + 1], (d->count - at) * sizeof *d->entries);
+    memmove(&d->inodes[at], &d->inodes[at + 1], (d->count - at) * sizeof *d->inodes);
 }
 
-static void directory_set(struct directory *d, const char *name, uint32_t inode) {
-    bool found;
-    size_t at = directory_find(d, name, &found);
-    if (!found) {
-        ARRAY_ROOM(d->entries, d->count, d->capacity);
-        memmove(&d->entries[at + 1], &d->entries[at], (d->count - at) * sizeof *d->entries);
-        d->count++;
-        strcpy(d->entries[at].name, name);
-    }
-    d->entries[at].inode = inode;
+static void directory_insert(struct directory *d, size_t at, uint32_t inode) {
+    ARRAY_ROOM(d->inodes, d->count, d->capacity);
+    memmove(&d->inodes[at + 1], &d->inodes[at], (d->count - at) * sizeof *d->inodes);
+    d->count++;
+    d->inodes[at] = inode;
 }
 
-static void name_change_add(struct sim_disk_state *s, bool created, uint32_t inode, const char *name) {
+static void name_change_add(struct sim_disk_state *s, bool created, uint32_t inode) {
     ARRAY_ROOM(s->name_changes, s->name_changes_count, s->name_changes_capacity);
-    struct name_change *c = &s->name_changes[s->name_changes_count++];
-    *c = (struct name_change){.created = created, .inode = inode};
-    strcpy(c->name, name);
+    s->name_changes[s->name_changes_count++] = (struct name_change){created, inode};
 }
 
 static void name_change_apply(struct sim_disk_state *s, const struct name_change *c) {
-    if (c->created) {
-        directory_set(&s->durable, c->name, c->inode);
+    bool found;
+    size_t at = directory_find(s, &s->durable, s->inodes[c->inode].name, &found);
+    if (c->created && found) {
+        s->durable.inodes[at] = c->inode;
+    } else if (c->created) {
+        directory_insert(&s->durable, at, c->inode);
     } else {
-        directory_remove(&s->durable, c->name, c->inode);
+        if (found && s->durable.inodes[at] == c->inode) directory_remove(&s->durable, at);
         restart_searches(s);
     }
 }
@@ -217,15 +228,15 @@ static void make_name_durable(struct sim_disk_state *s, uint32_t inode) {
     size_t first = s->removals_below;
     while (end > first && !(s->name_changes[end - 1].created && s->name_changes[end - 1].inode == inode)) end--;
     if (end == first) return;
-    struct name_change created = s->name_changes[end - 1]; /* a copy, as the loop overwrites it */
+    const char *name = s->inodes[inode].name;
 
     /* A removal that precedes all creations is that of a durable name. */
     bool is_durable;
-    directory_find(&s->durable, created.name, &is_durable);
+    directory_find(s, &s->durable, name, &is_durable);
     size_t left = is_durable ? 0 : first;
     for (size_t i = left; i < s->name_changes_count; i++) {
         const struct name_change *c = &s->name_changes[i];
-        if (i < end && strcmp(c->name, created.name) == 0)
+        if (i < end && strcmp(s->inodes[c->inode].name, name) == 0)
             name_change_apply(s, c);
         else
             s->name_changes[left++] = *c;
@@ -274,14 +285,14 @@ static int disk_open(struct disk *d, const char *name, bool create, uint32_t *fi
     struct sim_disk_state *s = state_of(d);
     if (!name_valid(name)) return -EINVAL;
     bool found;
-    size_t at = directory_find(&s->visible, name, &found);
-    if (found) return handle_new(s, s->visible.entries[at].inode, file);
+    size_t at = directory_find(s, &s->visible, name, &found);
+    if (found) return handle_new(s, s->visible.inodes[at], file);
     if (!create) return -ENOENT;
-    uint32_t inode = inode_new(s);
+    uint32_t inode = inode_new(s, name);
     int error = handle_new(s, inode, file);
     if (error) return error;
-    directory_set(&s->visible, name, inode);
-    name_change_add(s, true, inode, name);
+    directory_insert(&s->visible, at, inode);
+    name_change_add(s, true, inode);
     return 0;
 }
 
@@ -339,8 +350,9 @@ static int disk_write(struct disk *disk, uint32_t file, uint64_t offset, const v
     int error = size ? check_space(d, inode, offset + size) : 0;
     if (count_if(error != 0, &d->counters.write_errors)) return error;
     d->counters.writes++;
+    if (offset != inode->visible.size) make_copies(inode);
     change_add(inode, (struct change){CHANGE_WRITE, offset, size, inode->pending.size});
-    buffer_append(&inode->pending, data, size);
+    if (inode->has_copies) buffer_append(&inode->pending, data, size);
     contents_write(&inode->visible, offset, data, size);
     return 0;
 }
@@ -351,6 +363,7 @@ static int disk_truncate(struct disk *disk, uint32_t file, uint64_t size) {
     if (!inode) return -EBADF;
     int error = check_space(d, inode, size);
     if (error) return error;
+    make_copies(inode);
     change_add(inode, (struct change){CHANGE_TRUNCATE, size, 0, inode->pending.size});
     contents_resize(&inode->visible, size);
     return 0;
@@ -368,7 +381,8 @@ static int sync_finish(struct sim_disk *d, const struct sync_request *r) {
     d->counters.syncs++;
     bool failed = count_if(prng_chance(d->prng, d->condition.sync_error_ppm), &d->counters.sync_errors);
     if (!failed && fault_occurs(d, d->condition.sync_lie_ppm, &d->counters.syncs_lied)) return 0;
-    for (size_t i = 0; i < covered; i++) {
+    if (failed) make_copies(inode);
+    for (size_t i = 0; i < covered && inode->has_copies; i++) {
         bool lost = failed && prng_chance(d->prng, LOST_BY_FAILED_SYNC_PPM);
         if (!lost) change_apply(inode, &inode->changes[i]);
         if (failed && inode->changes[i].kind == CHANGE_WRITE)
@@ -414,11 +428,10 @@ static int disk_remove(struct disk *d, const char *name) {
     struct sim_disk_state *s = state_of(d);
     if (!name_valid(name)) return -EINVAL;
     bool found;
-    size_t at = directory_find(&s->visible, name, &found);
+    size_t at = directory_find(s, &s->visible, name, &found);
     if (!found) return -ENOENT;
-    uint32_t inode = s->visible.entries[at].inode;
-    name_change_add(s, false, inode, name);
-    directory_remove(&s->visible, name, inode);
+    name_change_add(s, false, s->visible.inodes[at]);
+    directory_remove(&s->visible, at);
     return 0;
 }
 
@@ -435,8 +448,9 @@ static int disk_sync_dir(struct disk *disk) {
 }
 
 static int disk_list(struct disk *d, char names[][DISK_NAME_MAX + 1], size_t names_max) {
-    const struct directory *visible = &state_of(d)->visible;
-    for (size_t i = 0; i < visible->count && i < names_max; i++) strcpy(names[i], visible->entries[i].name);
+    const struct sim_disk_state *s = state_of(d);
+    const struct directory *visible = &s->visible;
+    for (size_t i = 0; i < visible->count && i < names_max; i++) strcpy(names[i], s->inodes[visible->inodes[i]].name);
     return (int)visible->count;
 }
 
@@ -447,6 +461,7 @@ void sim_disk_process_crash(struct sim_disk *d) {
 
 static void keep_or_drop_changes(struct sim_disk *d, struct inode *inode, struct disk_crash chances) {
     struct map64 newest = {0};
+    make_copies(inode);
     for (size_t i = 0; i < inode->changes_count; i++) {
         struct change *c = &inode->changes[i];
         c->fate = disk_draw_fate(d->prng, chances);
@@ -465,6 +480,10 @@ static void keep_or_drop_changes(struct sim_disk *d, struct inode *inode, struct
     }
     map64_free(&newest);
     changes_drop(inode, inode->changes_count);
+
+    inode->visible.size = 0;
+    buffer_append(&inode->visible, inode->durable.data, inode->durable.size);
+    inode->has_copies = false;
 }
 
 static void keep_or_drop_name_changes(struct sim_disk *d, struct disk_crash chances) {
@@ -474,11 +493,13 @@ static void keep_or_drop_name_changes(struct sim_disk *d, struct disk_crash chan
     s->name_changes_count = 0;
 }
 
+/* Images and flipped bits come after a power loss, when the cache equals the disk. */
 static void save_image(struct sim_disk_state *s) {
     s->image.size = 0;
-    for (const struct dir_entry *e = s->durable.entries; e != NULL && e < s->durable.entries + s->durable.count; e++) {
-        const struct buffer *file = &s->inodes[e->inode].durable;
-        buffer_append(&s->image, e->name, sizeof e->name);
+    for (size_t i = 0; i < s->durable.count; i++) {
+        const struct inode *inode = &s->inodes[s->durable.inodes[i]];
+        const struct buffer *file = &inode->visible;
+        buffer_append(&s->image, inode->name, sizeof inode->name);
         buffer_append(&s->image, &(uint32_t){(uint32_t)file->size}, sizeof(uint32_t));
         buffer_append(&s->image, file->data, file->size);
     }
@@ -489,11 +510,10 @@ static void restore_image(struct sim_disk_state *s) {
     for (struct reader r = {.data = s->image.data, .size = s->image.size}; r.offset < r.size;) {
         const char *name = (const char *)reader_take(&r, DISK_NAME_MAX + 1);
         struct bytes file = read_bytes(&r);
-        uint32_t inode = inode_new(s);
+        uint32_t inode = inode_new(s, name);
         buffer_append(&s->inodes[inode].visible, file.data, file.size);
-        buffer_append(&s->inodes[inode].durable, file.data, file.size);
-        directory_set(&s->visible, name, inode);
-        directory_set(&s->durable, name, inode);
+        directory_insert(&s->visible, s->visible.count, inode);
+        directory_insert(&s->durable, s->durable.count, inode);
     }
 }
 
@@ -510,13 +530,13 @@ static void flip_bit(struct sim_disk *d) {
     size_t offset = 0;
     uint64_t seen = 0;
     for (size_t i = 0; i < d->state->durable.count; i++) {
-        struct inode *inode = &d->state->inodes[d->state->durable.entries[i].inode];
-        size_t at = disk_choose_byte(bytes_of(inode->durable.data, inode->durable.size), &seen, d->prng);
+        struct inode *inode = &d->state->inodes[d->state->durable.inodes[i]];
+        size_t at = disk_choose_byte(bytes_of(inode->visible.data, inode->visible.size), &seen, d->prng);
         if (at == SIZE_MAX) continue;
         chosen = inode;
         offset = at;
     }
-    if (chosen) chosen->visible.data[offset] = chosen->durable.data[offset] ^= (uint8_t)(1u << prng_below(d->prng, 8));
+    if (chosen) chosen->visible.data[offset] ^= (uint8_t)(1u << prng_below(d->prng, 8));
 }
 
 void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate) {
@@ -527,14 +547,10 @@ void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate) {
     mark_used_inodes(s);
     for (uint32_t i = 0; i < s->inodes_count; i++) {
         struct inode *inode = &s->inodes[i];
-        if (!inode->used) continue;
-        keep_or_drop_changes(d, inode, fate);
-        inode->visible.size = 0;
-        buffer_append(&inode->visible, inode->durable.data, inode->durable.size);
+        if (inode->used && (inode->has_copies || inode->changes_count)) keep_or_drop_changes(d, inode, fate);
     }
     s->visible.count = 0;
-    for (size_t i = 0; i < s->durable.count; i++)
-        directory_set(&s->visible, s->durable.entries[i].name, s->durable.entries[i].inode);
+    for (size_t i = 0; i < s->durable.count; i++) directory_insert(&s->visible, i, s->durable.inodes[i]);
     if (fate.backup) save_image(s);
     if (fate.restore || fate.restore_from) restore_image(s);
     if (fate.flip) flip_bit(d);
@@ -578,8 +594,8 @@ void sim_disk_free(struct sim_disk *d) {
         free(s->inodes[i].changes);
     }
     free(s->inodes);
-    free(s->visible.entries);
-    free(s->durable.entries);
+    free(s->visible.inodes);
+    free(s->durable.inodes);
     free(s->name_changes);
     free(s->syncs);
     free(s->handles);
