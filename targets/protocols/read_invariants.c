@@ -19,23 +19,22 @@ void reads_observe_reset(struct reads_observed *r, uint8_t node, bool is_new_mem
 }
 
 /* Returns the time of the latest question that a quorum has confirmed. The nodes in `present` confirm anything. */
-static uint64_t confirmed_by_quorum(const struct reads_observed *r, uint8_t node, const struct members *members,
-                                    uint32_t present) {
-    uint64_t times_ns[NODES_MAX] = {0};
+static uint64_t confirmed_by_quorum(const struct reads_observed *r, uint8_t node, uint32_t present) {
+    const struct members *members = r->members(r->ctx, node);
+    uint64_t times_ns[NODES_MAX];
     EACH_PLACE(place, members_voting(members)) {
         const struct peer_seen *peer = &r->node[node].peer[place];
-        if (present >> place & 1)
-            times_ns[place] = clock_of(r, node);
-        else if (peer->confirmed_by == members->id[place].incarnation)
-            times_ns[place] = peer->confirmed_ns;
+        bool is_member = peer->confirmed_by == members->id[place].incarnation;
+        times_ns[place] = present >> place & 1 ? UINT64_MAX : is_member ? peer->confirmed_ns : 0;
     }
-    return members_reached(members, times_ns);
+    uint64_t confirmed_ns = members_reached(members, times_ns);
+    return confirmed_ns == UINT64_MAX ? clock_of(r, node) : confirmed_ns;
 }
 
 /* A quorum counts if it was one at any time, since the members may change while a confirmed read waits to be served. */
-static void count_confirmations(struct reads_observed *r, uint8_t node, const struct members *members) {
+static void count_confirmations(struct reads_observed *r, uint8_t node) {
     struct reader_seen *n = &r->node[node];
-    uint64_t confirmed_ns = confirmed_by_quorum(r, node, members, 1u << node);
+    uint64_t confirmed_ns = confirmed_by_quorum(r, node, 1u << node);
     if (confirmed_ns > n->confirmed_ns) n->confirmed_ns = confirmed_ns;
 }
 
@@ -100,17 +99,16 @@ static void check_loyalty(struct reads_observed *r, uint8_t node, uint64_t term)
 }
 
 /* The reader's question shows that it was in this term after its reads arrived, so it counts for the quorum. */
-static void check_vouching(struct reads_observed *r, uint8_t node, const struct members *members, uint8_t reader) {
+static void check_vouching(struct reads_observed *r, uint8_t node, uint8_t reader) {
     struct peer_seen *peer = &r->node[node].peer[reader];
-    if (confirmed_by_quorum(r, node, members, 1u << node | 1u << reader) < peer->unvouched_ns)
+    if (confirmed_by_quorum(r, node, 1u << node | 1u << reader) < peer->unvouched_ns)
         invariant_broken(r->observer, "reads rest on a quorum",
                          "n%u let n%u serve reads, but no quorum has confirmed term %llu since n%u asked", node + 1u,
                          reader + 1u, U(r->node[node].term), reader + 1u);
     peer->unvouched_ns = 0;
 }
 
-struct read_note reads_observe_send(struct reads_observed *r, uint8_t node, const struct members *members, uint8_t to,
-                                    struct bytes message) {
+struct read_note reads_observe_send(struct reads_observed *r, uint8_t node, uint8_t to, struct bytes message) {
     const struct reader_seen *n = &r->node[node];
     struct read_note note = {r->observer->protocol->invariants->meaning(message)};
     bool is_current = note.meaning.term == n->term;
@@ -127,7 +125,7 @@ struct read_note reads_observe_send(struct reads_observed *r, uint8_t node, cons
         break;
     case MEANS_VOUCHING:
         note.asked_ns = r->asked_ns[node][to];
-        check_vouching(r, node, members, to);
+        check_vouching(r, node, to);
         break;
     case MEANS_HANDOVER:
         if (is_current) release(r, node, "it has handed over");
@@ -147,8 +145,7 @@ static void on_question(struct reads_observed *r, uint8_t node, uint8_t from, co
     if (!n->peer[from].unvouched_ns) n->peer[from].unvouched_ns = n->question_ns;
 }
 
-void reads_observe_message(struct reads_observed *r, uint8_t node, const struct members *members,
-                           const struct read_note *note) {
+void reads_observe_message(struct reads_observed *r, uint8_t node, const struct read_note *note) {
     struct reader_seen *n = &r->node[node];
     struct peer_seen *peer = &n->peer[r->observer->input_from];
     learn_of_end(r, node, note->ended_term);
@@ -161,7 +158,7 @@ void reads_observe_message(struct reads_observed *r, uint8_t node, const struct 
         peer->confirmed_ns = note->asked_ns;
         peer->confirmed_by = r->observer->input_incarnation;
     }
-    count_confirmations(r, node, members);
+    count_confirmations(r, node);
 }
 
 static uint64_t *arrival_of(struct reads_observed *r, uint8_t node, uint64_t token) {
@@ -173,10 +170,10 @@ void reads_observe_arrival(struct reads_observed *r, uint8_t node, uint64_t toke
     *arrival_of(r, node, token) = clock_of(r, node);
 }
 
-void reads_observe_served(struct reads_observed *r, uint8_t node, const struct members *members, uint64_t token) {
+void reads_observe_served(struct reads_observed *r, uint8_t node, uint64_t token) {
     const struct reader_seen *n = &r->node[node];
     uint64_t arrival_ns = *arrival_of(r, node, token);
-    if (n->confirmed_ns < arrival_ns) count_confirmations(r, node, members);
+    if (n->confirmed_ns < arrival_ns) count_confirmations(r, node);
     if (n->confirmed_ns >= arrival_ns) return;
 
     if (r->leases)
@@ -187,16 +184,16 @@ void reads_observe_served(struct reads_observed *r, uint8_t node, const struct m
                          node + 1u);
 }
 
-void reads_observe_step(struct reads_observed *r, uint8_t node, const struct members *members, const struct probe *p) {
+void reads_observe_step(struct reads_observed *r, uint8_t node, const struct probe *p) {
     struct reader_seen *n = &r->node[node];
     bool voters_wait = r->leases && !r->observer->protocol->invariants->elects_during_lease;
     uint64_t term_before = n->term; /* a leader can commit and then begin an election in one step */
     if (voters_wait && p->term > n->term) check_loyalty(r, node, p->term);
     if (p->term != n->term) enter_term(n, p->term);
-    if (members_voting(members) == 1u << node) count_confirmations(r, node, members);
+    if (members_voting(r->members(r->ctx, node)) == 1u << node) count_confirmations(r, node);
     if (!r->leases) return;
 
-    if (p->lease_end_ns != n->lease_end_ns) count_confirmations(r, node, members); /* the voters may be fewer by now */
+    if (p->lease_end_ns != n->lease_end_ns) count_confirmations(r, node); /* the voters may be fewer by now */
     n->lease_end_ns = p->lease_end_ns;
     if (n->lease_end_ns) check_lease(r, node, n->lease_end_ns);
 

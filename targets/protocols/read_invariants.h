@@ -47,6 +47,7 @@ struct loyalty { /* what a node has promised by its last confirmation; it outlas
 struct reads_observed {
     struct observer *observer;
     uint64_t (*clock_ns)(void *ctx, uint8_t node);
+    const struct members *(*members)(void *ctx, uint8_t node); /* the configuration that the node uses now */
     void *ctx;
     uint64_t election_timeout_ns;
     uint32_t drift_ppm_max;
@@ -64,15 +65,12 @@ struct reads_observed {
 
 /* Call before the first start and after each crash. */
 void reads_observe_reset(struct reads_observed *r, uint8_t node, bool is_new_member);
-/* Here and below, `members` is the configuration that the node uses at the time of the call. */
-struct read_note reads_observe_send(struct reads_observed *r, uint8_t node, const struct members *members, uint8_t to,
-                                    struct bytes message);
+struct read_note reads_observe_send(struct reads_observed *r, uint8_t node, uint8_t to, struct bytes message);
 /* Call before the step that handles the observer's `input`. */
-void reads_observe_message(struct reads_observed *r, uint8_t node, const struct members *members,
-                           const struct read_note *note);
+void reads_observe_message(struct reads_observed *r, uint8_t node, const struct read_note *note);
 void reads_observe_arrival(struct reads_observed *r, uint8_t node, uint64_t token);
-void reads_observe_served(struct reads_observed *r, uint8_t node, const struct members *members, uint64_t token);
-void reads_observe_step(struct reads_observed *r, uint8_t node, const struct members *members, const struct probe *p);
+void reads_observe_served(struct reads_observed *r, uint8_t node, uint64_t token);
+void reads_observe_step(struct reads_observed *r, uint8_t node, const struct probe *p);
 /* Call when the rate of a clock changes. Once clocks differ more than allowed, a correct lease can outlast an election,
  * so only a stale read counts against it. */
 void reads_observe_drift(struct reads_observed *r, int64_t slowest_ppm, int64_t fastest_ppm);

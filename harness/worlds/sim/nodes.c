@@ -68,7 +68,7 @@ static void env_send(void *ctx, uint8_t to, uint8_t message_kind, struct bytes b
     s->counters.message_bytes += bytes.size;
     count_message(s, n->id, bytes.size);
     struct read_note note = {0};
-    if (checks_reads(s)) note = reads_observe_send(&s->reads, n->id, node_members(n), to, bytes);
+    if (checks_reads(s)) note = reads_observe_send(&s->reads, n->id, to, bytes);
     if (!n->has_costs && network_drops(s, n->id, to, message_kind)) return;
     uint32_t id = frame_new(s, bytes);
     struct frame *f = s->frames + id;
@@ -143,8 +143,7 @@ NEVER_INLINE static void observe_slow_path(struct sim_node *n, const struct effe
 static void env_observe(void *ctx, const struct effect *e) {
     struct sim_node *n = ctx;
     struct sim *s = n->sim;
-    if (e->kind == EFFECT_READ_READY && checks_reads(s))
-        reads_observe_served(&s->reads, n->id, node_members(n), e->token);
+    if (e->kind == EFFECT_READ_READY && checks_reads(s)) reads_observe_served(&s->reads, n->id, e->token);
     if (s->booting || world_is_traced(&s->world) || e->kind == EFFECT_ROLE)
         observe_slow_path(n, e);
     else if (s->config.invariants)
@@ -359,7 +358,7 @@ void node_after_step(struct sim_node *n) {
     if (world_is_traced(&s->world)) trace_state(n);
     if (s->config.invariants) { /* check a stopped replica too: its last step may have answered a client */
         oracle_step(s->oracle, n->id, &n->probe, n->replica);
-        if (checks_reads(s)) reads_observe_step(&s->reads, n->id, node_members(n), &n->probe);
+        if (checks_reads(s)) reads_observe_step(&s->reads, n->id, &n->probe);
         const char *broken = replica_check(n->replica);
         if (broken) oracle_assertion(s->oracle, n->id, broken);
     }

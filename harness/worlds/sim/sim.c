@@ -285,6 +285,10 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
     return 0;
 }
 
+static const struct members *members_of_node(void *sim, uint8_t node) {
+    return node_members(&((const struct sim *)sim)->node[node]);
+}
+
 int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     struct sim *s = (struct sim *)w;
     if (choose_target(s, c, e) != 0) return -1;
@@ -317,6 +321,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     network_reset(s);
     oracle_reset(s->oracle, s->protocol, s->nodes, sim_founders(s));
     oracle_reset_reads(s);
+    s->reads.members = members_of_node;
     clients_reset(s);
     for (uint8_t i = 0; i < s->nodes; i++) node_reset(s, i);
     return 0;

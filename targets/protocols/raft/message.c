@@ -20,7 +20,8 @@ size_t raft_message_encode(const struct raft_message *m, uint8_t *out, size_t ca
     return c.out.failed ? 0 : c.out.size;
 }
 
-bool raft_message_decode(struct bytes b, struct raft_message *m) {
+/* Inlined, because the invariants decode each message again and need only a few of its fields. */
+ALWAYS_INLINE bool raft_message_decode(struct bytes b, struct raft_message *m) {
     struct codec c = codec_reader(b);
     memset(m, 0, sizeof *m);
     code(&c, m);
