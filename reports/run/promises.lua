@@ -55,6 +55,7 @@ local INVARIANTS = {
   ["assertion"] = "no node finds an error in its own state",
   ["election safety"] = "a term has at most one leader",
   ["election quorum"] = "a leader has the votes of a majority",
+  ["election restriction"] = "a node votes only for a log that is not behind its own",
   ["leader completeness"] = "a new leader has every committed entry",
   ["leader append-only"] = "a leader removes nothing from its log",
   ["log matching"] = "logs that share an entry are equal up to it",

@@ -28,6 +28,10 @@ struct observer {
     const struct members *members; /* during `step`: the node's configuration, as in `members` of protocol.h */
     uint64_t members_index;
     char broken[64], text[400]; /* the first violation: name of the invariant and explanation; empty while all hold */
+
+    uint64_t (*clock_ns)(void *ctx, uint8_t node); /* reads a node's own clock */
+    void *clock_ctx;
+    uint64_t election_timeout_ns, heartbeat_ns;
 };
 
 /* What a message means for reads and leases; see read_invariants.h. */
@@ -66,7 +70,14 @@ struct invariants { /* `boot` and the functions after it may be NULL */
     /* Turns on the invariants of reads and leases. */
     struct meaning (*meaning)(struct bytes message);
     bool elects_during_lease; /* the new leader, and not its voters, waits for a lease to end */
+    /* If the sender of a snapshot decides when to repeat a chunk: one bit for each kind of message that carries a
+     * chunk, or that answers one. A message's kind must be its first byte. Turns on "repeats back off". */
+    uint32_t chunks, chunk_answers;
 };
+
+static inline uint64_t observed_time_ns(const struct observer *o, uint8_t node) {
+    return o->clock_ns(o->clock_ctx, node);
+}
 
 /* Reports a violation. Only the first counts: later ones follow from it. */
 void invariant_broken(struct observer *o, const char *invariant, const char *format, ...) PRINTF_LIKE(3, 4);

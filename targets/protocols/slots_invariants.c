@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "targets/protocols/quorum.h"
+
 struct configuration {
     uint64_t slot;   /* 0 for the founders */
     uint64_t ballot; /* the lowest at which it was chosen; lower ballots cannot choose anything behind it */
@@ -419,6 +421,63 @@ void slots_check_report(struct observer *o, uint8_t node, const struct slot_reco
         invariant_broken(o, "durable before accepted",
                          "n%u reported a value for slot %llu at ballot %llu, but its disk has another one", node + 1u,
                          U(r->slot), U(r->ballot));
+}
+
+/* While a promise waits for the disk, its sender accepts values only of that ballot or later ones. */
+void slots_check_omissions(struct observer *o, uint8_t node, uint64_t ballot, uint64_t first, uint64_t last,
+                           uint64_t reported) {
+    const struct paxos_node *n = &observed(o)->node[node];
+    for (uint64_t i = first; i <= last && i <= n->top; i++)
+        if (n->slots[i].disk_accepted > reported && n->slots[i].disk_accepted < ballot)
+            invariant_broken(o, "promises report all values",
+                             "n%u promised ballot %llu without reporting its value of ballot %llu for slot %llu",
+                             node + 1u, U(ballot), U(n->slots[i].disk_accepted), U(i));
+}
+
+void slots_check_end(struct observer *o, uint8_t node, uint64_t last) {
+    const struct paxos_node *n = &observed(o)->node[node];
+    for (uint64_t i = last + 1; i <= n->top; i++)
+        if (n->slots[i].disk_accepted)
+            invariant_broken(o, "the log ends as reported",
+                             "n%u said that its values end at slot %llu, but its disk has one for slot %llu", node + 1u,
+                             U(last), U(i));
+}
+
+/* P2c: a quorum has promised the ballot, and either none of them has a value, or the proposed one has their highest
+ * ballot. The disks still show what the promises reported, unless one has been wiped or has accepted a later ballot. */
+static void check_phase_1(struct observer *o, uint8_t node, const struct slot_record *r, const struct members *m) {
+    uint64_t accepted[NODES_MAX], adopted = 0; /* the highest ballot at which a disk has the proposed value */
+    uint32_t promisers = 0, agreeing = 0;
+    for (uint8_t i = 0; i < o->nodes; i++) {
+        struct paxos_node *n = &observed(o)->node[i];
+        const struct slot_seen *s = r->slot <= n->top ? &n->slots[r->slot] : &(const struct slot_seen){0};
+        bool wiped = members_voting(m) >> i & 1 && m->id[i].incarnation != o->incarnation[i];
+        if (wiped || s->disk_accepted >= r->ballot) return;
+        accepted[i] = s->disk_accepted;
+        if (n->disk_promised >= r->ballot || s->disk_promised >= r->ballot) promisers |= 1u << i;
+        if (accepted[i] > adopted && s->disk_hash == value_hash(r->kind, r->value)) adopted = accepted[i];
+    }
+
+    EACH_PLACE(i, promisers) agreeing |= (uint32_t)(accepted[i] <= adopted) << i;
+    if (members_is_quorum(m, agreeing)) return;
+    if (members_is_quorum(m, promisers))
+        invariant_broken(
+            o, "the latest value wins",
+            "n%u proposed a value for slot %llu at ballot %llu, but its quorum has accepted another one last",
+            node + 1u, U(r->slot), U(r->ballot));
+    else
+        invariant_broken(o, "prepare quorum", "n%u proposed for slot %llu at ballot %llu, which no quorum has promised",
+                         node + 1u, U(r->slot), U(r->ballot));
+}
+
+/* "later ballots carry what is chosen" covers chosen slots. A ballot of an earlier configuration can choose nothing. */
+void slots_check_proposal(struct observer *o, uint8_t node, const struct effect *e) {
+    struct slot_record r;
+    if (ballot_node(e->term) != node) return;
+    if (!slot_record_decode(&(struct entry){e->index, e->term, e->entry_kind, e->bytes}, &r)) return;
+    const struct configuration *c = configuration_of(&observed(o)->configurations, r.slot);
+    if (r.type == RECORD_ACCEPTED && r.ballot > c->ballot && !chosen_of(observed(o), r.slot)->ballot)
+        check_phase_1(o, node, &r, &c->members);
 }
 
 void slots_observe_matched(struct observer *o, uint8_t leader, uint64_t ballot, uint8_t member, uint64_t slot) {

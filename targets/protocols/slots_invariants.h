@@ -33,3 +33,11 @@ void slots_check_promise(struct observer *o, uint8_t node, uint64_t ballot);
 void slots_check_prefix(struct observer *o, uint8_t node, uint64_t last, uint64_t ballot);
 /* The same check for an accepted value that a promise reports. */
 void slots_check_report(struct observer *o, uint8_t node, const struct slot_record *r);
+/* Checks a promise of `ballot` which says that the slots from `first` to `last` have no value above the ballot
+ * `reported`. With 0, it says that they have none. */
+void slots_check_omissions(struct observer *o, uint8_t node, uint64_t ballot, uint64_t first, uint64_t last,
+                           uint64_t reported);
+/* Checks a message without a barrier which says that the node has no value behind the slot `last`. */
+void slots_check_end(struct observer *o, uint8_t node, uint64_t last);
+/* Checks an APPEND against phase 1, if the node owns its ballot. Call before slots_observe_effect. */
+void slots_check_proposal(struct observer *o, uint8_t node, const struct effect *e);

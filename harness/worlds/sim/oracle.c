@@ -4,6 +4,11 @@
 #include "harness/worlds/sim/sim_internal.h"
 #include "targets/protocols/invariants.h"
 
+struct repeats { /* the unanswered copies of one snapshot chunk */
+    uint64_t hash, first_ns;
+    uint32_t count;
+};
+
 struct oracle {
     struct observer observer;
     const struct invariants *invariants; /* the protocol's invariants, or NULL */
@@ -16,6 +21,7 @@ struct oracle {
     size_t hash_capacity, hash_used;
     uint64_t answered, answered_checked; /* the highest index answered to a client, and the highest one checked */
     struct map64 sessions;               /* maps each assigned session to its node + 1 */
+    struct repeats repeats[NODES_MAX][NODES_MAX]; /* by sender and receiver */
 };
 
 struct oracle *oracle_new(void) {
@@ -49,6 +55,7 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, ui
     if (o->hash_at) memset(o->hash_at, 0, o->hash_used * sizeof *o->hash_at);
     o->hash_used = 0;
     map64_clear(&o->sessions);
+    memset(o->repeats, 0, nodes * sizeof *o->repeats);
     o->answered = o->answered_checked = o->snapshot = o->snapshot_checked = 0;
     o->elected = false;
     o->observer.broken[0] = o->observer.text[0] = 0;
@@ -59,7 +66,15 @@ static uint64_t time_of_node(void *sim, uint8_t node) {
     return node_time(&((const struct sim *)sim)->node[node]);
 }
 
+static void connect_clocks(struct observer *o, struct sim *s) {
+    o->clock_ns = time_of_node;
+    o->clock_ctx = s;
+    o->election_timeout_ns = s->config.election_timeout_ns;
+    o->heartbeat_ns = s->config.heartbeat_ns;
+}
+
 void oracle_reset_reads(struct sim *s) {
+    connect_clocks(&s->oracle->observer, s);
     const struct invariants *invariants = s->protocol->invariants;
     enum read_mode mode = s->protocol->reads_known >> s->config.reads & 1 ? s->config.reads : READ_LOG;
     bool applies = (mode == READ_INDEX || mode == READ_LEASE) && !s->variant.session_reads;
@@ -97,8 +112,28 @@ void oracle_input(struct oracle *o, struct bytes message, uint8_t from, uint32_t
     o->observer.input = message;
 }
 
+/* Copies at a fixed rate fill any link that is slow enough, but few runs have such a link. So this checks the rate.
+ * With the doubling timeout of chunks.h, COPIES copies take three times HEARTBEATS_MIN. */
+NEVER_INLINE static void check_repeats(struct oracle *o, uint8_t node, const struct effect *e) {
+    enum { COPIES = 6, HEARTBEATS_MIN = 12, HEADER_BYTES = 64 };
+    struct repeats *r = &o->repeats[node][e->to];
+    uint64_t now_ns = observed_time_ns(&o->observer, node);
+    uint64_t hash = hash_bytes(bytes_of(e->bytes.data, e->bytes.size < HEADER_BYTES ? e->bytes.size : HEADER_BYTES), 0);
+    if (r->count == 0 || r->hash != hash) *r = (struct repeats){hash, now_ns};
+    if (++r->count < COPIES) return;
+
+    r->count = 0;
+    if (now_ns - r->first_ns < HEARTBEATS_MIN * o->observer.heartbeat_ns)
+        invariant_broken(&o->observer, "repeats back off",
+                         "n%u sent n%u the same snapshot chunk %d times in %.0f ms, which can fill a slow link",
+                         node + 1u, e->to + 1u, COPIES, (double)(now_ns - r->first_ns) / NS_PER_MS);
+}
+
 void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e) {
-    if (e->kind != EFFECT_SEND) o->changed = true;
+    if (e->kind != EFFECT_SEND)
+        o->changed = true;
+    else if (o->invariants && o->invariants->chunks >> e->message_kind % 32 & 1)
+        check_repeats(o, node, e);
     if (e->kind == EFFECT_SNAPSHOT_TAKE) o->snapshot = e->index;
     if (e->kind == EFFECT_ROLE) {
         o->observer.node[node].role = e->role;
@@ -185,9 +220,15 @@ static void check_matched(struct oracle *o, uint8_t node, const struct probe *p,
     }
 }
 
+static void on_received(struct oracle *o, uint8_t node) {
+    struct observer *seen = &o->observer;
+    if (o->invariants->chunk_answers >> seen->input.data[0] % 32 & 1) o->repeats[node][seen->input_from].count = 0;
+    if (o->invariants->received) o->invariants->received(seen, node);
+}
+
 void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r) {
     struct node_seen *n = o->observer.node + node;
-    if (o->observer.input.size && o->invariants && o->invariants->received) o->invariants->received(&o->observer, node);
+    if (o->observer.input.size && o->invariants) on_received(o, node);
     if (o->changed || p->term != n->term || p->last_index != n->last || p->commit_index != n->commit ||
         p->applied_index != n->applied)
         check_change(o, node, p, r);

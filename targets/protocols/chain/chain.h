@@ -66,7 +66,8 @@ size_t chain_message_encode(const struct chain_message *m, uint8_t *out, size_t 
 bool chain_message_decode(struct bytes b, struct chain_message *m);
 
 struct chain_rules { /* the planted bugs of mutants.c; all false in correct code */
-    bool all_answer_queries, queries_unconfirmed, serves_without_history, head_commits, ignores_old_lease;
+    bool all_answer_queries, queries_unconfirmed, serves_without_history, head_commits, ignores_old_lease,
+        omits_own_grant;
 };
 
 extern const struct protocol chain_protocol;

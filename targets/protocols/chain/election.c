@@ -34,8 +34,12 @@ void chain_campaign(struct chain_node *r, struct order proposed, struct effects 
     chain_enter_epoch(r, r->epoch + 1, r->c.self, fx);
     r->proposed = proposed;
     r->votes = 1u << r->c.self;
+
+    /* The candidate may be the only node that is both among its voters and in the majority that a lease rests on. */
     memset(r->leased_until_ns, 0, sizeof r->leased_until_ns);
-    EACH_PLACE(holder, r->grant.holders) r->leased_until_ns[holder] = r->grant.until_ns;
+    uint32_t holders = PLANTED_BUG(r, omits_own_grant) ? 0 : r->grant.holders;
+    EACH_PLACE(holder, holders) r->leased_until_ns[holder] = r->grant.until_ns;
+
     chain_set_role(r, ROLE_CANDIDATE, fx);
     chain_await_head(r, fx);
     ask_for_votes(r, fx);

@@ -15,5 +15,8 @@ const struct mutant chain_mutants[] = {
      PAPER, .client_visible = true, .rules = BROKEN(head_commits)},
     {"chain/tail-without-history", "C5", "power-loss", "a new tail answers queries before it has copied the history",
      PAPER, .client_visible = true, .rules = BROKEN(serves_without_history)},
+    {"chain/own-grant-omitted", "C11", "anything",
+     "a new head waits for the leases that its voters granted, but not for its own grant", "cf. hashicorp/raft#108",
+     .rules = BROKEN(omits_own_grant)},
     {.id = NULL},
 };

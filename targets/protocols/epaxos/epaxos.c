@@ -195,6 +195,7 @@ static void recover(struct epaxos *e, const struct durable *d, struct effects *f
         for (uint32_t k = row->base; k <= row->high; k++) {
             struct instance *i = epaxos_get(e, (struct epaxos_id){r, k});
             if (epaxos_is_lost(i)) row->floor = k; /* its attributes are lost, so new commands depend on it */
+            if (i->status >= EPAXOS_COMMITTED && i->entry_kind == ENTRY_NOOP) row->noop = k;
             epaxos_touch(e, i);
         }
         execution_advance(e, r);
@@ -286,6 +287,7 @@ static const char *check(const void *state) {
         if (row->base > row->frontier + 1) return "only what is executed is forgotten";
         if (row->high + 1 - row->base > e->row_size) return "a row has a place for each instance";
         if (row->floor > row->ceiling) return "only what is executed is a floor";
+        if (row->noop > row->high) return "the last no-op is a known instance";
         known += row->high;
     }
     if (known != e->applied + e->open.count + e->waiting.count) return "what is known is executed, committed or open";

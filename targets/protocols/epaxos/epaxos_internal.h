@@ -76,6 +76,7 @@ struct row {                /* the instances of one leader: numbers base..base +
     uint32_t ceiling;       /* the highest executed */
     uint32_t committed;     /* committed up to here */
     uint32_t floor;         /* attributes up to here may be forgotten, so new commands depend on them */
+    uint32_t noop;          /* a committed no-op on which all new commands depend; see merge_row */
     uint32_t first_open;    /* at the last tick; 0: none */
     struct backoff backoff; /* of fetches */
     uint64_t answered_ns;   /* when the latest commit of the present fetch came, or 0 */

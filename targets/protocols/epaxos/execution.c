@@ -13,9 +13,12 @@ bool epaxos_is_committed(const struct epaxos *e, const struct instance *i) {
 
 void execution_advance(struct epaxos *e, uint8_t replica) {
     struct row *row = &e->rows[replica];
-    while (row->committed < row->high &&
-           epaxos_is_committed(e, epaxos_get(e, (struct epaxos_id){replica, row->committed + 1})))
+    while (row->committed < row->high) {
+        const struct instance *next = epaxos_get(e, (struct epaxos_id){replica, row->committed + 1});
+        if (!epaxos_is_committed(e, next)) break;
         row->committed++;
+        if (next->entry_kind == ENTRY_NOOP && row->noop < row->committed) row->noop = row->committed;
+    }
     while (row->frontier < row->high &&
            epaxos_get(e, (struct epaxos_id){replica, row->frontier + 1})->status == EPAXOS_EXECUTED)
         row->frontier++;

@@ -62,13 +62,25 @@ static uint32_t lower(uint32_t a, uint32_t b) {
     return a < b ? a : b;
 }
 
-/* Adds the highest instance of a row that interferes, if it is not above `bound` and `at` lacks it. */
+static bool may_interfere(const struct epaxos *e, const struct instance *i, const struct instance *other) {
+    if (other->entry_kind == ENTRY_NOOP && !other->has_command) return !PLANTED_BUG(e, forgets_noops);
+    return epaxos_interfere(e, i, other);
+}
+
+/* Adds the highest instance of a row that interferes, if it is not above `bound` and `at` lacks it.
+ *
+ * A command y stays a dependency after it has become a no-op. A replica that has missed the no-op still reports y as a
+ * conflict of x. The recovery of x then concludes that those who knew y did not pre-accept x unchanged, and gives x up.
+ * In OPODIS'25, a no-op interferes with everything. Here that would make all commands wait for a failed leader's other
+ * instances. So `bound`, which still covers y, decides until all before y are committed, or a restart loses y's keys.
+ * From then on, the row's `noop` covers y. */
 static void merge_row(const struct epaxos *e, const struct instance *i, uint8_t r, uint32_t bound,
                       struct epaxos_attributes *at) {
     raise(&at->deps[r], e->rows[r].floor);
+    if (!PLANTED_BUG(e, forgets_noops)) raise(&at->deps[r], e->rows[r].noop);
     for (uint32_t k = bound; k > at->deps[r]; k--) {
         const struct instance *other = epaxos_get(e, (struct epaxos_id){r, k});
-        if (other && !epaxos_interfere(e, i, other)) continue;
+        if (other && !may_interfere(e, i, other)) continue;
         at->deps[r] = k; /* a forgotten instance may interfere, too */
         if (other && at->seq <= other->at.seq) at->seq = other->at.seq + 1;
     }

@@ -31,6 +31,10 @@ struct writes { /* a queue */
 struct verdict {                     /* on an instance */
     uint64_t value;                  /* the committed value; 0 if there is none yet */
     uint16_t executed;               /* mask of replicas, since their last boot or snapshot */
+    uint16_t witnesses;              /* mask of replicas that have led, pre-accepted or tried it */
+    uint16_t unchanged;              /* those that have pre-accepted the leader's attributes */
+    uint32_t changed;                /* the last of the other pre-accepts, in `answers`, plus one; 0: none */
+    uint32_t ballot;                 /* of the first commit */
     uint32_t keys_first, keys_count; /* in `keys` */
     uint32_t deps[NODES_MAX];
     uint64_t preaccepted[NODES_MAX]; /* the leader's value, as each disk holds it; 0: it does not */
@@ -53,6 +57,17 @@ struct user { /* of a key: a committed command */
     struct epaxos_id id;
     uint32_t before; /* the user before it, plus one; 0: none */
 };
+struct answer {      /* a pre-accept that changed the leader's attributes */
+    uint32_t before; /* the instance's answer before it, plus one; 0: none */
+    uint8_t replica;
+    uint32_t deps[NODES_MAX];
+};
+
+struct given_up { /* a command that has become a no-op */
+    uint32_t number, keys_count;
+    struct footprint keys[FOOTPRINT_MAX];
+};
+
 struct epaxos_observed {
     struct writes writes[NODES_MAX];
     struct row rows[NODES_MAX];
@@ -65,6 +80,9 @@ struct epaxos_observed {
     size_t keys_count, keys_capacity;
     struct user *user;
     size_t user_count, user_capacity;
+    struct answer *answers;
+    size_t answers_count, answers_capacity;
+    struct given_up given_up[NODES_MAX][NODES_MAX]; /* by witness and leader: the last since the witness's start */
 };
 
 static struct epaxos_observed *observed(const struct observer *o) {
@@ -91,6 +109,7 @@ static void destroy(void *state) {
     free(p->seen);
     free(p->keys);
     free(p->user);
+    free(p->answers);
     free(p);
 }
 
@@ -101,7 +120,7 @@ static void reset(struct observer *o) {
         p->rows[i].count = p->disk_led[i] = 0;
     }
     map64_clear(&p->key_of);
-    p->seen_count = p->keys_count = p->user_count = p->last_sent = 0;
+    p->seen_count = p->keys_count = p->user_count = p->answers_count = p->last_sent = 0;
 }
 
 static const struct verdict *known_of(const struct epaxos_observed *p, struct epaxos_id id) {
@@ -205,6 +224,7 @@ static void on_commit(struct observer *o, uint8_t node, const struct epaxos_reco
         return;
     }
     v->value = value;
+    v->ballot = r->accepted;
     for (uint8_t q = 0; q < o->nodes; q++) v->deps[q] = epaxos_reach(&r->at, q);
     if (r->entry_kind == ENTRY_COMMAND) use_keys(o, r->id, v, r->command);
 }
@@ -284,6 +304,7 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     struct epaxos_record r;
     bool fresh;
     forget_execution(o, node, d->snapshot_index == 0);
+    for (uint32_t q = 0; q < o->nodes; q++) p->given_up[node][q].number = 0;
     for (size_t i = 0; i < d->entries_count; i++) {
         if (!epaxos_record_decode(d->entries[i].payload, (uint8_t)o->nodes, &r)) {
             invariant_broken(o, "recovery", "n%u found a record that cannot be decoded", node + 1u);
@@ -351,6 +372,103 @@ static struct epaxos_record *copy_of(const struct epaxos_record *r) {
     return copy;
 }
 
+static bool interferes(const struct given_up *g, struct bytes command) {
+    struct footprint keys[FOOTPRINT_MAX];
+    for (uint32_t k = kv_footprint(command, keys); k-- > 0;)
+        for (uint32_t i = 0; i < g->keys_count; i++)
+            if (g->keys[i].key == keys[k].key && !(g->keys[i].reads_only && keys[k].reads_only)) return true;
+    return false;
+}
+
+/* "interfering commands wait" covers the commands that commit. Recovery relies on the others being named, too. */
+static void check_given_up(struct observer *o, uint8_t node, const struct epaxos_record *r) {
+    for (uint8_t q = 0; q < o->nodes; q++) {
+        const struct given_up *g = &observed(o)->given_up[node][q];
+        if (g->number > r->at.deps[q] && q != r->id.replica && interferes(g, r->command))
+            invariant_broken(o, "no-ops stay dependencies",
+                             "n%u pre-accepted instance %u.%u without the dependency %u.%u, which interfered with it "
+                             "before it became a no-op",
+                             node + 1u, r->id.replica + 1u, r->id.number, q + 1u, g->number);
+    }
+}
+
+static void note_witness(struct observer *o, uint8_t node, struct verdict *v, const struct epaxos_record *r) {
+    struct epaxos_observed *p = observed(o);
+    uint16_t bit = (uint16_t)(1u << node);
+    if (r->status == EPAXOS_PREACCEPTED && !(v->witnesses & bit)) check_given_up(o, node, r);
+    v->witnesses |= bit;
+
+    if (r->status == EPAXOS_PREACCEPTED && r->original) {
+        v->unchanged |= bit;
+    } else if (r->status == EPAXOS_PREACCEPTED && !r->promised) {
+        ARRAY_ROOM(p->answers, p->answers_count, p->answers_capacity);
+        struct answer *a = &p->answers[p->answers_count++];
+        *a = (struct answer){v->changed, node};
+        memcpy(a->deps, r->at.deps, sizeof a->deps);
+        v->changed = (uint32_t)p->answers_count;
+    } else if (r->status == EPAXOS_COMMITTED && r->entry_kind == ENTRY_NOOP && r->has_command) {
+        struct given_up *g = &p->given_up[node][r->id.replica];
+        g->number = r->id.number;
+        g->keys_count = kv_footprint(r->command, g->keys);
+    }
+}
+
+static bool includes(const struct observer *o, const uint32_t *deps, const uint32_t *part) {
+    for (uint32_t q = 0; q < o->nodes; q++)
+        if (deps[q] < part[q]) return false;
+    return true;
+}
+
+/* This is the rule for reads, too. An instance begins when its command arrives, so each answer is later than that, and
+ * one of a majority knows any command that had committed by then. A recovery counts witnesses instead of dependencies,
+ * because TryPreAccept adds none. */
+static void check_dependencies(struct observer *o, uint8_t node, const struct verdict *v,
+                               const struct epaxos_record *r) {
+    const struct answer *answers = observed(o)->answers;
+    uint32_t counted = r->accepted ? v->witnesses : includes(o, r->at.deps, r->leader_deps) ? v->unchanged : 0;
+    for (uint32_t i = v->changed; i; i = answers[i - 1].before)
+        if (includes(o, r->at.deps, answers[i - 1].deps)) counted |= 1u << answers[i - 1].replica;
+    if (mask_count(counted) < majority_of(o->nodes))
+        invariant_broken(o, "dependencies rest on a quorum",
+                         "n%u proposed instance %u.%u with the dependencies of only %u of %u replicas", node + 1u,
+                         r->id.replica + 1u, r->id.number, mask_count(counted), o->nodes);
+}
+
+/* The owner of a ballot accepts its own proposal first. Every replica has promised ballot 0. */
+static void check_proposal(struct observer *o, uint8_t node, const struct verdict *v, const struct epaxos_record *r) {
+    uint32_t promises = 0;
+    for (uint32_t q = 0; q < o->nodes; q++) promises += q == node || v->disk[q].promised >= r->accepted;
+    if (promises < majority_of(o->nodes))
+        invariant_broken(o, "prepare quorum",
+                         "n%u proposed for instance %u.%u in ballot %u, which no quorum has promised", node + 1u,
+                         r->id.replica + 1u, r->id.number, r->accepted);
+    if (v->value && r->accepted > v->ballot && v->value != value_of(r, (uint8_t)o->nodes))
+        invariant_broken(
+            o, "later ballots carry what is chosen",
+            "n%u proposed a value for instance %u.%u in ballot %u that differs from the one committed in ballot %u",
+            node + 1u, r->id.replica + 1u, r->id.number, r->accepted, v->ballot);
+    if (r->entry_kind == ENTRY_COMMAND) check_dependencies(o, node, v, r);
+}
+
+/* After a durable promise, a replica votes in no lower ballot. A pre-accept and a fast commit belong to ballot 0. */
+static bool breaks_promise(const struct stored *disk, const struct epaxos_record *r) {
+    if (r->promised < disk->promised) return true;
+    bool votes = r->status == EPAXOS_PREACCEPTED || r->status == EPAXOS_ACCEPTED || r->fast;
+    struct stored next = {.accepted = r->accepted, .status = r->status};
+    return r->accepted < disk->promised && votes && progress(&next) > progress(disk);
+}
+
+static void check_record(struct observer *o, uint8_t node, const struct epaxos_record *r) {
+    struct verdict *v = verdict_on(observed(o), r->id);
+    if (breaks_promise(&v->disk[node], r))
+        invariant_broken(o, "promises are kept",
+                         "n%u changed instance %u.%u in a lower ballot after it had promised %u", node + 1u,
+                         r->id.replica + 1u, r->id.number, v->disk[node].promised);
+    if (r->knows_leader) note_witness(o, node, v, r);
+    if (r->status == EPAXOS_ACCEPTED && node == (r->accepted ? ballot_node(r->accepted) : r->id.replica))
+        check_proposal(o, node, v, r);
+}
+
 static void on_append(struct observer *o, uint8_t node, const struct effect *e) {
     struct epaxos_record r;
     if (!epaxos_record_decode(e->bytes, (uint8_t)o->nodes, &r)) {
@@ -360,6 +478,8 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
     if (r.accepted > r.promised)
         invariant_broken(o, "accepted as promised", "n%u accepted instance %u.%u in a ballot that it had not promised",
                          node + 1u, r.id.replica + 1u, r.id.number);
+    check_record(o, node, &r);
+
     /* A fast commit counts when it is on its leader's disk. Any other commit counts at once. */
     bool committed = r.status >= EPAXOS_COMMITTED, fast = committed && r.fast && r.id.replica == node;
     struct writes *w = &observed(o)->writes[node];
@@ -390,6 +510,17 @@ static struct stored promise_of(const struct observer *o, const struct epaxos_me
     }
 }
 
+/* While a promise waits for the disk, its sender votes only in that ballot or later ones. */
+static void check_reported_vote(struct observer *o, uint8_t node, const struct epaxos_message *m) {
+    const struct stored *disk = &known_of(observed(o), m->id)->disk[node];
+    struct stored reported = {.accepted = m->accepted, .status = m->status};
+    bool voted = disk->status == EPAXOS_PREACCEPTED || disk->status == EPAXOS_ACCEPTED;
+    if (voted && disk->accepted < m->ballot && progress(&reported) < progress(disk))
+        invariant_broken(o, "promises report all values",
+                         "n%u promised ballot %u without reporting its value of ballot %u for instance %u.%u",
+                         node + 1u, m->ballot, disk->accepted, m->id.replica + 1u, m->id.number);
+}
+
 /* Others may forget what a STATE reports as executed. An instance that came in a snapshot has no record. */
 static void check_frontier(struct observer *o, uint8_t node, const uint32_t *frontier) {
     for (uint8_t q = 0; q < o->nodes; q++) {
@@ -405,6 +536,7 @@ static void check_message(struct observer *o, uint8_t node, struct bytes message
     struct epaxos_message m;
     if (!epaxos_message_decode(message, (uint8_t)o->nodes, &m)) return;
     if (m.kind <= EPAXOS_TRY_PREACCEPT_REPLY) check_stored(o, node, m.id, promise_of(o, &m));
+    if (m.kind == EPAXOS_PREPARE_REPLY && !m.refused) check_reported_vote(o, node, &m);
     if (m.kind == EPAXOS_STATE) check_frontier(o, node, m.vector);
     if (m.kind == EPAXOS_COMMIT && !known_of(p, m.id)->value)
         invariant_broken(o, "durable before announced",

@@ -34,5 +34,8 @@ const struct mutant epaxos_mutants[] = {
      "swiftpaxos#3", .rules = BROKEN(ignores_conflicts)},
     {"epaxos/own-preaccept-trusted", "E14", "anything", "recovers with its own attributes as if they were the leader's",
      "epaxos#29", .rules = BROKEN(trusts_own_preaccept)},
+    {"epaxos/no-op-forgotten", "E21", "anything",
+     "omits a dependency that has become a no-op, so a recovery can undo a fast commit", "harrow 0.3.0",
+     .rules = BROKEN(forgets_noops)},
     {.id = NULL},
 };

@@ -6,9 +6,15 @@
 static void on_page(struct observer *o, uint8_t node, const struct multipaxos_message *m) {
     struct reader r = {.data = m->data.data, .size = m->data.size};
     struct multipaxos_entry e;
-    for (uint32_t i = 0; i < m->entries && multipaxos_entry_next(&r, m->kind, &e); i++)
+    uint64_t next = m->slot;
+    for (uint32_t i = 0; i < m->entries && multipaxos_entry_next(&r, m->kind, &e); i++) {
         if (e.ballot != m->ballot)
             slots_check_report(o, node, &(struct slot_record){e.slot, e.ballot, RECORD_ACCEPTED, e.kind, e.value});
+        slots_check_omissions(o, node, m->ballot, next, e.slot - 1, 0);
+        slots_check_omissions(o, node, m->ballot, e.slot, e.slot, e.ballot);
+        next = e.slot + 1;
+    }
+    slots_check_omissions(o, node, m->ballot, next, m->index ? m->index - 1 : UINT64_MAX, 0);
 }
 
 /* A canvass promises nothing, and a refusal may name the receiver's ballot. */
@@ -26,6 +32,7 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
 }
 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {
+    if (e->kind == EFFECT_APPEND) slots_check_proposal(o, node, e);
     (e->kind == EFFECT_SEND ? on_send : slots_observe_effect)(o, node, e);
 }
 
@@ -40,6 +47,12 @@ static struct meaning meaning(struct bytes message) {
     }
 }
 
-const struct invariants multipaxos_invariants = {SLOTS_INVARIANTS, .meaning = meaning, .effect = effect,
-                                                 .matched = slots_observe_matched,
-                                                 .ignored.messages = 1u << MULTIPAXOS_ACCEPT};
+const struct invariants multipaxos_invariants = {
+    SLOTS_INVARIANTS,
+    .meaning = meaning,
+    .effect = effect,
+    .matched = slots_observe_matched,
+    .ignored.messages = 1u << MULTIPAXOS_ACCEPT,
+    .chunks = 1u << MULTIPAXOS_SNAPSHOT,
+    .chunk_answers = 1u << MULTIPAXOS_SNAPSHOT_REPLY,
+};

@@ -5,14 +5,17 @@
 /* A refusal promises nothing. */
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct paxos_message m;
+    if (e->message_kind == PAXOS_READ_REPLY && paxos_decode(e->bytes, &m)) slots_check_end(o, node, m.slot);
     if (e->message_kind > PAXOS_ACCEPTED || !paxos_decode(e->bytes, &m)) return;
     if (m.success || m.kind == PAXOS_PREPARE || m.kind == PAXOS_ACCEPT)
         slots_check_answer(o, node, m.slot, m.ballot, m.kind == PAXOS_ACCEPTED);
+    if (m.success && m.kind == PAXOS_PROMISE) slots_check_omissions(o, node, m.ballot, m.slot, m.slot, m.accepted);
     if (m.accepted)
         slots_check_report(o, node, &(struct slot_record){m.slot, m.accepted, RECORD_ACCEPTED, m.value_kind, m.data});
 }
 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {
+    if (e->kind == EFFECT_APPEND) slots_check_proposal(o, node, e);
     (e->kind == EFFECT_SEND ? on_send : slots_observe_effect)(o, node, e);
 }
 

@@ -229,6 +229,9 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
         if (m.kind == RAFT_VOTE_REPLY && !m.success) on_refusal(o, node, e->to);
     } else if (m.kind == RAFT_VOTE_REQUEST) {
         on_vote(o, node, m.term, node);
+        logs_check_end(o, node, m.term, (struct log_end){m.log_term, m.index});
+        logs_check_promise(o, node, "durable before voting",
+                           (struct log_promise){m.term, .index = m.index, .index_term = m.log_term});
     } else if (m.kind == RAFT_VOTE_REPLY) {
         if (m.success) on_vote(o, node, m.term, e->to);
         logs_check_promise(o, node, "durable before voting", (struct log_promise){.term = m.term});
@@ -272,10 +275,15 @@ static void on_leader(struct observer *o, uint8_t node, uint64_t term) {
 static void on_meta(struct observer *o, uint8_t node, const struct effect *e) {
     if (o->node[node].role == ROLE_LEADER && e->term > logs_of(o)->node[node].meta.term)
         check_deposed_by_member(o, &configuration_at(o, node, log_of(o, node)->last)->members, node);
+    struct raft_message in;
+    if (e->to == o->input_from && raft_message_decode(o->input, &in) && in.kind == RAFT_VOTE_REQUEST)
+        logs_check_candidate(o, node, (struct log_end){in.log_term, in.index});
     logs_observe_meta(o, node, e, (struct seen_meta){.term = e->term, .vote = e->to});
 }
 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {
+    struct raft_message in;
+    if (logs_doubt_sender(o, node, e) && raft_message_decode(o->input, &in)) logs_check_sender(o, node, in.term);
     if (e->kind == EFFECT_TRUNCATE && o->node[node].role == ROLE_LEADER)
         invariant_broken(o, "leader append-only", "n%u removed entries from index %llu on while leading term %llu",
                          node + 1u, U(e->index), U(o->node[node].term));
@@ -342,5 +350,7 @@ const struct invariants raft_invariants = {
     .crash = crash,
     .durable = durable,
     .matched = logs_observe_matched,
+    .chunks = 1u << RAFT_SNAPSHOT_REQUEST,
+    .chunk_answers = 1u << RAFT_SNAPSHOT_REPLY,
     .ignored.messages = 1u << RAFT_APPEND_REQUEST, /* "election quorum" shows that a leader's term is durable */
 };

@@ -119,5 +119,8 @@ const struct mutant raft_mutants[] = {
     {"raft/vote-after-late-reply", "R64", "anything",
      "votes during the leader's lease if a reply has already raised its term", "harrow 0.3.0",
      .rules = BROKEN(reply_ends_stickiness)},
+    {"raft/chunk-every-heartbeat", "R65", "anything",
+     "repeats an unanswered snapshot chunk at every heartbeat, which fills a slow link", "harrow 0.3.0",
+     .rules = BROKEN(repeats_chunks)},
     {.id = NULL},
 };

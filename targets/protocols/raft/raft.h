@@ -48,7 +48,7 @@ struct raft_rules { /* the planted bugs of mutants.c; all false in correct code 
     bool lacks_pre_vote_and_check_quorum, refuses_known_leader, obeys_old_leader, transfers_for_ever;
     bool commits_old_term, commits_past_match, stops_at_old_entry, counts_old_replies, lets_match_fall;
     bool truncates_always, truncates_after_purged, keeps_durable_index, takes_older_snapshot, never_sends_snapshots;
-    bool refuses_pending_writes, read_only_after_failover, second_node_refuses_writes;
+    bool refuses_pending_writes, read_only_after_failover, second_node_refuses_writes, repeats_chunks;
     bool reads_before_own_commit, reads_without_round, reads_by_earlier_round, refusal_confirms_round;
     bool lease_from_answer, lease_after_transfer, votes_despite_lease, disloyal_after_restart, reply_ends_stickiness;
     bool configures_on_apply, forgets_configuration, keeps_stale_configuration, snapshots_latest_configuration;

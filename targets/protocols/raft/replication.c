@@ -69,7 +69,8 @@ void replication_on_timer(struct raft *r, struct effects *fx) {
     }
     EACH_PLACE(to, r->lead.peers) {
         struct member *member = &r->lead.members[to];
-        if (flow_on_heartbeat(&r->flows[to], member)) snapshot_send_chunk(r, (uint8_t)to, fx);
+        bool due = flow_on_heartbeat(&r->flows[to], member); /* less often after each repeat; see struct backoff */
+        if (due || (PLANTED_BUG(r, repeats_chunks) && member->snapshot.wanted)) snapshot_send_chunk(r, (uint8_t)to, fx);
     }
     effect_timer(TIMER_HEARTBEAT, r->c.heartbeat_ns, fx);
     replication_new_round(r, fx);

@@ -5,13 +5,15 @@
 #include "targets/protocols/vr/vr.h"
 
 struct answer {
-    uint64_t view;  /* 0 if there is none */
-    uint32_t start; /* of its sender */
+    uint64_t view;      /* 0 if there is none */
+    uint32_t start;     /* of its sender */
+    struct log_end end; /* of its sender's log */
 };
 struct vr_node { /* since its last start */
     struct crash_vector known;
     struct answer reports[NODES_MAX], responses[NODES_MAX]; /* DO_VIEW_CHANGE and RECOVERY_RESPONSE, by sender */
     uint64_t led_view, checked_view; /* the last view that it led, and the last whose quorum was checked */
+    uint64_t committed;              /* the last op that any replica had committed at that start */
     bool recovering;
 };
 struct vr_observed {
@@ -46,7 +48,7 @@ static struct seen_meta seen(struct vr_meta meta) {
 
 static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     struct vr_meta meta = vr_meta_read(d->meta);
-    observed(o)->node[node] = (struct vr_node){.recovering = meta.starts > 0};
+    observed(o)->node[node] = (struct vr_node){.committed = logs_observed_committed(o), .recovering = meta.starts > 0};
     if (observed(o)->diskless) logs_wipe(o, node);
     logs_observe_boot(o, node, d, seen(meta));
 }
@@ -75,6 +77,8 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     if (observed(o)->node[node].recovering && e->message_kind != VR_RECOVERY && e->message_kind != VR_GET_STATE)
         invariant_broken(o, "recovering replicas are silent", "n%u answered n%u before it had recovered", node + 1u,
                          e->to + 1u);
+    if (e->message_kind == VR_DO_VIEW_CHANGE && vr_message_decode(e->bytes, &m))
+        logs_check_end(o, node, m.view, (struct log_end){m.stamp.view, m.stamp.op});
     if (observed(o)->diskless || !vr_message_decode(e->bytes, &m)) return;
     struct log_promise promise = {.term = m.view};
     if (m.kind == VR_DO_VIEW_CHANGE)
@@ -84,6 +88,8 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
 }
 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {
+    struct vr_message in;
+    if (logs_doubt_sender(o, node, e) && vr_message_decode(o->input, &in)) logs_check_sender(o, node, in.view);
     switch (e->kind) {
     case EFFECT_META: on_meta(o, node, e); break;
     case EFFECT_ROLE: on_role(o, node, e); break;
@@ -98,7 +104,7 @@ static void received(struct observer *o, uint8_t node) {
     if (!observed(o)->diskless && o->input.data[0] != VR_DO_VIEW_CHANGE) return;
     if (!vr_message_decode(o->input, &m)) return;
     crash_vector_merge(&n->known, &m.vector);
-    struct answer answer = {m.view, m.vector.starts[o->input_from]};
+    struct answer answer = {m.view, m.vector.starts[o->input_from], {m.stamp.view, m.stamp.op}};
     struct answer *report = &n->reports[o->input_from], *response = &n->responses[o->input_from];
     bool is_newer = answer.start != report->start ? answer.start > report->start : answer.view > report->view;
     if (m.kind == VR_DO_VIEW_CHANGE && is_newer && m.view <= logs_of(o)->node[node].meta.term) *report = answer;
@@ -124,6 +130,37 @@ static void check_quorum(struct observer *o, uint8_t node, const struct answer *
                          deed);
 }
 
+/* The log with which a view starts is at least as late as those that a quorum has reported (4.2, step 3). */
+static void check_new_view(struct observer *o, uint8_t node) {
+    const struct vr_node *n = &observed(o)->node[node];
+    check_quorum(o, node, n->reports, n->led_view, majority_of(o->nodes) - 1, "view change quorum", "started a view");
+
+    const struct chain *log = &logs_of(o)->node[node].log;
+    uint64_t last = log->last;
+    while (log->links[last].term == n->led_view) last--;
+    struct log_end end = {log->links[last].term, last};
+    uint32_t covered = 1;
+    for (uint32_t i = 0; i < o->nodes; i++)
+        covered += n->reports[i].view >= n->led_view && !log_end_is_later(n->reports[i].end, end);
+    if (covered < majority_of(o->nodes))
+        invariant_broken(
+            o, "the latest log wins",
+            "n%u started view %llu with a log that ends at op %llu of view %llu, but its quorum has a later one",
+            node + 1u, U(n->led_view), U(end.index), U(end.term));
+}
+
+/* Any commit before the restart may have counted on this replica (4.3). */
+static void check_recovered(struct observer *o, uint8_t node) {
+    const struct vr_node *n = &observed(o)->node[node];
+    check_quorum(o, node, n->responses, 1, o->nodes - majority_of(o->nodes) + 1, "recovery quorum", "recovered");
+
+    const struct chain *log = &logs_of(o)->node[node].log;
+    if (log->last < n->committed || log->links[n->committed].chain != logs_of(o)->committed.links[n->committed].chain)
+        invariant_broken(o, "recovered logs are complete",
+                         "n%u recovered without op %llu, which was committed before its restart", node + 1u,
+                         U(n->committed));
+}
+
 /* With disk=none, a replica may have crashed since its acknowledgement. It will recover the entry from the others. */
 static void check_holders(struct observer *o, uint8_t node, uint64_t op) {
     const struct vr_observed *v = observed(o);
@@ -135,15 +172,13 @@ static void check_holders(struct observer *o, uint8_t node, uint64_t op) {
 
 static void step(struct observer *o, uint8_t node, const struct probe *p) {
     struct vr_node *n = &observed(o)->node[node];
-    uint32_t quorum = majority_of(o->nodes);
-    if (n->led_view > n->checked_view)
-        check_quorum(o, node, n->reports, n->led_view, quorum - 1, "view change quorum", "started a view");
-    if (n->recovering && !p->recovering)
-        check_quorum(o, node, n->responses, 1, o->nodes - quorum + 1, "recovery quorum", "recovered");
+    bool commits = logs_observe_step(o, node, p, n->led_view == p->term);
+    if (n->led_view > n->checked_view) check_new_view(o, node);
+    if (n->recovering && !p->recovering) check_recovered(o, node);
     n->checked_view = n->led_view;
     n->recovering = p->recovering;
     if (!p->recovering) observed(o)->forgetful &= ~(1u << node);
-    if (logs_observe_step(o, node, p, n->led_view == p->term)) check_holders(o, node, p->commit_index);
+    if (commits) check_holders(o, node, p->commit_index);
 }
 
 static void matched(struct observer *o, uint8_t leader, uint64_t view, uint8_t member, uint64_t op) {

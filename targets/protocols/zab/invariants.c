@@ -4,10 +4,16 @@
 #include "targets/protocols/quorum.h"
 #include "targets/protocols/zab/zab.h"
 
+struct seen_history {
+    uint64_t current_epoch;
+    struct log_end end;
+};
+
 struct seen_epoch {
-    uint16_t promises[NODES_MAX]; /* by prospective leader: a mask of the promises that left a node */
-    uint64_t last, chain;         /* of the initial history */
-    uint8_t primary;              /* + 1: the node that made it its current epoch first */
+    uint16_t promises[NODES_MAX];            /* by prospective leader: a mask of the promises that left a node */
+    struct seen_history reported[NODES_MAX]; /* by each node, with its promise */
+    uint64_t last, chain;                    /* of the initial history */
+    uint8_t primary;                         /* + 1: the node that made it its current epoch first */
 };
 
 static struct seen_epoch *seen_epoch(const struct observer *o, uint64_t epoch) {
@@ -23,6 +29,23 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     logs_observe_boot(o, node, d, meta_of(d->meta));
 }
 
+static bool is_ahead(struct seen_history a, struct seen_history b) {
+    return a.current_epoch != b.current_epoch ? a.current_epoch > b.current_epoch : log_end_is_later(a.end, b.end);
+}
+
+/* Step l.1.2: no history in the quorum is more recent than the initial one. */
+static void check_initial_history(struct observer *o, uint8_t node, uint64_t epoch) {
+    const struct seen_epoch *seen = seen_epoch(o, epoch);
+    struct seen_history own = {logs_of(o)->node[node].meta.adopted, logs_end(o, node)};
+    uint32_t covered = 1;
+    EACH_PLACE(place, seen->promises[node]) covered += !is_ahead(seen->reported[place], own);
+    if (covered < majority_of(o->nodes))
+        invariant_broken(o, "the latest log wins",
+                         "n%u began epoch %llu with a history of epoch %llu that ends at index %llu, but its quorum "
+                         "has a more recent one",
+                         node + 1u, U(epoch), U(own.current_epoch), U(own.end.index));
+}
+
 /* The first node to enter an epoch ends its discovery, and gives it its initial history. */
 static void on_first_entry(struct observer *o, uint8_t node, uint64_t epoch) {
     const struct chain *log = &logs_of(o)->node[node].log;
@@ -31,6 +54,7 @@ static void on_first_entry(struct observer *o, uint8_t node, uint64_t epoch) {
     if (promises < majority_of(o->nodes))
         invariant_broken(o, "discovery quorum", "n%u began epoch %llu with the promises of only %u of %u nodes",
                          node + 1u, U(epoch), promises, o->nodes);
+    check_initial_history(o, node, epoch);
     logs_check_leader(o, node, epoch);
     seen->primary = node + 1u;
     seen->last = log->last;
@@ -56,6 +80,22 @@ static void on_meta(struct observer *o, uint8_t node, const struct effect *e) {
     logs_observe_meta(o, node, e, meta);
 }
 
+static void on_report(struct observer *o, uint8_t node, uint8_t leader, const struct zab_message *m) {
+    struct seen_history h = {m->history.current_epoch, {m->history.last.epoch, m->history.last.index}};
+    struct log_promise p = {m->epoch, h.current_epoch, m->promised, leader, h.end.index, h.end.term};
+    logs_check_promise(o, node, "durable before promised", p);
+    logs_check_end(o, node, m->epoch, h.end);
+    uint64_t current = logs_of(o)->node[node].meta.adopted;
+    if (h.current_epoch < current && current < m->epoch)
+        invariant_broken(o, "the log ends as reported", "n%u said that its current epoch is %llu, but it is %llu",
+                         node + 1u, U(h.current_epoch), U(current));
+
+    if (!m->promised) return;
+    struct seen_epoch *seen = seen_epoch(o, m->epoch);
+    seen->promises[leader] |= (uint16_t)(1u << node);
+    seen->reported[node] = h;
+}
+
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct zab_message m;
     if (!zab_message_decode(e->bytes, &m) || m.gap) return;
@@ -63,14 +103,7 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
         logs_check_promise(o, node, "durable before promised",
                            (struct log_promise){m.epoch, .votes = true, .vote = node});
     } else if (m.kind == ZAB_ACKEPOCH) {
-        struct log_promise p = {.term = m.epoch,
-                                .adopted = m.history.current_epoch,
-                                .votes = m.promised,
-                                .vote = e->to,
-                                .index = m.history.last.index,
-                                .index_term = m.history.last.epoch};
-        logs_check_promise(o, node, "durable before promised", p);
-        if (m.promised) seen_epoch(o, m.epoch)->promises[e->to] |= (uint16_t)(1u << node);
+        on_report(o, node, e->to, &m);
     } else if (m.kind == ZAB_ACKNEWLEADER) {
         struct log_promise p = {.term = m.epoch, .adopted = m.epoch, .index = m.zxid.index};
         logs_check_promise(o, node, "durable before synchronized", p);
@@ -93,6 +126,8 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
 }
 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {
+    struct zab_message in;
+    if (logs_doubt_sender(o, node, e) && zab_message_decode(o->input, &in)) logs_check_sender(o, node, in.epoch);
     if (e->kind == EFFECT_APPEND) on_append(o, node, e);
     if (e->kind == EFFECT_META) on_meta(o, node, e);
     if (e->kind == EFFECT_SEND) on_send(o, node, e);
@@ -137,5 +172,8 @@ const struct invariants zab_invariants = {
     .crash = logs_observe_crash,
     .durable = logs_observe_durable,
     .matched = logs_observe_matched,
-    .ignored.messages = ~(1u << ZAB_NEWEPOCH | 1u << ZAB_ACKEPOCH | 1u << ZAB_ACKNEWLEADER | 1u << ZAB_ACK),
+    .ignored.messages =
+        ~(1u << ZAB_NEWEPOCH | 1u << ZAB_ACKEPOCH | 1u << ZAB_ACKNEWLEADER | 1u << ZAB_ACK | 1u << ZAB_SNAP),
+    .chunks = 1u << ZAB_SNAP,
+    .chunk_answers = 1u << ZAB_ACKSNAP | 1u << ZAB_ACKEPOCH,
 };

@@ -301,7 +301,7 @@ done
 run mutants epaxos/no-union --hunt --for 600 --json
 expect_status "each of the mutants asked for is caught: status 0" 0
 expect "mutants --hunt --json is JSON" is_json <out.txt
-expect_says "and names the check that caught it" "$out" '"by": "interfering commands wait"'
+expect_says "and names the check that caught it" "$out" '"by": "dependencies rest on a quorum"'
 expect_says "also without the invariants" "$out" '"by": "linearizable"'
 run mutants raft/known-leader-refused raft/disturbed-by-the-cut-off --hunt --for 600 --json
 expect "bugs that cost only time are caught, too" [ "$(grep -c '"by": "available"' <<<"$out")" -eq 3 ]

@@ -16,5 +16,6 @@ done <<'END'
 old-round raft/refusal-confirms-round reads rest on a quorum
 vote-in-lease raft/vote-after-late-reply voters keep a lease
 late-handover multipaxos/handover-ends-any-lease voters keep a lease
+missed-no-op epaxos/no-op-forgotten later ballots carry what is chosen
 END
 finish

@@ -215,6 +215,25 @@ static void without_try_preaccept_it_is_committed_out_of_order(void **state) {
         recovery_orders_what_was_never_committed(mutant_find("epaxos/no-try-preaccept")->rules, 1u << D | 1u << E));
 }
 
+/* stale_reads/missed-no-op.lua shows how a write is lost without such a dependency. */
+static void a_noop_behind_an_open_instance_stays_a_dependency(void **state) {
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct step_cluster *c = dialogue(5, NULL);
+        const struct epaxos_id y = {A, 2}, x = {B, 1};
+        step_propose(c, A, 1, "unfinished");
+        step_propose(c, A, 2, "of A");
+        reaches(c, A, C, EPAXOS_PREACCEPT, y, 1);
+        loses_patience(c, C);
+        assert_int_equal(recovers(c, C, 1u << A | 1u << D, y).entry_kind, ENTRY_NOOP);
+        if (restarts) step_restart(c, C);
+
+        step_propose(c, B, 3, "of B");
+        reaches(c, B, C, EPAXOS_PREACCEPT, x, 1);
+        assert_int_equal(decoded(c, &c->messages[find(c, C, B, EPAXOS_PREACCEPT_REPLY, x)]).at.deps[A], y.number);
+        step_free(c);
+    }
+}
+
 static void a_command_that_its_leader_did_not_commit_is_given_up(void **state) {
     assert_true(recovery_orders_what_was_never_committed(NULL, 1u << A | 1u << D));
 }
@@ -584,6 +603,7 @@ int main(void) {
         cmocka_unit_test(without_try_preaccept_it_is_committed_out_of_order),
         cmocka_unit_test(a_command_that_its_leader_did_not_commit_is_given_up),
         cmocka_unit_test(if_the_leader_is_ignored_it_is_committed_out_of_order),
+        cmocka_unit_test(a_noop_behind_an_open_instance_stays_a_dependency),
         cmocka_unit_test(halves_of_an_even_cluster_do_not_recover_apart),
         cmocka_unit_test(a_replica_that_forgot_a_conflict_does_not_block_recovery),
         cmocka_unit_test(a_recovery_ends_if_all_survivors_forgot_what_interferes),

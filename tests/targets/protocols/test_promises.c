@@ -1,5 +1,6 @@
-/* A message is rejected until what it promises is on its sender's disk, and accepted from then on. The tests play the
- * replicas, and show the observer what they do. planted.sh shows the other checks of causes with planted bugs. */
+/* What a message promises or reports must be on its sender's disk, and a decision must follow from those messages. The
+ * tests play the replicas, and show the observer what they do. planted.sh shows the other checks of causes with planted
+ * bugs. */
 /* Tier: check */
 #include "targets/protocols/chain/chain.h"
 #include "targets/protocols/epaxos/epaxos.h"
@@ -20,7 +21,7 @@
 enum { N1, N2, N3, NODES };
 
 static struct observer o;
-static uint64_t written;
+static uint64_t written, now_ns;
 static uint8_t wire[256];
 
 static int end(void **state) {
@@ -28,9 +29,15 @@ static int end(void **state) {
     return 0;
 }
 
+static uint64_t read_clock(void *ctx, uint8_t node) {
+    return now_ns;
+}
+
 static void begin(const struct protocol *p) {
     end(NULL);
-    o = (struct observer){p, p->invariants->create(), .nodes = NODES, .founders = 07};
+    o = (struct observer){
+        p, p->invariants->create(), .nodes = NODES, .founders = 07, .clock_ns = read_clock, .election_timeout_ns = 100};
+    now_ns = 0;
     p->invariants->reset(&o);
 }
 
@@ -131,17 +138,17 @@ static void a_view_change_needs_the_reported_log(void **state) {
     NEEDS_SYNC("durable before told", VR(VR_DO_VIEW_CHANGE, .view = 2, .stamp = {1, 1}));
 }
 
-static void write_epochs(uint64_t accepted, uint8_t promised_to) {
+static void write_epochs(uint8_t node, uint64_t accepted, uint64_t current, uint8_t promised_to) {
     struct writer w = {.data = wire, .capacity = sizeof wire};
     write_u64(&w, accepted);
-    write_u64(&w, 0);
+    write_u64(&w, current);
     write_u8(&w, promised_to);
-    show(N1, (struct effect){EFFECT_META, .bytes = bytes_of(wire, w.size)});
+    show(node, (struct effect){EFFECT_META, .bytes = bytes_of(wire, w.size)});
 }
 
 static void discovery_needs_the_epoch_and_the_reported_history(void **state) {
     begin(&zab_protocol);
-    write_epochs(1, N1);
+    write_epochs(N1, 1, 0, N1);
     NEEDS_SYNC("durable before promised", ZAB(ZAB_NEWEPOCH, .epoch = 1));
     append(N1, 1, 1);
     NEEDS_SYNC("durable before promised", ZAB(ZAB_ACKEPOCH, .epoch = 1, .history.last = {1, 1}));
@@ -186,9 +193,15 @@ static struct entry slot_record(uint8_t type, uint64_t slot, uint64_t ballot, ui
     return (struct entry){1, ballot, ENTRY_RECORD, bytes_of(wire, w.size)};
 }
 
+static void write_record(uint8_t node, struct entry e) {
+    show(node, (struct effect){EFFECT_APPEND, .entry_kind = e.kind, .term = e.term, .bytes = e.payload});
+}
+
+/* n1 writes the record, after n3 has promised its ballot. */
 static void write_slot(uint8_t type, uint64_t slot, uint64_t ballot) {
-    struct entry e = slot_record(type, slot, ballot, 1);
-    show(N1, (struct effect){EFFECT_APPEND, .entry_kind = e.kind, .term = e.term, .bytes = e.payload});
+    write_record(N3, slot_record(RECORD_PROMISED, slot, ballot, 0));
+    sync_disk(N3);
+    write_record(N1, slot_record(type, slot, ballot, 1));
 }
 
 static void paxos_needs_its_ballot_and_the_reported_value(void **state) {
@@ -254,6 +267,8 @@ static void write_instance(uint8_t node, uint8_t status, uint32_t ballot) {
 
 static void epaxos_needs_the_state_of_the_instance(void **state) {
     begin(&epaxos_protocol);
+    write_instance(N2, EPAXOS_NONE, 16);
+    sync_disk(N2);
     write_instance(N1, EPAXOS_NONE, 16);
     NEEDS_SYNC("durable before promised", EPAXOS(EPAXOS_PREPARE, .id = first, .ballot = 16));
     write_instance(N1, EPAXOS_ACCEPTED, 16);
@@ -295,6 +310,201 @@ static void a_protocol_with_slots_chooses_the_check_of_matched(void **state) {
     assert_non_null(multipaxos_protocol.invariants->matched);
 }
 
+/* The message in `wire` causes the next effects. */
+static void take_input(uint8_t from, size_t size) {
+    o.input = bytes_of(wire, size);
+    o.input_from = from;
+}
+
+static void receive(uint8_t node, uint8_t from, size_t size) {
+    take_input(from, size);
+    o.protocol->invariants->received(&o, node);
+    o.input.size = 0;
+}
+
+static void write_view(uint8_t node, uint64_t view) {
+    show(node, (struct effect){EFFECT_META, .bytes = bytes_of(&(struct vr_meta){view}, sizeof(struct vr_meta))});
+}
+
+/* n1 has two entries of term 1, and has entered term 2 with this vote. */
+static void begin_election(const struct protocol *p, uint8_t candidate) {
+    begin(p);
+    append(N1, 1, 1);
+    append(N1, 2, 1);
+    if (p == &vr_protocol)
+        write_view(N1, 2);
+    else if (p == &zab_protocol)
+        write_epochs(N1, 2, 0, candidate);
+    else
+        vote(N1, 2, candidate);
+    sync_disk(N1);
+}
+
+static const struct order pair = {2, {N1, N2}};
+
+static void a_report_names_the_last_entry(void **state) {
+    for (uint64_t last = 1; last <= 3; last++) {
+        const char *expected = last == 2 ? "" : "the log ends as reported";
+        begin_election(&raft_protocol, N1);
+        BREAKS(expected, send_wire(RAFT(RAFT_VOTE_REQUEST, .term = 2, .index = last, .log_term = 1)));
+        begin_election(&chain_protocol, N1);
+        BREAKS(expected,
+               send_wire(CHAIN(CHAIN_VOTE_REQUEST, .epoch = 2, .order = pair, .index = last, .log_epoch = 1)));
+        begin_election(&vr_protocol, N2);
+        BREAKS(expected, send_wire(VR(VR_DO_VIEW_CHANGE, .view = 2, .stamp = {1, last})));
+        begin_election(&zab_protocol, N2);
+        BREAKS(expected, send_wire(ZAB(ZAB_ACKEPOCH, .epoch = 2, .history.last = {1, last})));
+    }
+}
+
+static void a_vote_request_needs_the_reported_log(void **state) {
+    begin_election(&raft_protocol, N1);
+    append(N1, 3, 1);
+    NEEDS_SYNC("durable before voting", RAFT(RAFT_VOTE_REQUEST, .term = 2, .index = 3, .log_term = 1));
+    begin_election(&chain_protocol, N1);
+    append(N1, 3, 1);
+    NEEDS_SYNC("durable before voting",
+               CHAIN(CHAIN_VOTE_REQUEST, .epoch = 2, .order = pair, .index = 3, .log_epoch = 1));
+}
+
+static void a_voter_refuses_an_earlier_log(void **state) {
+    for (uint64_t last = 1; last <= 2; last++) {
+        const char *expected = last == 2 ? "" : "election restriction";
+        begin_election(&raft_protocol, NODE_NONE);
+        take_input(N2, RAFT(RAFT_VOTE_REQUEST, .term = 2, .index = last, .log_term = 1));
+        BREAKS(expected, vote(N1, 2, N2));
+        begin_election(&chain_protocol, NODE_NONE);
+        take_input(N2, CHAIN(CHAIN_VOTE_REQUEST, .epoch = 2, .order = pair, .index = last, .log_epoch = 1));
+        BREAKS(expected, vote(N1, 2, N2));
+    }
+}
+
+static void append_for(const struct protocol *p, struct bytes message) {
+    uint8_t copy[sizeof wire];
+    memcpy(copy, message.data, message.size);
+    begin_election(p, N2);
+    o.node[N1].last = 2;
+    o.input = bytes_of(copy, message.size);
+    append(N1, 3, 1);
+    o.input = (struct bytes){0};
+}
+
+static void a_message_of_an_earlier_term_changes_no_log(void **state) {
+    for (uint64_t term = 1; term <= 2; term++) {
+        const char *expected = term == 2 ? "" : "earlier terms are refused";
+        BREAKS(expected, append_for(&raft_protocol, bytes_of(wire, RAFT(RAFT_APPEND_REQUEST, .term = term))));
+        BREAKS(expected, append_for(&vr_protocol, bytes_of(wire, VR(VR_PREPARE, .view = term))));
+        BREAKS(expected, append_for(&zab_protocol, bytes_of(wire, ZAB(ZAB_PROPOSAL, .epoch = term))));
+        BREAKS(expected,
+               append_for(&chain_protocol, bytes_of(wire, CHAIN(CHAIN_UPDATE, .epoch = term, .order = pair))));
+    }
+}
+
+static void a_new_leader_takes_the_latest_log_of_its_quorum(void **state) {
+    for (uint64_t last = 1; last <= 2; last++) {
+        const char *expected = last == 2 ? "" : "the latest log wins";
+        begin_election(&zab_protocol, N2);
+        for (uint64_t i = 1; i <= last; i++) append(N2, i, 1);
+        send_wire(ZAB(ZAB_ACKEPOCH, .promised = true, .epoch = 2, .history.last = {1, 2}));
+        BREAKS(expected, write_epochs(N2, 2, 2, N2));
+
+        begin_election(&vr_protocol, N2);
+        for (uint64_t i = 1; i <= last; i++) append(N2, i, 1);
+        write_view(N2, 2);
+        receive(N2, N1, VR(VR_DO_VIEW_CHANGE, .view = 2, .stamp = {1, 2}));
+        show(N2, (struct effect){EFFECT_ROLE, .role = ROLE_LEADER, .term = 2});
+        BREAKS(expected, vr_invariants.step(&o, N2, &(struct probe){.term = 2, .last_index = last}));
+    }
+}
+
+static void a_recovered_replica_has_what_was_committed(void **state) {
+    const struct vr_meta meta = {.starts = 1};
+    for (uint64_t last = 0; last <= 1; last++) {
+        begin(&vr_protocol);
+        show(N2, (struct effect){EFFECT_META, .bytes = bytes_of(&meta, sizeof meta)});
+        show(N2, (struct effect){EFFECT_ROLE, .role = ROLE_LEADER, .term = 2});
+        receive(N2, N1, VR(VR_DO_VIEW_CHANGE, .view = 2));
+        append(N1, 1, 2);
+        append(N2, 1, 2);
+        vr_invariants.step(&o, N2, &(struct probe){.term = 2, .last_index = 1, .commit_index = 1});
+
+        restart(bytes_of(&meta, sizeof meta), NULL, 0);
+        receive(N1, N2, VR(VR_RECOVERY_RESPONSE, .view = 2));
+        receive(N1, N3, VR(VR_RECOVERY_RESPONSE, .view = 2));
+        if (last) append(N1, 1, 2);
+        BREAKS(last ? "" : "recovered logs are complete",
+               vr_invariants.step(&o, N1, &(struct probe){.term = 2, .last_index = last}));
+    }
+}
+
+static void a_vote_for_a_chain_reports_the_rest_of_a_lease(void **state) {
+    begin_election(&chain_protocol, N2);
+    receive(N1, N3, CHAIN(CHAIN_CONFIRM, .lease = true, .epoch = 2));
+    now_ns = 40;
+    vote(N1, 3, N2);
+    sync_disk(N1);
+    for (uint64_t ns = 59; ns <= 60; ns++)
+        BREAKS(ns == 60 ? "" : "votes report leases",
+               send_wire(CHAIN(CHAIN_VOTE_REPLY, .success = true, .epoch = 3, .holders = 1u << N3, .lease_ns = ns)));
+}
+
+/* n1 has accepted the value 1 for slot 1 at ballot 16, and has promised n2's ballot 33. */
+static void begin_second_ballot(const struct protocol *p) {
+    begin(p);
+    vote(N1, 16, NODE_NONE);
+    write_slot(RECORD_PROMISED, 1, 16);
+    sync_disk(N1);
+    write_slot(RECORD_ACCEPTED, 1, 16);
+    vote(N1, 33, NODE_NONE);
+    write_record(N1, slot_record(RECORD_PROMISED, 1, 33, 0));
+    sync_disk(N1);
+}
+
+static void an_acceptor_hides_no_value(void **state) {
+    const char *invariant = "promises report all values";
+    begin_second_ballot(&paxos_protocol);
+    BREAKS(invariant,
+           send_wire(PAXOS(PAXOS_PROMISE, .success = true, .value_kind = ENTRY_NOOP, .slot = 1, .ballot = 33)));
+    BREAKS("the log ends as reported", send_wire(PAXOS(PAXOS_READ_REPLY, .slot = 0)));
+    BREAKS("", send_wire(PAXOS(PAXOS_READ_REPLY, .slot = 1)));
+
+    begin_second_ballot(&multipaxos_protocol);
+    BREAKS(invariant, send_wire(MULTIPAXOS(MULTIPAXOS_PROMISE, .success = true, .ballot = 33, .slot = 1)));
+    BREAKS("", send_wire(promise_with_value(33)));
+
+    accept_on(01);
+    struct epaxos_record r = {first, EPAXOS_ACCEPTED, ENTRY_NOOP, .promised = 17};
+    show(N1,
+         (struct effect){EFFECT_APPEND, .bytes = bytes_of(wire, epaxos_record_encode(&r, NODES, wire, sizeof wire))});
+    sync_disk(N1);
+    BREAKS(invariant, send_wire(EPAXOS(EPAXOS_PREPARE_REPLY, .id = first, .ballot = 17)));
+}
+
+static void a_proposal_follows_from_the_promises_of_a_quorum(void **state) {
+    begin_second_ballot(&paxos_protocol);
+    BREAKS("prepare quorum", write_record(N2, slot_record(RECORD_ACCEPTED, 1, 33, 1)));
+    for (uint8_t value = 1; value <= 2; value++) {
+        begin_second_ballot(&paxos_protocol);
+        write_record(N2, slot_record(RECORD_PROMISED, 1, 33, 0));
+        sync_disk(N2);
+        BREAKS(value == 1 ? "" : "the latest value wins", write_record(N2, slot_record(RECORD_ACCEPTED, 1, 33, value)));
+    }
+}
+
+static void an_epaxos_recovery_keeps_the_rules_of_paxos(void **state) {
+    accept_on(03);
+    write_instance(N1, EPAXOS_COMMITTED, 0);
+    BREAKS("prepare quorum", write_instance(N2, EPAXOS_ACCEPTED, 17));
+    write_instance(N3, EPAXOS_NONE, 17);
+    sync_disk(N3);
+    BREAKS("", write_instance(N2, EPAXOS_ACCEPTED, 17));
+    BREAKS("promises are kept", write_instance(N3, EPAXOS_ACCEPTED, 0));
+    struct epaxos_record other = {first, EPAXOS_ACCEPTED, ENTRY_NOOP, .promised = 17, .accepted = 17, .at.seq = 7};
+    size_t size = epaxos_record_encode(&other, NODES, wire, sizeof wire);
+    BREAKS("later ballots carry what is chosen",
+           show(N2, (struct effect){EFFECT_APPEND, .bytes = bytes_of(wire, size)}));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_acknowledgement_needs_the_same_entries_on_the_disk),
@@ -311,6 +521,16 @@ int main(void) {
         cmocka_unit_test(epaxos_needs_the_state_of_the_instance),
         cmocka_unit_test(epaxos_proposes_only_a_little_ahead_of_the_disk),
         cmocka_unit_test(a_slow_commit_needs_a_majority_and_a_report_needs_the_commit),
+        cmocka_unit_test(a_report_names_the_last_entry),
+        cmocka_unit_test(a_vote_request_needs_the_reported_log),
+        cmocka_unit_test(a_voter_refuses_an_earlier_log),
+        cmocka_unit_test(a_message_of_an_earlier_term_changes_no_log),
+        cmocka_unit_test(a_new_leader_takes_the_latest_log_of_its_quorum),
+        cmocka_unit_test(a_recovered_replica_has_what_was_committed),
+        cmocka_unit_test(a_vote_for_a_chain_reports_the_rest_of_a_lease),
+        cmocka_unit_test(an_acceptor_hides_no_value),
+        cmocka_unit_test(a_proposal_follows_from_the_promises_of_a_quorum),
+        cmocka_unit_test(an_epaxos_recovery_keeps_the_rules_of_paxos),
     };
     return cmocka_run_group_tests(tests, NULL, end);
 }

@@ -1,4 +1,4 @@
--- chain/old-lease-ignored fails invariants: leases exclude writes.
+-- chain/old-lease-ignored fails invariants: heads wait for leases.
 -- harrow: --target chain --seed 3
 return {
   nodes = 3, time = 3, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- epaxos/leader-ignored fails invariants: interfering commands wait.
+-- epaxos/leader-ignored fails invariants: dependencies rest on a quorum.
 -- harrow: --target epaxos --seed 8520
 return {
   nodes = 5, clients = 3, time = 2.1, settle = 10, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- epaxos/no-try-preaccept fails invariants: interfering commands wait.
+-- epaxos/no-try-preaccept fails invariants: dependencies rest on a quorum.
 -- harrow: --target epaxos --seed 3667
 return {
   nodes = 5, clients = 4, time = 0.8, settle = 10, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- epaxos/no-union fails invariants: interfering commands wait.
+-- epaxos/no-union fails invariants: dependencies rest on a quorum.
 -- harrow: --target epaxos --seed 6706
 return {
   nodes = 3, clients = 3, time = 0.1, settle = 10, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- paxos/old-promise-counted fails invariants: later ballots carry what is chosen.
+-- paxos/old-promise-counted fails invariants: prepare quorum.
 -- harrow: --target paxos --seed 207
 return {
   nodes = 3, clients = 2, time = 1.3, settle = 42, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- paxos/read-ignores-accepts fails invariants: reads are current.
+-- paxos/read-ignores-accepts fails invariants: the log ends as reported.
 -- harrow: --target paxos --seed 8141
 return {
   nodes = 3, clients = 3, time = 0.9, settle = 10, min_ops = 1, stable = true,

@@ -1,4 +1,4 @@
--- raft/vote-without-log-check fails invariants: leader completeness.
+-- raft/vote-without-log-check fails invariants: election restriction.
 -- harrow: --target raft --seed 5871
 return {
   nodes = 3, clients = 1, time = 1.1, settle = 10, min_ops = 1, stable = true,
