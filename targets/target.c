@@ -111,15 +111,25 @@ static int read_bin(struct target *t, const char *value, struct error *e) {
     return 0;
 }
 
-/* Every bundled protocol has the setting `bin`, besides its own. As in a target file, the last value counts. */
+static int read_process(struct target *t, const char *text, struct error *e) {
+    struct bytes value = bytes_of(text, strcspn(text, ":"));
+    t->runs_in_process = bytes_equal(value, bytes_str("false"));
+    if (t->runs_in_process || bytes_equal(value, bytes_str("true"))) return 0;
+    return error_set(e, "process of %s must be true or false, not \"%.*s\"", t->name, (int)value.size, text);
+}
+
+/* Every bundled protocol also has the settings `bin` and `process`. As in a target file, the last value counts. */
 static int read_settings(struct target *t, uint8_t *settings, struct error *e) {
     struct error why;
+    t->runs_in_process = true;
     for (const char *at = t->spec + strlen(t->name); *at; at += 1 + strcspn(at + 1, ":")) {
         if (strncmp(at, ":bin=", strlen(":bin=")) == 0) {
             if (read_bin(t, at + strlen(":bin="), e)) return -1;
+        } else if (strncmp(at, ":process=", strlen(":process=")) == 0) {
+            if (read_process(t, at + strlen(":process="), e)) return -1;
         } else if (variant_set(t->protocol, at + 1, settings, &why)) {
-            return error_set(e, "%s%s bin=PROGRAM, another build of harrow", why.text,
-                             t->protocol->settings[0].name ? ", and" : "; its only setting is");
+            return error_set(e, "%s%s process=false|true, and bin=PROGRAM, another build of harrow", why.text,
+                             t->protocol->settings[0].name ? "," : "; it has");
         }
     }
     return 0;
@@ -138,7 +148,7 @@ static int describe_protocol(struct target *t, struct error *e) {
     t->read_modes = p->reads_known;
     t->partial_order = !p->orders_all;
     t->reads_elsewhere = p->reads_elsewhere;
-    t->runs_in_process = t->takes_settings = true;
+    t->takes_settings = true;
     t->transparent = t->known_store = t->retries = t->checksums = true;
     t->transfers = !p->leaderless && !p->lacks_transfer;
     t->restores = !p->leaderless && !p->lacks_restore && !chosen.forgets;
@@ -309,11 +319,13 @@ const struct target *target_of(const char *spec) {
 
 const char *target_for_mutant(const char *spec, const char *mutant) {
     const struct mutant *m = mutant ? mutant_find(mutant) : NULL;
-    if (!m || !m->settings || protocol_find(spec) != protocol_of_mutant(mutant)) return spec;
+    const struct protocol *p = protocol_find(spec);
+    if (!m || !m->settings || !p || !(mutant_is_of(m, p->name) || mutant_is_of(m, "store"))) return spec;
     char *longer = xformat("%s:%s", spec, m->settings);
-    const struct target *t = target_of(longer);
+    const struct target *t = target_of(longer), *given = target_of(spec);
     free(longer);
-    return t->protocol && strcmp(t->variant, target_of(spec)->variant) != 0 ? t->spec : spec;
+    bool differs = strcmp(t->variant, given->variant) != 0 || t->runs_in_process != given->runs_in_process;
+    return t->protocol && differs ? t->spec : spec;
 }
 
 void target_use_file(const char *spec, const char *path) {
@@ -338,13 +350,13 @@ size_t target_moments(const struct target *t, const char **names) {
 }
 
 size_t target_all_moments(const struct target *t, bool in_process, const char *names[MOMENTS_MAX]) {
-    if (!in_process || !t->protocol) return target_moments(t, names);
+    if (!in_process || !t->runs_in_process) return target_moments(t, names);
     protocol_moments(t->protocol, names);
     return MOMENTS_MAX;
 }
 
 const char *const *target_message_names(const struct target *t) {
-    return t->protocol ? t->protocol->message_names : NULL;
+    return t->runs_in_process ? t->protocol->message_names : NULL;
 }
 
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out) {

@@ -64,7 +64,7 @@ struct target {
 
     /* For DRIVER_BUNDLED. */
     const struct protocol *protocol; /* its step function, invariants and planted bugs */
-    char variant[VARIANT_TEXT_MAX];  /* the protocol's name and settings, without `bin` */
+    char variant[VARIANT_TEXT_MAX];  /* the protocol's name and settings, without `bin` and `process` */
     char bin[1024];                  /* the build of harrow whose `harrow node` runs the protocol; "": this one */
 
     /* For DRIVER_TARGET_FILE. */
@@ -102,7 +102,7 @@ size_t target_moments(const struct target *t, const char **names);
 /* The same, but with the moments of the target's own code if it runs in process. Unused names are NULL. */
 size_t target_all_moments(const struct target *t, bool in_process, const char *names[MOMENTS_MAX]);
 
-/* Returns the message_names of its protocol, or NULL. */
+/* Returns the message_names of its protocol if it runs_in_process, or NULL. */
 const char *const *target_message_names(const struct target *t);
 
 /* See third_party_outline. It leaves `out` unchanged if the target has no kinds of nodes and no named programs. */

@@ -5,7 +5,10 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "harness/kernel/kernel.h"
 #include "harness/search/hunt/hunt.h"
+#include "harness/worlds/hosts/local/namespaces.h"
+#include "nemesis/filesystem/filesystem.h"
 #include "targets/node/catalogue.h"
 
 #define HUNT_DEFAULT_NS (60 * NS_PER_S)
@@ -15,7 +18,7 @@ int cli_find_failure(const struct cli *c, const struct run_options *o, uint64_t 
                      struct error *e) {
     struct hunt h = {{.seeds = {o->seed, SEED_MAX}, .store = cli_rundb_path(c), .jobs = cli_jobs(c), .for_ns = for_ns},
                      *o};
-    int failed = hunt_run(&h, e);
+    int failed = prepare_process(o, e) ? -1 : hunt_run(&h, e);
     *out =
         (struct found){.caught = h.failed > 0, .seeds_run = h.batch.totals.done, .wall_seconds = h.batch.wall_seconds};
     if (out->caught) out->first = h.failures[0];
@@ -108,13 +111,22 @@ static int list_mutants(const struct cli *c) {
     return cli_print(c, cli_is_brief(c) && !c->arguments_count ? "results.mutants_by_prefix" : "results.mutants", rows);
 }
 
+/* Returns true, and says why, if the bug is one of the node process and this machine cannot simulate that. */
+static bool must_leave_out(const struct mutant *m) {
+    struct error e;
+    if (target_of(target_for_mutant(protocol_of_mutant(m->id)->name, m->id))->runs_in_process) return false;
+    const char *why = kernel_check_cpu(&e) || namespaces_enter(&e) ? e.text : filesystem_unavailable();
+    if (why) fprintf(stderr, "harrow mutants: %s is left out: %s\n", m->id, why);
+    return why != NULL;
+}
+
 /* Adds a row for each selected mutant. Returns EXIT_VALID if every bug was found at least once. */
 static int hunt_each_mutant(const struct cli *c, json_t *rows) {
     struct error e = {{0}};
     int status = EXIT_VALID;
     const struct mutant *m;
     for (size_t i = 0; (m = mutant_at(i)) && !interrupt_count; i++) {
-        if (!cli_names_mutant(c, 0, m)) continue;
+        if (!cli_names_mutant(c, 0, m) || must_leave_out(m)) continue;
         json_t *with = hunt_mutant(c, m, true, &e), *without = with ? hunt_mutant(c, m, false, &e) : NULL;
         json_t *row = mutant_json(m);
         json_object_set_new(row, "with_invariants", with);
@@ -127,7 +139,7 @@ static int hunt_each_mutant(const struct cli *c, json_t *rows) {
         print_hunt_row(c, row);
         json_array_append_new(rows, row);
     }
-    return interrupt_count ? EXIT_UNKNOWN : status;
+    return interrupt_count || !json_array_size(rows) ? EXIT_UNKNOWN : status;
 }
 
 static int hunt_mutants(const struct cli *c) {

@@ -21,7 +21,7 @@ static int refuse_real_time(struct cli *c, struct replay *r) {
                            "%s ran in the local world, where runs depend on real time and cannot be replayed; you can "
                            "do the following instead",
                            r->info.run);
-    bool recordable = target_of(o->target)->runs_in_process;
+    bool recordable = target_of(o->target)->transparent;
     o->output.record = recordable;
     char *again = run_replay_command(o), *simulated = NULL;
     fprintf(stderr, "run the scenario with the same faults again%s:\n  %s\n",
@@ -274,9 +274,10 @@ static int read_debug_options(const struct cli *c, struct debug_options *s, cons
     if (is_bundled && (given[OPTION_SHELL] || *s->process))
         return error_set(e, "the nodes of %s have no processes and no folders; use --debug with a node", o->target);
     if (!is_bundled && s->until.kind == AT_LINE)
-        return error_set(e, "line:N works only for bundled protocols; name the time of that line instead");
+        return error_set(
+            e, "line:N works only for bundled protocols without processes; name the time of that line instead");
     if (!is_bundled && node && s->until.node == NODE_NONE && (s->until.kind == AT_TIME || s->until.kind == AT_FAILURE))
-        return error_set(e, "for a third-party system, auto needs an operation or a log line; name a node, such as n1");
+        return error_set(e, "for real processes, auto needs an operation or a log line; name a node, such as n1");
     s->debugger = given[OPTION_DEBUGGER] ? given[OPTION_DEBUGGER] + strspn(given[OPTION_DEBUGGER], " ") : "gdb";
     s->action = given[OPTION_DEBUG] ? DEBUG_WITH_DEBUGGER : given[OPTION_CORE] ? DEBUG_WITH_CORE : DEBUG_WITH_SHELL;
     return 0;

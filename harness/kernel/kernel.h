@@ -91,6 +91,7 @@ struct kernel_program {
     const char *disk;      /* the host's own folder, which must last; NULL: the working directory */
     int output;            /* stdout and stderr; the caller still owns the descriptor */
     const int *streams;    /* stdin, stdout and stderr; NULL selects /dev/null and `output` */
+    const int *control;    /* a descriptor that it inherits as number 3; may be NULL */
     uint8_t number; /* below PROGRAMS_MAX; if it is not 0, the descendants are killed when the main process exits */
 };
 /* Starts a main process of a host, under a number that is free. On failure, returns -1 and sets e and errno. */

@@ -59,7 +59,7 @@ static const char *exec_program(const struct kernel *k, uint8_t host, const stru
     if (setns(k->network.endpoint[host], CLONE_NEWNET) || confinement_enter(kernel_confinement(k, host)))
         return CONFINE_STEP;
     if (chdir(p->directory)) return "chdir";
-    if (process_set_descriptors(p->output, p->streams, -1)) return "descriptors";
+    if (process_set_descriptors(p->output, p->streams, p->control ? *p->control : -1)) return "descriptors";
     if (resources_set_for_node(true)) return "setrlimit";
     if (personality(ADDR_NO_RANDOMIZE) < 0) return "personality";
     if (confinement_drop_capabilities()) return "dropping capabilities";

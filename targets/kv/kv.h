@@ -162,6 +162,7 @@ struct kv_rules {                     /* the store's planted bugs; all false in 
         forget_leases_in_snapshot;
     bool skip_after_compaction, forget_changes_in_snapshot, hide_expiry, compact_too_much;
     bool ignore_sync_errors, trust_page_cache, refuse_torn_tail; /* bugs of the write-ahead log */
+    bool skip_parent_sync;                                       /* a bug of the node process */
     bool keep_keys_at_restore;
     bool past_is_present, past_misses_deletion, apply_refused;
     bool version_stands_still, changed_stands_still, forget_created_in_snapshot;

@@ -123,7 +123,7 @@ int variant_parse(const struct protocol *p, const struct mutant *m, const char *
                   uint8_t settings[PROTOCOL_SETTINGS_MAX], struct error *e) {
     memset(settings, 0, PROTOCOL_SETTINGS_MAX);
     if (set_after_each_colon(p, spec, settings, e)) return -1;
-    if (!m || !m->settings) return 0;
+    if (!m || !m->settings || mutant_is_of(m, "store")) return 0; /* a bug of the store needs no variant */
     return variant_set(p, m->settings, settings, e) ? -1 : set_after_each_colon(p, m->settings, settings, e);
 }
 

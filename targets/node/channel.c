@@ -18,7 +18,8 @@ struct channel {
     void *ctx;
     int fd;
     bool connected, closing, blocked; /* blocked: the last write was partial */
-    struct buffer in;                 /* the beginning of a frame */
+    bool got_bad_frame;
+    struct buffer in; /* the beginning of a frame */
     struct buffer out;
     size_t out_sent, out_bytes_max, held_bytes;
     struct channel *next, **link; /* in the list of dirty ones; link NULL: not there */
@@ -109,12 +110,14 @@ static void write_out(struct channel *c) {
     watch(c);
 }
 
+void channel_flush(struct channel *c) {
+    if (!c->link) return;
+    unmark_dirty(c);
+    write_out(c);
+}
+
 void channel_hub_flush(struct channel_hub *hub) {
-    while (hub->dirty) { /* an event inside may close any of them, or make others dirty */
-        struct channel *c = hub->dirty;
-        unmark_dirty(c);
-        write_out(c);
-    }
+    while (hub->dirty) channel_flush(hub->dirty); /* an event inside may close any of them, or make others dirty */
 }
 
 bool channel_send(struct channel *c, enum wire_type type, const struct bytes *parts, size_t parts_count) {
@@ -155,6 +158,7 @@ static size_t deliver(struct channel *c, struct bytes data) {
         struct bytes payload;
         const char *why;
         int64_t size = wire_parse(bytes_of(data.data + done, data.size - done), &type, &payload, &why);
+        c->got_bad_frame = size < 0;
         if (size < 0) fail(c, why);
         if (size <= 0) break;
         done += (size_t)size;
@@ -219,6 +223,7 @@ static void finish_connect(struct channel *c) {
 static void on_ready(uv_poll_t *poll, int status, int events) {
     struct channel *c = poll->data;
     if (c->closing) return;
+    c->hub->events++;
     if (!c->connected) {
         finish_connect(c);
         return;
@@ -252,19 +257,21 @@ struct channel *channel_open(struct channel_hub *hub, int fd, size_t out_bytes_m
     return new_channel(hub, fd, true, out_bytes_max, ev, ctx);
 }
 
+static int connect_socket(struct channel_hub *hub, const struct sockaddr_in *to, struct error *e) {
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return error_set(e, "cannot create a socket: %s; increase the limit of open files (ulimit -n)",
+                         strerror(errno));
+    if (connect(fd, (const struct sockaddr *)to, sizeof *to) == 0 || errno == EINPROGRESS) return fd;
+    error_set(e, "connect: %s", strerror(errno));
+    close(fd);
+    return -1;
+}
+
 struct channel *channel_connect(struct channel_hub *hub, const struct sockaddr_in *to, size_t out_bytes_max,
                                 const struct channel_events *ev, void *ctx, struct error *e) {
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        error_set(e, "cannot create a socket: %s; increase the limit of open files (ulimit -n)", strerror(errno));
-        return NULL;
-    }
-    if (connect(fd, (const struct sockaddr *)to, sizeof *to) && errno != EINPROGRESS) {
-        error_set(e, "connect: %s", strerror(errno));
-        close(fd);
-        return NULL;
-    }
-    return new_channel(hub, fd, false, out_bytes_max, ev, ctx);
+    int fd = hub->connect(hub, to, e);
+    return fd < 0 ? NULL : new_channel(hub, fd, false, out_bytes_max, ev, ctx);
 }
 
 int channel_fd(const struct channel *c) {
@@ -273,6 +280,10 @@ int channel_fd(const struct channel *c) {
 
 bool channel_connected(const struct channel *c) {
     return c->connected && !c->closing;
+}
+
+bool channel_got_bad_frame(const struct channel *c) {
+    return c->got_bad_frame;
 }
 
 size_t channel_queued_bytes(const struct channel *c) {
@@ -288,7 +299,7 @@ static void on_prepare(uv_prepare_t *prepare) {
 }
 
 void channel_hub_init(struct channel_hub *hub, uv_loop_t *loop) {
-    *hub = (struct channel_hub){.loop = loop};
+    *hub = (struct channel_hub){.loop = loop, .connect = connect_socket};
     uv_prepare_init(loop, &hub->prepare);
     hub->prepare.data = hub;
     uv_prepare_start(&hub->prepare, on_prepare);

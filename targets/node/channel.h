@@ -16,6 +16,9 @@ struct channel_hub { /* shared by the channels of one loop; a prepare handle flu
     struct buffer received; /* the shared read buffer; a channel keeps only its unfinished frame */
     size_t held_bytes;      /* unfinished frames and unwritten data of all channels */
     uint64_t frames_in, frames_out, bytes_in, bytes_out;
+    uint64_t events; /* how often a socket was ready */
+    /* Returns a socket that becomes writable once it connects or fails, or -1. A simulated network replaces it. */
+    int (*connect)(struct channel_hub *hub, const struct sockaddr_in *to, struct error *e);
 };
 void channel_hub_init(struct channel_hub *hub, uv_loop_t *loop);
 void channel_hub_close(struct channel_hub *hub); /* after all channels are closed; run the loop once more */
@@ -47,8 +50,10 @@ bool channel_send(struct channel *c, enum wire_type type, const struct bytes *pa
 bool channel_send_client_hello(struct channel *c, bool as_visitor);
 bool channel_send_members(struct channel *c, enum wire_type type, const struct wire_members *m);
 bool channel_send_change(struct channel *c, uint64_t token, const struct member_change *change);
+void channel_flush(struct channel *c);   /* like channel_hub_flush, for one channel */
 int channel_fd(const struct channel *c); /* for socket options; the channel still owns it */
 bool channel_connected(const struct channel *c);
+bool channel_got_bad_frame(const struct channel *c); /* for on_close: whether that is why it ended */
 size_t channel_queued_bytes(const struct channel *c);
 size_t channel_held_bytes(const struct channel *c); /* its share of the hub's held_bytes */
 /* Discards queued data. No event follows, and the channel is freed in the next iteration of the loop. */

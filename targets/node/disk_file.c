@@ -212,6 +212,13 @@ static int sync_parent(int folder) {
     return error;
 }
 
+void disk_file_plant_unsynced_folder(const char *path) {
+    char *lock = xformat("%s/" LOCK_NAME, path);
+    int fd = mkdir(path, 0755) ? -1 : open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    if (fd >= 0) close(fd);
+    free(lock);
+}
+
 int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
                    void (*on_synced)(void *ctx, uint64_t cookie, int status), void *ctx, struct error *e) {
     *d = (struct disk_file){.base = {&operations}, .loop = loop, .lock = -1, .on_synced = on_synced, .ctx = ctx};

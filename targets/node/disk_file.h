@@ -33,6 +33,9 @@ int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
 void disk_file_close(struct disk_file *d);                          /* no sync may be pending */
 bool disk_file_has_room(const struct disk_file *d, uint64_t bytes); /* reserves the space, then releases it */
 
+/* A planted bug: creates the folder so that disk_file_open takes its name for durable. */
+void disk_file_plant_unsynced_folder(const char *path);
+
 /* Replaces the file DISK_MEMBER_NAME atomically and durably. From then on, earlier releases refuse the folder. Returns
  * 0 or a negative errno. */
 int disk_file_save_member(struct disk_file *d, struct bytes content);

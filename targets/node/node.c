@@ -108,6 +108,7 @@ static void on_synced(void *ctx, uint64_t cookie, int status) {
 
 static int start_replica(struct node *n, struct error *e) {
     struct replica_env env = {n, &n->disk.base, peers_send, env_timer, clients_respond, env_fatal, env_observe, NULL};
+    env.segment_bytes = n->o->segment_bytes;
     n->disk.last_error = 0;
     n->reason[0] = 0;
     if (recorder_start(n->recorder, &n->config, &env, node_now(n), e)) return -1;
@@ -398,6 +399,8 @@ static void warn_of_options(struct node *n) {
 
 static int open_all(struct node *n, struct error *e) {
     const struct node_options *o = n->o;
+    if (o->mutant && o->mutant->kv_rules && o->mutant->kv_rules->skip_parent_sync)
+        disk_file_plant_unsynced_folder(o->data);
     if (disk_file_open(&n->disk, o->data, &n->loop, on_synced, n, e) || identity_open(n, e)) return -1;
     n->recorder = recorder_new(o->protocol, o->mutant, &n->config, o->record, o->record_bytes_max, e);
     if (!n->recorder) return -1;

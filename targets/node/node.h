@@ -29,6 +29,7 @@ struct node_options {
     uint32_t clock_drift_ppm_max, message_bytes;
     uint32_t snapshot_entries; /* 0: as many as the log has room for */
     uint32_t snapshot_bytes;   /* as in struct config */
+    uint32_t segment_bytes;    /* as in struct wal_options */
     uint64_t seed;
     /* A socket to the parent process, or -1. The node sends STATUS frames on it, and stops when it closes. */
     int control;

@@ -266,11 +266,22 @@ static void forget_client(struct client *c) {
     free(c);
 }
 
+/* Either the network or a bug has damaged the frame. A parent process that runs a test knows which. */
+static void report_bad_frame(const struct client *c, const char *why) {
+    struct node *n = c->node;
+    char *text = c->peer ? xformat("%s from n%u", why, c->peer->place + 1u) : xformat("%s from a client", why);
+    struct bytes payload = bytes_str(text);
+    node_log_stranger(n, LOG_WARNING, "bad_frame", json_pack("{s:s}", "reason", text));
+    if (n->control) channel_send(n->control->channel, WIRE_MESSAGE, &payload, 1);
+    free(text);
+}
+
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
     struct client *c = ctx;
     struct node *n = c->node;
     bool control = c->control;
     if (!c->greeted) node_log_stranger(n, LOG_INFO, "connection_refused", json_pack("{s:s}", "reason", why));
+    if (c->greeted && channel_got_bad_frame(channel)) report_bad_frame(c, why);
     forget_client(c);
     if (control) node_stop(n);
 }

@@ -16,7 +16,7 @@
 
 enum record_type {
     RECORD_HEADER = 1, /* u16 version, u32 size and name of the protocol; bytes: the mutant's id */
-    RECORD_START,      /* input; then the config; bytes: u32 incarnation, founders, u32 snapshot_bytes, quota_bytes */
+    RECORD_START,      /* input, config; bytes: u32 incarnation, founders, u32 snapshot, quota and segment bytes */
     RECORD_STOP,       /* input */
     RECORD_MESSAGE,    /* input, u8 from; bytes: the message */
     RECORD_TIMER,      /* input, u8 id */
@@ -37,7 +37,7 @@ struct record { /* enum record_type lists the fields; "input" means u64 now_ns, 
     uint8_t node; /* from, to, or the timer's id */
     bool running;
     int32_t status;
-    uint32_t incarnation;
+    uint32_t incarnation, segment_bytes;
     uint64_t now_ns, effects;
     uint64_t number; /* token, cookie, number of a disk call, inputs */
     uint64_t state_hash, protocol_hash;

@@ -108,7 +108,9 @@ struct replica_env interceptor_env(struct interceptor *t, const struct replica_e
                                         disk_sync, disk_sync_now, disk_remove, disk_sync_dir, disk_list};
     t->disk.ops = &ops;
     t->env = *env;
-    return (struct replica_env){t, &t->disk, env_send, env_timer, env_respond, env_fatal, env_observe, env_durable};
+    struct replica_env through = {t, &t->disk, env_send, env_timer, env_respond, env_fatal, env_observe, env_durable};
+    through.segment_bytes = env->segment_bytes;
+    return through;
 }
 
 struct recorder {
@@ -195,12 +197,13 @@ static void write_input(struct recorder *r, struct record *input) {
 int recorder_start(struct recorder *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
                    struct error *e) {
     if (!r->recording) return replica_start(r->replica, c, env, now_ns, e);
-    uint8_t tail[3 * sizeof(uint32_t) + MEMBERS_BYTES_MAX];
+    uint8_t tail[4 * sizeof(uint32_t) + MEMBERS_BYTES_MAX];
     struct writer w = {.data = tail, .capacity = sizeof tail};
     write_u32(&w, c->incarnation);
     members_write(&w, &c->founders);
     write_u32(&w, c->snapshot_bytes);
     write_u32(&w, c->quota_bytes);
+    write_u32(&w, env->segment_bytes);
     write_input(
         r, &(struct record){.type = RECORD_START, .now_ns = now_ns, .config = *c, .bytes = bytes_of(tail, w.size)});
     struct replica_env through = interceptor_env(&r->interceptor, env);

@@ -73,13 +73,15 @@ static bool config_is_sane(const struct config *c) {
 }
 
 /* Earlier versions end sooner. What they lack stays 0, which gives their behaviour. */
-static bool read_config_tail(struct reader *r, struct config *c) {
+static bool read_config_tail(struct reader *r, struct record *start) {
+    struct config *c = &start->config;
     if (r->offset == r->size) return true;
     c->incarnation = read_u32(r);
     if (!members_read(r, &c->founders) || members_all(&c->founders) >> c->nodes) return false;
     if (r->offset == r->size) return true;
     c->snapshot_bytes = read_u32(r);
     c->quota_bytes = read_u32(r);
+    start->segment_bytes = read_u32(r);
     return !r->failed && r->offset == r->size;
 }
 
@@ -96,7 +98,7 @@ static bool read_fields(struct codec *c, struct record *r) {
     case RECORD_DISK: return true;
     case RECORD_REQUEST: return has_token;
     case RECORD_CHANGE: return has_token && member_change_read(&tail, &r->change);
-    case RECORD_START: return config_is_sane(&r->config) && read_config_tail(&tail, &r->config);
+    case RECORD_START: return config_is_sane(&r->config) && read_config_tail(&tail, r);
     default: return r->type > 0 && r->type < RECORD_TYPES && r->bytes.size == 0;
     }
 }

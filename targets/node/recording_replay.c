@@ -129,6 +129,7 @@ static int start(struct replay *r, const struct record *input, struct error *e) 
     out->self = input->config.self;
     *out->stopped = 0;
     struct replica_env env = {r, NULL, env_send, env_timer, env_respond, env_fatal, env_observe, env_durable};
+    env.segment_bytes = input->segment_bytes;
     struct replica_env through = interceptor_env(&r->interceptor, &env);
     struct error why = {{0}};
     replica_stop(r->replica);

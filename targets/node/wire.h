@@ -25,7 +25,7 @@
 
 enum wire_type {
     WIRE_HELLO = 1, /* u64 cluster, u8 from (a node, or WIRE_CLIENT), u8 to; from a node then its protocol's variant */
-    WIRE_MESSAGE,   /* a protocol's message, whole */
+    WIRE_MESSAGE,   /* a protocol's message, whole. To the parent process: a text that describes a bad frame. */
     WIRE_REQUEST,   /* u64 token, then an encoded kv_command. Many may be outstanding; answers come in any order. */
     WIRE_REPLY,     /* u64 token, u8 status (enum status), u8 leader hint, u64 index, then an encoded kv_result */
     WIRE_STATUS,    /* struct wire_status: the answer to ASK, and unasked on a control connection */

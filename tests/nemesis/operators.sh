@@ -132,7 +132,7 @@ expect "late messages of the old cluster do not reach the new one" test "$first"
 
 expect_refused "the simulator refuses an upgrade" 'these need --world local' run rolling-upgrade
 expect_refused "and another build" 'cannot run inside the simulator' run calm --target raft:bin=/bin/true
-expect_refused "bin is the only setting" 'its only setting is bin' run calm --target raft:bim=x
+expect_refused "a wrong setting names the right ones" 'it has process=.*, and bin=' run calm --target raft:bim=x
 expect_refused "a protocol without a leader is not restored" 'restores into a new' run backup-restore --target epaxos
 
 can "operators on processes" 'local|programs' || finish

@@ -7,6 +7,8 @@ local function at_least(name, times, value) return math.max(value, times * (tonu
 -- Whether the scenario can set the nodes' timeouts. Runs of other targets also cost a thousand times as much.
 local tunable = supports "cluster"
 if not tunable and supports "maelstrom" then return drawn(maelstrom.draw()) end
+-- A bundled protocol with process=true. Cheaper runs test the protocol, so these aim at connections and files.
+local real = tunable and supports "preempt"
 
 -- The target's own settings. Those of a bundled protocol may rule out the faults or workloads that --set asks for.
 local any_fault, avoid = param("faults", "any") == "any", param("known_bugs", "find") == "avoid"
@@ -28,9 +30,10 @@ end
 local sequential, forgets = supports "session_reads", supports "forgets"
 -- Some runs have one election after another while messages are late, so that those of earlier terms keep arriving.
 local elections = param("elections", tunable and any_fault and not avoid
-  and not (given "quorum" or given "procedure") and chance(0.2))
+  and not (given "quorum" or given "procedure") and chance(real and 0.05 or 0.2))
 local function drawn_size() -- two seeds in 53 have one or two nodes, which rule out most faults
-  local size, sizes = elections and pick(3, 5, 5, 7) or pick(3, 3, 3, 3, 5, 5, 5, 4, 7), {}
+  local size, sizes = real and pick(3, 3, 3, 3, 3, 5) or elections and pick(3, 5, 5, 7)
+    or pick(3, 3, 3, 3, 5, 5, 5, 4, 7), {}
   for i = 1, 53 do sizes[i] = i > 51 and i - 51 or size end
   return any_fault and not (given "quorum" or given "procedure" or given "members" or given "elections")
     and in_turn(sizes) or size
@@ -190,7 +193,8 @@ local faults = offered({
     "network.late { p = <0.2|0.5>, by = { 1T, <5|25>T }, $clientside }",
     tunable and "network.delay { by = <1|3>T, jitter = 0, $clientside }" or 'network.reset { clients = "only" }' },
   { "clock", 1, "clock.drift($some)", "clock.<skew|jump|strobe>($some)" },
-  { "preempt", 6, 'process.preempt(<"all"|"all"|"leader">, { up_to = <0.001|0.003|0.02><|||, calls_only = true> })',
+  { "preempt", real and 1 or 6,
+    'process.preempt(<"all"|"all"|"leader">, { up_to = <0.001|0.003|0.02><|||, calls_only = true> })',
     needs = "preempt" },
   { "stall", (avoid or forgets) and 0 or tunable and 1 or 5, "disk.stall($one, { by = <0.2|1|8|8>T })",
     'disk.stall("leader", { by = 8T })' },
@@ -235,8 +239,8 @@ if nodes == 1 then words.one, words.some, nearby.one, nearby.some = "1", "1", "1
 -- Most runs are small, because many cheap runs find most bugs. Only long and heavy ones fill logs, queues and tables.
 local size = choose(offered({
   { "small", 95 },
-  { "long", tunable and 4 or 0 },
-  { "heavy", tunable and 1 or 0 },
+  { "long", tunable and (given "size" or not real) and 4 or 0 },
+  { "heavy", tunable and (given "size" or not real) and 1 or 0 },
 }, "size"))[1]
 local small = size == "small"
 
@@ -320,7 +324,8 @@ local pinned = given "pinned" ~= "side" and param("pinned", -- "side" is left to
 local sided = param("sided", tunable and simple and not pinned and chance(0.3))
 if pinned and sided then error("--set pinned=true and --set sided=true exclude each other", 0) end
 if pinned then focused.clientside = 'clients = "only", <nodes|from|to> = "there"' end -- others avoid followers
-local crowded = pinned and (tunable and supports "transfer" or not (tunable or supports "client"))
+local crowded = pinned and not real
+  and (tunable and supports "transfer" or not (tunable or supports "client"))
 local clients, rate, keys, time
 if size == "heavy" then
   clients, rate, keys, time = simple and pick(200, 600, 1200) or 40, simple and pick(1000, 2000) or 300, 16, 6
@@ -332,6 +337,9 @@ else
   keys, time = pick(1, 1, 2, 5), tunable and 10 or 20
 end
 if not small and workload[1] == "register" and chance(0.3) then keys = 2000 end -- snapshots of many chunks
+-- Large values fill the buffers of sockets, so that frames are read and written in parts.
+local bulky = real and workload[1] == "register" and not quorum and chance(0.7)
+if bulky and small then keys, rate = pick(2, 8, 40), pick(60, 120) end
 
 -- The system first gets time to serve, or the faults might leave nothing to check. A few runs disturb its start, too.
 local calm = chance(0.03) and 0 or 3 * timeout + (simple and 0.5 or 2)
@@ -404,7 +412,7 @@ end
 
 local rows, has_starter = {}, false
 local count = (#faults == 0 or procedure and procedure.alone) and 0
-  or elections and pick(0, 0, 0, 1) or faults_end and pick(0, 1, 2) or pick(1, 2, 2, 3, 3, 4)
+  or elections and pick(0, 0, 0, 1) or faults_end and pick(0, 1, 2) or real and pick(1, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 local feared = rows_where(function(row) return workload.fears and workload.fears[row[1]] end)
 for i = 1, count do
   rows[i] = choose(i == 1 and #feared > 0 and chance(0.5) and feared
@@ -444,6 +452,22 @@ if elections then
       end]], "min = 0.2T, max = 1T" }
   local cause = supports "transfer" and pick(restarts, timeouts, timeouts, handovers, handovers) or restarts
   add_nemesis(cause[1], "", calm, cause[2])
+end
+
+-- A missing sync shows only if the other nodes lose their copies, too. A connection must end while it is in use.
+if real and any_fault and not procedure then
+  local function add_often(...)
+    local before = faults_end and ("before = %.4g, "):format(faults_end) or ""
+    add_nemesis(pick(...), "", calm + 2 * timeout, before .. "min = 3T, max = 10T, duration = { 0.2T, 2T }")
+  end
+  if power and not forgets and chance(0.4) then
+    add_often('disk.power_loss("all", { keep = <0|0|0|0.5>, tear = <0|0|0.3> })',
+      'staggered({ 0.1T, 0.5T }, disk.stall("all", { by = 1T }), disk.power_loss("all", { keep = 0, tear = 0 }))')
+  end
+  if chance(0.4) then
+    add_often('staggered({ 0.1T, 0.5T }, <process.pause("random")|network.delay { by = 0.5T }>,\n'
+      .. '        network.reset { clients = <true|"only"> })', "network.reset { clients = true }")
+  end
 end
 
 -- Upkeep comes on top of the faults, so that they interrupt it.
@@ -505,13 +529,24 @@ if param("regions", operation == "evacuate" or not given "latency" and chance(0.
     .. "    placement = { " .. table.concat(placement, ", ") .. " } }")
 end
 
-local bandwidth = param("bandwidth", small and not faults_end and chance(0.05) and 1000000 or 0)
+local bandwidth = param("bandwidth", small and not faults_end and chance(bulky and 0.25 or 0.05) and 1000000 or 0)
 if bandwidth > 0 then network = network .. ", bandwidth = " .. bandwidth end
 
 local op_timeout = param("timeout", at_least("try_timeout", 1, timeout * (tunable and pick(4, 10, 20) or 8)))
 local client = ("timeout = %g, pinned = %s"):format(op_timeout, sided and '"side"' or pinned)
 local cluster = ""
-if tunable then
+if real then
+  local message_bytes = param("message_bytes", not bulky and pick(512, 2048, 16384, 0) or 0) -- 0: the node's default
+  client = ("%s, try_timeout = %g"):format(client, param("try_timeout", math.min(op_timeout, timeout * tries)))
+  cluster = ([[
+
+  cluster = { election_timeout = %g, heartbeat = %.3f, reads = %q, snapshot_entries = %s, segment_bytes = %s,
+    sync = %s, clock_drift_ppm = %s%s%s },]]):format(timeout, param("heartbeat", timeout / pick(3, 3, 5)), read_mode,
+    param("snapshot_entries", pick(4, 20, 20, 100, 2000)), param("segment_bytes", pick(512, 8192, 1 << 17, 8 << 20)),
+    pick("{ 0.0002, 0.002 }", "{ 0.002, 0.01 }"), param("clock_drift_ppm", 50000),
+    message_bytes ~= 0 and ", message_bytes = " .. message_bytes or "",
+    table.concat(nemesis):find("disk.power_loss", 1, true) and ", folder_sync = " .. tostring(chance(0.85)) or "")
+elseif tunable then
   local log_entries = param("log_entries", pick(256, small and 8192 or 1024, 8192))
   local snapshot_entries = math.min(small and pick(4, 8, 20, 100, 2000) or pick(20, 200, 2000), log_entries // 4)
   client = ("%s, try_timeout = %g"):format(client, param("try_timeout", math.min(op_timeout, timeout * tries)))
@@ -589,12 +624,14 @@ words.clients, words.watchers = "clients = " .. clients, clients // 2
 words.crowd = "clients = " .. param("clients", small and not supports "client" and 4 * clients or clients)
 words.load = words.clients .. ", rate = " .. rate
 words.keys, words.jobs = param("keys", keys), param("rate", tunable and 10 or 5)
-local reads = (quorum or on_disk or not small) and pick(1, 1, 3) or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
+local reads = (quorum or on_disk or real or not small) and pick(1, 1, 3)
+  or leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
 if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
 local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
 local delete = supports "delete" and reads < 9 and chance(0.25) and ", delete = 2" or ""
 words.mix = ("read = %d, write = 3%s%s"):format(reads, cas, delete)
-local value_bytes = param("value_bytes", chance(0.15) and (tunable and pick(300, 2000, 20000) or 60000) or 0)
+local value_bytes = param("value_bytes", bulky and 65000
+  or chance(0.15) and (tunable and pick(300, 2000, 20000) or 60000) or 0)
 words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
 
 return drawn(([[

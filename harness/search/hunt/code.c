@@ -10,7 +10,7 @@
 int hunt_code_open(struct hunt *h, struct error *e) {
     const struct target *t = target_of(h->options.target);
     const struct shard *s = h->batch.shard;
-    if (!h->with_code_coverage || t->runs_in_process) return 0;
+    if (!h->with_code_coverage || !t->third_party) return 0;
     char *path = shard_is_part(s) ? xformat("%s/" COVERAGE_JOURNAL, s->folder) : NULL;
     h->code = code_coverage_open(t->file ? third_party_own_code(t->file) : NULL, t->program, path, e);
     free(path);

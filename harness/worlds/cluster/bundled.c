@@ -1,5 +1,8 @@
 /* The driver for nodes that speak harrow's wire protocol: `harrow node`. Each reports its status, and takes changes of
- * the members, over a socket that it inherits. Each client opens one connection to each node, on first use. */
+ * the members, over a socket that it inherits. Each client opens one connection to each node, on first use.
+ *
+ * Checksums, tokens and retries hide most bugs of the transport from the history. So the driver checks two causes:
+ * frames arrive intact, and each answer belongs to a request on its connection. */
 #include "harness/worlds/cluster/internal.h"
 
 #include <arpa/inet.h>
@@ -20,7 +23,8 @@
 
 struct bundled_client {
     struct client_slot slot;
-    struct channel *channels[NODES_MAX]; /* NULL if the client is not connected to that node */
+    struct channel *channels[NODES_MAX];                    /* NULL if the client is not connected to that node */
+    uint64_t first_token[NODES_MAX], last_token[NODES_MAX]; /* of the requests on each of these; tokens only grow */
 };
 
 struct bundled_change {
@@ -101,12 +105,19 @@ static void on_change_reply(struct cluster *c, struct bytes payload) {
     free(text);
 }
 
+static void on_bad_frame(struct cluster *c, uint8_t node, const char *verb, struct bytes what) {
+    if (c->has_corrupted) return;
+    cluster_violate(c, "frames arrive intact", "n%u %s %.*s, although no fault has corrupted a packet", node + 1u, verb,
+                    (int)what.size, (const char *)what.data);
+}
+
 static void on_control_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
     struct bundled_node *n = ctx;
     struct cluster *c = n->cluster;
     struct wire_status s;
     struct wire_members m;
     if (type == WIRE_REPLY) on_change_reply(c, payload);
+    if (type == WIRE_MESSAGE) on_bad_frame(c, n->id, "got", payload);
     if (type == WIRE_HELLO && wire_members_decode(payload, &m)) on_view(n, &m);
     if (type != WIRE_STATUS || !wire_status_decode(payload, &s)) return;
     if (!s.serving && n->status.serving) log_node_event(c, n->id, s.reason);
@@ -149,7 +160,12 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
     struct cluster *cluster = cluster_of(slot);
     struct wire_reply r;
     if (type != WIRE_REPLY || !wire_reply_decode(payload, &r)) return;
-    if (!slot->waiting || r.token != slot->token || node_of(c, channel) != slot->client.node)
+    uint8_t node = node_of(c, channel);
+    if (r.token < c->first_token[node] || r.token > c->last_token[node])
+        cluster_violate(cluster, "answers match requests",
+                        "n%u answered a request that client %u had not sent on that connection", node + 1u,
+                        slot->number);
+    if (!slot->waiting || r.token != slot->token || node != slot->client.node)
         return; /* ignores the reply to an earlier attempt */
     cluster->world.activity.events++;
     client_saw(&slot->client, r.status, r.index);
@@ -162,6 +178,7 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
     struct cluster *cluster = cluster_of(slot);
     uint8_t node = node_of(c, channel);
     c->channels[node] = NULL;
+    if (channel_got_bad_frame(channel)) on_bad_frame(cluster, node, "sent a client", bytes_str(why));
     if (!slot->waiting || slot->client.node != node) return;
     if (sent_all) /* the node may have executed the request */
         slot_execute(slot, client_on_connection_lost(&slot->client, &slot->all->rules, &cluster->host->client_prng));
@@ -189,6 +206,7 @@ static struct channel *get_or_open_channel(struct bundled_client *c, uint8_t nod
     c->channels[node] = channel_connect(h->hub, &to, SEND_BUFFER_BYTES_MAX, &channel_events, c, NULL);
     h->ops->enter(h, (uint8_t)cluster->config.nodes);
     if (!c->channels[node]) return NULL;
+    c->first_token[node] = c->slot.token;
     uint8_t hello[10] = {[8] = WIRE_CLIENT, [9] = node};
     struct bytes part = bytes_of(hello, sizeof hello);
     channel_send(c->channels[node], WIRE_HELLO, &part, 1);
@@ -196,7 +214,9 @@ static struct channel *get_or_open_channel(struct bundled_client *c, uint8_t nod
 }
 
 static bool send_command(struct client_slot *c) {
-    struct channel *channel = get_or_open_channel((struct bundled_client *)c, c->client.node);
+    struct bundled_client *client = (struct bundled_client *)c;
+    struct channel *channel = get_or_open_channel(client, c->client.node);
+    client->last_token[c->client.node] = c->token;
     uint8_t token[8];
     memcpy(token, &c->token, 8);
     struct bytes parts[2] = {bytes_of(token, 8), bytes_of(c->client.command.data, c->client.command.size)};
@@ -214,6 +234,8 @@ static int open_nodes(struct cluster *c, struct error *e) {
     const struct mutant *mutant;
     assert(c->host->hub);
     if (target_find(c->target->name, c->config.mutant, &protocol, &mutant, e)) return -1;
+    if (!c->host->real_time && c->config.invariants)
+        world_warn(&c->world, "with process=true, harrow checks no invariants between nodes");
     if (protocol->change) c->world.membership = &cluster_membership_ops;
     struct bundled_nodes *b = c->driver_state = xcalloc(1, sizeof *b + c->config.clients * sizeof *b->clients);
     for (uint8_t node = 0; node < c->config.nodes; node++) reset_node(c, node);
@@ -243,10 +265,18 @@ static void add_argument(struct arguments *a, const char *name, char *value) {
 }
 
 /* The default of message_bytes suits only the simulator, so a node keeps its own. */
-static void add_settings(const struct world_config *w, struct arguments *a) {
+static bool passes_setting(struct cluster *c, uint8_t node, enum setting_id id) {
+    if (id == SETTING_MESSAGE_BYTES) return c->config.message_bytes_given;
+    if (id != SETTING_SEGMENT_BYTES) return true;
+    if (!c->config.segment_bytes) return false;
+    if (!*node_target(c, node)->bin) return true;
+    world_warn(&c->world, "segment_bytes was not applied to another build of harrow, which may lack that option");
+    return false;
+}
+
+static void add_settings(struct cluster *c, uint8_t node, struct arguments *a) {
 #define NODE_OPTION(constant, member, unit, standard, name, ...)                                                       \
-    if (SETTING_##constant != SETTING_MESSAGE_BYTES || w->message_bytes_given)                                         \
-        add_argument(a, "--" name, AS_##unit(w->member));
+    if (passes_setting(c, node, SETTING_##constant)) add_argument(a, "--" name, AS_##unit(c->config.member));
 #include "harness/worlds/settings.def"
 }
 
@@ -263,7 +293,7 @@ static void add_identity(const struct cluster *c, uint8_t node, struct arguments
     add_argument(a, "--peers", (char *)peers.data);
 }
 
-static void make_arguments(const struct cluster *c, const struct bundled_node *n, struct arguments *a) {
+static void make_arguments(struct cluster *c, const struct bundled_node *n, struct arguments *a) {
     const struct world_config *w = &c->config;
     const struct third_party_node *places = c->host->layout.nodes;
     const char *bin = node_target(c, n->id)->bin;
@@ -271,10 +301,11 @@ static void make_arguments(const struct cluster *c, const struct bundled_node *n
     add_argument(a, "--id", xformat("%u", n->id + 1u));
     add_identity(c, n->id, a);
     add_argument(a, "--metrics", xformat("%d", WIRE_METRICS_PORT));
-    add_argument(a, "--data", xstrdup(places[n->id].folder));
+    /* With process=true, the node creates its data folder, so that faults test that, too. */
+    add_argument(a, "--data", xformat("%s%s", places[n->id].folder, c->target->runs_in_process ? "" : "/data"));
     add_argument(a, "--protocol", xstrdup(node_target(c, n->id)->variant));
     if (*w->mutant) add_argument(a, "--mutant", xstrdup(w->mutant));
-    add_settings(w, a);
+    add_settings(c, n->id, a);
     add_argument(a, "--seed", xformat("%lu", hash_mix(w->seed, n->id) >> 1));
     add_argument(a, "--control", xstrdup("3"));
     /* The recording is stored beside the log, not on the node's disk, so that a power loss cannot delete it. */
@@ -327,10 +358,18 @@ static uint8_t current_leader(const struct cluster *c) {
     return found ? found->id : NODE_NONE;
 }
 
+/* A control connection bypasses the simulated network, so the host must be told that the node has something to read. */
+static void flush_control(struct cluster *c, uint8_t node) {
+    channel_flush(nodes_of(c)->node[node].control);
+    if (c->host->ops->wake) c->host->ops->wake(c->host, node);
+}
+
 static bool transfer_leadership(struct cluster *c, uint8_t from, uint8_t to) {
     struct channel *control = nodes_of(c)->node[from].control;
     struct bytes part = bytes_of(&to, 1);
-    return control && channel_send(control, WIRE_TRANSFER, &part, 1);
+    if (!control || !channel_send(control, WIRE_TRANSFER, &part, 1)) return false;
+    flush_control(c, from);
+    return true;
 }
 
 static uint8_t submit_operation(struct cluster *c, uint32_t client, const struct world_op *op) {
@@ -385,6 +424,7 @@ static void ask_for_change(struct cluster *c, uint8_t via, const struct member_c
         open_request(c, tag, ANSWER_TIMEOUTS * c->config.election_timeout_ns, ANSWER_UNKNOWN,
                      "the node did not answer");
         channel_send_change(n->control, nodes_of(c)->change_token, change);
+        flush_control(c, via);
     } else if (n->status.role == ROLE_LEADER && !n->has_view) {
         open_request(c, tag, 0, ANSWER_REFUSED,
                      "the leader runs an earlier release of harrow, which has a fixed membership");

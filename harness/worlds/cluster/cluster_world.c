@@ -2,6 +2,7 @@
 #include "harness/worlds/cluster/internal.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -166,8 +167,17 @@ static void read_counters(const struct world *w, struct world_counters *out) {
     out->slow_commits = c->slow_commits;
 }
 
+void cluster_violate(struct cluster *c, const char *invariant, const char *format, ...) {
+    if (c->invariant) return;
+    c->invariant = invariant;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(c->violation, sizeof c->violation, format, arguments);
+    va_end(arguments);
+}
+
 static const char *first_violation(const struct world *w, const char **invariant) {
-    if (invariant) *invariant = "assertion of a node";
+    if (invariant && cluster_of(w)->invariant) *invariant = cluster_of(w)->invariant;
     return cluster_of(w)->violation[0] ? cluster_of(w)->violation : NULL;
 }
 

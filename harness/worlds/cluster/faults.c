@@ -57,6 +57,7 @@ static void keep_tcp_checksums(struct cluster *c, struct fault_spec *spec) {
 static int begin_or_end_link_fault(void *cluster, struct active_fault *f, bool begins, struct error *e) {
     struct cluster *c = cluster;
     if (c->driver->link) return c->driver->link(c, f, begins, e);
+    c->has_corrupted |= f->spec.link.corrupt_ppm || f->spec.link.damage_ppm;
     if (begins) keep_tcp_checksums(c, &f->spec);
     return c->host->ops->link(c->host, f, begins, e);
 }

@@ -131,14 +131,17 @@ struct cluster {
     struct faults faults;
     struct machine machine;
     bool corruption_noted;
+    bool has_corrupted;                  /* a fault that corrupts packets has begun */
     uint64_t fast_commits, slow_commits; /* totals over all node processes so far */
-    char violation[720]; /* the first crash or failed assertion of a node that checks its own assertions, or "" */
+    char violation[720];                 /* describes the first invariant that a bundled node broke, or is "" */
+    const char *invariant;               /* its name */
 };
 
 /* Like cluster_new, but takes the target and the driver as arguments. Tests use it. */
 struct world *cluster_new_with(const struct world_config *config, struct world_caller caller, host_maker *make_host,
                                const struct target *target, const struct driver *driver, struct error *e);
 int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e);
+void cluster_violate(struct cluster *c, const char *invariant, const char *format, ...) PRINTF_LIKE(3, 4);
 void cluster_set_timer(struct cluster *c, uint64_t host_ns, enum cluster_timer kind, uint32_t id);
 
 static inline uint64_t host_now_ns(const struct cluster *c) {

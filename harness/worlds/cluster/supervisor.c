@@ -269,8 +269,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
     mark_stopped(c, node, program);
     bool expected = WIFEXITED(status) && !crash && (node_is_leaving(c, node) || may_exit_joining(c, node));
     if (!ordered && !expected) report_exit(c, node, program, status, report.has_served || p->has_served);
-    if (crash && !c->violation[0])
-        snprintf(c->violation, sizeof c->violation, "n%u %.*s", node + 1u, (int)sizeof n->ended - 8, n->ended);
+    if (crash) cluster_violate(c, "assertion of a node", "n%u %s", node + 1u, n->ended);
     p->stays_down = !ordered && (c->target->stays_down || node_is_removed(c, node));
     if (!p->stays_down) restart_later(c, node, program);
 }

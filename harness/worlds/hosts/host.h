@@ -43,7 +43,7 @@ struct host_user { /* the run that a host serves; the host owns none of these */
 
 struct host_program {
     const char *const *argv, *const *env; /* each ends with NULL; env may be NULL */
-    const char *directory;                /* the working directory; NULL keeps harrow's */
+    const char *directory;                /* the working directory; NULL lets the host choose */
     int control;                          /* a descriptor that the program inherits as number 3, or -1 */
     const int *streams;                   /* its standard input, output and error; NULL: no input, and its log */
     uint8_t program;    /* its number on the node. Number 0 runs alone; any other needs host_open_program_log first */

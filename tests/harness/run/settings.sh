@@ -35,7 +35,7 @@ cluster.snapshot_entries|7|hash argv - -|--snapshot-entries 7
 cluster.snapshot_bytes|64|shared argv - -|--snapshot-bytes 64
 cluster.message_bytes|512|hash argv - -|--message-bytes 512|clients, rate = 200, 0
 cluster.log_entries|256|hash - - -
-cluster.segment_bytes|256|seen - - -|wal-0*[1-9a-f].: write|nemesis = function(c) sleep(1) c:start(disk.full(1)) end
+cluster.segment_bytes|256|seen shared - -|wal-0*[1-9a-f].: write|nemesis=function(c)sleep(1) c:start(disk.full(1))end
 cluster.costs|"measured"|hash - - -
 cluster.message_cost|0.0001|hash above above above
 cluster.byte_cost|0.000001|hash above above above

@@ -146,7 +146,7 @@ static int io_wait(void *ctx, struct pollfd *fds, uint32_t count, uint64_t deadl
     struct stack *stack = s->stacks->running;
     if (deadline_ns <= io_now(s)) return 0;
     assert(stack);
-    kernel_set_timer(s->kernel, deadline_ns, TAG_STACK_DEADLINE);
+    kernel_set_timer(s->kernel, deadline_ns, TAG_RUN_CLIENTS);
     stack->state = STACK_WAITS;
     stack->fds = fds;
     stack->count = count;

@@ -223,14 +223,14 @@ static void free_program(struct kernel_program *p) {
 
 int simulated_spawn(struct host *h, uint8_t node, const struct host_program *p, struct error *e) {
     struct simulated *s = simulated_of(h);
-    assert(p->control < 0);
     if (host_use_image(h, node, p->image, e)) return -1;
     struct kernel_program program = {.argv = p->argv,
                                      .environment = p->env,
-                                     .directory = p->directory,
+                                     .directory = p->directory ? p->directory : h->layout.nodes[node].folder,
                                      .disk = p->image ? h->layout.nodes[node].folder : NULL,
                                      .output = h->node[node].log[p->program].fd,
                                      .streams = p->streams,
+                                     .control = p->control >= 0 ? &p->control : NULL,
                                      .number = p->program};
     int failed = complete_program(h, node, p->image, &program, e) || save_target_for_replay(s, e) ||
                  kernel_start(s->kernel, node, &program, e);

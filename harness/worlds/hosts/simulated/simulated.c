@@ -29,12 +29,12 @@ static void on_time(void *ctx, uint64_t tag) {
         toggle_slow_node(s, (uint8_t)(tag - TAG_SLOW_TOGGLE));
 }
 
-/* Runs the calls of the target file while all programs are blocked. Returns whether any call ran. */
+/* Runs the clients while all programs are blocked. Returns whether any of them ran. */
 static bool on_idle(void *ctx) {
     struct simulated *s = ctx;
     bool ran = stacks_run(s->stacks, kernel_now(s->kernel));
     if (ran) s->host.user.on_calls(s->host.user.ctx);
-    return ran;
+    return channels_run(s) || ran;
 }
 
 static void flush_logs(const struct simulated *s) {
@@ -45,6 +45,7 @@ static void on_step(void *ctx, uint8_t host) {
     const struct host_user *user = &((struct simulated *)ctx)->host.user;
     flush_logs(ctx);
     if (user->on_step && host < user->config->nodes) user->on_step(user->ctx, host);
+    channels_schedule(ctx);
 }
 
 /* Marks the windows of the delay, as the local world does when it is late, so that checks of time allow for them. */
@@ -110,6 +111,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     struct simulated *s = simulated_of(h);
     struct world *w = s->world;
     kernel_trace(s->kernel, world_is_traced(w) ? on_trace_line : NULL, s);
+    channels_schedule(s);
     kernel_run(s->kernel, until_ns, stop);
     flush_logs(s);
     w->activity.events = kernel_events_count(s->kernel);
@@ -201,6 +203,7 @@ static void save_replay_log(const struct simulated *s, uint8_t node, const char 
 static void free_host(struct host *h) {
     struct simulated *s = simulated_of(h);
     stacks_free(s->stacks);
+    channels_close(s);
     kernel_free(s->kernel);
     capture_free(s->capture);
     flush_logs(s);
@@ -295,7 +298,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .coverage = observers->coverage,
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};
-    bool failed = c->output.pcap && !(o.capture = s->capture = world_capture_new(c, e));
+    bool failed = channels_open(s, e) || (c->output.pcap && !(o.capture = s->capture = world_capture_new(c, e)));
     if (!failed && nodes_make(s, e) == 0 && (s->kernel = kernel_new(&o, e)) && nodes_show_programs(s, e) == 0) return h;
     free_host(h);
     return NULL;

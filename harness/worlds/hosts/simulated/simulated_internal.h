@@ -2,7 +2,8 @@
  *   simulated.c  the host: time, timers and the trace
  *   nodes.c      the nodes' folders, programs and processes
  *   faults.c     conditions of links, processes, clocks and disks
- *   calls.c      stacks, clocks, connections and commands for the functions of a target file */
+ *   calls.c      stacks, clocks, connections and commands for the functions of a target file
+ *   channels.c   the connections to `harrow node` */
 #pragma once
 
 #include <sched.h>
@@ -12,7 +13,7 @@
 #include "harness/worlds/hosts/simulated/simulated.h"
 
 /* Tags of the host's own timers. */
-#define TAG_STACK_DEADLINE HOST_TAG_END
+#define TAG_RUN_CLIENTS HOST_TAG_END
 #define TAG_SLOW_TOGGLE (2 * HOST_TAG_END)  /* the node's index is added to it */
 #define TAG_EXPIRE_READS (3 * HOST_TAG_END) /* likewise */
 
@@ -76,6 +77,14 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
 void expire_reads(struct simulated *s, uint8_t node);
 void toggle_slow_node(struct simulated *s, uint8_t node);
+
+/* channels.c. These do nothing for a third-party target. */
+int channels_open(struct simulated *s, struct error *e);
+void channels_close(struct simulated *s);
+bool channels_run(struct simulated *s); /* reads and writes what it can, and returns whether there was anything */
+/* Makes channels_run follow at this instant if there is work that the simulated kernel cannot know of: data on a
+ * control connection, or a frame that was queued outside of its events. */
+void channels_schedule(struct simulated *s);
 
 /* calls.c */
 void calls_begin(struct simulated *s);           /* sets up `stacks` and `io` */

@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# With process=true, a bundled protocol runs as `harrow node` on the simulated kernel. The argument `hunt` hunts each
+# protocol that way.
+# Tier: ci
+# Tier: nightly hunt
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+real=(--target raft:process=true --seed 1 --no-report)
+bug=store/data-folder-not-synced
+
+scenario() { echo "return { time = 1.5, min_ops = 1, $1 }" >s.lua; }
+
+check_draw() {
+    local seed part
+    for seed in {1..40}; do "$harrow" draw --target raft:process=true --seed "$seed"; done >drawn.lua
+    for part in 'value_bytes = 65000' 'segment_bytes = 512' 'snapshot_entries = 4,' 'folder_sync = true' \
+        'power_loss("all"' 'network.reset'; do
+        expect "a hunt draws $part" grep -qF "$part" drawn.lua
+    done
+    expect_none "and nothing that needs the simulator of the protocols" \
+        "$(grep -E '\b(when|message|stable|costs|log_entries) =' drawn.lua)"
+}
+
+check_runs() {
+    scenario 'spares = 1, workload = register { rate = 60, value_bytes = 65000 },
+      cluster = { leader = 2, segment_bytes = 512, snapshot_entries = 20 },
+      nemesis = function(cluster)
+        churn { times = 1, pause = 0, changes = "add", size = { 3, 4 } }(cluster)
+        cluster:during(network.reset { clients = true }, 0.1)
+        cluster:during(process.kill("follower"), 0.2)
+      end'
+    run run s.lua "${real[@]}"
+    expect_said "large values, a handover, a new member, resets and a restart" 0 'invariants between nodes' ' 3 kinds'
+    run replay last
+    expect_said "the run repeats" 0 'the same as in the stored run'
+    expect_found "the node has made its folder, with small files" 'wal-0*[1-9a-f].$' "$(ls store/*/n2/disk/data)"
+
+    scenario 'workload = register {}, nemesis = every { when = "x", fault = process.kill("there") }'
+    expect_refused "a fault at a moment is refused" 'aimed at moments' run s.lua "${real[@]}"
+}
+
+check_data_folder() {
+    scenario 'cluster = { folder_sync = true }, workload = register { rate = 20 },
+      nemesis = function(cluster) sleep(1) cluster:during(disk.power_loss("all", { keep = 0, tear = 0 }), 0.2) end,
+      expect = { { mutant = "'$bug'", check = "linearizable" } }'
+    run test s.lua --target raft:process=true --seeds 1 -v
+    expect_said "a new data folder survives a power loss, unless its parent is not synced" 0 "$bug"
+}
+
+hunt_each_protocol() {
+    local protocol first=1 valid=0 seeds=30
+    for protocol in $("$harrow" targets --json | jq -r '.[] | select(.bundled).name'); do
+        run hunt --target "$protocol:process=true" --seeds "$first..$((first + seeds - 1))" --no-shrink --json
+        expect_status "no seed of $protocol fails" 0
+        valid=$((valid + $(jq '.seeds_run - .seeds_unknown' out.txt))) first=$((first + seeds))
+    done
+    expect "nine runs in ten are valid" [ $((10 * valid)) -ge $((9 * first)) ]
+    can "a hunt finds $bug" fuse || return 0
+    run hunt --mutant "$bug" --seeds 1..50 --no-report --write small.lua
+    expect_status "a hunt finds $bug" 1
+    run run small.lua --mutant "$bug" --no-report
+    expect_status "and shrinks it" 1
+}
+
+expect_refused "process is true or false" 'must be true or false' run calm --target raft:process=yes
+check_draw
+can "harrow node in simulated time" 'local|programs' || finish
+if [ "${1:-}" = hunt ]; then
+    hunt_each_protocol
+else
+    check_runs
+    if can "a new data folder" fuse; then check_data_folder; fi
+fi
+finish
