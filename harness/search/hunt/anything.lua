@@ -193,8 +193,8 @@ local faults = offered({
     "network.late { p = <0.2|0.5>, by = { 1T, <5|25>T }, $clientside }",
     tunable and "network.delay { by = <1|3>T, jitter = 0, $clientside }" or 'network.reset { clients = "only" }' },
   { "clock", 1, "clock.drift($some)", "clock.<skew|jump|strobe>($some)" },
-  { "preempt", real and 1 or 6,
-    'process.preempt(<"all"|"all"|"leader">, { up_to = <0.001|0.003|0.02><|||, calls_only = true> })',
+  { "preempt", real and 1 or 6, real and 'process.preempt($some, { up_to = <0.003|0.02>, calls_only = true })'
+    or 'process.preempt(<"all"|"all"|"leader">, { up_to = <0.001|0.003|0.02><|||, calls_only = true> })',
     needs = "preempt" },
   { "stall", (avoid or forgets) and 0 or tunable and 1 or 5, "disk.stall($one, { by = <0.2|1|8|8>T })",
     'disk.stall("leader", { by = 8T })' },
