@@ -541,8 +541,10 @@ if real then
   cluster = ([[
 
   cluster = { election_timeout = %g, heartbeat = %.3f, reads = %q, snapshot_entries = %s, segment_bytes = %s,
-    sync = %s, clock_drift_ppm = %s%s%s },]]):format(timeout, param("heartbeat", timeout / pick(3, 3, 5)), read_mode,
+    snapshot_bytes = %s, sync = %s, clock_drift_ppm = %s%s%s },]]):format(timeout,
+    param("heartbeat", timeout / pick(3, 3, 5)), read_mode,
     param("snapshot_entries", pick(4, 20, 20, 100, 2000)), param("segment_bytes", pick(512, 8192, 1 << 17, 8 << 20)),
+    param("snapshot_bytes", pick(64, 1024, 1 << 20, 1 << 20)),
     pick("{ 0.0002, 0.002 }", "{ 0.002, 0.01 }"), param("clock_drift_ppm", 50000),
     message_bytes ~= 0 and ", message_bytes = " .. message_bytes or "",
     table.concat(nemesis):find("disk.power_loss", 1, true) and ", folder_sync = " .. tostring(chance(0.85)) or "")

@@ -267,10 +267,10 @@ static void add_argument(struct arguments *a, const char *name, char *value) {
 /* The default of message_bytes suits only the simulator, so a node keeps its own. */
 static bool passes_setting(struct cluster *c, uint8_t node, enum setting_id id) {
     if (id == SETTING_MESSAGE_BYTES) return c->config.message_bytes_given;
-    if (id != SETTING_SEGMENT_BYTES) return true;
-    if (!c->config.segment_bytes) return false;
+    if (id != SETTING_SEGMENT_BYTES && id != SETTING_SNAPSHOT_BYTES) return true;
+    if (setting_is_default(&script_settings[id], &c->config)) return false;
     if (!*node_target(c, node)->bin) return true;
-    world_warn(&c->world, "segment_bytes was not applied to another build of harrow, which may lack that option");
+    world_warn(&c->world, "another build of harrow may lack segment_bytes and snapshot_bytes, so it got neither");
     return false;
 }
 
