@@ -161,9 +161,10 @@ static int file_sync(struct disk *disk, uint32_t file, uint64_t cookie) {
     return 0;
 }
 
+/* An earlier process may have created the file and died before it synced the name, so this always syncs the folder. */
 static int file_sync_now(struct disk *disk, uint32_t file) {
     struct disk_file_slot *s = &disk_file_of(disk)->slots[file];
-    int status = sync_both(s->fd, s->fresh ? disk_file_of(disk)->folder : -1);
+    int status = sync_both(s->fd, disk_file_of(disk)->folder);
     if (status == 0) s->fresh = false;
     return status;
 }
