@@ -23,9 +23,10 @@ void backoff_on_answer(struct backoff *b) {
     b->repeated = false;
 }
 
-bool chunk_is_due(struct sender *s) {
-    if (!s->wanted) s->sent = false;
-    return s->wanted && (!s->sent || backoff_is_due(&s->backoff));
+bool chunk_is_due(struct sender *s, const struct config *c) {
+    bool due = s->wanted && (!s->sent || (!c->old_recording && backoff_is_due(&s->backoff)));
+    if (!s->wanted || c->old_recording) s->sent = false;
+    return due;
 }
 
 struct bytes chunk_next(struct sender *s, const struct effects *fx, size_t bytes_max, bool *last) {

@@ -64,6 +64,7 @@ struct config {
     uint8_t settings[PROTOCOL_SETTINGS_MAX]; /* for each of the protocol's settings, the position of its value */
     /* For the driver: the largest store that is saved whole, and the store's quota. 0 means no limit. */
     uint32_t snapshot_bytes, quota_bytes;
+    bool old_recording; /* see OLD_RECORDING */
 };
 
 static inline struct members config_founders(const struct config *c) {
@@ -258,6 +259,10 @@ struct visitor {
 
 /* Whether a replica has this planted bug. To read the correct protocol, take every PLANTED_BUG as false. */
 #define PLANTED_BUG(replica, bug) ((replica)->rules->bug)
+/* Whether this is the replay of a node of release 0.3.0 or earlier. It must repeat what that node did, bugs included.
+ * This is false, too, on every replica that runs in a cluster. */
+#define OLD_RECORDING(replica) ((replica)->c.old_recording)
+#define RELEASED_BUG(replica, bug) (PLANTED_BUG(replica, bug) || OLD_RECORDING(replica)) /* one that those had */
 
 /* A planted bug, chosen at run time. */
 struct mutant {

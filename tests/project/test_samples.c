@@ -153,10 +153,20 @@ static void recordings_of_nodes_replay(void **state) {
                  {"recordings-4/raft-n1-2", 200, 0x5da5c66c09442c28, true},
                  {"recordings-4/raft-n2-1", 533, 0x9022cd7632e9d8fa, true},
                  {"recordings-4/multipaxos-n1-2", 97, 0xae1596c5b7e3ab42, true},
-                 {"recordings-4/multipaxos-n2-1", 298, 0xae1596c5b7e3ab42, true}};
+                 {"recordings-4/multipaxos-n2-1", 298, 0xae1596c5b7e3ab42, true},
+                 {"recordings-4-bugs/raft-n3", 1918, 0xa83a44d8ea1d28d3, true},
+                 {"recordings-4-bugs/multipaxos-n3", 1262, 0x7b8dea534c2cc7fe, true},
+                 {"recordings-4-bugs/multipaxos-n2", 1912, 0x992ebf271c4bb6e9, true},
+                 {"recordings-4-bugs/vr-n1", 965, 0xeb647d7a097a54f2, true},
+                 {"recordings-4-bugs/zab-n3", 2009, 0x5589c0c867da1e10, true},
+                 {"recordings-4-bugs/chain-n3", 1904, 0xadc9bba7c94cab24, true},
+                 {"recordings-4-bugs/paxos-n3", 1273, 0xe9aafdc121cbf40d, true},
+                 {"recordings-4-bugs/epaxos-n2", 96, 0x76be2a0864309917, true},
+                 {"recordings-4-bugs/epaxos-n3", 1103, 0xeb661ae66c86c4e8, true}};
     unpack("recordings");
     unpack("recordings-3");
     unpack("recordings-4");
+    unpack("recordings-4-bugs");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct replay_report report;
         struct error e = {0};

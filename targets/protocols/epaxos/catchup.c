@@ -99,6 +99,7 @@ static void request_chunk(struct epaxos *e, struct effects *fx) {
                                .offset = e->receiver.offset,
                                .count = e->receive_window};
     for (uint8_t r = 0; r < e->c.nodes; r++) m.vector[r] = e->rows[r].base - 1;
+    e->receive_asked_ns = e->now;
     epaxos_send(e, e->receive_from, &m, 0, fx);
 }
 
@@ -168,6 +169,7 @@ void epaxos_on_chunk(struct epaxos *e, uint8_t from, const struct epaxos_message
     uint64_t keep_from = first_kept(e);
     if (m->last) rewrite_live(e, m->vector, keep_from, fx);
     chunk_take(&e->receiver, m->data, m->last, fx)->token = keep_from;
+    e->receive_asked_ns = e->now;
     backoff_on_answer(&e->receive_backoff);
     e->receive_deadline_ns = e->now + 2 * e->c.election_timeout_ns;
     if (m->last) {
@@ -279,7 +281,7 @@ static void fetch(struct epaxos *e, uint16_t from, uint8_t replica, struct effec
 }
 
 static bool is_far_behind(const struct epaxos *e, uint8_t replica) {
-    return executed_by(e, (struct epaxos_id){replica, e->rows[replica].committed + FETCH_MAX / 2});
+    return !OLD_RECORDING(e) && executed_by(e, (struct epaxos_id){replica, e->rows[replica].committed + FETCH_MAX / 2});
 }
 
 /* A replica that is far behind gets answers as large as a chunk, so it repeats its request like one for a chunk. An
@@ -370,7 +372,9 @@ void catchup_on_tick(struct epaxos *e, struct effects *fx) {
     epaxos_maybe_snapshot(e, fx); /* one that was postponed for a transfer may be all that execution waits for */
     if (e->installing) return;
     if (e->receiving && e->now < e->receive_deadline_ns) {
-        if (backoff_is_due(&e->receive_backoff)) epaxos_ask_for_less(e, fx);
+        bool due = OLD_RECORDING(e) ? e->now - e->receive_asked_ns >= e->c.election_timeout_ns / 2
+                                    : backoff_is_due(&e->receive_backoff);
+        if (due) epaxos_ask_for_less(e, fx);
         return;
     }
     if (e->receiving) {

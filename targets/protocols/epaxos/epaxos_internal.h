@@ -138,8 +138,9 @@ struct epaxos {
 
     bool receiving, installing;
     uint8_t receive_from;
-    struct receiver receiver; /* its term is unused, and always 1 */
-    uint32_t receive_window;  /* chunks to ask for at once */
+    struct receiver receiver;  /* its term is unused, and always 1 */
+    uint32_t receive_window;   /* chunks to ask for at once */
+    uint64_t receive_asked_ns; /* only for OLD_RECORDING */
     struct backoff receive_backoff;
     uint64_t receive_deadline_ns;      /* when it gives up */
     uint64_t useless_index[NODES_MAX]; /* of each peer's last snapshot that lacked something forgotten here */

@@ -63,7 +63,7 @@ static uint32_t lower(uint32_t a, uint32_t b) {
 }
 
 static bool may_interfere(const struct epaxos *e, const struct instance *i, const struct instance *other) {
-    if (other->entry_kind == ENTRY_NOOP && !other->has_command) return !PLANTED_BUG(e, forgets_noops);
+    if (other->entry_kind == ENTRY_NOOP && !other->has_command) return !RELEASED_BUG(e, forgets_noops);
     return epaxos_interfere(e, i, other);
 }
 
@@ -77,7 +77,7 @@ static bool may_interfere(const struct epaxos *e, const struct instance *i, cons
 static void merge_row(const struct epaxos *e, const struct instance *i, uint8_t r, uint32_t bound,
                       struct epaxos_attributes *at) {
     raise(&at->deps[r], e->rows[r].floor);
-    if (!PLANTED_BUG(e, forgets_noops)) raise(&at->deps[r], e->rows[r].noop);
+    if (!RELEASED_BUG(e, forgets_noops)) raise(&at->deps[r], e->rows[r].noop);
     for (uint32_t k = bound; k > at->deps[r]; k--) {
         const struct instance *other = epaxos_get(e, (struct epaxos_id){r, k});
         if (other && !may_interfere(e, i, other)) continue;

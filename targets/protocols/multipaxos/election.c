@@ -133,7 +133,7 @@ static bool sticks_to_leader(const struct multipaxos *p, uint8_t candidate) {
  * nothing about later ones. For example, ballot 5 hands over to a slow node, which prepares ballot 9. Meanwhile ballot
  * 7 is elected and takes a lease. Its acceptors must refuse ballot 9. */
 static bool is_released(const struct multipaxos *p) {
-    return p->promised <= p->handed_over || PLANTED_BUG(p, handover_ends_any_lease);
+    return p->promised <= p->handed_over || RELEASED_BUG(p, handover_ends_any_lease);
 }
 
 /* A page of what is accepted from the asked-for slot on, as far as it fits. */
@@ -284,7 +284,8 @@ void mp_on_handover(struct multipaxos *p, uint8_t from, const struct multipaxos_
     bool is_successor = m->ballot == p->promised && p->role == ROLE_FOLLOWER && from == p->leader;
     if (!is_successor || p->installing || !mp_may_campaign(p)) return;
 
-    EACH_PLACE(to, members_voting(&p->members) & other_places(&p->c) & ~(1u << from)) mp_send(p, (uint8_t)to, m, 0, fx);
+    uint32_t others = OLD_RECORDING(p) ? 0 : other_places(&p->c) & ~(1u << from);
+    EACH_PLACE(to, members_voting(&p->members) & others) mp_send(p, (uint8_t)to, m, 0, fx);
     mp_campaign(p, true, fx);
 }
 

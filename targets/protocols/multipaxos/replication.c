@@ -96,7 +96,9 @@ void mp_on_heartbeat_timer(struct multipaxos *p, struct effects *fx) {
     }
     EACH_PLACE(to, p->lead.peers) {
         struct peer *peer = &p->peers[to];
-        if (chunk_is_due(&p->lead.members[to].snapshot)) mp_send_chunk(p, (uint8_t)to, fx);
+        struct sender *snapshot = &p->lead.members[to].snapshot;
+        if (chunk_is_due(snapshot, &p->c)) mp_send_chunk(p, (uint8_t)to, fx);
+        if (OLD_RECORDING(p)) snapshot->sent = false;
         peer->inflight = 0;
         if (peer->mark_round != UINT64_MAX) continue; /* still unanswered; a round trip may exceed a heartbeat */
         peer->mark = peer->next;

@@ -118,7 +118,7 @@ void px_on_fetch(struct paxos *p, uint8_t from, const struct paxos_message *m, s
 void px_on_gossip_timer(struct paxos *p, struct effects *fx) {
     struct paxos_message m = {.kind = PAXOS_CHOSEN, .slot = p->commit + 1, .commit = p->commit};
     bool awaits_chunk = p->fetched && p->receiver.offset && p->now < p->receive_deadline_ns;
-    if (!awaits_chunk || backoff_is_due(&p->backoff)) p->fetched = false;
+    if (!awaits_chunk || OLD_RECORDING(p) || backoff_is_due(&p->backoff)) p->fetched = false;
     p->queue.offered_to = 0;
     px_broadcast(p, &m, 0, fx);
     px_reads_ask_again(p, fx);
