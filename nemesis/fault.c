@@ -74,12 +74,13 @@ const char *fault_capability(uint32_t needs) {
 #include "nemesis/faults.def"
         "link filters",
         "disks in FUSE (for disk.full, disk.rot, disk.read_error and disk.slow)",
-        "faults aimed at messages (these need a bundled protocol in the simulator, or a node program)",
-        "faults aimed at moments (these need a bundled protocol in the simulator, or logs.moments in the target file)",
-        "restarts with another build or other settings (for a bundled protocol, these need --world local)",
+        "faults aimed at messages (these need a bundled protocol without processes, or a node program)",
+        "faults aimed at moments (these need a bundled protocol without processes, or logs.moments in the target file)",
+        "restarts with another build or other settings (for a bundled target, these need --world local or "
+        "process=true)",
         "restores into a new cluster (these need one machine, and a bundled protocol with a leader or `restore`)"};
     if (__builtin_ctz(needs) == FAULT_PREEMPT)
-        return "preempt faults (these need a third-party system in simulated time)";
+        return "preempt faults (these need simulated time, and a third-party system or process=true)";
     if (__builtin_ctz(needs) == FAULT_UPKEEP) return "upkeep (this needs a target file with the field `upkeep`)";
     return names[__builtin_ctz(needs)];
 }

@@ -133,9 +133,10 @@ static int choose_target(struct runner *r, const char *spec, struct error *e) {
 static int choose_world(struct runner *r, struct error *e) {
     const struct world_kind *kind = world_kind_find(r->options->world);
     if (!kind) return error_set(e, "there is no world \"%s\"; choose sim or local", r->options->world);
-    if (*r->target->bin && !kind->real_time)
-        return error_set(e, "%s: another build of harrow cannot run inside the simulator; add --world local",
-                         r->target->spec);
+    if (*r->target->bin && r->target->runs_in_process && !kind->real_time)
+        return error_set(
+            e, "%s: another build of harrow cannot run inside the simulator; add :process=true or --world local",
+            r->target->spec);
     const struct world_maker *maker = kind->real_time              ? &local_maker
                                       : r->target->runs_in_process ? &sim_maker
                                                                    : &simulated_maker;
@@ -201,6 +202,10 @@ static const struct target *use_settings(const void *asked, const char *settings
     const char *whole = target_for_mutant(spec, a->options->mutant);
     const struct target *t = *settings ? target_get(whole, e) : target_of(whole);
     free(spec);
+    if (t && t->runs_in_process != (*a->target)->runs_in_process) { /* harrow has prepared its process by now */
+        error_set(e, "a scenario cannot choose `process`; use --target %s:process=true", t->name);
+        return NULL;
+    }
     if (t) *a->target = t;
     return t;
 }

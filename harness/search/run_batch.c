@@ -111,7 +111,7 @@ int prepare_process(const struct run_options *o, struct error *e) {
     if (targets_load_images(e)) return -1; /* while the machine's network is still there */
     if (o->hosts.names && remote_prepare(&o->hosts, e)) return -1;
     if (world_is_real_time(o->world)) return prepare_for_programs(e);
-    if (o->output.record) return error_set(e, "--record needs real processes: add --world local");
+    if (o->output.record) return error_set(e, "--record needs real processes in real time: add --world local");
     if (o->keep_disks)
         return error_set(
             e, "--keep-disks needs --world local; `harrow replay` saves the simulated disks of a third-party system");

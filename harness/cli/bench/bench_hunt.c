@@ -86,6 +86,9 @@ static int hunt_mutant(const struct cli *c, struct run_options o, struct seed_ra
 }
 
 static bool is_selected(const struct cli *c, const struct mutant *m) {
+    /* A bug of the node process takes minutes to shrink, and not every machine can run it. */
+    const struct target *t = target_of(target_for_mutant(protocol_of_mutant(m->id)->name, m->id));
+    if (!t->runs_in_process && c->arguments_count == 1) return false;
     if (c->arguments_count > 1 || !c->given[OPTION_TARGET]) return cli_names_mutant(c, 1, m);
     return strcmp(protocol_of_mutant(m->id)->name, target_of(c->given[OPTION_TARGET])->name) == 0;
 }

@@ -18,13 +18,13 @@ struct check_result invariants_check(const struct runner *r) {
     if (!r->options->invariants || !r->target->transparent) return NOTHING_TO_REPORT;
     const char *name = "invariant", *text = r->world->ops->violation(r->world, &name);
     if (text) return check_result_new("invariants", VERDICT_INVALID, "%s: %s", name, text);
-    if (!r->world->real_time && r->world->roster.restores)
+    if (in_simulator(r) && r->world->roster.restores)
         return check_result_new("invariants", VERDICT_VALID, "checked only until the restore, which undoes commits");
-    if (!r->world->real_time)
+    if (in_simulator(r))
         return check_result_new("invariants", VERDICT_VALID, "%lu events checked", r->world->activity.events);
     return check_result_new(
         "invariants", VERDICT_VALID,
-        "no node crashed or failed an assertion; only the simulator checks invariants between nodes");
+        "no node crashed or failed an assertion; with real processes, harrow checks no invariants between nodes");
 }
 
 static void name_log_line(struct check_result *out, const char *event, const char *line) {
@@ -276,8 +276,7 @@ static enum fault_test test_of(const struct runner *r, uint32_t fault, bool inde
     uint32_t hit = scope ? scope->nodes & ~r->world->roster.dead : 0;
     if (last_served_ns(r, hit ? hit : UINT32_MAX) > f->start_ns) return BY_OPERATIONS;
     /* Shrinking removes the operations after a fault if an invariant shows the failure. */
-    bool invariants =
-        r->options->invariants && r->target->transparent && !r->world->real_time && !r->world->roster.restores;
+    bool invariants = r->options->invariants && in_simulator(r) && !r->world->roster.restores;
     return r->scenario->lists_operations && invariants ? BY_INVARIANTS : hit ? NODES_IDLE : TOO_LATE;
 }
 

@@ -90,3 +90,8 @@ void excuse_timed_check(const struct runner *r, const struct scenario_check *k, 
 void overload_note(const struct runner *r, struct check_result *load);
 /* Returns a node whose simulated processor worked for most of the time since the main phase, or NODE_NONE. */
 uint8_t overloaded_after_faults(const struct runner *r);
+
+/* Whether the run is in the simulator of the bundled protocols, and so has no processes. */
+static inline bool in_simulator(const struct runner *r) {
+    return r->target->runs_in_process && !r->world->real_time;
+}

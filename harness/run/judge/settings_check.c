@@ -11,7 +11,7 @@
 static const char own_configuration[] = "a third-party system has its own configuration";
 
 static const char *why_time_rounded(const struct runner *r, uint64_t ns) {
-    bool rounded = r->world->real_time && ns < ROUNDING_HARMLESS_NS && ns % NS_PER_MS != 0;
+    bool rounded = !in_simulator(r) && ns < ROUNDING_HARMLESS_NS && ns % NS_PER_MS != 0;
     return rounded ? "a node process rounds times up to whole milliseconds" : NULL;
 }
 
@@ -39,10 +39,6 @@ static bool has_peers(const struct history *h) { /* the role of the nodes of a l
     return false;
 }
 
-static bool in_simulator(const struct runner *r) {
-    return r->target->runs_in_process && !r->world->real_time;
-}
-
 /* The next two functions return NULL if the setting is applied. */
 static const char *why_out_of_scope(const struct runner *r, enum setting_scope scope) {
     bool simulator = in_simulator(r);
@@ -54,8 +50,7 @@ static const char *why_out_of_scope(const struct runner *r, enum setting_scope s
     case SCOPE_FUSE:
         if (simulator) return "the simulator of the bundled protocols has its own disks";
         return r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
-    case SCOPE_KERNEL:
-        return simulator || r->world->real_time ? "only for third-party systems in simulated time" : NULL;
+    case SCOPE_KERNEL: return simulator || r->world->real_time ? "only for real processes in simulated time" : NULL;
     case SCOPE_NODE_PROGRAMS: return r->target->maelstrom_workloads ? NULL : "only for node programs";
     case SCOPE_EVERYWHERE:
     case SCOPE_VARIES: break;

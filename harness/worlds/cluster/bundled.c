@@ -234,8 +234,6 @@ static int open_nodes(struct cluster *c, struct error *e) {
     const struct mutant *mutant;
     assert(c->host->hub);
     if (target_find(c->target->name, c->config.mutant, &protocol, &mutant, e)) return -1;
-    if (!c->host->real_time && c->config.invariants)
-        world_warn(&c->world, "with process=true, harrow checks no invariants between nodes");
     if (protocol->change) c->world.membership = &cluster_membership_ops;
     struct bundled_nodes *b = c->driver_state = xcalloc(1, sizeof *b + c->config.clients * sizeof *b->clients);
     for (uint8_t node = 0; node < c->config.nodes; node++) reset_node(c, node);

@@ -31,6 +31,7 @@ check_all() {
             not_ok "$bug has a stored scenario" "to write it: tests/targets/protocols/planted.sh write $bug"
             continue
         fi
+        [ "$bug" != store/data-folder-not-synced ] || can "$bug" 'local|programs|fuse' || continue
         read -r expected <"$file"
         show "$bug" "$file"
         expect "${expected#-- }" [ "$heading" = "$expected" ]

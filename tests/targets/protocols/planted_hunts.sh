@@ -16,6 +16,7 @@ finds() { # scenario, bug
 expect "there are bugs without a scenario" [ "$(grep -c ' anything$' bugs.txt)" -ge 19 ]
 expect "at least ten bugs are planted in changes of members" [ "$(grep -c ' interrupted-change$' bugs.txt)" -ge 10 ]
 while read -r bug scenario; do
+    [ "$bug" != store/data-folder-not-synced ] || can "$bug" 'local|programs|fuse' || continue
     seeds=200
     [ "$scenario" != interrupted-change ] || seeds=300
     [ "$scenario" != anything ] || seeds=3000

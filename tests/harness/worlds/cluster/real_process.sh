@@ -37,6 +37,12 @@ check_runs() {
 
     scenario 'workload = register {}, nemesis = every { when = "x", fault = process.kill("there") }'
     expect_refused "a fault at a moment is refused" 'aimed at moments' run s.lua "${real[@]}"
+    scenario 'workload = register {}, settings = { process = "true" }'
+    expect_refused "a scenario cannot choose the setting" 'use --target raft:process=true' run s.lua
+    cp "$harrow" other
+    scenario 'nodes = 1, workload = register { rate = 20 }'
+    run run s.lua --target "raft:process=true:bin=$PWD/other" --seed 1 --no-report
+    expect_status "another build runs, too" 0
 }
 
 check_data_folder() {

@@ -50,8 +50,8 @@ check_settings_and_refusals() {
     target processors '' '"sh", "-c", "echo processors: $(nproc); sleep 1000"'
     run run short.lua --target ./processors.lua --set processors=5 --out five --no-report
     expect_says "a node sees as many processors as the run says" "$(cat five/*/n1/log)" '^processors: 5$'
-    expect_refused "a bundled protocol cannot be preempted" 'need a third-party system in simulated time' run races
-    expect_refused "nor can a node in real time" 'need a third-party system in simulated time' \
+    expect_refused "a bundled protocol cannot be preempted" 'need simulated time, and a third-party system' run races
+    expect_refused "nor can a node in real time" 'need simulated time, and a third-party system' \
         run races --world local --target ./processors.lua --set nodes=1
     mkdir suite
     cp short.lua "$servers/../../../../../scenarios/races.lua" suite
