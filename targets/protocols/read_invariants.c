@@ -108,30 +108,30 @@ static void check_vouching(struct reads_observed *r, uint8_t node, uint8_t reade
     peer->unvouched_ns = 0;
 }
 
-struct read_note reads_observe_send(struct reads_observed *r, uint8_t node, uint8_t to, struct bytes message) {
+void reads_observe_send(struct reads_observed *r, uint8_t node, uint8_t to, struct bytes message,
+                        struct read_note *note) {
     const struct reader_seen *n = &r->node[node];
-    struct read_note note = {r->observer->protocol->invariants->meaning(message)};
-    bool is_current = note.meaning.term == n->term;
-    if (r->leases) learn_from_role(r, node, note.meaning);
-    note.ended_term = r->ended_term[node];
+    struct meaning meaning = r->observer->protocol->invariants->meaning(message);
+    bool is_current = meaning.term == n->term;
+    if (r->leases) learn_from_role(r, node, meaning);
+    *note = (struct read_note){meaning, .ended_term = r->ended_term[node]};
 
-    switch (note.meaning.kind) {
+    switch (meaning.kind) {
     case MEANS_NOTHING: break;
-    case MEANS_QUESTION: note.asked_ns = clock_of(r, node); break;
+    case MEANS_QUESTION: note->asked_ns = clock_of(r, node); break;
     case MEANS_CONFIRMATION:
-        note.asked_ns = r->asked_ns[node][to];
+        note->asked_ns = r->asked_ns[node][to];
         if (is_current && n->question_ns)
             r->loyalty[node] = (struct loyalty){n->term, n->question_ns + r->election_timeout_ns, to};
         break;
     case MEANS_VOUCHING:
-        note.asked_ns = r->asked_ns[node][to];
+        note->asked_ns = r->asked_ns[node][to];
         check_vouching(r, node, to);
         break;
     case MEANS_HANDOVER:
         if (is_current) release(r, node, "it has handed over");
         break;
     }
-    return note;
 }
 
 static void on_question(struct reads_observed *r, uint8_t node, uint8_t from, const struct read_note *note) {

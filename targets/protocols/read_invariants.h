@@ -65,7 +65,9 @@ struct reads_observed {
 
 /* Call before the first start and after each crash. */
 void reads_observe_reset(struct reads_observed *r, uint8_t node, bool is_new_member);
-struct read_note reads_observe_send(struct reads_observed *r, uint8_t node, uint8_t to, struct bytes message);
+/* Writes the note that travels with the message. */
+void reads_observe_send(struct reads_observed *r, uint8_t node, uint8_t to, struct bytes message,
+                        struct read_note *note);
 /* Call before the step that handles the observer's `input`. */
 void reads_observe_message(struct reads_observed *r, uint8_t node, const struct read_note *note);
 void reads_observe_arrival(struct reads_observed *r, uint8_t node, uint64_t token);

@@ -67,15 +67,16 @@ static void env_send(void *ctx, uint8_t to, uint8_t message_kind, struct bytes b
     s->counters.messages++;
     s->counters.message_bytes += bytes.size;
     count_message(s, n->id, bytes.size);
-    struct read_note note = {0};
-    if (checks_reads(s)) note = reads_observe_send(&s->reads, n->id, to, bytes);
-    if (!n->has_costs && network_drops(s, n->id, to, message_kind)) return;
+    if (!n->has_costs && network_drops(s, n->id, to, message_kind)) {
+        if (checks_reads(s)) reads_observe_send(&s->reads, n->id, to, bytes, &(struct read_note){0});
+        return;
+    }
     uint32_t id = frame_new(s, bytes);
     struct frame *f = s->frames + id;
     f->from = n->id;
     f->to = to;
     f->kind = message_kind;
-    f->read_note = note;
+    if (checks_reads(s)) reads_observe_send(&s->reads, n->id, to, bytes, &f->read_note);
     f->incarnation = n->incarnation;
     send_frame(n, id);
 }
