@@ -273,7 +273,7 @@ function gen.repeated(times, g)
 end
 
 function Repeated:pass(op)
-  return op, wrap(Repeated, self.g, nil, self.state and self.state - 1)
+  return op, self.state and wrap(Repeated, self.g, nil, self.state - 1) or self
 end
 
 -- Runs g for this many seconds, counted from when it is first asked.
@@ -417,7 +417,7 @@ end
 
 local function draw_entry(entries)
   local sum, i = 0, 1
-  for _, entry in ipairs(entries) do sum = sum + entry[1] end
+  for k = 1, #entries do sum = sum + entries[k][1] end
   local at = random(sum)
   while at > entries[i][1] do
     at = at - entries[i][1]
@@ -448,7 +448,8 @@ end
 
 function Weighted:update(ctx, event)
   local entries = self.entries
-  for i, entry in ipairs(self.entries) do
+  for i = 1, #entries do
+    local entry = entries[i]
     -- An exhausted entry is kept as an empty list, so that the index `chosen` stays valid.
     local rest = update(entry[2], ctx, event)
     if rest ~= entry[2] then entries = with_entry(entries, i, rest == nil and {} or rest) end

@@ -42,7 +42,8 @@ end
 -- Returns a context that contains only these clients.
 local function restrict(ctx, clients)
   local free, count, is_free = {}, 0, ctx.is_free
-  for _, client in ipairs(clients) do
+  for i = 1, #clients do
+    local client = clients[i]
     if is_free[client] then
       count = count + 1
       free[count] = client

@@ -29,7 +29,7 @@ local function driver(g, clients, recipes)
   local self = {}
 
   local function context(now, is_free, process)
-    return setmetatable({ now = now, time = core.seconds(now), clients = all, is_free = is_free, process = process },
+    return setmetatable({ now = now, time = now / 1e9, clients = all, is_free = is_free, process = process },
       Context)
   end
 
@@ -48,7 +48,7 @@ local function driver(g, clients, recipes)
         if wake > now then return wake end
       elseif not op.log then
         if not is_free[op.client] then core.fail("gen.map: the function chose a client that is busy") end
-        op.time = math.max(op.time, 0)
+        if op.time < 0 then op.time = 0 end
         announced, successor = op, rest
         return op.time, true
       elseif op.time > now then
@@ -67,7 +67,7 @@ local function driver(g, clients, recipes)
     open[client] = nil
     announced = nil
     g = update(g, ctx, { type = kind, client = client, process = process, f = f, key = key, value = value, now = now,
-      time = core.seconds(now), result = result })
+      time = now / 1e9, result = result })
   end
 
   -- Runs the recipe of the client's current operation up to its next step (see recipe.lua).
@@ -125,7 +125,7 @@ function gen.simulate(g, given)
   end
   local function record_event(kind, op, value)
     events[#events + 1] = { type = kind, f = op.f, key = op.key, value = value, client = op.client,
-      process = process[op.client], time = core.seconds(now_ns) }
+      process = process[op.client], time = now_ns / 1e9 }
   end
   local function invoke()
     local op = run.take(now_ns)
@@ -150,7 +150,7 @@ function gen.simulate(g, given)
     local is_free = simulated_free(open, options.clients)
     local due = count < options.most and run.peek(now_ns, is_free, copy_list(process))
     local ends = open[1] and open[1].ends
-    if due and (not ends or due < ends) and core.seconds(math.max(due, now_ns)) < options.time then
+    if due and (not ends or due < ends) and math.max(due, now_ns) / 1e9 < options.time then
       if due > now_ns then now_ns = due else invoke() end
     elseif ends then
       complete()

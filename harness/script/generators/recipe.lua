@@ -74,7 +74,7 @@ local function start(recipe, op, process, memory)
   local store = setmetatable({ process = process, memory = memory, changed = false }, Store)
   local co
   return function(now, status, value, reason, error_kind)
-    store.now, store.error_kind = core.seconds(now), error_kind
+    store.now, store.error_kind = now / 1e9, error_kind
     if not co then
       co = coroutine.create(recipe)
       return resume(co, store, op)

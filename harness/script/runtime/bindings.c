@@ -298,12 +298,14 @@ static int core_begin_fault(lua_State *L) {
     r.spec.nodes = core_nodes_field(&f);
     if (read_links(&f, &r.spec, regions_endpoints(&w->regions, w->nodes)) && kind != FAULT_LINK)
         warn_of_ignored_field(&f, r.spec.kind, "links");
+    size_t unread = fields_unread(&f);
     EACH_FAULT_FIELD(row) {
-        if (fields_type(&f, row->name) == LUA_TNIL) continue;
+        if (!unread || fields_type(&f, row->name) == LUA_TNIL) continue;
+        unread--;
         read_fault_field(&f, row, &r.spec);
         if (!(row->kinds >> kind & 1)) warn_of_ignored_field(&f, r.spec.kind, row->name);
     }
-    fields_end(&f);
+    if (unread) fields_end(&f);
     struct error e;
     uint32_t fault;
     if (s->cluster->begin(s->cluster, r, &fault, &e)) script_fail(L, "%s: %s", r.name, e.text);

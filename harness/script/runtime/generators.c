@@ -337,14 +337,11 @@ static int core_free_clients(lua_State *L) {
     return 1;
 }
 
-static int core_ns_to_seconds(lua_State *L) {
-    lua_pushnumber(L, ns_to_seconds((uint64_t)luaL_checkinteger(L, 1)));
-    return 1;
-}
-
-const luaL_Reg generators_core[] = {{"nanoseconds", core_seconds_to_ns}, {"exponential_ns", core_draw_exponential},
-                                    {"seconds", core_ns_to_seconds},     {"operation", core_fill_operation},
-                                    {"free_clients", core_free_clients}, {NULL, NULL}};
+const luaL_Reg generators_core[] = {{"nanoseconds", core_seconds_to_ns},
+                                    {"exponential_ns", core_draw_exponential},
+                                    {"operation", core_fill_operation},
+                                    {"free_clients", core_free_clients},
+                                    {NULL, NULL}};
 
 struct listed_op {
     uint64_t at_ns;

@@ -142,11 +142,15 @@ static bool is_known_field(const struct fields *f, int at) {
     return false;
 }
 
+size_t fields_unread(const struct fields *f) {
+    size_t count = 0;
+    for (lua_pushnil(f->L); lua_next(f->L, f->table); lua_pop(f->L, 1)) count += !is_known_field(f, -2);
+    return count;
+}
+
 void fields_end(struct fields *f) {
     lua_State *L = f->L;
-    bool expected = true;
-    for (lua_pushnil(L); lua_next(L, f->table); lua_pop(L, 1)) expected &= is_known_field(f, -2);
-    if (expected) return;
+    if (!fields_unread(f)) return;
     order_keys(L, f->table); /* sorted, so that the error always names the same field */
     for (lua_Integer i = 1; lua_rawgeti(L, -1, i), is_known_field(f, -1); i++) lua_pop(L, 1);
     if (lua_type(L, -1) != LUA_TSTRING)

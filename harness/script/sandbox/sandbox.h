@@ -124,4 +124,5 @@ bool fields_table(struct fields *f, const char *field); /* pushes the table unle
 uint64_t fields_list_seconds(const struct fields *f, const char *field, int at, lua_Integer i);
 /* Returns the length of the top list. Raises an error that shows `example` if the list also has named fields. */
 lua_Integer fields_list_length(const struct fields *f, const char *field, const char *example);
-void fields_end(struct fields *f); /* raises an error if the table has a key that was not asked for */
+size_t fields_unread(const struct fields *f); /* counts the keys that were not asked for */
+void fields_end(struct fields *f);            /* raises an error if there is such a key */
