@@ -31,12 +31,12 @@ expect_found() {
     if grep -Eq -- "$2" <<<"$3"; then ok "$1"; else not_ok "$1" "no line matches '$2' in: $3"; fi
 }
 
-# await COMMAND...: until it succeeds. It runs in this shell, so it may also do what brings the condition about. A
-# machine may stand still for a while; what has not come in a minute does not come.
+# await COMMAND...: until it succeeds. It runs in this shell, so it may also do what brings the condition about. It
+# gives up after a number of tries, which take a minute on an idle machine and up to ten on one that starves the test.
 await() {
-    local end=$((SECONDS + 60))
+    local end=$((SECONDS + 600)) tries_left=1200
     until "$@" >/dev/null 2>&1; do
-        [ $SECONDS -lt $end ] || return 1
+        [ $SECONDS -lt $end ] && [ $((--tries_left)) -gt 0 ] || return 1
         sleep 0.05
     done
 }
