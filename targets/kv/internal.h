@@ -140,7 +140,7 @@ struct kv_undo {           /* how to undo one operation */
     struct buffer value;   /* holds the saved value */
 };
 struct kv {
-    struct kv_rules rules;
+    struct kv_rules planted; /* bugs; to read the correct store, take each as false */
     uint64_t revision;
     bool partial_order;
     uint64_t revision_given; /* the highest revision that the current command assigned */

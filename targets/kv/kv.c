@@ -29,15 +29,15 @@ static void end_change(struct kv *kv, const struct kv_entry *target, const struc
     if (kv->detailed && kv_exists(target) && kv_exists(&e)) {
         e.row.created = before->created;
         e.row.version = before->version + 1;
-        if (kv->rules.keep_first_lease) e.row.lease = before->lease;
-        if (kv->rules.version_stands_still && kv->undo_count > 1) e.row.version = before->version;
-        if (kv->rules.changed_stands_still && kv->undo_count > 1) e.row.changed = before->changed;
+        if (kv->planted.keep_first_lease) e.row.lease = before->lease;
+        if (kv->planted.version_stands_still && kv->undo_count > 1) e.row.version = before->version;
+        if (kv->planted.changed_stands_still && kv->undo_count > 1) e.row.changed = before->changed;
     }
     kv_table_replace(&kv->table, target, &e);
 }
 
 static void roll_back(struct kv *kv) {
-    if (kv->rules.keep_half) kv->undo_count = 0;
+    if (kv->planted.keep_half) kv->undo_count = 0;
     while (kv->undo_count > 0) kv_table_set(&kv->table, &kv->undo[--kv->undo_count].saved);
 }
 
@@ -201,7 +201,7 @@ static void commit(struct kv *kv) {
 /* Runs the operations from begin to end. Returns false if one failed. The result then reports the failure, unless it
  * was a comparison with an ELSE, in which case nothing has changed. */
 static bool run_branch(struct kv *kv, const struct kv_command *c, uint8_t begin, uint8_t end, bool other_branch) {
-    bool half = kv->rules.half_after_restart && kv->restarted && c->ops_count > 1;
+    bool half = kv->planted.half_after_restart && kv->restarted && c->ops_count > 1;
     for (uint8_t i = begin; i < end; i++) {
         struct kv_value answer;
         if (half && i > 0 && kv->undo_count) { /* something was written, and the rest is lost */
@@ -209,12 +209,12 @@ static bool run_branch(struct kv *kv, const struct kv_command *c, uint8_t begin,
             kv->restarted = false;
             continue;
         }
-        if (kv->rules.skip_else && begin > 0 && c->ops[i].f == OP_WRITE) {
+        if (kv->planted.skip_else && begin > 0 && c->ops[i].f == OP_WRITE) {
             push_absent(kv, 1);
             continue;
         }
         enum kv_status status = run_op(kv, &c->ops[i], &answer);
-        if (status == KV_COMPACTED && kv->rules.apply_refused && run_branch(kv, c, i + 1, end, false)) commit(kv);
+        if (status == KV_COMPACTED && kv->planted.apply_refused && run_branch(kv, c, i + 1, end, false)) commit(kv);
         if (status == KV_OK) {
             if (c->ops[i].f == KV_REVISION) kv->revision_answers[kv->revision_answers_count++] = kv->result.size;
             push_value(&kv->result, &answer);
@@ -346,7 +346,7 @@ size_t kv_read(struct kv *kv, struct bytes command, uint8_t *out, size_t capacit
 }
 
 size_t kv_refusal(const struct kv *kv, const struct kv_command *c, uint8_t *out, size_t capacity) {
-    if (!kv->rules.refuse_cas_unordered || c->ops_count != 1 || c->ops[0].f != OP_CAS) return 0;
+    if (!kv->planted.refuse_cas_unordered || c->ops_count != 1 || c->ops[0].f != OP_CAS) return 0;
     struct kv_entry target = kv_table_get(&kv->table, c->ops[0].key);
     struct kv_value current = target.row.value;
     if (kv_value_equal(&current, &c->ops[0].expected)) return 0;
@@ -398,7 +398,7 @@ uint32_t kv_footprint(struct bytes command, struct footprint out[FOOTPRINT_MAX])
 
 struct kv *kv_new(const struct kv_rules *rules) {
     struct kv *kv = xcalloc(1, sizeof *kv);
-    if (rules) kv->rules = *rules;
+    if (rules) kv->planted = *rules;
     return kv;
 }
 

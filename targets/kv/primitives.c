@@ -49,7 +49,7 @@ static struct kv_value number(uint64_t n) {
 
 static struct kv_value compared(const struct kv *kv, const struct kv_entry *t, enum kv_compared what) {
     static const struct kv_row absent = {0};
-    const struct kv_row *c = kv->rules.compare_lags && t->row.created == kv->revision ? &absent : &t->row;
+    const struct kv_row *c = kv->planted.compare_lags && t->row.created == kv->revision ? &absent : &t->row;
     switch (what) {
     case KV_OF_VALUE: return c->value;
     case KV_OF_VERSION: return number(kv->partial_order ? c->changed : c->version);
@@ -72,7 +72,7 @@ static enum kv_status compare(const struct kv *kv, const struct kv_entry *t, con
     case KV_LESS: holds = numbers && found.counter < op->expected.counter; break;
     case KV_GREATER: holds = numbers && found.counter > op->expected.counter; break;
     }
-    if (kv->rules.less_or_equal && (how & 3) == KV_LESS) holds |= kv_value_equal(&found, &op->expected);
+    if (kv->planted.less_or_equal && (how & 3) == KV_LESS) holds |= kv_value_equal(&found, &op->expected);
     *answer = holds ? (struct kv_value){0} : found;
     return holds ? KV_OK : KV_CAS_MISMATCH;
 }
@@ -90,7 +90,7 @@ static bool add_to_range(void *ctx, struct bytes key, struct bytes stored) {
     if (key.size < w->prefix.size || !bytes_equal(bytes_of(key.data, w->prefix.size), w->prefix)) return false;
     if ((w->after && bytes_equal(key, *w->after)) || ++w->count <= w->skipped) return true;
     struct kv_entry e = kv_entry_decode(key, stored);
-    if (!(kv->rules.range_lags && e.row.created == kv->revision)) kv_push_row(&kv->rows, &e.row);
+    if (!(kv->planted.range_lags && e.row.created == kv->revision)) kv_push_row(&kv->rows, &e.row);
     return w->count - w->skipped < w->limit && kv->rows.size <= KV_VALUE_BYTES_MAX;
 }
 
@@ -99,7 +99,7 @@ static enum kv_status range(struct kv *kv, const struct kv_op *op) {
     struct range_walk w = {kv, op->key, .limit = op->value.counter > 0 ? (uint64_t)op->value.counter : UINT64_MAX};
     if (op->f == KV_PAGE && op->expected.kind == KV_BYTES) w.after = &op->expected.bytes;
     struct bytes from = w.after && kv_key_order(*w.after, w.prefix) > 0 ? *w.after : w.prefix;
-    if (kv->rules.limit_keeps_last) {
+    if (kv->planted.limit_keeps_last) {
         struct range_walk all = {kv, w.prefix, w.after, .skipped = UINT64_MAX};
         tree_walk(&kv->table.entries, from, add_to_range, &all);
         w.skipped = all.count > w.limit ? all.count - w.limit : 0;
@@ -112,9 +112,9 @@ static enum kv_status range(struct kv *kv, const struct kv_op *op) {
 static void revoke(struct kv *kv, struct kv_lease *lease) {
     uint64_t deleted = 0;
     for (struct kv_key key; kv_table_first_of_lease(&kv->table, lease->name_hash, &key); deleted++) {
-        if (kv->rules.leave_a_key && deleted) break;
+        if (kv->planted.leave_a_key && deleted) break;
         struct kv_entry gone = {deletion(kv_key_bytes(&key), kv->revision + 1)};
-        if (!kv->rules.hide_expiry) kv_change_add(&kv->changes, &gone.row);
+        if (!kv->planted.hide_expiry) kv_change_add(&kv->changes, &gone.row);
         kv_table_set(&kv->table, &gone);
     }
     kv->revision += deleted > 0;
@@ -126,14 +126,14 @@ static enum kv_status run_on_lease(struct kv *kv, const struct kv_op *op, struct
     *answer = number(0);
     if (op->f == KV_GRANT) {
         if (lease) return KV_LEASE_EXISTS;
-        bool added = op->value.counter > 0 && !kv->rules.refuse_grants &&
+        bool added = op->value.counter > 0 && !kv->planted.refuse_grants &&
                      kv_lease_add(&kv->leases, op->key, (uint64_t)op->value.counter, kv->leases.stamp_last + 1);
         *answer = op->value;
         return added ? KV_OK : KV_TOO_LARGE;
     }
-    if (!lease && op->f == KV_KEEPALIVE && kv->rules.renew_nothing) *answer = number(1000);
-    bool renewed = lease && lease->stamp != (uint64_t)op->value.counter && !kv->rules.expire_renewed;
-    if (!lease || (op->f == KV_EXPIRE && (renewed || kv->rules.never_expire))) return KV_OK;
+    if (!lease && op->f == KV_KEEPALIVE && kv->planted.renew_nothing) *answer = number(1000);
+    bool renewed = lease && lease->stamp != (uint64_t)op->value.counter && !kv->planted.expire_renewed;
+    if (!lease || (op->f == KV_EXPIRE && (renewed || kv->planted.never_expire))) return KV_OK;
     if (op->f == KV_KEEPALIVE) {
         *answer = number(lease->ttl_ms);
         kv_lease_renew(&kv->leases, lease);
@@ -146,9 +146,9 @@ static enum kv_status run_on_lease(struct kv *kv, const struct kv_op *op, struct
 
 static enum kv_status attach(struct kv *kv, const struct kv_entry *t, struct bytes name) {
     const struct kv_lease *lease = kv_lease_find(&kv->leases, kv_key_hash(name));
-    if (!lease && kv->rules.attach_to_nothing) return KV_OK;
+    if (!lease && kv->planted.attach_to_nothing) return KV_OK;
     if (!lease || !kv_exists(t)) return KV_NO_LEASE;
-    if (kv->rules.keep_first_lease && t->row.lease) return KV_OK;
+    if (kv->planted.keep_first_lease && t->row.lease) return KV_OK;
     struct kv_entry attached = kv_begin_change(kv, t)->saved;
     attached.row.lease = lease->name_hash;
     kv_table_replace(&kv->table, t, &attached);
@@ -161,14 +161,14 @@ static enum kv_status changes(struct kv *kv, const struct kv_op *op, struct kv_v
         return KV_OK;
     }
     uint64_t from = (uint64_t)op->value.counter;
-    if (kv->rules.skip_after_compaction && kv->changes.compacted && from == kv->changes.compacted + 1) from++;
+    if (kv->planted.skip_after_compaction && kv->changes.compacted && from == kv->changes.compacted + 1) from++;
     kv_changes_since(&kv->changes, op->key, from, kv->revision, &kv->rows);
     return KV_OK;
 }
 
 static enum kv_status compact(struct kv *kv, int64_t revision) {
     if (revision < 0 || (uint64_t)revision > kv->revision) return KV_TOO_LARGE;
-    kv_changes_compact(&kv->changes, kv->rules.compact_too_much ? kv->revision : (uint64_t)revision);
+    kv_changes_compact(&kv->changes, kv->planted.compact_too_much ? kv->revision : (uint64_t)revision);
     return KV_OK;
 }
 
@@ -176,8 +176,8 @@ static enum kv_status past(struct kv *kv, const struct kv_entry *t, int64_t revi
     struct kv_value now = compared(kv, t, KV_OF_VALUE);
     bool kept = revision >= (int64_t)kv->changes.compacted && revision <= (int64_t)kv->revision;
     if (!kept || !kv_value_at(&kv->changes, t->row.key, (uint64_t)revision, now, answer)) return KV_COMPACTED;
-    if (kv->rules.past_is_present) *answer = now;
-    while (kv->rules.past_misses_deletion && answer->kind == KV_ABSENT && revision > (int64_t)kv->changes.compacted)
+    if (kv->planted.past_is_present) *answer = now;
+    while (kv->planted.past_misses_deletion && answer->kind == KV_ABSENT && revision > (int64_t)kv->changes.compacted)
         (void)kv_value_at(&kv->changes, t->row.key, (uint64_t)--revision, now, answer);
     return KV_OK;
 }

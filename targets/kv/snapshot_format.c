@@ -80,13 +80,13 @@ void kv_put_snapshot_head(const struct kv *kv, struct buffer *out) {
     put_u64(out, kv->revision);
     if (kv->detailed) {
         put_leases(out, &kv->leases);
-        put_changes(out, &kv->changes, kv->rules.forget_changes_in_snapshot);
+        put_changes(out, &kv->changes, kv->planted.forget_changes_in_snapshot);
     }
     put_u32(out, (uint32_t)kv->table.count);
 }
 
 void kv_put_snapshot_tail(const struct kv *kv, struct buffer *out) {
-    put_sessions(out, &kv->sessions, kv->rules.forget_sessions_in_snapshot);
+    put_sessions(out, &kv->sessions, kv->planted.forget_sessions_in_snapshot);
 }
 
 void kv_snapshot(const struct kv *kv, struct buffer *out) {
@@ -111,8 +111,8 @@ static const char *check_row(const struct kv *kv, const struct kv_row *row) {
 
 static void store_row(struct kv *kv, const struct kv_row *row, enum kv_rows_use use) {
     struct kv_entry e = {*row, kv_value_hash(&row->value)};
-    if (kv->rules.forget_created_in_snapshot) e.row.created = row->changed;
-    if (kv->rules.forget_leases_in_snapshot) e.row.lease = 0;
+    if (kv->planted.forget_created_in_snapshot) e.row.created = row->changed;
+    if (kv->planted.forget_leases_in_snapshot) e.row.lease = 0;
     struct kv_entry old = use == KV_ROWS_OF_PART ? kv_table_get(&kv->table, row->key) : kv_absent(row->key);
     kv_table_replace(&kv->table, &old, &e);
 }
@@ -223,14 +223,14 @@ int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use, struc
     kv_leases_clear(&kv->leases);
     kv_changes_clear(&kv->changes);
     const char *wrong = take_snapshot(kv, c, use);
-    if (!wrong && kv->rules.revision_falls) kv->revision -= kv->revision / 8;
+    if (!wrong && kv->planted.revision_falls) kv->revision -= kv->revision / 8;
     if (!wrong) return 0;
     kv_clear(kv);
     return error_set(e, "bad store snapshot of %zu bytes, at byte %zu: %s", c->in.size, c->in.offset, wrong);
 }
 
 bool kv_can_restore(const struct kv *kv, struct bytes snapshot) {
-    struct kv *trial = kv_new(&kv->rules);
+    struct kv *trial = kv_new(&kv->planted);
     kv_set_partial_order(trial, kv->partial_order);
     struct codec c = codec_reader(snapshot);
     int failed = kv_read_snapshot(trial, &c, KV_ROWS_TO_CHECK, NULL);
@@ -246,7 +246,7 @@ static bool keep_old_key(void *ctx, struct bytes key, struct bytes stored) {
 }
 
 int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e) {
-    struct tree kept = kv->rules.keep_keys_at_restore ? tree_copy(&kv->table.entries) : (struct tree){0};
+    struct tree kept = kv->planted.keep_keys_at_restore ? tree_copy(&kv->table.entries) : (struct tree){0};
     kv_clear(kv);
     struct codec c = codec_reader(snapshot);
     int failed = kv_read_snapshot(kv, &c, KV_ROWS_OF_WHOLE, e);
