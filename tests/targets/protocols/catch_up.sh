@@ -49,6 +49,8 @@ for target in $(protocols); do
         run run slow.lua --target "$target" --set bytes_per_s=$speed --seed 1 --no-report
         expect_status "a node of $target catches up at $speed bytes a second" 0
     done
+    run run slow.lua --target "$target" --set snapshot_bytes=4096 --set snapshot_entries=50 --seed 1 --no-report
+    expect_status "a node of $target catches up from a source with incremental snapshots" 0
 done
 
 # The only other live node gets a snapshot slowly. It refuses the leader's entries meanwhile, but confirms its term.

@@ -467,6 +467,18 @@ static void a_pinned_client_of_a_removed_node_moves_to_a_voter_and_stays(void **
     desk_close(&d);
 }
 
+static void a_full_store_fails_a_write_only_if_no_earlier_try_is_open(void **state) {
+    struct desk d;
+    desk_open(&d, false);
+    does(&d, OP_WRITE, VALUE_OF_INT(1));
+    begins(&d, OP_WRITE, VALUE_OF_INT(2));
+    ends(&d, refused(&d, STATUS_REFUSED, NODE_NONE), OP_FAIL, "the store is full");
+    begins(&d, OP_WRITE, VALUE_OF_INT(3));
+    times_out(&d);
+    ends(&d, refused(&d, STATUS_REFUSED, NODE_NONE), OP_INFO, "the store is full");
+    desk_close(&d);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_client_follows_redirects_and_remembers_the_leader),
@@ -491,6 +503,7 @@ int main(void) {
         cmocka_unit_test(a_pinned_client_of_a_removed_node_moves_to_a_voter_and_stays),
         cmocka_unit_test(values_come_back_as_they_went_in),
         cmocka_unit_test(a_transaction_is_one_command_and_its_reads_are_filled_in),
+        cmocka_unit_test(a_full_store_fails_a_write_only_if_no_earlier_try_is_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
