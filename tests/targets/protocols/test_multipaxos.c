@@ -146,6 +146,7 @@ static void an_accepted_value_survives_a_crash_and_is_reported(void **state) {
     receive_accept(c, 1, 0, ballot_of(3, 0), 2, "kept");
     step_crash(c, 1);
     step_boot(c, 1);
+    receive(c, 1, 2, &(struct multipaxos_message){.kind = MULTIPAXOS_HANDOVER, .ballot = ballot_of(3, 0)});
     struct multipaxos_message prepare = {
         .kind = MULTIPAXOS_PREPARE, .handover = true, .ballot = ballot_of(4, 2), .slot = 1};
     receive(c, 1, 2, &prepare);

@@ -362,7 +362,7 @@ static void lost_chunks_are_sent_again(void **state) {
     struct step_cluster *c = cluster_with_snapshots(20, 5);
     c->snapshot_bytes = 5000;
     falls_behind(c, N3, 55);
-    for (uint32_t i = 0; i < 40 && step_probe(c, N3).applied_index < 56; i++) {
+    for (uint32_t i = 0; i < 40 << BACKOFF_DOUBLINGS_MAX && step_probe(c, N3).applied_index < 56; i++) {
         heartbeat(c, N1);
         step_advance(c, N2, 50 * NS_PER_MS);
         step_drop(c, i % 2 ? N1 : N3, i % 2 ? N3 : N1); /* now the question, now the answer */
@@ -403,7 +403,12 @@ static void a_network_that_doubles_messages_does_not_multiply_a_transfer(void **
 static void begins_a_transfer(struct step_cluster *c) {
     c->snapshot_bytes = 5000;
     falls_behind(c, N3, 55);
-    heartbeat(c, N1);
+    for (uint32_t beat = 0; c->node[N3].receiving.size == 0; beat++) { /* the lost first chunk is sent again */
+        assert_true(beat <= 1 << BACKOFF_DOUBLINGS_MAX);
+        step_settle(c);
+        heartbeat(c, N1);
+        step_deliver(c, N1, N3);
+    }
     for (uint32_t i = 0; i < 3; i++) {
         step_deliver(c, N1, N3);
         step_deliver(c, N3, N1);
@@ -441,7 +446,7 @@ static void a_newer_snapshot_restarts_the_transfer(void **state) {
     assert_true(c->node[N1].snapshot_index > 60);
     c->cut[N1] &= ~(1u << N3);
     c->cut[N3] &= ~(1u << N1);
-    run_heartbeats(c, N1, 3);
+    run_heartbeats(c, N1, 3 + (1 << BACKOFF_DOUBLINGS_MAX));
     assert_int_equal(step_probe(c, N3).applied_index, 81);
     assert_int_equal(c->node[N3].snapshot_index, c->node[N1].snapshot_index);
     step_free(c);
