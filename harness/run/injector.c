@@ -12,7 +12,7 @@ struct injected_fault {
     uint32_t world_id; /* 0 if the fault is only recorded */
     uint32_t record;   /* index in the history's faults */
     size_t event;      /* index in the journal */
-    uint32_t crashed;  /* the nodes that it kills or powers off */
+    uint32_t crashed;  /* the nodes that it may crash */
 };
 
 struct exit_cause {
@@ -25,8 +25,13 @@ struct exit_cause {
     uint32_t failing; /* the nodes whose writes or syncs it makes fail */
 };
 
-static bool is_crash(const struct fault_spec *spec) {
-    return spec->kind == FAULT_KILL || spec->kind == FAULT_POWER;
+static bool fails_writes(const struct fault_spec *spec) {
+    return spec->disk.write_error_ppm || spec->disk.sync_error_ppm || spec->disk.capacity_bytes;
+}
+
+/* A replica whose write has failed starts again from its disk, as after a kill. */
+static bool may_crash(const struct fault_spec *spec) {
+    return spec->kind == FAULT_KILL || spec->kind == FAULT_POWER || fails_writes(spec);
 }
 
 /* Appends an event to the journal, if there is a journal, and returns the event's index. */
@@ -77,8 +82,7 @@ static void add_exit_cause(struct injector *in, const struct fault_spec *spec, u
     if (spec->crash.flip || spec->crash.restore || spec->disk.read_rot_ppm || spec->disk.sync_lie_ppm)
         cause.always = spec->nodes;
     if (spec->corrupt_regardless) cause.always = UINT32_MAX;
-    if (spec->disk.write_error_ppm || spec->disk.sync_error_ppm || spec->disk.capacity_bytes)
-        cause.failing = spec->nodes;
+    if (fails_writes(spec)) cause.failing = spec->nodes;
     if (!(cause.during | cause.starting | cause.always)) return;
     ARRAY_ROOM(in->exit_causes, in->exit_causes_count, in->exit_causes_capacity);
     in->exit_causes[in->exit_causes_count++] = cause;
@@ -142,7 +146,7 @@ static bool would_destroy_quorum(const struct script_cluster *c, const struct fa
 /* Nodes that forget their state in a crash tolerate only a minority that is down or recovering. Takes the nodes beyond
  * that out of a crash, and returns whether there were any. */
 static bool spare_majority(struct injector *in, struct fault_spec *spec) {
-    if (!in->forgets || !is_crash(spec)) return false;
+    if (!in->forgets || !may_crash(spec)) return false;
     uint32_t nodes = in->config->nodes, tolerated = (nodes - 1) / 2, failed = 0, wanted = spec->nodes;
     for (uint8_t node = 0; node < nodes; node++) {
         struct node_status status = in->base.world->ops->node_status(in->base.world, node);
@@ -188,7 +192,7 @@ static void track_effects(struct injector *in, const struct fault_request *r, st
     struct world *w = in->base.world;
     uint64_t delay_ns = spec->link.delay_ns + spec->disk.sync_stall_ns + spec->disk.io_delay_ns;
     fault->event = add_to_journal(in, spec, r->moment);
-    fault->crashed = is_crash(spec) ? spec->nodes : 0;
+    fault->crashed = may_crash(spec) ? spec->nodes : 0;
     add_exit_cause(in, spec, fault->record);
     if (delay_ns > in->longest_delay_ns) in->longest_delay_ns = delay_ns;
     if (spec->kind == FAULT_KILL && spec->kill.forever) w->roster.dead |= spec->nodes & ~w->activity.vacant;

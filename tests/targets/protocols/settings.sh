@@ -29,6 +29,11 @@ expect_status "nodes with disks can all be killed" 0
 judge vr:disk=none "$(crash '"all"' 1)"
 expect_status "only a minority of nodes that forget is killed" 2
 expect_says "and the scenario is unknown" "$out" '^why +crashes: .*at most 1 of 3 nodes'
+for fault in 'disk.error("all", { sync = 1 })' 'disk.error("all", { write = 1 })' 'disk.full("all")'; do
+    judge vr:disk=none "cluster = { snapshot_entries = 20 }, workload = register {},
+        nemesis = function(cluster) sleep(1) cluster:during($fault, 2) end"
+    expect_said "$fault counts as a crash, too" 2 'recovers +valid' 'crashes +unknown'
+done
 judge vr:disk=none "$(crash '1, 2' 1)"
 expect_status "a crash spares its node while another is down" 0
 expect_says "and the result says so" "$out" 'crashes +valid .*1 fault spared'
