@@ -1,8 +1,8 @@
 /* Saves a large store in parts, so that each save costs as much as was written since the last one.
  *
- * A part has the rows that have changed since the last part, deletions included, and a slice of the table that is a
- * little larger than those. Each slice begins where the last one ended, and after the last key a new pass begins. A
- * part also has everything outside the table (sessions, leases, changes), whose size has fixed limits.
+ * A part has the rows that have changed since the last part, deletions included, and everything outside the table
+ * (sessions, leases, changes), whose size has fixed limits. A little more than half of it is a slice of the table. Each
+ * slice begins where the last one ended, and after the last key a new pass begins.
  *
  * Loading the parts in order restores the store if their slices cover all keys. If a key has changed in one of these
  * parts, the last such part has its row. If not, it had its present row already when its slice was taken. So older
@@ -15,7 +15,7 @@
 #include "targets/kv/internal.h"
 
 #define PART_MAGIC UINT32_C(0x31504b48) /* "HKP1" */
-/* A slice exceeds the changes by this fraction of whole_bytes_max. That limits the number of parts, and lets a pass end
+/* A slice exceeds the rest by this fraction of whole_bytes_max. That limits the number of parts, and lets a pass end
  * even if all changes add keys ahead of it. */
 enum { SLICE_FRACTION = 8 };
 
@@ -85,13 +85,14 @@ static bool add_to_slice(void *ctx, struct bytes key, struct bytes stored) {
 }
 
 /* Appends the changed rows and the next slice, and sets `end`. Returns the number of rows. */
-static uint32_t put_rows(const struct kv *kv, struct buffer *out, struct kv_position *end) {
+static uint32_t put_rows(const struct kv *kv, struct buffer *out, size_t head_and_tail_bytes, struct kv_position *end) {
     struct slice slice = {.rows = {out, kv->detailed}, .next = &end->key};
     size_t before = out->size;
     tree_walk(&kv->table.unsaved, (struct bytes){0}, kv_put_snapshot_row, &slice.rows);
 
     const struct kv_position *from = &kv->parts.ends[kv->parts.count - 1];
-    slice.size_wanted = out->size + (out->size - before) + kv->parts.whole_bytes_max / SLICE_FRACTION;
+    size_t rest_bytes = head_and_tail_bytes + out->size - before;
+    slice.size_wanted = out->size + rest_bytes + kv->parts.whole_bytes_max / SLICE_FRACTION;
     *end = (struct kv_position){.pass = from->pass};
     if (tree_walk(&kv->table.entries, kv_key_bytes(&from->key), add_to_slice, &slice)) end->pass++;
     return slice.rows.count;
@@ -110,8 +111,11 @@ uint32_t kv_save(struct kv *kv, struct buffer *out) {
     out->size += PART_HEADER_BYTES;
     kv_put_snapshot_head(kv, out);
     size_t rows_at = out->size;
-    uint32_t rows = put_rows(kv, out, &header.end);
-    kv_put_snapshot_tail(kv, out);
+    struct buffer tail = {0};
+    kv_put_snapshot_tail(kv, &tail);
+    uint32_t rows = put_rows(kv, out, rows_at - header_at - PART_HEADER_BYTES + tail.size, &header.end);
+    buffer_append(out, tail.data, tail.size);
+    buffer_free(&tail);
 
     memcpy(out->data + rows_at - sizeof rows, &rows, sizeof rows);
     struct codec c = codec_writer(out->data + header_at, PART_HEADER_BYTES);

@@ -387,6 +387,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     const struct kv_rules *rules = kv_rules_of(r);
     struct wal_options options = {
         .segment_bytes_max = env->segment_bytes,
+        .pending_snapshots_max = 2, /* `taken` and `received` */
         .bugs = {rules->ignore_sync_errors, rules->trust_page_cache, rules->refuse_torn_tail}};
     if (wal_open(env->disk, options, &r->wal, &rec, e) != WAL_OK) {
         r->wal = NULL;

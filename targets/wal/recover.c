@@ -345,8 +345,19 @@ static void continue_from(struct wal *w, const struct recovery *r) {
     w->oldest_snapshot_id = w->needed_snapshot_id = oldest_snapshot_id(r);
 }
 
-static int recover(struct recovery *r, struct wal *w) {
+/* Without a log, all snapshots would count as strays, and be removed. */
+static int check_log_exists(struct recovery *r, uint32_t pending_snapshots_max) {
+    if (r->segments_count || !pending_snapshots_max) return 0;
+    uint64_t id;
+    for (size_t i = 0; i < r->names_count; i++)
+        if (wal_file_number(WAL_SNAPSHOT_PREFIX, r->names[i], &id) && id > pending_snapshots_max)
+            return corrupt(r, WAL_SNAPSHOT_PREFIX, id, 0, "the log files of this snapshot are gone");
+    return 0;
+}
+
+static int recover(struct recovery *r, struct wal *w, const struct wal_options *options) {
     choose_segments(r);
+    if (check_log_exists(r, options->pending_snapshots_max)) return -1;
     if (read_segments(r)) return -1;
     for (size_t i = 0; i < r->segments_count; i++)
         if (replay_segment(r, &r->segments[i])) return -1;
@@ -367,7 +378,7 @@ enum wal_status wal_open(struct disk *disk, struct wal_options options, struct w
     buffer_reserve(&w->out, 4 * WAL_FRONT_BYTES);
     w->out.size = WAL_FRONT_BYTES;
     struct recovery r = {.disk = disk, .out = out, .e = e};
-    bool failed = list_names(&r) || (r.names_count && recover(&r, w));
+    bool failed = list_names(&r) || (r.names_count && recover(&r, w, &options));
     if (failed) {
         wal_recovered_free(out);
         wal_close(w);

@@ -30,6 +30,9 @@ struct wal_bugs { /* planted bugs; all false in correct code */
 struct wal_options {
     uint32_t segment_bytes_max; /* a new segment starts beyond this; 0 means 8 MiB */
     struct wal_bugs bugs;
+    /* The most snapshots that the caller lets wait for the disk at once; 0: any number. If there have been more, one
+     * was durable, and so recovery knows that there was a log. */
+    uint32_t pending_snapshots_max;
 };
 
 struct wal_recovered {

@@ -119,6 +119,18 @@ static void a_save_costs_what_has_changed_and_the_disk_stays_bounded(void **stat
     store_free(s);
 }
 
+/* Each part repeats them, so small slices would fill the disk with their copies. */
+static void changes_for_watches_do_not_multiply_on_disk(void **state) {
+    struct store *s = store_new(1);
+    for (uint64_t key = 0; key < 5000; key++) run(s, key == 4500 ? KV_GRANT : OP_WRITE, key, false);
+    size_t whole = save(s), needed = 0;
+    while (s->count < 100) save(s);
+    for (uint32_t i = s->first; i < s->count; i++) needed += s->saves[i].size;
+    assert_in_range(needed, whole, whole * 5 / 2);
+    expect_same_after_restart(s);
+    store_free(s);
+}
+
 static void an_image_reads_like_the_snapshot_of_its_time(void **state) {
     struct store *s = store_new(1);
     for (uint32_t round = 0; round < 20; round++) {
@@ -144,6 +156,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_needed_parts_restore_the_store),
         cmocka_unit_test(a_save_costs_what_has_changed_and_the_disk_stays_bounded),
+        cmocka_unit_test(changes_for_watches_do_not_multiply_on_disk),
         cmocka_unit_test(an_image_reads_like_the_snapshot_of_its_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -581,7 +581,7 @@ static void incremental_snapshots_survive_crashes_and_each_file_is_checked(void 
 
     struct disk *d = &h->disk.base;
     char names[32][DISK_NAME_MAX + 1]; /* the oldest snapshot comes first */
-    assert_in_range(d->ops->list(d, names, 32), 8, 32);
+    assert_in_range(d->ops->list(d, names, 32), 5, 32);
     uint32_t file;
     assert_int_equal(d->ops->open(d, names[0], false, &file), 0);
     assert_int_equal(d->ops->write(d, file, 200, "rot", 3), 0);
@@ -593,6 +593,12 @@ static void incremental_snapshots_survive_crashes_and_each_file_is_checked(void 
     assert_int_equal(d->ops->remove(d, names[1]), 0);
     assert_int_equal(boots(h, &e), -1);
     assert_true(strstr(e.text, names[1]) && strstr(e.text, "is gone"));
+
+    int count = d->ops->list(d, names, 32);
+    assert_int_equal(d->ops->remove(d, names[count - 1]), 0); /* the only segment */
+    assert_int_equal(boots(h, &e), -1);
+    assert_non_null(strstr(e.text, "log files of this snapshot are gone"));
+    assert_int_equal(d->ops->list(d, names, 32), count - 1);
     host_free(h);
 }
 
