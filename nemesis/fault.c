@@ -78,7 +78,8 @@ const char *fault_capability(uint32_t needs) {
         "faults aimed at moments (these need a bundled protocol without processes, or logs.moments in the target file)",
         "restarts with another build or other settings (for a bundled target, these need --world local or "
         "process=true)",
-        "restores into a new cluster (these need one machine, and a bundled protocol with a leader or `restore`)"};
+        "restores into a new cluster (these need one machine, and `restore` or a bundled protocol with a leader "
+        "and a log on disk)"};
     if (__builtin_ctz(needs) == FAULT_PREEMPT)
         return "preempt faults (these need simulated time, and a third-party system or process=true)";
     if (__builtin_ctz(needs) == FAULT_UPKEEP) return "upkeep (this needs a target file with the field `upkeep`)";

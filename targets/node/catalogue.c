@@ -44,6 +44,7 @@ const struct mutant *mutant_at(size_t i) {
 }
 
 const struct mutant *mutant_find(const char *id) {
+    if (!*id) return NULL; /* most runs ask for this */
     size_t i = 0;
     while (mutant_at(i) && strcmp(mutant_at(i)->id, id) != 0) i++;
     return mutant_at(i);

@@ -151,6 +151,8 @@ static void on_restart_timer(uv_timer_t *timer) {
 
 static void wait_for_room(struct node *n) {
     n->disk_full = true;
+    n->reason[strcspn(n->reason, ";")] = 0; /* the log's advice to stop does not apply */
+    string_append(n->reason, sizeof n->reason, "; waiting for %d MiB of free space", (int)(ROOM_BYTES >> 20));
     node_log(n, LOG_ERROR, "disk_full",
              json_pack("{s:s, s:s}", "reason", n->reason, "hint",
                        "the node acknowledges no writes until there is free space on the disk"));

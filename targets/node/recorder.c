@@ -117,16 +117,28 @@ struct recorder {
     struct interceptor interceptor; /* must be first */
     struct replica *replica;
     struct recording out;
-    bool recording;
+    bool recording, is_starting;
     bool has_input; /* since the last turn ended */
     uint64_t bytes_max, inputs;
 };
 
-/* Calls that return data are always recorded, the others only when they fail. */
+static void note_size_limit(struct recorder *r) {
+    error_set(&r->out.error,
+              "the recording stops after %llu bytes, because it has reached its maximum size (--record-max-mib)",
+              (unsigned long long)r->out.offset);
+}
+
+/* Calls that return data are always recorded, the others only when they fail. A start reads the whole store, which may
+ * be far beyond the size limit. The recording is then cut off within that input. */
 static int record_answer(struct interceptor *t, const struct disk_answer *a) {
     struct record answer = {.type = RECORD_DISK, .number = t->disk_calls++, .status = a->status};
     if (a->data) answer.bytes = bytes_of(a->data, disk_answer_size(a, a->status));
-    if (a->status != 0 || a->data) recording_put(&((struct recorder *)t)->out, &answer);
+    struct recorder *r = (struct recorder *)t;
+    if (r->out.fd >= 0 && r->is_starting && r->out.offset + answer.bytes.size > r->bytes_max) {
+        note_size_limit(r);
+        recording_close(&r->out);
+    }
+    if (a->status != 0 || a->data) recording_put(&r->out, &answer);
     return a->status;
 }
 
@@ -178,9 +190,7 @@ const char *recorder_error(const struct recorder *r) {
 
 /* Ends the recording cleanly, as if the node had stopped here. */
 static void end_full(struct recorder *r) {
-    error_set(&r->out.error,
-              "the recording stops after %llu bytes, because it has reached its maximum size (--record-max-mib)",
-              (unsigned long long)r->out.offset);
+    note_size_limit(r);
     checkpoint(r, RECORD_END, replica_running(r->replica));
     recording_close(&r->out);
 }
@@ -207,7 +217,9 @@ int recorder_start(struct recorder *r, const struct config *c, const struct repl
     write_input(
         r, &(struct record){.type = RECORD_START, .now_ns = now_ns, .config = *c, .bytes = bytes_of(tail, w.size)});
     struct replica_env through = interceptor_env(&r->interceptor, env);
+    r->is_starting = true;
     int rc = replica_start(r->replica, c, &through, now_ns, e);
+    r->is_starting = false;
     checkpoint(r, RECORD_CHECKPOINT, rc == 0);
     return rc;
 }

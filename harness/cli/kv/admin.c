@@ -49,7 +49,10 @@ static void print_status_line(const struct kv_node *n, uint32_t number, const st
     }
     if (w->leader != NODE_NONE) snprintf(leader, sizeof leader, "n%u", w->leader + 1u);
     printf("n%-4u %-22s %-10s %6lu  %-6s %10lu %10lu %6lu  %s\n", number, n->name, role_name(w->role), w->term, leader,
-           w->commit_index, w->applied_index, lag, w->serving ? "serving" : w->reason);
+           w->commit_index, w->applied_index, lag,
+           !w->serving     ? w->reason
+           : w->recovering ? "recovering its state from the others"
+                           : "serving");
 }
 
 /* Asks the given nodes, and the members that they tell of. `seen` is indexed by route. */

@@ -107,7 +107,7 @@ void sim_faults_reset(struct sim *s) {
 
 uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct error *e) {
     struct sim *s = (struct sim *)w;
-    if (spec->kind == FAULT_CLOCK && (spec->clock.drift_ppm <= -500000 || spec->clock.drift_ppm >= 500000)) {
+    if (spec->kind == FAULT_CLOCK && (spec->clock.drift_ppm < -500000 || spec->clock.drift_ppm > 500000)) {
         error_set(e, "the simulator needs a clock drift between -500000 and 500000 ppm, not %d", spec->clock.drift_ppm);
         return 0;
     }

@@ -221,7 +221,7 @@ filler=/proc/${pids[1]}/root$PWD/small/filler
 fill
 expect_soon "on a full disk it says so" strained
 expect_found "and is not healthy" '^HTTP/1.1 503' "$(http "$http_port" 'GET /health HTTP/1.1')"
-expect_found "its log says why" '"disk_full".*No space left' "$(cat log_full)"
+expect_found "its log says why" '"disk_full".*No space left on device; waiting for 4 MiB' "$(cat log_full)"
 if kv put during full --timeout 1 >/dev/null; then
     not_ok "and acknowledges nothing"
 else

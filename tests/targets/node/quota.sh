@@ -7,7 +7,7 @@
 reserve_ports 2
 export HARROW_NODES=127.0.0.1:${ports[1]}
 start() {
-    "$harrow" node --id 1 --peers "127.0.0.1:${ports[0]}" --clients "$HARROW_NODES" --data data 2>>log &
+    "$harrow" node --id 1 --peers "127.0.0.1:${ports[0]}" --clients "$HARROW_NODES" --data data "$@" 2>>log &
     pid=$!
     await "$harrow" kv range k --limit 1
 }
@@ -27,7 +27,8 @@ expect_said "a full store refuses a write" 1 'the store is full .*768 MiB.* did 
 expect "memory is below 1.5 times the data" between "$(awk '/^VmHWM/ {print $2 / 1024}' /proc/$pid/status)" 768 1152
 
 kill $pid && wait $pid
-start
+start --record recording --record-max-mib 1
+expect "a recording of its start keeps its limit" between "$(stat -c %s recording)" 1 1048576
 run kv put key value
 expect_said "it is still full after a restart" 1 'the store is full'
 run kv del spare

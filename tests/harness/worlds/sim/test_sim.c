@@ -555,7 +555,7 @@ static void faults_that_make_no_sense_are_refused_with_a_reason(void **state) {
         {.kind = FAULT_KILL, .nodes = 32},
         {.kind = FAULT_SLOW, .nodes = 1, .slow_percent = 0},
         {.kind = FAULT_SLOW, .nodes = 1, .slow_percent = 100},
-        {.kind = FAULT_CLOCK, .nodes = 1, .clock = {.drift_ppm = 500000}},
+        {.kind = FAULT_CLOCK, .nodes = 1, .clock = {.drift_ppm = 500001}},
         {.kind = FAULT_LINK, .links = {[6] = 1}},
         {.kind = FAULT_LINK, .links = {[0] = 1u << 6}},
         {.kind = FAULT_LINK, .links = {[0] = 2}, .filter = "tcp"},
