@@ -573,9 +573,23 @@ void sim_disk_init(struct sim_disk *d, struct prng *prng, void (*on_sync)(void *
     d->state = xcalloc(1, sizeof *d->state);
 }
 
+/* The next run reuses the buffers of a few files. If all stayed, each would grow to its largest size in any run. */
+enum { INODES_KEPT = 128 };
+
+static void free_inodes_from(struct sim_disk_state *s, size_t first) {
+    while (s->inodes_count > first) {
+        struct inode *inode = &s->inodes[--s->inodes_count];
+        buffer_free(&inode->visible);
+        buffer_free(&inode->durable);
+        buffer_free(&inode->pending);
+        free(inode->changes);
+    }
+}
+
 void sim_disk_clear(struct sim_disk *d) {
     struct sim_disk_state *s = d->state;
     s->image.size = 0;
+    free_inodes_from(s, INODES_KEPT);
     for (size_t i = 0; i < s->inodes_count; i++) inode_clear(&s->inodes[i]);
     s->visible.count = s->durable.count = 0;
     s->name_changes_count = s->syncs_count = s->handles_count = 0;
@@ -587,12 +601,7 @@ void sim_disk_clear(struct sim_disk *d) {
 
 void sim_disk_free(struct sim_disk *d) {
     struct sim_disk_state *s = d->state;
-    for (size_t i = 0; i < s->inodes_count; i++) {
-        buffer_free(&s->inodes[i].visible);
-        buffer_free(&s->inodes[i].durable);
-        buffer_free(&s->inodes[i].pending);
-        free(s->inodes[i].changes);
-    }
+    free_inodes_from(s, 0);
     free(s->inodes);
     free(s->visible.inodes);
     free(s->durable.inodes);
