@@ -115,23 +115,26 @@ static void change_add(struct filesystem *f, struct node *n, struct change *c) {
     n->changes[n->changes_count++] = *c;
 }
 
-/* Returns ENOSPC if the disk has no room for the part of [from, end) that is neither reserved nor written yet. */
-static int check_space(struct filesystem *f, struct node *n, uint64_t from, uint64_t end) {
+/* Returns how many bytes the disk lacks for the part of [from, end) that is neither reserved nor written yet. */
+static uint64_t space_lacking(struct filesystem *f, struct node *n, uint64_t from, uint64_t end) {
     if (!filesystem_condition_now(f).capacity_bytes) return 0;
     from = larger_of(from, space_reserved(f, n->number));
     off_t hole = lseek(n->data, (off_t)from, SEEK_HOLE);
     if (hole > 0) from = (uint64_t)hole;
-    return from < end && end - from > space_left(f) ? ENOSPC : 0;
+    return end > from ? end - from - smaller_of(end - from, space_left(f)) : 0;
 }
 
-/* Writes to the backing file. For an append, sets w->offset. */
+/* Writes to the backing file. For an append, sets w->offset. If only a part fits, lowers w->size, as in write(2). */
 static int write_locked(struct filesystem *f, struct node *n, struct write_request *w) {
     uint64_t old_size = 0;
     int error = get_file_size(n, &old_size);
     if (error) return error;
     if (w->append) w->offset = old_size;
+    uint64_t lacking = w->mapped ? 0 : space_lacking(f, n, w->offset, w->offset + w->size);
+    if (lacking && (lacking == w->size || w->direct)) return ENOSPC;
+    w->size -= lacking;
+
     uint64_t offset = w->offset, size = w->size, end = offset + size, more = end > old_size ? end - old_size : 0;
-    if (!w->mapped && check_space(f, n, offset, end)) return ENOSPC;
     struct change c = {.offset = offset, .size = size, .old_size = old_size, .new_size = old_size + more};
     c.writer = w->writer;
     c.mapped = w->mapped;
@@ -170,11 +173,11 @@ static void copy_range(const struct node *n, uint64_t from, uint64_t to, const u
     }
 }
 
-int data_write(struct filesystem *f, struct node *n, struct write_request w) {
-    if (w.size == 0) return 0;
+int data_write(struct filesystem *f, struct node *n, struct write_request *w) {
+    if (w->size == 0) return 0;
     pthread_mutex_lock(&n->lock);
-    int error = write_locked(f, n, &w);
-    if (!error) copy_range(n, w.offset, w.offset + w.size, w.data, NULL);
+    int error = write_locked(f, n, w);
+    if (!error) copy_range(n, w->offset, w->offset + w->size, w->data, NULL);
     pthread_mutex_unlock(&n->lock);
     return error;
 }
@@ -238,7 +241,7 @@ int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offse
     uint64_t old_size = 0, end = offset + size;
     pthread_mutex_lock(&n->lock);
     int error = get_file_size(n, &old_size);
-    if (!error && reserves) error = check_space(f, n, offset, end);
+    if (!error && reserves && space_lacking(f, n, offset, end)) error = ENOSPC;
     if (!error && mode & ~FALLOC_FL_KEEP_SIZE) error = punch_hole(f, n, offset, end, old_size);
     if (!error && !(mode & FALLOC_FL_KEEP_SIZE) && end > old_size) error = resize_locked(f, n, end);
     if (!error && reserves) space_set_reserved(f, n->number, larger_of(end, space_reserved(f, n->number)));

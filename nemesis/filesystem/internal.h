@@ -209,8 +209,9 @@ struct write_request {
     bool append;
     pid_t writer; /* this and `mapped` are as in struct change */
     bool mapped;
+    bool direct; /* O_DIRECT: it is never cut short */
 };
-int data_write(struct filesystem *f, struct node *n, struct write_request w);
+int data_write(struct filesystem *f, struct node *n, struct write_request *w); /* a full disk may lower its size */
 int data_resize(struct filesystem *f, struct node *n, uint64_t size);
 int data_allocate(struct filesystem *f, struct node *n, int mode, uint64_t offset, uint64_t size);
 /* If the thread has just written with O_DSYNC, sets [*from, *to) to the pages of that write. */

@@ -316,12 +316,14 @@ static void on_write(fuse_req_t request, fuse_ino_t number, const char *data, si
     }
     if (refuse_unaligned(request, file, size, offset)) return;
     pid_t writer = file->flags & O_DSYNC ? fuse_req_ctx(request)->pid : 0; /* its sync follows as another request */
+    struct write_request w = {
+        data, size, (uint64_t)offset, file->flags & O_APPEND, writer, .direct = file->flags & O_DIRECT};
     int error = EIO;
     if (wait_io_delay(f, request, &c) && !filesystem_fault_occurs(f, c.write_error_ppm, &f->counters.write_errors)) {
-        error = data_write(f, n, (struct write_request){data, size, (uint64_t)offset, file->flags & O_APPEND, writer});
-        filesystem_count(f, error ? &f->counters.write_errors : &f->counters.writes, 1);
+        error = data_write(f, n, &w);
+        filesystem_count(f, error || w.size < size ? &f->counters.write_errors : &f->counters.writes, 1);
     }
-    if (!reply_if_error(request, error)) fuse_reply_write(request, size);
+    if (!reply_if_error(request, error)) fuse_reply_write(request, w.size);
 }
 
 static void on_fallocate(fuse_req_t request, fuse_ino_t number, int mode, off_t offset, off_t length,

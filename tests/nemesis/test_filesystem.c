@@ -455,6 +455,7 @@ static void a_full_disk_says_so(void **state) {
     ok(&p, "head -c 10000 /dev/zero >f");
     filesystem_condition(p.f, &(struct disk_condition){.capacity_bytes = 20000});
     assert_int_not_equal(shell(&p, "head -c 10001 /dev/zero >g"), 0);
+    ok(&p, "test $(wc -c <g) = 10000"); /* a short write has filled the disk */
     ok(&p, "rm g; head -c 10000 /dev/zero >g; dd if=/dev/zero of=g bs=100 count=1 conv=notrunc");
     assert_int_not_equal(shell(&p, "echo x >>g"), 0);
     ok(&p, "rm f; echo x >>g");

@@ -468,6 +468,9 @@ if real and any_fault and not procedure then
     add_often('staggered({ 0.1T, 0.5T }, <process.pause("random")|network.delay { by = 0.5T }>,\n'
       .. '        network.reset { clients = <true|"only"> })', "network.reset { clients = true }")
   end
+  if power and not (forgets or faults_end) and chance(0.15) then -- all disks fill up in the middle of a write
+    add_nemesis('disk.full("all", { bytes = <3000|10000|30000> })', "", calm, "min = 2T, max = 4T, duration = 12T")
+  end
 end
 
 -- Upkeep comes on top of the faults, so that they interrupt it.
