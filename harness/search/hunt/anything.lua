@@ -469,7 +469,8 @@ if real and any_fault and not procedure then
       .. '        network.reset { clients = <true|"only"> })', "network.reset { clients = true }")
   end
   if power and not (forgets or faults_end) and chance(0.15) then -- all disks fill up in the middle of a write
-    add_nemesis('disk.full("all", { bytes = <3000|10000|30000> })', "", calm, "min = 2T, max = 4T, duration = 12T")
+    add_nemesis('disk.full("all", { bytes = <3000|10000|30000> })', "", 0,
+      "times = 1, min = 1T, max = 2T, duration = 20T")
   end
 end
 
