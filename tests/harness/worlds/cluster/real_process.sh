@@ -57,7 +57,7 @@ hunt_each_protocol() {
     local protocol first=1 valid=0 seeds=30
     for protocol in $("$harrow" targets --json | jq -r '.[] | select(.bundled).name'); do
         run hunt --target "$protocol:process=true" --seeds "$first..$((first + seeds - 1))" --no-shrink --json
-        expect_status "no seed of $protocol fails" 0
+        expect_same "no seed of $protocol fails" "$(jq -c '[.seeds_run, .seeds_failed]' out.txt)" "[$seeds,0]"
         valid=$((valid + $(jq '.seeds_run - .seeds_unknown' out.txt))) first=$((first + seeds))
     done
     expect "nine runs in ten are valid" [ $((10 * valid)) -ge $((9 * first)) ]
