@@ -27,8 +27,8 @@ while read -r command; do
     expect_status "$command" 0
 done <make.txt
 
-# Only the length of the runs differs from the text.
-commands_of README.md '^harrow ' | sed -E 's/--for [0-9]+/--seeds 1..20/' >harrow.txt
+# Only the length of the runs differs from the text. With fewer seeds, a workload may get only one run.
+commands_of README.md '^harrow ' | sed -E 's/--for [0-9]+/--seeds 1..100/' >harrow.txt
 expect "the README runs harrow" [ "$(wc -l <harrow.txt)" -ge 5 ]
 while read -r command; do
     run_in home "$command"

@@ -39,6 +39,7 @@ extract() { # file name: saves the block of code in the guide that has this name
 closed_loop='return {
   nodes = 1,
   time = 8,
+  min_ops = 20,
   workload = register { clients = 20, think = 0, mix = { read = 1, write = 1 } },
   nemesis = function(cluster) sleep(2) cluster:during(process.kill(1), 4) end,
   checks = { linearizable() },
