@@ -156,6 +156,7 @@ struct recording {        /* the run in the run database */
     struct run_info info; /* its row; info.run is NULL when nothing is stored */
     struct error failure; /* why storing failed; empty if it did not */
     uint64_t wall_start_ns, wall_stored_ns;
+    uint32_t stored_ops, more_ops; /* how many are stored, and by how many the next batch may exceed the least */
 };
 
 struct runner {

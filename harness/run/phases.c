@@ -6,6 +6,8 @@
 #define FINAL_READ_TRIES 5u            /* a final read gets these tries even if they outlast `settle`, */
 #define FINAL_RETRY_NS (30 * NS_PER_S) /* but only within this time */
 #define FINAL_READ_PAUSES 20u          /* the pause between later tries is `settle` divided by this */
+/* Hundreds of clients that repeat their reads at once can keep a slow but correct system overloaded for ever. */
+#define RETRY_CLIENTS_MAX 16u
 #define PROBE_RETRY_NS (100 * NS_PER_MS)
 #define REQUEST_ROUND_TRIPS 3 /* one round trip from the client, and two between the nodes */
 #define LEASE_MS 60000
@@ -23,7 +25,7 @@ static uint32_t retry_client(const struct read_retries *a, const struct gen_cont
     uint32_t old = a->ops[a->next], own = c->history->process[old] % c->clients, client = 0;
     if (is_for_one_node(a->runner, c->history->key[old])) return c->busy[own] ? c->clients : own;
     while (client < c->clients && c->busy[client]) client++;
-    return client;
+    return client < RETRY_CLIENTS_MAX ? client : c->clients;
 }
 
 static enum gen_state retry_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns, struct error *e) {

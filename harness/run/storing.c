@@ -10,6 +10,8 @@
 #include "history/import.h"
 #include "reports/reports.h"
 
+#define STORE_OPS_MIN 128u
+#define STORE_TIME_NS (10 * NS_PER_MS)
 #define STORE_INTERVAL_NS (800 * NS_PER_MS) /* with the loop's tick, operations are stored about once a second */
 #define SETS_MAX 256u
 
@@ -129,17 +131,30 @@ void record_begin(struct runner *r) {
     if (r->record.info.run) return;
     r->record.failure.text[0] = 0;
     if (!r->options->rundb) return;
+    r->record.stored_ops = r->record.more_ops = 0;
     r->record.info = make_run_row(r);
     if (rundb_begin(r->options->rundb, &r->record.info, &r->record.failure)) forget_row(r);
 }
 
+/* In real time, the nodes get no messages while harrow stores operations, and may elect a new leader. So the batches
+ * adapt to take about STORE_TIME_NS. Under a heavy load the run database then falls behind until the run ends. */
 void record_progress(struct runner *r) {
     if (!r->record.info.run || r->record.failure.text[0]) return;
     uint64_t wall = monotonic_ns();
     if (wall - r->record.wall_stored_ns < STORE_INTERVAL_NS) return;
     r->record.wall_stored_ns = wall;
-    (void)rundb_progress(r->options->rundb, r->record.info.run, r->history,
-                         &r->record.failure); /* record_finish retries */
+
+    struct history part = *r->history;
+    uint32_t most = STORE_OPS_MIN + r->record.more_ops;
+    bool limited = r->world->real_time && part.count - r->record.stored_ops > most;
+    if (limited) part.count = r->record.stored_ops + most;
+    r->record.stored_ops = part.count;
+    (void)rundb_progress(r->options->rundb, r->record.info.run, &part, &r->record.failure); /* record_finish retries */
+
+    if (monotonic_ns() - wall > STORE_TIME_NS)
+        r->record.more_ops /= 2;
+    else if (limited)
+        r->record.more_ops += most;
 }
 
 static void replace_string(char **text, const char *with) {
