@@ -37,6 +37,7 @@ static uint32_t place(const struct log *log, uint32_t size) {
 }
 
 uint64_t log_bytes_from(const struct log *log, uint64_t index) {
+    if (index < log->first) index = log->first;
     if (index > log->last) return 0;
     uint32_t from = log_item(log, index)->offset, head = log->bytes_head;
     return head >= from ? head - from : log->bytes_capacity - from + head;

@@ -41,7 +41,8 @@ void epaxos_maybe_snapshot(struct epaxos *e, struct effects *fx) {
     if (e->c.snapshot_entries == 0 || e->snapshot_pending || e->installing || e->receiving || since == 0) return;
     /* A newer snapshot would restart the transfer, so under load it would never finish. */
     bool serves = e->now < e->serving_until_ns;
-    bool due = e->snapshot_wanted || (since >= e->c.snapshot_entries && !serves) || is_crowded(e, serves ? 7 : 3);
+    bool enough = since >= e->c.snapshot_entries || snapshot_bytes_due(&e->c, e->executed_bytes);
+    bool due = e->snapshot_wanted || (enough && !serves) || is_crowded(e, serves ? 7 : 3);
     if (!due) return;
     e->snapshot_pending = true;
     e->snapshot_wanted = false;

@@ -136,6 +136,7 @@ static bool snapshot_due(const struct paxos *p) {
     if (used > SLOTS_CROWDED) return true;
     uint64_t held = p->applied - s->base;
     if (p->now < p->serving_until_ns) return held > s->window / 4 * 3;
+    if (snapshot_bytes_due(&p->c, log_bytes_from(&s->log, s->compacted_at + 1))) return true;
     return (used > SLOTS_FULL && more) || p->applied - s->snapshot_index >= p->c.snapshot_entries ||
            held > s->window / 2;
 }

@@ -167,7 +167,7 @@ return {
 LUA
 run run end.lua --mutant raft/leader-reads-locally --no-report
 run explain last
-expect_says "a failure at the very end of the main phase has a curve, too" "$out" 'certain at'
+expect_says "a failure at the very end of the main phase has a curve, too" "$out" '^  from .* s  40  #'
 
 cat >falls.lua <<'LUA'
 return { nodes = 3, time = 4, cluster = { snapshot_entries = 4 }, workload = register { clients = 10, rate = 200 },
