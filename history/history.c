@@ -36,7 +36,7 @@ static uint32_t grown(uint32_t capacity) {
  * largest elements come first, so that each is aligned. */
 #define EACH_COLUMN(X)                                                                                                 \
     (X(argument), X(result), X(intended_ns), X(invoke_ns), X(complete_ns), X(process), X(key), X(error), X(f),         \
-     X(node), X(status), X(final_phase))
+     X(node), X(status), X(final_phase), X(extra))
 
 struct block {
     uint8_t *at;
@@ -109,8 +109,8 @@ void history_caveat(struct history *h, const char *format, ...) {
 void history_free(struct history *h) {
     if (!h) return;
     free(h->caveats);
-    void *const owned[] = {h->columns, h->overridden, h->pool,    h->strings.texts,
-                           h->faults,  h->samples,    h->moments, h->tries};
+    void *const owned[] = {h->columns, h->overridden, h->pool,  h->strings.texts, h->faults,
+                           h->samples, h->moments,    h->tries, h->unsent};
     for (size_t i = 0; i < sizeof owned / sizeof *owned; i++) free(owned[i]);
     map64_free(&h->lists_read);
     map64_free(&h->strings.by_hash);
@@ -124,7 +124,7 @@ void history_clear(struct history *h) {
     free(h->overridden);
     h->overridden = NULL;
     h->count = h->pool_count = h->custom_count = h->faults_count = h->samples_count = h->moments_count = 0;
-    h->tries_count = 0;
+    h->tries_count = h->unsent_count = h->loops = 0;
     h->untimed = h->open_loop = h->faults_revised = false;
     h->file_unit_ns = 0;
     if (h->lists_read.count) map64_clear(&h->lists_read);
@@ -383,7 +383,7 @@ uint32_t history_invoke(struct history *h, uint64_t now_ns, uint64_t intended_ns
     h->invoke_ns[op] = now_ns;
     h->complete_ns[op] = UINT64_MAX;
     h->error[op] = NO_STRING;
-    h->final_phase[op] = 0;
+    h->final_phase[op] = h->extra[op] = 0;
     return op;
 }
 

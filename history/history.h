@@ -112,6 +112,21 @@ struct try_record { /* one request of an operation to one node */
     uint64_t parts_ns[LATENCY_PARTS];
 };
 
+/* Requests of one origin that became due within UNSENT_SPAN_NS, but never got a client. They are not operations: the
+ * workload was never asked what they should do, so they have no kind. */
+#define UNSENT_SPAN_NS (10 * NS_PER_MS)
+struct unsent_requests {
+    uint64_t first_ns, last_ns; /* when the first and the last were due */
+    uint64_t waited_ns;         /* the timeout after which each was dropped; 0 if the main phase ended first */
+    uint32_t count;
+    uint32_t client; /* a client of the origin, which gives its region */
+};
+
+enum loop_kind {
+    LOOP_OPEN = 1,   /* a schedule said when operations were due, whatever the system did */
+    LOOP_CLOSED = 2, /* operations became due only when a client was free, so their latencies hide stalls */
+};
+
 struct moment_count { /* how often the run reached a situation that tests should cover */
     const char *text;
     uint64_t count;
@@ -130,6 +145,7 @@ struct history {
     uint64_t *invoke_ns, *complete_ns; /* complete_ns UINT64_MAX while pending; info: when the client gave up */
     uint32_t *error;                   /* intern id of an error text, or NO_STRING */
     uint8_t *final_phase;              /* 1: issued after all faults were healed (final reads) */
+    uint8_t *extra;                    /* 1: a read that harrow added to test a node; it counts in no metric */
     bool untimed;                      /* the file had no times, so these give only the order of events */
     bool open_loop;                    /* the workload is known to have a rate */
     struct value *overridden;          /* NULL, or of an import: the argument that the ok value replaced, or nil */
@@ -149,12 +165,20 @@ struct history {
     uint32_t samples_count, samples_capacity;
     struct try_record *tries; /* in the order of their ends; imported histories and old runs have none */
     uint32_t tries_count, tries_capacity;
+    struct unsent_requests *unsent; /* in no particular order */
+    uint32_t unsent_count, unsent_capacity;
+    uint8_t loops; /* mask of enum loop_kind; 0 in imports and runs of earlier releases, which lack `unsent`, too */
     bool faults_revised;          /* faults have changed after their end, so they must be stored again */
     bool keeps_tries;             /* false in hunts, which need none */
     struct moment_count *moments; /* in memory only */
     uint32_t moments_count, moments_capacity;
     char *caveats; /* see history_caveat; NULL if there are none */
 };
+
+/* Whether the operation belongs to the load of the main phase, which is all that metrics cover. */
+static inline bool history_is_load(const struct history *h, uint32_t op) {
+    return !h->final_phase[op] && !h->extra[op];
+}
 
 /* Records what a reader dropped, guessed or took from elsewhere, as a clause. The library adds it to the reason of
  * every verdict on this history. */
@@ -228,6 +252,7 @@ uint32_t history_fault_add(struct history *h, struct fault_record fault); /* for
 void history_fault_end(struct history *h, uint32_t fault, uint64_t now_ns, uint64_t affected, uint64_t offered);
 void history_sample(struct history *h, struct sample s);
 void history_add_try(struct history *h, struct try_record t); /* ignores tries of probes, which are no operations */
+void history_add_unsent(struct history *h, struct unsent_requests u);
 #define APPLIED_UNKNOWN UINT64_MAX
 void history_add_applied(struct history *h, uint64_t time_ns, const uint64_t *applied, uint32_t nodes);
 /* Parses a SAMPLE_APPLIED into applied[], padded to `capacity` with APPLIED_UNKNOWN. Returns the number of nodes. */

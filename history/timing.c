@@ -11,6 +11,12 @@ void history_add_try(struct history *h, struct try_record t) {
     h->tries[h->tries_count++] = t;
 }
 
+void history_add_unsent(struct history *h, struct unsent_requests u) {
+    assert(u.count > 0 && u.first_ns <= u.last_ns);
+    ARRAY_ROOM(h->unsent, h->unsent_count, h->unsent_capacity);
+    h->unsent[h->unsent_count++] = u;
+}
+
 static bool has_comparison(const struct history *h, struct value steps) {
     for (uint32_t i = 0; i < list_size(steps); i++) {
         const char *name = step_name(h, h->pool[steps.first + i]);

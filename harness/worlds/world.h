@@ -34,6 +34,7 @@ struct world_op { /* an operation for the target; its values belong to the calle
     /* The first node to ask, plus one; 0 lets the client choose. Without `anywhere`, the client leaves that node only
      * if it is redirected. */
     uint8_t through;
+    bool only; /* the client asks only the node `through`, and follows no redirect */
 };
 struct completion {
     uint32_t op, client;

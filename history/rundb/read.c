@@ -333,7 +333,32 @@ static int load_try(void *ctx, sqlite3_stmt *row) {
     return 0;
 }
 
-/* Checks that all operations and faults were loaded: at a damaged page, a query may end early without an error. */
+static int load_extra_read(void *ctx, sqlite3_stmt *row) {
+    struct loader *l = ctx;
+    if (column_u64(row, 0) >= l->h->count) return row_error(l, "extra read", sqlite3_column_int64(row, 0), "op");
+    l->h->extra[column_u64(row, 0)] = 1;
+    return 0;
+}
+
+static int load_loops(void *ctx, sqlite3_stmt *row) {
+    struct loader *l = ctx;
+    l->h->loops = (column_u64(row, 0) ? LOOP_OPEN : 0) | (column_u64(row, 1) ? LOOP_CLOSED : 0);
+    return 0;
+}
+
+static int load_unsent(void *ctx, sqlite3_stmt *row) {
+    struct loader *l = ctx;
+    struct unsent_requests u = {.count = (uint32_t)column_u64(row, 1),
+                                .first_ns = column_u64(row, 2),
+                                .last_ns = column_u64(row, 3),
+                                .waited_ns = column_u64(row, 4),
+                                .client = (uint32_t)column_u64(row, 5)};
+    if (u.count == 0 || u.last_ns < u.first_ns)
+        return row_error(l, "unsent requests", sqlite3_column_int64(row, 0), "requests or last_ns");
+    history_add_unsent(l->h, u);
+    return 0;
+}
+
 static int load_options(void *ctx, sqlite3_stmt *row) {
     struct loader *l = ctx;
     json_t *options = json_loads((const char *)sqlite3_column_text(row, 0), 0, NULL);
@@ -342,6 +367,7 @@ static int load_options(void *ctx, sqlite3_stmt *row) {
     return 0;
 }
 
+/* Checks that all operations and faults were loaded: at a damaged page, a query may end early without an error. */
 static int check_row_counts(void *ctx, sqlite3_stmt *row) {
     struct loader *l = ctx;
     uint64_t ops = column_u64(row, 0), faults = column_u64(row, 1);
@@ -365,6 +391,7 @@ int rundb_load(struct rundb *s, const char *run, struct history *out, struct err
     static const struct {
         const char *sql;
         int (*load)(void *, sqlite3_stmt *);
+        const char *added; /* the table's name, if files of earlier releases lack it */
     } tables[] = {
         {"SELECT op, process, node, f, status, key, argument, result, intended_ns, invoke_ns, complete_ns, error,"
          " final_phase FROM ops WHERE run_id = ? ORDER BY op",
@@ -376,16 +403,17 @@ int rundb_load(struct rundb *s, const char *run, struct history *out, struct err
          load_sample},
         {"SELECT options_json FROM runs WHERE id = ?", load_options},
         {"SELECT ops_ok + ops_fail + ops_info, faults FROM runs WHERE id = ?", check_row_counts},
+        {"SELECT fault, nodes, links, parameters FROM fault_scopes WHERE run_id = ?", load_scope, "fault_scopes"},
+        {"SELECT try, op, node, start_ns, end_ns, outcome FROM tries WHERE run_id = ? ORDER BY try", load_try, "tries"},
+        {"SELECT op FROM extra_reads WHERE run_id = ?", load_extra_read, "extra_reads"},
+        {"SELECT open_loop, closed_loop FROM loads WHERE run_id = ?", load_loops, "loads"},
+        {"SELECT number, requests, first_ns, last_ns, waited_ns, client FROM unsent WHERE run_id = ? ORDER BY number",
+         load_unsent, "unsent"},
     };
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < sizeof tables / sizeof *tables; i++)
-        rc = for_each_row(s, tables[i].sql, id, tables[i].load, &l, e);
-    if (rc == 0 && has_table(s, "fault_scopes"))
-        rc = for_each_row(s, "SELECT fault, nodes, links, parameters FROM fault_scopes WHERE run_id = ?", id,
-                          load_scope, &l, e);
-    if (rc == 0 && has_table(s, "tries"))
-        rc = for_each_row(s, "SELECT try, op, node, start_ns, end_ns, outcome FROM tries WHERE run_id = ? ORDER BY try",
-                          id, load_try, &l, e);
+        if (!tables[i].added || has_table(s, tables[i].added))
+            rc = for_each_row(s, tables[i].sql, id, tables[i].load, &l, e);
     sqlite3_exec(s->db, "COMMIT", NULL, NULL, NULL);
     json_free(&l.json);
     return rc;

@@ -32,6 +32,10 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
                      " VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
     [INSERT_SAMPLE] = "INSERT INTO samples (run_id, sample, time_ns, kind, node, role, term, text)"
                       " VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
+    [INSERT_EXTRA_READ] = "REPLACE INTO extra_reads (run_id, op) VALUES (?, ?)",
+    [INSERT_LOAD] = "INSERT INTO loads (run_id, open_loop, closed_loop) VALUES (?, ?, ?)",
+    [INSERT_UNSENT] = "INSERT INTO unsent (run_id, number, requests, first_ns, last_ns, waited_ns, client)"
+                      " VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_SCOPE] = "REPLACE INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
     [INSERT_CHECK] = "INSERT INTO checks (run_id, number, name, verdict, detail, ops_json) VALUES (?, ?, ?, ?, ?, ?)",
@@ -140,6 +144,7 @@ struct batch {
 
 static bool insert_op(struct batch *p, uint32_t op) {
     const struct history *h = p->h;
+    if (h->extra[op] && !WRITE_ROW(p->s, INSERT_EXTRA_READ, int_cell(p->run_id), int_cell(op))) return false;
     return WRITE_ROW(p->s, INSERT_OP, int_cell(p->run_id), int_cell(op), int_cell(h->process[op]),
                      node_cell(h->node[op]), text_cell(history_function_name(h, h->f[op])),
                      text_cell(history_status_names[h->status[op]]), string_cell(h, h->key[op]),
@@ -327,6 +332,17 @@ static bool insert_tries(struct rundb *s, uint64_t run_id, const struct history 
     return true;
 }
 
+static bool insert_load(struct rundb *s, uint64_t run_id, const struct history *h) {
+    for (uint32_t i = 0; i < h->unsent_count; i++) {
+        const struct unsent_requests *u = &h->unsent[i];
+        if (!WRITE_ROW(s, INSERT_UNSENT, int_cell(run_id), int_cell(i), int_cell(u->count), int_cell(u->first_ns),
+                       int_cell(u->last_ns), int_cell(u->waited_ns), int_cell(u->client)))
+            return false;
+    }
+    return WRITE_ROW(s, INSERT_LOAD, int_cell(run_id), int_cell((h->loops & LOOP_OPEN) != 0),
+                     int_cell((h->loops & LOOP_CLOSED) != 0));
+}
+
 static bool update_run(struct rundb *s, uint64_t run_id, const struct run_info *run) {
     return WRITE_ROW(s, UPDATE_RUN, text_cell(run->state), text_cell(run->verdict), text_cell(run->detail),
                      real_cell(run->wall_seconds), real_cell(run->virtual_seconds), int_cell(run->events),
@@ -350,8 +366,8 @@ int rundb_finish(struct rundb *s, const struct run_info *run, const struct histo
     if (!w->next && w == s->writers) sqlite3_wal_autocheckpoint(s->db, LOG_PAGES_IDLE);
     if (rundb_begin_transaction(s, action, e)) return -1;
     struct batch p = {.s = s, .run_id = w->id, .h = h, .done = &w->done};
-    bool written = (!h || (batch_write(&p) && insert_tries(s, w->id, h))) && update_run(s, w->id, run) &&
-                   insert_checks(s, w->id, checks, checks_count);
+    bool written = (!h || (batch_write(&p) && insert_tries(s, w->id, h) && insert_load(s, w->id, h))) &&
+                   update_run(s, w->id, run) && insert_checks(s, w->id, checks, checks_count);
     int rc = rundb_end_transaction(s, written ? 0 : rundb_fail(s, e, action), action, e);
     if (h) batch_end(&p, &w->done, rc == 0);
     if (rc == 0) writer_forget(s, at);

@@ -165,6 +165,7 @@ static struct history with_early_reads(const struct history *h, uint32_t *order,
     REORDER(complete_ns);
     REORDER(error);
     REORDER(final_phase);
+    REORDER(extra);
 #undef REORDER
     for (uint32_t i = 0; i < reads; i++) {
         out.process[i] = processes + i;
