@@ -93,6 +93,9 @@ struct world_config {
     uint64_t try_timeout_ns;   /* the time after which the client tries the next node */
     bool fixed_arrivals;       /* with a rate, the times of operations do not depend on the answers */
     bool traceparent;          /* HTTP requests of operations carry the ids of their spans */
+    bool preconnect;           /* idle clients open their sessions and connections before they are needed */
+    bool extra_reads;          /* the run reads from nodes that are cut off */
+    uint32_t extra_clients; /* how many of `clients`, the last ones, the run has added for that: one per node, or 0 */
 
     /* The configuration of the nodes. */
     enum read_mode reads;

@@ -34,7 +34,8 @@ struct world_op { /* an operation for the target; its values belong to the calle
     /* The first node to ask, plus one; 0 lets the client choose. Without `anywhere`, the client leaves that node only
      * if it is redirected. */
     uint8_t through;
-    bool only; /* the client asks only the node `through`, and follows no redirect */
+    bool only;           /* the client asks only the node `through`, and follows no redirect */
+    uint64_t timeout_ns; /* 0: that of the configuration */
 };
 struct completion {
     uint32_t op, client;
@@ -48,6 +49,7 @@ struct completion {
     bool has_route;
     uint8_t first_node, last_node;
     bool guessed; /* the kind is ERROR_MISMATCH only because a longer reason has that word */
+    bool refused; /* the node has refused or redirected an operation with `only` */
 };
 
 struct node_exit { /* a node's process ended although harrow did not stop it */
@@ -254,6 +256,9 @@ struct roster {           /* what the run has decided about the nodes; a world o
     uint32_t restores;    /* how often a new cluster was formed from a backup */
     /* If clients stay on one side: for each node, the nodes that a partition separates from it. */
     uint32_t other_sides[NODES_MAX];
+    uint32_t cuts[ENDPOINTS_MAX]; /* for each endpoint, the mask of those that receive nothing from it */
+    uint32_t minority;            /* mask of the nodes that these cuts separate from every majority of the voters */
+    uint64_t fault_ended_ns[NODES_MAX]; /* when a fault of the node or of one of its links last ended, or 0 */
 };
 
 struct world_activity {          /* what the nodes have done; the run only reads it */

@@ -243,6 +243,7 @@ struct third_party_call {
     uint64_t timeout_ns;                 /* the limit for the whole call */
     char traceparent[TRACEPARENT_BYTES]; /* the header of its HTTP requests, or "" */
     bool starts_program; /* in place of an operation: start the client program, and wait until it is ready */
+    bool preconnects;    /* in place of an operation: connect to the node */
     bool is_upkeep;      /* `f` is a task of the file's `upkeep` */
     struct third_party_change {
         bool given; /* `f` is add_member, promote_member or remove_member, and `key` is the member's id */

@@ -142,6 +142,10 @@ void scenario_read(lua_State *L) {
     out->lists_operations = s->workload.listed != NULL;
     out->rate_unused = out->lists_operations && params_take_override(s, "rate");
     fields_boolean(&f, "stable", &out->world.stable);
+    /* A list of operations says exactly what the clients send. */
+    out->world.extra_reads = out->world.preconnect = !out->lists_operations;
+    fields_boolean(&f, "extra_reads", &out->world.extra_reads);
+    fields_boolean(&f, "preconnect", &out->world.preconnect);
     read_nemeses(&f);
     checks_read(&f);
     read_spares(&f, &out->world);
