@@ -26,7 +26,7 @@ return {
     ordered = true,
     clients = 6,
     checks = { "watch" },
-    gen.reserve(3, gen.each_client(gen.delay(0.1, watcher)), gen.stagger(1 / param("rate", 20), writer)),
+    gen.reserve(3, gen.each_client(gen.delay(0.1, watcher)), gen.rate(param("rate", 20), writer)),
   },
   nemesis = every { fault = partition.one("random"), min = 1, max = 3, duration = { 1, 3 } },
   checks = { check("watch"), progress { f = "watch", when = has_changes, each_process = true, within = 12 } },

@@ -115,9 +115,11 @@ struct loop_client {
 
 struct loop {
     uint32_t clients, clients_free;
-    uint8_t *busy; /* this array and the next two have an element for each client */
+    uint8_t *busy; /* this array and the next three have an element for each client */
     uint32_t *process;
     struct loop_client *client;
+    struct client_home *homes;
+    struct client_layout layout;
     struct generator *generator; /* the source of new operations; NULL: none are started */
     bool generator_done, final_phase;
     bool branched;                  /* options->branch_seed is in use */
@@ -213,6 +215,7 @@ bool runner_stopped(const struct runner *r); /* whether the run has halted for a
 
 struct world_caller loop_caller(struct runner *r);
 void loop_reset(struct runner *r, uint32_t clients);
+void loop_locate_clients(struct runner *r); /* call once the world exists */
 void loop_free(struct loop *l);
 /* Runs the world until until_ns and starts the operations of `g`, which may be NULL. Returns early with HALT_DONE when
  * no operation is open and the generator is exhausted, or is NULL and `drain` is set. */

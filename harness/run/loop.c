@@ -38,6 +38,7 @@ static struct gen_context make_gen_context(const struct runner *r) {
         .process = r->loop.process,
         .free_clients = r->loop.clients_free,
         .history = r->history,
+        .layout = r->loop.layout,
     };
 }
 
@@ -172,6 +173,7 @@ static bool issue_op(struct runner *r) {
     uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE, recorded,
                                  g.key, g.argument);
     r->history->final_phase[op] = r->loop.final_phase;
+    if (!r->loop.final_phase) r->history->loops |= g.scheduled ? LOOP_OPEN : LOOP_CLOSED;
     if (world_is_traced(r->world)) trace_invocation(r, op);
     ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
     r->seen.error_kinds[op] = ERROR_OTHER;
@@ -352,6 +354,7 @@ void loop_free(struct loop *l) {
     free(l->busy);
     free(l->process);
     free(l->client);
+    free(l->homes);
 }
 
 void loop_reset(struct runner *r, uint32_t clients) {
@@ -369,6 +372,19 @@ void loop_reset(struct runner *r, uint32_t clients) {
     observed_reset(&r->seen, clients);
     r->halt = HALT_NONE;
     r->failure.text[0] = 0;
+}
+
+void loop_locate_clients(struct runner *r) {
+    const struct world_config *w = &r->scenario->world;
+    uint32_t serving = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
+    r->loop.homes = xmalloc(r->loop.clients * sizeof *r->loop.homes);
+    for (uint32_t client = 0; client < r->loop.clients; client++) {
+        uint32_t region = regions_of_process(&w->regions, client);
+        r->loop.homes[client] = (struct client_home){(uint8_t)region, regions_own_node(&w->regions, serving, client),
+                                                     w->regions.weighted ? w->regions.clients[region] : 1};
+    }
+    r->loop.layout =
+        (struct client_layout){r->loop.homes, w->clients_pinned || w->clients_stay_on_side, w->op_timeout_ns};
 }
 
 /* The first interrupt ends the main phase as if its time were up. The second ends all phases. */
@@ -451,6 +467,13 @@ static void run_slice(struct runner *r, uint64_t until_ns) {
     if (r->warmup_ns == UINT64_MAX && !r->main_end_ns) watch_start(r);
 }
 
+static void stop_generator(struct runner *r, struct generator *g) {
+    struct gen_context c = make_gen_context(r);
+    if (c.now_ns > r->loop.until_ns) c.now_ns = r->loop.until_ns;
+    if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN || !g->ops->stop) return;
+    if (g->ops->stop(g, &c, &r->failure)) r->halt = HALT_SCRIPT;
+}
+
 void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool drain) {
     if (runner_stopped(r)) return;
     r->halt = HALT_NONE;
@@ -467,6 +490,7 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
         sample_nodes(r);
         do_periodic_work(r);
     }
+    if (g) stop_generator(r, g);
     r->loop.generator = NULL;
     for (uint32_t client = 0; g && client < r->loop.clients; client++) end_client_start(r, client);
 }

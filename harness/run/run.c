@@ -257,6 +257,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
     if (has_folder && make_folder(r, e)) return -1;
     if (prepare_world(r, e) || check_workload(r, e)) return -1;
+    loop_locate_clients(r);
     r->recovery = (struct recovery){0};
     r->main_end_ns = r->interrupted_ns = 0;
     injector_start(&r->injector, o, r->scenario, r->world, r->history);

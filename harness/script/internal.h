@@ -84,6 +84,9 @@ struct script_workload {
     struct lua_generator main, final;        /* of a workload in Lua */
     const char *checks[WORKLOAD_CHECKS_MAX]; /* the default checks of a workload in Lua; unused entries are NULL */
     struct generator *listed;                /* generates the field `operations`, or NULL */
+    const struct gen_context *context;       /* during a call of the generator `main`; else NULL */
+    uint32_t schedules;                      /* how many gen.rate has begun */
+    double rate, keys; /* of a workload in C or of the library; negative if it has no such option */
 };
 
 struct script_nemeses {

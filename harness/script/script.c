@@ -75,6 +75,7 @@ static void push_core_table(lua_State *L) {
     core_open(L);
     luaL_setfuncs(L, nemesis_core, 0);
     luaL_setfuncs(L, generators_core, 0);
+    luaL_setfuncs(L, schedules_core, 0);
     lua_pushvalue(L, -1);
     lua_setfield(L, LUA_REGISTRYINDEX, "harrow.core");
 }

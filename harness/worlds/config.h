@@ -14,6 +14,7 @@ struct regions {
     char name[REGIONS_MAX][REGION_NAME_MAX];
     uint8_t of_node[NODES_MAX];
     uint32_t clients[REGIONS_MAX]; /* the number of clients in each region */
+    bool weighted; /* the scenario gave those numbers, and the rate is shared like them; otherwise equally */
     uint64_t one_way_ns[REGIONS_MAX][REGIONS_MAX];
 };
 
@@ -29,6 +30,8 @@ uint64_t regions_latency_ns(const struct regions *r, uint32_t nodes, uint32_t fr
 /* Lists all nodes in the order in which a client tries them, nearest first. Among equally near nodes, each client
  * starts with a different one. */
 void regions_nearest(const struct regions *r, uint32_t nodes, uint32_t client, uint8_t out[NODES_MAX]);
+/* Returns the node that a client tries first if only the nodes of the mask `serving` exist. */
+uint8_t regions_own_node(const struct regions *r, uint32_t serving, uint32_t client);
 
 /* Returns a JSON list with one object for each region: name, nodes (numbered from 1), clients (a count) and rtt_ms
  * (the round-trip time to each region). */
@@ -91,7 +94,7 @@ struct world_config {
     bool clients_stay_on_side; /* a client asks only nodes on its own node's side of a partition (see roster) */
     uint64_t op_timeout_ns;    /* the time after which an operation ends as `info` */
     uint64_t try_timeout_ns;   /* the time after which the client tries the next node */
-    bool fixed_arrivals;       /* with a rate, the times of operations do not depend on the answers */
+    bool fixed_arrivals;       /* has no effect: the times of operations never depend on the answers */
     bool traceparent;          /* HTTP requests of operations carry the ids of their spans */
     bool preconnect;           /* idle clients open their sessions and connections before they are needed */
     bool extra_reads;          /* the run reads from nodes that are cut off */

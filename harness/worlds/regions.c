@@ -39,8 +39,25 @@ uint64_t regions_latency_ns(const struct regions *r, uint32_t nodes, uint32_t fr
     return r->one_way_ns[region_of_endpoint(r, nodes, from)][region_of_endpoint(r, nodes, to)];
 }
 
+uint8_t regions_own_node(const struct regions *r, uint32_t serving, uint32_t client) {
+    uint32_t region = regions_of_process(r, client), count = 0;
+    uint8_t nearest[NODES_MAX] = {0};
+    uint64_t least_ns = UINT64_MAX;
+    for (uint8_t node = 0; node < NODES_MAX; node++) {
+        if (!(serving >> node & 1)) continue;
+        uint64_t distance_ns = r->count ? r->one_way_ns[region][r->of_node[node]] : 0;
+        if (distance_ns > least_ns) continue;
+        if (distance_ns < least_ns) count = 0;
+        least_ns = distance_ns;
+        nearest[count++] = node;
+    }
+    for (uint32_t i = 0; i < region; i++) client -= r->clients[i]; /* so that other regions' clients do not matter */
+    return nearest[count ? client % count : 0];
+}
+
 void regions_nearest(const struct regions *r, uint32_t nodes, uint32_t client, uint8_t out[NODES_MAX]) {
-    for (uint32_t i = 0; i < nodes; i++) out[i] = (uint8_t)((client + i) % nodes);
+    uint32_t own = regions_own_node(r, first_nodes(nodes), client);
+    for (uint32_t i = 0; i < nodes; i++) out[i] = (uint8_t)((own + i) % nodes);
     if (r->count == 0) return;
     const uint64_t *distance_ns = r->one_way_ns[regions_of_process(r, client)];
     for (uint32_t i = 1; i < nodes; i++) { /* insertion sort keeps equally near nodes in their order */

@@ -12,7 +12,8 @@
 -- ask returns nil if the generator is exhausted, or an operation and the next generator, or PENDING, the next generator
 -- and an optional time in nanoseconds. PENDING means: ask again after a completion or at that time. update returns the
 -- generator as it is after an event. A context has now (nanoseconds), time (seconds), clients (all client numbers),
--- free (those without an operation in progress), and the tables is_free and process, which are indexed by client.
+-- free (those without an operation in progress), and the tables is_free and process, which are indexed by client. Inside
+-- gen.rate, `senders` replaces `free` as the list from which an operation gets its client.
 local core = ...
 local gen = {}
 local PENDING = setmetatable({}, { __name = "pending" })
@@ -45,6 +46,20 @@ end
 
 local function copy_op(op)
   return { f = op.f, key = op.key, value = op.value, client = op.client, time = op.time, log = op.log }
+end
+
+-- A generator that holds operations back would make those of a schedule late, and the system would get the blame.
+local function unscheduled(op, what)
+  if op.schedule then
+    core.fail("gen.rate cannot keep its schedule inside " .. what .. "; put gen.rate on the outside, or combine "
+      .. "several rates with gen.any or gen.reserve")
+  end
+  return op
+end
+
+-- Tells the schedules in g that they end at this time, so that they count the requests that are still waiting.
+local function stop(g, time, of_run)
+  if g and classes[getmetatable(g)] then g:stop(time, of_run) end
 end
 
 -- Returns the operation, or a copy with the time `due` if that is later.
@@ -91,10 +106,14 @@ local function update_inner(self, ctx, event)
   return g == self.g and self or with_inner(self, g)
 end
 
+local function stop_inner(self, time, of_run)
+  stop(self.g, time, of_run)
+end
+
 -- Creates a class whose objects behave like the generator that they wrap. A class may override ask, update, or only
 -- pass, which gets each operation of g with g's successor, and returns an operation and the next generator.
 local function class()
-  local methods = { __name = "generator", ask = ask_inner, pass = pass, update = update_inner }
+  local methods = { __name = "generator", ask = ask_inner, pass = pass, update = update_inner, stop = stop_inner }
   methods.__index = methods
   classes[methods] = true
   return methods
@@ -160,7 +179,7 @@ function ask(g, ctx)
   if kind == "function" then return ask_function(g, nil, ctx) end
   if kind == "table" then
     if rawget(g, "f") ~= nil then
-      local op = core.operation(g, ctx.free, ctx.is_free, ctx.now)
+      local op = core.operation(g, ctx.senders or ctx.free, ctx.is_free, ctx.now)
       if op then return op, nil end
       return PENDING, g
     end
@@ -213,7 +232,7 @@ function FlipFlop:ask(ctx)
   local op, rest, wake = ask(self.a, ctx)
   if op == nil then return nil end
   if op == PENDING then return PENDING, gen.flip_flop(rest, self.b), wake end
-  return op, gen.flip_flop(self.b, rest)
+  return unscheduled(op, "gen.flip_flop"), gen.flip_flop(self.b, rest)
 end
 
 function FlipFlop:update(ctx, event)
@@ -257,6 +276,10 @@ function Limit:pass(op, rest)
   return op, wrap(Limit, rest, nil, self.state - 1)
 end
 
+function Limit:stop(time, of_run)
+  if self.state ~= 0 then stop(self.g, time, of_run) end
+end
+
 -- The first operation only.
 function gen.once(g)
   return gen.limit(1, g)
@@ -273,7 +296,7 @@ function gen.repeated(times, g)
 end
 
 function Repeated:pass(op)
-  return op, self.state and wrap(Repeated, self.g, nil, self.state - 1) or self
+  return unscheduled(op, "gen.repeated"), self.state and wrap(Repeated, self.g, nil, self.state - 1) or self
 end
 
 -- Runs g for this many seconds, counted from when it is first asked.
@@ -285,13 +308,19 @@ end
 
 function TimeLimit:ask(ctx)
   local deadline = self.state or ctx.now + self.config
-  if ctx.now >= deadline then return nil end
+  if ctx.now >= deadline then return stop(self.g, deadline) end
   local op, rest, wake = ask(self.g, ctx)
   if op == nil then return nil end
   local successor = wrap(TimeLimit, rest, self.config, deadline)
   if op == PENDING then return PENDING, successor, earlier(wake, deadline) end
-  if op.time >= deadline then return nil end
-  return op, successor
+  if op.time < deadline then return op, successor end
+  if op.schedule then return PENDING, wrap(TimeLimit, self.g, self.config, deadline), deadline end
+  return nil
+end
+
+function TimeLimit:stop(time, of_run)
+  local deadline = self.state or time
+  stop(self.g, math.min(time, deadline), of_run and time <= deadline)
 end
 
 -- Runs g on at most n different processes. A client gets a new process after an operation with an unknown outcome.
@@ -347,7 +376,7 @@ function Stagger:ask(ctx)
   if op == nil then return nil end
   local due = self.state or ctx.now + core.exponential_ns(self.config)
   if op == PENDING then return PENDING, wrap(Stagger, rest, self.config, due), wake end
-  op = not_before(op, due)
+  op = not_before(unscheduled(op, "gen.stagger"), due)
   return op, wrap(Stagger, rest, self.config, op.time + core.exponential_ns(self.config))
 end
 
@@ -359,7 +388,7 @@ function gen.delay(seconds, g)
 end
 
 function Delay:pass(op, rest)
-  op = not_before(op, self.state or op.time)
+  op = not_before(unscheduled(op, "gen.delay"), self.state or op.time)
   return op, wrap(Delay, rest, self.config, op.time + self.config)
 end
 
@@ -439,7 +468,7 @@ function Weighted:ask(ctx)
   while true do
     local op, rest, wake = ask(entries[i][2], ctx)
     if op == PENDING then return PENDING, weighted(with_entry(entries, i, rest), i), wake end
-    if op then return op, weighted(with_entry(entries, i, rest), nil) end
+    if op then return unscheduled(op, "gen.mix or gen.weighted"), weighted(with_entry(entries, i, rest), nil) end
     entries = with_entry(entries, i, nil)
     if #entries == 0 then return nil end
     i = draw_entry(entries)
@@ -485,7 +514,7 @@ function Any:ask(ctx)
     end
   end
   if exhausted then return nil end
-  if not best then return PENDING, any(list, self.count), wake end
+  if not best or (wake and wake < best_op.time) then return PENDING, any(list, self.count), wake end
   list[best] = best_rest
   return best_op, any(list, self.count)
 end
@@ -499,6 +528,10 @@ function Any:update(ctx, event)
   return changed and any(list, self.count) or self
 end
 
+function Any:stop(time, of_run)
+  for i = 1, self.count do stop(self.list[i], time, of_run) end
+end
+
 -- Replaces each operation by f(op, ctx).
 local Map = class()
 
@@ -508,10 +541,11 @@ end
 
 function Map:pass(op, rest, ctx)
   if not op.log then
-    local time, client = op.time, op.client
+    local time, client, schedule, origin = op.time, op.client, op.schedule, op.origin
     op = self.config(copy_op(op), ctx)
     if not is_operation(op) then core.fail("gen.map: the function must return an operation, not a " .. type(op)) end
     op.time, op.client = op.time or time, op.client or client
+    op.schedule, op.origin = schedule, origin
   end
   return op, with_inner(self, rest)
 end
@@ -556,7 +590,7 @@ end
 function React:ask(ctx)
   if #ctx.free == 0 then return PENDING, self end
   local op, _, wake = ask(self.config(self.state, ctx), ctx)
-  return op, op and self, wake
+  return op and unscheduled(op, "gen.react"), op and self, wake
 end
 
 function React:update(_, event)
@@ -568,5 +602,6 @@ gen.update = update
 return {
   gen = gen, PENDING = PENDING, EMPTY_STEPS_MAX = EMPTY_STEPS_MAX, ask = ask, update = update, class = class,
   wrap = wrap, with_inner = with_inner, is_object = is_object, is_operation = is_operation, nanoseconds = nanoseconds,
-  count_arg = count_arg, function_arg = function_arg, copy_list = copy_list,
+  count_arg = count_arg, function_arg = function_arg, copy_list = copy_list, copy_op = copy_op, stop = stop,
+  unscheduled = unscheduled,
 }

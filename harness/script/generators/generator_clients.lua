@@ -124,7 +124,7 @@ end
 function Parts:ask(ctx)
   local best = { time = NEVER, ties = 0, part = false, leaf = false }
   local tree = self:search(self.tree, self.layout.span, 1, ctx, best)
-  if best.leaf then return best.leaf.op, self:with_part(best.part, best.leaf.rest) end
+  if best.leaf and best.time <= tree.expires then return best.leaf.op, self:with_part(best.part, best.leaf.rest) end
   if not tree.active then return nil end
   return PENDING, self, tree.expires < NEVER and tree.expires or nil
 end
@@ -137,6 +137,10 @@ function Parts:update(ctx, event)
   if g ~= leaf.g then return self:with_part(i, g) end
   if leaf.expires then set_leaf(self.tree, span, i - 1, { g = g }) end
   return self
+end
+
+function Parts:stop(time, of_run)
+  for i = 1, #self.layout.lists do internal.stop(leaf_at(self.tree, self.layout.span, i - 1).g, time, of_run) end
 end
 
 -- Creates the parts when it is first asked, because only then are the clients known.
@@ -171,6 +175,20 @@ function gen.reserve(...)
       gens[#lists] = arguments[arguments.n]
     end
     return parts(lists, gens)
+  end)
+end
+
+-- For the library: like reserve(n, g, rest), but the regions give the n clients in turn, so that none loses all.
+function internal.reserve_evenly(n, g, rest)
+  return lazy_parts(function(clients)
+    local sorted, rank, counts = internal.copy_list(clients), {}, {}
+    for _, client in ipairs(clients) do
+      local region = core.region_of_client(client)
+      counts[region] = (counts[region] or 0) + 1
+      rank[client] = counts[region]
+    end
+    table.sort(sorted, function(a, b) return rank[a] < rank[b] or (rank[a] == rank[b] and a < b) end)
+    return gen.reserve(n, g, rest).config(sorted)
   end)
 end
 

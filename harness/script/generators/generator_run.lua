@@ -4,6 +4,7 @@ local core = ...
 local recipe = core.import("harness/script/generators/recipe.lua")
 local internal = core.import("harness/script/generators/generator.lua")
 local gen = core.import("harness/script/generators/generator_clients.lua")
+local rate = core.import("harness/script/generators/generator_rate.lua")
 local PENDING, EMPTY_STEPS_MAX = internal.PENDING, internal.EMPTY_STEPS_MAX
 local ask, update, is_object, is_operation = internal.ask, internal.update, internal.is_object, internal.is_operation
 local nanoseconds, copy_list = internal.nanoseconds, internal.copy_list
@@ -29,8 +30,8 @@ local function driver(g, clients, recipes)
   local self = {}
 
   local function context(now, is_free, process)
-    return setmetatable({ now = now, time = now / 1e9, clients = all, is_free = is_free, process = process },
-      Context)
+    return setmetatable({ now = now, time = now / 1e9, clients = all, is_free = is_free, process = process,
+      senders = false }, Context)
   end
 
   function self.peek(now, is_free, process)
@@ -92,10 +93,15 @@ local function driver(g, clients, recipes)
     local op = announced
     if now ~= ctx.now then ctx = context(now, ctx.is_free, ctx.process) end
     op.composite = recipes ~= nil and recipes.by_name[op.f] ~= nil
+    if op.schedule then rate.take(op) end
     g, announced, open[op.client] = successor, nil, op
     g = update(g, ctx, { type = "invoke", client = op.client, process = ctx.process[op.client], f = op.f,
       key = op.key, value = op.value, now = ctx.now, time = ctx.time })
     return op
+  end
+
+  function self.stop(now)
+    internal.stop(g, now, true)
   end
 
   return self
@@ -230,4 +236,5 @@ local function prepare(workload, clients, clients_given)
   return workload, clients, nil
 end
 
-return { gen = gen, generator = generator, driver = driver, prepare = prepare }
+return { gen = gen, generator = generator, driver = driver, prepare = prepare,
+  reserve_evenly = internal.reserve_evenly }

@@ -147,8 +147,10 @@ static void refuse_unused_set_options(lua_State *L) {
     EACH_SETTING(row)
         if (!row->not_settable) names[count++] = row->name;
     names[count++] = "clients";
+    if (s->workload.rate >= 0 && !json_object_get(s->load.params, "rate")) names[count++] = "rate";
+    if (s->workload.keys >= 0 && !json_object_get(s->load.params, "keys")) names[count++] = "keys";
     if (!s->workload.is_lua) {
-        static const char *const of_workload[] = {"rate", "keys", "start", "read_share", "conflict"};
+        static const char *const of_workload[] = {"start", "read_share", "conflict"};
         for (size_t i = 0; i < sizeof of_workload / sizeof *of_workload; i++)
             if (!json_object_get(s->load.params, of_workload[i])) names[count++] = of_workload[i];
     }
@@ -170,10 +172,8 @@ void params_finish(lua_State *L) {
     struct scenario *out = &s->scenario;
     json_t *all = json_pack("{s:I, s:o, s:I}", "nodes", (json_int_t)(out->world.nodes - out->world.spares), "time",
                             json_number_of(ns_to_seconds(out->time_ns)), "clients", (json_int_t)out->world.clients);
-    if (!s->workload.is_lua) {
-        json_object_set_new(all, "rate", json_number_of(s->workload.config.rate_hz_milli / 1000.0));
-        json_object_set_new(all, "keys", json_integer(s->workload.config.keys));
-    }
+    if (s->workload.rate >= 0) json_object_set_new(all, "rate", json_number_of(s->workload.rate));
+    if (s->workload.keys >= 0) json_object_set_new(all, "keys", json_number_of(s->workload.keys));
     if (out->world.spares) json_object_set_new(all, "spares", json_integer(out->world.spares));
     json_object_update(all, s->load.params);
     char *text = shorten_json_numbers(json_dumps(all, JSON_COMPACT));

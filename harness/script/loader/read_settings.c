@@ -91,11 +91,13 @@ static void read_client_placement(struct fields *f, struct regions *r, uint32_t 
     if (!fields_any(f, "clients")) return;
     if (lua_istable(f->L, -1)) {
         read_client_counts(f, r, clients);
+        r->weighted = true;
         lua_pop(f->L, 1);
         return;
     }
     uint8_t all = pop_region(f, "clients", r);
     for (uint32_t i = 0; i < r->count; i++) r->clients[i] = i == all ? clients : 0;
+    r->weighted = true;
 }
 
 static void read_rtt(struct fields *f, struct regions *r) {

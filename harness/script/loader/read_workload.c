@@ -155,6 +155,8 @@ static void read_c_workload(struct fields *f, const struct workload_config *w, u
                        c->keys, WORKLOAD_KEYS_MAX);
     }
     s->scenario.world.clients = c->clients;
+    s->workload.rate = c->rate_hz_milli / 1000.0;
+    s->workload.keys = c->keys;
 }
 
 /* Saves the workload's default checks. The top is a list of their names, or nil. */
@@ -171,12 +173,35 @@ static void save_default_checks(lua_State *L) {
     }
 }
 
+/* Applies --set to an option of the library's workload on top, and returns its value. Returns -1 if the value on top
+ * has no such option. */
+static double override_option(lua_State *L, const char *name, double low, double high, bool whole) {
+    int workload = lua_gettop(L);
+    double value = -1;
+    if (lua_istable(L, workload) && lua_getfield(L, workload, "with") == LUA_TFUNCTION &&
+        lua_getfield(L, workload, "options") == LUA_TTABLE && lua_getfield(L, -1, name) == LUA_TNUMBER)
+        value = lua_tonumber(L, -1);
+    if (value >= 0 && read_set_number(L, name, low, high, whole, &value)) {
+        lua_settop(L, workload + 1);
+        lua_pushstring(L, name);
+        lua_pushnumber(L, value);
+        lua_call(L, 2, 1);
+        lua_replace(L, workload);
+    }
+    lua_settop(L, workload);
+    return value;
+}
+
 /* Passes the value on top to the library's `prepare`, which validates it and returns generator, number of clients,
  * final generator, recipes, names of default checks, and source text. */
 static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_given) {
     lua_State *L = f->L;
     struct script *s = script_of(L);
     int value = lua_gettop(L);
+    s->workload.rate = override_option(L, "rate", 0, RATE_MAX, false);
+    s->workload.keys = override_option(L, "keys", 1, WORKLOAD_KEYS_MAX, true);
+    override_option(L, "clients", 1, CLIENTS_MAX, true);
+
     modules_push_field(L, "harness/script/generators/generator_run.lua", "prepare");
     lua_pushvalue(L, value);
     lua_pushinteger(L, clients);

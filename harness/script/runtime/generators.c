@@ -96,7 +96,8 @@ static void read_operation(lua_State *L, int at, struct lua_generator *g, struct
     op->intended_ns = (uint64_t)lua_tointeger(L, -1);
     lua_getfield(L, at, "composite");
     op->recipe = lua_toboolean(L, -1) ? &g->base : NULL;
-    lua_pop(L, 6);
+    op->scheduled = lua_getfield(L, at, "schedule") != LUA_TNIL;
+    lua_pop(L, 7);
 }
 
 static int take_protected(lua_State *L) {
@@ -189,12 +190,24 @@ static int step_protected(lua_State *L) {
     return 0;
 }
 
+static int stop_protected(lua_State *L) {
+    const struct generator_call *call = lua_touserdata(L, 1);
+    push_driver(L, call->g, "stop");
+    lua_pushinteger(L, (lua_Integer)call->context->now_ns);
+    lua_call(L, 1, 0);
+    return 0;
+}
+
 static int call_driver(struct generator *g, const struct gen_context *c, struct generator_call *call,
                        lua_CFunction body, struct error *e) {
     call->g = (struct lua_generator *)g;
     call->context = c;
     if (body != step_protected) call->g->announced = false;
-    return script_protect(call->g->script, &call->g->prng, body, call, e);
+    struct script *s = call->g->script;
+    s->workload.context = call->g == &s->workload.main ? c : NULL;
+    int failed = script_protect(s, &call->g->prng, body, call, e);
+    s->workload.context = NULL;
+    return failed;
 }
 
 static enum gen_state driver_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns, struct error *e) {
@@ -227,9 +240,17 @@ static int driver_step(struct generator *g, const struct gen_context *c, uint32_
     return call_driver(g, c, &call, step_protected, e);
 }
 
+static int driver_stop(struct generator *g, const struct gen_context *c, struct error *e) {
+    return call_driver(g, c, &(struct generator_call){0}, stop_protected, e);
+}
+
 void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream stream) {
-    static const struct generator_ops ops = {
-        .peek = driver_peek, .take = driver_take, .update = driver_update, .step = driver_step, .adopt = driver_adopt};
+    static const struct generator_ops ops = {.peek = driver_peek,
+                                             .take = driver_take,
+                                             .update = driver_update,
+                                             .step = driver_step,
+                                             .adopt = driver_adopt,
+                                             .stop = driver_stop};
     struct script *s = script_of(L);
     int value = lua_gettop(L) - 1;
     *g = (struct lua_generator){.base = {&ops}, .script = s};
@@ -248,7 +269,6 @@ void generators_start(struct script *s) {
         s->scenario.workload = s->workload.listed ? s->workload.listed : &s->workload.main.base;
         s->scenario.final_reads = s->workload.final.script ? &s->workload.final.base : NULL;
     } else {
-        s->workload.config.fixed_arrivals = s->scenario.world.fixed_arrivals;
         s->scenario.workload = s->workload.listed ? s->workload.listed : workload_new(&s->workload.config, s->seed);
         s->scenario.final_reads = workload_final_reads(&s->workload.config);
     }
@@ -386,6 +406,7 @@ static int list_take_protected(lua_State *L) {
     read_operation(L, 3, &l->script->workload.main, l->context->history, l->out);
     l->out->client = l->ops[l->next].client;
     l->out->intended_ns = l->ops[l->next].at_ns;
+    l->out->scheduled = true;
     return 0;
 }
 

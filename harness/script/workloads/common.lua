@@ -1,7 +1,7 @@
 -- Helpers for the workloads: options, leases, retries.
 local core = ...
 local run = core.import("harness/script/generators/generator_run.lua")
-local common = { gen = run.gen, generator = run.generator }
+local common = { gen = run.gen, generator = run.generator, reserve = run.reserve_evenly }
 
 local COUNT_MAX = 1000000
 local SECONDS_MAX = 100000000 -- small multiples of it still fit in 64 bits of nanoseconds
@@ -24,7 +24,7 @@ local function check_value(workload, field, value, default)
   if type(value) ~= type(default) then
     core.fail(what .. " must be a " .. type(default) .. ", not a " .. type(value))
   end
-  if type(value) ~= "number" then return end
+  if type(value) ~= "number" or (field == "rate" and value == 0) then return end
   local min, max = table.unpack(limits[field])
   if value >= min and value <= max then return end
   core.fail(("%s must be a number from %g to %d, not %s"):format(what, min, max, tostring(value)))
@@ -54,6 +54,8 @@ function common.fields(name, defaults, given, example)
   return options
 end
 
+local built_options -- of the workload that is being built; it may build another one, which does not count
+
 -- Like common.fields, for a workload, which always has the option `clients`.
 function common.options(name, defaults, given)
   defaults.clients = defaults.clients or { 10, 1, 4096 }
@@ -62,15 +64,33 @@ function common.options(name, defaults, given)
     core.fail(("%s: of %d clients, at most %d can watch, not %d"):format(name, options.clients, options.clients - 1,
       options.watchers))
   end
+  built_options = built_options or options
   return options
 end
 
--- Wraps the workloads of a file to record how they are called, so that a hunt can write the call into a scenario.
+-- For a workload that cannot run as a closed loop.
+function common.require_rate(name, options)
+  if options.rate == 0 then
+    core.fail(("%s: rate must be a number from %g to %d, not 0"):format(name, table.unpack(limits.rate)))
+  end
+  return options
+end
+
+-- Wraps the workloads of a file to record how they are called, so that a hunt can write the call into a scenario. The
+-- loader applies --set with a workload's `options` and `with`, which builds it again with one other option.
 function common.library(workloads, prefix)
   local out = {}
   for name, make in pairs(workloads) do
     out[name] = function(given)
+      built_options = nil
       local workload, fields = make(given), {}
+      workload.options = built_options
+      function workload.with(option, number)
+        local changed = {}
+        for field, value in pairs(given or {}) do changed[field] = value end
+        changed[option] = math.tointeger(number) or number
+        return out[name](changed)
+      end
       for field, value in pairs(given or {}) do fields[#fields + 1] = " " .. field .. " = " .. tostring(value) end
       local options = " {" .. table.concat(fields, ",") .. (#fields > 0 and " }" or "}")
       core.sources[workload.body] = (prefix or "") .. name .. options

@@ -7,7 +7,7 @@
  * operation, even if time advances. Generators do not depend on a world, so they can be tested with a fake clock. */
 #pragma once
 
-#include "history/history.h"
+#include "harness/script/workloads/arrivals.h"
 
 struct gen_context {
     uint64_t now_ns;
@@ -16,6 +16,7 @@ struct gen_context {
     const uint32_t *process; /* for each client, its current process number in the history */
     uint32_t free_clients;   /* number of clients that are not busy */
     struct history *history; /* for interning keys and values */
+    struct client_layout layout;
 };
 struct gen_op {
     uint32_t client; /* a free client */
@@ -24,6 +25,7 @@ struct gen_op {
     struct value argument;
     uint64_t intended_ns;     /* in an open loop, when the operation was due, even if no client was free then */
     struct generator *recipe; /* if not NULL, its `step` executes the operation in several steps (see below) */
+    bool scheduled;           /* intended_ns does not depend on the system */
 };
 /* A recipe implements an operation that the target does not have, such as acquiring a lock, as a sequence of
  * transactions. The history contains only the operation. */
@@ -68,6 +70,8 @@ struct generator_ops {
     int (*adopt)(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e);
     /* Returns the mask of the op_functions that `g` can generate. This pointer is NULL if the mask is not known. */
     uint32_t (*functions)(const struct generator *g);
+    /* Called when the generator's phase ends, so that it counts the requests that still wait. May be NULL. */
+    int (*stop)(struct generator *g, const struct gen_context *c, struct error *e);
 };
 
 /* Describes a workload that is written in C. workload.c has the table of these. */
@@ -90,7 +94,6 @@ struct workload_config {
     uint32_t kind; /* index into workload_kinds */
     uint32_t keys, clients;
     uint32_t rate_hz_milli; /* open loop: operations per 1,000 s, Poisson arrivals; 0: closed loop */
-    bool fixed_arrivals;    /* as in struct world_config */
     bool steady;            /* open loop with equal intervals instead of Poisson arrivals */
     uint64_t think_ns;      /* closed loop: mean pause of a client between operations */
     uint64_t start_ns;      /* no operation is due before this time */

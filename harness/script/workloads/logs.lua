@@ -31,7 +31,7 @@ end
 
 function workloads.log(given)
   local o = common.options("log", { logs = { 2, 1 }, rate = 100 }, given)
-  local count = 0
+  local count, half = 0, o.rate == 0 and 0 or math.max(o.rate / 2, 0.001)
   local function append()
     count = count + 1
     return { f = "send", value = { { "send", "log" .. random(o.logs), count } } }
@@ -50,7 +50,7 @@ function workloads.log(given)
     recipes = { send = send, poll = poll },
     checks = { "log" },
     final = gen.each_client(read_to_end),
-    gen.reserve((o.clients + 1) // 2, gen.stagger(2 / o.rate, append), gen.stagger(2 / o.rate, read)),
+    common.reserve((o.clients + 1) // 2, gen.rate(half, append), gen.rate(half, read)),
   }
 end
 

@@ -10,12 +10,12 @@ local CONVERGE_S = 10
 
 local function options(name, defaults, given)
   defaults.rate, defaults.nodes = 20, { 1, 1 }
-  return common.options("maelstrom." .. name, defaults, given)
+  return common.require_rate("maelstrom." .. name, common.options("maelstrom." .. name, defaults, given))
 end
 
 -- Every client runs `final` after the nodes have had time to converge. A node without a client gets one for that.
 local function workload(o, check, operations, final, recipes)
-  local body, clients = gen.stagger(1 / o.rate, operations), o.clients
+  local body, clients = gen.rate(o.rate, operations), o.clients
   if final and clients < o.nodes then body, clients = gen.reserve(clients, body), o.nodes end
   return common.generator { body, clients = clients, checks = { check }, recipes = recipes,
     final = final and gen.phases(gen.sleep(o.converge), gen.each_client(final)) }

@@ -43,7 +43,7 @@ function workloads.queue(given)
     recipes = { enqueue = enqueue, dequeue = dequeue },
     checks = { "queue" },
     final = drain("dequeue"),
-    gen.stagger(1 / o.rate, gen.mix { put, gen.repeated { f = "dequeue", key = "queue" } }),
+    gen.rate(o.rate, gen.mix { put, gen.repeated { f = "dequeue", key = "queue" } }),
   }
 end
 
@@ -112,6 +112,7 @@ end
 function workloads.jobs(given)
   local o = common.options("jobs",
     { clients = { 10, 2, 4096 }, rate = 30, visible_after = 2, deliveries = { 3, 1 } }, given)
+  common.require_rate("jobs", o) -- or the workers could never finish the tasks
   local count, timeout = 0, milliseconds(o.visible_after)
   local function add()
     count = count + 1
@@ -141,7 +142,7 @@ function workloads.jobs(given)
       gen.synchronize(gen.each_client(finish)),
       gen.synchronize(drain("dead-letter")),
     },
-    gen.reserve((o.clients + 1) // 2, gen.each_client(worker), gen.stagger(1 / o.rate, add)),
+    common.reserve((o.clients + 1) // 2, gen.each_client(worker), gen.rate(o.rate, add)),
   }
 end
 

@@ -79,7 +79,7 @@ function workloads.revisions(given)
     recipes = { update = update(latest), list = list, ["read-at"] = read_at, compact = common.compact },
     checks = { "revisions" },
     final = common.until_ok { f = "update", value = { {}, {}, {} } },
-    gen.stagger(1 / o.rate, operation),
+    gen.rate(o.rate, operation),
   }
 end
 

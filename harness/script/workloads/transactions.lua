@@ -37,7 +37,7 @@ function workloads.bank(given)
     clients = o.clients,
     recipes = { read = read_accounts, transfer = transfer },
     checks = { "bank" },
-    gen.stagger(1 / o.rate, gen.mix { move, gen.repeated { f = "read", value = o.accounts } }),
+    gen.rate(o.rate, gen.mix { move, gen.repeated { f = "read", value = o.accounts } }),
   }
 end
 
@@ -57,7 +57,7 @@ function workloads.config(given)
   return generator {
     clients = o.clients,
     checks = { "rw-register" },
-    gen.stagger(1 / o.rate, gen.weighted { { 1, change }, { 3, function() return steps("r") end } }),
+    gen.rate(o.rate, gen.weighted { { 1, change }, { 3, function() return steps("r") end } }),
   }
 end
 
@@ -77,7 +77,7 @@ function workloads.long_fork(given)
   return generator {
     clients = o.clients,
     checks = { "long-fork" },
-    gen.stagger(1 / o.rate, gen.weighted { { 1, write }, { 3, read } }),
+    gen.rate(o.rate, gen.weighted { { 1, write }, { 3, read } }),
   }
 end
 
@@ -105,7 +105,7 @@ function workloads.write_skew(given)
     clients = o.clients,
     recipes = { insert = insert },
     checks = { "write-skew" },
-    gen.stagger(1 / o.rate, try),
+    gen.rate(o.rate, try),
   }
 end
 

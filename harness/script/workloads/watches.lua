@@ -58,7 +58,7 @@ function workloads.watch(given)
     recipes = { put = put, ["put-all"] = put_all, remove = remove, compact = common.compact, watch = changes },
     checks = { "watch" },
     final = gen.each_client(gen.once { f = "watch", key = "", value = 1 }),
-    gen.reserve(o.watchers, gen.each_client(watcher), gen.stagger(1 / o.rate, writer)),
+    common.reserve(o.watchers, gen.each_client(watcher), gen.rate(o.rate, writer)),
   }
 end
 
@@ -88,7 +88,7 @@ function workloads.history(given)
     clients = o.clients,
     recipes = { read = read_key, write = write_key },
     checks = { "register", "old-reads" },
-    gen.stagger(1 / o.rate, gen.mix { read, write }),
+    gen.rate(o.rate, gen.mix { read, write }),
   }
 end
 
@@ -143,7 +143,7 @@ function workloads.registry(given)
     recipes = { register = register_service(o.ttl), remove = remove, list = list, watch = changes },
     checks = { "watch" },
     final = gen.phases(o.ttl <= TTL_TO_AWAIT_MAX and last_list or {}, gen.each_client(watch_all)),
-    gen.reserve(o.watchers, gen.each_client(watcher), gen.each_client(service)),
+    common.reserve(o.watchers, gen.each_client(watcher), gen.each_client(service)),
   }
 end
 

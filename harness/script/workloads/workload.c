@@ -1,6 +1,5 @@
-/* The workloads that run in C, and the reads of their final phase. In an open loop, operations arrive whether or not a
- * client is free; latency counts from the intended start, so that stalls are not omitted. In a closed loop, each client
- * pauses between its operations. */
+/* The workloads that run in C, and the reads of their final phase. With a rate, the schedule of arrivals.h says when
+ * operations are due. In a closed loop, each client pauses between its operations. */
 #include "harness/script/workloads/generator.h"
 
 #include <stdio.h>
@@ -42,7 +41,7 @@ const struct workload_kind workload_kinds[] = {
 };
 const size_t workload_kinds_count = sizeof workload_kinds / sizeof *workload_kinds;
 
-enum workload_stream { STREAM_ARRIVALS = 0x5a00000000, STREAM_KEYS, STREAM_VALUES };
+enum workload_stream { STREAM_PAUSES = 0x5a00000000, STREAM_KEYS, STREAM_VALUES };
 
 struct client {        /* a client, and its current or last operation */
     uint64_t ready_ns; /* closed loop: when its pause ends */
@@ -54,11 +53,12 @@ struct client {        /* a client, and its current or last operation */
 struct workload {
     struct generator base; /* must be first */
     struct workload_config config;
-    struct prng arrivals, keys, values;
+    struct prng pauses, keys, values;
     struct zipf zipf;
     bool started;
-    uint64_t interval_ns, due_ns; /* open loop: the mean interval, and the next arrival */
-    uint32_t last_client;
+    uint64_t seed;
+    struct arrivals *arrivals; /* NULL in a closed loop */
+    struct arrival next;       /* what peek has announced */
     int64_t next_value;
     uint32_t weights_sum;
     struct client *clients;
@@ -97,12 +97,19 @@ static uint32_t next_free_client(const struct gen_context *c, uint32_t last) {
 static void schedule_first_arrivals(struct workload *w, const struct gen_context *c) {
     uint64_t from_ns = c->now_ns > w->config.start_ns ? c->now_ns : w->config.start_ns;
     w->started = true;
-    if (w->interval_ns) {
-        w->due_ns = from_ns + (w->config.steady ? w->interval_ns : prng_exponential(&w->arrivals, w->interval_ns));
+    if (w->config.rate_hz_milli) {
+        struct arrivals_config schedule = {.rate_hz = w->config.rate_hz_milli / 1000.0,
+                                           .steady = w->config.steady,
+                                           .start_ns = from_ns,
+                                           .seed = w->seed,
+                                           .clients_count = c->clients,
+                                           .layout = c->layout,
+                                           .history = c->history};
+        w->arrivals = arrivals_init(xmalloc(arrivals_size(c->clients)), &schedule);
         return;
     }
     for (uint32_t i = 0; i < w->config.clients; i++) {
-        w->clients[i].ready_ns = from_ns + prng_exponential(&w->arrivals, w->config.think_ns);
+        w->clients[i].ready_ns = from_ns + prng_exponential(&w->pauses, w->config.think_ns);
     }
 }
 
@@ -120,13 +127,23 @@ static uint32_t first_ready_client(const struct workload *w, const struct gen_co
     return best;
 }
 
+static bool is_not_busy(const void *busy, uint32_t client) {
+    return !((const uint8_t *)busy)[client];
+}
+
 static enum gen_state workload_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns,
                                     struct error *e) {
     struct workload *w = (struct workload *)g;
     assert(c->clients == w->config.clients);
     if (!w->started) schedule_first_arrivals(w, c);
     if (c->free_clients == 0) return GEN_PENDING;
-    *due_ns = w->interval_ns ? w->due_ns : w->clients[first_ready_client(w, c)].ready_ns;
+    if (w->arrivals) {
+        arrivals_next(w->arrivals, c->now_ns, is_not_busy, c->busy, &w->next);
+    } else {
+        w->next.client = first_ready_client(w, c);
+        w->next.due_ns = w->clients[w->next.client].ready_ns;
+    }
+    *due_ns = w->next.due_ns;
     return GEN_READY;
 }
 
@@ -229,15 +246,11 @@ static struct value draw_transaction(struct workload *w, struct history *h) {
 static int workload_take(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e) {
     struct workload *w = (struct workload *)g;
     assert(w->started && c->free_clients > 0);
-    if (w->interval_ns) {
-        op->client = next_free_client(c, w->last_client);
-        op->intended_ns = w->due_ns;
-        w->due_ns += w->config.steady ? w->interval_ns : prng_exponential(&w->arrivals, w->interval_ns);
-    } else {
-        op->client = first_ready_client(w, c);
-        op->intended_ns = w->clients[op->client].ready_ns;
-    }
-    w->last_client = op->client;
+    op->client = w->next.client;
+    op->intended_ns = w->next.due_ns;
+    op->scheduled = w->arrivals;
+    if (w->arrivals) arrivals_take(w->arrivals, w->next.origin);
+
     struct client *client = &w->clients[op->client];
     if (w->config.kind == WORKLOAD_TRANSACTIONS) {
         op->f = client->f = OP_TXN;
@@ -257,9 +270,7 @@ static int workload_update(struct generator *g, const struct gen_context *c, con
                            struct error *e) {
     struct workload *w = (struct workload *)g;
     struct client *client = &w->clients[ev->client];
-    /* An open loop needs no pause, but drawing one shifts its later arrivals. Existing seeds depend on that. */
-    if (!w->interval_ns || !w->config.fixed_arrivals)
-        client->ready_ns = c->now_ns + prng_exponential(&w->arrivals, w->config.think_ns);
+    if (!w->arrivals) client->ready_ns = c->now_ns + prng_exponential(&w->pauses, w->config.think_ns);
     if (ev->status == OP_FAIL && adds_element(client->f) && client->key_id == w->key_ids[client->key])
         w->writes[client->key]--;
     if (ev->status != OP_OK) return 0;
@@ -269,9 +280,16 @@ static int workload_update(struct generator *g, const struct gen_context *c, con
     return 0;
 }
 
+static int workload_stop(struct generator *g, const struct gen_context *c, struct error *e) {
+    const struct workload *w = (struct workload *)g;
+    if (w->arrivals) arrivals_stop(w->arrivals, c->now_ns, true);
+    return 0;
+}
+
 static void workload_free(struct generator *g) {
     struct workload *w = (struct workload *)g;
     if (w->config.zipf_permille) zipf_free(&w->zipf);
+    free(w->arrivals);
     free(w->clients);
     free(w->recent);
     free(w->key_ids);
@@ -294,7 +312,9 @@ static uint32_t sum_of_weights(const struct workload_config *c) {
 
 void workload_reseed(struct generator *workload, uint64_t seed) {
     struct workload *w = (struct workload *)workload;
-    prng_seed(&w->arrivals, seed, STREAM_ARRIVALS);
+    w->seed = seed;
+    if (w->arrivals) arrivals_reseed(w->arrivals, seed);
+    prng_seed(&w->pauses, seed, STREAM_PAUSES);
     prng_seed(&w->keys, seed, STREAM_KEYS);
     prng_seed(&w->values, seed, STREAM_VALUES);
 }
@@ -304,17 +324,16 @@ struct generator *workload_new(const struct workload_config *c, uint64_t seed) {
                                              .take = workload_take,
                                              .update = workload_update,
                                              .free = workload_free,
-                                             .functions = workload_functions};
+                                             .functions = workload_functions,
+                                             .stop = workload_stop};
     assert(c->keys > 0 && c->clients > 0);
     struct workload *w = xcalloc(1, sizeof *w);
     w->base.ops = &ops;
     w->config = *c;
     if (sum_of_weights(c) == 0) memcpy(w->config.weights, workload_kinds[c->kind].weights, sizeof c->weights);
     w->weights_sum = sum_of_weights(&w->config);
-    if (c->rate_hz_milli) w->interval_ns = 1000 * NS_PER_S / c->rate_hz_milli;
     workload_reseed(&w->base, seed);
     if (c->zipf_permille) zipf_init(&w->zipf, c->keys, c->zipf_permille);
-    w->last_client = c->clients - 1;
     w->clients = xcalloc(c->clients, sizeof *w->clients);
     w->recent = xcalloc(total_keys(c), sizeof *w->recent); /* kind 0 is VALUE_NIL */
     w->key_ids = new_key_ids(total_keys(c));

@@ -169,7 +169,7 @@ static void put_regions(struct buffer *out, const struct world_config *w) {
     for (uint32_t i = 0; i < r->count; i++) put_string(out, i ? ", " : "{ names = { ", bytes_str(r->name[i]));
     for (uint32_t i = 0; i < w->nodes; i++)
         buffer_printf(out, "%s%u", i ? ", " : " }, placement = { ", r->of_node[i] + 1u);
-    for (uint32_t i = 0; i < r->count; i++) {
+    for (uint32_t i = 0; r->weighted && i < r->count; i++) {
         put_string(out, i ? ", [" : " },\n    clients = { [", bytes_str(r->name[i]));
         buffer_printf(out, "] = %u", r->clients[i]);
     }

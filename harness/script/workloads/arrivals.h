@@ -1,0 +1,49 @@
+/* The schedule of an open loop, for workloads in C and in Lua. The seed fixes when each request is due and where it
+ * comes from, whatever the system does. Clients only limit how many requests are in flight. The models are wrk2 and the
+ * arrival-rate executors of k6.
+ *
+ * A request that finds no free client at its origin waits there, and is dropped after the timeout. */
+#pragma once
+
+#include "history/history.h"
+
+struct client_home {
+    uint8_t region, node; /* the node that the client asks first */
+    uint32_t weight;      /* of the region: the regions share the rate in proportion to their weights */
+};
+
+struct client_layout {               /* all zero: the clients are alike, and requests wait for ever */
+    const struct client_home *homes; /* by client */
+    bool pinned;                     /* each node is an origin; otherwise each region is one */
+    uint64_t timeout_ns;
+};
+
+struct arrivals_config {
+    double rate_hz;
+    bool steady; /* equal intervals instead of a Poisson process */
+    uint64_t start_ns, seed;
+    uint32_t number;         /* tells the schedules of one run apart, so that they are independent */
+    const uint32_t *clients; /* those that send the requests; NULL: 0, 1, ... */
+    uint32_t clients_count;
+    struct client_layout layout;
+    struct history *history; /* gets the requests that are never sent; may be NULL */
+};
+
+struct arrival {
+    uint64_t due_ns;
+    uint32_t client, origin;
+};
+
+/* The caller provides the memory, so that Lua can collect a schedule. */
+struct arrivals;
+size_t arrivals_size(uint32_t clients_count);
+struct arrivals *arrivals_init(void *memory, const struct arrivals_config *c);
+void arrivals_reseed(struct arrivals *a, uint64_t seed); /* does nothing if that is its seed already */
+
+/* Finds the earliest request, due or not, whose origin has a free client. Returns false if no client is free. */
+typedef bool client_test(const void *ctx, uint32_t client);
+bool arrivals_next(struct arrivals *a, uint64_t now_ns, client_test *is_free, const void *ctx, struct arrival *out);
+void arrivals_take(struct arrivals *a, uint32_t origin);
+void arrivals_skip(struct arrivals *a, uint64_t until_ns); /* the workload has nothing to send before that time */
+/* Counts all requests that were due before end_ns as unsent. `of_run`: the main phase ends, not only the schedule. */
+void arrivals_stop(struct arrivals *a, uint64_t end_ns, bool of_run);
