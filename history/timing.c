@@ -38,17 +38,20 @@ bool history_answered(const struct history *h, uint32_t op) {
 }
 
 uint64_t history_start_ns(const struct history *h, uint64_t main_ns) {
-    uint64_t due_ns = h->count && h->intended_ns[0] < main_ns ? h->intended_ns[0] : 0; /* clients may begin late */
+    uint32_t first = 0;
+    while (first < h->count && h->extra[first]) first++;
+    uint64_t due_ns = first < h->count && h->intended_ns[first] < main_ns ? h->intended_ns[first] : 0;
     uint64_t limit_ns = due_ns + (main_ns - due_ns) / 4;
     uint64_t first_ns = due_ns + FIRST_ANSWER_MAX_NS < limit_ns ? due_ns + FIRST_ANSWER_MAX_NS : limit_ns;
     uint64_t latest_ns = first_ns;
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < first_ns; op++)
-        if (history_answered(h, op) && h->complete_ns[op] < first_ns) first_ns = h->complete_ns[op];
+        if (!h->extra[op] && history_answered(h, op) && h->complete_ns[op] < first_ns) first_ns = h->complete_ns[op];
     if (first_ns == latest_ns) return latest_ns; /* the rest of the wait is an outage */
     for (uint32_t i = 0; i < h->faults_count; i++)
         if (h->faults[i].start_ns >= first_ns && h->faults[i].start_ns < limit_ns) limit_ns = h->faults[i].start_ns;
     uint64_t end_ns = first_ns;
-    for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < limit_ns; op++) {
+    for (uint32_t op = 0; op < h->count && end_ns < limit_ns; op++) {
+        if (!history_is_load(h, op)) continue;
         uint64_t until_ns = h->intended_ns[op] < first_ns ? h->complete_ns[op] : h->invoke_ns[op];
         if (h->intended_ns[op] < end_ns && until_ns > end_ns) end_ns = until_ns;
     }
@@ -64,6 +67,7 @@ struct quantiles history_latency_from(const struct history *h, uint16_t f, uint6
     unsigned __int128 sum = 0;
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->status[op] != OP_OK || h->intended_ns[op] < due_ns || (f != UINT16_MAX && h->f[op] != f)) continue;
+        if (h->extra[op]) continue;
         uint64_t latency_ns = h->complete_ns[op] - h->intended_ns[op];
         histogram_add(all, latency_ns);
         sum += latency_ns;

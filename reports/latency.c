@@ -32,16 +32,6 @@ static struct span after_start(const struct report_input *in) {
     return (struct span){history_start_ns(in->history, report_main_ns(in)), history_end_ns(in->history) + 1};
 }
 
-static uint32_t region_of(const json_t *regions, uint32_t process) {
-    json_int_t clients = 0;
-    for (size_t i = 0; i < json_array_size(regions); i++)
-        clients += json_integer_at(json_array_get(regions, i), "clients");
-    uint32_t region = 0;
-    for (json_int_t slot = clients > 0 ? process % clients : -1; slot >= 0; region++)
-        slot -= json_integer_at(json_array_get(regions, region), "clients");
-    return region ? region - 1 : ALL;
-}
-
 static json_t *percentiles_json(const struct latencies *l) {
     json_t *ms = json_object(), *unsupported = json_object(), *at_least = json_object();
     for (size_t r = 0; l->count && r < sizeof ranks / sizeof *ranks; r++) {
@@ -165,8 +155,9 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
     const struct history *h = in->history;
     json_t *options = json_loads(text_or(run->options_json, "{}"), 0, NULL);
     struct work w = {in, .regions = json_object_get(options, "regions"), .groups = json_array(), .log = log};
-    due_operations_init(&w.due, h, report_main_ns(in));
-    for (size_t i = 0; i < w.due.count; i++) w.due.ops[i].region = region_of(w.regions, w.due.ops[i].process);
+    struct arena regions = {0};
+    struct measure_input measured = measure_input_of(h, report_main_ns(in), run->options_json, &regions);
+    due_operations_init(&w.due, &measured);
     add_groups(&w, ALL);
     for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
         size_t i = 0;
@@ -180,6 +171,7 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
                           other_figures_json(in), "notes", latency_notes(h, report_main_ns(in)));
     if (log) json_object_update_new(o, details_json(&w, options));
     due_operations_free(&w.due);
+    arena_free(&regions);
     json_decref(options);
     return o;
 }

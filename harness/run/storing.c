@@ -84,6 +84,8 @@ static char *options_json(const struct runner *r) {
                              "nodes", (json_int_t)(w->nodes - w->spares), "sets", sets, "regions", regions,
                              "parameters", parameters ? parameters : json_object());
     add_set_bytes(root, o);
+    json_object_set_new(root, "clients", json_integer(w->clients));
+    if (w->clients_pinned || w->clients_stay_on_side) json_object_set_new(root, "pinned_nodes", json_integer(w->nodes));
     bool simulated = !world_is_real_time(o->world);
     if (!w->regions.count && (simulated || w->network_given))
         json_object_update_new(root, json_pack("{s:f, s:f}", "latency", ns_to_seconds(w->latency_ns), "jitter",

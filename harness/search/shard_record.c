@@ -52,10 +52,13 @@ static const struct member report_members[] = {
     {0},
 };
 static const struct member latency_members[] = {
-    {MEMBER(latency, operation, AS_TEXT)},   {MEMBER(latency, region, AS_TEXT)},
-    {MEMBER(latency, count, AS_INTEGER)},    {MEMBER(latency, p50_ns, AS_INTEGER)},
-    {MEMBER(latency, p99_ns, AS_INTEGER)},   {MEMBER(latency, p999_ns, AS_INTEGER)},
-    {MEMBER(latency, at_least, AS_INTEGER)}, {0},
+    {MEMBER(latency, operation, AS_TEXT)},          {MEMBER(latency, region, AS_TEXT)},
+    {MEMBER(latency, count, AS_INTEGER)},           {MEMBER(latency, p50_ns, AS_INTEGER)},
+    {MEMBER(latency, p99_ns, AS_INTEGER)},          {MEMBER(latency, p999_ns, AS_INTEGER)},
+    {MEMBER(latency, at_least, AS_INTEGER)},        {MEMBER(latency, timeout, AS_INTEGER)},
+    {MEMBER(latency, too_few_clients, AS_INTEGER)}, {MEMBER(latency, calm_p50_ns, AS_INTEGER)},
+    {MEMBER(latency, calm_p99_ns, AS_INTEGER)},     {MEMBER(latency, faulty_p50_ns, AS_INTEGER)},
+    {MEMBER(latency, faulty_p99_ns, AS_INTEGER)},   {0},
 };
 static const struct member fault_members[] = {
     {MEMBER(fault_time, name, AS_TEXT)},
@@ -78,6 +81,9 @@ static const struct member measured_members[] = {
     {MEMBER(measured, bin_ns, AS_INTEGER)},
     {ARRAY(measured, bins, AS_INTEGER)},
     {MEMBER(measured, bins_count, AS_INTEGER)},
+    {MEMBER(measured, clients_needed, AS_INTEGER)},
+    {MEMBER(measured, too_few_clients, AS_FLAG)},
+    {MEMBER(measured, closed_loop, AS_FLAG)},
     {MEMBER(measured, overloaded, AS_FLAG)},
     {MEMBER(measured, third_party, AS_FLAG)},
     {MEMBER(measured, schedule_hash, AS_INTEGER)},

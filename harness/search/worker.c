@@ -163,6 +163,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
 static void get_figures(const struct run_result *r, const struct history *h, bool warmup_is_start,
                         struct measured *out) {
     const char *names[REGIONS_MAX];
+    bool pinned = r->world.clients_pinned || r->world.clients_stay_on_side;
     uint8_t *region_of_client = xmalloc(r->clients);
     for (uint32_t i = 0; i < r->regions.count; i++) names[i] = r->regions.name[i];
     for (uint32_t i = 0; i < r->clients; i++) region_of_client[i] = (uint8_t)regions_of_process(&r->regions, i);
@@ -178,6 +179,7 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .busiest_messages = most.messages,
                                         .main_ns = r->main_ns,
                                         .clients = r->clients,
+                                        .pinned_nodes = pinned ? r->world.nodes : 0,
                                         .region_of_client = r->regions.count ? region_of_client : NULL,
                                         .region_names = names,
                                         .regions_count = r->regions.count,
@@ -206,15 +208,19 @@ static const char *meaning_of_leader(const struct target *t, const struct measur
     return t->protocol && t->protocol->leader_title ? t->protocol->leader_title : "the elected node";
 }
 
-/* Only the first half of the run counts, because the last operations may never be sent. The times count from the
- * first operation, because real programs take different times to start. */
+/* The times count from the first operation, because real programs take different times to start. The seed fixes an open
+ * loop, so its first interval identifies it, whichever requests are dropped later. Of a closed loop, only the first
+ * half counts, because the last operations may never be sent. */
 static uint64_t hash_schedule(const struct history *h, uint64_t main_ns) {
-    uint64_t hash = 0;
+    uint64_t hash = 0, first_ns = UINT64_MAX, interval_ns = UINT64_MAX;
     for (uint32_t op = 0; op < h->count; op++) {
-        uint64_t due_ns = h->intended_ns[op] - h->intended_ns[0];
+        if (!history_is_load(h, op)) continue;
+        if (first_ns == UINT64_MAX) first_ns = h->intended_ns[op];
+        uint64_t due_ns = h->intended_ns[op] - first_ns;
         if (due_ns < main_ns / 2) hash += hash_u64(due_ns);
+        if (due_ns && due_ns < interval_ns) interval_ns = due_ns;
     }
-    return hash;
+    return h->loops == LOOP_OPEN ? hash_u64(interval_ns) : hash;
 }
 
 /* The settings that the target ran with. A third-party system may ignore those of the scenario. */

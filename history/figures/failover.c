@@ -2,6 +2,7 @@
  * waiting for a node that never answers. Their single tries tell this wait from the cluster's own outage. See
  * docs/reference/many-runs.md, under "Outages and failover". */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "history/figures/figures.h"
 
@@ -35,6 +36,7 @@ static uint32_t first_ending_after(const struct search *s, uint64_t at_ns) {
 static const struct try_record *first_answer(const struct search *s, uint64_t from_ns) {
     for (uint32_t i = first_ending_after(s, from_ns); i < s->count && s->tries[i].end_ns < s->in->main_ns; i++) {
         const struct try_record *t = &s->tries[i];
+        if (s->in->history->extra[t->op]) continue;
         bool telling = !s->writes_only || s->in->history->f[t->op] != OP_READ;
         if (t->start_ns >= from_ns && t->outcome == TRY_ANSWERED && telling && history_answered(s->in->history, t->op))
             return t;
@@ -79,6 +81,7 @@ static uint64_t earliest_start_ns(const struct search *s, const struct fault_rec
     for (uint32_t i = first_ending_after(s, at_ns); at_ns < answer->start_ns && i < s->count; i++) {
         const struct try_record *t = &s->tries[i];
         if (t->end_ns > answer->start_ns) break;
+        if (s->in->history->extra[t->op]) continue;
         if (t->node == answer->node && t->outcome >= TRY_REFUSED && t->start_ns > at_ns) {
             at_ns = t->outcome == TRY_REFUSED ? t->end_ns : t->start_ns;
             waiting = false;
@@ -102,7 +105,7 @@ struct failover *failovers_find(const struct measure_input *in) {
     struct search s = {in, h->tries, h->tries_count};
     struct try_record *derived = s.count ? NULL : tries_of_operations(in, &s.count);
     if (derived) s.tries = derived;
-    for (uint32_t op = 0; op < h->count; op++) s.writes_only |= h->f[op] != OP_READ && !h->final_phase[op];
+    for (uint32_t op = 0; op < h->count; op++) s.writes_only |= h->f[op] != OP_READ && history_is_load(h, op);
     for (uint32_t i = 0; i < h->faults_count; i++) {
         const struct fault_record *f = &h->faults[i];
         const struct try_record *t = first_answer(&s, f->start_ns);
@@ -115,4 +118,15 @@ struct failover *failovers_find(const struct measure_input *in) {
     }
     free(derived);
     return all;
+}
+
+uint64_t failovers_hidden_ns(const struct failover *all, uint32_t count, struct span when) {
+    uint64_t sum = 0;
+    for (const struct failover *f = all; f < all + count; f++) {
+        uint64_t start_ns = MAX(f->ready_ns, when.start_ns), end_ns = MIN(f->answered_ns, when.end_ns);
+        if (start_ns >= end_ns) continue;
+        sum += end_ns - start_ns;
+        when.start_ns = end_ns; /* faults may overlap */
+    }
+    return sum;
 }

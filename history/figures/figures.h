@@ -20,7 +20,7 @@ uint64_t nice_step(uint64_t span, uint32_t parts);
 #define MEASURE_WINDOW_NS (500 * NS_PER_MS) /* the window for the rate after a recovery */
 /* Raise this number when a figure gets another definition, or when a correction of the simulator moves figures.
  * Baselines record it. */
-#define FIGURES_MODEL 4
+#define FIGURES_MODEL 5
 #define MEASURE_REGIONS_MAX 15u
 #define MEASURE_LATENCIES_MAX 160u /* kinds of operations times regions */
 #define MEASURE_FAULTS_MAX 200u    /* faults per run that the page can show; the figures include all */
@@ -64,14 +64,20 @@ enum measure {
 /* The operations whose parts are averaged: all, or those whose latency is near the median or the p99. */
 enum parts_band { BAND_ALL, BAND_P50, BAND_P99, BAND_WRITE_P50, BAND_READ_P50, PARTS_BANDS };
 
+/* A latency is a range. Its greatest value counts from when the request was due, and is the one that is reported. The
+ * least is what it would have been with enough clients. A stall of the system is in both. */
 struct percentile {
-    uint64_t ns;
-    bool at_least; /* it rests on operations that got no answer */
+    uint64_t ns, least_ns;
+    bool at_least;        /* it rests on requests that got no answer */
+    bool timeout;         /* it shows how long harrow's client waits, and not how long the system takes */
+    bool too_few_clients; /* ns is more than 10 % above least_ns */
 };
 struct latency { /* of one kind of operation in one region; nearest rank */
     char operation[MEASURE_NAME_BYTES], region[MEASURE_NAME_BYTES]; /* "" means all */
     uint64_t count, p50_ns, p99_ns, p999_ns;
-    uint8_t at_least; /* a bit for each of the three that is only a lower bound */
+    uint8_t at_least, timeout, too_few_clients; /* as in struct percentile, with a bit for each of the three */
+    /* Of the requests that overlap no fault, and of those that overlap one; 0 if there are none, and for a region. */
+    uint64_t calm_p50_ns, calm_p99_ns, faulty_p50_ns, faulty_p99_ns;
 };
 #define MEASURE_NEVER UINT64_MAX
 struct fault_time {
@@ -99,7 +105,10 @@ extern const char *const compared_setting_names[COMPARED_SETTINGS];
 struct measured {            /* one run; has no pointers, so that it can be in shared memory */
     double values[MEASURES]; /* NAN if not measured or if there is no data */
     uint32_t clients;
-    bool overloaded; /* far fewer operations ended than became due */
+    uint32_t clients_needed; /* with too_few_clients, about how many would have been enough */
+    bool too_few_clients;    /* for one of `latencies`, although no simulated node was saturated */
+    bool closed_loop;        /* the latencies hide stalls */
+    bool overloaded;         /* far fewer operations ended than became due */
     uint64_t warmup_ns, main_ns, committed;
     struct latency latencies[MEASURE_LATENCIES_MAX];
     uint32_t latencies_count;
@@ -120,8 +129,9 @@ struct measured {            /* one run; has no pointers, so that it can be in s
 struct measure_input {
     const struct history *history;
     uint64_t warmup_ns, main_ns;     /* the end of the warm-up, and of the main phase */
-    bool warmup_is_start;            /* then the latencies begin exactly where those of a latency report do */
+    bool warmup_is_start;            /* then only the totals count from warmup_ns, and all else from history_start_ns */
     uint32_t clients;                /* the number of client slots; process p uses slot p % clients */
+    uint32_t pinned_nodes;           /* if clients are pinned, slot c stays with node c % pinned_nodes; else 0 */
     const uint8_t *region_of_client; /* by slot; NULL: there are no regions */
     const char *const *region_names;
     uint32_t regions_count;
@@ -129,48 +139,68 @@ struct measure_input {
     uint64_t messages, message_bytes, syncs, fast_commits, slow_commits, cpu_ns;
     uint64_t busiest_ns, busiest_messages; /* the maxima over the nodes; 0 if unknown */
 };
+/* Describes a stored run, with its start as the warm-up and without totals. The arena holds the regions. */
+struct measure_input measure_input_of(const struct history *h, uint64_t main_ns, const char *options_json,
+                                      struct arena *a);
 void measure_run(const struct measure_input *in, struct measured *out);
 uint32_t latency_bucket(uint64_t latency_ns);
 uint64_t latency_bucket_us(uint32_t bucket); /* the greatest latency in it */
 
-/* percentiles.c */
-struct due_operation {
-    uint64_t due_ns, sent_ns, latency_ns; /* without an answer, the latency is a lower bound */
-    uint32_t process, region;             /* the caller sets the region */
-    uint16_t f;
-    bool answered;
+/* requests.c */
+struct due_operation {             /* a request of the load, or several unsent ones that were due at the same time */
+    uint64_t due_ns, sent_ns;      /* an unsent request stopped waiting at sent_ns */
+    uint64_t latency_ns, least_ns; /* as in struct percentile; without an answer, both are lower bounds */
+    uint64_t proven_ns;            /* least_ns, but without the time after a failure in which nobody tried again */
+    uint32_t op;                   /* in the history, or UNSENT */
+    uint32_t count, region, origin;
+    uint16_t f; /* unsent requests get the kinds of the others, in proportion */
+    bool answered, timeout, overlaps_fault;
+    bool dropped;  /* it waited for a client until its timeout */
+    bool hopeless; /* it was dropped, and the system would not have answered it in that time either */
 };
+#define UNSENT UINT32_MAX
 struct due_operations {        /* of the main phase */
-    struct due_operation *ops; /* those that were sent, in the order in which they were due */
-    size_t count;
-    uint64_t unsent, unsent_from_ns, main_ns;
-    uint64_t *sorted; /* the memory of the last struct latencies */
+    struct due_operation *ops; /* in the order in which they were due */
+    size_t count, capacity;
+    uint32_t origins;
+    struct arena sorted; /* the memory of the last struct latencies */
 };
-void due_operations_init(struct due_operations *d, const struct history *h, uint64_t main_ns);
+void due_operations_init(struct due_operations *d, const struct measure_input *in);
 void due_operations_free(struct due_operations *d);
+uint32_t clients_needed(const struct due_operations *d, uint64_t from_ns); /* so that no later request waits */
 
+/* Overloaded clients send a request long after it was due. If that is after the start, it is not part of it. */
+static inline bool is_after_start(const struct due_operation *op, uint64_t start_ns) {
+    return op->due_ns >= start_ns || op->sent_ns > start_ns;
+}
+
+size_t operations_sent(const struct history *h, uint64_t main_ns); /* where the main phase ends in the history */
+size_t operations_sent_late(const struct history *h, size_t sent);
+/* Counts the requests that became due but never got a client. It is an estimate if h->loops is 0. */
+uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
+
+/* percentiles.c */
+#define CLOSED_LOOP_NOTE "the load is a closed loop, so its latencies hide stalls; give it a `rate`, or use gen.rate"
 #define LATENCY_ALL UINT32_MAX
 struct latency_group {
     uint32_t f, region; /* or LATENCY_ALL */
+    enum { FAULTS_OR_NOT, WITHOUT_FAULTS, WITH_FAULTS } faults;
 };
-/* An interval has the operations that were due in it. The start has only those of them that were also sent in it, and
- * the rest of the run has all others. */
+/* An interval has the requests that were due in it. The start ends at when.end_ns, and the rest of the run begins at
+ * when.start_ns; see is_after_start. */
 enum latency_phase { PHASE_INTERVAL, PHASE_START, PHASE_REST };
-struct latencies {
+struct latencies {                            /* valid until the next call of latencies_of */
     uint64_t count, answered, failed, unsent; /* the first is the sum of the others */
-    const uint64_t *answered_ns, *failed_ns;  /* sorted; valid until the next call of latencies_of */
-    uint64_t unsent_least_ns, unsent_most_ns;
+    const uint64_t *answered_ns;              /* sorted */
+    const struct ranked_latency *greatest, *least;
+    size_t ranked_count;
 };
 struct latencies latencies_of(struct due_operations *d, struct latency_group g, struct span when,
                               enum latency_phase phase);
 uint64_t latencies_up_to(const struct latencies *l, uint64_t ns);     /* counts those of at most ns */
 uint64_t latencies_at_rank(const struct latencies *l, uint64_t rank); /* from 1 to l->count */
-struct percentile latencies_percentile(const struct latencies *l, uint32_t permille);
-
-size_t operations_sent(const struct history *h, uint64_t main_ns); /* counts those of the main phase */
-size_t operations_sent_late(const struct history *h, size_t sent);
-/* Estimates how many operations became due but were never sent, because all clients were busy. */
-uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
+uint64_t percentile_rank(uint64_t count, double permille);
+struct percentile latencies_percentile(const struct latencies *l, double permille);
 
 struct spread {     /* of a figure over the runs of one target; quartiles are interpolated */
     uint32_t count; /* runs that have the figure */
@@ -186,6 +216,8 @@ struct failover {           /* after one fault; MEASURE_NEVER for what did not h
     uint64_t new_leader_ns; /* from the fault's start until a node became the leader, before the next fault */
 };
 struct failover *failovers_find(const struct measure_input *in); /* one for each fault; the caller frees them */
+/* The part of this time in which the cluster could serve, but the clients waited for their timeout. */
+uint64_t failovers_hidden_ns(const struct failover *all, uint32_t count, struct span when);
 /* A leader that only begins another term is not new, unless it has restarted. */
 bool sample_is_new_leader(const struct history *h, const struct sample *s);
 

@@ -70,7 +70,7 @@ void measure_parts(const struct measure_input *in, struct measured *out) {
     struct split *all = xmalloc((h->count + (size_t)1) * sizeof *all), *latest = xcalloc(clients, sizeof *latest);
     size_t count = 0;
     for (uint32_t op = 0; op < h->count; op++) {
-        if (h->complete_ns[op] == UINT64_MAX) continue;
+        if (h->complete_ns[op] == UINT64_MAX || h->extra[op]) continue;
         struct split *s = &latest[h->process[op] % clients];
         *s = split_operation(h, op, answers[op], s);
         if (answers[op] && measure_is_committed(in, op)) all[count++] = *s;

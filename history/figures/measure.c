@@ -1,6 +1,5 @@
 /*
  * Reduces one run to numbers: throughput, availability, times to recover, latencies, and the cost of each operation.
- * They are exact sums over the history; only the number of operations that were never sent is an estimate.
  *
  * Availability: a wait without any answer is an outage if it is much longer than an operation normally takes. See
  * docs/reference/many-runs.md, under "Outages and failover".
@@ -11,6 +10,7 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
+#include "base/json.h"
 #include "history/figures/figures.h"
 
 #define KEEPING_UP 0.9                 /* the share of the due operations that must end in the measured time */
@@ -18,31 +18,13 @@
 #define OUTAGE_FACTOR 3                /* a normal operation may need a redirection and a second round */
 #define NORMAL_OPERATIONS_MIN 5u       /* fewer do not show how long their kind normally takes */
 #define FAILOVER_PATIENCE_NS NS_PER_S  /* a fault nearer to the end of the run may have had no time for a failover */
+#define SATURATED_PERCENT 80           /* if a processor is this busy, more clients only make its queue longer */
 
-static bool is_overloaded(const struct measure_input *in, const struct due_operations *d) {
-    const struct history *h = in->history;
-    double due = 0, ended = 0;
-    if (in->warmup_ns >= in->main_ns) return false;
-    for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < in->main_ns; op++) {
-        if (h->final_phase[op]) continue;
-        due += h->intended_ns[op] >= in->warmup_ns;
-        ended += h->status[op] != OP_PENDING && h->complete_ns[op] >= in->warmup_ns && h->complete_ns[op] < in->main_ns;
-    }
-    due +=
-        (double)d->unsent * fmin(1, (double)(in->main_ns - in->warmup_ns) / (double)(in->main_ns - d->unsent_from_ns));
-    return ended < KEEPING_UP * due && due - ended > 10;
-}
-
-struct moment { /* an operation begins or ends */
-    uint64_t at_ns;
-    int8_t open; /* how it changes the number of open operations */
-    bool ok;
-};
 struct work {
     const struct measure_input *in;
-    struct moment *moments; /* of the operations that were open in the measured time, in order; beginnings first */
-    uint64_t *ends_ns;      /* of those that count and were answered in the main phase, in order */
-    size_t moments_count, ends_count;
+    struct due_operations due;
+    uint64_t *ends_ns; /* of the operations that count and were answered in the main phase, in order */
+    size_t ends_count;
     uint32_t *calm, calm_count; /* see collect_calm */
     uint32_t windows;           /* whole ones */
     uint64_t tolerated_ns;      /* see tolerated_wait_ns */
@@ -57,66 +39,47 @@ static bool is_measured(const struct measure_input *in, uint64_t at_ns) {
 }
 
 static bool counts(const struct measure_input *in, uint32_t op) {
-    return !in->history->final_phase[op] && is_measured(in, in->history->invoke_ns[op]);
+    return history_is_load(in->history, op) && is_measured(in, in->history->invoke_ns[op]);
 }
 
 bool measure_is_committed(const struct measure_input *in, uint32_t op) {
     return counts(in, op) && history_answered(in->history, op);
 }
 
-/* The part of this time in which the cluster could serve, but the clients waited for their timeout. */
+/* A request that was dropped in an outage would have ended with enough clients, too, by its timeout. */
+static bool is_overloaded(const struct work *w) {
+    double due = 0, ended = 0;
+    for (const struct due_operation *op = w->due.ops; op < w->due.ops + w->due.count; op++) {
+        uint64_t end_ns = op->op != UNSENT ? w->in->history->complete_ns[op->op]
+                          : op->hopeless   ? op->sent_ns
+                                           : UINT64_MAX;
+        if (is_measured(w->in, op->due_ns)) due += op->count;
+        if (is_measured(w->in, end_ns)) ended += op->count;
+    }
+    return ended < KEEPING_UP * due && due - ended > 10;
+}
+
 static uint64_t hidden_ns(const struct work *w, uint64_t from_ns, uint64_t to_ns) {
-    uint64_t sum = 0;
-    for (uint32_t i = 0; i < w->in->history->faults_count; i++) {
-        const struct failover *f = &w->failovers[i];
-        uint64_t start_ns = f->ready_ns > from_ns ? f->ready_ns : from_ns;
-        uint64_t end_ns = f->answered_ns < to_ns ? f->answered_ns : to_ns;
-        if (start_ns >= end_ns) continue;
-        sum += end_ns - start_ns;
-        from_ns = end_ns; /* faults may overlap */
-    }
-    return sum;
+    return failovers_hidden_ns(w->failovers, w->in->history->faults_count, (struct span){from_ns, to_ns});
 }
 
-static int by_time(const void *left, const void *right) {
-    const struct moment *a = left, *b = right;
-    if (a->at_ns != b->at_ns) return a->at_ns < b->at_ns ? -1 : 1;
-    return b->open - a->open;
+static bool is_committed_in_time(const struct measure_input *in, uint32_t op) {
+    return measure_is_committed(in, op) && in->history->complete_ns[op] < in->main_ns;
 }
 
-/* Operations that began in the warm-up have no latency, but their clients wait, and their answers end a wait. */
-static void collect(struct work *w) {
-    const struct measure_input *in = w->in;
-    const struct history *h = in->history;
-    w->moments = xmalloc((2 * (size_t)h->count + 1) * sizeof *w->moments);
+static void collect_ends(struct work *w) {
+    const struct history *h = w->in->history;
     w->ends_ns = xmalloc((h->count + (size_t)1) * sizeof *w->ends_ns);
-    for (uint32_t op = 0; op < h->count; op++) {
-        uint64_t start_ns = h->invoke_ns[op] > in->warmup_ns ? h->invoke_ns[op] : in->warmup_ns;
-        uint64_t end_ns = h->status[op] == OP_PENDING ? UINT64_MAX : h->complete_ns[op];
-        if (h->final_phase[op] || start_ns >= in->main_ns || end_ns < start_ns) continue;
-        w->moments[w->moments_count++] = (struct moment){start_ns, 1, false};
-        if (end_ns >= in->main_ns) continue;
-        w->moments[w->moments_count++] = (struct moment){end_ns, -1, history_answered(h, op)};
-        if (measure_is_committed(in, op)) w->ends_ns[w->ends_count++] = end_ns;
-    }
-    qsort(w->moments, w->moments_count, sizeof *w->moments, by_time);
+    for (uint32_t op = 0; op < h->count; op++)
+        if (is_committed_in_time(w->in, op)) w->ends_ns[w->ends_count++] = h->complete_ns[op];
     qsort(w->ends_ns, w->ends_count, sizeof *w->ends_ns, order_u64);
 }
 
-/* Lists the committed operations that overlap no fault. Faults are in the order of their starts, and operations in that
- * of their invocations. */
+/* Lists the committed operations that overlap no fault. */
 static void collect_calm(struct work *w) {
-    const struct history *h = w->in->history;
-    uint32_t next = 0;
-    uint64_t calm_from_ns = 0;
-    w->calm = xmalloc((h->count + (size_t)1) * sizeof *w->calm);
-    for (uint32_t op = 0; op < h->count; op++) {
-        for (; next < h->faults_count && h->faults[next].start_ns <= h->invoke_ns[op]; next++)
-            if (h->faults[next].end_ns > calm_from_ns) calm_from_ns = h->faults[next].end_ns;
-        bool calm = h->intended_ns[op] >= calm_from_ns &&
-                    (next == h->faults_count || h->complete_ns[op] < h->faults[next].start_ns);
-        if (calm && measure_is_committed(w->in, op)) w->calm[w->calm_count++] = op;
-    }
+    w->calm = xmalloc((w->due.count + 1) * sizeof *w->calm);
+    for (const struct due_operation *op = w->due.ops; op < w->due.ops + w->due.count; op++)
+        if (op->answered && !op->overlaps_fault && counts(w->in, op->op)) w->calm[w->calm_count++] = op->op;
 }
 
 /* Returns the p90 of the time from sending to the answer, over the calm operations of kind f, or of all kinds with
@@ -154,53 +117,58 @@ static void want(struct work *w, uint64_t from_ns, uint64_t to_ns) {
         w->wanted[i] = true;
 }
 
-struct waits { /* the times in which clients waited and nothing was answered */
-    uint64_t tolerated_ns, longest_ns;
-    uint64_t outages_ns; /* the sum of those that were longer than tolerated_ns */
-    uint64_t end_ns;     /* of the last one */
+struct waits { /* the times in which requests waited and nothing was answered */
+    uint64_t count, longest_ns;
+    uint64_t outages_ns; /* the sum of those that were longer than work.tolerated_ns */
+    struct span tested;  /* from the start of the first to the end of the last */
 };
 
-static void add_wait(const struct work *w, uint64_t from_ns, uint64_t to_ns, struct waits *all) {
+static void add_wait(struct work *w, uint64_t from_ns, uint64_t to_ns, struct waits *all) {
+    from_ns = MAX(from_ns, w->in->warmup_ns);
+    if (from_ns > to_ns || from_ns >= w->in->main_ns) return;
+    if (all->count++ == 0) all->tested.start_ns = from_ns;
+    all->tested.end_ns = to_ns;
+    want(w, from_ns, to_ns);
+
     uint64_t ns = to_ns - from_ns;
-    all->end_ns = to_ns;
-    if (ns <= all->longest_ns && ns <= all->tolerated_ns) return;
+    if (ns <= all->longest_ns && ns <= w->tolerated_ns) return;
     ns -= hidden_ns(w, from_ns, to_ns);
     if (ns > all->longest_ns) all->longest_ns = ns;
-    if (ns > all->tolerated_ns) all->outages_ns += ns;
+    if (ns > w->tolerated_ns) all->outages_ns += ns;
 }
 
-/* Somebody waits from the moment something is asked for until an answer leaves nothing open. A client that gave up
- * still waits: it got no answer. */
+/* A request waits until it is answered, or one that was due later; it does not matter whether it had a client. If a
+ * request still counted after it was overtaken, then one lost message, or a region that is cut off, would turn every
+ * pause between the other requests into a wait. */
 static struct waits find_waits(struct work *w) {
-    struct waits all = {.tolerated_ns = w->tolerated_ns};
-    uint64_t since_ns = 0, asked_ns = 0;
-    int64_t open = 0;
-    bool waiting = false;
-    for (size_t i = 0; i < w->moments_count; i++) {
-        const struct moment *m = &w->moments[i];
-        open += m->open;
-        if (m->open > 0 && !waiting) {
-            waiting = true;
-            since_ns = asked_ns = m->at_ns;
-        }
-        if (!m->ok) continue;
-        add_wait(w, since_ns, m->at_ns, &all);
-        since_ns = m->at_ns;
-        if (open > 0) continue;
-        want(w, asked_ns, m->at_ns);
-        waiting = false;
+    const struct due_operations *d = &w->due;
+    struct {
+        uint64_t at_ns;
+        size_t request;
+    } *answers = xmalloc((d->count + 1) * sizeof *answers);
+    size_t count = 0;
+    for (size_t i = 0; i < d->count; i++) {
+        answers[count].at_ns = d->ops[i].due_ns + d->ops[i].latency_ns;
+        answers[count].request = i;
+        count += d->ops[i].answered && answers[count].at_ns < w->in->main_ns;
     }
-    if (!waiting) return all;
-    want(w, asked_ns, w->in->main_ns);
-    add_wait(w, since_ns, w->in->main_ns, &all);
+    qsort(answers, count, sizeof *answers, order_u64);
+
+    struct waits all = {0};
+    for (size_t i = 0, oldest = 0; i <= count && oldest < d->count; i++) {
+        uint64_t from_ns = MAX(d->ops[oldest].due_ns, i ? answers[i - 1].at_ns : 0);
+        add_wait(w, from_ns, i < count ? answers[i].at_ns : w->in->main_ns, &all);
+        if (i < count) oldest = MAX(oldest, answers[i].request + 1);
+    }
+    free(answers);
     return all;
 }
 
 /* The time before the first request and after the last answer is left out, since nobody tested the cluster then. */
 static void measure_availability(struct work *w, struct measured *out) {
-    if (w->moments_count == 0) return;
     struct waits all = find_waits(w);
-    uint64_t tested_ns = all.end_ns - w->moments[0].at_ns;
+    if (all.count == 0) return;
+    uint64_t tested_ns = all.tested.end_ns - all.tested.start_ns;
     out->values[MEASURE_OUTAGE] = (double)all.longest_ns / (double)NS_PER_MS;
     out->values[MEASURE_AVAILABILITY] = all.outages_ns ? 100 - 100 * (double)all.outages_ns / (double)tested_ns : 100;
 }
@@ -208,11 +176,13 @@ static void measure_availability(struct work *w, struct measured *out) {
 /* The other figures leave out the start, so this one shows how long it took. */
 static void measure_first_answer(const struct measure_input *in, struct measured *out) {
     const struct history *h = in->history;
-    uint64_t first_ns = in->main_ns;
-    if (h->count == 0 || h->invoke_ns[0] >= in->main_ns) return;
-    for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < first_ns; op++)
-        if (history_answered(h, op) && h->complete_ns[op] < first_ns) first_ns = h->complete_ns[op];
-    out->values[MEASURE_FIRST_ANSWER] = (double)(first_ns - h->invoke_ns[0]) / (double)NS_PER_MS;
+    uint64_t asked_ns = UINT64_MAX, first_ns = in->main_ns;
+    for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < first_ns; op++) {
+        if (h->extra[op]) continue;
+        asked_ns = MIN(asked_ns, h->invoke_ns[op]);
+        if (history_answered(h, op)) first_ns = MIN(first_ns, h->complete_ns[op]);
+    }
+    if (asked_ns <= first_ns) out->values[MEASURE_FIRST_ANSWER] = (double)(first_ns - asked_ns) / (double)NS_PER_MS;
 }
 
 static void count_successes(struct work *w) {
@@ -264,6 +234,7 @@ static bool interrupts_service(const struct work *w, uint32_t fault) {
     if (v->ready_ns == MEASURE_NEVER || v->ready_ns - start_ns <= w->tolerated_ns) return false;
     if (fault && v[-1].answered_ns == v->answered_ns && is_measured(w->in, h->faults[fault - 1].start_ns)) return false;
     for (size_t op = first_at_or_after(h->invoke_ns, h->count, v->answered_ns); op-- > 0;) {
+        if (h->extra[op]) continue;
         if (h->status[op] == OP_PENDING) return true;
         if (h->complete_ns[op] < start_ns) continue;
         if (!history_answered(h, (uint32_t)op)) return true;
@@ -321,18 +292,17 @@ uint64_t latency_bucket_us(uint32_t bucket) {
     return histogram_bucket_max(bucket, LATENCY_PART_BITS);
 }
 
-static struct latencies add_latency(struct due_operations *d, struct latency_group g, uint64_t from_ns,
-                                    struct latency l, struct measured *out) {
-    struct latencies all = latencies_of(d, g, (struct span){from_ns, UINT64_MAX}, PHASE_REST);
-    struct percentile p50 = latencies_percentile(&all, 500), p99 = latencies_percentile(&all, 990);
-    struct percentile p999 = latencies_percentile(&all, 999);
-    l.count = all.count;
-    l.p50_ns = p50.ns;
-    l.p99_ns = p99.ns;
-    l.p999_ns = p999.ns;
-    l.at_least = (uint8_t)(p50.at_least | p99.at_least << 1 | p999.at_least << 2);
-    if (l.count && out->latencies_count < MEASURE_LATENCIES_MAX) out->latencies[out->latencies_count++] = l;
-    return all;
+static struct latencies latencies_after_warmup(struct work *w, struct latency_group g) {
+    return latencies_of(&w->due, g, (struct span){w->in->warmup_ns, UINT64_MAX}, PHASE_REST);
+}
+
+static void split_by_faults(struct work *w, uint32_t f, struct latency *l) {
+    struct latencies calm = latencies_after_warmup(w, (struct latency_group){f, LATENCY_ALL, WITHOUT_FAULTS});
+    l->calm_p50_ns = latencies_percentile(&calm, 500).ns;
+    l->calm_p99_ns = latencies_percentile(&calm, 990).ns;
+    struct latencies faulty = latencies_after_warmup(w, (struct latency_group){f, LATENCY_ALL, WITH_FAULTS});
+    l->faulty_p50_ns = latencies_percentile(&faulty, 500).ns;
+    l->faulty_p99_ns = latencies_percentile(&faulty, 990).ns;
 }
 
 static void measure_all_operations(const struct latencies *all, struct measured *out) {
@@ -343,37 +313,49 @@ static void measure_all_operations(const struct latencies *all, struct measured 
     }
 }
 
-static void measure_kind(const struct measure_input *in, struct due_operations *d, uint32_t f, uint64_t from_ns,
-                         struct measured *out) {
-    struct latency l = {0};
-    if (f != LATENCY_ALL) copy_name(l.operation, history_function_name(in->history, (uint16_t)f));
-    struct latencies all = add_latency(d, (struct latency_group){f, LATENCY_ALL}, from_ns, l, out);
-    if (f == LATENCY_ALL) measure_all_operations(&all, out);
-    for (uint32_t r = 0; all.count && in->region_of_client && r < in->regions_count; r++) {
-        copy_name(l.region, in->region_names[r]);
-        add_latency(d, (struct latency_group){f, r}, from_ns, l, out);
+/* Returns whether the group has any requests. */
+static bool measure_group(struct work *w, struct latency_group g, struct measured *out) {
+    static const double permilles[] = {500, 990, 999};
+    struct latencies all = latencies_after_warmup(w, g);
+    if (all.count == 0 || out->latencies_count == MEASURE_LATENCIES_MAX) return false;
+    if (g.f == LATENCY_ALL && g.region == LATENCY_ALL) measure_all_operations(&all, out);
+
+    struct latency *l = &out->latencies[out->latencies_count++];
+    uint64_t *const values_ns[] = {&l->p50_ns, &l->p99_ns, &l->p999_ns};
+    l->count = all.count;
+    for (size_t i = 0; i < sizeof permilles / sizeof *permilles; i++) {
+        struct percentile p = latencies_percentile(&all, permilles[i]);
+        *values_ns[i] = p.ns;
+        l->at_least |= (uint8_t)(p.at_least << i);
+        l->timeout |= (uint8_t)(p.timeout << i);
+        l->too_few_clients |= (uint8_t)(p.too_few_clients << i);
     }
+    if (g.f != LATENCY_ALL) copy_name(l->operation, history_function_name(w->in->history, (uint16_t)g.f));
+    if (g.region != LATENCY_ALL) copy_name(l->region, w->in->region_names[g.region]);
+    if (g.region == LATENCY_ALL) split_by_faults(w, g.f, l);
+    return true;
 }
 
-static void measure_latency(const struct measure_input *in, struct measured *out) {
-    uint64_t from_ns = in->warmup_is_start ? history_start_ns(in->history, in->main_ns) : in->warmup_ns;
-    struct due_operations d;
-    due_operations_init(&d, in->history, in->main_ns);
-    for (size_t i = 0; in->region_of_client && i < d.count; i++)
-        d.ops[i].region = in->region_of_client[d.ops[i].process % in->clients];
-    out->overloaded = is_overloaded(in, &d);
-    measure_kind(in, &d, LATENCY_ALL, from_ns, out);
-    for (uint32_t f = 0; f < OP_CUSTOM + in->history->custom_count; f++) measure_kind(in, &d, f, from_ns, out);
-    due_operations_free(&d);
+static void measure_kind(struct work *w, uint32_t f, struct measured *out) {
+    if (!measure_group(w, (struct latency_group){f, LATENCY_ALL}, out) || !w->in->region_of_client) return;
+    for (uint32_t r = 0; r < w->in->regions_count; r++) measure_group(w, (struct latency_group){f, r}, out);
 }
 
-static void measure_calm_latency(const struct work *w, struct measured *out) {
-    const struct history *h = w->in->history;
-    double *latencies_ms = xmalloc((w->calm_count + (size_t)1) * sizeof *latencies_ms);
-    for (uint32_t i = 0; i < w->calm_count; i++)
-        latencies_ms[i] = (double)(h->complete_ns[w->calm[i]] - h->intended_ns[w->calm[i]]) / (double)NS_PER_MS;
-    if (w->calm_count) out->values[MEASURE_CALM_LATENCY] = spread_of(latencies_ms, w->calm_count).median;
-    free(latencies_ms);
+static void measure_latency(struct work *w, struct measured *out) {
+    measure_kind(w, LATENCY_ALL, out);
+    for (uint32_t f = 0; f < OP_CUSTOM + w->in->history->custom_count; f++) measure_kind(w, f, out);
+    if (out->latencies[0].calm_p50_ns)
+        out->values[MEASURE_CALM_LATENCY] = (double)out->latencies[0].calm_p50_ns / (double)NS_PER_MS;
+}
+
+/* Says how far the clients decided the latencies. It needs those and the costs. */
+static void measure_clients(const struct work *w, struct measured *out) {
+    out->clients = w->in->clients;
+    out->closed_loop = w->in->history->loops & LOOP_CLOSED;
+    out->overloaded = is_overloaded(w);
+    if (out->values[MEASURE_BUSIEST] >= SATURATED_PERCENT) return;
+    for (uint32_t i = 0; i < out->latencies_count; i++) out->too_few_clients |= out->latencies[i].too_few_clients != 0;
+    if (out->too_few_clients) out->clients_needed = MAX(clients_needed(&w->due, w->in->warmup_ns), 2 * out->clients);
 }
 
 /* The candidates of one term are in the same election, and so is a candidate that tries again in a later term. Without
@@ -405,11 +387,13 @@ static void measure_elections(const struct measure_input *in, struct measured *o
 static void measure_costs(const struct measure_input *in, struct measured *out) {
     static const enum measure measures[] = {MEASURE_MESSAGES, MEASURE_BYTES, MEASURE_SYNCS, MEASURE_CPU};
     const uint64_t sums[] = {in->messages, in->message_bytes, in->syncs, in->cpu_ns};
-    for (size_t i = 0; i < sizeof sums / sizeof *sums && out->committed; i++)
-        if (sums[i] != UINT64_MAX) out->values[measures[i]] = (double)sums[i] / (double)out->committed;
+    uint64_t committed = 0;
+    for (uint32_t op = 0; op < in->history->count; op++) committed += is_committed_in_time(in, op);
+    for (size_t i = 0; i < sizeof sums / sizeof *sums && committed; i++)
+        if (sums[i] != UINT64_MAX) out->values[measures[i]] = (double)sums[i] / (double)committed;
     out->values[MEASURE_CPU] /= (double)NS_PER_US;
-    if (in->busiest_messages && out->committed)
-        out->values[MEASURE_BUSIEST_MESSAGES] = (double)in->busiest_messages / (double)out->committed;
+    if (in->busiest_messages && committed)
+        out->values[MEASURE_BUSIEST_MESSAGES] = (double)in->busiest_messages / (double)committed;
     if (in->busiest_ns && in->main_ns > in->warmup_ns)
         out->values[MEASURE_BUSIEST] =
             fmin(100, 100.0 * (double)in->busiest_ns / (double)(in->main_ns - in->warmup_ns));
@@ -427,7 +411,7 @@ static void measure_throughput(const struct work *w, struct measured *out) {
     out->bin_ns = nice_step(in->main_ns, MEASURE_BINS_MAX);
     out->bins_count = (uint32_t)((in->main_ns - 1) / out->bin_ns + 1);
     for (uint32_t op = 0; op < h->count; op++)
-        if (!h->final_phase[op] && history_answered(in->history, op) && h->complete_ns[op] < in->main_ns)
+        if (history_is_load(h, op) && history_answered(h, op) && h->complete_ns[op] < in->main_ns)
             out->bins[h->complete_ns[op] / out->bin_ns]++;
 }
 
@@ -446,13 +430,46 @@ static void measure_timeouts(const struct work *w, struct measured *out) {
     free(timed_out);
 }
 
+struct measure_input measure_input_of(const struct history *h, uint64_t main_ns, const char *options_json,
+                                      struct arena *a) {
+    struct measure_input in = {.history = h, .warmup_ns = history_start_ns(h, main_ns), .main_ns = main_ns};
+    in.messages = in.message_bytes = in.syncs = in.cpu_ns = UINT64_MAX;
+    json_t *options = json_loads(options_json ? options_json : "{}", 0, NULL);
+    const json_t *regions = json_object_get(options, "regions");
+    in.regions_count = (uint32_t)MIN(json_array_size(regions), MEASURE_REGIONS_MAX);
+    in.pinned_nodes = MIN((uint32_t)json_integer_at(options, "pinned_nodes"), NODES_MAX);
+
+    const char **names = arena_alloc(a, MEASURE_REGIONS_MAX * sizeof *names);
+    uint8_t *region_of_client = arena_alloc(a, UINT16_MAX);
+    for (uint32_t r = 0; r < in.regions_count; r++) {
+        const json_t *region = json_array_get(regions, r);
+        const char *name = json_text_at(region, "name");
+        names[r] = arena_copy(a, name, strlen(name) + 1);
+        for (json_int_t n = json_integer_at(region, "clients"); n > 0 && in.clients < UINT16_MAX; n--)
+            region_of_client[in.clients++] = (uint8_t)r;
+    }
+    in.region_names = names;
+    if (in.clients)
+        in.region_of_client = region_of_client;
+    else
+        in.clients = (uint32_t)json_integer_at(options, "clients");
+    json_decref(options);
+    return in;
+}
+
 void measure_run(const struct measure_input *in, struct measured *out) {
+    const struct measure_input *totals = in;
+    struct measure_input after_start = *in;
+    if (in->warmup_is_start) after_start.warmup_ns = history_start_ns(in->history, in->main_ns);
+    in = &after_start;
+
     struct work w = {.in = in, .failovers = failovers_find(in)};
     memset(out, 0, sizeof *out);
     for (size_t i = 0; i < MEASURES; i++) out->values[i] = NAN;
     out->warmup_ns = in->warmup_ns;
     out->main_ns = in->main_ns;
-    collect(&w);
+    due_operations_init(&w.due, in);
+    collect_ends(&w);
     collect_calm(&w);
     w.tolerated_ns = tolerated_wait_ns(&w);
     count_successes(&w);
@@ -462,15 +479,14 @@ void measure_run(const struct measure_input *in, struct measured *out) {
     measure_first_answer(in, out);
     measure_rate(&w);
     measure_faults(&w, out);
-    out->clients = in->clients;
-    measure_latency(in, out);
-    measure_calm_latency(&w, out);
+    measure_latency(&w, out);
     measure_parts(in, out);
     measure_timeouts(&w, out);
-    measure_costs(in, out);
+    measure_costs(totals, out);
+    measure_clients(&w, out);
     measure_elections(in, out);
     free(w.failovers);
-    free(w.moments);
+    due_operations_free(&w.due);
     free(w.ends_ns);
     free(w.calm);
     free(w.successes);
