@@ -114,6 +114,7 @@ check_baseline() { # sample, its median of latency_p50, pattern of its row in a 
     cp speed/baseline.json before.json
     run test speed --baseline speed/baseline.json --tolerance 50
     expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
+    expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
     run test speed --baseline speed/baseline.json --tolerance 50 --set latency_ms=10
     expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"
     if grep -qx "#define FIGURES_MODEL ${4:-none}" "$source_tree/history/figures/figures.h"; then

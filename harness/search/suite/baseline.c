@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <libgen.h>
 #include <math.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #define FILE_FORMAT 3 /* the version of the baseline file; files of version 1 have no "format" key */
@@ -16,6 +17,17 @@
 #define ALL_FIGURES ((1u << KEY_FIGURES) - 1)
 #define DOWNTIME_RISE_MIN 0.1 /* in points of availability; one short wait can cost less than this */
 #define SIGNIFICANCE_MIN 3.1  /* in standard deviations; noise exceeds this once in a thousand comparisons */
+#define MODEL_OF_SCHEDULE 5   /* the first in which every request counts from when it was due */
+
+struct kind_latencies { /* of one run */
+    uint32_t count;
+    struct latency items[MEASURE_LATENCIES_MAX];
+};
+
+/* Each kind of operation has these figures, named like "calm_latency_p50 of write". */
+static const char *const kind_prefixes[] = {"calm_latency_p50 of ", "calm_latency_p99 of ", "fault_latency_p50 of ",
+                                            "fault_latency_p99 of "};
+#define KIND_FIGURES (sizeof kind_prefixes / sizeof *kind_prefixes)
 
 /* Returns the absolute path of a file's folder, ending in a slash, or NULL if the folder does not exist. */
 static char *absolute_folder_of(const char *file) {
@@ -129,29 +141,68 @@ static double round_as_stored(double figure) {
     return strtod(text, NULL);
 }
 
+void baseline_prepare(struct suite *s) {
+    for (size_t i = 0; s->baseline && i < s->count; i++)
+        s->tests[i]->kinds = shared_calloc(FIGURE_VALUES_MAX * sizeof(struct kind_latencies));
+}
+
+void baseline_free(struct suite *s) {
+    for (size_t i = 0; i < s->count; i++)
+        if (s->tests[i]->kinds) munmap(s->tests[i]->kinds, FIGURE_VALUES_MAX * sizeof(struct kind_latencies));
+    json_decref(s->baseline);
+}
+
+void baseline_share_run(const struct test *t, uint32_t run, const struct measured *m) {
+    if (!t->kinds || run >= FIGURE_VALUES_MAX) return;
+    struct kind_latencies *kinds = &t->kinds[run];
+    kinds->count = 0;
+    for (const struct latency *l = m->latencies; l < m->latencies + m->latencies_count; l++)
+        if (*l->operation && !*l->region) kinds->items[kinds->count++] = *l;
+}
+
+static void add_value(struct test *t, const char *name, double figure) {
+    if (!json_object_get(t->figures, name)) json_object_set_new(t->figures, name, json_array());
+    json_t *values = json_object_get(t->figures, name);
+    figure = round_as_stored(figure);
+    size_t at = 0; /* keep the values sorted, so that the file does not depend on which worker was faster */
+    while (at < json_array_size(values) && json_real_value(json_array_get(values, at)) < figure) at++;
+    json_array_insert_new(values, at, json_real(figure));
+}
+
 void baseline_add_run(struct test *t, const struct pool_report *r) {
-    for (size_t i = 0; i < KEY_FIGURES && (uint32_t)r->index < FIGURE_VALUES_MAX; i++) {
-        if (isnan(r->figures[i])) continue;
-        const char *name = compare_key_figure(i).metric;
-        if (!json_object_get(t->figures, name)) json_object_set_new(t->figures, name, json_array());
-        json_t *values = json_object_get(t->figures, name);
-        double figure = round_as_stored(r->figures[i]);
-        size_t at = 0; /* keep the values sorted, so that the file does not depend on which worker was faster */
-        while (at < json_array_size(values) && json_real_value(json_array_get(values, at)) < figure) at++;
-        json_array_insert_new(values, at, json_real(figure));
+    for (size_t i = 0; i < KEY_FIGURES && (uint32_t)r->index < FIGURE_VALUES_MAX; i++)
+        if (!isnan(r->figures[i])) add_value(t, compare_key_figure(i).metric, r->figures[i]);
+}
+
+/* Goes through the runs in order, so that the order of the figures does not depend on the workers either. */
+static void add_kinds(struct test *t) {
+    for (size_t run = 0; run < t->results_count && run < FIGURE_VALUES_MAX; run++) {
+        uint32_t count = t->results[run].outcome == OUTCOME_VALID ? t->kinds[run].count : 0;
+        for (const struct latency *l = t->kinds[run].items; l < t->kinds[run].items + count; l++) {
+            const uint64_t ns[KIND_FIGURES] = {l->calm_p50_ns, l->calm_p99_ns, l->faulty_p50_ns, l->faulty_p99_ns};
+            for (size_t i = 0; i < KIND_FIGURES; i++) {
+                char *name = xformat("%s%s", kind_prefixes[i], l->operation);
+                if (ns[i]) add_value(t, name, (double)ns[i] / (double)NS_PER_MS);
+                free(name);
+            }
+        }
     }
 }
 
 struct figure_values {
     double items[FIGURE_VALUES_MAX], median;
-    uint32_t count;
+    uint32_t count, unreadable;
 };
 
 static struct figure_values figure_values_of(const json_t *figures, const char *name) {
-    struct figure_values v = {0};
     const json_t *array = json_object_get(figures, name);
-    for (; v.count < FIGURE_VALUES_MAX && json_is_number(json_array_get(array, v.count)); v.count++)
-        v.items[v.count] = json_number_value(json_array_get(array, v.count));
+    struct figure_values v = {.unreadable = array && !json_is_array(array)};
+    for (size_t i = 0; i < json_array_size(array) && v.count < FIGURE_VALUES_MAX; i++) {
+        if (json_is_number(json_array_get(array, i)))
+            v.items[v.count++] = json_number_value(json_array_get(array, i));
+        else
+            v.unreadable++;
+    }
     v.median = spread_of(v.items, v.count).median;
     return v;
 }
@@ -173,6 +224,12 @@ static bool is_of_this_model(const json_t *known) { /* releases before 0.3.0 rec
     return json_integer_at(known, "model") == FIGURES_MODEL;
 }
 
+/* Earlier models omitted requests that found no client. That is in the tail and in the outages. */
+static bool was_redefined(struct compare_row row, const json_t *known) {
+    return json_integer_at(known, "model") < MODEL_OF_SCHEDULE &&
+           (row.measure == MEASURE_AVAILABILITY || row.permille > 500);
+}
+
 /* For availability, this compares the downtime. Returns INFINITY if a figure was 0. */
 static double percent_worse(struct compare_row row, double before, double now) {
     if (row.measure != MEASURE_AVAILABILITY) return 100 * (now - before) / before;
@@ -192,11 +249,15 @@ static void print_change(struct buffer *out, struct compare_row row, double befo
 static enum verdict compare_figure(struct compare_row row, const json_t *known, struct test *t, uint64_t tolerance) {
     struct figure_values before = figure_values_of(known, row.metric), now = figure_values_of(t->figures, row.metric);
     double sign = row.more_is_better ? -1 : 1, percent = percent_worse(row, before.median, now.median);
-    if (row.measure == MEASURE_AVAILABILITY && before.count && !json_object_get(known, "model")) {
-        buffer_printf(&t->compared, "availability was not compared: the baseline counts it in windows of 0.5 s; "
-                                    "--update-baseline records it as it is defined now\n");
-        return VERDICT_VALID;
+    if (before.unreadable) {
+        buffer_printf(&t->compared, "%s: left out %u value%s of the baseline that %s; %s\n", row.metric,
+                      before.unreadable, plural(before.unreadable),
+                      before.unreadable == 1 ? "is not a number" : "are not numbers",
+                      before.count ? "the others were compared" : "--update-baseline records it again");
+        if (!before.count) return VERDICT_UNKNOWN;
     }
+    if (!before.count && now.count >= RANK_VALUES_MIN && is_of_this_model(known))
+        buffer_printf(&t->compared, "%s was not compared: the baseline lacks it\n", row.metric);
     if (before.count >= RANK_VALUES_MIN && now.count == 0) {
         buffer_printf(&t->compared, "%s is in the baseline, but no run has measured it\n", row.metric);
         return VERDICT_UNKNOWN;
@@ -215,9 +276,33 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     return significant ? VERDICT_INVALID : too_few ? VERDICT_UNKNOWN : VERDICT_VALID;
 }
 
+static enum verdict compare_kinds(const json_t *known, struct test *t, uint64_t tolerance) {
+    enum verdict verdict = VERDICT_VALID;
+    json_t *names = json_deep_copy(known);
+    json_object_update_missing(names, t->figures);
+    for (void *at = json_object_iter(names); at; at = json_object_iter_next(names, at)) {
+        struct compare_row row = {MEASURES, .metric = json_object_iter_key(at), .unit = "ms"};
+        for (size_t i = 0; i < KIND_FIGURES; i++)
+            if (strncmp(row.metric, kind_prefixes[i], strlen(kind_prefixes[i])) == 0)
+                verdict = verdict_merge(verdict, compare_figure(row, known, t, tolerance));
+    }
+    json_decref(names);
+    return verdict;
+}
+
+static void name_uncompared(const json_t *known, struct test *t) {
+    if (json_integer_at(known, "model") >= MODEL_OF_SCHEDULE) return;
+    buffer_printf(&t->compared, "not compared, because harrow has corrected or added them since the baseline: ");
+    for (size_t i = 0; i < KEY_FIGURES; i++)
+        if (was_redefined(compare_key_figure(i), known))
+            buffer_printf(&t->compared, "%s, ", compare_key_figure(i).metric);
+    buffer_printf(&t->compared, "and the latencies of each kind of operation; --update-baseline records them\n");
+}
+
 static bool shares_a_figure(const json_t *known, const struct test *t) {
     for (size_t i = 0; i < KEY_FIGURES; i++) {
         const char *name = compare_key_figure(i).metric;
+        if (was_redefined(compare_key_figure(i), known)) continue;
         if (figure_values_of(known, name).count && figure_values_of(t->figures, name).count) return true;
     }
     return false;
@@ -268,11 +353,15 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
     }
     s->compared++;
     for (size_t i = 0; i < KEY_FIGURES; i++) {
+        if (was_redefined(compare_key_figure(i), known)) continue;
         enum verdict verdict = compare_figure(compare_key_figure(i), known, t, tolerance);
         t->baseline = verdict_merge(t->baseline, verdict);
         worse |= (uint32_t)(verdict != VERDICT_VALID) << i;
     }
+    t->baseline = verdict_merge(t->baseline, compare_kinds(known, t, tolerance));
+    if (!worse && t->baseline != VERDICT_VALID) worse = ALL_FIGURES;
     if (!t->compared.size) buffer_printf(&t->compared, "no figure is more than %lu %% worse\n", tolerance);
+    name_uncompared(known, t);
     if (worse && !is_of_this_model(known))
         buffer_printf(&t->compared, "the baseline is from another model: harrow now simulates or measures differently, "
                                     "which may explain this\nto record it again, repeat this command with "
@@ -339,6 +428,7 @@ int baseline_compare(struct suite *s, struct error *e) {
         struct test *t = s->tests[i];
         if (!can_have_baseline(t) || !test_is_complete(s, t) || t->counts[OUTCOME_INVALID]) continue;
         char *key = baseline_key(folder, s->baseline, t);
+        add_kinds(t);
         compare_or_record_test(s, t, key);
         free(key);
     }

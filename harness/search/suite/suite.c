@@ -200,10 +200,10 @@ int suite_load(struct suite *s, const char *const *paths, size_t count) {
 }
 
 void suite_free(struct suite *s) {
+    baseline_free(s);
     for (size_t i = 0; i < s->count; i++) test_free(s->tests[i]);
     free(s->tests);
     if (s->progress) munmap(s->progress, (s->count + 1) * sizeof *s->progress);
-    json_decref(s->baseline);
 }
 
 /* Returns whether test a should get a worker before test b. Spreads the workers, so a hung test blocks no others. */
@@ -252,6 +252,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
         worker_measure(s->batch.store, &o, interrupted, out, &measured);
     else
         worker_run(s->batch.store, &o, o.seed, interrupted, out, NULL);
+    if (out->measured) baseline_share_run(t, (uint32_t)index, &measured);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
     bool needs_report = s->stores && !o.report && !*interrupted && outcome_of(t, out) == OUTCOME_INVALID;
@@ -318,6 +319,7 @@ int suite_run(struct suite *s) {
         s->tests[i]->progress = &s->progress[i];
         if (s->tests[i]->error) announce(s, s->tests[i]);
     }
+    baseline_prepare(s);
     return batch_run(&s->batch, p, &s->error);
 }
 

@@ -45,9 +45,10 @@ struct test { /* a scenario with its options */
     size_t results_count, results_capacity;
     uint64_t done, counts[OUTCOMES], ops_ok, ops_ok_min;
     double seconds;
-    json_t *findings;       /* as findings_collect sets it */
-    json_t *figures;        /* maps each figure to its values in the valid runs */
-    struct buffer compared; /* the result of the comparison with the baseline, as text */
+    json_t *findings;             /* as findings_collect sets it */
+    json_t *figures;              /* maps each figure to its values in the valid runs */
+    struct kind_latencies *kinds; /* by run, in shared memory, since they do not fit into a pool_report */
+    struct buffer compared;       /* the result of the comparison with the baseline, as text */
     enum verdict baseline;
     bool uncompared; /* nothing was compared with the baseline; `compared` says why */
     bool announced;  /* suite.on_test has been called */
@@ -93,6 +94,9 @@ static inline uint64_t test_broken_runs(const struct test *t) {
 bool test_is_complete(const struct suite *s, const struct test *t);
 
 int baseline_load(struct suite *s, struct error *e);
+void baseline_free(struct suite *s);
+void baseline_prepare(struct suite *s);                                                /* before the workers start */
+void baseline_share_run(const struct test *t, uint32_t run, const struct measured *m); /* in a worker */
 void baseline_add_run(struct test *t, const struct pool_report *r);
 json_t *baseline_medians(const struct test *t);
 int baseline_compare(struct suite *s, struct error *e);            /* compares the tests, and saves the new ones */

@@ -25,10 +25,10 @@ cp -r figures before
 sed 's/"model"/"other"/' figures/new.json >figures/first.json
 suite speed --baseline figures/first.json
 expect_says "availability is not compared with an earlier release's" "$status ${out//$'\n'/ }" \
-    '^0 .*availability was not compared'
+    '^0 .*not compared, .*latency_p99, availability'
 suite speed --baseline figures/first.json --update-baseline
 suite speed --baseline figures/first.json
-expect "until it is recorded again" [ "$status $(grep -c 'was not compared' out.txt)" = "0 0" ]
+expect "until it is recorded again" [ "$status $(grep -c 'not compared' out.txt)" = "0 0" ]
 rm figures/first.json
 
 scenario speed/a.lua 20
@@ -96,9 +96,18 @@ expect_says "its page has the baseline and the regression" "$(tr -d '\n' <"$(sed
     'Against the baseline.*<small>baseline</small>.*latency_p99 went from [^<]*a regression'
 expect_says "the index has each regression, and the command" "$(cat "new store/index.html")" \
     'latency_p50 went.*latency_p99 went.*<code>harrow report --latency'
+jq '.tests[].latency_p50 |= [null] + .' red.json >null.json
+suite red.lua --baseline null.json
+expect_run "a null is named, and hides no regression" 1 'latency_p50: left out 1 value.* latency_p50 went[^:]*: a regression'
 sed -i 's/"model": [0-9]*/"model": 1/' red.json
 suite red.lua --baseline red.json
 expect_says "another model is named" "$status ${out//$'\n'/ }" '^1 .*from another model.*with --update-baseline'
+
+echo "return { nodes = 3, time = 4, min_ops = 1, workload = register { rate = 50, mix = { read = 4, write = 1 } },
+    nemesis = function(c) sleep(2) c:during(process.kill('leader'), 1) end }" >reads.lua
+suite reads.lua --baseline reads.json
+suite reads.lua --baseline reads.json --set sync=0.01
+expect_run "slow writes cannot hide among reads and failovers" 1 'calm_latency_p50 of write went[^:]*: a regression'
 
 outage() { # FILE, when all nodes die, and for how long
     echo "return { nodes = 3, time = 40, min_ops = 1, workload = register { rate = 30 }, nemesis = function(c)
