@@ -100,6 +100,10 @@ struct observed { /* what the checks need besides the history */
     uint64_t next_sample_ns;
     struct sample roles[NODES_MAX];
     struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
+    struct busiest {
+        struct node_counters sum, counted[NODES_MAX]; /* the totals at the last call of busiest_add_up */
+        uint32_t next_sample;
+    } busiest;
     struct {
         uint64_t time_ns, events, trace_hash;
         struct message_counts messages;
@@ -242,6 +246,8 @@ void injector_free(struct injector *in);
 /* Runs all phases up to the probes. The outcome is in r->halt, r->recovery and the history. */
 void phases_run(struct runner *r);
 void sample_nodes(struct runner *r);
+void busiest_watch_leader(struct runner *r);
+void busiest_add_up(struct runner *r); /* for each new leader, and at the end of the main phase */
 
 void members_settle(struct runner *r);
 uint64_t members_limit_ns(const struct runner *r); /* how long the members may make no progress after the faults */

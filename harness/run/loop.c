@@ -488,6 +488,7 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
     while (r->halt == HALT_NONE && now_ns(r) < until_ns) {
         run_slice(r, until_ns);
         sample_nodes(r);
+        busiest_watch_leader(r);
         do_periodic_work(r);
     }
     if (g) stop_generator(r, g);

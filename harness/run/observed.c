@@ -102,6 +102,7 @@ void observed_reset(struct observed *o, uint32_t clients) {
     memset(o->roles, 0, sizeof o->roles);
     map64_free(&o->terms.leaders);
     o->terms = (struct terms){0};
+    o->busiest = (struct busiest){0};
     free(o->no_effect);
     o->no_effect = NULL;
 }

@@ -352,6 +352,7 @@ void phases_run(struct runner *r) {
     loop_run(r, r->scenario->workload, r->time_ns, false);
     r->main_end_ns = now_ns(r);
     r->seen.counters = counted_since(r->seen.counted_before, read_counters(r));
+    busiest_add_up(r);
     if (r->script) script_stop(r->script);
     injector_heal(&r->injector);
     if (!runner_stopped(r)) recovery_await(r);

@@ -94,6 +94,7 @@ struct run_result {
     double virtual_seconds, wall_seconds;
     uint64_t warmup_ns, main_ns;     /* when the warm-up and the main phase ended */
     struct world_counters counters;  /* counted from warmup_ns to the end of the main phase */
+    struct node_counters busiest;    /* in that time, of whichever node was the busiest under each leader */
     struct message_counts messages;  /* counted from the start of the nodes to the end of the final reads */
     uint32_t nodes, spares, clients; /* `nodes` is the size at the start */
     char workload[32];               /* a library workload's name, such as "bank"; "" for a custom workload */

@@ -98,6 +98,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->virtual_seconds = ns_to_seconds(r->seen.final.time_ns);
     out->main_ns = r->main_end_ns;
     out->counters = r->seen.counters;
+    out->busiest = r->seen.busiest.sum;
     out->messages = r->seen.final.messages;
     out->spares = r->scenario->world.spares;
     out->nodes = r->scenario->world.nodes - out->spares;

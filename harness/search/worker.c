@@ -167,16 +167,11 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
     uint8_t *region_of_client = xmalloc(r->clients);
     for (uint32_t i = 0; i < r->regions.count; i++) names[i] = r->regions.name[i];
     for (uint32_t i = 0; i < r->clients; i++) region_of_client[i] = (uint8_t)regions_of_process(&r->regions, i);
-    struct node_counters most = {0};
-    for (uint32_t i = 0; i < NODES_MAX; i++) {
-        if (r->counters.node[i].busy_ns > most.busy_ns) most.busy_ns = r->counters.node[i].busy_ns;
-        if (r->counters.node[i].messages > most.messages) most.messages = r->counters.node[i].messages;
-    }
     measure_run(&(struct measure_input){.history = h,
                                         .warmup_ns = r->warmup_ns,
                                         .warmup_is_start = warmup_is_start,
-                                        .busiest_ns = most.busy_ns,
-                                        .busiest_messages = most.messages,
+                                        .busiest_ns = r->busiest.busy_ns,
+                                        .busiest_messages = r->busiest.messages,
                                         .main_ns = r->main_ns,
                                         .clients = r->clients,
                                         .pinned_nodes = pinned ? r->world.nodes : 0,

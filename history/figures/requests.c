@@ -309,14 +309,18 @@ uint32_t clients_needed(const struct due_operations *d, uint64_t from_ns) {
     for (size_t i = 0; i < count; i++) ends[i] = (struct request_end){ops[i].due_ns + ops[i].least_ns, &ops[i]};
     qsort(ends, count, sizeof *ends, order_u64);
 
-    uint64_t *in_flight = xcalloc(d->origins, sizeof *in_flight), most = 0;
+    uint64_t *in_flight = xcalloc(d->origins, sizeof *in_flight), most = 0, origins = 0;
+    bool *has_load = xcalloc(d->origins, sizeof *has_load);
     for (const struct due_operation *r = ops; r < ops + count; r++) {
         for (; ended < count && ends[ended].at_ns < r->due_ns; ended++)
             in_flight[ends[ended].request->origin] -= ends[ended].request->count;
         in_flight[r->origin] += r->count;
+        origins += !has_load[r->origin];
+        has_load[r->origin] = true;
         most = MAX(most, in_flight[r->origin]);
     }
+    free(has_load);
     free(in_flight);
     free(ends);
-    return (uint32_t)MIN(most * d->origins, UINT32_MAX);
+    return (uint32_t)MIN(most * origins, UINT32_MAX);
 }

@@ -1,0 +1,145 @@
+/* The range of a latency, unsent requests and extra reads, on histories whose right metrics are known. */
+/* Tier: check */
+#include <math.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include <cmocka.h>
+
+#include "history/figures/figures.h"
+
+#define MS NS_PER_MS
+#define MAIN_MS 20000u
+#define CLIENTS_MAX 1000u
+
+struct load { /* reads and writes take turns; all times are ms */
+    uint32_t clients;
+    uint64_t every, service, timeout;
+    uint64_t stall_from, stall_to;
+    bool only_writes_stall;
+};
+
+static struct history *h;
+static struct measured m;
+
+static int set_up(void **state) {
+    h = history_new();
+    return 0;
+}
+
+static int tear_down(void **state) {
+    history_free(h);
+    return 0;
+}
+
+static uint32_t answer(uint64_t due_ms, uint64_t sent_ms, uint64_t end_ms, uint32_t client, uint16_t f) {
+    uint32_t op = history_invoke(h, sent_ms * MS, due_ms * MS, client, 0, f, NO_STRING, VALUE_OF_NIL);
+    history_complete(h, op, end_ms * MS, OP_OK, VALUE_OF_NIL, NO_STRING);
+    return op;
+}
+
+static void measure(uint32_t clients) {
+    h->loops = LOOP_OPEN;
+    measure_run(&(struct measure_input){h, .main_ns = MAIN_MS * MS, .clients = clients}, &m);
+}
+
+static void run(struct load l) {
+    uint64_t free_at[CLIENTS_MAX] = {0};
+    history_clear(h);
+    for (uint64_t due = 0; due < MAIN_MS; due += l.every) {
+        uint32_t client = 0;
+        for (uint32_t i = 1; i < l.clients && free_at[client] > due; i++)
+            if (free_at[i] < free_at[client]) client = i;
+        uint64_t sent = MAX(due, free_at[client]), waited = due + l.timeout < MAIN_MS ? l.timeout : 0;
+        if (sent > due + l.timeout || sent >= MAIN_MS) {
+            history_add_unsent(h, (struct unsent_requests){due * MS, due * MS, waited * MS, 1});
+            continue;
+        }
+        uint16_t f = h->count % 2 ? OP_WRITE : OP_READ;
+        bool stalls = sent >= l.stall_from && sent < l.stall_to && (f == OP_WRITE || !l.only_writes_stall);
+        free_at[client] = (stalls ? l.stall_to : sent) + l.service;
+        answer(due, sent, free_at[client], client, f);
+    }
+    measure(l.clients);
+}
+
+static void a_stall_is_the_same_with_any_clients_and_timeout(void **state) {
+    for (uint32_t clients = 10; clients <= CLIENTS_MAX; clients *= 100) {
+        for (uint64_t timeout = 1000; timeout <= 5000; timeout *= 5) {
+            run((struct load){clients, 10, 2, timeout, 5000, 8000});
+            assert_int_equal(m.latencies[0].count, 2000);
+            assert_int_equal(m.latencies[1].count, 1000);
+            assert_in_range(m.latencies[0].p99_ns / MS, 2800, 2810);
+            assert_int_equal(lround(m.values[MEASURE_OUTAGE]), 3002);
+            assert_false(m.too_few_clients || m.overloaded || m.latencies[0].timeout);
+        }
+    }
+}
+
+static void too_few_clients_are_found_and_the_advice_is_enough(void **state) {
+    struct load l = {2, 10, 95, 1000};
+    run(l);
+    assert_true(m.too_few_clients && m.overloaded);
+    assert_int_equal(latency_unsent(h, MAIN_MS * MS), 2000 - h->count);
+    assert_int_equal(m.clients_needed, 10);
+    l.clients = m.clients_needed;
+    run(l);
+    assert_false(m.too_few_clients);
+    assert_int_equal(m.latencies[0].p999_ns, 95 * MS);
+}
+
+static void reads_that_wait_behind_stalled_writes_lack_clients(void **state) {
+    run((struct load){10, 10, 2, 5000, 5000, 8000, true});
+    assert_string_equal(m.latencies[1].operation, "read");
+    assert_int_equal(m.latencies[1].too_few_clients, 6);
+    assert_int_equal(m.latencies[2].too_few_clients, 0);
+}
+
+static void a_free_client_that_sends_late_is_not_too_few(void **state) {
+    for (uint64_t due = 0; due < MAIN_MS; due += 100) answer(due, due + 1, due + 2, 0, OP_READ);
+    measure(1);
+    assert_false(m.too_few_clients);
+}
+
+static void a_lost_request_is_a_timeout_and_no_outage(void **state) {
+    answer(0, 0, 5002, 1, OP_READ);
+    history_add_try(h, (struct try_record){0, 5000 * MS, 0, 0, TRY_TIMEOUT});
+    for (uint64_t due = 1; due < MAIN_MS; due += 100) answer(due, due, due + 2, 0, OP_READ);
+    measure(2);
+    assert_int_equal(m.latencies[0].timeout, 4);
+    assert_true(m.values[MEASURE_AVAILABILITY] == 100);
+}
+
+static void extra_reads_end_no_outage(void **state) {
+    answer(0, 0, 1000, 0, OP_READ);
+    uint32_t op = answer(500, 500, 501, 1, OP_READ);
+    h->extra[op] = 1;
+    measure(2);
+    assert_int_equal(m.latencies[0].count, 1);
+    assert_int_equal(m.committed, 1);
+    assert_true(m.values[MEASURE_OUTAGE] == 1000 && m.values[MEASURE_FIRST_ANSWER] == 1000);
+}
+
+static void any_percentile_has_the_nearest_rank(void **state) {
+    assert_int_equal(percentile_rank(10000, 10 * 99.99), 9999);
+    assert_int_equal(percentile_rank(10001, 10 * 99.99), 10000);
+    assert_int_equal(percentile_rank(3, 1), 1);
+    assert_int_equal(percentile_rank(3, 1000), 3);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(a_stall_is_the_same_with_any_clients_and_timeout),
+        TEST(too_few_clients_are_found_and_the_advice_is_enough),
+        TEST(reads_that_wait_behind_stalled_writes_lack_clients),
+        TEST(a_free_client_that_sends_late_is_not_too_few),
+        TEST(a_lost_request_is_a_timeout_and_no_outage),
+        TEST(extra_reads_end_no_outage),
+        TEST(any_percentile_has_the_nearest_rank),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
