@@ -261,8 +261,6 @@ void check_available(const struct history *h, uint64_t within_ns, bool during, u
 void check_load(const struct history *h, uint32_t min_ok, struct check_result *out);
 /* Unknown unless every kind (name) of fault that was requested had a measurable effect. */
 void check_faults(const struct history *h, struct check_result *out);
-/* Invalid if the p99 latency of ok operations exceeds the limit. */
-void check_latency(const struct history *h, uint64_t start_ns, uint64_t p99_limit_ns, struct check_result *out);
 
 /* Prints operations in order as aligned lines (time, process, node, f, key, argument, result, status). */
 void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out);

@@ -1,18 +1,15 @@
-/* Checks about the run as such: was the system available, was there enough load, did the faults do anything, how slow
- * did it get. */
+/* Checks about the run as such: was the system available, was there enough load, did the faults do anything. */
 #include "checkers/explanations/explanations.h"
 
 #include "base/clock.h"
 #include "checkers/lease_limits.h"
 
-#define P99_OPERATIONS_MIN 100u
-
 struct availability {
     const struct history *h;
     struct memory memory;
     uint64_t within_ns, end_ns;
-    uint64_t *ok_ns; /* ends of ok operations, ascending, then UINT64_MAX */
-    uint32_t ok_count;
+    uint64_t *ok_ns;                 /* ends of ok operations, ascending, then UINT64_MAX */
+    uint32_t ok_count, count;        /* without extra reads */
     uint64_t *invoke_ns;             /* of all operations, then UINT64_MAX */
     uint64_t *start_ns, *end_ns_of;  /* of the faults, ascending, each then UINT64_MAX */
     uint32_t judged, late, late_max; /* moments; of these those without an answer in time: so many may be */
@@ -30,7 +27,8 @@ static void availability_start(struct availability *a) {
     a->start_ns = memory_take(&a->memory, h->faults_count, sizeof *a->start_ns);
     a->end_ns_of = memory_take(&a->memory, h->faults_count, sizeof *a->end_ns_of);
     for (uint32_t op = 0; op < h->count; op++) {
-        a->invoke_ns[op] = h->invoke_ns[op];
+        if (h->extra[op]) continue;
+        a->invoke_ns[a->count++] = h->invoke_ns[op];
         if (h->status[op] == OP_OK) a->ok_ns[a->ok_count++] = h->complete_ns[op];
     }
     for (uint32_t i = 0; i < h->faults_count; i++) {
@@ -40,13 +38,13 @@ static void availability_start(struct availability *a) {
     qsort(a->ok_ns, a->ok_count, sizeof *a->ok_ns, order_u64);
     qsort(a->start_ns, h->faults_count, sizeof *a->start_ns, order_u64);
     qsort(a->end_ns_of, h->faults_count, sizeof *a->end_ns_of, order_u64);
-    a->ok_ns[a->ok_count] = a->invoke_ns[h->count] = UINT64_MAX;
+    a->ok_ns[a->ok_count] = a->invoke_ns[a->count] = UINT64_MAX;
     a->start_ns[h->faults_count] = a->end_ns_of[h->faults_count] = UINT64_MAX;
 }
 
 /* From a moment on: when was it first tried, when did it first succeed? Time without an attempt counts for nobody. */
 static bool answered_in_time(struct availability *a, uint64_t from_ns, uint64_t *tried_ns, uint64_t *ok_ns) {
-    *tried_ns = next_time(a->invoke_ns, a->h->count, from_ns);
+    *tried_ns = next_time(a->invoke_ns, a->count, from_ns);
     *ok_ns = next_time(a->ok_ns, a->ok_count, from_ns);
     uint64_t due_ns = time_after(*tried_ns, a->within_ns);
     if (due_ns > a->end_ns && *ok_ns > a->end_ns) return true; /* the run ended first: not judged */
@@ -74,7 +72,7 @@ static bool available_after_faults(struct availability *a, struct check_result *
         while (started < faults && a->start_ns[started] < from_ns) started++;
         if (started > ended || (ended < faults && a->end_ns_of[ended] == from_ns)) continue;
         uint64_t next_fault_ns = next_time(a->start_ns, faults, from_ns);
-        uint64_t due_ns = time_after(next_time(a->invoke_ns, a->h->count, from_ns), a->within_ns);
+        uint64_t due_ns = time_after(next_time(a->invoke_ns, a->count, from_ns), a->within_ns);
         if (next_fault_ns <= due_ns && next_time(a->ok_ns, a->ok_count, from_ns) > next_fault_ns) continue;
         if (answered_in_time(a, from_ns, &tried_ns, &ok_ns) || ++a->late <= a->late_max) continue;
         report_silence(a, from_ns, tried_ns, ok_ns, ended ? "after the last fault ended" : "from the start", out);
@@ -99,7 +97,7 @@ static bool available_throughout(struct availability *a, struct check_result *ou
  * violation only if the clients tried for most of the run, and for longer than all allowed waits together. */
 static bool outages_ended(const struct availability *a, struct check_result *out) {
     if (a->endless_ns == UINT64_MAX) return true;
-    uint64_t tried_for_ns = a->invoke_ns[a->h->count - 1] - a->endless_ns;
+    uint64_t tried_for_ns = a->invoke_ns[a->count - 1] - a->endless_ns;
     bool certain = tried_for_ns > a->end_ns / 2 && tried_for_ns / ((uint64_t)a->late_max + 1) > a->within_ns;
     result_set(out, certain ? VERDICT_INVALID : VERDICT_UNKNOWN,
                "no operation succeeded from %s on, although clients tried for %s; %s",
@@ -125,10 +123,10 @@ void check_available(const struct history *h, uint64_t within_ns, bool during, u
         result_caveat(out, "each period had no operations, or a new fault or the end of the run came too early");
     if (available && during) {
         result_set(out, VERDICT_VALID, "%u of %u operations succeeded; %u gap%s in service longer than %s", a.ok_count,
-                   h->count, a.late, plural(a.late), show_duration(within_ns).text);
+                   a.count, a.late, plural(a.late), show_duration(within_ns).text);
     } else if (available) {
         result_set(out, VERDICT_VALID, "%u of %u operations succeeded; service resumed in time %u of %u time%s",
-                   a.ok_count, h->count, a.judged - a.late, a.judged, plural(a.judged));
+                   a.ok_count, a.count, a.judged - a.late, a.judged, plural(a.judged));
     }
     result_require_evidence(out);
     memory_free(&a.memory);
@@ -136,20 +134,23 @@ void check_available(const struct history *h, uint64_t within_ns, bool during, u
 
 void check_load(const struct history *h, uint32_t min_ok, struct check_result *out) {
     result_start(out, "load");
-    uint32_t ok = 0;
-    for (uint32_t op = 0; op < h->count; op++) ok += h->status[op] == OP_OK;
-    result_judged(out, h->count, "operations");
+    uint32_t ok = 0, all = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        all += !h->extra[op];
+        ok += !h->extra[op] && h->status[op] == OP_OK;
+    }
+    result_judged(out, all, "operations");
     if (ok < min_ok) {
-        if (ok == h->count)
+        if (ok == all)
             result_set(out, VERDICT_UNKNOWN, "the history has %u operation%s; a meaningful result needs at least %u",
                        ok, ok == 1 ? "" : "s", min_ok);
         else
             result_set(out, VERDICT_UNKNOWN,
-                       "only %u of %u operations succeeded; at least %u are needed for a meaningful result", ok,
-                       h->count, min_ok);
+                       "only %u of %u operations succeeded; at least %u are needed for a meaningful result", ok, all,
+                       min_ok);
         out->reason = "too few operations succeeded";
     } else {
-        result_set(out, VERDICT_VALID, "%u of %u operations succeeded", ok, h->count);
+        result_set(out, VERDICT_VALID, "%u of %u operations succeeded", ok, all);
     }
 }
 
@@ -192,37 +193,4 @@ void check_faults(const struct history *h, struct check_result *out) {
     }
     buffer_free(&names);
     free(kinds);
-}
-
-static bool has_load_from(const struct history *h, uint64_t start_ns) {
-    for (uint32_t op = 0; op < h->count; op++)
-        if (!h->final_phase[op] && h->intended_ns[op] >= start_ns) return true;
-    return false;
-}
-
-/* Leaves out the operations that were due before start_ns, unless overloaded clients never got past them. */
-void check_latency(const struct history *h, uint64_t start_ns, uint64_t p99_limit_ns, struct check_result *out) {
-    result_start(out, "latency");
-    if (!has_load_from(h, start_ns)) start_ns = 0;
-    struct quantiles q = history_latency_from(h, UINT16_MAX, start_ns);
-    result_judged(out, q.count, "successful operations");
-    uint32_t early = 0, answered = 0;
-    for (uint32_t op = 0; op < h->count; op++) {
-        early += h->intended_ns[op] < start_ns;
-        answered += h->intended_ns[op] >= start_ns && history_answered(h, op);
-    }
-    if (q.count && q.count < P99_OPERATIONS_MIN)
-        result_caveat(out, "this is the maximum of only %lu operation%s", q.count, plural(q.count));
-    result_left_out(out, early, "operations", show("the start, until %s", show_duration(start_ns).text).text);
-    result_left_out(out, answered - q.count, "operations", "a comparison did not match");
-    result_left_out(out, h->count - early - answered, "operations", "failed or timed out");
-    struct phrase p99 = show_duration(q.p99_ns), limit = show_duration(p99_limit_ns);
-    bool good = q.p99_ns <= p99_limit_ns;
-    if (!good && strcmp(p99.text, limit.text) == 0) { /* rounding hides the difference */
-        p99 = show("%.12g ms", (double)q.p99_ns / 1e6);
-        limit = show("%.12g ms", (double)p99_limit_ns / 1e6);
-    }
-    result_set(out, good ? VERDICT_VALID : VERDICT_INVALID, "p99 %s %s %s", p99.text, good ? "is within" : "exceeds",
-               limit.text);
-    result_require_evidence(out);
 }

@@ -56,32 +56,34 @@ enum service_kind {
 };
 enum service_when { WHEN_ALWAYS, WHEN_BEFORE, WHEN_DURING, WHEN_AFTER, WHEN_COUNT };
 
+#define LATENCY_LIMITS_MAX 8u
+struct latency_limit {
+    double percent;
+    uint64_t ns;
+};
+
 struct service_check { /* a check of how the cluster serves under faults (docs/reference/checks.md) */
     enum service_kind kind;
     bool optional;      /* skip the check if the target promises no failover time */
-    uint64_t limit_ns;  /* the scenario's `within` or `p99`; 0 derives the limit from the target's failover time */
+    uint64_t limit_ns;  /* `within`, or the highest limit of LATENCY; 0 derives it from the target's failover time */
     uint32_t most;      /* the upper limit: elections for STABLE_LEADER, log entries for LAG */
     uint32_t per_fault; /* STABLE_LEADER allows this many more elections for each fault */
     double least;       /* the lower limit: operations a second for THROUGHPUT, share of requests for SUCCESS */
     double per_op;      /* the upper limit for MESSAGES */
     enum service_when when;
+    uint64_t from_ns, to_ns;                              /* a window of time; to_ns is 0 if it has no end */
+    struct latency_limit percentiles[LATENCY_LIMITS_MAX]; /* for LATENCY, in ascending order */
+    uint32_t percentiles_count;
+    const char *operation, *region; /* for LATENCY; NULL means all */
 };
 const char *service_name(enum service_kind kind);
 
 struct scenario_check {
-    enum {
-        CHECK_LINEARIZABLE,
-        CHECK_AVAILABLE,
-        CHECK_LATENCY,
-        CHECK_LUA,
-        CHECK_MODEL,
-        CHECK_NAMED,
-        CHECK_SERVICE
-    } kind;
+    enum { CHECK_LINEARIZABLE, CHECK_AVAILABLE, CHECK_LUA, CHECK_MODEL, CHECK_NAMED, CHECK_SERVICE } kind;
     const char *name;
     const char *model;       /* the model's name, or "" to detect it; for CHECK_NAMED, with its options */
     const char *consistency; /* for CHECK_NAMED: the consistency model, or NULL for the default */
-    uint64_t within_ns;      /* the time limit of CHECK_AVAILABLE and CHECK_LATENCY */
+    uint64_t within_ns;      /* the time limit of CHECK_AVAILABLE; if it was given, also in service.limit_ns */
     bool during;             /* for CHECK_AVAILABLE: the time limit also applies during faults */
     uint32_t misses;         /* for CHECK_AVAILABLE: how often the time limit may be exceeded */
     bool of_service;         /* for CHECK_LUA: it checks availability, not safety */

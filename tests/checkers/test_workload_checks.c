@@ -485,39 +485,6 @@ static void faults_without_effect_are_named(void **state) {
     history_free(h);
 }
 
-static void latency_is_bounded_by_p99(void **state) {
-    struct history *h = history_new();
-    struct check_result r;
-    check_latency(h, 0, 1, &r);
-    assert_int_equal(r.verdict, VERDICT_UNKNOWN);
-    check_result_free(&r);
-    for (uint32_t i = 0; i < 200; i++)
-        add_op(h, 1, i * NS_PER_S, i * NS_PER_S + (i < 199 ? NS_PER_MS : NS_PER_S), OP_READ, "x", NIL, OP_OK, NIL);
-    check_latency(h, 0, 2 * NS_PER_MS, &r);
-    assert_int_equal(r.verdict, VERDICT_VALID);
-    check_result_free(&r);
-    check_latency(h, 0, NS_PER_MS / 2, &r);
-    assert_int_equal(r.verdict, VERDICT_INVALID);
-    assert_non_null(strstr(r.detail, "exceeds 500 us"));
-    check_result_free(&r);
-    history_clear(h);
-    add_op(h, 1, 0, 1006 * NS_PER_MS, OP_READ, "x", NIL, OP_OK, NIL);
-    check_latency(h, 0, NS_PER_S, &r);
-    assert_string_equal(r.detail, "p99 1006 ms exceeds 1000 ms; this is the maximum of only 1 operation");
-    check_result_free(&r);
-    add_op(h, 2, 0, 9 * NS_PER_S, OP_READ, "x", NIL, OP_INFO, NIL);
-    check_latency(h, 0, 2 * NS_PER_S, &r);
-    assert_int_equal(r.judged, 1);
-    assert_non_null(strstr(r.detail, "; left out: 1 operation (failed or timed out)"));
-    check_result_free(&r);
-    add_op(h, 3, 10 * NS_PER_S, 10 * NS_PER_S + NS_PER_MS, OP_READ, "x", NIL, OP_OK, NIL);
-    check_latency(h, 2 * NS_PER_S, 2 * NS_PER_MS, &r);
-    assert_int_equal(r.verdict, VERDICT_VALID);
-    assert_non_null(strstr(r.detail, "; left out: 2 operations (the start, until 2"));
-    check_result_free(&r);
-    history_free(h);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(append_is_exact),
@@ -543,7 +510,6 @@ int main(void) {
         cmocka_unit_test(available_judges_only_what_was_tried),
         cmocka_unit_test(load_is_unknown_when_too_low),
         cmocka_unit_test(faults_without_effect_are_named),
-        cmocka_unit_test(latency_is_bounded_by_p99),
     };
     checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,13 +2,11 @@
  *
  * A slow machine: a world in real time records the windows of 0.1 s in which harrow was late or a node waited for a
  * processor. A limit counts as violated only if it is also violated on a clock that stops during those windows.
- * In simulated time, such windows are those in which harrow may have delayed a thread.
- *
- * Too few clients: in an open loop, latency counts from when an operation was due, so it includes the wait for a free
- * client. The system is to blame for that wait if it answered slowly, and harrow if it had too few clients. */
+ * In simulated time, such windows are those in which harrow may have delayed a thread. */
 #include "harness/run/judge/judge.h"
 
 #include "base/clock.h"
+#include "history/figures/figures.h"
 
 struct lateness find_late_windows(const struct runner *r) {
     const struct history *h = r->history;
@@ -57,6 +55,19 @@ static uint64_t *corrected_times(const struct lateness *l, const uint64_t *times
     return out;
 }
 
+static struct unsent_requests *corrected_unsent(const struct lateness *l, const struct history *h, struct arena *a) {
+    struct unsent_requests *out = arena_alloc(a, h->unsent_count * sizeof *out);
+    for (uint32_t i = 0; i < h->unsent_count; i++) {
+        const struct unsent_requests *u = &h->unsent[i];
+        out[i] = *u;
+        out[i].first_ns = without_lateness_ns(l, u->first_ns);
+        out[i].last_ns = without_lateness_ns(l, u->last_ns);
+        out[i].waited_ns -= lateness_between(l, u->first_ns, u->first_ns + u->waited_ns);
+        if (u->waited_ns && !out[i].waited_ns) out[i].waited_ns = 1; /* 0 would mean that it was not dropped */
+    }
+    return out;
+}
+
 /* Returns true if the check counts elections, entries or failures. A delay can cause such events, and subtracting the
  * late windows does not undo them. */
 static bool counts_events(const struct scenario_check *k) {
@@ -75,6 +86,7 @@ static bool lateness_excuses(const struct lateness *l, struct service_record s, 
     shifted.intended_ns = corrected_times(l, h->intended_ns, h->count, &a);
     shifted.invoke_ns = corrected_times(l, h->invoke_ns, h->count, &a);
     shifted.complete_ns = corrected_times(l, h->complete_ns, h->count, &a);
+    shifted.unsent = corrected_unsent(l, h, &a);
     shifted.faults = arena_alloc(&a, h->faults_count * sizeof *h->faults);
     for (uint32_t i = 0; i < h->faults_count; i++) {
         shifted.faults[i] = h->faults[i];
@@ -95,7 +107,10 @@ static bool lateness_excuses(const struct lateness *l, struct service_record s, 
     s.history = &shifted;
     s.requests = requests;
     s.end_ns = without_lateness_ns(l, s.end_ns);
-    judge_timed_check(&s, k, &again);
+    struct scenario_check moved = *k;
+    moved.service.from_ns = without_lateness_ns(l, k->service.from_ns);
+    moved.service.to_ns = without_lateness_ns(l, k->service.to_ns);
+    judge_timed_check(&s, &moved, &again);
     bool excused = again.verdict != VERDICT_INVALID;
     check_result_free(&again);
     arena_free(&a);
@@ -114,87 +129,6 @@ struct check_result lateness_check(const struct world *w) {
     return out;
 }
 
-/* Returns how late the last operation of the main phase started. Operations that were due later never started. */
-static uint64_t backlog_ns(const struct runner *r) {
-    const struct history *h = r->history;
-    size_t started = first_at_or_after(h->invoke_ns, h->count, r->main_end_ns);
-    return started ? h->invoke_ns[started - 1] - h->intended_ns[started - 1] : 0;
-}
-
-static bool clients_fell_behind(const struct runner *r) {
-    return backlog_ns(r) > r->main_end_ns / 10;
-}
-
-/* Returns when start-up ends. Under overload, every client sends its first try before the simulated nodes boot. */
-static uint64_t startup_end_ns(const struct runner *r) {
-    uint64_t ns = 2 * r->scenario->world.try_timeout_ns;
-    return ns < r->main_end_ns / 2 ? ns : r->main_end_ns / 2;
-}
-
-/* Returns how long after time_ns the operations that were then open had all ended. all_ended_ns[n] is the time by which
- * the first n operations had ended. */
-static uint64_t remaining_ns(const struct history *h, const uint64_t *all_ended_ns, uint64_t time_ns) {
-    uint64_t end_ns = all_ended_ns[first_at_or_after(h->invoke_ns, h->count, time_ns)];
-    return end_ns > time_ns ? end_ns - time_ns : 0;
-}
-
-/* Returns due times that give each operation the latency that it would have had with enough clients. In the worst case,
- * an operation takes as long as it did, and at least until the operations open at its due time have ended. So an outage
- * still delays every operation that was due during the outage. The started operations represent those that never
- * started, so their due times are first spread over the whole main phase. */
-static uint64_t *due_with_enough_clients(const struct runner *r) {
-    const struct history *h = r->history;
-    uint64_t *due_ns = xmalloc((h->count + (size_t)1) * sizeof *due_ns);
-    uint64_t *all_ended_ns = xcalloc(h->count + (size_t)1, sizeof *all_ended_ns);
-    uint64_t covered_ns = r->main_end_ns - backlog_ns(r);
-    uint64_t from_ns = clients_fell_behind(r) ? startup_end_ns(r) : 0;
-    for (uint32_t op = 0; op < h->count; op++)
-        all_ended_ns[op + 1] = h->complete_ns[op] > all_ended_ns[op] ? h->complete_ns[op] : all_ended_ns[op];
-    for (uint32_t op = 0; op < h->count; op++) {
-        uint64_t at_ns = h->intended_ns[op], end_ns = h->complete_ns[op];
-        if (at_ns < covered_ns) at_ns = from_ns + (uint64_t)((u128)at_ns * (r->main_end_ns - from_ns) / covered_ns);
-        uint64_t wait_ns = remaining_ns(h, all_ended_ns, at_ns);
-        due_ns[op] = wait_ns < end_ns ? end_ns - wait_ns : 0;
-        if (due_ns[op] > h->invoke_ns[op]) due_ns[op] = h->invoke_ns[op];
-    }
-    free(all_ended_ns);
-    return due_ns;
-}
-
-static uint64_t longest_wait_ns(const struct history *h) {
-    uint64_t longest = 0;
-    for (uint32_t op = 0; op < h->count; op++)
-        if (h->invoke_ns[op] - h->intended_ns[op] > longest) longest = h->invoke_ns[op] - h->intended_ns[op];
-    return longest;
-}
-
-/* Returns true if the clients fell behind although the system answered every operation at the first try. This is only a
- * heuristic, since the throughput with more clients cannot be computed. */
-static bool clients_limited_throughput(const struct runner *r) {
-    const struct history *h = r->history;
-    for (size_t op = first_at_or_after(h->invoke_ns, h->count, startup_end_ns(r)); op < h->count; op++) {
-        bool slow = h->complete_ns[op] - h->invoke_ns[op] >= r->scenario->world.try_timeout_ns;
-        if (slow || !operation_was_served(r, (uint32_t)op)) return false;
-    }
-    return clients_fell_behind(r);
-}
-
-static bool clients_caused_delay(const struct runner *r, const struct scenario_check *k, const struct lateness *late) {
-    struct service_record record = service_record_of(r);
-    bool by_lateness = late->count && lateness_excuses(late, record, k);
-    if (by_lateness && !clients_fell_behind(r)) return false; /* operations also start late when harrow is late */
-    struct history adjusted = *r->history;
-    struct check_result again;
-    adjusted.intended_ns = due_with_enough_clients(r);
-    record.history = &adjusted;
-    judge_timed_check(&record, k, &again);
-    bool excused = again.verdict != VERDICT_INVALID;
-    if (!excused && late->count && !by_lateness) excused = lateness_excuses(late, record, k); /* both causes together */
-    check_result_free(&again);
-    free(adjusted.intended_ns);
-    return excused;
-}
-
 /* The first operations wait for the cluster to start, and in a short run they decide a quantile. */
 static bool start_caused_delay(const struct runner *r, const struct scenario_check *k) {
     const struct history *h = r->history;
@@ -202,11 +136,13 @@ static bool start_caused_delay(const struct runner *r, const struct scenario_che
     uint64_t served_ns = UINT64_MAX, end_ns = 0;
     bool was_ever_fast = false;
     for (uint32_t op = 0; op < h->count; op++) {
-        if (h->status[op] != OP_OK) continue;
+        if (h->status[op] != OP_OK || h->extra[op]) continue;
         if (h->complete_ns[op] < served_ns) served_ns = h->complete_ns[op];
-        was_ever_fast |= h->complete_ns[op] - h->invoke_ns[op] <= k->within_ns;
+        was_ever_fast |= h->complete_ns[op] - h->invoke_ns[op] <= k->service.limit_ns;
     }
-    if (k->kind != CHECK_LATENCY || !was_ever_fast) return false;
+    if (k->kind != CHECK_SERVICE || k->service.kind != SERVICE_LATENCY || k->service.when != WHEN_ALWAYS ||
+        !was_ever_fast)
+        return false;
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < served_ns; op++)
         if (h->complete_ns[op] > end_ns && h->complete_ns[op] <= served_ns + record.retry_ns)
             end_ns = h->complete_ns[op];
@@ -220,13 +156,7 @@ static bool start_caused_delay(const struct runner *r, const struct scenario_che
 
 void excuse_timed_check(const struct runner *r, const struct scenario_check *k, const struct lateness *late,
                         struct check_result *out) {
-    bool throughput = k->kind == CHECK_SERVICE && k->service.kind == SERVICE_THROUGHPUT;
-    if (throughput ? clients_limited_throughput(r) : clients_caused_delay(r, k, late))
-        downgrade_to_unknown(out,
-                             "all of harrow's clients (%u) were busy, so operations started up to %.3g s late, and the "
-                             "limit may be met without that wait; use more clients or a lower rate",
-                             r->loop.clients, ns_to_seconds(longest_wait_ns(r->history)));
-    else if (late->count && lateness_excuses(late, service_record_of(r), k))
+    if (late->count && lateness_excuses(late, service_record_of(r), k))
         downgrade_to_unknown(out,
                              "%s in %zu windows of 0.1 s, and the limit would have been met without those delays; %s, "
                              "fewer nodes or a lower rate",
@@ -263,7 +193,6 @@ void overload_note(const struct runner *r, struct check_result *load) {
     if (busy_ns && r->main_end_ns > from_ns)
         detail_append(load, "; n%u had the busiest processor, at %.0f %%", node + 1u,
                       100.0 * (double)busy_ns / (double)(r->main_end_ns - from_ns));
-    if (clients_fell_behind(r))
-        detail_append(load, "; the clients were too busy to start what was due in the last %.3g s",
-                      ns_to_seconds(backlog_ns(r)));
+    uint64_t unsent = latency_unsent(r->history, r->main_end_ns);
+    if (unsent) detail_append(load, "; the clients were too busy to start %lu more", unsent);
 }

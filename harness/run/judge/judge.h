@@ -83,10 +83,10 @@ void judge_timed_check(const struct service_record *s, const struct scenario_che
 bool is_set_by_name(const struct run_options *o, enum setting_id id); /* with --set */
 void check_outside_causes(const struct runner *r, const struct lateness *late, struct check_list *c);
 void downgrade_to_unknown(struct check_result *c, const char *reason, ...) PRINTF_LIKE(2, 3); /* from invalid */
-/* Makes the violation of a timed check unknown if a slow machine or too few clients explain it. */
+/* Makes the violation of a timed check unknown if a slow machine or the start explains it. */
 void excuse_timed_check(const struct runner *r, const struct scenario_check *k, const struct lateness *late,
                         struct check_result *out);
-/* Adds notes on the busiest simulated processor, and on clients that fell far behind. */
+/* Adds notes on the busiest simulated processor, and on requests that never got a client. */
 void overload_note(const struct runner *r, struct check_result *load);
 /* Returns a node whose simulated processor worked for most of the time since the main phase, or NODE_NONE. */
 uint8_t overloaded_after_faults(const struct runner *r);

@@ -2,6 +2,7 @@
  * again against the actual promise. If the system violates its promise too, harrow reports that violation. */
 #include "harness/run/judge/judge.h"
 
+#include "base/clock.h"
 #include "checkers/work_clock.h"
 #include "reports/reports.h"
 
@@ -13,7 +14,11 @@
 bool is_timed_check(const struct scenario_check *k) {
     if (k->kind == CHECK_SERVICE)
         return k->service.kind != SERVICE_MINORITY_REFUSES && k->service.kind != SERVICE_MESSAGES;
-    return k->kind == CHECK_AVAILABLE || k->kind == CHECK_LATENCY;
+    return k->kind == CHECK_AVAILABLE;
+}
+
+static bool is_latency_check(const struct scenario_check *k) {
+    return k->kind == CHECK_SERVICE && k->service.kind == SERVICE_LATENCY;
 }
 
 static uint64_t failover_ns(const struct runner *r) {
@@ -38,16 +43,15 @@ struct service_record service_record_of(const struct runner *r) {
                                    .several_leaders = r->target->several_leaders,
                                    .retry_ns = client_try_timeout_ns(r),
                                    .timeout_ns = w->op_timeout_ns,
-                                   .messages = r->seen.final.messages};
+                                   .messages = r->seen.final.messages,
+                                   .clients = r->loop.clients,
+                                   .pinned = w->clients_pinned || w->clients_stay_on_side,
+                                   .regions = &w->regions};
 }
 
 void judge_timed_check(const struct service_record *s, const struct scenario_check *k, struct check_result *out) {
     if (k->kind == CHECK_SERVICE) {
         service_judge(s, &k->service, out);
-    } else if (k->kind == CHECK_LATENCY) {
-        check_latency(s->history, history_start_ns(s->history, s->end_ns), k->within_ns, out);
-        result_left_out(out, latency_unsent(s->history, s->end_ns), "operations", "never sent, by an estimate");
-        service_review_latency(s, WHEN_ALWAYS, k->within_ns, out);
     } else {
         check_available(s->history, k->within_ns, k->during, k->misses, s->end_ns, out);
         service_judge_reads_and_writes(s, k->within_ns, k->during, k->misses, out);
@@ -81,7 +85,6 @@ static void scenario_check_run(const struct runner *r, const struct history *h, 
     switch (k->kind) {
     case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model, &o); break;
     case CHECK_AVAILABLE:
-    case CHECK_LATENCY:
     case CHECK_SERVICE: {
         struct service_record record = service_record_of(r);
         judge_timed_check(&record, k, out);
@@ -294,9 +297,7 @@ static void promises_review(const struct runner *r, const struct scenario_check 
 
 /* Names the violation of a check that has only one rule, or whose rules are the user's. */
 static void name_anomaly(const struct history *h, const struct scenario_check *k, struct check_result *out) {
-    if (k->kind == CHECK_LATENCY) {
-        result_anomaly(out, TOO_SLOW);
-    } else if (k->kind == CHECK_AVAILABLE) {
+    if (k->kind == CHECK_AVAILABLE) {
         result_anomaly(out, "requests were not served in time");
     } else if (out->ops_count && !scenario_check_traits(k)) {
         uint32_t last = out->ops[0];
@@ -308,19 +309,35 @@ static void name_anomaly(const struct history *h, const struct scenario_check *k
     }
 }
 
+static void note_unreachable_limit(const struct runner *r, uint64_t limit_ns, struct check_result *out) {
+    if (!limit_ns || limit_ns < r->time_ns || out->verdict == VERDICT_INVALID) return;
+    result_caveat(out, "a run of %g s cannot exceed a limit of %g seconds; write %g if you meant milliseconds",
+                  ns_to_seconds(r->time_ns), ns_to_seconds(limit_ns), (double)limit_ns / 1e12);
+}
+
+static void note_closed_loop(const struct runner *r, const struct scenario_check *k, struct check_result *out) {
+    if (!is_latency_check(k) || !(r->history->loops & LOOP_CLOSED)) return;
+    for (const struct scenario_check *before = r->scenario->checks; before < k; before++)
+        if (is_latency_check(before)) return;
+    result_caveat(out, CLOSED_LOOP_NOTE);
+}
+
 struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,
                                          const struct lateness *late) {
     struct check_result out;
     scenario_check_run(r, r->history, k, &out);
     if (out.verdict == VERDICT_INVALID && is_timed_check(k)) excuse_timed_check(r, k, late, &out);
     promises_review(r, k, &out);
+    note_unreachable_limit(r, k->service.limit_ns, &out);
+    note_closed_loop(r, k, &out);
     if (out.verdict == VERDICT_INVALID && !*out.anomaly) name_anomaly(r->history, k, &out);
     return out;
 }
 
 uint32_t scenario_check_traits(const struct scenario_check *k) {
     uint32_t of_time = TRAIT_EXCUSABLE | TRAIT_NEEDS_WHOLE_RUN;
-    if (is_timed_check(k)) return of_time | (k->kind == CHECK_LATENCY ? 0 : TRAIT_NEEDS_SPEED);
+    if (is_timed_check(k))
+        return of_time | (is_latency_check(k) && k->service.when == WHEN_ALWAYS ? 0 : TRAIT_NEEDS_SPEED);
     if (k->kind == CHECK_SERVICE && k->service.kind == SERVICE_MESSAGES) return TRAIT_NEEDS_WHOLE_RUN;
     bool timed_checker = k->kind == CHECK_NAMED && checker_find(k->model)->depends_on_time;
     return timed_checker || k->kind == CHECK_LUA ? of_time : 0; /* a check in Lua may depend on time */

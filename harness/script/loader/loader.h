@@ -14,6 +14,7 @@ void workload_read(struct fields *scenario);
 void target_settings_read(struct fields *scenario);
 void target_settings_forget(lua_State *L); /* undoes use_settings() */
 void checks_read(struct fields *scenario);
+void checks_require_regions(const struct fields *scenario);                /* once the regions are known */
 void world_settings_read(struct fields *scenario, struct world_config *w); /* also fills scenario.settings */
 /* Checks the options after the name of an existing check, and returns a lasting copy with the check's main name. */
 const char *checks_keep_model(lua_State *L, const char *model, const char *consistency);

@@ -70,7 +70,7 @@ static int new_available(lua_State *L) {
     struct fields f = fields_of_argument(L, "available", "available { within = 5 }");
     struct scenario_check *c = push_new_check(L, CHECK_AVAILABLE, "available");
     c->within_ns = 5 * NS_PER_S;
-    fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &c->within_ns);
+    if (fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &c->within_ns)) c->service.limit_ns = c->within_ns;
     fields_boolean(&f, "during", &c->during);
     fields_count(&f, "misses", 0, INT32_MAX, &c->misses);
     fields_end(&f);
@@ -181,12 +181,41 @@ const char *service_name(enum service_kind kind) {
     return service_checks[kind].name;
 }
 
-static bool read_when_option(struct fields *f, struct service_check *check) {
+static void read_times(struct fields *f, struct service_check *check) {
     static const char *const names[WHEN_COUNT] = {"always", "before", "during", "after"};
     size_t when = WHEN_ALWAYS;
-    bool given = fields_choice(f, "when", names, WHEN_COUNT, &when);
+    fields_choice(f, "when", names, WHEN_COUNT, &when);
     check->when = (enum service_when)when;
-    return given;
+    fields_seconds(f, "from", 0, SECONDS_MAX, &check->from_ns);
+    if (fields_seconds(f, "to", 0, SECONDS_MAX, &check->to_ns) && check->to_ns <= check->from_ns)
+        fields_fail(f, "to", "to must be later than from; both are seconds since the start of the run");
+}
+
+/* Returns the percentile that a field names, or 0: p5, p50, p99.9 or p999, p100 or max. */
+static double percent_of_field(const char *name) {
+    if (strcmp(name, "max") == 0 || strcmp(name, "p100") == 0) return 100;
+    if (name[0] != 'p' || name[1 + strspn(name + 1, "0123456789.")]) return 0;
+    char *end;
+    double percent = strtod(name + 1, &end);
+    while (strncmp(name, "p99", 3) == 0 && !strchr(name, '.') && percent > 100) percent /= 10;
+    return *end || percent > 100 ? 0 : percent;
+}
+
+static void read_percentiles(struct fields *f, struct service_check *check) {
+    lua_State *L = f->L;
+    for (lua_pushnil(L); lua_next(L, f->table); lua_pop(L, 1)) {
+        const char *name = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "";
+        struct latency_limit limit = {percent_of_field(name)};
+        if (limit.percent == 0 && name[0] == 'p' && strspn(name + 1, "0123456789"))
+            fields_fail(f, name, "%s is not a percentile; write p50, p999, [\"p97.5\"] or max, for example", name);
+        if (limit.percent == 0) continue;
+        if (check->percentiles_count == LATENCY_LIMITS_MAX)
+            fields_fail(f, name, "one check takes at most %u percentiles; add another check", LATENCY_LIMITS_MAX);
+        fields_seconds(f, name, 0.000001, SECONDS_MAX, &limit.ns);
+        check->percentiles[check->percentiles_count++] = limit;
+        if (limit.ns > check->limit_ns) check->limit_ns = limit.ns;
+    }
+    qsort(check->percentiles, check->percentiles_count, sizeof *check->percentiles, order_double);
 }
 
 /* Creates a service check from its table of options. Upvalue 1 is the enum service_kind. */
@@ -194,7 +223,7 @@ static int new_service_check(lua_State *L) {
     struct service_check check = {.kind = (enum service_kind)lua_tointeger(L, lua_upvalueindex(1))};
     const char *name = service_name(check.kind);
     struct fields f = fields_of_argument(L, name, service_checks[check.kind].example);
-    bool has_limit = true, has_when = true;
+    bool has_limit = true;
     switch (check.kind) {
     case SERVICE_STABLE_LEADER:
         fields_count(&f, "elections", 0, INT32_MAX, &check.most);
@@ -202,17 +231,20 @@ static int new_service_check(lua_State *L) {
         break;
     case SERVICE_LAG: has_limit = fields_count(&f, "entries", 0, INT32_MAX, &check.most); break;
     case SERVICE_LATENCY:
-        has_limit = fields_seconds(&f, "p99", 0.000001, SECONDS_MAX, &check.limit_ns);
-        has_when = read_when_option(&f, &check);
+        read_percentiles(&f, &check);
+        has_limit = check.percentiles_count > 0;
+        fields_string(&f, "operation", &check.operation);
+        fields_string(&f, "region", &check.region);
+        read_times(&f, &check);
         break;
     case SERVICE_THROUGHPUT:
         has_limit = fields_number(&f, "at_least", 0.001, 1e9, &check.least);
-        read_when_option(&f, &check);
+        read_times(&f, &check);
         break;
     case SERVICE_SUCCESS:
         check.least = 1;
         fields_number(&f, "at_least", 0, 1, &check.least);
-        read_when_option(&f, &check);
+        read_times(&f, &check);
         break;
     case SERVICE_MESSAGES: has_limit = fields_number(&f, "per_op", 0, 1e9, &check.per_op); break;
     case SERVICE_MINORITY_REFUSES: break;
@@ -221,9 +253,7 @@ static int new_service_check(lua_State *L) {
     fields_boolean(&f, "optional", &check.optional);
     if (!has_limit) script_fail(L, "%s: the limit is missing; write %s", name, service_checks[check.kind].example);
     fields_end(&f);
-    struct scenario_check *c = push_new_check(L, has_when || check.optional ? CHECK_SERVICE : CHECK_LATENCY, name);
-    c->service = check;
-    c->within_ns = check.limit_ns;
+    push_new_check(L, CHECK_SERVICE, name)->service = check;
     return 1;
 }
 
@@ -257,6 +287,22 @@ static void add_default_checks(struct script *s) {
     if (!s->workload.checks[0]) s->workload.checks[0] = "linearizable";
     for (uint32_t i = 0; i < WORKLOAD_CHECKS_MAX && s->workload.checks[i]; i++)
         add_check_named(s, s->workload.checks[i]);
+}
+
+static void require_region(const struct fields *f, const char *name) {
+    const struct regions *regions = &script_of(f->L)->scenario.world.regions;
+    char names[512] = "";
+    for (uint32_t i = 0; i < regions->count; i++) {
+        if (strcmp(regions->name[i], name) == 0) return;
+        string_append(names, sizeof names, "%s%s", i ? ", " : "", regions->name[i]);
+    }
+    fields_fail(f, "checks", "latency: there is no region '%s'; network.regions has %s", name, *names ? names : "none");
+}
+
+void checks_require_regions(const struct fields *f) {
+    const struct scenario *s = &script_of(f->L)->scenario;
+    for (size_t i = 0; i < s->checks_count; i++)
+        if (s->checks[i].service.region) require_region(f, s->checks[i].service.region);
 }
 
 /* Pops an element of `checks` and adds it. A workload such as append() stands for the check of the same name. */

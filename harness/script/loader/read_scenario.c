@@ -150,6 +150,7 @@ void scenario_read(lua_State *L) {
     checks_read(&f);
     read_spares(&f, &out->world);
     world_settings_read(&f, &out->world);
+    checks_require_regions(&f);
     read_expectations(&f, out);
     refuse_misplaced_fields(&f);
     fields_end(&f);

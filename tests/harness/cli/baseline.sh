@@ -98,7 +98,7 @@ expect_says "the index has each regression, and the command" "$(cat "new store/i
     'latency_p50 went.*latency_p99 went.*<code>harrow report --latency'
 jq '.tests[].latency_p50 |= [null] + .' red.json >null.json
 suite red.lua --baseline null.json
-expect_run "a null is named, and hides no regression" 1 'latency_p50: left out 1 value.* latency_p50 went[^:]*: a regression'
+expect_run "a null hides no regression" 1 'latency_p50: left out 1 value.* latency_p50 went[^:]*: a regression'
 sed -i 's/"model": [0-9]*/"model": 1/' red.json
 suite red.lua --baseline red.json
 expect_says "another model is named" "$status ${out//$'\n'/ }" '^1 .*from another model.*with --update-baseline'

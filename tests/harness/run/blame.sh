@@ -15,7 +15,8 @@ check_clients() {
 local down = param("down", 0)
 return { nodes = 3, time = 8, workload = register { clients = 4, rate = 100 },
   nemesis = down > 0 and function(cluster) sleep(4) cluster:during(process.kill("all"), down) end or nil,
-  checks = { param("throughput", false) and throughput { at_least = 3000 } or latency { p99 = 0.5 } } }
+  checks = { param("throughput", false) and throughput { at_least = 3000, from = 4, to = 6 }
+    or latency { p99 = 0.5 } } }
 END
     go outage.lua --set down=2
     expect_run "clients that are busy because the system is down do not excuse it" 1 'why +latency'

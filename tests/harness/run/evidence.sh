@@ -38,7 +38,8 @@ scenario 'workload = generator { gen.limit(3, gen.repeated { f = "read", key = "
 expect_said "more time cannot help a workload that has ended" 2 'let the workload last longer'
 
 scenario 'workload = register { keys = 1 }, checks = { latency { p99 = 1 } }'
-expect_said "a cas that does not match has not failed" 0 'latency +valid .*operations? \(a comparison did not match\)$'
+expect_said "a cas that does not match has not failed" 0 \
+    'latency +valid .*in the whole run; left out: [^;]*the start[^;]*$'
 writes='workload = generator { gen.stagger(0.1, gen.repeated { f = "write", key = "k", value = 1 }) }'
 scenario "$writes"
 expect_said "a load of writes is valid, with a remark" 0 'linearizable +valid .*nothing was read'

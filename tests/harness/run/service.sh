@@ -31,7 +31,7 @@ chaos_actions() { # target
     expect_check "$1: an election is allowed for each fault" stable_leader valid
     expect_check "$1: an election is one too many" stable_leader invalid 'exceeded at [34]\.'
     expect_check "$1: the throughput suffices before the fault" throughput valid 'before the first fault'
-    expect_check "$1: the throughput is too low after the fault" throughput invalid 'after faults'
+    expect_check "$1: the load is too low for the other limit" throughput unknown 'after faults.*offered only'
     expect_check "$1: every request is served before the fault" success valid
     expect_check "$1: the latency is low before the fault" latency valid 'before the first fault'
     expect_check "$1: the latency is high during the fault" latency invalid 'during faults'

@@ -49,7 +49,8 @@ static void request(uint8_t class, uint8_t node, uint64_t sent_ns, uint64_t ende
 
 static enum verdict verdict_of(enum service_kind kind, uint64_t limit_ns) {
     struct check_result out;
-    service_judge(&record, &(struct service_check){.kind = kind, .limit_ns = limit_ns}, &out);
+    struct service_check k = {kind, .limit_ns = limit_ns, .percentiles = {{99, limit_ns}}, .percentiles_count = 1};
+    service_judge(&record, &k, &out);
     enum verdict verdict = out.verdict;
     check_result_free(&out);
     return verdict;
@@ -142,11 +143,13 @@ static void read_taking(uint64_t ns, enum op_status status) {
 
 static void a_timeout_within_the_limit_may_hide_any_latency(void **state) {
     record.timeout_ns = S;
-    for (int i = 0; i < 150; i++) read_taking(MS, OP_OK);
-    for (int i = 0; i < 9; i++) read_taking(MS, OP_INFO); /* lost with their connection */
+    for (int i = 0; i < 150; i++) read_taking(MS, i % 15 == 5 ? OP_INFO : OP_OK); /* lost with their connection */
+    assert_int_equal(verdict_of(SERVICE_LATENCY, 50 * MS), VERDICT_UNKNOWN);      /* nobody tried again for 100 ms */
     read_taking(S, OP_INFO);
+    for (int i = 0; i < 15; i++) read_taking(MS, OP_OK);
     assert_int_equal(verdict_of(SERVICE_LATENCY, 2 * S), VERDICT_VALID);
     read_taking(S, OP_FAIL);
+    for (int i = 0; i < 15; i++) read_taking(MS, OP_OK);
     assert_int_equal(verdict_of(SERVICE_LATENCY, 2 * S), VERDICT_UNKNOWN);
     assert_int_equal(verdict_of(SERVICE_LATENCY, S / 2), VERDICT_INVALID);
 }

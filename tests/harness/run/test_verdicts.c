@@ -310,7 +310,8 @@ static void expect_when_cut_short(bool interrupted, char *mistake, bool violates
                                   const char *why) {
     struct bench b = bench_new(1);
     struct steady g = closed_loop(4), reads = closed_loop(1);
-    struct scenario_check checks[] = {{.kind = CHECK_LATENCY, .name = "latency", .within_ns = NS_PER_MS},
+    struct service_check p99 = {SERVICE_LATENCY, .percentiles = {{99, NS_PER_MS}}, .percentiles_count = 1};
+    struct scenario_check checks[] = {{.kind = CHECK_SERVICE, .name = "latency", .service = p99},
                                       {.kind = CHECK_LINEARIZABLE, .name = "linearizable", .model = "register"}};
     b.scenario.checks = checks;
     b.scenario.checks_count = 2;

@@ -57,14 +57,13 @@ judge ./toy.lua
 expect_status "a cas that also succeeds keeps its own words" 0
 
 scenario 'workload = register { clients = 10, rate = 20, mix = { read = 1 } },
-  checks = { latency { p99 = 0.2, when = "always" }, latency { p99 = 0.2 } }'
+  checks = { latency { p99 = 0.45 } }'
 toy_operations 'read = function() if math.random(5) == 1 then os.sleep(0.5) return fail("timeout") end return ok() end'
 judge ./toy.lua
 expect_check "reads that timed out count for the latency" latency invalid
-expect_check "without a time span, they leave it unknown" latency unknown 'only without [0-9]+ operations that timed'
 toy_operations 'read = function() return math.random(5) == 1 and fail("busy") or ok() end'
 judge ./toy.lua
-expect_check "quick refusals do not, and the result says so" latency valid 'left out: [0-9]+ operations'
+expect_check "quick refusals count only until the next answer" latency valid '[0-9]+ got no answer'
 
 isolating() { # NODE
     scenario "client = { pinned = 'side' }, workload = register { clients = 3, rate = 20, mix = { write = 1 } },

@@ -33,6 +33,10 @@ static inline bool has_node(uint32_t set, uint8_t node) {
     return node < NODES_MAX && set >> node & 1;
 }
 
+static inline bool is_extra_read(const struct service_record *s, const struct request *r) {
+    return r->op < s->history->count && s->history->extra[r->op];
+}
+
 void service_result(struct check_result *out, enum verdict verdict, const char *format, ...) PRINTF_LIKE(3, 4);
 void service_name_operation(struct check_result *out, uint32_t op); /* records op as the cause of the violation */
 

@@ -18,7 +18,7 @@ static const struct {
     [SERVICE_MINORITY_REFUSES] = {judge_minority_refuses, "a minority acknowledged a write"},
     [SERVICE_LAG] = {judge_lag, "a replica lagged too far behind"},
     [SERVICE_CATCHES_UP] = {judge_catches_up, "a replica did not catch up in time"},
-    [SERVICE_LATENCY] = {judge_latency, TOO_SLOW},
+    [SERVICE_LATENCY] = {judge_latency, "operations took too long"},
     [SERVICE_THROUGHPUT] = {judge_throughput, "the throughput was too low"},
     [SERVICE_SUCCESS] = {judge_success, "too many operations failed"},
     [SERVICE_MESSAGES] = {judge_messages, "the nodes sent too many messages"},

@@ -7,8 +7,6 @@
 
 #include "harness/script/script.h"
 
-#define TOO_SLOW "operations took too long" /* the anomaly of `latency` */
-
 /* A request is an operation, or one transaction of a recipe. */
 enum request_class { REQUEST_READ, REQUEST_WRITE, REQUEST_OTHER };
 struct request {
@@ -33,6 +31,9 @@ struct service_record { /* what a run observed */
     uint64_t retry_ns;   /* how long a client waits for a node that does not answer */
     uint64_t timeout_ns; /* how long it waits for the result of an operation */
     struct message_counts messages;
+    uint32_t clients;
+    bool pinned;                   /* each client stays with its node, or on its side */
+    const struct regions *regions; /* may be NULL */
 };
 
 void service_judge(const struct service_record *s, const struct service_check *k, struct check_result *out);
@@ -41,8 +42,5 @@ void service_judge(const struct service_record *s, const struct service_check *k
  * check_available itself is satisfied by any kind of operation. */
 void service_judge_reads_and_writes(const struct service_record *s, uint64_t within_ns, bool during, uint32_t misses,
                                     struct check_result *available);
-/* Makes a valid result of `latency` unknown if the operations that timed out or failed late could break the limit. */
-void service_review_latency(const struct service_record *s, enum service_when when, uint64_t limit_ns,
-                            struct check_result *out);
 /* Whether nodes were cut off from the majority, and each time all clients turned to other nodes. */
 bool clients_left_minorities(const struct service_record *s);

@@ -1,5 +1,5 @@
 /* The checks of what the clients get: majority_serves, minority_refuses, the part of `available` that treats reads and
- * writes separately, and latency, throughput, success and messages. */
+ * writes separately, and messages. */
 #include "harness/run/judge/service/internal.h"
 
 #include <stdlib.h>
@@ -35,8 +35,8 @@ static size_t first_request_from(const struct service_record *s, uint64_t time_n
     return at;
 }
 
-static bool matches_class(const struct outage_search *w, const struct request *r) {
-    return w->class == ANY_CLASS || r->class == w->class;
+static bool matches_class(const struct service_record *s, const struct outage_search *w, const struct request *r) {
+    return (w->class == ANY_CLASS || r->class == w->class) && !is_extra_read(s, r);
 }
 
 static bool was_asked(const struct outage_search *w, const struct request *r) {
@@ -54,7 +54,7 @@ static uint64_t *service_times(const struct service_record *s, const struct outa
     uint64_t *times = xmalloc((last - first + 1) * sizeof *times);
     *count = 0;
     for (const struct request *r = s->requests + first; r < s->requests + last; r++)
-        if (matches_class(w, r) && was_served(w, r) && r->ended_ns < to_ns) times[(*count)++] = r->ended_ns;
+        if (matches_class(s, w, r) && was_served(w, r) && r->ended_ns < to_ns) times[(*count)++] = r->ended_ns;
     qsort(times, *count, sizeof *times, order_u64);
     times[*count] = to_ns;
     return times;
@@ -71,7 +71,7 @@ static void search_period(const struct service_record *s, struct outage_search *
         uint32_t attempts = 0;
         for (; next < last && s->requests[next].sent_ns < times[i]; next++) {
             const struct request *r = &s->requests[next];
-            if (!matches_class(w, r) || !was_asked(w, r)) continue;
+            if (!matches_class(s, w, r) || !was_asked(w, r)) continue;
             if (attempts++ == 0) first = r;
             if (r->served && r->sent_ns - first->sent_ns > w->within_ns) continue; /* a late success proves no outage */
             if (r->ended_ns > until_ns) until_ns = r->ended_ns < times[i] ? r->ended_ns : times[i];
@@ -128,7 +128,8 @@ static void report_unknown_nodes(const struct service_check *k, size_t count, bo
 static size_t count_unknown_nodes(const struct service_record *s, const struct period *p) {
     size_t count = 0, last = first_request_from(s, p->to_ns);
     for (size_t i = first_request_from(s, p->from_ns); i < last; i++)
-        count += s->requests[i].ended_ns != UINT64_MAX && s->requests[i].last_node == NODE_NONE;
+        count += s->requests[i].ended_ns != UINT64_MAX && s->requests[i].last_node == NODE_NONE &&
+                 !is_extra_read(s, &s->requests[i]);
     return count;
 }
 
@@ -289,147 +290,9 @@ bool clients_left_minorities(const struct service_record *s) {
     return was_cut && !stayed;
 }
 
-static const char *const when_texts[WHEN_COUNT] = {"in the whole run", "before the first fault", "during faults",
-                                                   "after faults"};
-
-struct spans { /* the parts of the main phase that a check looks at: start, end, start, end, ... */
-    uint64_t *times;
-    size_t count;
-    uint64_t total_ns;
-};
-
-/* Returns the spans that `when` selects. Omits the time before the first success, when the cluster is starting. */
-static struct spans spans_of(const struct service_record *s, enum service_when when) {
-    const struct history *h = s->history;
-    uint64_t start_ns = UINT64_MAX;
-    for (uint32_t op = 0; op < h->count; op++)
-        if (h->status[op] == OP_OK && h->complete_ns[op] < start_ns) start_ns = h->complete_ns[op];
-    if (start_ns > s->end_ns) start_ns = 0;
-    size_t count;
-    struct period *periods = periods_of(s, s->end_ns, &count);
-    struct spans spans = {.times = xmalloc((2 * count + 1) * sizeof *spans.times)};
-    for (const struct period *p = periods; p < periods + count; p++) {
-        enum service_when phase = p->faulty ? WHEN_DURING : p == periods ? WHEN_BEFORE : WHEN_AFTER;
-        uint64_t from_ns = p->from_ns > start_ns ? p->from_ns : start_ns;
-        if ((when != WHEN_ALWAYS && when != phase) || from_ns >= p->to_ns) continue;
-        spans.times[spans.count++] = from_ns;
-        spans.times[spans.count++] = p->to_ns;
-        spans.total_ns += p->to_ns - from_ns;
-    }
-    free(periods);
-    return spans;
-}
-
-static bool spans_contain(const struct spans *spans, uint64_t time_ns) {
-    return first_at_or_after(spans->times, spans->count, time_ns + 1) % 2;
-}
-
-void service_review_latency(const struct service_record *s, enum service_when when, uint64_t limit_ns,
-                            struct check_result *out) {
-    const struct history *h = s->history;
-    struct spans spans = spans_of(s, when);
-    uint64_t quick = 0, slow = 0, open_ended = 0;
-    for (uint32_t op = 0; op < h->count; op++) {
-        if (h->status[op] == OP_PENDING || !spans_contain(&spans, h->intended_ns[op])) continue;
-        bool late = h->complete_ns[op] - h->intended_ns[op] > limit_ns, answered = history_answered(h, op);
-        bool timed_out = !answered && h->complete_ns[op] - h->invoke_ns[op] >= s->timeout_ns;
-        quick += answered && !late;
-        slow += late || timed_out;
-        open_ended += (late || timed_out) && h->status[op] != OP_OK;
-    }
-    free(spans.times);
-    if (out->verdict != VERDICT_VALID || open_ended == 0 || 99 * slow <= quick) return;
-    result_caveat(out,
-                  "the limit holds only without %lu operation%s that timed out or failed late; count them with "
-                  "`when`, and a client timeout above the limit",
-                  open_ended, plural(open_ended));
-    out->verdict = VERDICT_UNKNOWN;
-    out->reason = "timeouts hide the latency";
-}
-
-/* Checks the 99th percentile of the latency. An operation without a result counts with the time until its client
- * gave up, unless that is within the limit: neither an outage nor quick failures may improve the result. */
-void judge_latency(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    const struct history *h = s->history;
-    struct spans spans = spans_of(s, k->when);
-    struct histogram *all = xcalloc(1, sizeof *all);
-    uint32_t refused = 0, pending = 0;
-    for (uint32_t op = 0; op < h->count; op++) {
-        if (!spans_contain(&spans, h->intended_ns[op])) continue;
-        uint64_t took_ns = h->complete_ns[op] - h->intended_ns[op];
-        if (h->status[op] == OP_PENDING)
-            pending++;
-        else if (!history_answered(h, op) && took_ns <= k->limit_ns)
-            refused++;
-        else
-            histogram_add(all, took_ns);
-    }
-    uint64_t p99_ns = histogram_quantile(all, 990);
-    if (all->count == 0) {
-        service_result(out, VERDICT_UNKNOWN, "no operation %s %s", refused + pending ? "got a result" : "ran",
-                       when_texts[k->when]);
-    } else {
-        service_result(out, p99_ns > k->limit_ns ? VERDICT_INVALID : VERDICT_VALID,
-                       "p99 %s is %.4g ms, of %lu operation%s; the limit is %.14g ms", when_texts[k->when],
-                       (double)p99_ns / 1e6, all->count, plural(all->count), (double)k->limit_ns / 1e6);
-    }
-    result_judged(out, all->count, "operations");
-    result_left_out(out, refused, "operations", "failed within the limit");
-    result_left_out(out, pending, "operations", "still open when the run ended");
-    service_review_latency(s, k->when, k->limit_ns, out);
-    free(all);
-    free(spans.times);
-}
-
-#define THROUGHPUT_SAMPLE_MIN 10 /* operations; fewer may be missing by chance */
-
-void judge_throughput(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    const struct history *h = s->history;
-    struct spans spans = spans_of(s, k->when);
-    double needed = k->least * ns_to_seconds(spans.total_ns);
-    uint32_t ok = 0;
-    for (uint32_t op = 0; op < h->count; op++)
-        ok += h->status[op] == OP_OK && spans_contain(&spans, h->complete_ns[op]);
-    if (spans.total_ns == 0) {
-        service_result(out, VERDICT_UNKNOWN, "the run had no time %s", when_texts[k->when]);
-    } else if (ok < needed && needed < THROUGHPUT_SAMPLE_MIN) {
-        service_result(out, VERDICT_UNKNOWN,
-                       "the run had only %.3g s %s, which is too short to measure a rate of %.14g",
-                       ns_to_seconds(spans.total_ns), when_texts[k->when], k->least);
-    } else {
-        double rate_hz = ok / ns_to_seconds(spans.total_ns);
-        service_result(out, rate_hz < k->least ? VERDICT_INVALID : VERDICT_VALID,
-                       "%.1f operations a second succeeded %s (%u in %.1f s); the minimum is %.14g", rate_hz,
-                       when_texts[k->when], ok, ns_to_seconds(spans.total_ns), k->least);
-    }
-    result_judged(out, spans.count / 2, "periods");
-    free(spans.times);
-}
-
-void judge_success(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    struct spans spans = spans_of(s, k->when);
-    const struct request *first = NULL; /* the first request that was not served */
-    size_t sent = 0, served = 0;
-    for (const struct request *r = s->requests; r < s->requests + s->requests_count; r++) {
-        if (r->ended_ns == UINT64_MAX || !spans_contain(&spans, r->sent_ns)) continue;
-        sent++;
-        served += r->served;
-        if (!r->served && !first) first = r;
-    }
-    if (sent == 0) {
-        service_result(out, VERDICT_UNKNOWN, "no request was sent %s", when_texts[k->when]);
-    } else {
-        service_result(out, (double)served / (double)sent < k->least ? VERDICT_INVALID : VERDICT_VALID,
-                       "%zu of %zu request%s served %s; the minimum is %.14g %%", served, sent,
-                       sent == 1 ? " was" : "s were", when_texts[k->when], 100 * k->least);
-    }
-    result_judged(out, sent, "requests");
-    if (first && out->verdict == VERDICT_INVALID) service_name_operation(out, first->op);
-    free(spans.times);
-}
-
 void judge_messages(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    uint32_t ops = s->history->count;
+    uint32_t ops = 0;
+    for (uint32_t op = 0; op < s->history->count; op++) ops += !s->history->extra[op];
     if (!s->messages.clients) {
         service_result(out, VERDICT_UNKNOWN, "harrow counts only the messages of node programs");
     } else if (ops == 0) {
