@@ -57,5 +57,5 @@ double *compare_values(const struct compare_row *row, const struct compared_targ
 double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_t b_count);
 
 /* These texts are temporary, like those of text_printf. */
-const char *compare_marks(const struct compare_row *row, const struct compared_target *t); /* '+' and '*', of any run */
+const char *compare_marks(const struct compare_row *row, const struct compared_target *t); /* see text.lua */
 const char *compare_row_label(const struct compare_row *row);

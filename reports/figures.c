@@ -109,15 +109,22 @@ double compare_value(const struct compare_row *row, const struct measured *m) {
     return (double)ns / (double)NS_PER_MS;
 }
 
+/* A timeout or a lack of clients decides the median only if it applies to half of the runs. */
 const char *compare_marks(const struct compare_row *row, const struct compared_target *t) {
+    uint32_t bit = row->permille == 500 ? 0 : row->permille == 990 ? 1 : 2, runs = 0, timeouts = 0, too_few = 0;
     bool at_least = false, unsupported = false;
-    for (uint32_t i = 0; row->measure == MEASURES && i < t->runs_count; i++) {
-        const struct latency *l =
-            t->runs[i].done ? find_latency(t->runs[i].measured, row->operation, row->region) : NULL;
-        at_least |= l && l->at_least >> (row->permille == 500 ? 0 : row->permille == 990 ? 1 : 2) & 1;
-        unsupported |= l && !latency_is_supported(l->count, row->permille);
+    for (const struct compared_run *run = t->runs; row->measure == MEASURES && run < t->runs + t->runs_count; run++) {
+        const struct latency *l = run->done ? find_latency(run->measured, row->operation, row->region) : NULL;
+        if (!l) continue;
+        runs++;
+        at_least |= l->at_least >> bit & 1;
+        timeouts += l->timeout >> bit & 1;
+        too_few += run->measured->too_few_clients && l->too_few_clients >> bit & 1;
+        unsupported |= !latency_is_supported(l->count, row->permille);
     }
-    return text_printf("%s%s", at_least ? "+" : "", unsupported ? "*" : "");
+    if (runs == 0) return "";
+    return text_printf("%s%s%s%s", at_least ? "+" : "", 2 * timeouts >= runs ? "^" : "", 2 * too_few >= runs ? "~" : "",
+                       unsupported ? "*" : "");
 }
 
 struct rows { /* in the order of the table */

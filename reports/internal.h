@@ -22,14 +22,29 @@ bool character_misleads(uint32_t c); /* it is invisible or changes the direction
 
 uint64_t history_end_ns(const struct history *h); /* the last moment anything was observed; at least 1 ms */
 
+/* run/faults.c. If the fault hit the leader, returns its number, counted from 1; otherwise 0. */
+int fault_leader_hit(const struct history *h, const struct fault_record *f, uint32_t nodes);
+
 /* hdr_log.c. `sorted` has at least one latency; `tag` may be "". */
 void hdr_print_header(struct buffer *out, int64_t start_s);
 void hdr_print_interval(struct buffer *out, const char *tag, struct span when, const uint64_t *sorted, size_t count);
 
+/* latency.c */
+#define ALL_REQUESTS ((struct latency_group){LATENCY_ALL, LATENCY_ALL})
+struct run_requests { /* what all latencies of a run's reports come from */
+    struct measure_input input;
+    struct due_operations due;
+    struct arena regions;
+};
+void run_requests_init(struct run_requests *r, const struct report_input *in); /* in->run may be NULL */
+void run_requests_free(struct run_requests *r);
+struct latencies latencies_after_start(struct run_requests *r, struct latency_group g);
+/* Returns pairs of n and the latency in ms that one in n requests exceeds. */
+json_t *latency_curve_json(const struct latencies *l);
+
 /* latency_caveats.c */
-uint64_t report_main_ns(const struct report_input *in);
 bool latency_is_supported(uint64_t operations, uint32_t permille);
-json_t *latency_notes(const struct history *h, uint64_t main_ns); /* an array of sentences */
+json_t *latency_notes(struct run_requests *r, const struct measured *m); /* an array of sentences */
 
 /* Runs `gnuplot -d script` in the folder, and kills it after the timeout. */
 int gnuplot_run(const char *folder, const char *script, uint64_t timeout_ms, struct error *e);

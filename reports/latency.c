@@ -23,26 +23,45 @@ static const struct {
 
 struct work { /* on one run */
     const struct report_input *in;
-    struct due_operations due;
-    json_t *regions, *groups;
+    struct run_requests requests;
+    json_t *groups;
     struct buffer *log; /* the HdrHistogram log; NULL for a summary, which has no details */
 };
 
-static struct span after_start(const struct report_input *in) {
-    return (struct span){history_start_ns(in->history, report_main_ns(in)), history_end_ns(in->history) + 1};
+void run_requests_init(struct run_requests *r, const struct report_input *in) {
+    size_t sent = operations_sent(in->history, UINT64_MAX);
+    uint64_t main_ns = in->main_ns ? in->main_ns : sent ? in->history->invoke_ns[sent - 1] + 1 : 1;
+    *r = (struct run_requests){0};
+    r->input = measure_input_of(in->history, main_ns, in->run ? in->run->options_json : NULL, &r->regions);
+    due_operations_init(&r->due, &r->input);
+}
+
+void run_requests_free(struct run_requests *r) {
+    due_operations_free(&r->due);
+    arena_free(&r->regions);
+}
+
+struct latencies latencies_after_start(struct run_requests *r, struct latency_group g) {
+    return latencies_of(&r->due, g, (struct span){r->input.warmup_ns, UINT64_MAX}, PHASE_REST);
+}
+
+static void mark(json_t *group, const char *caveat, const char *rank, bool applies) {
+    if (applies) json_object_set_new(json_object_get(group, caveat), rank, json_true());
 }
 
 static json_t *percentiles_json(const struct latencies *l) {
-    json_t *ms = json_object(), *unsupported = json_object(), *at_least = json_object();
+    json_t *o =
+        json_pack("{s:I, s:I, s:{}, s:{}, s:{}, s:{}, s:{}}", "answered", (json_int_t)l->answered, "not_answered",
+                  (json_int_t)(l->count - l->answered), "ms", "unsupported", "at_least", "timeout", "too_few_clients");
     for (size_t r = 0; l->count && r < sizeof ranks / sizeof *ranks; r++) {
         struct percentile p = latencies_percentile(l, ranks[r].permille);
-        json_object_set_new(ms, ranks[r].name, json_real((double)p.ns / 1e6));
-        if (p.at_least) json_object_set_new(at_least, ranks[r].name, json_true());
-        if (!latency_is_supported(l->count, ranks[r].permille))
-            json_object_set_new(unsupported, ranks[r].name, json_true());
+        json_object_set_new(json_object_get(o, "ms"), ranks[r].name, json_real((double)p.ns / 1e6));
+        mark(o, "unsupported", ranks[r].name, !latency_is_supported(l->count, ranks[r].permille));
+        mark(o, "at_least", ranks[r].name, p.at_least);
+        mark(o, "timeout", ranks[r].name, p.timeout);
+        mark(o, "too_few_clients", ranks[r].name, p.too_few_clients);
     }
-    return json_pack("{s:I, s:I, s:o, s:o, s:o}", "answered", (json_int_t)l->answered, "not_answered",
-                     (json_int_t)(l->count - l->answered), "ms", ms, "unsupported", unsupported, "at_least", at_least);
+    return o;
 }
 
 static json_t *with_span(json_t *object, struct span when) {
@@ -56,7 +75,7 @@ static json_t *intervals_json(struct work *w, struct latency_group g, const char
     json_t *intervals = json_array();
     for (uint64_t start_ns = 0; start_ns <= end_ns; start_ns += step_ns) {
         struct span when = {start_ns, start_ns + step_ns};
-        struct latencies l = latencies_of(&w->due, g, when, PHASE_INTERVAL);
+        struct latencies l = latencies_of(&w->requests.due, g, when, PHASE_INTERVAL);
         if (l.answered) hdr_print_interval(w->log, tag, when, l.answered_ns, l.answered);
         json_array_append_new(intervals, with_span(percentiles_json(&l), when));
     }
@@ -73,7 +92,7 @@ static json_t *around_fault_json(struct work *w, struct latency_group g, struct 
     const struct span phases[] = {{start > length ? start - length : 0, start}, fault, {end, end + length}};
     json_t *around = json_array();
     for (size_t i = 0; i < sizeof phases / sizeof *phases; i++) {
-        struct latencies l = latencies_of(&w->due, g, phases[i], PHASE_INTERVAL);
+        struct latencies l = latencies_of(&w->requests.due, g, phases[i], PHASE_INTERVAL);
         json_array_append_new(around, with_span(percentiles_json(&l), phases[i]));
     }
     return around;
@@ -82,10 +101,9 @@ static json_t *around_fault_json(struct work *w, struct latency_group g, struct 
 static void add_group(struct work *w, struct latency_group g) {
     const struct history *h = w->in->history;
     const char *operation = g.f == ALL ? "" : history_function_name(h, (uint16_t)g.f);
-    const char *region =
-        g.region == ALL ? "" : text_or(json_text_at(json_array_get(w->regions, g.region), "name"), "?");
+    const char *region = g.region == ALL ? "" : text_or(w->requests.input.region_names[g.region], "?");
     const char *name = text_printf("%s%s%s", text_or(operation, "all"), *region ? " in " : "", region);
-    struct latencies l = latencies_of(&w->due, g, after_start(w->in), PHASE_REST);
+    struct latencies l = latencies_after_start(&w->requests, g);
     json_t *group = json_pack("{s:o}", "name", json_text(name));
     json_object_update_new(group, percentiles_json(&l));
     json_array_append_new(w->groups, group);
@@ -93,35 +111,34 @@ static void add_group(struct work *w, struct latency_group g) {
     json_t *faults = json_array(), *intervals = intervals_json(w, g, *operation || *region ? name : "");
     for (uint32_t i = 0; i < h->faults_count; i++)
         json_array_append_new(faults, around_fault_json(w, g, fault_span(h, i)));
-    json_object_update_new(with_span(group, after_start(w->in)),
+    json_object_update_new(with_span(group, (struct span){w->requests.input.warmup_ns, history_end_ns(h) + 1}),
                            json_pack("{s:o, s:o, s:o, s:o}", "operation", json_string_nocheck(operation), "region",
                                      json_string_nocheck(region), "intervals", intervals, "faults", faults));
 }
 
 static void add_groups(struct work *w, uint32_t f) {
     add_group(w, (struct latency_group){f, ALL});
-    for (uint32_t r = 0; r < json_array_size(w->regions); r++) add_group(w, (struct latency_group){f, r});
+    for (uint32_t r = 0; r < w->requests.input.regions_count; r++) add_group(w, (struct latency_group){f, r});
 }
 
-/* Returns pairs of n and the latency in ms that one in n operations exceeds. */
-static json_t *curve_json(struct work *w) {
-    struct latencies l = latencies_of(&w->due, (struct latency_group){ALL, ALL}, after_start(w->in), PHASE_REST);
+json_t *latency_curve_json(const struct latencies *l) {
     json_t *curve = json_array();
-    for (int step = 1; pow(10, (double)(step - 1) / STEPS_PER_NINE) <= (double)l.count; step++) {
+    for (int step = 0; pow(10, (double)(step - 1) / STEPS_PER_NINE) <= (double)l->count; step++) {
         double one_in = pow(10, (double)step / STEPS_PER_NINE);
-        uint64_t rank = (uint64_t)fmax(1, ceil((1 - 1 / one_in) * (double)l.count - 1e-9));
-        json_array_append_new(curve, json_pack("[f, f]", one_in, (double)latencies_at_rank(&l, rank) / 1e6));
+        struct percentile p = latencies_percentile(l, 1000 - 1000 / one_in);
+        json_array_append_new(curve, json_pack("[f, f]", one_in, (double)p.ns / 1e6));
     }
     return curve;
 }
 
 static json_t *details_json(struct work *w, json_t *options) {
     const struct history *h = w->in->history;
-    struct span start = {0, after_start(w->in).start_ns};
+    struct span start = {0, w->requests.input.warmup_ns};
     uint32_t places = MIN(w->in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
     json_t *faults = json_array(), *late = json_array();
     for (uint32_t i = 0; i < h->faults_count; i++) {
-        json_t *fault = json_pack("{s:b, s:o, s:o}", "has_effect", h->faults[i].affected > 0, "name",
+        json_t *fault = json_pack("{s:b, s:i, s:o, s:o}", "has_effect", h->faults[i].affected > 0, "leader",
+                                  fault_leader_hit(h, &h->faults[i], places), "name",
                                   json_string_nocheck(history_text(h, h->faults[i].name)), "title",
                                   json_string_nocheck(fault_title(h, &h->faults[i], places)));
         json_array_append_new(faults, with_span(fault, fault_span(h, i)));
@@ -129,24 +146,21 @@ static json_t *details_json(struct work *w, json_t *options) {
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
         if (s->kind == SAMPLE_LATE)
             json_array_append_new(late, json_integer((json_int_t)(s->time_ns / LATE_WINDOW_NS)));
-    json_t *curve = curve_json(w);
-    struct latencies l = latencies_of(&w->due, (struct latency_group){ALL, ALL}, start, PHASE_START);
+    struct latencies rest = latencies_after_start(&w->requests, ALL_REQUESTS);
+    json_t *curve = latency_curve_json(&rest);
+    struct latencies l = latencies_of(&w->requests.due, ALL_REQUESTS, start, PHASE_START);
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:f, s:O?}", "target", json_text(w->in->run->target), "verdict",
                      json_text(text_or(w->in->run->verdict, "unknown")), "start",
                      with_span(percentiles_json(&l), start), "curve", curve, "faults", faults, "late_windows", late,
                      "window_seconds", ns_to_seconds(LATE_WINDOW_NS), "options", options);
 }
 
-static json_t *other_figures_json(const struct report_input *in) {
+static json_t *other_figures_json(const struct measured *m) {
     static const enum measure wanted[] = {MEASURE_AVAILABILITY, MEASURE_FAILOVER_MEDIAN, MEASURE_FIRST_ANSWER};
-    struct measure_input run = {
-        .history = in->history, .warmup_ns = after_start(in).start_ns, .main_ns = report_main_ns(in)};
-    struct measured m;
     json_t *figures = json_object();
-    measure_run(&run, &m);
     for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++)
-        if (!isnan(m.values[wanted[i]]))
-            json_object_set_new(figures, compare_row_of(wanted[i]).metric, json_real(m.values[wanted[i]]));
+        if (!isnan(m->values[wanted[i]]))
+            json_object_set_new(figures, compare_row_of(wanted[i]).metric, json_real(m->values[wanted[i]]));
     return figures;
 }
 
@@ -154,24 +168,23 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
     const struct run_info *run = in->run;
     const struct history *h = in->history;
     json_t *options = json_loads(text_or(run->options_json, "{}"), 0, NULL);
-    struct work w = {in, .regions = json_object_get(options, "regions"), .groups = json_array(), .log = log};
-    struct arena regions = {0};
-    struct measure_input measured = measure_input_of(h, report_main_ns(in), run->options_json, &regions);
-    due_operations_init(&w.due, &measured);
+    struct work w = {in, .groups = json_array(), .log = log};
+    struct measured m;
+    run_requests_init(&w.requests, in);
+    measure_run(&w.requests.input, &m);
     add_groups(&w, ALL);
     for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
         size_t i = 0;
-        while (i < w.due.count && w.due.ops[i].f != f) i++;
-        if (i < w.due.count) add_groups(&w, f);
+        while (i < w.requests.due.count && w.requests.due.ops[i].f != f) i++;
+        if (i < w.requests.due.count) add_groups(&w, f);
     }
     const char *title =
         text_printf("%s on %s in the %s world, seed %lu", run->scenario, run->target, run->world, run->seed);
-    json_t *o = json_pack("{s:o, s:o, s:s?, s:o, s:o, s:o}", "run", json_text(run->run), "title", json_text(title),
-                          "worthless", latency_worthless(h, report_main_ns(in)), "groups", w.groups, "figures",
-                          other_figures_json(in), "notes", latency_notes(h, report_main_ns(in)));
+    json_t *o = json_pack("{s:o, s:o, s:s?, s:b, s:o, s:o, s:o}", "run", json_text(run->run), "title", json_text(title),
+                          "worthless", latency_worthless(h, m.main_ns), "closed_loop", m.closed_loop, "groups",
+                          w.groups, "figures", other_figures_json(&m), "notes", latency_notes(&w.requests, &m));
     if (log) json_object_update_new(o, details_json(&w, options));
-    due_operations_free(&w.due);
-    arena_free(&regions);
+    run_requests_free(&w.requests);
     json_decref(options);
     return o;
 }

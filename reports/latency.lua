@@ -24,17 +24,19 @@ local latency = {}
 
 -- Here and below, a group may come from the baseline file of an older harrow, and then lack some keys.
 local function marks(group, rank)
-  return ((group.at_least or {})[rank] and "+" or "") .. ((group.unsupported or {})[rank] and "*" or "")
+  return table.concat(list.map(text.CAVEATS, function(c) return (group[c.key] or {})[rank] and c.mark end))
 end
 
 local function cell(group, rank)
   return (group.ms or {})[rank] and text.duration(group.ms[rank] * 1e6) .. marks(group, rank) or "–"
 end
 
--- A sentence has no marks.
-local function in_words(group, rank)
-  return (cell(group, rank):gsub("(.*)%+", "at least %1"):gsub("%*", " (from few operations)"))
+-- Returns a percentile for a place that cannot explain marks, and a remark or nil.
+function latency.with_caveats(group, rank)
+  return text.with_caveats((group.ms or {})[rank] and text.duration(group.ms[rank] * 1e6) or "–", marks(group, rank))
 end
+
+local function in_words(group, rank) return table.concat({ latency.with_caveats(group, rank) }, " ") end
 
 local function title_of(run) return run.title .. (run.settings ~= "" and ", with" .. run.settings or "") end
 
@@ -43,13 +45,26 @@ local function fault_caveat(run, fault)
   return not fault.has_effect and " (no effect)" or fault.from < run.start.to and " (during the start)" or ""
 end
 
+local function fault_title(fault)
+  return fault.title .. (fault.leader > 0 and (" (n%d was the leader)"):format(fault.leader) or "")
+end
+
 local function baseline_group(run, group)
   return list.find((run.baseline or {}).groups, function(other) return other.name == group.name end)
 end
 
-local function explain_marks(groups)
-  local function has(mark) return list.find(groups, function(group) return next(group[mark] or {}) end) end
-  return list.present { has "at_least" and text.AT_LEAST_NOTE, has "unsupported" and text.UNSUPPORTED_NOTE }
+local function all_marks(groups, ranks)
+  return table.concat(list.flat(list.map(groups, function(group)
+    return list.map(ranks, function(rank) return marks(group, rank) end)
+  end)))
+end
+
+local function explain_marks(groups, ranks) return text.explain_marks(all_marks(groups, ranks)) end
+
+local function describe_loop(runs)
+  local closed = list.filter(runs, function(run) return run.closed_loop end)
+  local which = #closed < #runs and text.list(list.pluck(closed, "run")) .. ": " or ""
+  return closed[1] and which .. text.CLOSED_LOOP_NOTE
 end
 
 function latency.notes(f)
@@ -57,32 +72,68 @@ function latency.notes(f)
     f.in_start > 0 and ("The figures leave out the start: %s sent in the first %s.")
       :format(text.plural(f.in_start, "operation"), text.duration(f.start_ns)),
     f.unanswered > 0 and text.plural(f.unanswered, "operation") .. " failed or timed out.",
-    f.unsent > 0 and ("About %s operations were never sent, because all clients were busy.")
-      :format(text.count(f.unsent)),
+    f.unsent > 0 and ("%s%s never sent, because all clients were busy.")
+      :format(f.is_estimate and "About " or "", text.plural(f.unsent, "operation was", "operations were")),
+    f.clients_needed > 0 and ("There were too few clients. About %s would do, unless the system is saturated.")
+      :format(text.count(f.clients_needed)),
     f.late and ("The highest percentiles may be too high: %s."):format(f.late),
   }
 end
 
 local function count_cell(count, missing) return count and text.count(count) or missing end
 
-local function group_line(name, group)
-  local cells = list.map(RANKS, function(rank)
-    return ("%8s%-2s"):format(text.figure((group.ms or {})[rank]), marks(group, rank))
-  end)
-  local answered, not_answered = count_cell(group.answered, "-"), count_cell(group.not_answered, "-")
-  return (("%-18s %9s %14s %s"):format(name, answered, not_answered, table.concat(cells)):gsub(" +$", ""))
+-- A third mark takes its room from the left, so that the next column stays in place.
+local function text_cells(group, ranks)
+  return table.concat(list.map(ranks, function(rank)
+    return ("%10s"):format((" %s%-2s"):format(text.figure((group.ms or {})[rank]), marks(group, rank)))
+  end))
 end
 
-local function faults_text(run, shown)
+-- The table of `harrow show`. Each of run.kinds is a name and the counts of four outcomes.
+function latency.operations_text(run)
+  local ranks, counts = { "p50", "p90", "p99", "max" }, "%-10s %8s %8s %9s %5s "
+  local groups = list.map(run.kinds, function(kind)
+    return list.find(list.slice(run.groups, 2), function(group) return group.name == kind[1] end) or {}
+  end)
+  local lines = list.map(run.kinds, function(kind, i)
+    return counts:format(table.unpack(kind)) .. text_cells(groups[i], ranks):gsub(" +$", "")
+  end)
+  local head = counts:format("operation", "ok", "failed", "no answer", "open")
+    .. "  p50 ms    p90 ms    p99 ms    max ms"
+  local notes = list.flat { explain_marks(groups, ranks), run.notes, { describe_loop { run } },
+    { run.worthless and ("The latencies are worthless: %s."):format(run.worthless) } }
+  return text.lines(list.flat { { head }, lines, list.map(notes, function(note) return "    " .. note end) })
+end
+
+local function group_line(name, group)
+  local answered, not_answered = count_cell(group.answered, "-"), count_cell(group.not_answered, "-")
+  return (("%-18s %9s %14s %s"):format(name, answered, not_answered, text_cells(group, RANKS)):gsub(" +$", ""))
+end
+
+local function faults_text(run)
   local rows = list.map(run.faults, function(fault, i)
     local around = run.groups[1].faults[i]
-    table.move(around, 1, #around, #shown + 1, shown)
     local cells = list.map(around, function(part) return text.figure(part.ms.p99) .. marks(part, "p99") end)
-    return { ("%.1f s  %s%s"):format(fault.from, fault.title:gsub("%c", " "), fault_caveat(run, fault)),
+    return { ("%.1f s  %s%s"):format(fault.from, fault_title(fault):gsub("%c", " "), fault_caveat(run, fault)),
       table.unpack(cells) }
   end)
   local heads = { "p99 around each fault, ms", table.unpack(PHASES) }
   return rows[1] and text.table(list.flat { { heads }, rows }, text.pad_right, text.pad_left)
+end
+
+-- Returns the metrics besides latency, as for page.facts.
+local function service_facts(run)
+  return list.map(OTHER_FIGURES, function(f)
+    local metric, name, unit = table.unpack(f)
+    local now, before = run.figures[metric], ((run.baseline or {}).figures or {})[metric]
+    if not now or metric == "failover_median" and not list.pluck(run.faults, "has_effect")[1] then return nil end
+    local remarks = list.present {
+      before and ("baseline: %s %s"):format(text.figure(before), unit),
+      metric == "failover_median" and run.figures.availability == 100
+        and "no fault caused an outage, so this is the time to the next write",
+    }
+    return { name, text.figure(now) .. " " .. unit, remarks[1] and "(" .. table.concat(remarks, "; ") .. ")" }
+  end)
 end
 
 local function summary_text(run, verbose)
@@ -98,17 +149,13 @@ local function summary_text(run, verbose)
     table.insert(lines, before and group_line("  baseline", before) or false)
     shown = list.flat { shown, { group, before } }
   end
-  local figures = list.map(OTHER_FIGURES, function(f)
-    local now, before = run.figures[f[1]], (baseline.figures or {})[f[1]]
-    if f[1] == "failover_median" and not list.pluck(run.faults, "has_effect")[1] then return nil end
-    local is_harmless = f[1] == "failover_median" and run.figures.availability == 100
-    return now and ("%-18s %s %s"):format(f[2], text.figure(now), f[3])
-      .. (before and (" (baseline: %s %s)"):format(text.figure(before), f[3]) or "")
-      .. (is_harmless and "; no fault caused an outage, so this is the time to the next write" or "")
+  local figures = list.map(service_facts(run), function(fact)
+    return ("%-18s %s"):format(fact[1], table.concat(fact, " ", 2))
   end)
-  local faults = verbose and faults_text(run, shown)
+  local faults = verbose and faults_text(run)
     or { run.faults[1] and "--verbose adds the p99 around each fault." }
-  return text.lines(list.flat { lines, figures, faults, explain_marks(shown), run.notes })
+  local used = all_marks(shown, RANKS) .. (verbose and all_marks(list.flat(run.groups[1].faults), { "p99" }) or "")
+  return text.lines(list.flat { lines, figures, faults, text.explain_marks(used), run.notes })
 end
 
 local function worthless(run, name)
@@ -120,7 +167,7 @@ function latency.text(report)
     return text.lines(list.present { worthless(run, run.run), worthless(run.baseline, "the baseline") })
   end)
   local summaries = list.map(report.runs, function(run) return summary_text(run, report.verbose) end)
-  return table.concat(warnings) .. text.lines(summaries)
+  return table.concat(warnings) .. text.lines(summaries) .. text.lines { describe_loop(report.runs) }
 end
 
 function latency.csv(report)
@@ -151,8 +198,6 @@ local function columns(...)
   return { { "", class = "k" }, table.unpack(list.map({ ... }, function(name) return { name, class = "r" } end)) }
 end
 
-latency.cell = cell
-
 -- Returns the table of some groups, with a note that explains its marks. `names` may replace theirs.
 function latency.table(groups, names)
   local rows = list.map(groups, function(group, i)
@@ -161,7 +206,8 @@ function latency.table(groups, names)
     return list.flat { cells, { count_cell(group.answered, "–"), count_cell(group.not_answered, "–") } }
   end)
   local heads = list.flat { RANKS, { "answered", "not answered" } }
-  return { page.table(columns(table.unpack(heads)), rows), page.notes { table.concat(explain_marks(groups), " ") } }
+  local note = table.concat(explain_marks(groups, RANKS), " ")
+  return { page.table(columns(table.unpack(heads)), rows), page.notes { note } }
 end
 
 -- A logarithmic axis has no zero.
@@ -190,7 +236,8 @@ end
 
 local function group_chart(run, group, name)
   local faults = thinned(list.map(run.faults, function(f)
-    return f.has_effect and { from = f.from, to = f.to, colour = "fail", opacity = 0.13, label = f.title }
+    return f.has_effect and { from = f.from, to = f.to, colour = "fail", opacity = 0.13,
+      label = fault_title(f) }
   end), group.to)
   local late = thinned(list.map(run.late_windows, function(window)
     local from = window * run.window_seconds
@@ -211,11 +258,12 @@ end
 local function faults_table(run, group)
   local rows = list.map(list.slice(run.faults, 1, FAULTS_SHOWN_MAX), function(fault, i)
     local phases = list.map(group.faults[i], phase_cell)
-    local title = { html.value(fault.title), fault_caveat(run, fault) }
+    local title = { html.value(fault_title(fault)), fault_caveat(run, fault) }
     return { title, ("%.1f s"):format(fault.from), table.unpack(phases) }
   end)
   return rows[1] and {
     html.h3 { "Around each fault ", html.small "p50 / p99" }, page.table(columns("at", table.unpack(PHASES)), rows),
+    page.notes(list.without(explain_marks(list.flat(group.faults), { "p50", "p99" }), explain_marks({ group }, RANKS))),
     page.notes { #run.faults > FAULTS_SHOWN_MAX and "The CSV has the later faults." },
   }
 end
@@ -233,6 +281,8 @@ local function settings_of(run)
     o.sync_min and { "sync", time(o.sync_min) .. (o.sync_max > o.sync_min and " to " .. time(o.sync_max) or "") },
   }
 end
+
+local function facts_of(run) return list.flat { service_facts(run), settings_of(run) } end
 
 local function baseline_section(run)
   local groups, names, changes = {}, {}, {}
@@ -266,7 +316,7 @@ local function run_section(report, run, number, saved)
   return (is_alone and page.section or page.folded) {
     title = not is_alone and { "Run ", number, " ", page.chip(run.verdict) },
     note = not is_alone and title_of(run),
-    not is_alone and { page.facts(settings_of(run)), run.replay and page.command("Replay", run.replay) },
+    not is_alone and { page.facts(facts_of(run)), run.replay and page.command("Replay", run.replay) },
     chart.grid { charts[1] },
     page.notes { ("Each point covers the operations that were due within %s, so latency can rise just before a fault.")
       :format(text.duration(run.groups[1].intervals[1].to * 1e9)) },
@@ -297,7 +347,7 @@ local function describe_worst_fault(run)
     return around[2].ms.p99 and fault_caveat(run, run.faults[i]) == "" and { part = around[2], fault = run.faults[i] }
   end)
   local worst = list.sorted(during, function(d) return -d.part.ms.p99 end)[1]
-  return worst and { "The fault with the highest p99 is ", html.value(worst.fault.title), (" at %.1f s: %s.")
+  return worst and { "The fault with the highest p99 is ", html.value(fault_title(worst.fault)), (" at %.1f s: %s.")
     :format(worst.fault.from, in_words(worst.part, "p99")) }
 end
 
@@ -312,6 +362,8 @@ local function add_answer(p, runs)
     p.lead = table.concat(list.map(spoilt, function(run) return worthless(run, run.run) end), " ")
   elseif not best then
     p.headline = "No operation was measured"
+  elseif runs[2] and list.find(runs, function(run) return run.groups[1].too_few_clients.p99 end) then
+    p.headline = "With too few clients, these runs cannot be ranked"
   elseif runs[2] then
     p.headline = ("%s has the lowest p99"):format(text.capital(best.name))
     p.lead = "Each is a single run. harrow compare uses several seeds to tell a difference from noise."
@@ -334,8 +386,9 @@ function latency.write(report)
   local p = {
     kind = "latency report",
     about = { runs[2] and text.plural(#runs, "run") or title_of(runs[1]) },
-    facts = not runs[2] and settings_of(runs[1]),
+    facts = not runs[2] and facts_of(runs[1]),
     command = not runs[2] and runs[1].replay,
+    describe_loop(runs) and page.section { class = "unknown", describe_loop(runs) },
     runs[2] and page.section {
       id = "overlay", chart.grid(overlay, "cards fitted"), html.h3 "The runs after their starts",
       latency.table(list.pluck(list.pluck(runs, "groups"), 1), list.map(runs, function(run)

@@ -28,31 +28,39 @@ static const char *late_text(struct late_share share) {
                        share.all);
 }
 
+/* In a long outage, requests wait for a client too, but more clients would not have helped. */
+static bool clients_set_the_median(const struct history *h, uint64_t main_ns) {
+    struct run_requests r;
+    run_requests_init(&r, &(struct report_input){.history = h, .main_ns = main_ns});
+    struct latencies l = latencies_after_start(&r, ALL_REQUESTS);
+    bool too_few = latencies_percentile(&l, 500).too_few_clients;
+    run_requests_free(&r);
+    return too_few;
+}
+
 const char *latency_worthless(const struct history *h, uint64_t main_ns) {
     struct late_share share = late_share_of(h, main_ns);
     size_t sent = operations_sent(h, main_ns), sent_late = operations_sent_late(h, sent);
     if (100 * share.late > LATE_PERCENT_MAX * share.all)
         return text_printf("%s; use a less busy machine, fewer nodes or a lower rate", late_text(share));
-    if (2 * sent_late > sent && latency_unsent(h, main_ns))
+    if (2 * sent_late > sent && latency_unsent(h, main_ns) && clients_set_the_median(h, main_ns))
         return text_printf("the clients were overloaded, and sent %zu of %zu operations more than 0.1 s late; use "
                            "more clients or a lower rate",
                            sent_late, sent);
     return NULL;
 }
 
-json_t *latency_notes(const struct history *h, uint64_t main_ns) {
-    struct late_share share = late_share_of(h, main_ns);
-    uint64_t start_ns = history_start_ns(h, main_ns);
-    json_int_t in_start = 0, unanswered = 0;
-    for (uint32_t op = 0; op < h->count; op++) {
-        if (h->final_phase[op]) continue;
-        bool early = h->intended_ns[op] < start_ns && h->invoke_ns[op] <= start_ns;
-        in_start += early;
-        unanswered += !early && !history_answered(h, op);
-    }
-    const char *late = share.late && !latency_worthless(h, main_ns) ? late_text(share) : NULL;
-    json_t *facts = json_pack("{s:I, s:I, s:I, s:I, s:s*}", "start_ns", (json_int_t)start_ns, "in_start", in_start,
-                              "unanswered", unanswered, "unsent", (json_int_t)latency_unsent(h, main_ns), "late", late);
+json_t *latency_notes(struct run_requests *r, const struct measured *m) {
+    const struct history *h = r->input.history;
+    struct late_share share = late_share_of(h, m->main_ns);
+    struct latencies start = latencies_of(&r->due, ALL_REQUESTS, (struct span){0, r->input.warmup_ns}, PHASE_START);
+    uint64_t in_start = start.count - start.unsent;
+    struct latencies rest = latencies_after_start(r, ALL_REQUESTS);
+    const char *late = share.late && !latency_worthless(h, m->main_ns) ? late_text(share) : NULL;
+    json_t *facts =
+        json_pack("{s:I, s:I, s:I, s:I, s:b, s:I, s:s*}", "start_ns", (json_int_t)r->input.warmup_ns, "in_start",
+                  (json_int_t)in_start, "unanswered", (json_int_t)rest.failed, "unsent", (json_int_t)rest.unsent,
+                  "is_estimate", !h->loops, "clients_needed", (json_int_t)m->clients_needed, "late", late);
     json_t *notes = render_list("latency.notes", facts);
     json_decref(facts);
     return notes;
@@ -60,9 +68,4 @@ json_t *latency_notes(const struct history *h, uint64_t main_ns) {
 
 bool latency_is_supported(uint64_t operations, uint32_t permille) {
     return permille == 1000 || operations * (1000 - permille) >= 1000 * TAIL_OPERATIONS_MIN;
-}
-
-uint64_t report_main_ns(const struct report_input *in) {
-    size_t sent = operations_sent(in->history, UINT64_MAX);
-    return in->main_ns ? in->main_ns : sent ? in->history->invoke_ns[sent - 1] + 1 : 1;
 }

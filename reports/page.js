@@ -1,4 +1,20 @@
-// The buttons that copy a command, the filters of tables, and the legends that single out a curve.
+// Tables that fit the screen, their filters, the buttons that copy a command, and the legends that single out a curve.
+
+// The edge of a scrolling table can cut 84508 to 845. So a table that is too wide wraps its rows and labels each cell.
+function fitTables(root) {
+  for (const table of root.querySelectorAll('.wide > table')) {
+    const box = table.parentNode, heads = table.tHead.rows[0].cells, top = box.scrollTop;
+    table.classList.remove('wrapped');
+    if (box.scrollWidth <= box.clientWidth) continue;
+    table.classList.add('wrapped');
+    for (const cell of table.querySelectorAll('td')) cell.dataset.label = heads[cell.cellIndex].textContent;
+    box.scrollTop = top;
+  }
+}
+fitTables(document);
+addEventListener('resize', () => fitTables(document));
+addEventListener('toggle', e => fitTables(e.target), true);
+
 for (const button of document.querySelectorAll('.replay button')) button.onclick = async () => {
   const code = button.parentNode.querySelector('code');
   try { await navigator.clipboard.writeText(code.textContent); }

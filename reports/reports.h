@@ -60,7 +60,9 @@ int report_summary(const char *path, const json_t *cases, struct error *e); /* a
 void report_annotations(FILE *out, const json_t *cases);
 
 /* Draws throughput and p99 latency over time as UTF-8 text of at most 14 lines and 78 columns, without gnuplot. */
-void report_terminal_plot(const struct history *h, struct buffer *out);
+void report_terminal_plot(const struct history *h, uint64_t main_ns, struct buffer *out);
+/* Appends a table with the outcomes and the latencies of each kind of operation. */
+void report_operation_table(const struct report_input *in, struct buffer *out);
 
 /* Names a fault as a person would: "n4 cut off", "n2 killed". `nodes` counts the spare places, too. The text is
  * temporary, and may hold any bytes of the scenario's names. */

@@ -5,8 +5,30 @@ local COLUMNS = 100
 
 local text = {}
 
-text.AT_LEAST_NOTE = "A figure with + is a lower bound: it counts operations that got no answer."
-text.UNSUPPORTED_NOTE = "A percentile with * rests on fewer than 20 operations."
+text.CLOSED_LOOP_NOTE = "The load is a closed loop, so its latencies hide stalls. Give it a rate to see them."
+
+-- The caveats of a percentile: its key in JSON, its mark in a table, and what a sentence says instead of the mark.
+text.CAVEATS = {
+  { key = "at_least", mark = "+", note = "A figure with + is a lower bound: it counts operations that got no answer." },
+  { key = "timeout", mark = "^", words = "set by the clients' timeout",
+    note = "A percentile with ^ is set by the clients' timeout or try_timeout, not by the system." },
+  { key = "too_few_clients", mark = "~", words = "with too few clients",
+    note = "A percentile with ~ is more than 10 % too high, because requests waited for a free client." },
+  { key = "unsupported", mark = "*", words = "from few operations",
+    note = "A percentile with * rests on fewer than 20 operations." },
+}
+
+local function caveats_of(marks)
+  return list.filter(text.CAVEATS, function(caveat) return marks:find(caveat.mark, 1, true) end)
+end
+
+function text.explain_marks(marks) return list.pluck(caveats_of(marks), "note") end
+
+-- Puts marks into words: returns "at least 1.00 s", and "(set by the clients' timeout)" or nil.
+function text.with_caveats(value, marks)
+  local words = list.pluck(caveats_of(marks), "words")
+  return (marks:find "%+" and "at least " or "") .. value, words[1] and "(" .. table.concat(words, ", ") .. ")"
+end
 
 -- At least three significant digits; "-" for nil and NaN.
 function text.figure(value)

@@ -14,7 +14,7 @@ end
 return {
   doc = "The leader crashes again and again: the time to detect it and to replace it.",
   time = 60,
-  workload = register { keys = 8, clients = 10, rate = 200 },
+  workload = register { keys = 8, clients = 120, rate = 200 },
   cluster = { election_timeout = election_timeout, heartbeat = election_timeout / 6 },
   client = { try_timeout = 0.1 }, -- a dead node never answers, so clients must retry quickly
   nemesis = function(cluster)

@@ -11,7 +11,8 @@ return {
   nodes = 5,
   time = 90,
   settle = 20,
-  workload = register { clients = 12, keys = 2, rate = 40, conflict = 0.1, mix = { read = 1, write = 1 } },
+  -- A region that is cut off holds each of its requests for up to the timeout, and each needs a client.
+  workload = register { clients = 480, keys = 2, rate = 40, conflict = 0.1, mix = { read = 1, write = 1 } },
   cluster = { leader = "va", heartbeat = 0.15, election_timeout = 0.8, snapshot_entries = 200 },
   client = { timeout = 10, try_timeout = 1.5 },
   network = {

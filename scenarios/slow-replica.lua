@@ -12,7 +12,7 @@ local kinds = {
 return {
   doc = "One replica has a slow processor, disk or network: how much do the others wait for it?",
   time = 60,
-  workload = register { keys = 8, clients = 10, rate = 150 },
+  workload = register { keys = 8, clients = 60, rate = 150 },
   nemesis = function(cluster)
     local turn = 0
     while true do

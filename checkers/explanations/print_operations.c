@@ -162,8 +162,9 @@ static void print_cells(const struct history *h, uint32_t op, struct buffer *out
     buffer_printf(out, "%s%c", h->key[op] == NO_STRING ? "" : show_text(h, h->key[op]).text, 0);
     buffer_printf(out, "%s%c", has_argument ? show_value(h, h->argument[op]).text : "", 0);
     buffer_printf(out, "%s%c", has_result ? show_value(h, h->result[op]).text : "", 0);
-    buffer_printf(out, "%s%s%c", outcome,
-                  h->error[op] == NO_STRING ? "" : show(" (%s)", show_text(h, h->error[op]).text).text, 0);
+    buffer_printf(out, "%s%s%s%c", outcome,
+                  h->error[op] == NO_STRING ? "" : show(" (%s)", show_text(h, h->error[op]).text).text,
+                  h->extra[op] ? " (extra read)" : "", 0);
 }
 
 void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out) {

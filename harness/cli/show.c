@@ -45,27 +45,11 @@ static void print_run_info(const struct run_info *i) {
         printf("verdict   %s\nwhy       %s\n", cli_verdict_text(cli_parse_verdict(i->verdict), stdout), i->detail);
 }
 
-/* Prints the outcomes and latencies of each kind of operation. */
-static void print_operation_table(const struct history *h, uint64_t main_ns) {
-    uint64_t start_ns = history_start_ns(h, main_ns);
-    printf("\n%-10s %8s %8s %9s %5s %8s %8s %8s %8s\n", "operation", "ok", "failed", "no answer", "open", "p50 ms",
-           "p90 ms", "p99 ms", "max ms");
-    for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
-        uint64_t by_status[4] = {0}, all = 0;
-        for (uint32_t op = 0; op < h->count; op++) {
-            if (h->f[op] != f) continue;
-            by_status[h->status[op]]++;
-            all++;
-        }
-        if (all == 0) continue;
-        struct quantiles q = history_latency_from(h, (uint16_t)f, start_ns);
-        printf("%-10s %8lu %8lu %9lu %5lu %8.2f %8.2f %8.2f %8.2f\n", history_function_name(h, (uint16_t)f),
-               by_status[OP_OK], by_status[OP_FAIL], by_status[OP_INFO], by_status[OP_PENDING], (double)q.p50_ns / 1e6,
-               (double)q.p90_ns / 1e6, (double)q.p99_ns / 1e6, (double)q.max_ns / 1e6);
-    }
-    const char *why = latency_worthless(h, main_ns);
-    printf("    latencies: of the ok operations after the start, which ended at %.3f s\n", (double)start_ns / 1e9);
-    if (why) printf("    they are worthless: %s\n", why);
+static void print_operation_table(const struct stored_run *r) {
+    struct buffer table = {0};
+    report_operation_table(&(struct report_input){&r->info, r->history, .main_ns = run_info_main_ns(&r->info)}, &table);
+    printf("\n%s", (const char *)table.data);
+    buffer_free(&table);
 }
 
 static void print_failure_reasons(const struct stored_run *r) {
@@ -105,7 +89,7 @@ static void print_ops(const struct history *h, uint32_t shown) {
 static void show_text(struct cli *c, const struct stored_run *r) {
     print_run_info(&r->info);
     if (c->verbose) print_checks(c, r->checks, r->rows_count, true);
-    print_operation_table(r->history, run_info_main_ns(&r->info));
+    print_operation_table(r);
     print_failure_reasons(r);
     if (c->verbose) print_faults(r->history);
     json_t *changes = history_changes(r->history);
@@ -117,7 +101,7 @@ static void show_text(struct cli *c, const struct stored_run *r) {
     json_decref(lost_files);
     json_decref(findings);
     struct buffer plot = {0};
-    report_terminal_plot(r->history, &plot);
+    report_terminal_plot(r->history, run_info_main_ns(&r->info), &plot);
     printf("\n%.*s", (int)plot.size, plot.data ? (const char *)plot.data : "");
     buffer_free(&plot);
     print_ops(r->history, (uint32_t)cli_number(c, OPTION_OPS, c->verbose ? OPS_SHOWN_DEFAULT : 0));

@@ -63,8 +63,11 @@ static uint64_t hidden_ns(const struct work *w, uint64_t from_ns, uint64_t to_ns
     return failovers_hidden_ns(w->failovers, w->in->history->faults_count, (struct span){from_ns, to_ns});
 }
 
+/* Also counts what was sent in the warm-up. Otherwise a short run would seem slower by the operations in flight. */
 static bool is_committed_in_time(const struct measure_input *in, uint32_t op) {
-    return measure_is_committed(in, op) && in->history->complete_ns[op] < in->main_ns;
+    const struct history *h = in->history;
+    return history_is_load(h, op) && history_answered(h, op) && h->complete_ns[op] > in->warmup_ns &&
+           h->complete_ns[op] < in->main_ns;
 }
 
 static void collect_ends(struct work *w) {

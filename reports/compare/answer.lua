@@ -5,8 +5,6 @@ local method = require "reports.compare.method"
 local list = require "reports.list"
 local text = require "reports.text"
 
-local P99_SHARE_PERCENT = 1
-
 -- A topic without `best` is named only as a price. One without a `name` is not reported as undecided.
 local TOPICS = {
   { metric = "calm_latency_p50", name = "median latency", best = "lowest", price = "a higher median latency" },
@@ -81,13 +79,18 @@ end
 
 local function describe_timeouts(c, conditions)
   local delayed = list.filter(c.targets, function(t)
-    return figure.median(t, "delayed_by_timeout") >= P99_SHARE_PERCENT
+    return figure.has_mark(figure.of(t, "latency_p99"), "^")
   end)
   return #delayed > 0
     and ("The p99 of %s depends on the clients' timeout (%s), which delays %s of the operations.%s"):format(
       figure.names(delayed), method.setting(delayed, "client_timeout") or "",
       figure.medians(delayed, "delayed_by_timeout"),
       conditions.faults and " Failover, outage and availability leave that wait out." or "")
+end
+
+local function describe_too_few_clients(c)
+  return ("Requests to %s waited for a free client, which raised a percentile by more than 10 %%. %s")
+    :format(figure.names(figure.lacking_clients(c.targets)), method.advise_clients(c.targets))
 end
 
 local function describe_undecided(topics)
@@ -120,7 +123,12 @@ function answer.of(c)
     a.notes = { c.interrupted and "The comparison was interrupted, so its figures are incomplete."
       or "Some runs are not valid, so their figures are not comparable." }
   elseif c.agreement then
-    a.notes = describe_agreement(c)
+    a.notes = list.present(list.flat { describe_agreement(c),
+      { conditions.too_few_clients and describe_too_few_clients(c) },
+      { conditions.closed_loop and text.CLOSED_LOOP_NOTE } })
+  elseif conditions.too_few_clients then
+    a.method = method.describe(c, conditions)
+    a.notes = { "There are too few clients to name a winner.", describe_too_few_clients(c) }
   elseif c.seeds_count < figure.RUNS_MIN then
     a.method = method.describe(c, conditions)
     a.notes = { ("It takes at least %d seeds to tell a difference from noise."):format(figure.RUNS_MIN) }
@@ -146,7 +154,7 @@ function answer.shown_topics(c, a)
   return list.sorted(shown, function(topic) return not topic.claim and 3 or topic.claim == a.main and 1 or 2 end)
 end
 
--- Returns the paragraphs of the method that say where the targets were not treated alike.
+-- Returns the paragraphs of the method that a reader of the figures must know.
 function answer.caveats(a)
   return list.map(a.method, function(paragraph) return paragraph.is_caveat and paragraph[1] end)
 end

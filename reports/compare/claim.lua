@@ -120,7 +120,7 @@ function claim.make(row, r, best)
   local worst, unclear = figure.worst(rest, row), list.without(list.without(r.measured, r.best), r.worse)
   local made = { row = row, ranking = r, causes = {}, caveats = {} }
   made.verdict = ("%s %s %s"):format(figure.names(r.best), r.best[2] and "have" or "has", best)
-  made.headline = figure.text(figure.of(r.first, row)):find "%+" and made.verdict
+  made.headline = figure.text(figure.of(r.first, row)):find "[+^]" and made.verdict
     or ("%s: %s against %s"):format(made.verdict, figure.medians(r.best, row), figure.in_words(next.first, row))
   made.text = ("%s: %s."):format(made.verdict, compare_medians(row, r, next.best, worst, rest))
 

@@ -52,8 +52,7 @@ end
 
 -- Returns a note for each mark in some lists of figures.
 function figure.explain_marks(lists)
-  local marks = table.concat(list.pluck(list.flat(lists), "marks"))
-  return list.present { marks:find "%+" and text.AT_LEAST_NOTE, marks:find "%*" and text.UNSUPPORTED_NOTE }
+  return text.explain_marks(table.concat(list.pluck(list.flat(lists), "marks")))
 end
 
 function figure.names(targets) return text.list(list.pluck(targets, "name")) end
@@ -67,9 +66,26 @@ function figure.medians(targets, row)
   return figure.with_unit(least == most and least or least .. " to " .. most, figure.of(targets[1], row))
 end
 
--- "2.41 ms", or "at least 317 ms" for a lower bound.
+-- "2.41 ms", or "at least 1003 ms (set by the clients' timeout)".
 function figure.in_words(target, row)
-  return (figure.text(figure.of(target, row)):find "%+" and "at least " or "") .. figure.medians({ target }, row)
+  local marks = (figure.of(target, row).marks or ""):gsub("%*", "")
+  return table.concat({ text.with_caveats(figure.medians({ target }, row), marks) }, " ")
+end
+
+function figure.has_mark(f, mark) return (f.marks or ""):find(mark, 1, true) ~= nil end
+
+-- Returns the targets of which some percentile is too high because requests waited for a client.
+function figure.lacking_clients(targets)
+  return list.filter(targets, function(t)
+    return list.find(t.figures, function(f) return figure.has_mark(f, "~") end)
+  end)
+end
+
+-- Returns a number of clients that would have been enough for all runs. It is rounded up, since it is an estimate.
+function figure.clients_needed(targets)
+  local most = select(3, list.spread(list.pluck(list.flat(list.pluck(targets, "runs")), "clients_needed")))
+  local step = 10 ^ math.max(1, math.floor(math.log(most, 10)))
+  return math.tointeger(math.ceil(most / step) * step)
 end
 
 -- Returns the runs that are not valid, apart from those that were only slow; then those; the number of runs that ended;
@@ -95,6 +111,8 @@ function figure.conditions(c)
   local busy = list.find(c.targets, function(t) return figure.median(t, "busiest_node") >= figure.SATURATED_PERCENT end)
   return {
     faults = list.find(runs, function(run) return run.faults[1] end) ~= nil,
+    closed_loop = list.find(runs, function(run) return run.closed_loop end) ~= nil,
+    too_few_clients = figure.lacking_clients(c.targets)[1] ~= nil,
     saturated = busy ~= nil or not c.simulated_time,
     few_operations = list.find(runs, function(run) return run.committed < P99_OPERATIONS_MIN end) ~= nil,
     mixed = c.simulated_time and #list.groups(runs, function(run) return run.third_party end) > 1,

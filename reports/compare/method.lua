@@ -5,6 +5,7 @@ local list = require "reports.list"
 local text = require "reports.text"
 
 local SAME_TIME_MS = 50 -- faults in real time are never exactly on time
+local CLIENTS_MAX = 4096 -- of a scenario
 local SETTINGS = {
   { name = "nodes", phrase = "%s nodes" },
   { name = "clients", phrase = "%s clients" },
@@ -33,6 +34,13 @@ function method.remarks(targets)
   return list.map(list.groups(targets, function(t) return t.runs[1].remark end), function(group)
     return group.key ~= "" and ("Unlike its paper, %s %s."):format(group[1].name, group.key)
   end)
+end
+
+-- Says how to get enough clients. Some of the targets must have had too few.
+function method.advise_clients(targets)
+  local needed = figure.clients_needed(targets)
+  if needed > CLIENTS_MAX then return "This rate needs more clients than a run can have, so lower it." end
+  return ("Use --set clients=%d, or a lower rate if the system is saturated."):format(needed)
 end
 
 local function has_same_faults(a, b)
@@ -67,7 +75,7 @@ local function describe_kinds(c)
     :format(figure.names(programs), figure.names(list.without(c.targets, programs)))
 end
 
--- Returns paragraphs. Each is { text }, with `is_caveat` if it says that the targets were not treated alike.
+-- Returns paragraphs. Each is { text }, with `is_caveat` if a reader of the figures must know it.
 function method.describe(c, conditions)
   local shared, differing = {}, {}
   for _, setting in ipairs(SETTINGS) do
@@ -87,6 +95,7 @@ function method.describe(c, conditions)
     { conditions.mixed and { describe_kinds(c), is_caveat = true } },
     { conditions.faults and describe_faults(c) },
     { count_unequal_seeds(c, has_same_load) > 0 and { load, is_caveat = true } },
+    { conditions.closed_loop and { text.CLOSED_LOOP_NOTE, is_caveat = true } },
   })
 end
 

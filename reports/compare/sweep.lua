@@ -1,5 +1,6 @@
 -- What a sweep shows: the knees of a sweep of the load, or else the figures that change most. Also its text and CSV.
 local figure = require "reports.compare.figure"
+local method = require "reports.compare.method"
 local terminal = require "reports.compare.terminal"
 local list = require "reports.list"
 local text = require "reports.text"
@@ -88,8 +89,9 @@ end
 
 -- Names the targets that are clearly best at a point, if any are.
 local function winners(point, row)
-  local r = figure.rank(point.targets, row)
-  local is_clear = r.worse[1] and point.seeds_count >= figure.RUNS_MIN and figure.is_apt(figure.conditions(point), row)
+  local r, conditions = figure.rank(point.targets, row), figure.conditions(point)
+  local is_clear = r.worse[1] and point.seeds_count >= figure.RUNS_MIN and figure.is_apt(conditions, row)
+    and not conditions.too_few_clients
   return is_clear and figure.names(r.best) .. (r.best[2] and " have" or " has")
 end
 
@@ -167,7 +169,26 @@ local function answer_by_peak(s)
   if curves[1].limited_by_clients then return headline, "That is the limit of the clients, not of the target." end
   if not curves[1].has_knee then return headline, "The curve has no knee yet, so the limit may be higher." end
   if #best == #curves then return headline end
+  local open = list.map(curves, function(c)
+    return (c.limited_by_clients or not c.has_knee and c.throughput > 0) and curve_name(s, c)
+  end)
+  if open[1] then return headline, ("There is no winner, since %s may reach more."):format(text.list(open)) end
   return headline .. ", the highest throughput", cause_of_peak(s, curves[1], curves[#curves])
+end
+
+-- Beyond the knee of a load, no number of clients is enough.
+local function describe_too_few_clients(s)
+  local lacking = {}
+  local values = list.map(s.points, function(point)
+    local here = list.filter(figure.lacking_clients(point.targets), function(t)
+      return not (s.curves[1] and t.overloaded)
+    end)
+    lacking = list.flat { lacking, here }
+    return here[1] and table.concat(point.values, "/")
+  end)
+  return values[1] and ("With %s=%s, there are too few clients to compare latencies. %s"):format(
+    table.concat(s.sweep, "/"), table.concat(values, ","), list.has(s.sweep, "clients")
+      and ("About %d would do."):format(figure.clients_needed(lacking)) or method.advise_clients(lacking))
 end
 
 -- Returns the headline, and sentences about its cause or nil.
@@ -175,7 +196,9 @@ function sweep.answer(s)
   local headline, cause = (s.curves[1] and answer_by_peak or answer_by_change)(s)
   local doubt = s.points[1].seeds_count < figure.RUNS_MIN
     and ("With fewer than %d seeds, a difference may be noise."):format(figure.RUNS_MIN)
-  local lead = table.concat(list.present { cause, doubt }, " ")
+  local closed = list.find(s.points, function(point) return figure.conditions(point).closed_loop end)
+  local said = list.present { cause, doubt, describe_too_few_clients(s), closed and text.CLOSED_LOOP_NOTE }
+  local lead = table.concat(said, " ")
   return headline, lead ~= "" and lead or nil
 end
 
@@ -189,7 +212,8 @@ function sweep.cells(panel, row)
   end)
 end
 
-sweep.MARKS = "each figure: median of all runs; + a lower bound; * overloaded; ! a run is not valid"
+sweep.MARKS = "each figure: median of all runs; + a lower bound; ^ set by the clients' timeout; ~ too few clients; "
+  .. "* overloaded; ! a run is not valid"
 
 local function as_text(s, rows, last_line)
   local headline, cause = sweep.answer(s)
@@ -201,7 +225,7 @@ local function as_text(s, rows, last_line)
       table.insert(parts, text.table({ heads, table.unpack(sweep.cells(panel, row)) }, text.pad_left, text.pad_left))
     end
   end
-  table.insert(parts, { "", sweep.MARKS, last_line })
+  table.insert(parts, { "", text.wrap(sweep.MARKS), last_line })
   return text.lines(list.flat(parts))
 end
 

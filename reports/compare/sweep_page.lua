@@ -95,7 +95,7 @@ local function explain_marks(s)
       or ("Lines are medians of %d runs, and bands are their %.0f %% confidence intervals.")
         :format(runs, 100 * s.confidence),
     overloaded ~= nil and "A hollow marker means overload: the target fell behind the rate. Its latency then includes "
-      .. "the estimated wait of operations that could not be sent, and grows with the length of the run.",
+      .. "the wait for a client, which grows until it reaches the clients' timeout.",
     s.curves[1] and "A ring marks the knee: the measured point with the highest ratio of throughput to median latency. "
       .. "Finer steps place it more exactly.",
   }, " ")

@@ -14,8 +14,8 @@ local LIMITS = {
   { "Simplicity", "No run can measure how hard a protocol is to understand or to implement." },
   { "Community and tools", "They belong to products such as etcd and ZooKeeper, and are not measured." },
   { "The simulator is a model", "A node has one processor with a fixed cost for each message, byte, sync and command. "
-    .. "These costs are the same for all protocols, so work that only one of them does, such as sorting dependencies, "
-    .. "is free. Quote ratios rather than absolute figures." },
+    .. "These costs are the same for all protocols, so work that only one of them does is free. Quote ratios "
+    .. "rather than absolute figures." },
   { "These are harrow's implementations", "Another implementation may batch, read or time out differently. The figures "
     .. "do not rank products; harrow compare can run those." },
 }
@@ -36,6 +36,8 @@ local function judge(study, question, e)
   local r = e.row and figure.is_apt(figure.conditions(c), e.row) and figure.rank(e.protocols, e.row)
   if not c.all_valid then
     e.why = "some runs are not valid, so the figures are not comparable."
+  elseif figure.conditions(c).too_few_clients then
+    e.why = "there are too few clients to name a winner."
   elseif not e.need then
     e.why = nil -- the figure is only shown
   elseif not r then

@@ -110,11 +110,11 @@ static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
     struct buffer text = {0};
     op_print_briefly(h, op, &text);
     struct bytes kept = text_keep(&text);
-    json_t *o =
-        json_pack("{sI sI si ss so so sb sf s[]}", "id", (json_int_t)op, "client", (json_int_t)h->process[op], "node",
-                  node_number(h->node[op]), "status", history_status_names[h->status[op]], "text",
-                  json_stringn_nocheck((const char *)kept.data, kept.size), "error", interned_text(h, h->error[op]),
-                  "final", h->final_phase[op], "start", ns_to_seconds(h->invoke_ns[op]), "tries");
+    json_t *o = json_pack(
+        "{sI sI si ss so so sb sb sf s[]}", "id", (json_int_t)op, "client", (json_int_t)h->process[op], "node",
+        node_number(h->node[op]), "status", history_status_names[h->status[op]], "text",
+        json_stringn_nocheck((const char *)kept.data, kept.size), "error", interned_text(h, h->error[op]), "final",
+        h->final_phase[op], "extra", h->extra[op], "start", ns_to_seconds(h->invoke_ns[op]), "tries");
     if (h->complete_ns[op] != UINT64_MAX) put(o, "stop", json_real(ns_to_seconds(h->complete_ns[op])));
     put(o, "accesses", accesses_json(h, op));
     json_object_set(ops, key, o);
@@ -179,7 +179,7 @@ static json_t *examples_json(json_t *ops, const struct run_view *v) {
     json_t *examples = json_array();
     uint64_t next_ns = v->failure.start_ns, step_ns = (v->failure.end_ns - next_ns) / EXAMPLES_MAX + 1;
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < v->failure.end_ns; op++) {
-        if (h->status[op] == OP_OK || h->invoke_ns[op] < next_ns) continue;
+        if (h->status[op] == OP_OK || h->extra[op] || h->invoke_ns[op] < next_ns) continue;
         json_array_append_new(examples, op_json(ops, h, op));
         next_ns = h->invoke_ns[op] + step_ns;
     }
@@ -270,13 +270,17 @@ static json_t *reasons_json(const struct failures *f, enum op_status status, uin
 }
 
 static json_t *outcomes_json(const struct history *h) {
-    uint64_t counts[4] = {0};
-    for (uint32_t i = 0; i < h->count; i++) counts[h->status[i]]++;
+    uint64_t counts[4] = {0}, extra = 0;
+    for (uint32_t i = 0; i < h->count; i++) {
+        counts[h->status[i]] += !h->extra[i];
+        extra += h->extra[i];
+    }
     struct failures why;
     failures_find(h, FUNCTION_NONE, &why);
-    json_t *outcomes = json_pack("{sI sI so so}", "ok", (json_int_t)counts[OP_OK], "pending",
-                                 (json_int_t)counts[OP_PENDING], "fail", reasons_json(&why, OP_FAIL, counts[OP_FAIL]),
-                                 "info", reasons_json(&why, OP_INFO, counts[OP_INFO] + counts[OP_PENDING]));
+    json_t *outcomes =
+        json_pack("{sI sI sI so so}", "extra", (json_int_t)extra, "ok", (json_int_t)counts[OP_OK], "pending",
+                  (json_int_t)counts[OP_PENDING], "fail", reasons_json(&why, OP_FAIL, counts[OP_FAIL]), "info",
+                  reasons_json(&why, OP_INFO, counts[OP_INFO] + counts[OP_PENDING]));
     failures_free(&why);
     return outcomes;
 }

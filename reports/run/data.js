@@ -21,14 +21,15 @@ function firstIndex(items, test) {
 }
 
 function readOps() {
-  const offending = new Set(data.offending);
+  const offending = new Set(data.offending), extra = new Set(data.extra);
   let id = 0, us = 0;
   return data.ops.map(([idStep, usStep, took, client, node, status, text, waited = 0, error = '']) => {
     id += idStep;
     us += usStep;
+    if (extra.has(id)) text += ' (extra read)';
     return {id, start: us / 1e6, stop: status ? (us + took) / 1e6 : data.stop, latency: (took + waited) / 1e6, client,
       node: nodeName(node), status: STATUSES[status], outcome: data.outcomes[STATUSES[status]], text, error,
-      colour: status ? STATUSES[status] : 'late', offending: offending.has(id), tries: null};
+      colour: status ? STATUSES[status] : 'late', offending: offending.has(id), extra: extra.has(id), tries: null};
   });
 }
 

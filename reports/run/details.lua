@@ -121,7 +121,7 @@ end
 local function quantile_chart(curves)
   local series = list.map(curves, function(curve)
     return { name = curve.name, points = list.map(curve.points, function(point)
-      return { x = point[1], y = math.max(point[2] * 1e3, 1e-6) }
+      return { x = math.log(point[1], 10), y = math.max(point[2], 1e-6) }
     end) }
   end)
   local points = list.flat(list.pluck(series, "points"))
@@ -129,11 +129,13 @@ local function quantile_chart(curves)
   local x = { low = 0, high = select(3, list.spread(list.pluck(points, "x"))) }
   x.ticks = list.filter(QUANTILE_TICKS, function(tick) return tick[1] <= x.high end)
   local y = axis.of(list.pluck(points, "y"), { log = true, format = axis.milliseconds })
-  return { html.h3 "Successful operations, by quantile", chart.grid { { x = x, y = y, series = series } } }
+  return { html.h3 "Latency by percentile", chart.grid { { x = x, y = y, series = series } } }
 end
 
 function details.latency(data)
   local groups, outcomes = data.latency.groups, data.outcomes
+  -- The result of that check already says whether the loop is closed.
+  local is_checked = list.find(data.checks, function(check) return check.name == "latency" and not check.is_custom end)
   return page.folded {
     id = "latency", title = "Operations and their latency", note = "measured from the time when each was due",
     html.p {
@@ -142,8 +144,11 @@ function details.latency(data)
       text.count(outcomes.info.count), " with an unknown outcome",
       outcomes.pending > 0 and (", %s of them pending"):format(text.count(outcomes.pending)),
       outcomes.info.why and ": " .. outcomes.info.why, ".",
+      outcomes.extra > 0 and (" The history also has %s, which harrow added to test single nodes. No metric or plot "
+        .. "counts them."):format(text.plural(outcomes.extra, "extra read")),
     },
     latency.table(list.slice(groups, 1, ROWS_MAX)), common.note { table.concat(data.latency.notes, " ") },
+    data.latency.closed_loop and not is_checked and common.note { text.CLOSED_LOOP_NOTE },
     outcomes.ok == 0 and common.note { "No operation succeeded." } or quantile_chart(data.plots.quantiles),
   }
 end

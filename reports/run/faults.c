@@ -101,6 +101,20 @@ static uint32_t nodes_hit(const struct fault_record *f, uint32_t nodes) {
     return groups_find(f, (1u << nodes) - 1, groups) == 1 && groups[0].both_ways ? groups[0].senders : f->nodes;
 }
 
+/* The leader is the node that was elected last, unless it has stepped down or stopped. A sample at the fault's start
+ * is its cause if it is an election, and otherwise its effect. */
+int fault_leader_hit(const struct history *h, const struct fault_record *f, uint32_t nodes) {
+    uint8_t leader = NODE_NONE;
+    for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++) {
+        if (s->time_ns > f->start_ns || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
+        if (s->kind == SAMPLE_ROLE && s->role == ROLE_LEADER)
+            leader = s->node;
+        else if (s->node == leader && s->time_ns < f->start_ns)
+            leader = NODE_NONE;
+    }
+    return leader < nodes && nodes_hit(f, nodes) >> leader & 1 ? node_number(leader) : 0;
+}
+
 json_t *faults_json(const struct history *h, uint32_t nodes, uint64_t end_ns) {
     json_t *faults = json_array();
     for (uint32_t i = 0; i < h->faults_count; i++) {

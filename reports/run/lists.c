@@ -84,7 +84,7 @@ static uint32_t ops_print(struct buffer *out, const struct history *h, const str
 }
 
 static json_t *ops_json(const struct history *h, const struct chosen_ops *c) {
-    struct buffer json = {0}, offending = {0};
+    struct buffer json = {0}, offending = {0}, extra = {0};
     size_t bytes_max = OP_BYTES_MAX;
     uint32_t cut = ops_print(&json, h, c, bytes_max);
     while (json.size > OPS_BYTES_MAX && bytes_max > OP_BYTES_LEAST) {
@@ -92,11 +92,14 @@ static json_t *ops_json(const struct history *h, const struct chosen_ops *c) {
         json.size = 0;
         cut = ops_print(&json, h, c, bytes_max);
     }
-    for (uint32_t i = 0; i < c->count; i++)
+    for (uint32_t i = 0; i < c->count; i++) {
         if (c->offending[c->ops[i]]) buffer_printf(&offending, "%u,", c->ops[i]);
-    return json_pack("{so so si si si si si sf sf}", "text", array_text(&json), "offending", array_text(&offending),
-                     "offending_max", OFFENDING_MAX, "count", c->count, "all", c->in_view, "cut", cut, "bytes_max",
-                     (int)bytes_max, "start", ns_to_seconds(c->kept.start_ns), "stop", ns_to_seconds(c->kept.end_ns));
+        if (h->extra[c->ops[i]]) buffer_printf(&extra, "%u,", c->ops[i]);
+    }
+    return json_pack("{so so so si si si si si sf sf}", "text", array_text(&json), "extra", array_text(&extra),
+                     "offending", array_text(&offending), "offending_max", OFFENDING_MAX, "count", c->count, "all",
+                     c->in_view, "cut", cut, "bytes_max", (int)bytes_max, "start", ns_to_seconds(c->kept.start_ns),
+                     "stop", ns_to_seconds(c->kept.end_ns));
 }
 
 /* A single try says nothing that its operation does not, so the page has only those of operations with several. */

@@ -1,5 +1,5 @@
 // The history and the log lines as tables with filters, a page at a time.
-/* global view, duration, firstIndex */
+/* global view, duration, firstIndex, fitTables */
 /* exported List, opCells, lineCells */
 const PAGE_ROWS = 100, NEIGHBOURS = 4;
 
@@ -99,6 +99,7 @@ class List {
     const page = this.listed.slice(this.first, this.first + PAGE_ROWS), end = this.first + page.length;
     const count = n => n.toLocaleString('en');
     this.body.replaceChildren(...page.map((item, i) => this.row(item, page[i - 1])));
+    fitTables(this.box);
     this.box.scrollTop = 0;
     this.part('count').textContent =
       page.length ? `${count(this.first + 1)} to ${count(end)} of ${count(this.listed.length)}` : 'nothing matches';

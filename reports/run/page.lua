@@ -65,10 +65,10 @@ local function key_figures(data)
     { "nodes", data.nodes, voters_range(data) },
     { "duration", common.duration(run.seconds > 0 and run.seconds or data.duration),
       not run.real_time and "simulated" },
-    { "operations", text.count(data.ops_count), { text.count(data.outcomes.ok), " ok" } },
+    { "operations", text.count(data.ops_count - data.outcomes.extra), { text.count(data.outcomes.ok), " ok" } },
     { "faults", text.count(#data.faults), left_out > 0 and { "(", text.count(left_out), " left out)" } },
-    { "median latency", latency.cell(all, "p50") },
-    { "p99 latency", latency.cell(all, "p99") },
+    { "median latency", latency.with_caveats(all, "p50") },
+    { "p99 latency", latency.with_caveats(all, "p99") },
   }
 end
 

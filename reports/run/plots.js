@@ -1,9 +1,9 @@
-// The plots of the timeline: throughput, latency, lag and risk. They are computed anew for the time that is shown.
+// The plots of the timeline: throughput, latency, lag and risk. They are drawn anew for the time that is shown.
 /* global data, ops, faults, duration, describeOp, firstIndex, Pen, niceStep, timeScale, veil */
 /* exported plotPanels */
 const PLOT_HEIGHT = 96, PLOT_TOP = 8, OUTCOMES = ['ok', 'fail', 'info'];
 const FAULT_SHADE = 0.12 / Math.max(2, data.lanes.faults.length); // faults at once add up
-const completed = ops.filter(op => op.status !== 'pending');
+const completed = ops.filter(op => op.status !== 'pending' && !op.extra);
 const compact = n => n.toLocaleString('en', {notation: 'compact'});
 
 // `share` maps a value to 0 at the bottom and 1 at the top. Returns the pen, and a function from values to y.
@@ -66,11 +66,14 @@ function drawThroughput(canvas, shown) {
   return pen;
 }
 
+// The percentiles also count requests that have no point, because they never ended or were never sent.
 function drawLatency(canvas, shown) {
   const bins = binsOf(canvas, shown, 'start'), log = seconds => Math.log10(Math.max(seconds, 1e-6));
   const points = OUTCOMES.flatMap(outcome => bins.flatMap(bin => bin[outcome]));
-  const low = Math.floor(log(points.reduce((least, op) => Math.min(least, op.latency), points.length ? 1e9 : 1e-3)));
-  const high = Math.max(low + 1, Math.ceil(log(points.reduce((most, op) => Math.max(most, op.latency), 0))));
+  const steps = data.percentiles.filter(step => step.start < shown.to && step.stop > shown.from);
+  const latencies = points.map(op => op.latency).concat(steps.flatMap(step => step.p50 ? [step.p50, step.p99] : []));
+  const low = Math.floor(log(latencies.reduce((a, b) => Math.min(a, b), latencies.length ? 1e9 : 1e-3)));
+  const high = Math.max(low + 1, Math.ceil(log(latencies.reduce((a, b) => Math.max(a, b), 0))));
   const ticks = Array.from({length: high - low + 1}, (_, i) => 10 ** (low + i))
     .filter((_, i) => high - low < 5 || i % 2 === 0);
   const [pen, y] = openPlot(canvas, value => (log(value) - low) / (high - low), ticks, duration), taken = new Map();
@@ -83,10 +86,8 @@ function drawLatency(canvas, shown) {
     pen.use(op.status, op.status === 'ok' ? 0.35 : 0.8).fillRect(box.x, box.y, box.width, box.height);
     pen.target(box, () => describeOp(op), op);
   }
-  const sorted = bins.map(bin => Float64Array.from(bin.ok, op => op.latency).sort());
-  for (const [colour, percent] of [['p50', 50], ['p99', 99]])
-    drawCurve(pen, y, bins.map((bin, i) =>
-      [(bin.start + bin.stop) / 2, sorted[i][Math.ceil(sorted[i].length * percent / 100) - 1]]), colour);
+  for (const rank of ['p50', 'p99'])
+    drawCurve(pen, y, steps.flatMap(step => [[step.start, step[rank]], [step.stop, step[rank]]]), rank);
   veil(pen, data.opsKept);
   return pen;
 }

@@ -81,6 +81,7 @@ end
 
 local function latency(data)
   local plot = latency_plot("latency", "# invoked_s latency_ms, one block per status; thinned\n", time_axis(data))
+  for _, p99 in ipairs(list.pluck(data.plots.bins, "p99")) do plot.most = math.max(plot.most, ms(p99)) end
   for _, block in ipairs(data.plots.blocks) do
     local source = add_block(plot, ("# %s: %d of %d operations\n"):format(block.status, #block.points, block.count),
       block.points)
@@ -106,7 +107,8 @@ local function quantiles(data)
   local plot = latency_plot("quantiles", "# -log10(1 - quantile) latency_ms, one block per function\n",
     QUANTILE_AXIS)
   plot.curves = list.map(data.plots.quantiles, function(curve, i)
-    return ('%s with lines lw 1.8 %s title "%s"'):format(add_block(plot, "", curve.points), colour("curve" .. i - 1),
+    local points = list.map(curve.points, function(point) return { math.log(point[1], 10), point[2] / 1e3 } end)
+    return ('%s with lines lw 1.8 %s title "%s"'):format(add_block(plot, "", points), colour("curve" .. i - 1),
       gnuplot.label(curve.name))
   end)
   return plot

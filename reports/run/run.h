@@ -48,8 +48,6 @@ struct point { /* the latency of one completed operation */
 };
 struct bin {
     uint64_t ok, fail, info; /* completed in it */
-    uint64_t p50_ns, p99_ns; /* of the ok operations invoked in it */
-    uint64_t latencies;      /* the number of those operations */
 };
 struct series {
     uint64_t start_ns, end_ns, width_ns;
@@ -60,7 +58,8 @@ struct series {
 };
 void series_make(struct series *s, const struct history *h, struct span when, uint64_t width_ns);
 void series_free(struct series *s);
-json_t *bins_json(const struct series *s);
+json_t *bins_json(const struct series *s,
+                  struct due_operations *due); /* with the percentiles of what was due in each */
 /* Keeps at most `max` points of points[0..count) (one status, sorted as above): of each bin the fastest, the slowest
  * and evenly spaced ranks between. In place; returns how many are left. */
 size_t points_thin(struct point *points, size_t count, size_t max);

@@ -11,10 +11,8 @@
 #define POINTS_MAX 4000u /* in the plot of latencies */
 #define BINS_LEAST 30u
 #define BINS_MOST 240u
-#define OPS_PER_BIN 10u                /* on average, between these limits */
-#define QUANTILE_CURVES_MAX 8u         /* as many as there are colours */
-#define STEPS_PER_DECADE 16u           /* of a quantile curve */
-#define STEP_FACTOR 0.8659643233600653 /* 10^(-1/16) */
+#define OPS_PER_BIN 10u        /* on average, between these limits */
+#define QUANTILE_CURVES_MAX 8u /* as many as there are colours */
 
 static void later(uint64_t *end_ns, uint64_t ns) {
     if (ns != UINT64_MAX && ns > *end_ns) *end_ns = ns;
@@ -46,18 +44,6 @@ static uint32_t bin_at(const struct series *s, uint64_t ns) {
     return bin < s->bins_count ? (uint32_t)bin : s->bins_count - 1;
 }
 
-static void bin_quantiles(struct series *s) {
-    for (size_t i = 0; i < s->points_count && s->points[i].status == OP_OK;) {
-        size_t first = i;
-        struct bin *bin = &s->bins[s->points[first].bin];
-        while (i < s->points_count && s->points[i].status == OP_OK && s->points[i].bin == s->points[first].bin) i++;
-        size_t n = i - first;
-        bin->latencies = n;
-        bin->p50_ns = s->points[first + (n - 1) / 2].latency_ns;
-        bin->p99_ns = s->points[first + (n * 99 + 99) / 100 - 1].latency_ns; /* nearest rank */
-    }
-}
-
 void series_make(struct series *s, const struct history *h, struct span when, uint64_t width_ns) {
     assert(when.end_ns > when.start_ns && width_ns > 0 && (when.end_ns - when.start_ns) / width_ns < 100000);
     *s = (struct series){.start_ns = when.start_ns, .end_ns = when.end_ns, .width_ns = width_ns};
@@ -65,7 +51,7 @@ void series_make(struct series *s, const struct history *h, struct span when, ui
     s->bins = xcalloc(s->bins_count, sizeof *s->bins);
     s->points = xmalloc((h->count + (size_t)1) * sizeof *s->points);
     for (uint32_t i = 0; i < h->count; i++) {
-        if (h->status[i] == OP_PENDING) continue;
+        if (h->status[i] == OP_PENDING || h->extra[i]) continue;
         if (when.start_ns <= h->complete_ns[i] && h->complete_ns[i] <= when.end_ns) {
             struct bin *bin = &s->bins[bin_at(s, h->complete_ns[i])];
             bin->ok += h->status[i] == OP_OK;
@@ -81,7 +67,6 @@ void series_make(struct series *s, const struct history *h, struct span when, ui
         };
     }
     qsort(s->points, s->points_count, sizeof *s->points, by_status_bin_latency);
-    bin_quantiles(s);
 }
 
 void series_free(struct series *s) {
@@ -105,15 +90,21 @@ size_t points_thin(struct point *points, size_t count, size_t max) {
     return kept;
 }
 
-json_t *bins_json(const struct series *s) {
+static json_t *percentile_json(const struct latencies *l, double permille) {
+    return l->count ? json_real(ns_to_seconds(latencies_percentile(l, permille).ns)) : NULL;
+}
+
+json_t *bins_json(const struct series *s, struct due_operations *due) {
     json_t *bins = json_array();
     for (uint32_t i = 0; i < s->bins_count; i++) {
         const struct bin *b = &s->bins[i];
-        json_array_append_new(bins, json_pack("{sf sI sI sI so* so*}", "start",
-                                              ns_to_seconds(s->start_ns + i * s->width_ns), "ok", (json_int_t)b->ok,
-                                              "fail", (json_int_t)b->fail, "info", (json_int_t)b->info, "p50",
-                                              b->latencies ? json_real(ns_to_seconds(b->p50_ns)) : NULL, "p99",
-                                              b->latencies ? json_real(ns_to_seconds(b->p99_ns)) : NULL));
+        uint64_t start_ns = s->start_ns + i * s->width_ns;
+        struct latencies l =
+            latencies_of(due, ALL_REQUESTS, (struct span){start_ns, start_ns + s->width_ns}, PHASE_INTERVAL);
+        json_array_append_new(bins,
+                              json_pack("{sf sI sI sI so* so*}", "start", ns_to_seconds(start_ns), "ok",
+                                        (json_int_t)b->ok, "fail", (json_int_t)b->fail, "info", (json_int_t)b->info,
+                                        "p50", percentile_json(&l, 500), "p99", percentile_json(&l, 990)));
     }
     return bins;
 }
@@ -134,32 +125,15 @@ static json_t *points_json(struct series *s) {
     return blocks;
 }
 
-/* Quantile q stands at x = -log10(1 - q), so that each nine more is as wide as the one before; the curve ends at the
- * slowest. */
-static json_t *quantile_curve(const uint64_t *sorted, size_t count) {
-    json_t *points = json_array();
-    double above = 1;
-    for (uint32_t step = 0;; step++, above *= STEP_FACTOR) {
-        bool is_last = above * (double)count < 1;
-        uint64_t ns = sorted[is_last ? count - 1 : (size_t)((1 - above) * (double)count)];
-        json_array_append_new(points, json_pack("[ff]", (double)step / STEPS_PER_DECADE, ns_to_seconds(ns)));
-        if (is_last) return points;
-    }
-}
-
-static json_t *quantiles_json(const struct history *h) {
+static json_t *quantiles_json(struct run_requests *r) {
+    const struct history *h = r->input.history;
     json_t *curves = json_array();
-    uint64_t *latencies = xmalloc((h->count + (size_t)1) * sizeof *latencies);
     for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count && json_array_size(curves) < QUANTILE_CURVES_MAX; f++) {
-        size_t count = 0;
-        for (uint32_t i = 0; i < h->count; i++)
-            if (h->f[i] == f && h->status[i] == OP_OK) latencies[count++] = h->complete_ns[i] - h->intended_ns[i];
-        if (count == 0) continue;
-        qsort(latencies, count, sizeof *latencies, order_u64);
+        struct latencies l = latencies_after_start(r, (struct latency_group){f, LATENCY_ALL});
+        if (l.count == 0) continue;
         json_array_append_new(curves, json_pack("{so so}", "name", raw_text(history_function_name(h, f)), "points",
-                                                quantile_curve(latencies, count)));
+                                                latency_curve_json(&l)));
     }
-    free(latencies);
     return curves;
 }
 
@@ -216,10 +190,13 @@ json_t *plots_json(const struct run_view *v) {
     uint64_t shown_ns = v->shown.end_ns - v->shown.start_ns;
     double bins = v->h->count * ns_to_seconds(shown_ns) / ns_to_seconds(v->end_ns) / OPS_PER_BIN;
     struct series s;
+    struct run_requests r;
+    run_requests_init(&r, v->in);
     series_make(&s, v->h, v->shown, nice_step(shown_ns, (uint32_t)fmax(BINS_LEAST, fmin(BINS_MOST, bins))));
-    json_t *plots = json_pack("{so sf so so so sf}", "bins", bins_json(&s), "width", ns_to_seconds(s.width_ns),
-                              "blocks", points_json(&s), "quantiles", quantiles_json(v->h), "lag", lag_json(v),
+    json_t *plots = json_pack("{so sf so so so sf}", "bins", bins_json(&s, &r.due), "width", ns_to_seconds(s.width_ns),
+                              "blocks", points_json(&s), "quantiles", quantiles_json(&r), "lag", lag_json(v),
                               "lag_width", ns_to_seconds(shown_ns) / LAG_ROWS_MAX);
     series_free(&s);
+    run_requests_free(&r);
     return plots;
 }

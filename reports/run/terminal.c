@@ -1,4 +1,4 @@
-/* What the terminal shows of a run besides its verdict: a small plot, the explanation, and changes of the members. */
+/* What the terminal shows of a run besides its verdict: operations, a plot, the explanation and membership changes. */
 #include "base/json.h"
 #include "reports/render.h"
 #include "reports/run/run.h"
@@ -15,16 +15,34 @@ static void rendered_print(const char *function, const json_t *data, struct buff
     texts_free();
 }
 
-void report_terminal_plot(const struct history *h, struct buffer *out) {
+void report_terminal_plot(const struct history *h, uint64_t main_ns, struct buffer *out) {
     uint64_t end_ns = history_end_ns(h);
     struct series s;
+    struct run_requests r;
+    run_requests_init(&r, &(struct report_input){.history = h, .main_ns = main_ns});
     series_make(&s, h, (struct span){0, end_ns}, (end_ns + PLOT_COLUMNS - 1) / PLOT_COLUMNS);
-    json_t *data =
-        json_pack("{so so sb sf sf}", "bins", bins_json(&s), "faults", faults_json(h, FAULT_ENDPOINTS_MAX, end_ns),
-                  "any", s.points_count > 0, "width", ns_to_seconds(s.width_ns), "stop", ns_to_seconds(end_ns));
+    json_t *data = json_pack("{so so sb sf sf}", "bins", bins_json(&s, &r.due), "faults",
+                             faults_json(h, FAULT_ENDPOINTS_MAX, end_ns), "any", s.points_count > 0, "width",
+                             ns_to_seconds(s.width_ns), "stop", ns_to_seconds(end_ns));
     rendered_print("run.plots.as_text", data, out);
     json_decref(data);
     series_free(&s);
+    run_requests_free(&r);
+}
+
+void report_operation_table(const struct report_input *in, struct buffer *out) {
+    const struct history *h = in->history;
+    json_t *summary = latency_summary(in), *kinds = json_array();
+    for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
+        json_int_t counts[4] = {0};
+        for (uint32_t op = 0; op < h->count; op++) counts[h->status[op]] += h->f[op] == f && !h->extra[op];
+        if (counts[OP_OK] + counts[OP_FAIL] + counts[OP_INFO] + counts[OP_PENDING] == 0) continue;
+        json_array_append_new(kinds, json_pack("[o IIII]", json_text(history_function_name(h, f)), counts[OP_OK],
+                                               counts[OP_FAIL], counts[OP_INFO], counts[OP_PENDING]));
+    }
+    json_object_set_new(summary, "kinds", kinds);
+    rendered_print("latency.operations_text", summary, out);
+    json_decref(summary);
 }
 
 void report_explanation_text(const json_t *explanation, struct buffer *out) {

@@ -154,10 +154,13 @@ local function script_data(data, x, drawn, marks)
   return common.script_data("timeline-data", {
     start = data.start, stop = data.stop, lanes = drawn, marks = marks, late = data.late_bands, lag = data.plots.lag,
     outcomes = common.outcomes,
+    percentiles = list.map(data.plots.bins, function(bin)
+      return { start = bin.start, stop = bin.start + data.plots.width, p50 = bin.p50, p99 = bin.p99 }
+    end),
     risk = list.map(x.curve, function(point) return { point.time, point.share } end),
     ops = html.raw(lists.ops.text), offending = html.raw(lists.ops.offending), tries = html.raw(lists.tries.text),
-    lines = html.raw(lists.lines.text), opsKept = { lists.ops.start, lists.ops.stop },
-    linesKept = { lists.lines.start, lists.lines.stop },
+    extra = html.raw(lists.ops.extra), lines = html.raw(lists.lines.text),
+    opsKept = { lists.ops.start, lists.ops.stop }, linesKept = { lists.lines.start, lists.lines.stop },
   })
 end
 

@@ -1,4 +1,4 @@
-"""Uses two pages as a reader would, on a desktop and on a phone: browser.py MARKUP FAILURE.html LARGE.html"""
+"""Uses pages as a reader would, on a desktop and on a phone: browser.py MARKUP FAILURE.html LARGE.html OTHER.html..."""
 import shutil
 import sys
 
@@ -8,7 +8,7 @@ from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-markup, failure_page, large_page = sys.argv[1:]
+markup, failure_page, large_page, *other_pages = sys.argv[1:]
 failures = 0
 
 
@@ -97,11 +97,22 @@ def check_failure(page):
     page.expect("and no markup ran", page.value("!window.hacked && !document.querySelector('img')"))
 
 
+def check_tables(page):
+    page.value("document.querySelectorAll('details').forEach(it => it.open = true)")
+    page.picture()
+    cut = page.value("""[...document.querySelectorAll('.wide td')].filter(cell => cell.scrollWidth > cell.clientWidth + 1 ||
+        cell.getBoundingClientRect().right > cell.closest('.wide').getBoundingClientRect().right + 1)
+        .map(cell => cell.textContent)""")
+    page.expect("no table cuts a cell", page.texts(".wide td") and not cut, cut[:5])
+    page.expect("each cell of a wrapped row has its label", not page.texts(".wrapped td:not([data-label])"))
+
+
 def check_page(page, op):
     check_zoom(page)
     check_filter(page)
     page.type("#history-goto", str(op), Keys.ENTER)
     check_jumped_to(page, f"going to operation {op} shows it", op)
+    check_tables(page)
     width = page.value("document.documentElement.scrollWidth")
     page.expect("nothing is wider than the screen", width <= page.width, width)
     console = page.browser.get_log("browser")
@@ -123,4 +134,6 @@ with webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=opt
         check_failure(failure)
         check_page(failure, 17)
         check_page(Page(chromium, large_page, "a large run", pixels), 99000)
+        for path in other_pages:
+            check_tables(Page(chromium, path, path.split("/")[-1], pixels))
 sys.exit(failures > 0)

@@ -111,8 +111,13 @@ size=$(stat -c %s large/*/report.html)
 expect "the large run has 100,000 operations or more ($operations)" [ "$operations" -ge 100000 ]
 expect "its page has at most 10 MB ($size bytes)" [ "$size" -le 10000000 ]
 
+run report --latency last --out roles
+run compare leader-kill --seeds 1..2 --time 9 --out wide
+run tradeoffs --targets raft,multipaxos,epaxos --seeds 1 --out wide
+
 # shellcheck disable=SC2016
 HOME=$PWD unshare --map-root-user --net sh -c 'ip link set lo up && exec /usr/bin/python3 "$@"' sh \
-    "$here/browser.py" "$markup" "$PWD"/hostile/*/report.html "$PWD"/large/*/report.html ||
+    "$here/browser.py" "$markup" "$PWD"/hostile/*/report.html "$PWD"/large/*/report.html \
+    "$PWD"/roles/*/latency/latency.html "$PWD"/wide/*.html ||
     not_ok "the pages work in a browser"
 finish

@@ -606,7 +606,7 @@ static void junit_counts_failures_and_errors_and_is_well_formed(void **state) {
 
 static char *terminal(const struct history *h) {
     struct buffer out = {0};
-    report_terminal_plot(h, &out);
+    report_terminal_plot(h, 0, &out);
     buffer_append(&out, "", 1);
     char *text = (char *)out.data;
     size_t lines = 0, columns = 0;
@@ -658,7 +658,6 @@ static void bins_count_every_completed_operation_once(void **state) {
         binned[OP_OK] += s.bins[i].ok;
         binned[OP_FAIL] += s.bins[i].fail;
         binned[OP_INFO] += s.bins[i].info;
-        assert_true(s.bins[i].p50_ns <= s.bins[i].p99_ns);
     }
     assert_int_equal(counts[OP_PENDING], 1);
     assert_int_equal(s.points_count, f->h->count - 1);

@@ -52,12 +52,6 @@ static int add_settings(struct compare *k, struct target_runs *s, char *rest, st
     return 0;
 }
 
-/* All targets must get their operations at the same times. */
-static void fix_arrivals(struct target_runs *s) {
-    if (!sets_find(s->sets, s->options.sets_count, "fixed_arrivals") && s->options.sets_count < 2 * SETS_MAX)
-        s->sets[s->options.sets_count++] = (struct script_set){"fixed_arrivals", "true"};
-}
-
 static int add_side(struct compare *k, const char *name, const char *world, struct error *e) {
     if (k->sides_count == COMPARE_TARGETS_MAX)
         return error_set(e, "--targets takes at most %u targets%s", COMPARE_TARGETS_MAX / (k->worlds ? 2 : 1),
@@ -83,7 +77,6 @@ static int add_side(struct compare *k, const char *name, const char *world, stru
     k->common.sets = memcpy(k->sets, s->options.sets, s->options.sets_count * sizeof *k->sets);
     s->options.sets = memcpy(s->sets, k->sets, sizeof k->sets);
     if (takes_scenario_settings && add_settings(k, s, settings, e)) return -1;
-    fix_arrivals(s);
     k->common.target = s->options.target;
     s->options.world = world;
     if (k->worlds && !world_is_real_time(world)) memset(&s->options.hosts, 0, sizeof s->options.hosts);
@@ -393,6 +386,8 @@ static json_t *run_json(const struct compared_run *run, const struct pool_report
                           result_text(run->replay));
     if (!run->done) return with_unprinted(o, json_pack("{s:b}", "interrupted", run->interrupted));
     json_object_set_new(o, "overloaded", json_boolean(m->overloaded));
+    json_object_set_new(o, "closed_loop", json_boolean(m->closed_loop));
+    if (m->too_few_clients) json_object_set_new(o, "clients_needed", json_integer(m->clients_needed));
     if (run->slow) json_object_set_new(o, "slow", json_true());
     json_t *figures = json_array(), *settings = json_object();
     for (uint32_t i = 0; rows && i < count; i++) {

@@ -22,6 +22,9 @@
 #include "harness/search/run_batch.h"
 
 #define RUNS_MAX 10000u
+/* The most clients that a sweep chooses. `harrow tradeoffs` uses as many, since more give larger batches.
+ * The bundled store has 1,024 sessions, and a client that times out takes a new one. */
+#define FULL_LOAD_CLIENTS 800
 static_assert(REGIONS_MAX <= MEASURE_REGIONS_MAX, "every region has its figures");
 
 struct target_runs {               /* one side of the comparison: a target and its runs */

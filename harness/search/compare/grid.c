@@ -5,6 +5,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "reports/reports.h"
 
 #define STEPS_USUAL 10        /* at most, of a linear range without a step */
@@ -12,13 +13,12 @@
 #define NUMBER_MAX 1e12       /* whole numbers up to here are printed exactly */
 #define NUMBER_FORMAT "%.13g" /* also rounds away the errors of adding steps such as 0.1 */
 #define PRESET "measured"
-#define OPS_MEASURED 3000      /* in each run; a p99 then rests on 30 operations */
-#define OPS_WARMING 6          /* of each client */
-#define PATIENCE_MIN_S 0.02    /* see patience_s */
-#define FITTED_CLIENTS_MAX 800 /* the bundled store has 1,024 sessions, and a client that times out takes a new one */
-#define PROCESS_SECONDS_MIN 5  /* measured of nodes that are processes, whose speed varies more */
-#define BENT 0.75              /* of its highest ratio of throughput to latency, below which a curve has bent */
-#define FITTED_SETS_MAX 4u     /* that fit_point adds */
+#define OPS_MEASURED 3000     /* in each run; a p99 then rests on 30 operations */
+#define OPS_WARMING 6         /* of each client */
+#define PATIENCE_MIN_S 0.02   /* see patience_s */
+#define PROCESS_SECONDS_MIN 5 /* measured of nodes that are processes, whose speed varies more */
+#define BENT 0.75             /* of its highest ratio of throughput to latency, below which a curve has bent */
+#define FITTED_SETS_MAX 4u    /* that fit_point adds */
 
 static bool parse_decimal(const char *text, double *out) {
     char *end;
@@ -133,7 +133,8 @@ struct fitting {
     const struct scenario *scenario;
     struct arena *memory;
     struct choices *choices;
-    bool in_process; /* all targets are bundled protocols in the simulator */
+    bool in_process;    /* all targets are bundled protocols in the simulator */
+    json_t *parameters; /* of the scenario, with those of its workload */
 };
 
 static bool is_set(const struct fitting *f, const char *key) {
@@ -142,10 +143,7 @@ static bool is_set(const struct fitting *f, const char *key) {
 
 /* --set would change the scenario's own parameter of this name instead of the field. */
 static bool is_declared(const struct fitting *f, const char *key) {
-    json_t *parameters = json_loads(f->scenario->options_json, 0, NULL);
-    bool found = json_object_get(parameters, key);
-    json_decref(parameters);
-    return found;
+    return json_object_get(f->parameters, key);
 }
 
 static void set_number(struct fitting *f, const char *key, double value) {
@@ -153,6 +151,19 @@ static void set_number(struct fitting *f, const char *key, double value) {
     int size = snprintf(text, sizeof text, "%.9g", value);
     f->request->sets[f->request->sets_count++] =
         (struct script_set){key, arena_copy(f->memory, text, (size_t)size + 1)};
+}
+
+/* Returns false, and sets nothing, if the scenario refuses the value. For example, `jobs` needs a rate. */
+static bool try_number(struct fitting *f, const char *key, double value) {
+    struct script_set sets[2 * SETS_MAX + 1];
+    struct run_options o = *f->options;
+    struct error refusal;
+    set_number(f, key, value);
+    o.sets = memcpy(sets, o.sets, o.sets_count * sizeof *sets);
+    sets[o.sets_count++] = f->request->sets[f->request->sets_count - 1];
+    if (scenario_check(&o, NULL, &refusal) == 0) return true;
+    f->request->sets_count--;
+    return false;
 }
 
 static uint64_t whole_ms_as_ns(double seconds) {
@@ -185,28 +196,34 @@ static void fit_costs(struct fitting *f, bool is_load) {
     }
 }
 
-/* Returns the number of clients. By Little's law, they keep up until the latency is ten times `patience`. */
+/* Returns the number of clients. By Little's law, they keep up until the latency is ten times `patience`. A fault can
+ * hold each request until its timeout. */
 static double fit_clients(struct fitting *f, double rate, double patience) {
-    const struct workload_config *w = f->scenario->workload_config;
-    double most = w->own_keys ? fmin(FITTED_CLIENTS_MAX, WORKLOAD_KEYS_MAX / w->keys) : FITTED_CLIENTS_MAX;
-    double clients = fmin(ceil(10 * rate * patience), most);
-    if (is_set(f, "clients") || clients <= w->clients) return w->clients;
-    set_number(f, "clients", clients);
+    const struct scenario *s = f->scenario;
+    const struct workload_config *w = s->workload_config;
+    double most = w && w->own_keys ? fmin(FULL_LOAD_CLIENTS, WORKLOAD_KEYS_MAX / w->keys) : FULL_LOAD_CLIENTS;
+    double latency = fmax(10 * patience, s->nemeses ? (double)s->world.op_timeout_ns / 1e9 : 0);
+    double clients = fmin(ceil(rate * latency), most);
+    if (is_set(f, "clients") || clients <= s->world.clients || !try_number(f, "clients", clients))
+        return s->world.clients;
     record(&f->choices->clients, clients);
     return clients;
 }
 
 /* The clients start after the first election. Otherwise a high rate would spend the run on the backlog of its start.
- * The warm-up gives each client time to find the leader and to open a session. */
+ * The warm-up gives each client time to find the leader and to open a session. A workload in Lua cannot start later,
+ * so its warm-up also covers the election and that backlog. */
 static void fit_time(struct fitting *f, double rate, double clients, double patience) {
     const struct scenario *s = f->scenario;
     double time = (double)(f->options->time_ns ? f->options->time_ns : s->time_ns) / 1e9;
-    double start = (double)s->workload_config->start_ns / 1e9;
+    double start = s->workload_config ? (double)s->workload_config->start_ns / 1e9 : 0;
+    double election = round(4 * (double)s->world.election_timeout_ns / 1e6) / 1000;
     double warmup = fmax(5 * patience, OPS_WARMING * (rate > 0 ? fmin(clients / rate, 10 * patience) : 4 * patience));
     bool shorten = !s->nemeses && !f->options->time_ns && !is_set(f, "time") && !f->options->warmup_ns;
+    if (!s->workload_config) warmup += 2 * election;
     if (!shorten) warmup = fmin(warmup, time / 5);
-    if (start == 0 && !is_set(f, "start") && !is_declared(f, "start")) {
-        start = round(4 * (double)s->world.election_timeout_ns / 1e6) / 1000;
+    if (s->workload_config && start == 0 && !is_set(f, "start") && !is_declared(f, "start")) {
+        start = election;
         if (!shorten && start + warmup > time / 2) return;
         set_number(f, "start", start);
         record(&f->choices->start, start);
@@ -231,19 +248,25 @@ static int fit_point(struct compare *k, const struct sweep_axis *axis, struct ar
     if (scenario_check(&k->common, &script, e)) return -1;
     struct fitting f = {&k->request, &k->common, script_scenario(script), memory, choices, !k->batch->real_time};
     for (uint32_t i = 0; i < k->sides_count; i++) f.in_process &= target_of(k->sides[i].target)->runs_in_process;
+    f.parameters = json_loads(f.scenario->options_json, 0, NULL);
     fit_costs(&f, axis->is_load);
-    const struct workload_config *w = f.scenario->workload_config;
+
+    /* Clients in Lua can have roles. So only a sweep of the load changes them, and only for the library's workloads. */
+    bool adaptable = f.scenario->workload_config || (f.scenario->workload_source && axis->is_load);
+    double rate = json_number_at(f.parameters, "rate");
     /* A closed loop that the scenario itself has chosen limits its own load, so it stays as it is. */
-    if (w && (w->rate_hz_milli || is_set(&f, "rate"))) {
-        double rate = w->rate_hz_milli / 1000.0, patience = patience_s(&f.scenario->world);
-        if (strcmp(axis->name, "clients") == 0 && !is_set(&f, "rate") && !f.scenario->nemeses) {
-            set_number(&f, "rate", rate = 0);
+    if (adaptable && (rate > 0 || is_set(&f, "rate"))) {
+        double patience = patience_s(&f.scenario->world);
+        if (strcmp(axis->name, "clients") == 0 && !is_set(&f, "rate") && !f.scenario->nemeses &&
+            try_number(&f, "rate", 0)) {
+            rate = 0;
             choices->closed_loop = true;
         }
         fit_time(&f, rate, fit_clients(&f, rate, patience), patience);
         uint64_t time_ns = k->request.options.time_ns ? k->request.options.time_ns : f.scenario->time_ns;
         choices->operations += rate * fmax(0, (double)time_ns / 1e9 - choices->start.high);
     }
+    json_decref(f.parameters);
     script_free(script);
     return 0;
 }
@@ -412,7 +435,8 @@ struct knee {        /* the point with the highest ratio of throughput to median
 };
 
 /* The ratio of throughput to latency is Kleinrock's "power". By Little's law, n clients complete at most n operations
- * per latency. So a target that comes near this bound at its lowest latency was waiting for the clients. */
+ * per latency. So a target that comes near this bound at its lowest latency was waiting for the clients, unless its
+ * nodes were saturated. */
 static struct knee find_knee(const struct grid *s, uint32_t first_point, uint32_t target) {
     const struct compare_row throughput = compare_row_of(MEASURE_THROUGHPUT), p50 = compare_key_figure(0);
     struct knee k = {.point = first_point};
@@ -426,7 +450,8 @@ static struct knee find_knee(const struct grid *s, uint32_t first_point, uint32_
         k.not_valid |= compare_not_valid(t) > 0;
         lowest_ms = fmin(lowest_ms, y);
         if (overloaded && !was_overloaded && t->runs[0].done)
-            k.by_clients = x * lowest_ms / 1000 > t->runs[0].measured->clients / 2.0;
+            k.by_clients =
+                t->runs[0].measured->too_few_clients && x * lowest_ms / 1000 > t->runs[0].measured->clients / 2.0;
         was_overloaded |= overloaded;
         if (!overloaded && x / y > best) {
             best = x / y;

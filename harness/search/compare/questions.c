@@ -4,12 +4,13 @@
 
 #include <stdlib.h>
 
+#include "reports/reports.h"
 #include "targets/node/catalogue.h"
 
 #define DEFAULT_SEEDS 4u /* fewer seeds cannot tell a difference from noise */
 #define COMPARISONS_MAX 32u
 
-enum { EVIDENCE_MAX = 4, EVIDENCE_SETS_MAX = 5 };
+enum { EVIDENCE_MAX = 4, EVIDENCE_SETS_MAX = 5, CAVEATS_MAX = 2 };
 
 struct evidence {               /* one figure of one comparison */
     const char *label, *metric; /* `metric` is as in struct compare_row; a latency is that of all operations */
@@ -19,8 +20,13 @@ struct evidence {               /* one figure of one comparison */
     const char *change; /* if set, the answer also gives the ratio to the evidence before, after these words */
     uint32_t warmup_s;  /* 0: leave out only the start */
 };
+struct caveat { /* is left out unless it applies to a compared protocol */
+    bool (*applies)(const struct protocol *p);
+    const char *text; /* follows "In raft and vr, ", which names only those that are compared */
+};
 struct question {
     const char *topic, *text, *method;
+    struct caveat caveats[CAVEATS_MAX];
     bool with_session_reads; /* also measures the protocols' settings for sequential reads */
     struct evidence evidence[EVIDENCE_MAX];
 };
@@ -29,57 +35,76 @@ struct study_input {
     struct source source;
 };
 
+static bool is_leaderless(const struct protocol *p) {
+    return p->leaderless;
+}
+
+static bool waits_for_all(const struct protocol *p) {
+    return p->waits_for_all;
+}
+
+static bool reads_on_leader(const struct protocol *p) {
+    return !p->leaderless && !p->reads_elsewhere;
+}
+
+static bool has_leases(const struct protocol *p) {
+    return target_of(p->name)->read_modes >> READ_LEASE & 1;
+}
+
 /* clang-format off */
-#define FULL_LOAD(clients) {"clients", clients}, {"time", "0.8"} /* with fewer, some protocols leave their nodes idle */
+#define QUOTED(text) #text
+#define DIGITS(number) QUOTED(number)
+#define FULL_LOAD {"clients", DIGITS(FULL_LOAD_CLIENTS)}, {"time", "0.8"}
 #define WRITES {"read_share", "0"}
 #define MOSTLY_READS {"read_share", "0.95"}
-#define STEADY_WRITES {"time", "27"}, {"clients", "64"}, WRITES /* the sessions open in the warm-up */
+#define STEADY_WRITES {"time", "27"}, {"clients", "64"}, WRITES
+#define LOST_LEADERS {"time", "30"}, {"clients", "400"}
 #define ONE_CLIENT {"clients", "1"}, {"time", "6"}, {"heartbeat", "0.2"}, {"election_timeout", "0.6"}
 
 static const struct question questions[] = {
     {"Load on the leader", "How many writes can the cluster take, and how much falls on one node?",
-     "Five nodes, and 512 clients that never pause. Each writes a key of its own, or all write the same one. With "
-     "fewer clients, batches are smaller and the ranking can change. A node's messages include those of clients; "
-     "harrow's chain has both at its head, where the paper's tail answers. "
-     "Ordering dependencies costs nothing in the model.",
+     "Five nodes, and " DIGITS(FULL_LOAD_CLIENTS) " clients that never pause, which gives the peak of a sweep of the "
+     "rate. Each writes a key of its own, or all write the same one. With fewer clients, batches are smaller and the "
+     "ranking can change. A node's messages include those of clients.",
+     {{is_leaderless, "the CPU time that orders conflicting commands is not simulated"}},
      .evidence = {
-         {"writes at full load", "throughput", "saturation", {FULL_LOAD("512")}, "the most writes"},
-         {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD("512"), {"conflict", "1"}},
+         {"writes at full load", "throughput", "saturation", {FULL_LOAD}, "the most writes"},
+         {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD, {"conflict", "1"}},
           "the most writes to one key"},
-         {"busiest node, messages for a write", "busiest_node_messages", "saturation", {FULL_LOAD("512")},
+         {"busiest node, messages for a write", "busiest_node_messages", "saturation", {FULL_LOAD},
           "little load on any one node"}}},
     {"Scaling of reads", "Do more nodes serve more reads?",
-     "1,024 clients that never pause; 95 % of their operations are linearizable reads, without leases. Only a protocol "
-     "that answers reads on every node can gain. harrow's raft, multipaxos and vr answer them on the leader alone, "
-     "although they could be extended, so the protocols are not ranked.",
+     "The same clients, but 95 % of their operations are linearizable reads, without leases. Only a protocol "
+     "that answers reads on every node can gain. That depends on the implementation, so the protocols are not ranked.",
+     {{reads_on_leader, "only the leader answers reads"}},
      .with_session_reads = true,
      .evidence = {
-         {"mostly reads, 3 nodes", "throughput", "saturation", {MOSTLY_READS, {"nodes", "3"}, FULL_LOAD("1024")}},
-         {"mostly reads, 7 nodes", "throughput", "saturation", {MOSTLY_READS, {"nodes", "7"}, FULL_LOAD("1024")},
+         {"mostly reads, 3 nodes", "throughput", "saturation", {MOSTLY_READS, {"nodes", "3"}, FULL_LOAD}},
+         {"mostly reads, 7 nodes", "throughput", "saturation", {MOSTLY_READS, {"nodes", "7"}, FULL_LOAD},
           .change = "From 3 to 7 nodes, throughput changes by a factor of"}}},
     {"Wide-area latency", "How long does a write take when nodes and clients are on three continents?",
      "Five regions with round trips of 21 to 278 ms, each with a node and three clients. 2 % of the writes are on one "
-     "common key, or all are. A leader that can hand over is moved to Virginia (va). A chain is not ordered by "
-     "distance, so its figures vary with the seed.",
+     "common key, or all are. A leader that can hand over is moved to Virginia (va).",
+     {{waits_for_all, "a write passes all nodes, which are not ordered by distance, so the seed matters"}},
      .evidence = {
          {"five regions, median", "latency_p50", "geo-5", {WRITES}, "fast writes across regions"},
          {"five regions, p99", "latency_p99", "geo-5", {WRITES}, "a low p99 across regions"},
          {"five regions and one key, median", "latency_p50", "geo-5", {WRITES, {"conflict", "1"}},
           "fast writes to one key across regions"}}},
     {"Failover", "How long does service stop when the most important node dies?",
-     "The leader's process is killed every few seconds; without a leader, a random node's is. Failover is the time "
-     "until some write is answered again. The election timeout is 0.3 s for all. For the outage, all clients write one "
-     "key. epaxos then stops only if the dead node has left a command unfinished, which harrow recovers after one or "
-     "two election timeouts. Its paxos waits only for three of its own phases. So the gap between these two comes from "
-     "timers.",
+     "The leader's process is killed every few seconds. Failover is the time until some write is answered again. The "
+     "election timeout is 0.3 s for all. For the outage, all clients write one key.",
+     {{is_leaderless, "there is no leader, so a random node is killed. The others then wait only for a command that it "
+                      "left unfinished, and a timer of the implementation decides how long"}},
      .evidence = {
-         {"failover", "failover_median", "leader-kill", {{"time", "30"}}, "a short failover"},
+         {"failover", "failover_median", "leader-kill", {LOST_LEADERS}, "a short failover"},
          {"longest outage of writes to one key", "longest_outage", "leader-kill",
-          {{"time", "30"}, {"keys", "1"}, WRITES}, "short outages on a hot key"}}},
+          {LOST_LEADERS, {"keys", "1"}, WRITES}, "short outages on a hot key"}}},
     {"A slow replica", "Do writing clients notice one slow node?",
-     "One of five nodes has a slow processor, then a slow disk, then slow links, for 6 s each. A chain's leader is its "
-     "head. Without a leader, a random node is slow in both cases; a fifth of the clients keep using it, and they set "
-     "the p99.",
+     "One of five nodes has a slow processor, then a slow disk, then slow links, for 6 s each.",
+     {{waits_for_all, "a write waits for every node"},
+      {is_leaderless, "there is no leader, so a random node is slow in both cases; it gets a fifth of the requests, "
+                      "and they set the p99"}},
      .evidence = {
          {"no slow node, p99", "latency_p99", "calm", {STEADY_WRITES, {"rate", "150"}}, "a low p99 in one data centre",
           .warmup_s = 3},
@@ -88,14 +113,14 @@ static const struct question questions[] = {
          {"slow leader, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "leader"}},
           "a low p99 with a slow leader", .warmup_s = 3}}},
     {"Messages for each operation", "How much do the nodes say to each other?",
-     "Five nodes, one client and rare heartbeats, so that each message serves one operation. Reads use no lease; those "
-     "of raft, multipaxos, vr and chain could, and would then need no message. At full load, the figure shows only the "
-     "size of the batches.",
+     "Five nodes, one client and rare heartbeats, so that each message serves one operation. Reads use no lease. At "
+     "full load, the figure shows only the size of the batches.",
+     {{has_leases, "a read could use a lease, and would then need no message"}},
      .evidence = {
          {"messages for a write", "messages_per_op", "saturation", {ONE_CLIENT}, "few messages for a write"},
          {"messages for a read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}},
           "few messages for a read"},
-         {"messages for a write at full load", "messages_per_op", "saturation", {FULL_LOAD("512")}}}},
+         {"messages for a write at full load", "messages_per_op", "saturation", {FULL_LOAD}}}},
 };
 /* clang-format on */
 enum { QUESTIONS = sizeof questions / sizeof *questions };
@@ -149,11 +174,23 @@ static struct compare *compare_for(struct study *s, const struct evidence *v, co
     return s->batch.load_source(&in->source, v->scenario, e) || compare_prepare(k, e) ? NULL : k;
 }
 
+static json_t *method_json(const struct study *s, const struct question *q) {
+    const char *text = q->method;
+    for (const struct caveat *c = q->caveats; c < q->caveats + CAVEATS_MAX && c->text; c++) {
+        json_t *names = json_array();
+        for (const struct target_runs *t = s->compares->sides; t < s->compares->sides + s->protocols_count; t++)
+            if (c->applies(protocol_find(t->name))) json_array_append_new(names, json_string(t->name));
+        if (json_array_size(names)) text = text_printf("%s In %s, %s.", text, render_text("text.list", names), c->text);
+        json_decref(names);
+    }
+    return json_string(text);
+}
+
 static int add_question(struct study *s, const struct question *q, struct error *e) {
     const char *targets = (char *)(q->with_session_reads ? s->with_session_reads : s->protocols).data;
     json_t *evidence = json_array();
-    json_array_append_new(s->questions, json_pack("{s:s, s:s, s:s, s:n, s:o}", "topic", q->topic, "question", q->text,
-                                                  "method", q->method, "answer", "evidence", evidence));
+    json_array_append_new(s->questions, json_pack("{s:s, s:s, s:n, s:n, s:o}", "topic", q->topic, "question", q->text,
+                                                  "method", "answer", "evidence", evidence));
     for (const struct evidence *v = q->evidence; v < q->evidence + EVIDENCE_MAX && v->label; v++) {
         struct compare *k = compare_for(s, v, targets, e);
         if (!k) return -1;
@@ -186,8 +223,10 @@ json_t *study_json(const struct study *s) {
     json_t *o = json_pack("{s:o, s:O, s:o}", "again", command, "questions", s->questions, "comparisons", comparisons);
     with_unprinted(o, json_pack("{s:i}", "protocols", s->protocols_count));
     json_t *answers = render_list("compare.tradeoffs.answers", o);
-    for (size_t i = 0; i < QUESTIONS; i++)
+    for (size_t i = 0; i < QUESTIONS; i++) {
+        json_object_set_new(json_array_get(s->questions, i), "method", method_json(s, &questions[i]));
         json_object_set(json_array_get(s->questions, i), "answer", json_array_get(answers, i));
+    }
     json_decref(answers);
     return o;
 }

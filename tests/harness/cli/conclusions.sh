@@ -55,7 +55,7 @@ expect_silent "sizes of batches are no price" 'more messages per operation'
 
 echo 'return { workload = register { clients = 10, rate = 270 }, checks = { linearizable() } }' >few.lua
 compare few.lua --targets raft,raft:latency=0.01 --time 6
-expect_says "a wait for harrow's own clients is named" "$said" "waiting for a free client"
+expect_says "a wait for harrow's own clients is named" "$said" "^Requests to raft:latency=0.01 waited for a free"
 
 compare calm --targets raft,epaxos --time 2 --set rate=0
 expect "requests before the first boot cause no outage" all epaxos availability "\$1 == 100"

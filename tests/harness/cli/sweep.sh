@@ -75,6 +75,17 @@ expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+\*$
 sweep calm --targets raft --seeds 1 --set nodes=1 --time 3 --sweep clients=1,4 --csv
 expect "a sweep of the clients closes the loop" between "$(median out.txt 4 throughput)" 1000 10000
 
+echo 'return { nodes = 3, workload = bank { accounts = 50 } }' >accounts.lua
+sweep accounts.lua --targets raft --seeds 1 --set latency=0.01 --time 6 --sweep rate=200,600 --csv
+expect "a workload in Lua gets the clients for its rate" between "$(median out.txt 600 throughput)" 550 650
+sweep accounts.lua --targets raft --seeds 1 --time 3 --sweep clients=2,4 --csv
+expect "and a closed loop in a sweep of the clients" between "$(median out.txt 4 throughput)" 500 10000
+echo 'return { nodes = 3, min_ops = 1, workload = jobs {} }' >jobs.lua
+sweep jobs.lua --targets raft --seeds 1 --time 3 --sweep clients=4,6
+expect_status "unless it needs a rate" 0
+sweep revisions --targets raft --seeds 1 --time 3 --set min_ops=1 --sweep keys=2,9 --json
+expect_same "a sweep reaches its keys" "$(jq '[.points[].targets[].runs[].trace_hash] | unique | length' out.txt)" 2
+
 sweep calm --targets raft --seeds 1 --time 10 --sweep read_share=0,1 --csv
 expect "read_share=0 has only updates, and 1 only reads" \
     [ "$(awk -F, '$5 == "latency_p50" && $6 {print $3, $6}' out.txt | paste -sd ,)" = '0 cas,0 write,1 read' ]

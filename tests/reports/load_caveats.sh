@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# Reports and comparisons say when a latency measures harrow's clients: their timeout, their number, or a closed loop.
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+
+text_of() { sed -n '/<header/,/<\/main>/p' "$1" | sed 's/<[^>]*>/ /g' | tr -s ' \n' ' '; }
+count() { grep -o -- "$1" <<<"$2" | wc -l; }
+reports() { # ARGUMENTS...: sets $shown, $run_page, $latency_page, and $out to the latency report
+    rm -rf store
+    run run "$@" --seed 1
+    run show last
+    shown=$out
+    run report --latency last --verbose
+    run_page=$(text_of store/*/report.html)
+    latency_page=$(text_of store/*/latency/latency.html)
+}
+
+cat >far.lua <<'LUA'
+return {
+  nodes = 3, time = 60, cluster = { leader = "a" },
+  network = { regions = { names = { "a", "b", "c" }, placement = { "a", "b", "c" },
+    rtt = { { 0.001, 0.08, 0.08 }, { 0.08, 0.001, 0.08 }, { 0.08, 0.08, 0.001 } } } },
+  workload = register { clients = 30, rate = 40, mix = { read = 1, write = 3 } },
+  nemesis = function(cluster) sleep(15) cluster:during(partition.region("c"), 40) end,
+}
+LUA
+reports far.lua
+# A third of 40 requests a second are due in c, and those of 35 s run out of time.
+expect_says "the median of a dead region is a timeout" "$out" '^all in c +[0-9]+ +(4[0-9]|5[0-3])[0-9] +5[0-9]{3}\+\^'
+expect_says "the report says how many clients would do" "$out" 'too few clients. About [23][0-9]{2} would do'
+for place in out shown run_page latency_page; do
+    expect_says "$place explains the timeout" "${!place}" 'with \^ is set by the clients'
+done
+expect_says "so does a headline" "$latency_page" 'the p99 is at least [0-9.]+ s \(set by the clients'
+expect_same "show has the percentiles of the report" "$(awk '$1 == "write" {print $6, $7, $8}' <<<"$shown")" \
+    "$(awk '$1 == "write" && $2 != "in" {print $4, $5, $6}' <<<"$out")"
+expect "the plotted p99 counts requests without an answer" \
+    between "$(awk 'NF == 3 && $1 > 30 && $1 < 40 {print $3}' store/*/latency.dat | sort -g | tail -1)" 5000 11000
+expect_same "a follower is not called the leader, nor a rate a closed loop" \
+    "$(count 'was the leader\|closed loop' "$latency_page")" 0
+
+reports leader-isolation --time 20
+expect_says "a fault that hit the leader says so" "$latency_page" '(n[1-5]) cut off \(\1 was the leader\)'
+for metric in availability 'failover, median'; do
+    expect_says "the page has the terminal's $metric" "$latency_page" " $(grep "^$metric" out.txt | xargs) ."
+done
+extra=$(grep '"invoke"' store/*/history.jsonl | grep -c '"extra"')
+load=$(($(grep -c '"invoke"' store/*/history.jsonl) - extra))
+expect_says "extra reads are counted apart" "${run_page//,/}" " operations $load .* also has $extra extra reads"
+run show last --ops 100000
+expect_same "and marked in a list" "$(count '(extra read)' "$out")" "$extra"
+
+reports calm --time 2 --set rate=0
+for place in out shown run_page latency_page; do
+    expect_same "$place says once that a closed loop hides stalls" "$(count 'hide stalls' "${!place}")" 1
+done
+run compare calm --targets raft,vr --seeds 1 --time 1 --set rate=0
+expect_same "so does a comparison" "$(count 'hide stalls' "$out")" 1
+
+lost=(compare region-loss --targets "raft,epaxos" --seeds 1..4 --time 30 --set region=va --set loss=cut)
+run "${lost[@]}" --set clients=12
+expect_says "a comparison says that the clients are too few" "$out" '^There are too few clients to name a winner'
+expect_same "and names none" "$(count 'has the' "$out")" 0
+enough=$(tr -s ' \n' ' ' <out.txt | sed 's/.*Use --set clients=\([0-9]*\).*/\1/')
+run "${lost[@]}" --set "clients=$enough" --out enough
+expect_says "the number that it advises is enough" "$out" '^epaxos has the shortest failover'
+run "${lost[@]}" --set clients=4096 --out plenty
+expect_none "spare clients change no metric by 10 %" "$(jq -rs 'map([.targets[].figures[]]) | transpose[]
+    | select(.[0].metric != "cpu_per_op" and .[0].runs > 0)
+    | select((.[0].median - .[1].median | fabs) > 0.1 * .[0].median) | .[0].metric' {enough,plenty}/compare.json)"
+run "${lost[@]}" --time 22 --sweep clients=6,12
+expect_says "a sweep names the values with too few" "$(tr -s ' \n' ' ' <out.txt)" 'With clients=6,12, there are too few'
+finish
