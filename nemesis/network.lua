@@ -3,8 +3,9 @@
 --   (nothing)          every link between two nodes
 --   nodes = who        the links to and from these nodes
 --   from =, to =       the links from some nodes to others, in one direction
---   clients = true     also the links between clients and the selected nodes
---   clients = "only"   only those; `to` then selects requests to these nodes, and `from` their answers
+--   clients = true     also the links between clients and the selected nodes; `to` selects the requests to these nodes,
+--                      and `from` their answers
+--   clients = "only"   only those
 --   filter =           only frames that match this tcpdump expression, such as "tcp port 7400" (real networks only)
 --   message =          only messages of this name, such as "vote"; with nth = 2, only the second one (simulator only)
 -- A strength is a number, or { low, high } for a random value at each start.
@@ -14,35 +15,33 @@ local lib = core.import("nemesis/cluster.lua")
 local network = {}
 local colour = "#e377c2" -- differs from the colour of partitions
 
+-- Returns the links in one direction: between nodes unless clients = "only", and with clients if the options say so.
+local function directed_links(cluster, options)
+  local from, to = cluster:pick(options.from or "all"), cluster:pick(options.to or "all")
+  local senders = lib.widen(cluster, options.from or "all", from)
+  local receivers = lib.widen(cluster, options.to or "all", to)
+  local links = lib.directed(options.clients == "only" and {} or senders, receivers)
+  local detail = core.names(from) .. " -> " .. core.names(to)
+  if not options.clients then return links, detail end
+  if options.from then lib.directed(senders, cluster.clients, links) end
+  if options.to then lib.directed(cluster.clients, receivers, links) end
+  return links, (options.clients == "only" and "" or detail .. " and ")
+    .. (options.from and core.names(from) .. " -> " or "") .. "clients"
+    .. (options.to and " -> " .. core.names(to) or "")
+end
+
 local function links_of(cluster, options)
-  local links, selected, detail
-  local function widen(key, nodes) return lib.widen(cluster, options[key] or "all", nodes) end
+  if options.from or options.to then return directed_links(cluster, options) end
+  local picked = cluster:pick(options.nodes or "all")
+  local selected = lib.widen(cluster, options.nodes or "all", picked)
   if options.clients == "only" then
-    local from, to = options.from and cluster:pick(options.from), options.to and cluster:pick(options.to)
-    if not from and not to then
-      selected = cluster:pick(options.nodes or "all")
-      return lib.both_ways(widen("nodes", selected), cluster.clients), core.names(selected) .. " | clients"
-    end
-    links = lib.directed(cluster.clients, to and widen("to", to) or {})
-    return lib.directed(from and widen("from", from) or {}, cluster.clients, links),
-      (from and core.names(from) .. " -> " or "") .. "clients" .. (to and " -> " .. core.names(to) or "")
-  elseif options.from or options.to then
-    local from, to = cluster:pick(options.from or "all"), cluster:pick(options.to or "all")
-    selected = widen("from", from)
-    links, detail = lib.directed(selected, widen("to", to)), core.names(from) .. " -> " .. core.names(to)
-  elseif options.nodes then
-    selected = cluster:pick(options.nodes)
-    selected, detail = widen("nodes", selected), core.names(selected)
-    links = lib.both_ways(selected, lib.everyone(cluster))
-  else
-    selected = lib.everyone(cluster)
-    links, detail = lib.both_ways(selected, selected), "all links"
+    return lib.both_ways(selected, cluster.clients), core.names(picked) .. " | clients"
   end
-  if options.clients then
-    lib.both_ways(selected, cluster.clients, links)
-    detail = detail .. " and clients"
-  end
-  return links, detail
+  if not options.nodes then selected = lib.everyone(cluster) end
+  local links = lib.both_ways(selected, lib.everyone(cluster))
+  local detail = options.nodes and core.names(picked) or "all links"
+  if not options.clients then return links, detail end
+  return lib.both_ways(selected, cluster.clients, links), detail .. " and clients"
 end
 
 -- Makes the function network.<what>. `strengths` has the names of its options and their defaults.
