@@ -136,6 +136,7 @@ static void put_invocation(struct exporter *x, uint32_t op) {
     put_node(x, h->node[op]);
     if (h->intended_ns[op] != h->invoke_ns[op]) put_u64(x, "intended", h->intended_ns[op]);
     if (h->final_phase[op]) put_true(x, "final");
+    if (h->extra[op]) put_true(x, "extra_read");
     if (h->untimed && op == 0) put_true(x, "untimed");
     put_u64(x, "time", h->invoke_ns[op]);
     end_event(x);

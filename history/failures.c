@@ -36,7 +36,7 @@ void failures_find(const struct history *h, uint16_t f, struct failures *out) {
     struct reason *all = NULL;
     size_t count = 0, capacity = 0;
     for (uint32_t op = 0; op < h->count; op++) {
-        if (h->status[op] == OP_OK || (f != FUNCTION_NONE && h->f[op] != f)) continue;
+        if (h->status[op] == OP_OK || h->extra[op] || (f != FUNCTION_NONE && h->f[op] != f)) continue;
         bool inserted = false;
         uint64_t *at = map64_put(&index, (uint64_t)h->status[op] << 32 | h->error[op], &inserted);
         if (inserted) {

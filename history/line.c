@@ -11,7 +11,7 @@ const struct bytes line_field_names[FIELD_COUNT + 1] = {
     [FIELD_FAULT] = NAMED("fault"),     [FIELD_COLOUR] = NAMED("colour"),   [FIELD_AFFECTED] = NAMED("affected"),
     [FIELD_OFFERED] = NAMED("offered"), [FIELD_ROLE] = NAMED("role"),       [FIELD_TERM] = NAMED("term"),
     [FIELD_AFTER] = NAMED("after"),     [FIELD_START] = NAMED("start"),     [FIELD_END] = NAMED("end"),
-    [FIELD_INDEX] = NAMED("index"),     [FIELD_UNTIMED] = NAMED("untimed"),
+    [FIELD_INDEX] = NAMED("index"),     [FIELD_UNTIMED] = NAMED("untimed"), [FIELD_EXTRA_READ] = NAMED("extra_read"),
 #undef NAMED
 };
 
@@ -136,7 +136,9 @@ static inline bool invoke(struct events *ev, struct line *l) {
         event->final_phase = is_true(l, FIELD_FINAL);
         ev->marked_untimed |= is_true(l, FIELD_UNTIMED);
     }
-    return events_invoke(ev, event, &op);
+    if (!events_invoke(ev, event, &op)) return false;
+    if (has_raw(l) && is_true(l, FIELD_EXTRA_READ)) ev->h->extra[op] = 1;
+    return true;
 }
 
 /* A list that grows: the line may have only what comes behind the first `after` elements of the last one. */

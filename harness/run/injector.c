@@ -91,17 +91,24 @@ static void add_exit_cause(struct injector *in, const struct fault_spec *spec, u
 static void update_partition_sides(struct injector *in) {
     struct world *w = in->base.world;
     uint32_t nodes = in->config->nodes, cut[NODES_MAX] = {0}, sides[NODES_MAX];
-    if (!in->config->clients_stay_on_side && !in->base.membership) return;
+    memset(w->roster.cuts, 0, sizeof w->roster.cuts);
+    in->has_cuts = false;
     for (size_t i = 0; i < in->active_count; i++) {
         const struct fault_scope *scope = &in->base.scopes[in->active[i].record];
-        for (uint32_t node = 0; node < nodes && scope->cuts; node++) cut[node] |= scope->links[node];
+        for (uint32_t from = 0; from < ENDPOINTS_MAX && scope->cuts; from++) w->roster.cuts[from] |= scope->links[from];
+        in->has_cuts |= scope->cuts;
     }
+    memcpy(cut, w->roster.cuts, nodes * sizeof *cut);
     if (in->base.membership) membership_set_cuts(in->base.membership, cut);
     if (in->base.membership) membership_set_faulty(in->base.membership, in->active_count > 0);
-    if (!in->config->clients_stay_on_side) return;
+
     EACH_PLACE(node, w->roster.non_members) cut[node] = UINT32_MAX; /* they do not connect two sides */
     sides_of(nodes, cut, sides);
-    for (uint32_t node = 0; node < nodes; node++)
+    uint32_t voters = first_nodes(nodes) & ~w->roster.non_voters;
+    w->roster.minority = 0;
+    EACH_PLACE(node, first_nodes(nodes) & ~w->roster.non_members)
+        if (2 * mask_count(sides[node] & voters) <= mask_count(voters)) w->roster.minority |= 1u << node;
+    for (uint32_t node = 0; node < nodes && in->config->clients_stay_on_side; node++)
         w->roster.other_sides[node] = w->roster.non_members >> node & 1 ? 0 : ~sides[node] & ~w->roster.non_members;
 }
 
@@ -166,6 +173,14 @@ static bool spare_majority(struct injector *in, struct fault_spec *spec) {
     return spec->nodes != wanted;
 }
 
+static void note_end_of_fault(struct injector *in, const struct fault_scope *scope) {
+    struct world *w = in->base.world;
+    uint32_t hit = scope->nodes;
+    for (uint32_t from = 0; from < ENDPOINTS_MAX; from++)
+        hit |= scope->links[from] ? scope->links[from] | 1u << from : 0;
+    EACH_PLACE(node, hit & first_nodes(in->config->nodes)) w->roster.fault_ended_ns[node] = world_now_ns(w);
+}
+
 static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affected) {
     struct injector *in = (struct injector *)c;
     size_t at = 0;
@@ -182,6 +197,7 @@ static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affec
     uint64_t now = world_now_ns(c->world), queued_until_ns = c->world->activity.queued_until_ns;
     history_fault_end(c->history, record, now, evidence.affected, evidence.offered);
     if (c->scopes[record].queues && queued_until_ns > now) c->scopes[record].lingers_ns += queued_until_ns - now;
+    note_end_of_fault(in, &c->scopes[record]);
     update_partition_sides(in);
     *affected = evidence.affected;
     return true;

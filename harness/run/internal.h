@@ -43,6 +43,13 @@ struct recovery { /* how the cluster recovered after the faults */
     uint32_t digests;            /* how many nodes had the same digest */
     bool some_nodes;             /* some kinds of request were not tried through every node */
     char not_probed[128];        /* the names of the kinds of request that were not probed */
+    struct final_gaps {          /* what the final reads have left out */
+        bool cut_short;          /* the workload's `final` had not ended when harrow stopped it */
+        uint32_t over_limit;     /* extra reads that were not sent, to limit the cost */
+        uint32_t unanswered;     /* extra reads that a node neither answered nor refused */
+        uint32_t example;        /* the first such operation */
+        uint8_t node;            /* to which that went */
+    } final;
     struct backlog {
         uint64_t least;          /* the fewest entries of the leader's log that the node had still to apply */
         uint64_t snapshot_bytes; /* the most that it has received of a snapshot since then */
@@ -124,8 +131,12 @@ struct loop {
     struct loop_client *client;
     struct client_home *homes;
     struct client_layout layout;
-    struct generator *generator; /* the source of new operations; NULL: none are started */
+    uint32_t *last_process;        /* for each client, the highest process number that was derived from its number */
+    struct node_reads *node_reads; /* set while the final reads are repeated through one node */
+    uint8_t through;               /* that node plus one, or 0 */
+    struct generator *generator;   /* the source of new operations; NULL: none are started */
     bool generator_done, final_phase;
+    uint32_t reserved;              /* no operation starts unless more than this many clients are free */
     bool branched;                  /* options->branch_seed is in use */
     bool probing;                   /* a probe is in progress, and no other request is */
     struct completion probe;        /* how the last probe ended */
@@ -137,12 +148,23 @@ struct loop {
     uint64_t wall_tick_ns;          /* when the periodic work was last done */
 };
 
+struct cut_off_reads {
+    uint32_t open;       /* mask of the nodes with a read in progress */
+    uint32_t in_session; /* mask of those whose process may go on */
+    uint32_t answered;   /* mask of those whose process has read a value */
+    uint32_t process[NODES_MAX];
+    bool timer_set;
+    uint32_t read;    /* the latest read of the workload that succeeded, plus one */
+    uint32_t written; /* in a workload in C, the latest acknowledged write plus one */
+};
+
 struct injector {
     struct script_cluster base; /* must be first */
     const struct run_options *options;
     const struct world_config *config;
     bool forgets; /* as in struct target */
     bool healed;
+    bool has_cuts; /* a partition is active */
     struct injected_fault *active;
     size_t active_count, active_capacity, scopes_capacity;
     struct exit_cause *exit_causes; /* the faults so far that can explain an exit */
@@ -185,6 +207,7 @@ struct runner {
     struct error failure;
 
     struct loop loop;
+    struct cut_off_reads cut_off;
     struct injector injector;
     struct observed seen;
     struct recovery recovery;
@@ -226,6 +249,9 @@ void loop_free(struct loop *l);
 void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool drain);
 /* Runs one request without recording it, and leaves its completion in r->loop.probe. Every client must be idle. */
 void loop_probe(struct runner *r, struct world_op op);
+uint32_t loop_new_process(struct runner *r, uint32_t client); /* returns a number that no operation has yet */
+/* Sends an extra read to a node, with the extra client of that node. */
+void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct world_op read);
 /* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
  * or counter, and all copies must converge. */
 bool is_for_one_node(const struct runner *r, uint32_t key);
@@ -242,6 +268,25 @@ void injector_heal(struct injector *in); /* ends all active faults; may be calle
 const char *injector_explain_exit(const struct injector *in, const struct node_exit *x);
 bool injector_has_failed_writes(const struct injector *in, uint32_t node, uint64_t since_ns);
 void injector_free(struct injector *in);
+
+#define CUT_OFF_TAG (UINT64_C(1) << 60)               /* a wake-up for cut_off_send */
+bool extra_reads_are_checked(const struct runner *r); /* the scenario allows them, and a check would judge them */
+bool cut_off_reads_wanted(const struct runner *r);
+bool cut_off_needs_clients(const struct runner *r);  /* only the workload's clients could have shown a stale read */
+void cut_off_watch(struct runner *r);                /* call it whenever a fault may have begun */
+void cut_off_observe(struct runner *r, uint32_t op); /* an operation of the load without a recipe has succeeded */
+void cut_off_send(struct runner *r);
+void cut_off_ended(struct runner *r, uint8_t node, enum op_status status);
+
+/* With more final reads at once, a slow but correct system could stay overloaded for ever. */
+#define FINAL_CLIENTS_MAX 16u
+void final_reads_run(struct runner *r);
+/* Fills in `op`, whose client is set, to repeat the final read `old` with its recipe. */
+int final_read_repeat(const struct runner *r, const struct gen_context *c, uint32_t old, struct gen_op *op,
+                      struct error *e);
+void final_reads_ask_every_node(struct runner *r);
+/* Takes the outcome of a final read that was repeated through one node, and returns the outcome to record. */
+struct completion node_reads_ended(struct node_reads *n, struct completion c);
 
 /* Runs all phases up to the probes. The outcome is in r->halt, r->recovery and the history. */
 void phases_run(struct runner *r);
@@ -271,6 +316,8 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
 void requests_ended(struct runner *r, const struct completion *c);
 /* Returns true if the request succeeded, or the system answered that a comparison did not match. */
 bool request_was_served(const struct completion *c);
+/* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
+bool majority_has_served(const struct runner *r, enum request_class class);
 bool operation_was_served(const struct runner *r, uint32_t op);
 bool operation_is_read(const struct history *h, uint32_t op); /* true for a read or a transaction of only reads */
 

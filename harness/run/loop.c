@@ -91,8 +91,9 @@ bool is_for_one_node(const struct runner *r, uint32_t key) {
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
     bool anywhere = r->loop.final_phase && !is_for_one_node(r, key);
     struct world_op w = {.op = op, .f = f, .key = key, .argument = argument, .anywhere = anywhere};
+    if (r->loop.through) w = (struct world_op){op, f, key, argument, .through = r->loop.through, .only = true};
     uint8_t node = r->world->ops->submit(r->world, client, &w);
-    requests_sent(r, client, &w, node);
+    if (!w.only) requests_sent(r, client, &w, node);
     if (r->history->node[op] == NODE_NONE) r->history->node[op] = node;
 }
 
@@ -109,6 +110,13 @@ static void trace_invocation(const struct runner *r, uint32_t op) {
     buffer_append(&line, "", 1);
     world_trace(r->world, (char *)line.data);
     buffer_free(&line);
+}
+
+static void note_invocation(struct runner *r, uint32_t op, bool is_extra) {
+    r->history->extra[op] = is_extra;
+    if (world_is_traced(r->world)) trace_invocation(r, op);
+    ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
+    r->seen.error_kinds[op] = ERROR_OTHER;
 }
 
 static void stop_at_operation(const struct runner *r, uint32_t op, bool ends) {
@@ -139,7 +147,8 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
     enum error_kind kind = passed_on ? step->error_kind : error_kind_of(reason);
     if (!passed_on && kind == ERROR_MISMATCH && !history_means_mismatch(h, h->f[op], h->argument[op], reason))
         kind = ERROR_OTHER;
-    end_operation(r, &(struct completion){op, client, a->status, a->result, a->error, .error_kind = kind});
+    end_operation(r, &(struct completion){op, client, a->status, a->result, a->error, .error_kind = kind,
+                                          .refused = passed_on && step->refused});
     return true;
 }
 
@@ -174,15 +183,27 @@ static bool issue_op(struct runner *r) {
                                  g.key, g.argument);
     r->history->final_phase[op] = r->loop.final_phase;
     if (!r->loop.final_phase) r->history->loops |= g.scheduled ? LOOP_OPEN : LOOP_CLOSED;
-    if (world_is_traced(r->world)) trace_invocation(r, op);
-    ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
-    r->seen.error_kinds[op] = ERROR_OTHER;
+    note_invocation(r, op, r->loop.through);
     r->loop.busy[g.client] = 1;
     r->loop.clients_free--;
     r->loop.client[g.client].recipe = g.recipe;
     if (!g.recipe) submit_op(r, g.client, op, g.f, g.key, g.argument);
     stop_at_operation(r, op, false);
     return !g.recipe || recipe_step(r, g.client, op, NULL);
+}
+
+void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct world_op read) {
+    uint64_t now = now_ns(r);
+    read.op = history_invoke(r->history, now, now, process, node, read.f, read.key, read.argument);
+    read.through = (uint8_t)(node + 1);
+    read.only = true;
+    note_invocation(r, read.op, true);
+    r->world->ops->submit(r->world, r->loop.clients + node, &read);
+    stop_at_operation(r, read.op, false);
+}
+
+uint32_t loop_new_process(struct runner *r, uint32_t client) {
+    return r->loop.last_process[client] += r->loop.clients;
 }
 
 static void set_timer(struct runner *r, uint64_t due_ns) {
@@ -200,7 +221,8 @@ static bool detect_endless_loop(struct runner *r);
 /* Starts all operations that are due. If no client is free, the next completion calls this again. */
 static void issue_due_operations(struct runner *r) {
     if (now_ns(r) >= r->loop.until_ns) return;
-    while (r->loop.generator && !r->loop.generator_done && r->halt == HALT_NONE && r->loop.clients_free > 0) {
+    while (r->loop.generator && !r->loop.generator_done && r->halt == HALT_NONE &&
+           r->loop.clients_free > r->loop.reserved) {
         struct gen_context c = make_gen_context(r);
         uint64_t due_ns = c.now_ns;
         switch (r->loop.generator->ops->peek(r->loop.generator, &c, &due_ns, &r->failure)) {
@@ -227,15 +249,18 @@ static void schedule_issue(struct runner *r) {
     r->world->ops->wake_at(r->world, now_ns(r), TAG_ISSUE_NOW);
 }
 
+static void record_outcome(struct runner *r, struct completion c) {
+    history_complete(r->history, c.op, now_ns(r), c.status, c.result, c.error);
+    stop_at_operation(r, c.op, true);
+    if (!r->history->extra[c.op]) r->seen.error_kinds[c.op] = (uint8_t)c.error_kind;
+}
+
 static void end_operation(struct runner *r, const struct completion *c) {
-    struct history *h = r->history;
-    history_complete(h, c->op, now_ns(r), c->status, c->result, c->error);
-    stop_at_operation(r, c->op, true);
-    r->seen.error_kinds[c->op] = (uint8_t)c->error_kind;
+    record_outcome(r, r->loop.node_reads ? node_reads_ended(r->loop.node_reads, *c) : *c);
     r->loop.busy[c->client] = 0;
     r->loop.clients_free++;
     /* After an unknown outcome, the client continues as a new process. */
-    if (c->status == OP_INFO) r->loop.process[c->client] += r->loop.clients;
+    if (c->status == OP_INFO) r->loop.process[c->client] = loop_new_process(r, c->client);
     if (r->halt != HALT_NONE || !notify_generator(r, c->op, c->client)) return;
     schedule_issue(r);
     finish_if_idle(r);
@@ -243,7 +268,7 @@ static void end_operation(struct runner *r, const struct completion *c) {
 
 static void record_nodes(struct runner *r, const struct completion *c) {
     r->history->node[c->op] = c->has_route ? c->last_node : c->node;
-    if (!c->has_route) return;
+    if (!c->has_route || r->history->extra[c->op]) return;
     struct request *request = &r->seen.requests.log[r->seen.requests.open[c->client].index];
     if (request->first_node < NODES_MAX) request->chosen = 1u << request->first_node;
     request->first_node = c->first_node;
@@ -252,7 +277,13 @@ static void record_nodes(struct runner *r, const struct completion *c) {
 
 static void on_complete(void *ctx, const struct completion *c) {
     struct runner *r = ctx;
-    assert(c->client < r->loop.clients && r->loop.busy[c->client]);
+    if (c->client >= r->loop.clients) {
+        record_nodes(r, c);
+        record_outcome(r, *c);
+        cut_off_ended(r, (uint8_t)(c->client - r->loop.clients), c->status);
+        return;
+    }
+    assert(r->loop.busy[c->client]);
     if (r->loop.probing) {
         r->loop.probe = *c;
         r->loop.busy[c->client] = 0;
@@ -261,8 +292,9 @@ static void on_complete(void *ctx, const struct completion *c) {
         return;
     }
     assert(c->op < r->history->count && r->history->process[c->op] == r->loop.process[c->client]);
-    requests_ended(r, c);
+    if (!r->loop.through) requests_ended(r, c);
     record_nodes(r, c);
+    if (c->status == OP_OK && !r->main_end_ns && !r->loop.client[c->client].recipe) cut_off_observe(r, c->op);
     if (r->loop.client[c->client].recipe)
         recipe_step(r, c->client, c->op, c);
     else
@@ -280,6 +312,7 @@ static bool end_client_start(struct runner *r, uint32_t client) {
 /* In the main phase, a client gets no operation while its program starts. The later phases measure no latency. */
 static void on_client_start(void *ctx, uint32_t client, bool begins) {
     struct runner *r = ctx;
+    if (client >= r->loop.clients) return; /* an extra read waits for the program */
     if (begins && r->loop.generator && !r->loop.final_phase && !r->loop.busy[client]) {
         r->loop.client[client] = (struct loop_client){.starting_ns = now_ns(r), .started_ns = UINT64_MAX};
         r->loop.busy[client] = 1;
@@ -318,6 +351,11 @@ static void on_wake(void *ctx, uint64_t tag) {
     }
     if (tag & SCRIPT_TAG) {
         if (script_wake(r->script, tag, &r->failure)) halt_loop(r, HALT_SCRIPT);
+        cut_off_watch(r);
+        return;
+    }
+    if (tag == CUT_OFF_TAG) {
+        cut_off_send(r);
         return;
     }
     if (tag & RECIPE_TAG) {
@@ -353,6 +391,7 @@ struct world_caller loop_caller(struct runner *r) {
 void loop_free(struct loop *l) {
     free(l->busy);
     free(l->process);
+    free(l->last_process);
     free(l->client);
     free(l->homes);
 }
@@ -364,11 +403,12 @@ void loop_reset(struct runner *r, uint32_t clients) {
                             .clients_free = clients,
                             .busy = xcalloc(clients, 1),
                             .process = xcalloc(clients, sizeof *r->loop.process),
+                            .last_process = xcalloc(clients, sizeof *r->loop.last_process),
                             .client = xcalloc(clients, sizeof *r->loop.client),
                             .timer_ns = UINT64_MAX,
                             .stuck_ns = UINT64_MAX,
                             .wall_tick_ns = r->record.wall_start_ns};
-    for (uint32_t i = 0; i < clients; i++) r->loop.process[i] = i;
+    for (uint32_t i = 0; i < clients; i++) r->loop.process[i] = r->loop.last_process[i] = i;
     observed_reset(&r->seen, clients);
     r->halt = HALT_NONE;
     r->failure.text[0] = 0;

@@ -81,6 +81,11 @@ bool request_was_served(const struct completion *c) {
     return c->result.kind != VALUE_NIL || c->error_kind == ERROR_MISMATCH;
 }
 
+bool majority_has_served(const struct runner *r, enum request_class class) {
+    const struct world_config *w = &r->scenario->world;
+    return 2 * mask_count(r->seen.requests.serving[class]) > w->nodes - w->spares && !r->scenario->leader_nodes;
+}
+
 bool operation_was_served(const struct runner *r, uint32_t op) {
     const struct history *h = r->history;
     return request_was_served(

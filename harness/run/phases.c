@@ -2,116 +2,10 @@
  * script or an interrupt ends them all, and harrow judges what it has recorded so far. */
 #include "harness/run/internal.h"
 
-#define FINAL_PHASE_MAX_NS (120 * NS_PER_S)
-#define FINAL_READ_TRIES 5u            /* a final read gets these tries even if they outlast `settle`, */
-#define FINAL_RETRY_NS (30 * NS_PER_S) /* but only within this time */
-#define FINAL_READ_PAUSES 20u          /* the pause between later tries is `settle` divided by this */
-/* Hundreds of clients that repeat their reads at once can keep a slow but correct system overloaded for ever. */
-#define RETRY_CLIENTS_MAX 16u
 #define PROBE_RETRY_NS (100 * NS_PER_MS)
 #define REQUEST_ROUND_TRIPS 3 /* one round trip from the client, and two between the nodes */
 #define LEASE_MS 60000
 #define PROBE_VALUE_BASE 2000000000 /* above the workloads' numbers, and fits into 32 bits */
-
-struct read_retries { /* a generator that repeats the failed final reads, with their recipes */
-    struct generator base;
-    uint32_t *ops, count, capacity, next;
-    const struct runner *runner;
-    uint64_t due_ns;
-};
-
-/* Returns the client for the next read, or c->clients if the read has to wait. */
-static uint32_t retry_client(const struct read_retries *a, const struct gen_context *c) {
-    uint32_t old = a->ops[a->next], own = c->history->process[old] % c->clients, client = 0;
-    if (is_for_one_node(a->runner, c->history->key[old])) return c->busy[own] ? c->clients : own;
-    while (client < c->clients && c->busy[client]) client++;
-    return client < RETRY_CLIENTS_MAX ? client : c->clients;
-}
-
-static enum gen_state retry_peek(struct generator *g, const struct gen_context *c, uint64_t *due_ns, struct error *e) {
-    const struct read_retries *a = (const struct read_retries *)g;
-    if (a->next == a->count) return GEN_DONE;
-    *due_ns = a->due_ns > c->now_ns ? a->due_ns : c->now_ns;
-    return retry_client(a, c) < c->clients ? GEN_READY : GEN_PENDING;
-}
-
-static int retry_take(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e) {
-    struct read_retries *a = (struct read_retries *)g;
-    op->client = retry_client(a, c);
-    uint32_t old = a->ops[a->next++];
-    op->f = c->history->f[old];
-    op->key = c->history->key[old];
-    op->argument = c->history->argument[old];
-    op->intended_ns = c->now_ns;
-    struct generator *reads = a->runner->scenario->final_reads;
-    return reads->ops->adopt ? reads->ops->adopt(reads, c, op, e) : 0;
-}
-
-static const struct generator_ops retry_ops = {.peek = retry_peek, .take = retry_take};
-
-/* Only reads are retried. For other operations, `fail` can be the right answer, and repeating an `info` could apply it
- * twice. */
-static void collect_failed_reads(struct read_retries *a, uint32_t first) {
-    const struct history *h = a->runner->history;
-    a->count = a->next = 0;
-    for (uint32_t op = first; op < h->count; op++) {
-        if (h->status[op] == OP_OK || !operation_is_read(h, op)) continue;
-        ARRAY_ROOM(a->ops, a->count, a->capacity);
-        a->ops[a->count++] = op;
-    }
-}
-
-/* Returns false if all earlier reads failed, as without a password. Final reads then say nothing about recovery. */
-static bool reads_worked_earlier(const struct history *h) {
-    bool tried = false;
-    for (uint32_t op = 0; op < h->count; op++) {
-        if (h->final_phase[op] || !operation_is_read(h, op)) continue;
-        if (h->status[op] == OP_OK) return true;
-        tried = true;
-    }
-    return !tried;
-}
-
-/* The first tries follow each other at once. But Maelstrom's protocol does not report recovery, so for node programs
- * they are spread over the time for that. */
-static uint64_t retry_pause_ns(const struct runner *r, uint32_t tries) {
-    if (r->target->maelstrom_workloads) return r->recovery.allowed_ns / (FINAL_READ_TRIES - 1);
-    return tries < FINAL_READ_TRIES ? 0 : r->recovery.allowed_ns / FINAL_READ_PAUSES;
-}
-
-/* Failed reads are repeated for the time `settle`, since a system may be ready before it can answer them. */
-static void run_final_reads(struct runner *r) {
-    struct generator *g = r->scenario->final_reads;
-    if (!g) return;
-    struct read_retries a = {.base = {&retry_ops}, .runner = r};
-    uint32_t tries = 0;
-    const struct history *h = r->history;
-    uint64_t from_ns = now_ns(r), until_ns = 0;
-    bool must_succeed = r->recovery.recovered && (r->target->maelstrom_workloads || reads_worked_earlier(h));
-    r->loop.final_phase = true;
-    a.due_ns = from_ns;
-    while (g && !runner_stopped(r)) {
-        uint32_t first = h->count;
-        loop_run(r, g, a.due_ns + FINAL_PHASE_MAX_NS, true);
-        collect_failed_reads(&a, first);
-        if (++tries == 1 && must_succeed) until_ns = now_ns(r) + r->recovery.allowed_ns;
-        bool again = now_ns(r) < until_ns || (tries < FINAL_READ_TRIES && now_ns(r) <= from_ns + FINAL_RETRY_NS);
-        a.due_ns = now_ns(r) + retry_pause_ns(r, tries);
-        g = a.count && again ? &a.base : NULL;
-    }
-    if (a.count && must_succeed && !runner_stopped(r)) {
-        recovery_set_problem(&r->recovery, "%u final read%s failed after %u tr%s", a.count, plural(a.count), tries,
-                             tries == 1 ? "y" : "ies");
-        uint32_t op = a.ops[0];
-        if (is_for_one_node(r, h->key[op]))
-            recovery_add_detail(&r->recovery, "; the first one, on n%u", h->node[op] + 1u);
-        else
-            recovery_add_detail(&r->recovery, "; the first one, of key %s", history_text(h, h->key[op]));
-        recovery_add_detail(&r->recovery, ": %s", history_text(h, h->error[op]));
-        recovery_fail(r, from_ns);
-    }
-    free(a.ops);
-}
 
 enum probe_outcome {
     PROBE_SERVED,
@@ -256,10 +150,8 @@ static bool has_distant_nodes(const struct runner *r) {
 /* Returns true if every node must serve this kind of request. Bundled nodes serve or redirect. A third-party system may
  * serve only at its leader, so all its nodes must serve only if a majority did before the first fault. */
 static bool all_nodes_serve(const struct runner *r, const struct request_kind *k) {
-    uint32_t serving = (uint32_t)__builtin_popcount(r->seen.requests.serving[k->class]);
-    const struct world_config *w = &r->scenario->world;
     if (has_distant_nodes(r)) return false;
-    return r->target->known_store || (2 * serving > w->nodes - w->spares && !r->scenario->leader_nodes);
+    return r->target->known_store || majority_has_served(r, k->class);
 }
 
 /* Probes an operation that only the target file defines. Never returns PROBE_FAILED, because such an operation may
@@ -349,6 +241,8 @@ static struct world_counters counted_since(struct world_counters before, struct 
 
 void phases_run(struct runner *r) {
     r->seen.counted_before = read_counters(r);
+    r->cut_off = (struct cut_off_reads){0};
+    cut_off_watch(r);
     loop_run(r, r->scenario->workload, r->time_ns, false);
     r->main_end_ns = now_ns(r);
     r->seen.counters = counted_since(r->seen.counted_before, read_counters(r));
@@ -357,9 +251,12 @@ void phases_run(struct runner *r) {
     injector_heal(&r->injector);
     if (!runner_stopped(r)) recovery_await(r);
     members_settle(r);
-    if (!runner_stopped(r)) run_final_reads(r);
-    r->seen.final.time_ns = now_ns(r);
+    if (!runner_stopped(r)) final_reads_run(r);
     r->seen.final.messages = r->world->activity.messages;
+    if (!runner_stopped(r)) final_reads_ask_every_node(r);
+    /* A read that is still open must not see what a probe writes. */
+    while (r->cut_off.open && !runner_stopped(r)) loop_run(r, NULL, now_ns(r) + PROBE_RETRY_NS, false);
+    r->seen.final.time_ns = now_ns(r);
     r->seen.final.events = r->world->activity.events;
     r->seen.final.trace_hash = r->world->activity.trace_hash;
     if (!runner_stopped(r) && r->recovery.recovered && r->loop.clients_free == r->loop.clients) run_all_probes(r);

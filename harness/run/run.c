@@ -75,6 +75,8 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.mutant = o->mutant ? o->mutant : "";
     c.seed = o->seed;
     c.invariants = o->invariants;
+    c.extra_clients = cut_off_reads_wanted(r) ? c.nodes : 0;
+    c.clients += c.extra_clients;
     c.hosts = o->hosts;
     c.needs = r->scenario->needs;
     c.output = o->output;
@@ -325,7 +327,8 @@ static void warn_of_unasked_minority(const struct runner *r, struct run_result *
     bool pinned = w->clients_pinned || w->clients_stay_on_side;
     if (out->verdict == VERDICT_INVALID || r->scenario->lists_operations || (pinned && w->clients >= out->nodes))
         return;
-    if ((r->scenario->drawn && !r->options->rundb) || !clients_left_minorities(&record)) return;
+    if ((r->scenario->drawn && !r->options->rundb) || !cut_off_needs_clients(r) || !clients_left_minorities(&record))
+        return;
     char *text = xformat("no client stayed with a node that was cut off, so a stale read there would go unseen; %s",
                          pinned ? "use a client for each node" : "try --set pinned=true");
     run_result_warn(out, text);
@@ -344,6 +347,9 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     if (r->halt == HALT_CERTAIN)
         run_result_warn(out, "the history was invalid, so the hunt did not wait until the nodes serve and agree again; "
                              "`harrow run` waits");
+    if (r->recovery.final.cut_short)
+        run_result_warn(out, "harrow stopped the workload's final operations after two minutes in which they reached "
+                             "no further key; the rest of them did not run");
     warn_of_unasked_minority(r, out);
 }
 

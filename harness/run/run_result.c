@@ -77,10 +77,11 @@ static json_t *programs_json(const struct runner *r) {
 void result_summarize(const struct runner *r, struct run_result *out) {
     const struct history *h = r->history;
     for (uint32_t op = 0; op < h->count; op++) {
+        if (h->extra[op]) continue;
         out->ops_ok += h->status[op] == OP_OK;
         out->ops_fail += h->status[op] == OP_FAIL;
+        out->ops_info += h->status[op] == OP_INFO || h->status[op] == OP_PENDING;
     }
-    out->ops_info = h->count - out->ops_ok - out->ops_fail;
     failures_find(h, FUNCTION_NONE, &out->failures);
     out->lost_files = lost_files_json(h);
     order_lost_files(r, out->lost_files);

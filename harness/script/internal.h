@@ -130,6 +130,7 @@ struct script {
 
     int checks_ref;                        /* registry reference of the list of check functions and models */
     const struct history *checked_history; /* set while a Lua check runs */
+    uint32_t *checked_ops, checked_count;  /* those of its operations that the check sees: all but the extra reads */
     struct check_result *check_result;     /* of that check */
     struct prng check_prng;
 };

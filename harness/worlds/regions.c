@@ -26,7 +26,9 @@ uint32_t regions_endpoints(const struct regions *r, uint32_t nodes) {
 }
 
 uint8_t regions_client_endpoint(const struct regions *r, uint32_t nodes, uint32_t client) {
-    return (uint8_t)(nodes + regions_of_process(r, client));
+    if (r->count == 0) return (uint8_t)nodes;
+    uint32_t placed = sum_of_clients(r); /* the extra clients follow these, each in the region of its node */
+    return (uint8_t)(nodes + (client < placed ? regions_of_process(r, client) : r->of_node[(client - placed) % nodes]));
 }
 
 static uint32_t region_of_endpoint(const struct regions *r, uint32_t nodes, uint32_t endpoint) {

@@ -347,14 +347,14 @@ bool operation_run(struct slot *sl, struct work *w) {
             set_lua_error(&sl->state, w, status_of_failed_task(&sl->state), &e);
         return false; /* which closes the connections that the task has opened */
     }
-    if (!third_party_has_operation(p->target, w->call.f)) {
+    if (!w->call.preconnects && !third_party_has_operation(p->target, w->call.f)) {
         work_fail(w, THIRD_PARTY_FAIL, "the target has no such operation");
         return true;
     }
     sl->state.route = &w->route;
     if (state_protect(&sl->state, open_connection, w, &e))
         set_lua_error(&sl->state, w, sl->state.mistake ? THIRD_PARTY_FAIL : THIRD_PARTY_REFUSED, &e);
-    if (w->reason) return false;
+    if (w->reason || w->call.preconnects) return !w->reason;
     w->route.has_contact = false; /* open() may ask other nodes for the way */
     if (state_protect(&sl->state, run_operation, w, &e)) {
         set_lua_error(&sl->state, w, is_read(w->call.f) ? THIRD_PARTY_FAIL : THIRD_PARTY_INFO, &e);

@@ -38,7 +38,8 @@ static bool run_call(struct slot *sl, struct work *w) {
     bool reusable = operation_run(sl, w);
     bool by_node = s->refused && !third_party_has(sl->pool->target, "client"); /* and not by a client program */
     if (w->status == THIRD_PARTY_FAIL && (w->call.change.given ? s->refused : by_node)) w->status = THIRD_PARTY_REFUSED;
-    if (s->io && !s->did_io && !w->call.starts_program) state_wait(s, -1, 0, state_now(s) + CALL_WITHOUT_IO_NS);
+    if (s->io && !s->did_io && !w->call.starts_program && !w->call.preconnects)
+        state_wait(s, -1, 0, state_now(s) + CALL_WITHOUT_IO_NS);
     return reusable;
 }
 

@@ -66,7 +66,7 @@ static struct check_result describe_no_recovery(const struct runner *r, double t
     return out;
 }
 
-struct check_result recovers_check(const struct runner *r, const struct lateness *late) {
+static struct check_result judge_recovery(const struct runner *r, const struct lateness *late) {
     static const char name[] = "recovers";
     const struct recovery *v = &r->recovery;
     uint64_t took_ns = v->until_ns - v->from_ns, late_ns = lateness_between(late, v->from_ns, v->until_ns);
@@ -103,6 +103,19 @@ struct check_result recovers_check(const struct runner *r, const struct lateness
     if (v->dead || took_ns - late_ns >= v->allowed_ns) return describe_no_recovery(r, took_s, since);
     return check_result_new(name, VERDICT_UNKNOWN, "%s (%.1f s after %s; %s for %.1f s of that time); %s", v->problem,
                             took_s, since, late->cause, ns_to_seconds(late_ns), late->cure);
+}
+
+struct check_result recovers_check(const struct runner *r, const struct lateness *late) {
+    static const char what[] = "reads of final values through other nodes";
+    const struct final_gaps *gaps = &r->recovery.final;
+    struct check_result out = judge_recovery(r, late);
+    if (out.verdict != VERDICT_VALID) return out;
+    result_left_out(&out, gaps->over_limit, what, "too many keys for so short a run; use fewer, or a longer --time");
+    if (!gaps->unanswered) return out;
+    char *why = xformat("n%u: %s", gaps->node + 1u, history_text(r->history, r->history->error[gaps->example]));
+    result_left_out(&out, gaps->unanswered, what, why);
+    free(why);
+    return out;
 }
 
 static void append_outcomes(const struct runner *r, struct check_result *out) {
@@ -194,6 +207,7 @@ static void describe_unanswered(const struct runner *r, struct buffer *text) {
     uint32_t tried[OP_CUSTOM + 256] = {0};
     bool answered[OP_CUSTOM + 256] = {false};
     for (uint32_t op = 0; op < h->count; op++) {
+        if (h->extra[op]) continue;
         tried[h->f[op]]++;
         answered[h->f[op]] |= operation_was_served(r, op);
     }

@@ -1,6 +1,7 @@
 /* Runs a check function, check("name", function(history) ... end), and turns its results into a verdict. The function
  * gets a read-only view of the history. Operations are in order of invocation, and times are in seconds. An operation
- * is converted to a table only when the check asks for it. */
+ * is converted to a table only when the check asks for it. The view lacks the extra reads, since a function may
+ * count operations, or rely on what its workload sends. */
 #include "harness/script/checks/checks.h"
 
 #include "history/member_samples.h"
@@ -36,9 +37,10 @@ void operation_push(lua_State *L, const struct history *h, uint32_t op, enum op_
     set_boolean(L, "final", h->final_phase[op]);
 }
 
-static void push_op(lua_State *L, const struct history *h, uint32_t op) {
+static void push_op(lua_State *L, const struct history *h, uint32_t index) {
+    uint32_t op = script_of(L)->checked_ops[index];
     operation_push(L, h, op, h->status[op]);
-    set_integer(L, "index", (lua_Integer)op + 1);
+    set_integer(L, "index", (lua_Integer)index + 1);
     if (h->node[op] != NODE_NONE) set_integer(L, "node", h->node[op] + 1);
     set_seconds(L, "intended", h->intended_ns[op]);
     set_seconds(L, "invoked", h->invoke_ns[op]);
@@ -47,14 +49,15 @@ static void push_op(lua_State *L, const struct history *h, uint32_t op) {
 }
 
 static int view_length(lua_State *L) {
-    lua_pushinteger(L, checked_history(L)->count);
+    checked_history(L);
+    lua_pushinteger(L, script_of(L)->checked_count);
     return 1;
 }
 
 static int view_op(lua_State *L) {
     const struct history *h = checked_history(L);
     lua_Integer number = luaL_checkinteger(L, 2);
-    if (number < 1 || number > h->count) return 0;
+    if (number < 1 || number > script_of(L)->checked_count) return 0;
     push_op(L, h, (uint32_t)number - 1);
     return 1;
 }
@@ -84,11 +87,12 @@ static bool matches_filter(lua_State *L, const struct history *h, uint32_t op) {
 static int next_matching_op(lua_State *L) {
     const struct history *h = checked_history(L);
     lua_Integer at = lua_tointeger(L, lua_upvalueindex(1));
-    while (at < h->count && !matches_filter(L, h, (uint32_t)at)) at++;
+    const struct script *s = script_of(L);
+    while (at < s->checked_count && !matches_filter(L, h, s->checked_ops[at])) at++;
     script_charge(L, 10);
     lua_pushinteger(L, at + 1);
     lua_replace(L, lua_upvalueindex(1));
-    if (at >= h->count) return 0;
+    if (at >= s->checked_count) return 0;
     push_op(L, h, (uint32_t)at);
     return 1;
 }
@@ -306,15 +310,15 @@ static const char *reason_or_default(lua_State *L, int at, const char *otherwise
 }
 
 /* Reads the check's third result, which lists the numbers of the offending operations. */
-static void read_offending_ops(lua_State *L, int at, const struct history *h, struct check_result *out) {
+static void read_offending_ops(lua_State *L, int at, const struct script *s, struct check_result *out) {
     if (!lua_istable(L, at)) return;
     size_t count = lua_rawlen(L, at);
-    if (count > h->count) count = h->count;
+    if (count > s->checked_count) count = s->checked_count;
     out->ops = xcalloc(count + 1, sizeof *out->ops);
     for (size_t i = 1; i <= count; i++) {
         lua_rawgeti(L, at, (lua_Integer)i);
         lua_Integer number = lua_tointeger(L, -1);
-        if (number >= 1 && number <= h->count) out->ops[out->ops_count++] = (uint32_t)number - 1;
+        if (number >= 1 && number <= s->checked_count) out->ops[out->ops_count++] = s->checked_ops[number - 1];
         lua_pop(L, 1);
     }
 }
@@ -333,7 +337,7 @@ static void count_answers(const struct history *h, struct check_result *out) {
         return;
     }
     uint32_t answered = 0;
-    for (uint32_t op = 0; op < h->count; op++) answered += history_answered(h, op);
+    for (uint32_t op = 0; op < h->count; op++) answered += !h->extra[op] && history_answered(h, op);
     result_judged(out, answered, "answered operations");
 }
 
@@ -358,7 +362,7 @@ static int run_check_protected(lua_State *L) {
         bool valid = lua_toboolean(L, verdict);
         const char *text = reason_or_default(L, verdict + 1, valid ? "" : "the check returned false without a reason");
         set_verdict(out, valid ? VERDICT_VALID : VERDICT_INVALID, text);
-        if (!valid) read_offending_ops(L, verdict + 2, s->checked_history, out);
+        if (!valid) read_offending_ops(L, verdict + 2, s, out);
     } else {
         script_fail_at(L, 0, "the check returned %s; it must return true, or false or nil and the reason",
                        describe_value(L, verdict));
@@ -375,11 +379,16 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
     }
     assert(out->name);
     s->checked_history = h;
+    s->checked_ops = xmalloc((h->count + (size_t)1) * sizeof *s->checked_ops);
+    s->checked_count = 0;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (!h->extra[op]) s->checked_ops[s->checked_count++] = op;
     s->check_result = out;
     prng_seed(&s->check_prng, s->seed, STREAM_CHECK);
     if (script_protect(s, &s->check_prng, run_check_protected, &lua_index, &e))
         set_verdict(out, VERDICT_UNKNOWN, e.text);
     s->checked_history = NULL;
+    free(s->checked_ops);
     if (out->verdict == VERDICT_VALID && !out->judged_what) count_answers(h, out);
     result_require_evidence(out);
 }

@@ -100,7 +100,7 @@ static void count_txn_steps(struct tally c, const struct history *h, const char 
     bool ok[STEP_KINDS_MAX] = {false};
     for (uint32_t op = 0; op < h->count; op++) {
         const struct value *all = &h->argument[op];
-        for (uint32_t n = 0; h->f[op] == OP_TXN && all->kind == VALUE_LIST && n < all->size; n++) {
+        for (uint32_t n = 0; !h->extra[op] && h->f[op] == OP_TXN && all->kind == VALUE_LIST && n < all->size; n++) {
             const struct value *step = &h->pool[all->first + n];
             if (step->kind != VALUE_LIST || step->size == 0 || h->pool[step->first].kind != VALUE_STRING) continue;
             uint32_t name = h->pool[step->first].string, i = 0;
@@ -119,6 +119,7 @@ void coverage_add(struct coverage *all, const struct history *h, const char *wor
     bool tried[OP_CUSTOM + 256] = {false}, ok[OP_CUSTOM + 256] = {false};
     for (uint32_t i = 0; i < h->moments_count; i++) count(c, MOMENTS, h->moments[i].text, h->moments[i].count);
     for (uint32_t op = 0; op < h->count; op++) {
+        if (h->extra[op]) continue;
         tried[h->f[op]] = true;
         ok[h->f[op]] |= h->status[op] == OP_OK;
     }

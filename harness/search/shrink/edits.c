@@ -228,6 +228,14 @@ static bool use_stable_random(struct plan *p, uint32_t n) {
     return p->world.stable = true;
 }
 
+/* Leaves out the extra reads (n = 0), or the sessions and connections that are opened in advance (1). */
+static bool remove_added_requests(struct plan *p, uint32_t n) {
+    bool *added = n == 0 ? &p->world.extra_reads : &p->world.preconnect;
+    if (n > 1 || !*added || !p->has_ops) return false;
+    *added = false;
+    return true;
+}
+
 static bool remove_regions(struct plan *p, uint32_t n) {
     if (n > 1 || !p->world.regions.count || p->origin->liveness) return false;
     p->world.regions.count = 0;
@@ -260,6 +268,7 @@ const struct edit edits_that_remove[] = {{eight_changes, shorten_run},
                                          {count_founder_pairs, remove_founders},
                                          {count_spans, cut_time_span},
                                          {count_event_pairs, merge_events},
+                                         {eight_changes, remove_added_requests},
                                          {NULL, NULL}};
 
 static uint32_t count_reset_steps(const struct plan *p) {
@@ -382,7 +391,7 @@ static bool add_ops(struct plan *p, uint32_t n) {
     p->ops = xrealloc(p->ops, (before + n + 1) * sizeof *p->ops);
     p->time_ns += 2 * p->world.election_timeout_ns;
     for (uint32_t op = 0; op <= n; op++) {
-        bool listed = h->final_phase[op];
+        bool listed = !history_is_load(h, op);
         for (uint32_t i = 0; i < before; i++) listed |= p->ops[i].op == op;
         if (listed) continue;
         p->ops[p->ops_count++] = (struct plan_op){p->time_ns, h->process[op] % p->world.clients, h->key[op], op};

@@ -23,7 +23,7 @@ static void list_ops(struct plan *p) {
     const struct history *h = p->origin->history;
     p->ops = xcalloc(h->count + 1, sizeof *p->ops);
     for (uint32_t op = 0; op < h->count && p->has_ops; op++)
-        if (!h->final_phase[op])
+        if (history_is_load(h, op))
             p->ops[p->ops_count++] =
                 (struct plan_op){h->invoke_ns[op], h->process[op] % p->world.clients, h->key[op], op};
 }

@@ -303,6 +303,12 @@ static struct run_options run_options_for(const struct plan *p, bool standalone)
     return o;
 }
 
+/* Writes a field that is true by default unless the operations are listed. An embedded scenario may have set it. */
+static void put_switch(struct buffer *out, const struct plan *p, enum setting_id id, bool value) {
+    if (value == p->has_ops || (!plan_is_standalone(p) && p->origin->scenario->settings[id]))
+        buffer_printf(out, "  %s = %s,\n", script_settings[id].name, value ? "true" : "false");
+}
+
 struct run_options plan_write(const struct plan *p, struct buffer *out) {
     bool standalone = plan_is_standalone(p);
     struct run_options o = run_options_for(p, standalone), pinned = o;
@@ -320,6 +326,8 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     }
     buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
                   p->world.stable ? ", stable = true" : "");
+    put_switch(out, p, SETTING_EXTRA_READS, p->world.extra_reads);
+    put_switch(out, p, SETTING_PRECONNECT, p->world.preconnect);
     if (p->settings.count || (p->settings.given && !standalone)) put_target_settings(out, &p->settings);
     if (standalone) {
         put_settings(out, "cluster", &p->world);

@@ -5,13 +5,13 @@
 #include "targets/target.h"
 
 #define BACKOFF_NS (20 * NS_PER_MS)
-#define RETURN_HOME_NS (5 * NS_PER_S)
+#define COMMAND_BYTES_MIN 256
 
 struct client_rules client_rules_of(const struct world_config *c, const struct world *w) {
     const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : NULL;
     const struct target *t = target_of(target_for_mutant(c->target ? c->target : "", c->mutant));
     return (struct client_rules){.nodes = c->nodes,
-                                 .clients = c->clients,
+                                 .clients = c->clients - c->extra_clients,
                                  .two_hints = t->promises.session_order || t->reads_elsewhere,
                                  .session_reads = t->promises.session_order,
                                  .timeout_fails = m && m->kv_rules && m->kv_rules->timeout_fails,
@@ -19,13 +19,13 @@ struct client_rules client_rules_of(const struct world_config *c, const struct w
                                  .world = w,
                                  .other_sides = c->clients_stay_on_side ? w->roster.other_sides : NULL,
                                  .backoff_ns = BACKOFF_NS,
-                                 .home_ns = c->regions.count ? RETURN_HOME_NS : 0};
+                                 .has_regions = c->regions.count};
 }
 
 void client_reset(struct client *c, const uint8_t *nearest, uint32_t nodes) {
     struct buffer command = c->command;
     command.size = 0;
-    *c = (struct client){.node = nearest[0], .other.node = nearest[0], .command = command};
+    *c = (struct client){.node = nearest[0], .command = command};
     memcpy(c->nearest, nearest, nodes);
 }
 
@@ -56,6 +56,18 @@ static struct client_action fail_op(struct client *c, struct history *h, enum er
     return a;
 }
 
+void client_request_session(struct client *c, const struct client_rules *rules) {
+    c->command.size = 0;
+    buffer_reserve(&c->command, COMMAND_BYTES_MIN);
+    c->command.size =
+        kv_command_encode(&(struct kv_command){.sequence = rules->clients}, c->command.data, c->command.capacity);
+}
+
+void client_take_session(struct client *c, struct bytes result) {
+    struct kv_result r;
+    if (kv_result_decode(result, &r) && r.status == KV_OK) c->session = r.session;
+}
+
 /* Encodes and sends the command, or first a request for a session if one is needed. Retries send the same bytes. */
 static struct client_action encode_and_send(struct client *c, const struct client_rules *rules, struct history *h) {
     const char *why = NULL;
@@ -65,19 +77,19 @@ static struct client_action encode_and_send(struct client *c, const struct clien
         return fail_op(c, h, c->pending.f == OP_TXN && command.ops_count ? ERROR_WRONG_STEP : ERROR_OTHER, why);
     c->reads_only = kv_command_reads_only(&command);
     if (!c->reads_only && c->session == 0) { /* open a session first */
-        command.ops_count = 0;
-        command.sequence = rules->clients;
+        client_request_session(c, rules);
         c->state = CLIENT_OPENING;
-    } else {
-        if (!c->reads_only) {
-            command.session = c->session;
-            command.sequence = ++c->sequence;
-        } else if (rules->session_reads) {
-            command.sequence = c->seen_index;
-        }
-        c->state = CLIENT_BUSY;
+        return send_after(0);
     }
-    buffer_reserve(&c->command, 256);
+    if (!c->reads_only) {
+        if (c->sequence == 0) c->sequence = kv_sequence_base(c->op); /* no other session of this run has this tag */
+        command.session = c->session;
+        command.sequence = ++c->sequence;
+    } else if (rules->session_reads) {
+        command.sequence = c->seen_index;
+    }
+    c->state = CLIENT_BUSY;
+    buffer_reserve(&c->command, COMMAND_BYTES_MIN);
     size_t size;
     c->command.size = 0;
     while ((size = kv_command_encode(&command, c->command.data, c->command.capacity)) == 0) {
@@ -112,33 +124,17 @@ static void follow_members(struct client *c, const struct client_rules *rules) {
     }
 }
 
-/* Makes the hint for this kind of operation the current one. */
-static void choose_hint(struct client *c, const struct history *h, const struct world_op *op) {
-    const char *why;
-    struct kv_command command;
-    if (!kv_from_op(h, op, &command, &why) || kv_command_reads_only(&command) == c->other.for_writes) return;
-    struct client_hint next = c->other;
-    c->other = (struct client_hint){c->node, c->hinted, !next.for_writes, c->left_home_ns};
-    c->node = next.node;
-    c->hinted = next.hinted;
-    c->left_home_ns = next.left_home_ns;
-}
-
 struct client_action client_begin(struct client *c, const struct client_rules *rules, struct history *h,
-                                  const struct world_op *op, uint64_t now_ns) {
+                                  const struct world_op *op) {
     assert(c->state == CLIENT_IDLE);
     c->pending = *op;
     c->op = op->op;
     c->tries = 0;
     c->ambiguous = false;
-    c->started_ns = now_ns;
     c->pinned = rules->pinned && !op->anywhere && !op->through;
     c->through = op->anywhere ? 0 : op->through;
-    if (rules->two_hints) choose_hint(c, h, op);
     follow_members(c, rules);
-    bool stays = c->node == c->nearest[0] || c->hinted;
-    if (c->pinned || (!stays && rules->home_ns && now_ns >= c->left_home_ns + rules->home_ns)) c->node = c->nearest[0];
-    if (!may_ask_node(c, rules, c->node)) c->node = c->nearest[0];
+    if (c->pinned || !may_ask_node(c, rules, c->node)) c->node = c->nearest[0];
     if (op->through) c->node = (uint8_t)(op->through - 1);
     return encode_and_send(c, rules, h);
 }
@@ -148,12 +144,11 @@ static void move_to_next_node(struct client *c, const struct client_rules *rules
     uint32_t at = 0;
     while (c->nearest[at] != c->node) at++;
     /* With regions, a client that loses its leader starts again at its own node. */
-    bool home = c->hinted && at > 0 && rules->home_ns;
+    bool home = c->hinted && at > 0 && rules->has_regions;
     do at = (at + 1) % rules->nodes;
     while (at && !(is_member(rules, c->nearest[at]) && may_ask_node(c, rules, c->nearest[at])));
     c->node = c->through ? (uint8_t)(c->through - 1) : c->nearest[home ? 0 : at];
     c->hinted = false;
-    c->left_home_ns = c->started_ns;
 }
 
 static struct client_action retry_on_next_node(struct client *c, const struct client_rules *rules, uint8_t leader,
@@ -179,8 +174,7 @@ static struct client_action on_result(struct client *c, const struct client_rule
     if (c->state == CLIENT_OPENING) {
         if (r.status != KV_OK) return fail_op(c, h, ERROR_OTHER, "no session");
         c->session = r.session;
-        c->sequence = kv_sequence_base(c->op); /* no other session of this run has this tag */
-        c->ambiguous = false;                  /* a second session does no harm */
+        c->ambiguous = false; /* a second session does no harm */
         return encode_and_send(c, rules, h);
     }
     switch ((enum kv_status)r.status) {
@@ -217,6 +211,14 @@ struct client_action client_on_reply(struct client *c, const struct client_rules
                                      struct prng *p, enum status status, uint8_t leader, struct bytes result) {
     assert(c->state != CLIENT_IDLE);
     c->outcome = status == STATUS_UNKNOWN ? TRY_UNKNOWN : TRY_REFUSED;
+    if (c->pending.only && status != STATUS_OK) {
+        if (!c->reads_only && (c->ambiguous || status == STATUS_UNKNOWN)) /* the recipe of a read may use the log */
+            return end_op(c, h, OP_INFO, VALUE_OF_NIL, "the node cannot serve now");
+        bool redirects = status == STATUS_NOT_LEADER;
+        struct client_action a = fail_op(c, h, ERROR_OTHER, redirects ? "not the leader" : "the node cannot serve now");
+        a.completion.refused = redirects;
+        return a;
+    }
     switch (status) {
     case STATUS_OK: return on_result(c, rules, h, result);
     case STATUS_UNKNOWN: /* the command left the node's log; its sequence number makes a retry safe */
@@ -240,9 +242,7 @@ struct client_action client_on_try_timeout(struct client *c, const struct client
     c->ambiguous = true;
     c->tries++;
     follow_members(c, rules);
-    bool both = c->other.node == c->node; /* one timeout is enough to leave a silent node */
     if (!c->pinned) move_to_next_node(c, rules);
-    if (both) c->other = (struct client_hint){c->node, c->hinted, c->other.for_writes, c->left_home_ns};
     return send_after(0);
 }
 

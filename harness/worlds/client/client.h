@@ -15,15 +15,8 @@ struct client {
     uint8_t node;               /* the node that the client currently asks */
     uint8_t nearest[NODES_MAX]; /* all nodes, in the order in which to try them, from the client's own node */
     bool hinted;                /* another node named the current one as the leader */
-    uint64_t left_home_ns;      /* when the client last changed nodes without a hint (the start of that operation) */
-    /* With two_hints, the three fields above are for reads or for writes, and these are for the other kind. */
-    struct client_hint {
-        uint8_t node;
-        bool hinted, for_writes;
-        uint64_t left_home_ns;
-    } other;
-    uint64_t seen_index; /* the highest index in an answer */
-    bool ambiguous;      /* an unanswered try may have reached the log */
+    uint64_t seen_index;        /* the highest index in an answer */
+    bool ambiguous;             /* an unanswered try may have reached the log */
     bool reads_only;
     bool pinned;     /* the current operation may go only to the client's own node */
     uint8_t through; /* world_op.through of the current operation; 0: any node */
@@ -31,7 +24,6 @@ struct client {
     uint32_t tries;
     uint32_t op; /* the caller's number for the operation */
     uint64_t session, sequence;
-    uint64_t started_ns;
     struct buffer command; /* the encoded command; in CLIENT_OPENING, the command that opens a session */
     struct world_op pending;
 };
@@ -56,16 +48,19 @@ struct client_rules { /* how clients behave in this run */
     const uint32_t *other_sides; /* as in struct world; NULL: clients go to any side */
     bool timeout_fails;          /* a planted bug: a timeout is recorded as FAIL instead of INFO */
     uint64_t backoff_ns;         /* mean pause before a refused try is repeated */
-    uint64_t home_ns;            /* a client returns to its own node after this time; 0: never */
+    bool has_regions;
 };
 
-/* Returns the rules for a run. With regions, clients return to their own node, the nearest, after a while. */
 struct client_rules client_rules_of(const struct world_config *c, const struct world *w);
 void client_reset(struct client *c, const uint8_t *nearest, uint32_t nodes);
 void client_free(struct client *c);
 /* Begins an operation; the action is CLIENT_SEND, or CLIENT_DONE with FAIL when the store cannot express it. */
 struct client_action client_begin(struct client *c, const struct client_rules *rules, struct history *h,
-                                  const struct world_op *op, uint64_t now_ns);
+                                  const struct world_op *op);
+/* An idle client can open its session in advance. The first function sets `command` to that request, and the second
+ * takes its result. The client stays idle, so an operation may begin in between, and then opens a session itself. */
+void client_request_session(struct client *c, const struct client_rules *rules);
+void client_take_session(struct client *c, struct bytes result);
 void client_saw(struct client *c, enum status status, uint64_t index); /* call before client_on_reply */
 struct client_action client_on_reply(struct client *c, const struct client_rules *rules, struct history *h,
                                      struct prng *p, enum status status, uint8_t leader, struct bytes result);

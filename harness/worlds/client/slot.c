@@ -6,7 +6,7 @@ static uint64_t now_ns(const struct client_slot *c) {
     return world_now_ns(c->all->world);
 }
 
-void slot_reset(struct client_slot *c, const struct client_slots *all, uint32_t number) {
+void slot_reset(struct client_slot *c, struct client_slots *all, uint32_t number) {
     uint8_t nearest[NODES_MAX] = {0};
     struct client client = c->client;
     const struct world_config *config = all->config;
@@ -19,6 +19,7 @@ void slot_reset(struct client_slot *c, const struct client_slots *all, uint32_t 
     }
     client_reset(&client, nearest, config->nodes);
     *c = (struct client_slot){.all = all, .number = number, .client = client, .timer_ns = UINT64_MAX};
+    pools_join(&all->pools, config, &c->member, number, nearest[0]);
 }
 
 static void set_timer(struct client_slot *c) {
@@ -29,15 +30,19 @@ static void set_timer(struct client_slot *c) {
     c->all->schedule(c->all->world, due, false, c->number);
 }
 
+static void renew_token(struct client_slot *c) {
+    c->token = ((uint64_t)c->number + 1) << 32 | ((c->token + 1) & UINT32_MAX);
+}
+
 static void send_now(struct client_slot *c) {
     uint32_t nodes = c->all->config->nodes, gone = c->all->world->roster.dead | c->all->world->activity.vacant;
     for (uint32_t i = 0; c->client.pending.anywhere && gone >> c->client.node & 1 && i < nodes; i++)
         c->client.node = (uint8_t)((c->client.node + 1u) % nodes);
-    c->token = ((uint64_t)c->number + 1) << 32 | ((c->token + 1) & UINT32_MAX);
+    renew_token(c);
     c->send_sequence = 0;
     c->try = (struct try_record){now_ns(c), UINT64_MAX, c->client.op, c->client.node};
     c->client.outcome = TRY_TIMEOUT; /* unless the node answers */
-    c->try_deadline_ns = c->try.start_ns + c->all->config->try_timeout_ns;
+    c->try_deadline_ns = c->client.pending.only ? UINT64_MAX : c->try.start_ns + c->all->config->try_timeout_ns;
     set_timer(c);
     c->waiting = c->all->send(c);
 }
@@ -56,7 +61,43 @@ static void record_try(struct client_slot *c, struct history *h) {
     history_add_try(h, c->try);
 }
 
-void slot_execute(struct client_slot *c, struct client_action a) {
+/* There is one try and no deadline: if no answer comes, the client's first write opens the session. */
+static void preconnect(struct client_slot *c, uint8_t node, bool needs_session) {
+    bool busy = c->client.state != CLIENT_IDLE || c->refusal.verb == CLIENT_DONE;
+    if (needs_session) c->missed_session = busy;
+    if (busy || (c->waiting && c->try.node == node)) return;
+    c->client.node = node;
+    c->waiting = false;
+    if (needs_session && !c->client.session) {
+        c->client.op = UINT32_MAX;
+        c->try = (struct try_record){.node = node};
+        client_request_session(&c->client, &c->all->rules);
+        renew_token(c);
+        c->waiting = c->all->send(c);
+    } else if (c->all->connect) {
+        c->all->connect(c);
+    }
+}
+
+static void share_outcome(struct client_slot *c, const struct completion *done) {
+    struct client_pool *pool = c->member.pool;
+    if (done->status == OP_INFO) pool->route.prepared = NULL; /* the client has given up its session */
+    if (c->client.outcome != TRY_ANSWERED) return;
+    route_served(c->route, c->all->world, c->started_ns, c->client.node, c->client.nearest[0], c->client.hinted);
+    if (!c->all->config->preconnect || c->client.pending.anywhere) return;
+
+    if (!c->client.reads_only && !pool->has_written) {
+        pool->has_written = true;
+        pool->route.prepared = NULL;
+    }
+    for (struct pool_member *m; (m = route_next_spare(c->route, &c->member));) {
+        struct client_slot *spare = (void *)((char *)m - offsetof(struct client_slot, member));
+        preconnect(spare, c->route->node, pool->has_written && c->route == &pool->route);
+    }
+    if (c->missed_session) preconnect(c, pool->route.node, true);
+}
+
+static void slot_execute(struct client_slot *c, struct client_action a) {
     struct world *w = c->all->world;
     c->waiting = false;
     record_try(c, w->caller.history);
@@ -65,6 +106,7 @@ void slot_execute(struct client_slot *c, struct client_action a) {
         c->send_sequence = 0;
         a.completion.client = c->number;
         if (c->all->ended) c->all->ended(w, &a.completion);
+        if (c->route) share_outcome(c, &a.completion);
         w->caller.on_complete(w->caller.ctx, &a.completion);
     } else if (a.delay_ns == 0) {
         send_now(c);
@@ -74,16 +116,72 @@ void slot_execute(struct client_slot *c, struct client_action a) {
     }
 }
 
+static void share_move(struct client_slot *c, struct pool_route *route) {
+    if (c->route) route_left(route, c->all->world, c->started_ns, c->try.node, c->client.node, c->client.hinted);
+}
+
+void slot_on_reply(struct client_slot *c, struct prng *p, enum status status, uint8_t leader, struct bytes result) {
+    c->waiting = false;
+    if (c->client.state == CLIENT_IDLE) {
+        if (status == STATUS_OK) client_take_session(&c->client, result);
+        return;
+    }
+    struct client_action a =
+        client_on_reply(&c->client, &c->all->rules, c->all->world->caller.history, p, status, leader, result);
+    if (a.verb == CLIENT_SEND) share_move(c, c->route);
+    slot_execute(c, a);
+}
+
+void slot_on_connection_lost(struct client_slot *c, struct prng *p) {
+    c->waiting = false;
+    if (c->client.state == CLIENT_IDLE) return;
+    struct client_action a = client_on_connection_lost(&c->client, &c->all->rules, p);
+    share_move(c, c->route);
+    slot_execute(c, a);
+}
+
+/* One timeout is enough for both reads and writes to leave a silent node. */
+static void on_try_timeout(struct client_slot *c) {
+    struct client_action a = client_on_try_timeout(&c->client, &c->all->rules);
+    share_move(c, &c->member.pool->route);
+    share_move(c, &c->member.pool->reads);
+    slot_execute(c, a);
+}
+
+static bool only_reads(const struct history *h, const struct world_op *op) {
+    const char *why;
+    struct kv_command command;
+    return kv_from_op(h, op, &command, &why) && kv_command_reads_only(&command);
+}
+
+/* A client stays with the leader, since its own node would only redirect it there, unless every node serves. */
+static void take_route(struct client_slot *c, const struct world_op *op) {
+    const struct world *w = c->all->world;
+    struct client_pool *pool = c->member.pool;
+    bool reads = c->all->rules.two_hints && only_reads(w->caller.history, op);
+    struct pool_route *r = c->route = reads ? &pool->reads : &pool->route;
+    uint8_t home = c->client.nearest[0];
+    if (r->node != home && ((reads && c->all->rules.session_reads) || (!r->hinted && r->node != w->ops->leader(w))))
+        route_try_home(r, w, pool->endpoint, home);
+    c->client.node = r->node;
+    c->client.hinted = r->hinted;
+}
+
 uint8_t slot_submit(struct client_slot *c, const struct world_op *op) {
     const struct client_slots *all = c->all;
     uint64_t now = now_ns(c);
-    c->op_deadline_ns = now + all->config->op_timeout_ns;
+    c->op_deadline_ns = now + (op->timeout_ns ? op->timeout_ns : all->config->op_timeout_ns);
     c->try_deadline_ns = UINT64_MAX;
+    c->started_ns = now;
+    c->waiting = false;
+    c->route = NULL;
     forget_index_of_old_cluster(c);
-    struct client_action a = client_begin(&c->client, &all->rules, all->world->caller.history, op, now);
+    if (!op->through) take_route(c, op);
+    struct client_action a = client_begin(&c->client, &all->rules, all->world->caller.history, op);
     uint8_t node = c->client.node;
     if (a.verb == CLIENT_DONE) { /* on_complete must not be called from inside submit */
         c->refusal = a;
+        c->route = NULL;
         c->op_deadline_ns = now;
         set_timer(c);
     } else {
@@ -108,7 +206,7 @@ void slot_on_timer(struct client_slot *c) {
         if (c->all->rules.timeout_fails) end.completion.status = OP_FAIL;
         slot_execute(c, end);
     } else if (now >= c->try_deadline_ns) {
-        slot_execute(c, client_on_try_timeout(&c->client, &c->all->rules));
+        on_try_timeout(c);
     } else {
         set_timer(c);
     }

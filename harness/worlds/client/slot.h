@@ -2,11 +2,16 @@
 #pragma once
 
 #include "harness/worlds/client/client.h"
+#include "harness/worlds/client/pools.h"
 
 struct client_slot {
     const struct client_slots *all;
     uint32_t number;
     struct client client;
+    struct pool_member member;
+    struct pool_route *route; /* that of the current operation; NULL if the operation names its node */
+    uint64_t started_ns;
+    bool missed_session;   /* it was busy when it should have opened its session in advance */
     uint64_t token;        /* identifies the current try */
     struct try_record try; /* the current try; its end is UINT64_MAX while it is open */
     uint64_t try_deadline_ns, op_deadline_ns;
@@ -25,11 +30,15 @@ struct client_slots { /* what all slots share; the world fills it in */
     /* Schedules slot_on_send if `send` is set, else slot_on_timer. Returns the `sequence` for slot_on_send. */
     uint64_t (*schedule)(struct world *w, uint64_t time_ns, bool send, uint32_t slot);
     void (*ended)(struct world *w, const struct completion *c); /* called before on_complete; may be NULL */
+    void (*connect)(struct client_slot *c); /* to the client's node; NULL if the world has no connections */
+    struct client_pools pools;
 };
 
 /* Prepares a slot for a run. `c` must be zeroed or be a slot from an earlier run. */
-void slot_reset(struct client_slot *c, const struct client_slots *all, uint32_t number);
+void slot_reset(struct client_slot *c, struct client_slots *all, uint32_t number);
 uint8_t slot_submit(struct client_slot *c, const struct world_op *op); /* implements world_ops.submit */
 void slot_on_timer(struct client_slot *c);
 void slot_on_send(struct client_slot *c, uint64_t sequence);
-void slot_execute(struct client_slot *c, struct client_action a); /* executes an action that the client returned */
+/* The next two end the try for which the slot is `waiting`. */
+void slot_on_reply(struct client_slot *c, struct prng *p, enum status status, uint8_t leader, struct bytes result);
+void slot_on_connection_lost(struct client_slot *c, struct prng *p);

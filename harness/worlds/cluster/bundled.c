@@ -148,12 +148,6 @@ static uint8_t node_of(const struct bundled_client *c, const struct channel *cha
     return node;
 }
 
-static void on_reply(struct client_slot *slot, enum status status, uint8_t leader, struct bytes result) {
-    struct cluster *c = cluster_of(slot);
-    slot_execute(slot, client_on_reply(&slot->client, &slot->all->rules, c->world.caller.history, &c->host->client_prng,
-                                       status, leader, result));
-}
-
 static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
     struct bundled_client *c = ctx;
     struct client_slot *slot = &c->slot;
@@ -169,7 +163,7 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
         return; /* ignores the reply to an earlier attempt */
     cluster->world.activity.events++;
     client_saw(&slot->client, r.status, r.index);
-    on_reply(slot, r.status, r.leader, r.result);
+    slot_on_reply(slot, &cluster->host->client_prng, r.status, r.leader, r.result);
 }
 
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
@@ -181,9 +175,9 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
     if (channel_got_bad_frame(channel)) on_bad_frame(cluster, node, "sent a client", bytes_str(why));
     if (!slot->waiting || slot->client.node != node) return;
     if (sent_all) /* the node may have executed the request */
-        slot_execute(slot, client_on_connection_lost(&slot->client, &slot->all->rules, &cluster->host->client_prng));
+        slot_on_connection_lost(slot, &cluster->host->client_prng);
     else
-        on_reply(slot, STATUS_BUSY, NODE_NONE, bytes_of(NULL, 0));
+        slot_on_reply(slot, &cluster->host->client_prng, STATUS_BUSY, NODE_NONE, bytes_of(NULL, 0));
 }
 
 static const struct channel_events channel_events = {.on_frame = on_frame, .on_close = on_close};
@@ -213,6 +207,10 @@ static struct channel *get_or_open_channel(struct bundled_client *c, uint8_t nod
     return c->channels[node];
 }
 
+static void connect_client(struct client_slot *c) {
+    get_or_open_channel((struct bundled_client *)c, c->client.node);
+}
+
 static bool send_command(struct client_slot *c) {
     struct bundled_client *client = (struct bundled_client *)c;
     struct channel *channel = get_or_open_channel(client, c->client.node);
@@ -237,8 +235,12 @@ static int open_nodes(struct cluster *c, struct error *e) {
     if (protocol->change) c->world.membership = &cluster_membership_ops;
     struct bundled_nodes *b = c->driver_state = xcalloc(1, sizeof *b + c->config.clients * sizeof *b->clients);
     for (uint8_t node = 0; node < c->config.nodes; node++) reset_node(c, node);
-    b->slots = (struct client_slots){&c->world, &c->config, client_rules_of(&c->config, &c->world), send_command,
-                                     schedule_client_timer};
+    b->slots = (struct client_slots){&c->world,
+                                     &c->config,
+                                     client_rules_of(&c->config, &c->world),
+                                     send_command,
+                                     schedule_client_timer,
+                                     .connect = connect_client};
     for (uint32_t i = 0; i < c->config.clients; i++) slot_reset(&b->clients[i].slot, &b->slots, i);
     return 0;
 }

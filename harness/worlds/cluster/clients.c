@@ -20,9 +20,12 @@ struct cluster_client {
     struct world_op op;         /* the current operation */
     uint8_t nearest[NODES_MAX]; /* the nodes in the order in which they are asked */
     uint8_t asked;
-    bool must_return;    /* to its nearest node, because the members have changed */
+    struct pool_member member;
+    uint32_t connected;  /* mask of the nodes to which it has a connection, as far as harrow can tell */
+    bool preconnecting;  /* the driver runs a call that is no operation; an operation waits for its end */
+    bool refused;        /* as in struct completion */
     bool busy, starting; /* the driver runs an operation; it starts the client program */
-    uint64_t token, deadline_ns, called_ns;
+    uint64_t token, started_ns, deadline_ns, called_ns;
     uint32_t refusals; /* how often the current operation was refused */
     uint32_t reason;   /* the intern id of the last answer's error text */
     enum error_kind reason_kind;
@@ -49,25 +52,26 @@ static void list_nearest(const struct cluster *cluster, uint32_t slot, uint8_t o
     for (uint32_t i = 0; i < count; i++) out[i] = serving[out[i]];
 }
 
-/* Spreads the clients over the members again if these have changed. */
-static void follow_members(struct cluster *cluster) {
-    if (cluster->left_out == cluster->world.roster.non_members) return;
+static void spread_over_members(struct cluster *cluster) {
     cluster->left_out = cluster->world.roster.non_members;
+    memset(&cluster->pools, 0, sizeof cluster->pools);
     for (uint32_t slot = 0; slot < cluster->config.clients; slot++) {
-        list_nearest(cluster, slot, cluster->clients[slot].nearest);
-        cluster->clients[slot].must_return = true;
+        struct cluster_client *c = &cluster->clients[slot];
+        list_nearest(cluster, slot, c->nearest);
+        pools_join(&cluster->pools, &cluster->config, &c->member, slot, c->nearest[0]);
+        if (c->member.pool && cluster->start_ns) c->member.pool->route.returned_ns = world_now_ns(&cluster->world);
     }
 }
 
+static void follow_members(struct cluster *cluster) {
+    if (cluster->left_out != cluster->world.roster.non_members) spread_over_members(cluster);
+}
+
 void cluster_clients_open(struct cluster *cluster) {
-    cluster->left_out = cluster->world.roster.non_members;
     cluster->clients = xcalloc(cluster->config.clients, sizeof *cluster->clients);
-    for (uint32_t slot = 0; slot < cluster->config.clients; slot++) {
-        struct cluster_client *c = &cluster->clients[slot];
-        *c = (struct cluster_client){.cluster = cluster, .slot = slot, .token = 1};
-        list_nearest(cluster, slot, c->nearest);
-        c->asked = c->nearest[0];
-    }
+    for (uint32_t slot = 0; slot < cluster->config.clients; slot++)
+        cluster->clients[slot] = (struct cluster_client){.cluster = cluster, .slot = slot, .token = 1};
+    spread_over_members(cluster);
 }
 
 static struct third_party_value to_third_party(const struct history *h, struct value v, struct arena *a) {
@@ -103,6 +107,7 @@ static void move_to_next_node(struct cluster_client *c) {
     while (at + 1 < serving_count(c->cluster) && c->nearest[at] != c->asked) at++;
     do at = (at + 1) % serving_count(c->cluster);
     while (!may_ask_node(c, c->nearest[at]));
+    route_left(&c->member.pool->route, &c->cluster->world, c->started_ns, c->asked, c->nearest[at], false);
     c->asked = c->nearest[at];
 }
 
@@ -154,17 +159,73 @@ static void report_completion(struct cluster *c, const struct completion *done) 
     c->world.caller.on_complete(c->world.caller.ctx, done);
 }
 
+static bool is_pinned(const struct cluster_client *c) {
+    return (c->cluster->config.clients_pinned || c->op.through) && !c->op.anywhere;
+}
+
+static struct third_party_call call_of(const struct history *h, const struct world_op *op, struct arena *a) {
+    return (struct third_party_call){.f = history_function_name(h, op->f),
+                                     .key = history_text(h, op->key),
+                                     .key_size = history_text_bytes(h, op->key).size,
+                                     .argument = to_third_party(h, op->argument, a)};
+}
+
+/* `open` need not connect, and with HTTP it never does. So the client repeats a read, if the workload has one. */
+static void preconnect(struct cluster_client *c, uint8_t node) {
+    struct cluster *cluster = c->cluster;
+    if (c->busy || c->preconnecting || c->connected >> node & 1) return;
+    struct arena arena = {.block_size = 4096};
+    struct third_party_call call = {.f = "", .key = "", .preconnects = true};
+    if (cluster->has_served_read) call = call_of(cluster->world.caller.history, &cluster->served_read, &arena);
+    call.node = node;
+    call.timeout_ns = cluster->config.op_timeout_ns;
+    c->connected |= (uint32_t)cluster->has_served_read << node;
+    c->preconnecting = true;
+    cluster->driver->call(cluster, c->slot, c->token, &call);
+    arena_free(&arena);
+}
+
+/* Node programs have no connections, and a client program connects when it starts. */
+static void share_answer(struct cluster_client *c) {
+    struct cluster *cluster = c->cluster;
+    struct pool_route *route = &c->member.pool->route;
+    route_served(route, &cluster->world, c->started_ns, c->asked, c->nearest[0], false);
+    if (!cluster->config.preconnect || c->op.anywhere || cluster->target->routed || cluster->target->has_client_program)
+        return;
+
+    c->connected |= 1u << c->asked;
+    if (c->op.f == OP_READ) {
+        for (uint32_t i = 0; !cluster->has_served_read && i < cluster->config.clients - cluster->config.extra_clients;
+             i++)
+            cluster->clients[i].member.pool->route.prepared = NULL;
+        cluster->served_read = c->op;
+        cluster->has_served_read = true;
+    }
+    for (struct pool_member *m; (m = route_next_spare(route, &c->member));)
+        if (m != &c->member) preconnect(&cluster->clients[m->client], route->node);
+}
+
+/* An unknown outcome closes the client's connections. A final read moves on even if clients are pinned, since its
+ * node may be destroyed. */
+static void share_failure(struct cluster_client *c, enum op_status status) {
+    if (status == OP_INFO) {
+        c->connected = 0;
+        c->member.pool->route.prepared = NULL;
+    }
+    if (!is_pinned(c)) move_to_next_node(c);
+}
+
 static void end_operation(struct cluster_client *c, enum op_status status, struct value result) {
     struct cluster *cluster = c->cluster;
     c->busy = false;
     c->deadline_ns = UINT64_MAX;
     c->retry_ns = 0;
     c->token++;
-    struct completion done = {c->op.op,       c->slot, status,         result,        c->reason, c->asked,
-                              c->reason_kind, true,    c->route.first, c->route.last, c->guessed};
-    /* After a failure, a client that is not pinned moves to the next node. So does a final read, whose node may be
-     * destroyed. */
-    if (status != OP_OK && (!cluster->config.clients_pinned || c->op.anywhere)) move_to_next_node(c);
+    struct completion done = {c->op.op,       c->slot, status,         result,        c->reason,  c->asked,
+                              c->reason_kind, true,    c->route.first, c->route.last, c->guessed, c->refused};
+    bool answered = status == OP_OK || c->reason_kind == ERROR_MISMATCH;
+    if (!c->op.through && answered) share_answer(c);
+    if (!c->op.through && !answered) share_failure(c, status);
     report_completion(cluster, &done);
     if (status != OP_OK && !c->busy) start_program(c);
 }
@@ -184,10 +245,6 @@ static void set_timer(struct cluster_client *c, uint64_t due_ns) {
     cluster_set_timer(c->cluster, c->cluster->start_ns + due_ns, TIMER_CLIENT, c->slot);
 }
 
-static bool is_pinned(const struct cluster_client *c) {
-    return (c->cluster->config.clients_pinned || c->op.through) && !c->op.anywhere;
-}
-
 /* Returns the pause before the next try: 0 until every node has refused, then 50 ms, doubled each round up to a second.
  * A random part of up to half is subtracted, so that clients do not all return at once. */
 static uint64_t backoff_ns(struct cluster_client *c) {
@@ -205,12 +262,9 @@ static void call_target(struct cluster_client *c) {
     const struct history *h = cluster->world.caller.history;
     uint64_t now = world_now_ns(&cluster->world);
     struct arena arena = {.block_size = 4096};
-    struct third_party_call call = {.f = history_function_name(h, c->op.f),
-                                    .key = history_text(h, c->op.key),
-                                    .key_size = history_text_bytes(h, c->op.key).size,
-                                    .argument = to_third_party(h, c->op.argument, &arena),
-                                    .node = c->asked,
-                                    .timeout_ns = c->deadline_ns > now ? c->deadline_ns - now : 0};
+    struct third_party_call call = call_of(h, &c->op, &arena);
+    call.node = c->asked;
+    call.timeout_ns = c->deadline_ns > now ? c->deadline_ns - now : 0;
     if (cluster->config.traceparent && c->op.op < h->count) {
         struct trace_id trace = trace_id_of(h, cluster->config.seed, c->op.op);
         snprintf(call.traceparent, sizeof call.traceparent, "00-" TRACE_ID_FORMAT "-" SPAN_ID_FORMAT "-01", trace.high,
@@ -239,7 +293,8 @@ static void on_refused(struct cluster_client *c) {
     c->refusals++;
     uint64_t now = world_now_ns(&cluster->world), wait_ns = backoff_ns(c);
     uint64_t left_ns = c->deadline_ns > now ? c->deadline_ns - now : 0;
-    if (left_ns < BACKOFF_MIN_NS) {
+    c->refused = c->op.only;
+    if (left_ns < BACKOFF_MIN_NS || c->op.only) {
         end_operation(c, OP_FAIL, VALUE_OF_NIL);
         return;
     }
@@ -267,6 +322,12 @@ void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum thir
                              struct third_party_route route) {
     struct cluster_client *c = &((struct cluster *)ctx)->clients[slot];
     if (c->starting) set_starting(c, false);
+    if (c->preconnecting) {
+        c->preconnecting = false;
+        if (status != THIRD_PARTY_OK) c->connected = 0;
+        if (c->busy) call_target(c);
+        return;
+    }
     if (!c->busy || c->token != token) return;
     const struct history *h = c->cluster->world.caller.history;
     if (kind == ERROR_MISMATCH &&
@@ -284,6 +345,17 @@ void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum thir
     end_operation(c, statuses[status], status == THIRD_PARTY_OK ? result_for_history(c, result) : VALUE_OF_NIL);
 }
 
+static uint8_t first_node(struct cluster_client *c) {
+    const struct world *w = &c->cluster->world;
+    struct client_pool *pool = c->member.pool;
+    if (c->op.through && !(w->not_serving >> (c->op.through - 1) & 1)) return (uint8_t)(c->op.through - 1);
+    if (is_pinned(c)) return c->nearest[0];
+    route_try_home(&pool->route, w, pool->endpoint, c->nearest[0]);
+    if (!may_ask_node(c, pool->route.node))
+        route_left(&pool->route, w, c->started_ns, pool->route.node, c->nearest[0], false);
+    return pool->route.node;
+}
+
 uint8_t cluster_clients_submit(struct cluster *cluster, uint32_t slot, const struct world_op *op) {
     struct cluster_client *c = &cluster->clients[slot];
     uint64_t now = world_now_ns(&cluster->world);
@@ -294,12 +366,12 @@ uint8_t cluster_clients_submit(struct cluster *cluster, uint32_t slot, const str
     c->op = *op;
     c->busy = true;
     c->refusals = 0;
-    c->deadline_ns = now + cluster->config.op_timeout_ns;
+    c->refused = false;
+    c->started_ns = c->called_ns = now;
+    c->deadline_ns = now + (op->timeout_ns ? op->timeout_ns : cluster->config.op_timeout_ns);
     follow_members(cluster);
-    if (is_pinned(c) || c->must_return || !may_ask_node(c, c->asked)) c->asked = c->nearest[0];
-    c->must_return = op->through && cluster->left_out >> (op->through - 1) & 1;
-    if (op->through && !(cluster->world.not_serving >> (op->through - 1) & 1)) c->asked = (uint8_t)(op->through - 1);
-    call_target(c);
+    c->asked = first_node(c);
+    if (!c->preconnecting) call_target(c);
     set_timer(c, c->deadline_ns);
     return c->asked;
 }
@@ -315,6 +387,7 @@ void cluster_clients_on_timer(struct cluster *cluster, uint32_t slot) {
             call_target(c);
     } else if (now >= c->deadline_ns) {
         record_try(c, cluster->driver->abandon(cluster, slot), TRY_TIMEOUT);
+        c->preconnecting = false;
         set_reason(c, "timeout", ERROR_OTHER);
         end_operation(c, OP_INFO, VALUE_OF_NIL);
     }

@@ -10,6 +10,7 @@
  *   node_program/    the driver for node programs */
 #pragma once
 
+#include "harness/worlds/client/pools.h"
 #include "harness/worlds/cluster/cluster_world.h"
 
 struct cluster;
@@ -127,6 +128,9 @@ struct cluster {
     struct third_party_kinds kinds;
     struct cluster_client *clients; /* NULL if the driver has its own */
     uint32_t left_out;              /* roster.non_members when these clients last looked */
+    struct client_pools pools;
+    struct world_op served_read; /* the latest one, if has_served_read */
+    bool has_served_read;
     bool clients_started;
     struct faults faults;
     struct machine machine;

@@ -89,13 +89,13 @@ void clients_disconnect(struct sim *s, uint8_t node) {
 void clients_on_answer(struct sim *s, const struct frame *f) {
     struct client_slot *c = &s->clients[f->client].slot;
     if (!c->waiting || c->token != f->token) return; /* ignore the answer to an earlier try */
-    if (s->paths.wanted && f->status == STATUS_OK) path_split(s, f->wait, s->clients[f->client].arrives_ns, &c->try);
+    if (s->paths.wanted && f->status == STATUS_OK && c->client.state != CLIENT_IDLE)
+        path_split(s, f->wait, s->clients[f->client].arrives_ns, &c->try);
     uint64_t session = c->client.session;
     client_saw(&c->client, (enum status)f->status, f->index);
-    struct client_action next = client_on_reply(&c->client, &s->slots.rules, s->world.caller.history,
-                                                sim_random(s, &s->clients_prng, STREAM_CLIENTS, f->client),
-                                                (enum status)f->status, f->leader, bytes_of(f->data, f->size));
+    uint8_t node = f->from; /* the next call may move the frames */
+    slot_on_reply(c, sim_random(s, &s->clients_prng, STREAM_CLIENTS, f->client), (enum status)f->status, f->leader,
+                  bytes_of(f->data, f->size));
     if (s->config.invariants && c->client.session != session && c->client.session != 0)
-        oracle_session(s->oracle, f->from, c->client.session);
-    slot_execute(c, next);
+        oracle_session(s->oracle, node, c->client.session);
 }

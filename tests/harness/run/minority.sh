@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# The note that no client stayed with a node that was cut off.
+# The note that no client stayed with a node that was cut off, in runs without extra reads.
 # Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 write_scenario() { # fields, fault
-    echo "return { nodes = 5, time = 8, min_ops = 1, workload = register {}, $1
+    echo "return { nodes = 5, time = 8, min_ops = 1, workload = register {}, extra_reads = false, $1
       nemesis = function(c) sleep(1) c:during(${2:-partition.one 'leader'}, 5) end }" >s.lua
 }
 expect_no_note() { # what, options
@@ -25,8 +25,11 @@ run test s.lua --seeds 1..3
 expect "a suite has it once" [ "$(grep -Ec "$note" out.txt)" = 1 ]
 run run s.lua --seed 1 --no-report --set pinned=true
 expect_said "the setting reveals the stale read" 1 '^why +linearizable'
+run run s.lua --seed 1 --no-report --set extra_reads=true
+expect_said "and so do extra reads" 1 '^why +linearizable'
 
 write_scenario ''
+expect_no_note "extra reads need no note" --set extra_reads=true
 for value in side true; do
     expect_no_note "clients stay with pinned=$value" --set pinned=$value
     run run anything --seed 1 --no-report --set pinned=$value
@@ -40,7 +43,7 @@ for options in 'calm --time 5' 'leader-isolation --set clients=1' 'bank --target
     expect_said "pinning does not make a correct system invalid: $options" 2 '^why +settings: with --set pinned'
 done
 write_scenario 'client = { timeout = 20, try_timeout = 20 },'
-expect_no_note "so do clients that keep waiting"
+expect_no_note "so do clients that keep waiting" --target epaxos
 write_scenario '' 'process.kill "leader"'
 expect_no_note "nobody can stay with a dead node"
 write_scenario '' 'partition.isolate("leader", { clients = true })'

@@ -21,6 +21,8 @@ time|0.5|seen seen seen seen|nothing was due after 0.5 s
 settle|0.1|seen shared shared shared|"why": "recovers|time = 0.1
 min_ops|99999|seen seen seen seen|at least 99999
 stable|true|hash - - -
+extra_reads|false|hash shared shared shared||checks = { linearizable() }
+preconnect|false|hash shared hash shared||clients = 30
 cluster.reads|"log"|hash argv - -|--reads log
 cluster.leader|1|hash shared - -
 cluster.sync|0.1|seen seen seen seen|writes are slow
@@ -58,7 +60,7 @@ others='doc needs clients workload operations nemesis checks expect cluster clie
 scenario() { # Lua statements that change the fields
     cat <<END
 local nodes, time, settle, min_ops, stable, clients, rate = 3, 1.5, 1, 1, nil, 6, 200
-local spares, nemesis
+local spares, nemesis, extra_reads, preconnect, checks
 local cluster, client, network = {}, {}, {}
 $1
 local function facts(history)
@@ -73,7 +75,7 @@ local function facts(history)
 end
 return { nodes = nodes, time = time, settle = settle, min_ops = min_ops, stable = stable, cluster = cluster,
   spares = spares, client = client, network = network, workload = register { keys = 1, clients = clients, rate = rate },
-  nemesis = nemesis, checks = { check("facts", facts) } }
+  extra_reads = extra_reads, preconnect = preconnect, nemesis = nemesis, checks = checks or { check("facts", facts) } }
 END
 }
 

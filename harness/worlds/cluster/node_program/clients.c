@@ -52,7 +52,8 @@ uint8_t rpc_clients_submit(struct cluster *c, uint32_t slot, const struct world_
     rpc_call_free(&client->call);
     client->op = op->op;
     client->waiting = rpc_call_make(&client->call, h, op, reads, &client->outcome) == 0;
-    client->due_ns = host_now_ns(c) + c->config.op_timeout_ns; /* no later than the timer of the cluster's client */
+    /* This is no later than the timer of the cluster's client. */
+    client->due_ns = host_now_ns(c) + (op->timeout_ns ? op->timeout_ns : c->config.op_timeout_ns);
     return cluster_clients_submit(c, slot, op);
 }
 

@@ -40,7 +40,7 @@ static void desk_close(struct desk *d) {
 
 static struct client_action begins(struct desk *d, uint16_t f, struct value argument) {
     struct world_op op = {.op = ++d->ops, .f = f, .key = d->key, .argument = argument};
-    return client_begin(&d->client, &d->rules, d->history, &op, 0);
+    return client_begin(&d->client, &d->rules, d->history, &op);
 }
 
 static struct client_action refused(struct desk *d, enum status status, uint8_t leader) {
@@ -98,26 +98,6 @@ static void a_client_follows_redirects_and_remembers_the_leader(void **state) {
     desk_close(&d);
 }
 
-static void reads_and_writes_keep_their_own_hints(void **state) {
-    struct desk d;
-    desk_open(&d, false);
-    d.rules.two_hints = true;
-    sends_to(&d, begins(&d, OP_READ, VALUE_OF_NIL), 2, true);
-    sends_to(&d, refused(&d, STATUS_NOT_LEADER, 4), 4, true);
-    ends(&d, applies(&d), OP_OK, "");
-    sends_to(&d, begins(&d, OP_WRITE, VALUE_OF_INT(1)), 2, true);
-    sends_to(&d, refused(&d, STATUS_NOT_LEADER, 0), 0, true);
-    sends_to(&d, applies(&d), 0, true); /* it has opened its session */
-    ends(&d, applies(&d), OP_OK, "");
-    for (uint32_t i = 0; i < 6; i++) {
-        bool reads = i % 3;
-        sends_to(&d, begins(&d, reads ? OP_READ : OP_WRITE, reads ? VALUE_OF_NIL : VALUE_OF_INT(2)), reads ? 4 : 0,
-                 true);
-        ends(&d, applies(&d), OP_OK, "");
-    }
-    desk_close(&d);
-}
-
 static void a_local_read_carries_the_highest_index_seen(void **state) {
     struct desk d;
     desk_open(&d, false);
@@ -157,11 +137,6 @@ static void hints_in_circles_slow_it_down(void **state) {
     desk_close(&d);
 }
 
-static struct client_action begins_at(struct desk *d, uint64_t now_ns) {
-    struct world_op op = {.op = ++d->ops, .f = OP_READ, .key = d->key, .argument = VALUE_OF_NIL};
-    return client_begin(&d->client, &d->rules, d->history, &op, now_ns);
-}
-
 static void a_client_of_a_region_tries_the_nearest_and_comes_home(void **state) {
     static const struct world_config c = {
         .nodes = NODES,
@@ -176,15 +151,9 @@ static void a_client_of_a_region_tries_the_nearest_and_comes_home(void **state) 
     desk_open(&d, false);
     d.rules = client_rules_of(&c, NULL);
     client_reset(&d.client, expected[2], NODES);
-    sends_to(&d, begins_at(&d, NS_PER_S), 2, true);
+    sends_to(&d, begins(&d, OP_READ, VALUE_OF_NIL), 2, true);
     sends_to(&d, times_out(&d), 4, true);
-    ends(&d, applies(&d), OP_OK, "");
-    sends_to(&d, begins_at(&d, 5 * NS_PER_S), 4, true); /* too early: it may still be down */
-    ends(&d, applies(&d), OP_OK, "");
-    sends_to(&d, begins_at(&d, 6 * NS_PER_S), 2, true);
     sends_to(&d, refused(&d, STATUS_NOT_LEADER, 0), 0, true);
-    ends(&d, applies(&d), OP_OK, "");
-    sends_to(&d, begins_at(&d, 60 * NS_PER_S), 0, true); /* a leader is worth the way */
     sends_to(&d, times_out(&d), 2, true);
     ends(&d, applies(&d), OP_OK, "");
     desk_close(&d);
@@ -365,7 +334,7 @@ static void a_pinned_client_may_be_sent_anywhere_for_one_operation(void **state)
     struct desk d;
     desk_open(&d, true);
     struct world_op op = {.op = ++d.ops, .f = OP_READ, .key = d.key, .anywhere = true};
-    sends_to(&d, client_begin(&d.client, &d.rules, d.history, &op, 0), 2, true);
+    sends_to(&d, client_begin(&d.client, &d.rules, d.history, &op), 2, true);
     sends_to(&d, refused(&d, STATUS_NOT_LEADER, 4), 4, true);
     ends(&d, applies(&d), OP_OK, "");
     sends_to(&d, begins(&d, OP_READ, VALUE_OF_NIL), 2, true);
@@ -482,7 +451,6 @@ static void a_full_store_fails_a_write_only_if_no_earlier_try_is_open(void **sta
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_client_follows_redirects_and_remembers_the_leader),
-        cmocka_unit_test(reads_and_writes_keep_their_own_hints),
         cmocka_unit_test(a_local_read_carries_the_highest_index_seen),
         cmocka_unit_test(without_a_hint_it_asks_the_next_after_a_pause),
         cmocka_unit_test(hints_in_circles_slow_it_down),

@@ -1,0 +1,168 @@
+/* Repeats the final reads through each node that has not answered them, because one replica may have lost what the
+ * others still have. These are extra reads: the checks of the history judge them, and no metric counts them.
+ *
+ * A node that refuses or redirects a read does not serve that key, which is no failure. A read that fails otherwise is
+ * tried again, and in the end reported as left out. Whether a node must serve is for the probes to decide. */
+#include "harness/run/internal.h"
+
+#define READS_PER_NODE_MIN 256u /* beyond this, all nodes together get as many reads as the run had operations */
+#define FUTILE_PASSES_MAX 3u    /* a connection from before a restart fails once */
+#define PASS_PAUSE_NS_MIN (50 * NS_PER_MS)
+#define PASS_PAUSE_NS_MAX (2 * NS_PER_S)
+
+struct read_list {
+    uint32_t *ops, count, capacity;
+};
+
+struct node_reads { /* a generator for one pass over the reads of one node */
+    struct generator base;
+    struct runner *runner;
+    struct read_list reads, failed; /* final reads: those of this pass, and those for the next */
+    uint32_t next;
+    uint32_t original[FINAL_CLIENTS_MAX]; /* the read that each client repeats */
+    uint32_t clients;                     /* how many may be used; only one until the node has answered */
+    uint32_t answers, last_failure;
+    uint64_t patience_ns;      /* until when the node may be catching up */
+    bool is_behind, timed_out; /* in this pass */
+    bool serves_nothing;
+};
+
+static void list_add(struct read_list *l, uint32_t op) {
+    ARRAY_ROOM(l->ops, l->count, l->capacity);
+    l->ops[l->count++] = op;
+}
+
+static enum gen_state peek_read(struct generator *g, const struct gen_context *c, uint64_t *due_ns, struct error *e) {
+    const struct node_reads *n = (struct node_reads *)g;
+    if (n->next == n->reads.count || n->timed_out || n->is_behind || n->serves_nothing) return GEN_DONE;
+    *due_ns = c->now_ns;
+    return memchr(c->busy, 0, n->clients) ? GEN_READY : GEN_PENDING;
+}
+
+static int take_read(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e) {
+    struct node_reads *n = (struct node_reads *)g;
+    for (op->client = 0; c->busy[op->client];) op->client++;
+    n->original[op->client] = n->reads.ops[n->next++];
+    return final_read_repeat(n->runner, c, n->original[op->client], op, e);
+}
+
+static uint32_t usable_clients(const struct runner *r) {
+    return r->loop.clients < FINAL_CLIENTS_MAX ? r->loop.clients : FINAL_CLIENTS_MAX;
+}
+
+/* A replica of such a system may rightly be behind, and harrow cannot see when it has caught up. */
+static bool may_lag(const struct runner *r) {
+    const struct target *t = r->target;
+    return !t->transparent && (t->promises.stale_reads || *t->promises.transactions);
+}
+
+struct completion node_reads_ended(struct node_reads *n, struct completion c) {
+    struct runner *r = n->runner;
+    struct history *h = r->history;
+    uint32_t original = n->original[c.client];
+    if (c.status == OP_OK && may_lag(r) && now_ns(r) < n->patience_ns &&
+        !history_value_equal(h, c.result, h->result[original])) {
+        c.status = OP_FAIL;
+        c.result = VALUE_OF_NIL;
+        c.error = history_intern(h, "the answer differs from another node's; asking again");
+        n->is_behind = true;
+    }
+
+    if (c.status == OP_OK) {
+        n->answers++;
+        n->clients = usable_clients(r);
+    } else if (c.refused) {
+        n->serves_nothing = r->target->known_store; /* which has no shards */
+    } else {
+        n->timed_out |= c.status == OP_INFO;
+        n->last_failure = c.op;
+        list_add(&n->failed, original);
+    }
+    return c;
+}
+
+/* Lists the final reads that another node has answered. Above the limit, it takes those with a value first, and
+ * spreads its choice over them. Returns how many it has left out. */
+static uint32_t choose_reads(const struct history *h, const struct read_list *all, uint8_t node, uint32_t limit,
+                             struct read_list *out) {
+    struct read_list kinds[2] = {0};
+    for (uint32_t i = 0; i < all->count; i++)
+        if (h->node[all->ops[i]] != node) list_add(&kinds[h->result[all->ops[i]].kind == VALUE_NIL], all->ops[i]);
+    out->count = 0;
+    for (const struct read_list *k = kinds; k < kinds + 2; k++) {
+        uint32_t taken = k->count < limit - out->count ? k->count : limit - out->count;
+        for (uint64_t i = 0; i < taken; i++) list_add(out, k->ops[(i * k->count / taken + node) % k->count]);
+        free(k->ops);
+    }
+    return kinds[0].count + kinds[1].count - out->count;
+}
+
+/* Leaves in n->reads those that have failed or were not sent. Each client is a new process, since no system promises
+ * the order of a session across connections. */
+static void run_pass(struct node_reads *n) {
+    struct runner *r = n->runner;
+    for (uint32_t client = 0; client < usable_clients(r); client++)
+        r->loop.process[client] = loop_new_process(r, client);
+    n->next = n->failed.count = 0;
+    n->is_behind = n->timed_out = false;
+    loop_run(r, &n->base, UINT64_MAX, true);
+
+    while (n->next < n->reads.count && !n->serves_nothing) list_add(&n->failed, n->reads.ops[n->next++]);
+    struct read_list done = n->reads;
+    n->reads = n->failed;
+    n->failed = done;
+}
+
+static void ask_node(struct runner *r, const struct read_list *all, uint8_t node, uint32_t limit,
+                     uint64_t patience_ns) {
+    static const struct generator_ops ops = {.peek = peek_read, .take = take_read};
+    struct node_reads n = {.base = {&ops}, .runner = r, .clients = 1, .patience_ns = patience_ns};
+    struct final_gaps *gaps = &r->recovery.final;
+    bool should_serve = !r->target->known_store && majority_has_served(r, REQUEST_READ);
+    uint32_t over_limit = choose_reads(r->history, all, node, limit, &n.reads);
+    should_serve &= n.reads.count + over_limit == all->count; /* otherwise it has answered a final read already */
+    r->loop.node_reads = &n;
+    r->loop.through = (uint8_t)(node + 1);
+    uint64_t pause_ns = PASS_PAUSE_NS_MIN;
+    for (uint32_t futile = 0; n.reads.count && !runner_stopped(r);) {
+        uint32_t answers = n.answers;
+        run_pass(&n);
+        bool is_awaited = should_serve && !n.answers && now_ns(r) < patience_ns;
+        if (is_awaited) choose_reads(r->history, all, node, limit, &n.reads);
+        if (!is_awaited && !n.is_behind && n.answers == answers && (n.timed_out || ++futile == FUTILE_PASSES_MAX))
+            break;
+        if (n.reads.count) loop_run(r, NULL, now_ns(r) + pause_ns, false);
+        if (2 * pause_ns <= PASS_PAUSE_NS_MAX) pause_ns *= 2;
+    }
+    r->loop.node_reads = NULL;
+    r->loop.through = 0;
+
+    if (!n.serves_nothing) gaps->over_limit += over_limit;
+    if (n.reads.count && !gaps->unanswered) {
+        gaps->example = n.last_failure;
+        gaps->node = node;
+    }
+    if (!runner_stopped(r)) gaps->unanswered += n.reads.count;
+    free(n.reads.ops);
+    free(n.failed.ops);
+}
+
+void final_reads_ask_every_node(struct runner *r) {
+    const struct history *h = r->history;
+    if (!extra_reads_are_checked(r) || !r->recovery.recovered || r->loop.clients_free < r->loop.clients) return;
+    struct read_list all = {0};
+    uint32_t first = h->count;
+    while (first > 0 && h->final_phase[first - 1]) first--;
+    for (uint32_t op = first; op < h->count; op++)
+        if (h->status[op] == OP_OK && operation_is_read(h, op) &&
+            !(h->f[op] == OP_READ && is_for_one_node(r, h->key[op])))
+            list_add(&all, op);
+
+    uint32_t nodes = first_nodes(r->scenario->world.nodes) &
+                     ~(absent_nodes(r) | r->world->roster.non_voters | r->world->not_serving);
+    uint32_t share = nodes ? h->count / mask_count(nodes) : 0,
+             limit = share > READS_PER_NODE_MIN ? share : READS_PER_NODE_MIN;
+    uint64_t patience_ns = now_ns(r) + r->recovery.allowed_ns;
+    EACH_PLACE(node, nodes) ask_node(r, &all, (uint8_t)node, limit, patience_ns);
+    free(all.ops);
+}
