@@ -55,7 +55,7 @@ photograph index 480 index/index.html
 run hunt hunt lagging-leader --target etcd --seeds 1..6 --keep-going --no-shrink
 photograph hunt 640 hunt/hunt.html
 
-run compare compare leader-kill --targets raft,epaxos
+run compare compare leader-kill --targets raft,epaxos --set clients=100
 photograph compare 800 compare/compare.html
 
 run latency run leader-kill --seed 1 --set rate=500 --set clients=300

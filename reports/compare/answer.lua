@@ -89,8 +89,10 @@ local function describe_timeouts(c, conditions)
 end
 
 local function describe_too_few_clients(c)
-  return ("Requests to %s waited for a free client, which raised a percentile by more than 10 %%. %s")
-    :format(figure.names(figure.lacking_clients(c.targets)), method.advise_clients(c.targets))
+  local lacking = figure.lacking_clients(c.targets)
+  local example = list.find(lacking[1].figures, function(f) return figure.has_mark(f, "~") end)
+  return ("Requests to %s waited for a free client. For example, that raised the %s of %s by more than 10 %%. %s")
+    :format(figure.names(lacking), example.label:gsub(", ms$", ""), lacking[1].name, method.advise_clients(lacking))
 end
 
 local function describe_undecided(topics)

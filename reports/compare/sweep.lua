@@ -212,7 +212,7 @@ function sweep.cells(panel, row)
   end)
 end
 
-sweep.MARKS = "each figure: median of all runs; + a lower bound; ^ set by the clients' timeout; ~ too few clients; "
+sweep.MARKS = "each figure: median of all runs; + a lower bound; ^ set by a client timeout; ~ too few clients; "
   .. "* overloaded; ! a run is not valid"
 
 local function as_text(s, rows, last_line)

@@ -485,11 +485,11 @@ static void what_the_warm_up_brings_counts_in_no_figure(void **state) {
     steady(h, 2000, 4000, 100, 10);
     struct measure_input in = input(h, 4000);
     in.warmup_ns = 1000 * MS;
-    in.messages = 40;
+    in.messages = 42;
     struct measured m;
     measure_run(&in, &m);
-    assert_int_equal(m.committed, 20);
-    expect(m.values[MEASURE_THROUGHPUT], 20 / 3.0);
+    assert_int_equal(m.committed, 21); /* the first answer came after the warm-up */
+    expect(m.values[MEASURE_THROUGHPUT], 21 / 3.0);
     expect(m.values[MEASURE_OUTAGE], 900); /* the part of the wait after the warm-up */
     expect(m.values[MEASURE_MESSAGES], 2);
     expect(m.values[MEASURE_ELECTIONS], 0);

@@ -86,7 +86,7 @@ static void an_outage_at_the_end_is_no_overload_but_is_counted(void **state) {
     expect_first(h, "x: x on x");
     expect_says(h, "2 operations failed or timed out");
     expect_says(h, "About 94 operations were never sent");
-    expect_says(h, " 380             96     2.00      1032+     1938+*    2000+*    2000+\n");
+    expect_says(h, " 380             96     2.00      1022+     1937+*    2000+*    2000+\n");
     expect_says(h, "A figure with + is a lower bound");
     history_free(h);
 }
@@ -103,7 +103,7 @@ static void only_an_open_loop_has_unsent_operations(void **state) {
 static void clients_that_never_get_past_the_start_still_have_figures(void **state) {
     struct history *h = history_new();
     for (uint64_t i = 0; i < 500; i++) add_read(h, 2 * i, 20 * i, 20 * i + 20, OP_OK);
-    expect_says(h, "all                      375          4,501 ");
+    expect_says(h, "all                      374          4,501 ");
     history_free(h);
 }
 

@@ -123,7 +123,7 @@ expect_refused "an unknown mutant is refused" 'no target or mutant "raft/nothing
     compare cut.lua --targets raft,raft/nothing
 expect_refused "a bad scenario is refused" 'no-such' compare no-such --targets raft,epaxos
 expect_refused "a bad setting is refused" 'nothing' compare cut.lua --targets raft,epaxos --set nothing=1
-run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --time 12
+run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --time 12 --set clients=100
 expect "settings are compared like targets" says "$out" '^raft:reads=lease has the lowest median latency of reads'
 expect "the answer comes in sentences" says "$out" '^epaxos has the shortest failover'
 expect "the client's timeout does not dominate failover" says "$out" '^failover, median, ms +[345][0-9][0-9] '

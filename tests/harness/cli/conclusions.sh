@@ -23,7 +23,7 @@ expect_says "a region that gains nothing is named" "$said" 'Clients in va gain n
 expect_silent "a closed loop without saturation has no highest throughput" 'highest throughput'
 expect "no line is wider than 100 columns" [ -z "$(grep -E '^.{101}' out.txt)" ]
 
-compare leader-kill --targets raft,epaxos --time 12
+compare leader-kill --targets raft,epaxos --time 12 --set clients=100
 expect "availability sees the failover, but not the clients' timeout" all raft availability "\$1 > 90 && \$1 < 98.5"
 expect "the longest outage is the failover" [ "$(paste <(values raft longest_outage) <(values raft failover_max) |
     awk '$1 < 900 && $1 - $2 < 50' | wc -l)" -eq 4 ]
@@ -41,7 +41,7 @@ expect_silent "a killed leader refuses connections, so the clients need no timeo
 
 cat >silent.lua <<'EOF'
 return {
-  workload = register { clients = 10, rate = 200 },
+  workload = register { clients = 300, rate = 200 },
   nemesis = every { fault = disk.power_loss("leader"), min = 3, max = 5, duration = 2 },
 }
 EOF
