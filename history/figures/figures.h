@@ -135,6 +135,7 @@ struct measure_input {
     const uint8_t *region_of_client; /* by slot; NULL: there are no regions */
     const char *const *region_names;
     uint32_t regions_count;
+    const bool *last_step_answered; /* by operation; if it is NULL, the tries tell */
     /* Totals over all nodes for the main phase after the warm-up; UINT64_MAX if unknown. */
     uint64_t messages, message_bytes, syncs, fast_commits, slow_commits, cpu_ns;
     uint64_t busiest_ns, busiest_messages; /* the maxima over the nodes; 0 if unknown */

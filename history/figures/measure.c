@@ -82,7 +82,8 @@ static void collect_ends(struct work *w) {
 static void collect_calm(struct work *w) {
     w->calm = xmalloc((w->due.count + 1) * sizeof *w->calm);
     for (const struct due_operation *op = w->due.ops; op < w->due.ops + w->due.count; op++)
-        if (op->answered && !op->overlaps_fault && counts(w->in, op->op)) w->calm[w->calm_count++] = op->op;
+        if (op->answered && !op->overlaps_fault && measure_is_committed(w->in, op->op))
+            w->calm[w->calm_count++] = op->op;
 }
 
 /* Returns the p90 of the time from sending to the answer, over the calm operations of kind f, or of all kinds with

@@ -6,7 +6,7 @@
  * 6 s and is sent at 8.1 s. The last write before it was sent at 5 s, and no write was answered from then until 8 s. So
  * it would have taken 2 s anyway. If the last read was answered promptly, nothing shows that reads stalled, too.
  *
- * Only the flag `timeout` uses the tries, because a verdict must not depend on whether a run keeps them. */
+ * A verdict must not depend on whether a run keeps its tries, so for a check, only the flag `timeout` uses them. */
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -33,6 +33,7 @@ struct work {
     const struct history *h;
     struct due_operations *d;
     uint32_t kinds;
+    bool *answered;          /* by operation */
     size_t sent;             /* the first entries of d->ops are the operations */
     uint32_t *sent_of_kind;  /* by kind */
     struct stream *streams;  /* by origin and kind */
@@ -94,12 +95,27 @@ static struct stream *stream_of(const struct work *w, const struct due_operation
     return &w->streams[r->origin * w->kinds + r->f];
 }
 
+static bool is_failed_custom(const struct history *h, uint32_t op) {
+    return h->f[op] >= OP_CUSTOM && h->status[op] == OP_FAIL;
+}
+
+/* A recipe may fail because of what it was told, for example that a lock is held. That is an answer, too. */
+static bool *find_answered(const struct measure_input *in) {
+    const struct history *h = in->history;
+    bool *answered = xcalloc(h->count + (size_t)1, sizeof *answered);
+    for (uint32_t i = 0; i < h->tries_count; i++) answered[h->tries[i].op] = h->tries[i].outcome == TRY_ANSWERED;
+    const bool *last_step = in->last_step_answered ? in->last_step_answered : answered;
+    for (uint32_t op = 0; op < h->count; op++)
+        answered[op] = history_answered(h, op) || (is_failed_custom(h, op) && last_step[op]);
+    return answered;
+}
+
 static void list_operations(struct work *w) {
     const struct history *h = w->h;
     for (uint32_t op = 0; op < h->count; op++) {
         if (!history_is_load(h, op)) continue;
         struct due_operation r = {h->intended_ns[op], h->invoke_ns[op], .op = op, .count = 1, .f = h->f[op]};
-        r.answered = history_answered(h, op);
+        r.answered = w->answered[op];
         struct stream *s = stream_of(w, add_request(w, r, h->process[op]));
         ARRAY_ROOM(s->ops, s->count, s->capacity);
         s->ops[s->count++] = (struct stream_op){r.answered ? h->complete_ns[op] : UINT64_MAX, op};
@@ -118,7 +134,7 @@ static void find_first_answers(struct work *w) {
     uint32_t next = w->next_answered[h->count] = h->count;
     for (uint32_t op = h->count; op-- > 0;) {
         bool earlier = next == h->count || h->complete_ns[op] <= h->complete_ns[next];
-        if (earlier && history_is_load(h, op) && history_answered(h, op)) next = op;
+        if (earlier && history_is_load(h, op) && w->answered[op]) next = op;
         w->next_answered[op] = next;
     }
 }
@@ -161,10 +177,12 @@ static void set_range(const struct work *w, struct due_operation *r, uint64_t qu
         r->latency_ns = time_between(r->due_ns, end_ns);
         r->proven_ns = r->least_ns = MIN(r->latency_ns, MAX(r->latency_ns - queued_ns, stalled_ns));
     } else {
-        uint64_t tried_ns = time_between(r->due_ns, last_vain_try_ns(w, end_ns - queued_ns));
+        /* A target file's own operation may fail rightly, so repeated failures prove no outage. */
+        uint64_t failed_ns = end_ns - queued_ns;
+        uint64_t tried_ns = is_failed_custom(w->h, r->op) ? failed_ns : last_vain_try_ns(w, failed_ns);
         r->latency_ns = latency_with_retry_ns(w, r, end_ns);
-        r->least_ns = latency_with_retry_ns(w, r, end_ns - queued_ns);
-        r->proven_ns = MIN(r->least_ns, tried_ns);
+        r->least_ns = latency_with_retry_ns(w, r, failed_ns);
+        r->proven_ns = MIN(r->least_ns, time_between(r->due_ns, tried_ns));
     }
 }
 
@@ -273,6 +291,7 @@ void due_operations_init(struct due_operations *d, const struct measure_input *i
     d->capacity = h->count + (size_t)1;
     d->ops = xmalloc(d->capacity * sizeof *d->ops);
     struct work w = {in, h, d, .kinds = OP_CUSTOM + h->custom_count, .failovers = failovers_find(in)};
+    w.answered = find_answered(in);
     w.streams = xcalloc((size_t)d->origins * w.kinds, sizeof *w.streams);
     w.sent_of_kind = xcalloc(w.kinds, sizeof *w.sent_of_kind);
 
@@ -286,6 +305,7 @@ void due_operations_init(struct due_operations *d, const struct measure_input *i
     mark_faults(h, d);
 
     for (size_t i = 0; i < (size_t)d->origins * w.kinds; i++) free(w.streams[i].ops);
+    free(w.answered);
     free(w.streams);
     free(w.sent_of_kind);
     free(w.next_answered);

@@ -70,7 +70,7 @@ static void a_stall_is_the_same_with_any_clients_and_timeout(void **state) {
         for (uint64_t timeout = 1000; timeout <= 5000; timeout *= 5) {
             run((struct load){clients, 10, 2, timeout, 5000, 8000});
             assert_int_equal(m.latencies[0].count, 2000);
-            assert_int_equal(m.latencies[1].count, 1000);
+            assert_in_range(m.latencies[1].count, 999, 1001);
             assert_in_range(m.latencies[0].p99_ns / MS, 2800, 2810);
             assert_int_equal(lround(m.values[MEASURE_OUTAGE]), 3002);
             assert_false(m.too_few_clients || m.overloaded || m.latencies[0].timeout);

@@ -224,10 +224,11 @@ static bool is_of_this_model(const json_t *known) { /* releases before 0.3.0 rec
     return json_integer_at(known, "model") == FIGURES_MODEL;
 }
 
-/* Earlier models omitted requests that found no client. That is in the tail and in the outages. */
+/* Earlier models omitted requests that found no client. Those are in the tail and in the outages, and with faults they
+ * can be enough to move the median. */
 static bool was_redefined(struct compare_row row, const json_t *known) {
-    return json_integer_at(known, "model") < MODEL_OF_SCHEDULE &&
-           (row.measure == MEASURE_AVAILABILITY || row.permille > 500);
+    if (json_integer_at(known, "model") >= MODEL_OF_SCHEDULE || row.measure == MEASURE_FAILOVER_MEDIAN) return false;
+    return row.permille != 500 || json_object_get(known, compare_row_of(MEASURE_FAILOVER_MEDIAN).metric);
 }
 
 /* For availability, this compares the downtime. Returns INFINITY if a figure was 0. */

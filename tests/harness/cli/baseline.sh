@@ -108,6 +108,9 @@ echo "return { nodes = 3, time = 4, min_ops = 1, workload = register { rate = 50
 suite reads.lua --baseline reads.json
 suite reads.lua --baseline reads.json --set sync=0.01
 expect_run "slow writes cannot hide among reads and failovers" 1 'calm_latency_p50 of write went[^:]*: a regression'
+sed -i 's/"model": [0-9]*/"model": 4/' reads.json
+suite reads.lua --baseline reads.json
+expect_run "with faults, the median of model 4 is not compared" 0 'not compared, [^:]*: latency_p50'
 
 outage() { # FILE, when all nodes die, and for how long
     echo "return { nodes = 3, time = 40, min_ops = 1, workload = register { rate = 30 }, nemesis = function(c)

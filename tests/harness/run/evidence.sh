@@ -21,7 +21,7 @@ scenario "$late" --no-invariants
 expect_said "without them, it is left out by name" 2 '^why +faults: .*left out: 1 fault \([a-z]+ at 1.5 s: no later'
 
 run run calm --seed 1 --time 0.3 --no-report
-expect_said "the first election is not the fault of a short run" 2 'stable_leader +unknown' 'latency +valid'
+expect_said "the first election is not the fault of a short run" 2 'stable_leader +unknown' 'latency +unknown'
 run run calm --seed 1 --time 12 --set clients=1 --no-report
 expect_said "nor of a run with one client" 0 'latency +valid .*left out: [0-9]+ operations \(the start'
 scenario 'workload = register { rate = 1 }, checks = { throughput { at_least = 50, when = "during" } },

@@ -36,7 +36,7 @@ expect_check "the other has a timeout" latency invalid "in region b.*p50 depends
 judged=$(sed -En 's/^  latency +invalid.* of ([0-9]+) operations.*; ([0-9]+) got no answer.*/\1 \2/p' <<<"$out")
 run report --latency last --json
 expect_same "the report counts the same requests" "$judged" \
-    "$(jq -r '.runs[0].groups[] | select(.name == "all in b") |
+    "$(jq -r '.latency[0].groups[] | select(.name == "all in b") |
         "\(.answered + .not_answered) \(.not_answered)"' <<<"$out")"
 
 judge 'latency { p50 = 0.5, region = "c" }' "$regions"
@@ -57,9 +57,15 @@ done
 judge 'throughput { at_least = 150 }'
 expect_check "so does a rate below the limit" throughput unknown 'offered only'
 
+echo 'return { time = 4, min_ops = 1, workload = bank { rate = 200 }, checks = { latency { p99 = 1 } } }' >s.lua
+run run s.lua --seed 1 --no-report
+expect_run "a recipe that lost a race was answered" 0 'failed: somebody else.*latency +valid +p99 [0-9.]+ ms is within'
+run report --latency last --json
+expect_same "also in the report" "$(jq '.latency[0].groups[0].not_answered' <<<"$out")" 0
+
 busiest() {
-    run compare s.lua --targets raft --seeds 1..1 --out compared
-    awk -F , '$6 == "busiest_node_messages" {print $10 + 0}' compared/compare.csv
+    run compare s.lua --targets raft,zab --seeds 1..1 --out compared
+    awk -F , '$3 == "raft" && $6 == "busiest_node_messages" {print $10 + 0}' compared/compare.csv
 }
 judge 'linearizable()'
 steady=$(busiest)

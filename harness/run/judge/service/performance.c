@@ -68,8 +68,15 @@ static struct due_operations requests_of(const struct service_record *s) {
         in.region_of_client = region_of_client;
         in.regions_count = s->regions->count;
     }
+
+    bool *served = xcalloc(s->history->count + (size_t)1, sizeof *served);
+    for (const struct request *r = s->requests; r < s->requests + s->requests_count; r++)
+        if (r->op < s->history->count) served[r->op] = r->served;
+    in.last_step_answered = served;
+
     struct due_operations d;
     due_operations_init(&d, &in);
+    free(served);
     free(region_of_client);
     return d;
 }
@@ -141,8 +148,8 @@ static void judge_percentile(const struct service_record *s, const struct due_op
         out->verdict = VERDICT_INVALID;
         out->reason = NULL;
     } else if (p.least_ns > limit.ns) {
-        result_caveat(out, "that counts operations that failed until the next answer, and a retry might have been "
-                           "faster; use a higher rate");
+        result_caveat(out, "that counts operations that failed until the next answer, but nothing shows that a retry "
+                           "would have taken so long; use a higher rate, or select another `operation`");
         leave_undecided(out, "failures hide the latency");
     } else if (p.ns > limit.ns) {
         blame_clients(s, out);
