@@ -181,7 +181,6 @@ size_t operations_sent_late(const struct history *h, size_t sent);
 uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
 
 /* percentiles.c */
-#define CLOSED_LOOP_NOTE "the load is a closed loop, so its latencies hide stalls; give it a `rate`, or use gen.rate"
 #define LATENCY_ALL UINT32_MAX
 struct latency_group {
     uint32_t f, region; /* or LATENCY_ALL */

@@ -129,7 +129,7 @@ struct waits { /* the times in which requests waited and nothing was answered */
 
 static void add_wait(struct work *w, uint64_t from_ns, uint64_t to_ns, struct waits *all) {
     from_ns = MAX(from_ns, w->in->warmup_ns);
-    if (from_ns > to_ns || from_ns >= w->in->main_ns) return;
+    if (from_ns > to_ns || to_ns == w->in->warmup_ns || from_ns >= w->in->main_ns) return;
     if (all->count++ == 0) all->tested.start_ns = from_ns;
     all->tested.end_ns = to_ns;
     want(w, from_ns, to_ns);

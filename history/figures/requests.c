@@ -218,8 +218,8 @@ static void mark_timeouts(struct work *w) {
         if (t->outcome != TRY_TIMEOUT || !history_is_load(h, t->op)) continue;
         BISECT(size_t, at, 0, w->sent, ops[at].op < t->op);
         struct due_operation *r = &ops[at];
-        struct span until_giving_up = {r->due_ns, MIN(h->complete_ns[t->op], r->due_ns + r->latency_ns)};
-        r->timeout |= is_set_by_timeout(w, r, r->answered ? (struct span){t->start_ns, t->end_ns} : until_giving_up);
+        bool gave_up = !r->answered && time_between(t->end_ns, h->complete_ns[t->op]) < r->latency_ns / TIMEOUT_PARTS;
+        r->timeout |= is_set_by_timeout(w, r, (struct span){gave_up ? r->due_ns : t->start_ns, t->end_ns});
     }
     for (struct due_operation *r = ops; r < ops + w->d->count; r++) {
         struct span all = {r->due_ns, r->due_ns + r->latency_ns};

@@ -122,6 +122,14 @@ static void extra_reads_end_no_outage(void **state) {
     assert_true(m.values[MEASURE_OUTAGE] == 1000 && m.values[MEASURE_FIRST_ANSWER] == 1000);
 }
 
+static void the_last_wait_of_the_start_does_not_begin_the_tested_time(void **state) {
+    answer(0, 0, 10, 0, OP_READ);
+    answer(1000, 1000, 2000, 0, OP_READ);
+    answer(2990, 2990, 3000, 0, OP_READ);
+    measure_run(&(struct measure_input){h, .warmup_ns = 10 * MS, .main_ns = MAIN_MS * MS}, &m);
+    assert_true(m.values[MEASURE_AVAILABILITY] == 50);
+}
+
 static void any_percentile_has_the_nearest_rank(void **state) {
     assert_int_equal(percentile_rank(10000, 10 * 99.99), 9999);
     assert_int_equal(percentile_rank(10001, 10 * 99.99), 10000);
@@ -139,6 +147,7 @@ int main(void) {
         TEST(a_free_client_that_sends_late_is_not_too_few),
         TEST(a_lost_request_is_a_timeout_and_no_outage),
         TEST(extra_reads_end_no_outage),
+        TEST(the_last_wait_of_the_start_does_not_begin_the_tested_time),
         TEST(any_percentile_has_the_nearest_rank),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

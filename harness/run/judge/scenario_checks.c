@@ -319,7 +319,10 @@ static void note_closed_loop(const struct runner *r, const struct scenario_check
     if (!is_latency_check(k) || !(r->history->loops & LOOP_CLOSED)) return;
     for (const struct scenario_check *before = r->scenario->checks; before < k; before++)
         if (is_latency_check(before)) return;
-    result_caveat(out, CLOSED_LOOP_NOTE);
+    if (r->history->loops & LOOP_OPEN)
+        result_caveat(out, "a part of the load is a closed loop, and the latencies of that part hide stalls");
+    else
+        result_caveat(out, "the load is a closed loop, so its latencies hide stalls; give it a `rate` or use gen.rate");
 }
 
 struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,
