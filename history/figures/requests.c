@@ -172,8 +172,8 @@ static uint64_t stall_ns(const struct work *w, const struct due_operation *r) {
 
 static void set_range(const struct work *w, struct due_operation *r, uint64_t queued_ns) {
     uint64_t end_ns = w->h->status[r->op] == OP_PENDING ? MAX(r->sent_ns, w->in->main_ns) : w->h->complete_ns[r->op];
+    uint64_t stalled_ns = queued_ns ? stall_ns(w, r) : 0;
     if (r->answered) {
-        uint64_t stalled_ns = queued_ns ? stall_ns(w, r) : 0;
         r->latency_ns = time_between(r->due_ns, end_ns);
         r->proven_ns = r->least_ns = MIN(r->latency_ns, MAX(r->latency_ns - queued_ns, stalled_ns));
     } else {
@@ -182,6 +182,7 @@ static void set_range(const struct work *w, struct due_operation *r, uint64_t qu
         uint64_t tried_ns = is_failed_custom(w->h, r->op) ? failed_ns : last_vain_try_ns(w, failed_ns);
         r->latency_ns = latency_with_retry_ns(w, r, end_ns);
         r->least_ns = latency_with_retry_ns(w, r, failed_ns);
+        tried_ns = MAX(tried_ns, r->due_ns + MIN(stalled_ns, queued_ns));
         r->proven_ns = MIN(r->least_ns, time_between(r->due_ns, tried_ns));
     }
 }

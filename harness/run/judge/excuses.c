@@ -146,6 +146,7 @@ static bool start_caused_delay(const struct runner *r, const struct scenario_che
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < served_ns; op++)
         if (h->complete_ns[op] > end_ns && h->complete_ns[op] <= served_ns + record.retry_ns)
             end_ns = h->complete_ns[op];
+    if (end_ns <= history_start_ns(h, r->main_end_ns)) return false; /* the check has left them out */
     struct lateness start = {.count = end_ns / LATE_WINDOW_NS + 1};
     start.start_ns = xmalloc(start.count * sizeof *start.start_ns);
     for (size_t i = 0; i < start.count; i++) start.start_ns[i] = i * LATE_WINDOW_NS;
