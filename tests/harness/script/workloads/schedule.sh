@@ -22,7 +22,8 @@ local stall, near = param("stall", 0), { 0.001, 0.001, 0.001 }
 local split = param("split", false) and { a = 6, b = 3, c = 1 } or nil
 return {
   nodes = 3, time = 8, min_ops = 1, client = { timeout = 1 }, workload = workloads[param("with", "c")],
-  network = { regions = { names = { "a", "b", "c" }, rtt = { near, near, near }, clients = split } },
+  network = { regions = { names = { "a", "b", "c" }, placement = { 1, 2, 3 },
+    rtt = { near, near, near }, clients = split } },
   nemesis = stall > 0 and function(cluster) sleep(2) cluster:during(process.pause("all"), stall) end or nil,
 }
 LUA
