@@ -12,8 +12,8 @@
 -- ask returns nil if the generator is exhausted, or an operation and the next generator, or PENDING, the next generator
 -- and an optional time in nanoseconds. PENDING means: ask again after a completion or at that time. update returns the
 -- generator as it is after an event. A context has now (nanoseconds), time (seconds), clients (all client numbers),
--- free (those without an operation in progress), and the tables is_free and process, which are indexed by client. Inside
--- gen.rate, `senders` replaces `free` as the list from which an operation gets its client.
+-- free (those without an operation in progress), and the tables is_free and process, which are indexed by client.
+-- Inside gen.rate, `senders` replaces `free` as the list from which an operation gets its client.
 local core = ...
 local gen = {}
 local PENDING = setmetatable({}, { __name = "pending" })

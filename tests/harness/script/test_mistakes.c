@@ -86,7 +86,7 @@ static void options_of_workloads(void **state) {
         {"\nlocal w = bank { accounts = 20 }",
          "test.lua:2: bank: accounts must be a whole number from 2 to 16, not 20"},
         {"\nlocal w = leases { ttl = '2s' }", "test.lua:2: leases: ttl must be a number, not a string"},
-        {"\nlocal w = watch { rate = 0 }", "test.lua:2: watch: rate must be a number from 0.001 to 1000000, not 0"},
+        {"\nlocal w = watch { rate = -1 }", "test.lua:2: watch: rate must be a number from 0.001 to 1000000, not -1"},
         {"\nlocal w = watch { clients = 3 }", "test.lua:2: watch: of 3 clients, at most 2 can watch, not 4"},
         {"\nlocal w = elections {}", "test.lua:2: undeclared global 'elections'; did you mean 'election'?"},
     };

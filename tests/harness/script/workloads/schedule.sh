@@ -51,7 +51,8 @@ try with=staggered stall=3
 expect "gen.stagger is a closed loop" [ "$(ask 'SELECT open_loop, closed_loop FROM loads') $(unsent)" = '0|1 0' ]
 
 try stall=3
-expect "no request waits for longer than the timeout" [ "$(ask "SELECT max(invoke_ns - intended_ns) < 1e9 FROM $load")" = 1 ]
+expect "no request waits for longer than the timeout" \
+    [ "$(ask "SELECT max(invoke_ns - intended_ns) < 1e9 FROM $load")" = 1 ]
 try stall=10 rate=100000 start=2
 expect "half a million requests are counted" between 590000 "$(unsent)" 610000
 expect "in few rows" [ "$(ask 'SELECT count(*) FROM unsent')" -lt 2000 ]
@@ -61,7 +62,8 @@ for with in c own; do
     expect "$with: a region with half of the clients has a third of the rate" \
         between 28 "$(ask "SELECT 100 * sum(process % 4 < 2) / count(*) FROM $load")" 39
     try with=$with split=true
-    expect "unless the scenario gives the numbers" between 54 "$(ask "SELECT 100 * sum(process % 10 < 6) / count(*) FROM $load")" 66
+    expect "unless the scenario gives the numbers" \
+        between 54 "$(ask "SELECT 100 * sum(process % 10 < 6) / count(*) FROM $load")" 66
     try with=$with clients=900
     expect "spare clients are not used" [ "$(ask "SELECT count(DISTINCT process) FROM $load")" -lt 120 ]
 done
