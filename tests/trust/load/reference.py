@@ -1,0 +1,200 @@
+"""The true metrics of a case, computed without harrow, as slowly and literally as the manual defines them.
+
+`play` follows "The schedule" in docs/reference/workloads.md, and `metrics` follows "Figures", "Latency" and "Outages
+and failover" in docs/reference/many-runs.md. Keep this file independent: change it from the manual, not from the code.
+"""
+import collections
+import dataclasses
+import fractions
+import itertools
+import math
+
+PERCENTILES = {"latency_p50": "50", "latency_p99": "99", "latency_p999": "99.9"}
+CATCH_UP_S = 0.000004  # after a stall, the server makes about four system calls for each request that it has held
+
+
+@dataclasses.dataclass
+class Request:
+    due: float
+    region: str
+    kind: str = None
+    sent: float = None
+    ended: float = math.inf  # when it was answered, failed, timed out or was dropped
+    answered: bool = False
+    timed_out: bool = False
+
+
+@dataclasses.dataclass
+class Client:
+    free_at: float = 0
+    connected: bool = False
+
+
+class Server:
+    """What servers/planned.c does, on the run's clock."""
+
+    def __init__(self, case, first_request):
+        self.services = [s._replace(at=s.at + first_request) for s in case.services]
+        self.outages = pauses(case) + [o._replace(begin=o.begin + first_request, end=o.end + first_request)
+                                       for o in case.outages if o.kind != "pause"]
+        self.held = collections.Counter()  # by the end of the stall
+
+    def outage(self, time, *kinds):
+        return next((o for o in self.outages if o.kind in kinds and o.begin <= time < o.end), None)
+
+    def when_running(self, time):
+        while outage := self.outage(time, "stall", "pause"):
+            time = outage.end
+        return time
+
+    def service_time(self, time, kind):
+        for a, b in zip(self.services, self.services[1:]):
+            if time < b.at:
+                return getattr(a, kind) + (getattr(b, kind) - getattr(a, kind)) * (time - a.at) / (b.at - a.at)
+        return getattr(self.services[-1], kind)
+
+    def reply(self, arrival, kind):
+        """Returns when the reply leaves, and whether it is a success."""
+        time = self.when_running(arrival)
+        if time > arrival:
+            self.held[time] += 1
+            time += self.held[time] * CATCH_UP_S
+        if self.outage(time, "ignore"):
+            return math.inf, False
+        return self.when_running(time + self.service_time(time, kind)), not self.outage(time, "refuse")
+
+
+def pauses(case):
+    return [o._replace(end=min(o.end, case.time)) for o in case.outages if o.kind == "pause"]
+
+
+def play(case, schedule, noise=lambda region: 0):
+    """Returns what becomes of each (due, region) of the schedule. `noise` gives a further delay of each message."""
+    requests = [Request(due, region) for due, region in schedule]
+    rtt = {r.name: r.rtt for r in case.regions}
+    clients = {r.name: [Client() for _ in range(r.clients)] for r in case.regions}
+    kinds = itertools.cycle(case.kinds)
+
+    first = min(r.due + 1.5 * rtt[r.region] + noise(r.region) for r in requests)
+    server = Server(case, next((p.end for p in pauses(case) if p.begin <= first < p.end), first))
+
+    def gets_client_at(request):
+        return max(request.due, min(c.free_at for c in clients[request.region]))
+
+    queues = [[r for r in requests if r.region == name] for name in rtt]
+    while any(queues):
+        request = min(filter(None, queues), key=lambda queue: gets_client_at(queue[0])).pop(0)
+        now = gets_client_at(request)
+        if request.due + case.timeout <= min(now, case.time):
+            request.ended = request.due + case.timeout
+        elif now < case.time:
+            client = next(c for c in clients[request.region] if c.free_at <= now)
+            request.sent, request.kind = now, next(kinds)
+            one_way = rtt[request.region] / 2
+            arrival = now + one_way * (1 if client.connected else 3) + noise(request.region)
+            leaves, success = server.reply(arrival, request.kind)
+            back = leaves + one_way + noise(request.region)
+            request.timed_out = back >= now + case.timeout
+            client.connected = not request.timed_out
+            client.free_at = request.ended = min(back, now + case.timeout)
+            request.answered = success and not request.timed_out
+    return requests
+
+
+def end_of_start(case, requests):
+    if case.warmup is not None:
+        return case.warmup
+    sent = [r for r in requests if r.sent is not None]
+    first_request = requests[0].due
+    first_answer = min(r.ended for r in sent if r.answered)
+
+    time = max(r.ended for r in sent if r.due < first_answer)
+    while waiting := [r for r in sent if r.due <= time < r.sent]:
+        time = min(r.sent for r in waiting)
+
+    limits = [p.begin for p in pauses(case) if p.begin > first_answer]
+    limits.append(first_request + (case.time - first_request) / 4)
+    if first_answer > first_request + 5:
+        limits.append(first_request + 5)
+    return min(time, *limits)
+
+
+def latency(case, request, answers):
+    if request.answered:
+        return request.ended - request.due
+    if request.ended == math.inf:
+        return case.time - request.due
+    retry = min([a.ended for a in answers if a.sent >= request.ended] + [case.time])
+    return max(request.ended, retry) - request.due
+
+
+def percentile(values, p):
+    return sorted(values)[math.ceil(len(values) * fractions.Fraction(p) / 100) - 1]
+
+
+def is_calm(case, begin, end):
+    return not any(begin < p.end and p.begin < end for p in pauses(case))
+
+
+def possible_answers(case, requests):
+    """Yields when the first write after a fault would have had its answer, had the clients not waited for timeouts."""
+    kind = "write" if "write" in case.kinds else "read"
+    for pause in pauses(case):
+        later = [r for r in requests if r.answered and r.kind == kind and r.sent >= pause.begin]
+        first = min(later, key=lambda r: r.ended, default=None)
+        if not first or first.sent <= pause.end:
+            continue
+        if any(r.timed_out and pause.begin < r.ended <= first.sent for r in requests):
+            yield pause.end + first.ended - first.sent
+
+
+def waits(case, requests, start):
+    """Between two answers, no request stops waiting. So a wait lasts from the first one that waits to the second."""
+    answers = [r for r in requests if r.answered]
+    waiting = [(r.due, min((a.ended for a in answers if a.due >= r.due), default=math.inf)) for r in requests]
+    times = [start] + sorted(a.ended for a in answers if start < a.ended < case.time) + [case.time]
+    for last, following in zip(times, times[1:]):
+        begins = [max(due, last) for due, until in waiting if due < following and until > last]
+        if begins:
+            yield min(begins), following
+
+
+def normal_duration(case, answers):
+    calm = [a for a in answers if is_calm(case, a.due, a.ended)]
+    sample = calm if len(calm) >= 5 else answers
+    by_kind = [[a for a in sample if a.kind == kind] for kind in set(case.kinds)]
+    groups = [sample] + [group for group in by_kind if len(group) >= 5]
+    return max((sorted(a.ended - a.sent for a in g)[9 * (len(g) - 1) // 10] for g in groups if g), default=0)
+
+
+def metrics(case, requests):
+    """Returns {(metric, kind or None, region or None): value}, in the units of `harrow compare`."""
+    start = end_of_start(case, requests)
+    answers = [r for r in requests if r.answered]
+    counted = [r for r in requests if (r.ended if r.sent is None else r.sent) > start]
+    latencies = [(r, latency(case, r, answers)) for r in counted]
+
+    stretches = list(waits(case, requests, start))
+    possible = list(possible_answers(case, requests))
+    lengths = [min([end] + [time for time in possible if time > begin]) - begin for begin, end in stretches]
+    threshold = max(0.05, 3 * normal_duration(case, [r for r in counted if r.answered]))
+    totals = {
+        "availability": 100 - 100 * sum(x for x in lengths if x > threshold) / (stretches[-1][1] - stretches[0][0]),
+        "longest_outage": 1000 * max(lengths),
+        "first_answer": 1000 * (min(a.ended for a in answers) - requests[0].due),
+        "throughput": sum(start < a.ended < case.time for a in answers) / (case.time - start),
+        "unanswered": 100 * sum(not r.answered for r in counted) / len(counted),
+    }
+    if calm := [x for r, x in latencies if is_calm(case, r.due, r.due + x)]:
+        totals["calm_latency_p50"] = 1000 * percentile(calm, 50)
+    result = {(name, None, None): value for name, value in totals.items()}
+
+    kinds = set(case.kinds) if len(case.kinds) > 1 else []
+    regions = [r.name for r in case.regions] if len(case.regions) > 1 else []
+    for kind, region in itertools.product([None, *kinds], [None, *regions]):
+        group = [(r, x) for r, x in latencies if region in (None, r.region)]
+        if kind and any(r.sent is None for r, _ in group):
+            continue  # an unsent request has no true kind
+        if values := [x for r, x in group if kind in (None, r.kind)]:
+            result.update({(name, kind, region): 1000 * percentile(values, p) for name, p in PERCENTILES.items()})
+    return result
