@@ -40,6 +40,10 @@ bool cut_off_needs_clients(const struct runner *r) {
 }
 
 void cut_off_watch(struct runner *r) {
+    if (!r->injector.has_cuts)
+        r->cut_off.since_ns = 0;
+    else if (!r->cut_off.since_ns)
+        r->cut_off.since_ns = now_ns(r);
     if (!r->injector.has_cuts || r->cut_off.timer_set || !cut_off_reads_wanted(r)) return;
     r->cut_off.timer_set = true;
     r->world->ops->wake_at(r->world, now_ns(r) + READ_PERIOD_NS, CUT_OFF_TAG);
@@ -100,6 +104,7 @@ void cut_off_send(struct runner *r) {
         if (!r->target->has_client_program) read.timeout_ns = r->scenario->world.try_timeout_ns;
         if (!(x->in_session >> node & 1)) x->process[node] = loop_new_process(r, node % r->loop.clients);
         x->in_session |= 1u << node;
+        x->could_be_stale |= x->written && r->history->invoke_ns[x->written - 1] > x->since_ns;
         x->open |= 1u << node;
         loop_send_extra(r, (uint8_t)node, x->process[node], read);
     }
@@ -113,6 +118,7 @@ void cut_off_ended(struct runner *r, uint8_t node, enum op_status status) {
     struct cut_off_reads *x = &r->cut_off;
     uint32_t bit = 1u << node;
     x->open &= ~bit;
+    x->got_value |= status == OP_OK;
     if (status == OP_INFO || (status == OP_FAIL && x->answered & bit)) x->in_session &= ~bit;
     x->answered = status == OP_OK ? x->answered | bit : x->answered & ~bit;
 }

@@ -153,6 +153,9 @@ struct cut_off_reads {
     uint32_t in_session; /* mask of those whose process may go on */
     uint32_t answered;   /* mask of those whose process has read a value */
     uint32_t process[NODES_MAX];
+    uint64_t since_ns;   /* when the present partition began, or 0 */
+    bool got_value;      /* a node has answered a read */
+    bool could_be_stale; /* a read has asked for a write from during its partition */
     bool timer_set;
     uint32_t read;    /* the latest read of the workload that succeeded, plus one */
     uint32_t written; /* in a workload in C, the latest acknowledged write plus one */

@@ -335,6 +335,14 @@ static void warn_of_unasked_minority(const struct runner *r, struct run_result *
     free(text);
 }
 
+static void warn_of_idle_majority(const struct runner *r, struct run_result *out) {
+    const struct cut_off_reads *x = &r->cut_off;
+    if (out->verdict == VERDICT_INVALID || r->scenario->drawn || r->scenario->lists_operations) return;
+    if (x->got_value && x->written && !x->could_be_stale)
+        run_result_warn(out, "a node answered reads while it was cut off, but no write succeeded meanwhile, so they "
+                             "could not be stale; use more clients or a longer partition");
+}
+
 /* These are stored with the run, and a batch of runs passes them on. */
 static void collect_warnings(const struct runner *r, struct run_result *out) {
     const struct world *w = r->world;
@@ -351,6 +359,7 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
         run_result_warn(out, "harrow stopped the workload's final operations after two minutes in which they reached "
                              "no further key; the rest of them did not run");
     warn_of_unasked_minority(r, out);
+    warn_of_idle_majority(r, out);
 }
 
 /* A batch of runs finds these by itself. */
