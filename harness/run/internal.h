@@ -131,6 +131,9 @@ struct loop {
     struct loop_client *client;
     struct client_home *homes;
     struct client_layout layout;
+    uint32_t starting;     /* how many client programs are starting */
+    uint64_t *restarts_ns; /* the periods in which all of them were: start, end, start, end, ... */
+    size_t restarts_count, restarts_capacity;
     uint32_t *last_process;        /* for each client, the highest process number that was derived from its number */
     struct node_reads *node_reads; /* set while the final reads are repeated through one node */
     uint8_t through;               /* that node plus one, or 0 */
@@ -252,6 +255,8 @@ void loop_free(struct loop *l);
 void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool drain);
 /* Runs one request without recording it, and leaves its completion in r->loop.probe. Every client must be idle. */
 void loop_probe(struct runner *r, struct world_op op);
+/* Removes the unsent requests that became due while no client program ran, since the system has no part in that. */
+void loop_excuse_restarts(struct runner *r);
 uint32_t loop_new_process(struct runner *r, uint32_t client); /* returns a number that no operation has yet */
 /* Sends an extra read to a node, with the extra client of that node. */
 void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct world_op read);

@@ -301,8 +301,30 @@ static void on_complete(void *ctx, const struct completion *c) {
         end_operation(r, c);
 }
 
+static void mark_if_all_start(struct runner *r) {
+    struct loop *l = &r->loop;
+    if (l->starting < l->clients) return;
+    ARRAY_ROOM(l->restarts_ns, l->restarts_count, l->restarts_capacity);
+    l->restarts_ns[l->restarts_count++] = now_ns(r);
+}
+
+void loop_excuse_restarts(struct runner *r) {
+    struct history *h = r->history;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < h->unsent_count; i++)
+        if (first_at_or_after(r->loop.restarts_ns, r->loop.restarts_count, h->unsent[i].first_ns) % 2 == 0)
+            h->unsent[kept++] = h->unsent[i];
+    if (kept < h->unsent_count)
+        world_warn(
+            r->world,
+            "some requests were never sent because all client programs were restarting; they count in no metric");
+    h->unsent_count = kept;
+}
+
 static bool end_client_start(struct runner *r, uint32_t client) {
     if (r->loop.client[client].started_ns != UINT64_MAX) return false;
+    mark_if_all_start(r);
+    r->loop.starting--;
     r->loop.client[client].started_ns = now_ns(r);
     r->loop.busy[client] = 0;
     r->loop.clients_free++;
@@ -317,6 +339,8 @@ static void on_client_start(void *ctx, uint32_t client, bool begins) {
         r->loop.client[client] = (struct loop_client){.starting_ns = now_ns(r), .started_ns = UINT64_MAX};
         r->loop.busy[client] = 1;
         r->loop.clients_free--;
+        r->loop.starting++;
+        mark_if_all_start(r);
     } else if (!begins && end_client_start(r, client)) {
         schedule_issue(r);
         finish_if_idle(r);
@@ -394,6 +418,7 @@ void loop_free(struct loop *l) {
     free(l->last_process);
     free(l->client);
     free(l->homes);
+    free(l->restarts_ns);
 }
 
 void loop_reset(struct runner *r, uint32_t clients) {

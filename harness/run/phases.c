@@ -245,6 +245,7 @@ void phases_run(struct runner *r) {
     cut_off_watch(r);
     loop_run(r, r->scenario->workload, r->time_ns, false);
     r->main_end_ns = now_ns(r);
+    loop_excuse_restarts(r);
     r->seen.counters = counted_since(r->seen.counted_before, read_counters(r));
     busiest_add_up(r);
     if (r->script) script_stop(r->script);

@@ -339,8 +339,8 @@ static void warn_of_idle_majority(const struct runner *r, struct run_result *out
     const struct cut_off_reads *x = &r->cut_off;
     if (out->verdict == VERDICT_INVALID || r->scenario->drawn || r->scenario->lists_operations) return;
     if (x->got_value && x->written && !x->could_be_stale)
-        run_result_warn(out, "a node answered reads while it was cut off, but no write succeeded meanwhile, so they "
-                             "could not be stale; use more clients or a longer partition");
+        run_result_warn(out, "a node answered reads while it was cut off, but no write succeeded meanwhile, so a stale "
+                             "read could go unseen; use more clients or a longer partition");
 }
 
 /* These are stored with the run, and a batch of runs passes them on. */

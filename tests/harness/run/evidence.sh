@@ -5,7 +5,11 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-run run figure-eight --time 300 --seed 1 --no-report
+echo 'return { nodes = 3, time = 20, settle = 3, network = { latency = 0.02 },
+  cluster = { snapshot_entries = 200, message_bytes = 1024 },
+  workload = register { keys = 10000, rate = 400, clients = 100, value_bytes = 700, mix = { write = 1 } },
+  nemesis = function(c) sleep(1) c:start(process.kill "follower") end }' >behind.lua
+run run behind.lua --seed 1 --no-report
 expect_said "a node that is still receiving a snapshot is not stuck" 2 '^why +recovers: .*still catching up'
 
 scenario() { # fields, options

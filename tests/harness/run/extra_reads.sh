@@ -34,7 +34,7 @@ write_cut 'register {}' 'cluster = { leader = 1 }, network = { regions = { names
 try --set reads=local --no-invariants
 expect_status "a region without clients is asked from inside" 1
 
-write_cut 'register { rate = 5 }' '' 'partition.isolate({ 1, 2 })'
+write_cut 'register { rate = 3.3, steady = true }' '' 'partition.isolate({ 1, 2 })'
 try --set nodes=4 --set reads=local --no-invariants
 expect_said "answers that cannot be stale get a note" 0 '^note +a node answered reads while it was cut off'
 

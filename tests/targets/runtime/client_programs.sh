@@ -80,11 +80,12 @@ check_failures() {
 }
 
 # A start takes longer than an operation may, and the first program crashes in its third operation.
+# That one gets no answer, so the limit is on the 95th percentile.
 # shellcheck disable=SC2016
 check_slow_start() {
     echo 'return { nodes = 1, time = 3, min_ops = 3, client = { timeout = 1 },
       workload = register { clients = 1, rate = 5, mix = { write = 1 } },
-      checks = { latency { p99 = 0.9 } } }' >fast.lua
+      checks = { latency { p95 = 0.9 } } }' >fast.lua
     write_client 'sleep 1.2; ready; while next && [ "$id" != 3 ]; do answer "\"type\": \"ok\""; done'
     run_anew fast.lua --target ./idle.lua --time 6
     expect_said "neither the start nor the restart of a program counts as latency" 0 'latency +valid'
