@@ -212,7 +212,7 @@ function sweep.cells(panel, row)
   end)
 end
 
-sweep.MARKS = "each figure: median of all runs; + a lower bound; ^ set by a client timeout; ~ too few clients; "
+sweep.MARKS = "each figure: median of all runs; + a lower bound; ^ set by a client timeout; ~ too few clients;\n"
   .. "* overloaded; ! a run is not valid"
 
 local function as_text(s, rows, last_line)
@@ -225,7 +225,7 @@ local function as_text(s, rows, last_line)
       table.insert(parts, text.table({ heads, table.unpack(sweep.cells(panel, row)) }, text.pad_left, text.pad_left))
     end
   end
-  table.insert(parts, { "", text.wrap(sweep.MARKS), last_line })
+  table.insert(parts, { "", sweep.MARKS, last_line })
   return text.lines(list.flat(parts))
 end
 

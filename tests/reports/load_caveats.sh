@@ -45,7 +45,7 @@ expect_says "a fault that hit the leader says so" "$latency_page" '(n[1-5]) cut 
 for metric in availability 'failover, median'; do
     expect_says "the page has the terminal's $metric" "$latency_page" " $(grep "^$metric" out.txt | xargs) ."
 done
-extra=$(grep '"invoke"' store/*/history.jsonl | grep -c '"extra"')
+extra=$(grep '"invoke"' store/*/history.jsonl | grep -c '"extra_read"' || true)
 load=$(($(grep -c '"invoke"' store/*/history.jsonl) - extra))
 expect_says "extra reads are counted apart" "${run_page//,/}" " operations $load .* also has $extra extra reads"
 run show last --ops 100000
@@ -66,9 +66,10 @@ enough=$(tr -s ' \n' ' ' <out.txt | sed 's/.*Use --set clients=\([0-9]*\).*/\1/'
 run "${lost[@]}" --set "clients=$enough" --out enough
 expect_says "the number that it advises is enough" "$out" '^epaxos has the shortest failover'
 run "${lost[@]}" --set clients=4096 --out plenty
+# A percentile with * rests on so few operations that any other trace moves it.
 expect_none "spare clients change no metric by 10 %" "$(jq -rs 'map([.targets[].figures[]]) | transpose[]
-    | select(.[0].metric != "cpu_per_op" and .[0].runs > 0)
+    | select(.[0].metric != "cpu_per_op" and .[0].runs > 0 and (.[0].marks // "" | contains("*") | not))
     | select((.[0].median - .[1].median | fabs) > 0.1 * .[0].median) | .[0].metric' {enough,plenty}/compare.json)"
-run "${lost[@]}" --time 22 --sweep clients=6,12
+run "${lost[@]}" --set min_ops=1 --sweep clients=6,12
 expect_says "a sweep names the values with too few" "$(tr -s ' \n' ' ' <out.txt)" 'With clients=6,12, there are too few'
 finish

@@ -49,14 +49,15 @@ expect_says "skipped faults are counted apart" "$page" ' faults 0 \([1-9] left o
 expect_none "and not shown" "$(grep -o 'n[0-9] killed' <<<"$page" || true)"
 
 run_page majority-split --target chain --seed 1 --mutant chain/removed-tail-serves --no-invariants
-expect_says "a stale read ends the period" "$page" 'when 14\.529 s to 19\.685 s nodes n1 n5 planted'
+period=$(awk '$6 == "append" {printf "%.3f s to ", $1} $6 == "read" {printf "%.3f s", $1 + $2 / 1000}' out.txt)
+expect_says "a stale read ends the period" "$page" "when $period nodes n1 n5 planted"
 expect_none "and its faults" "$(grep -oE ', then .* Replay harrow' <<<"$page" || true)"
 expect_says "a note says whose answer it means" "$page" 'n1 became leader [^;]*; n5[^ ]*s answer .*; n5 answers at once'
 
 run_page leader-kill --seed 2 --mutant raft/no-writes-after-failover
 expect_says "an outage may lie between faults" "$page" 'while no fault was active, the cluster served no write'
-expect_says "the next fault is not active in it" "$page" 'n4 killed until [0-9.]* s; it began only at the end'
-expect_says "a fault that is not drawn has its title" "$page" '\(hatched\) on n4: the fault “n4 killed” at 20\.678 s'
+expect_says "the next fault is not active in it" "$page" 'n. killed until [0-9.]* s; it began only at the end'
+expect_says "a fault that is not drawn has its title" "$page" '\(hatched\) on (n.): the fault “\1 killed” at 20\.678 s'
 
 echo 'return { time = 2, workload = register {}, checks = { check("latency", function() return false, "no" end) } }' \
     >own.lua

@@ -47,7 +47,7 @@ return {
 EOF
 compare silent.lua --targets raft,epaxos --time 12
 expect_says "a silent leader makes the timeout the cause of the p99" "$said" \
-    "^The p99 of raft depends on the clients' timeout \(1 s\)"
+    "^The p99 of raft and epaxos depends on the clients' timeout \(1 s\)"
 
 compare saturation --targets raft,chain --time 0.4
 expect_says "a closed loop that leaves nodes idle is named" "$said" 'But the busiest node of chain works only [67]'

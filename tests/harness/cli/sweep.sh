@@ -75,10 +75,10 @@ expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+\*$
 sweep calm --targets raft --seeds 1 --set nodes=1 --time 3 --sweep clients=1,4 --csv
 expect "a sweep of the clients closes the loop" between "$(median out.txt 4 throughput)" 1000 10000
 
-echo 'return { nodes = 3, workload = bank { accounts = 16 } }' >accounts.lua
-sweep accounts.lua --targets raft --seeds 1 --set latency=0.01 --time 6 --sweep rate=200,600 --csv
+echo 'return { nodes = 3, workload = revisions {} }' >library.lua
+sweep library.lua --targets raft --seeds 1 --set latency=0.01 --time 6 --sweep rate=200,600 --csv
 expect "a workload in Lua gets the clients for its rate" between "$(median out.txt 600 throughput)" 550 650
-sweep accounts.lua --targets raft --seeds 1 --time 3 --sweep clients=2,4 --csv
+sweep library.lua --targets raft --seeds 1 --time 3 --sweep clients=2,4 --csv
 expect "and a closed loop in a sweep of the clients" between "$(median out.txt 4 throughput)" 500 10000
 echo 'return { nodes = 3, min_ops = 1, workload = jobs {} }' >jobs.lua
 sweep jobs.lua --targets raft --seeds 1 --time 3 --sweep clients=4,6
@@ -96,10 +96,10 @@ sweep calm --targets raft --seeds 1 --time 4 --set min_ops=1 --sweep latency=0.0
 expect "a sweep names the figure that changes most, and why" says "$(xargs <out.txt)" \
     'The (median latency of (read|write)s|p99) changes most with latency\. .* the time on the network'
 expect "and so does its page" grep -q '<h1>The [a-z0-9 ]* changes most with latency</h1>' far/compare.html
-sweep calm --targets chain,raft --seeds 1..4 --time 6 --set min_ops=1 --sweep latency=0.001,0.02
+sweep calm --targets chain,raft --seeds 1..4 --time 6 --set min_ops=1 --set read_share=0 --sweep latency=0.001,0.02
 expect "it names the winner, and the figure of each target" says "$(xargs <out.txt)" \
     'raft has the lowest .* with every latency\. .*=0.02, it is [0-9.]+ ms for raft and [0-9.]+ ms for chain'
-sweep leader-isolation --targets raft --seeds 1..3 --sweep pinned=false,true --out new/folder
+sweep leader-isolation --targets raft --seeds 1..3 --set extra_reads=false --sweep pinned=false,true --out new/folder
 expect "a warning names the values that it is about" says "$out" '^note +with pinned=false: no client'
 expect "--out creates its parents" [ -s new/folder/compare.html ]
 "$harrow" compare calm --targets raft,paxos --seeds 1..700 -j 1 --out stopped >out.txt 2>&1 &
