@@ -58,7 +58,7 @@ void client_free(struct client *c);
 struct client_action client_begin(struct client *c, const struct client_rules *rules, struct history *h,
                                   const struct world_op *op);
 /* An idle client can open its session in advance. The first function sets `command` to that request, and the second
- * takes its result. The client stays idle, so an operation may begin in between, and then opens a session itself. */
+ * takes its result. The client stays idle, so an operation may begin in between. */
 void client_request_session(struct client *c, const struct client_rules *rules);
 void client_take_session(struct client *c, struct bytes result);
 void client_saw(struct client *c, enum status status, uint64_t index); /* call before client_on_reply */

@@ -34,6 +34,10 @@ static void renew_token(struct client_slot *c) {
     c->token = ((uint64_t)c->number + 1) << 32 | ((c->token + 1) & UINT32_MAX);
 }
 
+static bool expects_session(const struct client_slot *c, uint8_t node) {
+    return c->early.token && c->early.node == node && now_ns(c) < c->early.deadline_ns;
+}
+
 static void send_now(struct client_slot *c) {
     uint32_t nodes = c->all->config->nodes, gone = c->all->world->roster.dead | c->all->world->activity.vacant;
     for (uint32_t i = 0; c->client.pending.anywhere && gone >> c->client.node & 1 && i < nodes; i++)
@@ -44,7 +48,9 @@ static void send_now(struct client_slot *c) {
     c->client.outcome = TRY_TIMEOUT; /* unless the node answers */
     c->try_deadline_ns = c->client.pending.only ? UINT64_MAX : c->try.start_ns + c->all->config->try_timeout_ns;
     set_timer(c);
-    c->waiting = c->all->send(c);
+    /* A second request would leave a session unused, and enough of those make the store expire the others. */
+    bool is_sent = c->client.state == CLIENT_OPENING && c->client.tries == 0 && expects_session(c, c->client.node);
+    c->waiting = is_sent || c->all->send(c);
 }
 
 /* A cluster that was restored from a backup may never reach the index that the client saw before. */
@@ -61,19 +67,18 @@ static void record_try(struct client_slot *c, struct history *h) {
     history_add_try(h, c->try);
 }
 
-/* There is one try and no deadline: if no answer comes, the client's first write opens the session. */
+/* There is only one try: if no answer comes, the client's first write opens the session. */
 static void preconnect(struct client_slot *c, uint8_t node, bool needs_session) {
     bool busy = c->client.state != CLIENT_IDLE || c->refusal.verb == CLIENT_DONE;
     if (needs_session) c->missed_session = busy;
-    if (busy || (c->waiting && c->try.node == node)) return;
+    if (busy || expects_session(c, node)) return;
     c->client.node = node;
-    c->waiting = false;
     if (needs_session && !c->client.session) {
         c->client.op = UINT32_MAX;
-        c->try = (struct try_record){.node = node};
         client_request_session(&c->client, &c->all->rules);
         renew_token(c);
-        c->waiting = c->all->send(c);
+        if (c->all->send(c))
+            c->early = (struct early_session){c->token, now_ns(c) + c->all->config->try_timeout_ns, node};
     } else if (c->all->connect) {
         c->all->connect(c);
     }
@@ -120,12 +125,16 @@ static void share_move(struct client_slot *c, struct pool_route *route) {
     if (c->route) route_left(route, c->all->world, c->started_ns, c->try.node, c->client.node, c->client.hinted);
 }
 
+bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result) {
+    if (token != c->early.token) return c->waiting && token == c->token;
+    uint8_t node = c->early.node;
+    c->early = (struct early_session){0};
+    if (c->client.state == CLIENT_OPENING) return c->waiting && c->try.node == node;
+    if (status == STATUS_OK && !c->client.session) client_take_session(&c->client, result);
+    return false;
+}
+
 void slot_on_reply(struct client_slot *c, struct prng *p, enum status status, uint8_t leader, struct bytes result) {
-    c->waiting = false;
-    if (c->client.state == CLIENT_IDLE) {
-        if (status == STATUS_OK) client_take_session(&c->client, result);
-        return;
-    }
     struct client_action a =
         client_on_reply(&c->client, &c->all->rules, c->all->world->caller.history, p, status, leader, result);
     if (a.verb == CLIENT_SEND) share_move(c, c->route);
@@ -133,8 +142,6 @@ void slot_on_reply(struct client_slot *c, struct prng *p, enum status status, ui
 }
 
 void slot_on_connection_lost(struct client_slot *c, struct prng *p) {
-    c->waiting = false;
-    if (c->client.state == CLIENT_IDLE) return;
     struct client_action a = client_on_connection_lost(&c->client, &c->all->rules, p);
     share_move(c, c->route);
     slot_execute(c, a);
@@ -173,7 +180,6 @@ uint8_t slot_submit(struct client_slot *c, const struct world_op *op) {
     c->op_deadline_ns = now + (op->timeout_ns ? op->timeout_ns : all->config->op_timeout_ns);
     c->try_deadline_ns = UINT64_MAX;
     c->started_ns = now;
-    c->waiting = false;
     c->route = NULL;
     forget_index_of_old_cluster(c);
     if (!op->through) take_route(c, op);

@@ -11,6 +11,10 @@ struct client_slot {
     struct pool_member member;
     struct pool_route *route; /* that of the current operation; NULL if the operation names its node */
     uint64_t started_ns;
+    struct early_session {           /* a request for a session that no operation has needed yet */
+        uint64_t token, deadline_ns; /* all 0 once it is answered */
+        uint8_t node;
+    } early;
     bool missed_session;   /* it was busy when it should have opened its session in advance */
     uint64_t token;        /* identifies the current try */
     struct try_record try; /* the current try; its end is UINT64_MAX while it is open */
@@ -39,6 +43,8 @@ void slot_reset(struct client_slot *c, struct client_slots *all, uint32_t number
 uint8_t slot_submit(struct client_slot *c, const struct world_op *op); /* implements world_ops.submit */
 void slot_on_timer(struct client_slot *c);
 void slot_on_send(struct client_slot *c, uint64_t sequence);
+/* Call it with each answer. Returns whether the current try waits for it. Takes a session that was opened in advance. */
+bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result);
 /* The next two end the try for which the slot is `waiting`. */
 void slot_on_reply(struct client_slot *c, struct prng *p, enum status status, uint8_t leader, struct bytes result);
 void slot_on_connection_lost(struct client_slot *c, struct prng *p);

@@ -159,7 +159,7 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
         cluster_violate(cluster, "answers match requests",
                         "n%u answered a request that client %u had not sent on that connection", node + 1u,
                         slot->number);
-    if (!slot->waiting || r.token != slot->token || node != slot->client.node)
+    if (!slot_awaits(slot, r.token, r.status, r.result) || node != slot->client.node)
         return; /* ignores the reply to an earlier attempt */
     cluster->world.activity.events++;
     client_saw(&slot->client, r.status, r.index);

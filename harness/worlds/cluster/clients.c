@@ -22,7 +22,7 @@ struct cluster_client {
     uint8_t asked;
     struct pool_member member;
     uint32_t connected;  /* mask of the nodes to which it has a connection, as far as harrow can tell */
-    bool preconnecting;  /* the driver runs a call that is no operation; an operation waits for its end */
+    bool preconnecting;  /* the driver runs a call that is no operation */
     bool refused;        /* as in struct completion */
     bool busy, starting; /* the driver runs an operation; it starts the client program */
     uint64_t token, started_ns, deadline_ns, called_ns;
@@ -325,7 +325,6 @@ void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum thir
     if (c->preconnecting) {
         c->preconnecting = false;
         if (status != THIRD_PARTY_OK) c->connected = 0;
-        if (c->busy) call_target(c);
         return;
     }
     if (!c->busy || c->token != token) return;
@@ -363,15 +362,20 @@ uint8_t cluster_clients_submit(struct cluster *cluster, uint32_t slot, const str
         cluster->driver->abandon(cluster, slot);
         set_starting(c, false);
     }
+    if (c->preconnecting) { /* to wait for that read would add its latency to the operation's */
+        cluster->driver->abandon(cluster, slot);
+        c->preconnecting = false;
+        c->connected = 0;
+    }
     c->op = *op;
     c->busy = true;
     c->refusals = 0;
     c->refused = false;
-    c->started_ns = c->called_ns = now;
+    c->started_ns = now;
     c->deadline_ns = now + (op->timeout_ns ? op->timeout_ns : cluster->config.op_timeout_ns);
     follow_members(cluster);
     c->asked = first_node(c);
-    if (!c->preconnecting) call_target(c);
+    call_target(c);
     set_timer(c, c->deadline_ns);
     return c->asked;
 }
@@ -387,7 +391,6 @@ void cluster_clients_on_timer(struct cluster *cluster, uint32_t slot) {
             call_target(c);
     } else if (now >= c->deadline_ns) {
         record_try(c, cluster->driver->abandon(cluster, slot), TRY_TIMEOUT);
-        c->preconnecting = false;
         set_reason(c, "timeout", ERROR_OTHER);
         end_operation(c, OP_INFO, VALUE_OF_NIL);
     }

@@ -88,14 +88,16 @@ void clients_disconnect(struct sim *s, uint8_t node) {
 
 void clients_on_answer(struct sim *s, const struct frame *f) {
     struct client_slot *c = &s->clients[f->client].slot;
-    if (!c->waiting || c->token != f->token) return; /* ignore the answer to an earlier try */
-    if (s->paths.wanted && f->status == STATUS_OK && c->client.state != CLIENT_IDLE)
-        path_split(s, f->wait, s->clients[f->client].arrives_ns, &c->try);
+    struct bytes result = bytes_of(f->data, f->size);
+    enum status status = (enum status)f->status;
     uint64_t session = c->client.session;
-    client_saw(&c->client, (enum status)f->status, f->index);
-    uint8_t node = f->from; /* the next call may move the frames */
-    slot_on_reply(c, sim_random(s, &s->clients_prng, STREAM_CLIENTS, f->client), (enum status)f->status, f->leader,
-                  bytes_of(f->data, f->size));
+    uint8_t node = f->from; /* a new request may move the frames */
+    if (slot_awaits(c, f->token, status, result)) {
+        if (s->paths.wanted && status == STATUS_OK && f->token == c->token)
+            path_split(s, f->wait, s->clients[f->client].arrives_ns, &c->try);
+        client_saw(&c->client, status, f->index);
+        slot_on_reply(c, sim_random(s, &s->clients_prng, STREAM_CLIENTS, f->client), status, f->leader, result);
+    }
     if (s->config.invariants && c->client.session != session && c->client.session != 0)
         oracle_session(s->oracle, node, c->client.session);
 }

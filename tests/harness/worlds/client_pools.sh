@@ -37,6 +37,11 @@ expect_all "a rarely used client knows the new leader" raft \
     "$slow, nemesis = function(c) sleep(15) c:start(process.pause 'leader') end" 20 'took < 0.115'
 expect_all "reads and writes keep their own routes" chain "$slow" 6 'op.f ~= "read" or took < 0.06'
 
+for share in 0.5 0.95; do
+    run run saturation --seed 1 --no-report --set clients=1000 --set time=0.8 --set nodes=3 --set read_share=$share
+    expect_said "a closed loop opens no more sessions than the store keeps" 0 ' 0 with unknown outcome'
+done
+
 fault='network.delay { clients = true, by = 0.2, jitter = 0,'
 calm='cluster = { leader = 1 }, workload = register { clients = 90, rate = 10 }, nemesis = function(c) sleep(5) c:start'
 for way in to from; do
