@@ -43,7 +43,7 @@ void slot_reset(struct client_slot *c, struct client_slots *all, uint32_t number
 uint8_t slot_submit(struct client_slot *c, const struct world_op *op); /* implements world_ops.submit */
 void slot_on_timer(struct client_slot *c);
 void slot_on_send(struct client_slot *c, uint64_t sequence);
-/* Call it with each answer. Returns whether the current try waits for it. Takes a session that was opened in advance. */
+/* Call it with each answer. Returns whether the current try waits for it. Keeps an early session. */
 bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result);
 /* The next two end the try for which the slot is `waiting`. */
 void slot_on_reply(struct client_slot *c, struct prng *p, enum status status, uint8_t leader, struct bytes result);
