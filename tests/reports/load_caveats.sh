@@ -47,7 +47,8 @@ for metric in availability 'failover, median'; do
 done
 extra=$(grep '"invoke"' store/*/history.jsonl | grep -c '"extra_read"' || true)
 load=$(($(grep -c '"invoke"' store/*/history.jsonl) - extra))
-expect_says "extra reads are counted apart" "${run_page//,/}" " operations $load .* also has $extra extra reads"
+expect_says "extra reads are counted apart" "$(tr -d , <<<"$run_page")" \
+    " operations $load .* also has $extra extra reads"
 run show last --ops 100000
 expect_same "and marked in a list" "$(count '(extra read)' "$out")" "$extra"
 
