@@ -67,9 +67,11 @@ enough=$(tr -s ' \n' ' ' <out.txt | sed 's/.*Use --set clients=\([0-9]*\).*/\1/'
 run "${lost[@]}" --set "clients=$enough" --out enough
 expect_says "the number that it advises is enough" "$out" '^epaxos has the shortest failover'
 run "${lost[@]}" --set clients=4096 --out plenty
-# A percentile with * rests on so few operations that any other trace moves it.
+# A percentile with * rests on so few operations that any other trace moves it. A few operations also decide the
+# mean time in queues, which differs twofold between seeds, so it only has to stay within their range.
 expect_none "spare clients change no metric by 10 %" "$(jq -rs 'map([.targets[].figures[]]) | transpose[]
     | select(.[0].metric != "cpu_per_op" and .[0].runs > 0 and (.[0].marks // "" | contains("*") | not))
+    | select(.[0].metric != "time_queue" or .[1].median < .[0].min or .[1].median > .[0].max)
     | select((.[0].median - .[1].median | fabs) > 0.1 * .[0].median) | .[0].metric' {enough,plenty}/compare.json)"
 run "${lost[@]}" --set min_ops=1 --sweep clients=6,12
 expect_says "a sweep names the values with too few" "$(tr -s ' \n' ' ' <out.txt)" 'With clients=6,12, there are too few'
