@@ -14,10 +14,14 @@
 -- generator as it is after an event. A context has now (nanoseconds), time (seconds), clients (all client numbers),
 -- free (those without an operation in progress), and the tables is_free and process, which are indexed by client.
 -- Inside gen.rate, `senders` replaces `free` as the list from which an operation gets its client.
+--
+-- After a stall, a schedule is behind the clock. If it ends then, what follows must begin in the past, or the stall
+-- would go unseen. So a generator with a schedule sets ctx.resume to its end when it answers that it is exhausted.
 local core = ...
 local gen = {}
 local PENDING = setmetatable({}, { __name = "pending" })
 local EMPTY_STEPS_MAX = 10000 -- consecutive tries without an operation, before that is an error
+local POLL_NS = 1000000 -- how often gen.time_limit looks whether a schedule has sent or dropped its last requests
 local type, rawget, getmetatable, setmetatable = type, rawget, getmetatable, setmetatable
 local classes = {} -- the set of all generator classes
 local ask, update
@@ -57,9 +61,10 @@ local function unscheduled(op, what)
   return op
 end
 
--- Tells the schedules in g that they end at this time, so that they count the requests that are still waiting.
-local function stop(g, time, of_run)
-  if g and classes[getmetatable(g)] then g:stop(time, of_run) end
+-- Returns a list of { schedule, deadline } with the schedules that are running in g.
+local function schedules(g, deadline, list)
+  if g and classes[getmetatable(g)] then g:schedules(deadline, list) end
+  return list
 end
 
 -- Returns the operation, or a copy with the time `due` if that is later.
@@ -106,14 +111,15 @@ local function update_inner(self, ctx, event)
   return g == self.g and self or with_inner(self, g)
 end
 
-local function stop_inner(self, time, of_run)
-  stop(self.g, time, of_run)
+local function schedules_inner(self, deadline, list)
+  schedules(self.g, deadline, list)
 end
 
 -- Creates a class whose objects behave like the generator that they wrap. A class may override ask, update, or only
 -- pass, which gets each operation of g with g's successor, and returns an operation and the next generator.
 local function class()
-  local methods = { __name = "generator", ask = ask_inner, pass = pass, update = update_inner, stop = stop_inner }
+  local methods = { __name = "generator", ask = ask_inner, pass = pass, update = update_inner,
+    schedules = schedules_inner }
   methods.__index = methods
   classes[methods] = true
   return methods
@@ -211,6 +217,7 @@ end
 
 function Synchronize:ask(ctx)
   if #ctx.free < #ctx.clients then return PENDING, self end
+  ctx.resume = false
   return ask(self.config, ctx)
 end
 
@@ -260,7 +267,7 @@ function Cycle:ask(ctx)
   core.fail("gen.cycle: the generator has no operations")
 end
 
--- At most n operations.
+-- At most n operations. `config` is the time of the latest one, if it had a schedule.
 local Limit = class()
 
 function gen.limit(n, g)
@@ -268,16 +275,17 @@ function gen.limit(n, g)
 end
 
 function Limit:ask(ctx)
-  if self.state == 0 then return nil end
-  return ask_inner(self, ctx)
+  if self.state ~= 0 then return ask_inner(self, ctx) end
+  ctx.resume = self.config or ctx.resume
+  return nil
 end
 
 function Limit:pass(op, rest)
-  return op, wrap(Limit, rest, nil, self.state - 1)
+  return op, wrap(Limit, rest, op.schedule and op.time, self.state - 1)
 end
 
-function Limit:stop(time, of_run)
-  if self.state ~= 0 then stop(self.g, time, of_run) end
+function Limit:schedules(deadline, list)
+  if self.state ~= 0 then schedules(self.g, deadline, list) end
 end
 
 -- The first operation only.
@@ -306,21 +314,31 @@ function gen.time_limit(seconds, g)
   return wrap(TimeLimit, g, nanoseconds(seconds, "gen.time_limit"))
 end
 
+-- After the deadline, the schedules in g still send what was due before it.
 function TimeLimit:ask(ctx)
-  local deadline = self.state or ctx.now + self.config
-  if ctx.now >= deadline then return stop(self.g, deadline) end
+  local deadline = self.state or (ctx.resume or ctx.now) + self.config
+  local is_over = ctx.now >= deadline
+  if is_over and (self.state or not ctx.resume) then
+    local is_behind = false
+    for _, running in ipairs(schedules(self.g, deadline, {})) do
+      is_behind = core.close_schedule(running[1], running[2], ctx.now) or is_behind
+      ctx.resume = deadline
+    end
+    if not is_behind then return nil end
+    ctx.resume = false
+  end
+
   local op, rest, wake = ask(self.g, ctx)
   if op == nil then return nil end
   local successor = wrap(TimeLimit, rest, self.config, deadline)
-  if op == PENDING then return PENDING, successor, earlier(wake, deadline) end
+  if op == PENDING then return PENDING, successor, earlier(wake, not is_over and deadline or nil) end
   if op.time < deadline then return op, successor end
-  if op.schedule then return PENDING, wrap(TimeLimit, self.g, self.config, deadline), deadline end
-  return nil
+  if #schedules(self.g, deadline, {}) == 0 then return nil end
+  return PENDING, wrap(TimeLimit, self.g, self.config, deadline), is_over and ctx.now + POLL_NS or deadline
 end
 
-function TimeLimit:stop(time, of_run)
-  local deadline = self.state or time
-  stop(self.g, math.min(time, deadline), of_run and time <= deadline)
+function TimeLimit:schedules(deadline, list)
+  schedules(self.g, earlier(deadline, self.state), list)
 end
 
 -- Runs g on at most n different processes. A client gets a new process after an operation with an unknown outcome.
@@ -400,9 +418,13 @@ function gen.sleep(seconds)
 end
 
 function Sleep:ask(ctx)
-  local deadline = self.state or ctx.now + self.config
-  if ctx.now >= deadline then return nil end
-  return PENDING, wrap(Sleep, nil, self.config, deadline), deadline
+  local deadline = self.state or (ctx.resume or ctx.now) + self.config
+  local follows_schedule = self.follows_schedule or ctx.resume
+  if ctx.now >= deadline then
+    ctx.resume = follows_schedule and deadline
+    return nil
+  end
+  return PENDING, setmetatable({ state = deadline, follows_schedule = follows_schedule }, Sleep), deadline
 end
 
 -- Prints the text to the history when it is reached. This needs no time and no client.
@@ -500,8 +522,11 @@ end
 
 function Any:ask(ctx)
   local list, best, best_op, best_rest, ties, wake, exhausted = {}, nil, nil, nil, 0, nil, true
+  local begin, latest_end = ctx.resume, 0
   for i = 1, self.count do
+    ctx.resume = begin
     local op, rest, part_wake = ask(self.list[i], ctx)
+    latest_end = latest_end and ctx.resume and math.max(latest_end, ctx.resume)
     list[i] = self.list[i]
     exhausted = exhausted and op == nil
     if op == PENDING then
@@ -513,6 +538,7 @@ function Any:ask(ctx)
       end
     end
   end
+  ctx.resume = self.count > 0 and latest_end
   if exhausted then return nil end
   if not best or (wake and wake < best_op.time) then return PENDING, any(list, self.count), wake end
   list[best] = best_rest
@@ -528,8 +554,8 @@ function Any:update(ctx, event)
   return changed and any(list, self.count) or self
 end
 
-function Any:stop(time, of_run)
-  for i = 1, self.count do stop(self.list[i], time, of_run) end
+function Any:schedules(deadline, list)
+  for i = 1, self.count do schedules(self.list[i], deadline, list) end
 end
 
 -- Replaces each operation by f(op, ctx).
@@ -589,8 +615,9 @@ end
 
 function React:ask(ctx)
   if #ctx.free == 0 then return PENDING, self end
-  local op, _, wake = ask(self.config(self.state, ctx), ctx)
-  return op and unscheduled(op, "gen.react"), op and self, wake
+  local op, rest, wake = ask(self.config(self.state, ctx), ctx)
+  if op == PENDING then unscheduled({ schedule = schedules(rest, nil, {})[1] }, "gen.react") end
+  return op, op and self, wake
 end
 
 function React:update(_, event)
@@ -602,6 +629,6 @@ gen.update = update
 return {
   gen = gen, PENDING = PENDING, EMPTY_STEPS_MAX = EMPTY_STEPS_MAX, ask = ask, update = update, class = class,
   wrap = wrap, with_inner = with_inner, is_object = is_object, is_operation = is_operation, nanoseconds = nanoseconds,
-  count_arg = count_arg, function_arg = function_arg, copy_list = copy_list, copy_op = copy_op, stop = stop,
-  unscheduled = unscheduled,
+  count_arg = count_arg, function_arg = function_arg, copy_list = copy_list, copy_op = copy_op,
+  schedules = schedules, unscheduled = unscheduled,
 }

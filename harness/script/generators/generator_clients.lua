@@ -49,7 +49,8 @@ local function restrict(ctx, clients)
       free[count] = client
     end
   end
-  return { now = ctx.now, time = ctx.time, process = ctx.process, is_free = is_free, clients = clients, free = free }
+  return { now = ctx.now, time = ctx.time, process = ctx.process, is_free = is_free, clients = clients, free = free,
+    resume = ctx.resume }
 end
 
 -- Runs several generators, each on its own clients: part i has the clients lists[i] and starts as gens[i]. A part's
@@ -139,8 +140,8 @@ function Parts:update(ctx, event)
   return self
 end
 
-function Parts:stop(time, of_run)
-  for i = 1, #self.layout.lists do internal.stop(leaf_at(self.tree, self.layout.span, i - 1).g, time, of_run) end
+function Parts:schedules(deadline, list)
+  for i = 1, #self.layout.lists do internal.schedules(leaf_at(self.tree, self.layout.span, i - 1).g, deadline, list) end
 end
 
 -- Creates the parts when it is first asked, because only then are the clients known.

@@ -8,7 +8,7 @@ local gen, PENDING, ask, wrap = internal.gen, internal.PENDING, internal.ask, in
 
 local RATE_MIN, RATE_MAX = 0.001, 1000000
 
--- The state is the schedule: { arrivals =, started = whether a request has been taken }.
+-- `config` is the rate, and `state` the schedule.
 local Rate = internal.class()
 
 function gen.rate(rate, g)
@@ -16,56 +16,41 @@ function gen.rate(rate, g)
     core.fail(("gen.rate: expected operations per second, from %g to %d or 0 for no limit, and a generator, as in "
       .. "gen.rate(100, generator)"):format(RATE_MIN, RATE_MAX))
   end
-  return rate == 0 and g or wrap(Rate, g, { rate = rate, offered = {} })
+  return rate == 0 and g or wrap(Rate, g, rate)
 end
 
--- A schedule begins when the generator is first asked. That answer may be discarded with the successor that holds the
--- schedule, so each group of clients is offered the same schedule until it has started.
-local function schedule_for(config, ctx)
-  local schedule = config.offered[ctx.clients[1] or 0]
-  if not schedule or schedule.started then
-    schedule = { arrivals = core.schedule(config.rate, ctx.clients, ctx.now) }
-    config.offered[ctx.clients[1] or 0] = schedule
-  end
-  return schedule
+-- The inner generator lives in the schedule's time, so a stall does not shift its limits and sleeps.
+local function ask_at(g, ctx, due, client)
+  local now, time = ctx.now, ctx.time
+  ctx.now, ctx.time, ctx.senders, ctx.resume = due, due / 1e9, { client }, false
+  local op, rest, wake = ask(g, ctx)
+  ctx.now, ctx.time, ctx.senders, ctx.resume = now, time, false, op == nil and due
+  return op, rest, wake
 end
 
 function Rate:ask(ctx)
-  local schedule = self.state or schedule_for(self.config, ctx)
-  local due, client, origin = core.next_arrival(schedule.arrivals, ctx.now, ctx.is_free)
-  if not due then return PENDING, wrap(Rate, self.g, self.config, schedule) end
+  local schedule = self.state
+  if not schedule then -- unlike an answer with an operation, PENDING is never discarded with its successor
+    schedule = core.schedule(self.config, ctx.clients, ctx.resume or ctx.now)
+    return PENDING, wrap(Rate, self.g, self.config, schedule), ctx.now
+  end
+  local due, client, origin = core.next_arrival(schedule, ctx.now, ctx.is_free)
+  if not due then return PENDING, self end
 
-  ctx.senders = { client }
-  local op, rest, wake = ask(self.g, ctx)
-  ctx.senders = false
+  local op, rest, wake = ask_at(self.g, ctx, due, client)
   if op == nil then return nil end
-  local successor = self.state and rest == self.g and self or wrap(Rate, rest, self.config, schedule)
+  local successor = rest == self.g and self or wrap(Rate, rest, self.config, schedule)
 
   -- Time in which the inner generator sleeps is no wait for the system.
-  local ready = op == PENDING and wake or op.time
-  if ready and ready > ctx.now and ready > due then
-    core.skip_arrivals(schedule.arrivals, ready)
-    due = ready
-  end
+  if op == PENDING and wake and wake > due then core.skip_arrivals(schedule, wake) end
   if op == PENDING or op.log then return op, successor, wake end
   op = internal.copy_op(internal.unscheduled(op, "another gen.rate"))
-  op.time, op.schedule, op.origin = due, schedule, origin
+  op.time, op.schedule, op.origin = math.max(op.time, due), schedule, origin
   return op, successor
 end
 
-function Rate:stop(time, of_run)
-  for _, schedule in pairs(self.state and { self.state } or self.config.offered) do
-    if self.g ~= nil and (self.state or not schedule.started) then
-      core.stop_arrivals(schedule.arrivals, time, of_run)
-      schedule.started = true
-    end
-  end
+function Rate:schedules(deadline, list)
+  if self.state and self.g ~= nil then list[#list + 1] = { self.state, deadline } end
 end
 
--- Called when a marked operation starts.
-local function take(op)
-  op.schedule.started = true
-  core.take_arrival(op.schedule.arrivals, op.origin)
-end
-
-return { take = take }
+return gen

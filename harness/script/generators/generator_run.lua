@@ -4,7 +4,7 @@ local core = ...
 local recipe = core.import("harness/script/generators/recipe.lua")
 local internal = core.import("harness/script/generators/generator.lua")
 local gen = core.import("harness/script/generators/generator_clients.lua")
-local rate = core.import("harness/script/generators/generator_rate.lua")
+core.import("harness/script/generators/generator_rate.lua")
 local PENDING, EMPTY_STEPS_MAX = internal.PENDING, internal.EMPTY_STEPS_MAX
 local ask, update, is_object, is_operation = internal.ask, internal.update, internal.is_object, internal.is_operation
 local nanoseconds, copy_list = internal.nanoseconds, internal.copy_list
@@ -31,13 +31,14 @@ local function driver(g, clients, recipes)
 
   local function context(now, is_free, process)
     return setmetatable({ now = now, time = now / 1e9, clients = all, is_free = is_free, process = process,
-      senders = false }, Context)
+      senders = false, resume = false }, Context)
   end
 
   function self.peek(now, is_free, process)
     ctx = context(now, is_free, process)
     if announced then return announced.time, true end -- no event since the last peek
     for _ = 1, EMPTY_STEPS_MAX do
+      ctx.resume = false
       local op, rest, wake = ask(g, ctx)
       if op == nil then
         g = nil
@@ -93,7 +94,7 @@ local function driver(g, clients, recipes)
     local op = announced
     if now ~= ctx.now then ctx = context(now, ctx.is_free, ctx.process) end
     op.composite = recipes ~= nil and recipes.by_name[op.f] ~= nil
-    if op.schedule then rate.take(op) end
+    if op.schedule then core.take_arrival(op.schedule, op.origin, op.time) end
     g, announced, open[op.client] = successor, nil, op
     g = update(g, ctx, { type = "invoke", client = op.client, process = ctx.process[op.client], f = op.f,
       key = op.key, value = op.value, now = ctx.now, time = ctx.time })
@@ -101,7 +102,10 @@ local function driver(g, clients, recipes)
   end
 
   function self.stop(now)
-    internal.stop(g, now, true)
+    for _, running in ipairs(internal.schedules(g, now, {})) do
+      core.close_schedule(running[1], running[2], now)
+      core.stop_arrivals(running[1], now)
+    end
   end
 
   return self

@@ -62,7 +62,7 @@ static int next_arrival(lua_State *L) {
 }
 
 static int take_arrival(lua_State *L) {
-    arrivals_take(schedule_argument(L), (uint32_t)luaL_checkinteger(L, 2));
+    arrivals_take(schedule_argument(L), (uint32_t)luaL_checkinteger(L, 2), time_argument(L, 3));
     return 0;
 }
 
@@ -71,8 +71,13 @@ static int skip_arrivals(lua_State *L) {
     return 0;
 }
 
+static int close_schedule(lua_State *L) {
+    lua_pushboolean(L, arrivals_close(schedule_argument(L), time_argument(L, 2), time_argument(L, 3)));
+    return 1;
+}
+
 static int stop_arrivals(lua_State *L) {
-    arrivals_stop(schedule_argument(L), time_argument(L, 2), lua_toboolean(L, 3));
+    arrivals_stop(schedule_argument(L), time_argument(L, 2));
     return 0;
 }
 
@@ -86,6 +91,7 @@ const luaL_Reg schedules_core[] = {{"schedule", new_schedule},
                                    {"next_arrival", next_arrival},
                                    {"take_arrival", take_arrival},
                                    {"skip_arrivals", skip_arrivals},
+                                   {"close_schedule", close_schedule},
                                    {"stop_arrivals", stop_arrivals},
                                    {"region_of_client", region_of_client},
                                    {NULL, NULL}};

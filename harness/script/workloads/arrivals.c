@@ -26,6 +26,7 @@ struct origin {
 struct arrivals {
     struct arrivals_config config;
     struct sender *senders; /* sorted by region, node and number */
+    uint64_t end_ns;        /* UINT64_MAX until it is closed */
     uint32_t origins_count;
     struct origin origins[];
 };
@@ -85,7 +86,8 @@ static void seed_origins(struct arrivals *a) {
 struct arrivals *arrivals_init(void *memory, const struct arrivals_config *c) {
     assert(c->rate_hz > 0);
     struct arrivals *a = memory;
-    *a = (struct arrivals){.config = *c, .senders = (struct sender *)(a->origins + c->clients_count)};
+    *a = (struct arrivals){
+        .config = *c, .end_ns = UINT64_MAX, .senders = (struct sender *)(a->origins + c->clients_count)};
     list_senders(a);
     a->config.clients = NULL; /* the caller may free them */
     uint32_t weights = list_origins(a);
@@ -132,7 +134,7 @@ static void drop(const struct arrivals *a, struct origin *o, uint64_t waited_ns)
 
 static void drop_expired(const struct arrivals *a, struct origin *o, uint64_t now_ns) {
     uint64_t timeout_ns = a->config.layout.timeout_ns;
-    while (timeout_ns && o->due_ns + timeout_ns <= now_ns) drop(a, o, timeout_ns);
+    while (timeout_ns && o->due_ns + timeout_ns <= now_ns && o->due_ns < a->end_ns) drop(a, o, timeout_ns);
 }
 
 static const struct sender *free_sender(const struct arrivals *a, const struct origin *o, client_test *is_free,
@@ -153,12 +155,19 @@ bool arrivals_next(struct arrivals *a, uint64_t now_ns, client_test *is_free, co
         const struct sender *s = o->due_ns < out->due_ns ? free_sender(a, o, is_free, ctx) : NULL;
         if (s) *out = (struct arrival){o->due_ns, s->client, i};
     }
-    return out->due_ns != UINT64_MAX;
+    if (out->due_ns == UINT64_MAX) return false;
+
+    for (uint32_t i = 0; out->due_ns >= a->end_ns && i < a->origins_count; i++)
+        if (a->origins[i].due_ns < a->end_ns) *out = (struct arrival){a->origins[i].due_ns, out->client, i};
+    return true;
 }
 
-void arrivals_take(struct arrivals *a, uint32_t origin) {
+void arrivals_take(struct arrivals *a, uint32_t origin, uint64_t time_ns) {
     assert(origin < a->origins_count);
-    advance(a, &a->origins[origin]);
+    if (time_ns > a->origins[origin].due_ns)
+        arrivals_skip(a, time_ns);
+    else
+        advance(a, &a->origins[origin]);
 }
 
 void arrivals_skip(struct arrivals *a, uint64_t until_ns) {
@@ -169,10 +178,19 @@ void arrivals_skip(struct arrivals *a, uint64_t until_ns) {
     }
 }
 
-void arrivals_stop(struct arrivals *a, uint64_t end_ns, bool of_run) {
+bool arrivals_close(struct arrivals *a, uint64_t end_ns, uint64_t now_ns) {
+    bool waiting = false;
+    a->end_ns = end_ns;
     for (struct origin *o = a->origins; o < a->origins + a->origins_count; o++) {
-        drop_expired(a, o, end_ns);
-        /* The wait is rounded, so that requests can share a row. */
-        while (o->due_ns < end_ns) drop(a, o, of_run ? 0 : (end_ns - o->due_ns) / NS_PER_MS * NS_PER_MS + 1);
+        drop_expired(a, o, now_ns);
+        waiting |= o->due_ns < end_ns;
+    }
+    return waiting;
+}
+
+void arrivals_stop(struct arrivals *a, uint64_t now_ns) {
+    for (struct origin *o = a->origins; o < a->origins + a->origins_count; o++) {
+        drop_expired(a, o, now_ns);
+        while (o->due_ns < now_ns && o->due_ns < a->end_ns) drop(a, o, 0);
     }
 }

@@ -43,7 +43,10 @@ void arrivals_reseed(struct arrivals *a, uint64_t seed); /* does nothing if that
 /* Finds the earliest request, due or not, whose origin has a free client. Returns false if no client is free. */
 typedef bool client_test(const void *ctx, uint32_t client);
 bool arrivals_next(struct arrivals *a, uint64_t now_ns, client_test *is_free, const void *ctx, struct arrival *out);
-void arrivals_take(struct arrivals *a, uint32_t origin);
+/* If the workload has postponed the request until time_ns, nothing else is due before that time. */
+void arrivals_take(struct arrivals *a, uint32_t origin, uint64_t time_ns);
 void arrivals_skip(struct arrivals *a, uint64_t until_ns); /* the workload has nothing to send before that time */
-/* Counts all requests that were due before end_ns as unsent. `of_run`: the main phase ends, not only the schedule. */
-void arrivals_stop(struct arrivals *a, uint64_t end_ns, bool of_run);
+/* Ends the schedule at end_ns, and returns whether earlier requests are still waiting. Those may then take a client of
+ * another origin, so that one blocked origin does not delay what follows the schedule. */
+bool arrivals_close(struct arrivals *a, uint64_t end_ns, uint64_t now_ns);
+void arrivals_stop(struct arrivals *a, uint64_t now_ns); /* the main phase ends: counts the requests that still wait */

@@ -249,7 +249,7 @@ static int workload_take(struct generator *g, const struct gen_context *c, struc
     op->client = w->next.client;
     op->intended_ns = w->next.due_ns;
     op->scheduled = w->arrivals;
-    if (w->arrivals) arrivals_take(w->arrivals, w->next.origin);
+    if (w->arrivals) arrivals_take(w->arrivals, w->next.origin, w->next.due_ns);
 
     struct client *client = &w->clients[op->client];
     if (w->config.kind == WORKLOAD_TRANSACTIONS) {
@@ -282,7 +282,7 @@ static int workload_update(struct generator *g, const struct gen_context *c, con
 
 static int workload_stop(struct generator *g, const struct gen_context *c, struct error *e) {
     const struct workload *w = (struct workload *)g;
-    if (w->arrivals) arrivals_stop(w->arrivals, c->now_ns, true);
+    if (w->arrivals) arrivals_stop(w->arrivals, c->now_ns);
     return 0;
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The schedule of an open loop, in C and in Lua: it does not depend on the system, loses no request, and gives each
 # origin its share. The cases read the run database.
-# Tier: check
+# Tier: ci
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
 cat >s.lua <<'LUA'
@@ -14,6 +14,10 @@ local workloads = {
   mapped = gen.map(function(op) return { f = op.f, key = "y" } end, gen.rate(90, read)),
   reserved = gen.reserve(3, gen.rate(30, read), gen.rate(60, read)),
   limited = { gen.time_limit(4, gen.rate(90, read)), gen.sleep(10) },
+  in_turn = gen.cycle { gen.time_limit(0.3, gen.rate(90, read)), gen.sleep(0.1),
+    gen.time_limit(0.2, gen.rate(200, read)) },
+  counted = function() return gen.limit(20, gen.rate(90, read)) end,
+  bursts = gen.rate(90, gen.cycle { gen.time_limit(0.3, read), gen.sleep(0.1) }),
   sleeping = gen.rate(90, { gen.limit(50, read), gen.sleep(3), read }),
   staggered = gen.stagger(0.01, read),
   held_back = gen.mix { gen.rate(90, read), read },
@@ -66,6 +70,13 @@ for with in c own; do
         between 54 "$(ask "SELECT 100 * sum(process % 10 < 6) / count(*) FROM $load")" 66
     try with=$with clients=900
     expect "spare clients are not used" [ "$(ask "SELECT count(DISTINCT process) FROM $load")" -lt 120 ]
+done
+
+for with in in_turn counted bursts; do
+    try with=$with stall=2 timeout=5
+    expect "$with: a stall longer than a part drops nothing" [ "$(unsent)" = 0 ]
+    expect "and requests are due all through it" \
+        between 50 "$(ask "SELECT count(*) FROM $load AND intended_ns BETWEEN 3e9 AND 4e9")" 150
 done
 
 try with=sleeping
