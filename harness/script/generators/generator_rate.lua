@@ -38,6 +38,13 @@ function Rate:ask(ctx)
   if not due then return PENDING, self end
 
   local op, rest, wake = ask_at(self.g, ctx, due, client)
+  if op == nil or op == PENDING then -- before the inner generator ends or sleeps, it serves the origins that are behind
+    local oldest, _, its_origin = core.next_arrival(schedule, ctx.now, ctx.is_free, true)
+    if oldest < due then
+      due, origin = oldest, its_origin
+      op, rest, wake = ask_at(self.g, ctx, due, client)
+    end
+  end
   if op == nil then return nil end
   local successor = rest == self.g and self or wrap(Rate, rest, self.config, schedule)
 

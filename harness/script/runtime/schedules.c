@@ -48,13 +48,15 @@ static bool is_free_in_table(const void *ctx, uint32_t client) {
     return is_free;
 }
 
-/* next_arrival(schedule, now, is_free): returns its time, client and origin, or nothing if no client is free. */
+/* next_arrival(schedule, now, is_free, of_any_origin): returns its time, client and origin, or nothing if no client is
+ * free. */
 static int next_arrival(lua_State *L) {
     struct arrivals *a = schedule_argument(L);
     struct arrival next;
     luaL_checktype(L, 3, LUA_TTABLE);
     arrivals_reseed(a, script_of(L)->seed);
     if (!arrivals_next(a, time_argument(L, 2), is_free_in_table, &L, &next)) return 0;
+    if (lua_toboolean(L, 4)) arrivals_oldest(a, &next);
     lua_pushinteger(L, (lua_Integer)next.due_ns);
     lua_pushinteger(L, next.client + 1);
     lua_pushinteger(L, next.origin);

@@ -147,6 +147,11 @@ static const struct sender *free_sender(const struct arrivals *a, const struct o
     return NULL;
 }
 
+void arrivals_oldest(const struct arrivals *a, struct arrival *next) {
+    for (uint32_t i = 0; i < a->origins_count; i++)
+        if (a->origins[i].due_ns < next->due_ns) *next = (struct arrival){a->origins[i].due_ns, next->client, i};
+}
+
 bool arrivals_next(struct arrivals *a, uint64_t now_ns, client_test *is_free, const void *ctx, struct arrival *out) {
     out->due_ns = UINT64_MAX;
     for (uint32_t i = 0; i < a->origins_count; i++) {
@@ -157,8 +162,7 @@ bool arrivals_next(struct arrivals *a, uint64_t now_ns, client_test *is_free, co
     }
     if (out->due_ns == UINT64_MAX) return false;
 
-    for (uint32_t i = 0; out->due_ns >= a->end_ns && i < a->origins_count; i++)
-        if (a->origins[i].due_ns < a->end_ns) *out = (struct arrival){a->origins[i].due_ns, out->client, i};
+    if (out->due_ns >= a->end_ns) arrivals_oldest(a, out);
     return true;
 }
 

@@ -43,6 +43,8 @@ void arrivals_reseed(struct arrivals *a, uint64_t seed); /* does nothing if that
 /* Finds the earliest request, due or not, whose origin has a free client. Returns false if no client is free. */
 typedef bool client_test(const void *ctx, uint32_t client);
 bool arrivals_next(struct arrivals *a, uint64_t now_ns, client_test *is_free, const void *ctx, struct arrival *out);
+/* Gives the client of `next` the oldest request of any origin instead. */
+void arrivals_oldest(const struct arrivals *a, struct arrival *next);
 /* If the workload has postponed the request until time_ns, nothing else is due before that time. */
 void arrivals_take(struct arrivals *a, uint32_t origin, uint64_t time_ns);
 void arrivals_skip(struct arrivals *a, uint64_t until_ns); /* the workload has nothing to send before that time */
