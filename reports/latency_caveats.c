@@ -45,7 +45,7 @@ const char *latency_worthless(const struct history *h, uint64_t main_ns) {
         return text_printf("%s; use a less busy machine, fewer nodes or a lower rate", late_text(share));
     if (2 * sent_late > sent && latency_unsent(h, main_ns) && clients_set_the_median(h, main_ns))
         return text_printf("the clients were overloaded, and sent %zu of %zu operations more than 0.1 s late; use "
-                           "more clients or a lower rate",
+                           "more clients unless the system is saturated, or a lower rate",
                            sent_late, sent);
     return NULL;
 }

@@ -406,12 +406,21 @@ static void measure_costs(const struct measure_input *in, struct measured *out) 
         out->values[MEASURE_FAST_PATH] = 100.0 * (double)in->fast_commits / (double)commands;
 }
 
+/* A backlog from the start must not lift the throughput above the rate. */
+static uint64_t sustained_answers(const struct work *w) {
+    if (w->in->history->loops != LOOP_OPEN) return w->ends_count;
+    uint64_t due = 0;
+    for (const struct due_operation *op = w->due.ops; op < w->due.ops + w->due.count; op++)
+        if (op->due_ns >= w->in->warmup_ns) due += op->count;
+    return MIN(w->ends_count, due);
+}
+
 static void measure_throughput(const struct work *w, struct measured *out) {
     const struct measure_input *in = w->in;
     const struct history *h = in->history;
     if (in->main_ns == 0) return;
     if (in->main_ns > in->warmup_ns)
-        out->values[MEASURE_THROUGHPUT] = (double)w->ends_count / ns_to_seconds(in->main_ns - in->warmup_ns);
+        out->values[MEASURE_THROUGHPUT] = (double)sustained_answers(w) / ns_to_seconds(in->main_ns - in->warmup_ns);
     out->bin_ns = nice_step(in->main_ns, MEASURE_BINS_MAX);
     out->bins_count = (uint32_t)((in->main_ns - 1) / out->bin_ns + 1);
     for (uint32_t op = 0; op < h->count; op++)

@@ -18,6 +18,7 @@
 #define UNSENT_STEP_NS NS_PER_MS       /* unsent requests that are closer together share an entry */
 #define UNSENT_ENTRIES_MAX 65536u      /* for one record; only an estimate covers so much time */
 #define TIMEOUT_PARTS 10u              /* one in this many parts of a latency is negligible */
+#define VAIN_TRIES_MIN 2u              /* after a failure; fewer of one kind may have been lost by chance */
 
 struct stream {
     struct stream_op {
@@ -33,11 +34,10 @@ struct work {
     const struct history *h;
     struct due_operations *d;
     uint32_t kinds;
-    bool *answered;          /* by operation */
-    size_t sent;             /* the first entries of d->ops are the operations */
-    uint32_t *sent_of_kind;  /* by kind */
-    struct stream *streams;  /* by origin and kind */
-    uint32_t *next_answered; /* for each operation: it or a later one, whichever was answered first; or h->count */
+    bool *answered;               /* by operation */
+    size_t sent;                  /* the first entries of d->ops are the operations */
+    struct stream *streams;       /* by origin and kind; the next two point into this array */
+    struct stream *of_kind, *all; /* from all origins */
     struct failover *failovers;
 };
 
@@ -110,51 +110,63 @@ static bool *find_answered(const struct measure_input *in) {
     return answered;
 }
 
+static void add_to_stream(const struct work *w, struct stream *s, uint32_t op) {
+    ARRAY_ROOM(s->ops, s->count, s->capacity);
+    s->ops[s->count++] = (struct stream_op){w->answered[op] ? w->h->complete_ns[op] : UINT64_MAX, op};
+}
+
 static void list_operations(struct work *w) {
     const struct history *h = w->h;
     for (uint32_t op = 0; op < h->count; op++) {
         if (!history_is_load(h, op)) continue;
         struct due_operation r = {h->intended_ns[op], h->invoke_ns[op], .op = op, .count = 1, .f = h->f[op]};
         r.answered = w->answered[op];
-        struct stream *s = stream_of(w, add_request(w, r, h->process[op]));
-        ARRAY_ROOM(s->ops, s->count, s->capacity);
-        s->ops[s->count++] = (struct stream_op){r.answered ? h->complete_ns[op] : UINT64_MAX, op};
-        w->sent_of_kind[r.f]++;
+        add_to_stream(w, stream_of(w, add_request(w, r, h->process[op])), op);
+        add_to_stream(w, &w->of_kind[r.f], op);
+        add_to_stream(w, w->all, op);
     }
     w->sent = w->d->count;
 }
 
 static void find_first_answers(struct work *w) {
-    const struct history *h = w->h;
-    for (struct stream *s = w->streams; s < w->streams + (size_t)w->d->origins * w->kinds; s++)
+    for (struct stream *s = w->streams; s <= w->all; s++)
         for (size_t i = s->count; i-- > 1;)
             s->ops[i - 1].first_answer_ns = MIN(s->ops[i - 1].first_answer_ns, s->ops[i].first_answer_ns);
-
-    w->next_answered = xmalloc((h->count + (size_t)1) * sizeof *w->next_answered);
-    uint32_t next = w->next_answered[h->count] = h->count;
-    for (uint32_t op = h->count; op-- > 0;) {
-        bool earlier = next == h->count || h->complete_ns[op] <= h->complete_ns[next];
-        if (earlier && history_is_load(h, op) && w->answered[op]) next = op;
-        w->next_answered[op] = next;
-    }
 }
 
-/* Returns the operation that shows how soon a retry at failed_ns could have been answered, or h->count. */
-static uint32_t fastest_retry(const struct work *w, uint64_t failed_ns) {
-    return w->next_answered[first_at_or_after(w->h->invoke_ns, w->h->count, failed_ns)];
+static size_t first_sent_from(const struct work *w, const struct stream *s, uint64_t from_ns) {
+    BISECT(size_t, at, 0, s->count, w->h->invoke_ns[s->ops[at].op] < from_ns);
+    return at;
 }
 
+/* An answered read does not show that a write would have been answered. An unsent request could be of any kind. */
 static uint64_t latency_with_retry_ns(const struct work *w, const struct due_operation *r, uint64_t failed_ns) {
-    uint32_t retry = fastest_retry(w, failed_ns);
-    uint64_t answer_ns = retry < w->h->count ? MIN(w->h->complete_ns[retry], w->in->main_ns) : w->in->main_ns;
+    const struct stream *s = r->op == UNSENT ? w->all : &w->of_kind[r->f];
+    size_t retry = first_sent_from(w, s, failed_ns);
+    uint64_t answer_ns = retry < s->count ? MIN(s->ops[retry].first_answer_ns, w->in->main_ns) : w->in->main_ns;
     return time_between(r->due_ns, MAX(failed_ns, answer_ns));
 }
 
-/* Returns until when others tried in vain after a failure. Under a light load, the next answer may come much later. */
-static uint64_t last_vain_try_ns(const struct work *w, uint64_t failed_ns) {
-    uint32_t op = fastest_retry(w, failed_ns);
-    while (op > 0 && !history_is_load(w->h, op - 1)) op--;
-    return op ? MAX(failed_ns, w->h->invoke_ns[op - 1]) : failed_ns;
+/* The vain tries of a span are those that were sent before the one that was answered first. Returns when the last was
+ * sent, or the start of the span if there are too few. */
+static uint64_t last_vain_try_ns(const struct work *w, const struct stream *s, struct span when, size_t tries_min) {
+    size_t first = first_sent_from(w, s, when.start_ns), limit = first_sent_from(w, s, when.end_ns);
+    if (first == s->count) return when.start_ns;
+    uint64_t answer_ns = s->ops[first].first_answer_ns;
+    BISECT(size_t, later, first, s->count, s->ops[later].first_answer_ns == answer_ns);
+    size_t end = MIN(answer_ns == UINT64_MAX ? later : later - 1, limit);
+    return end >= first + tries_min ? w->h->invoke_ns[s->ops[end - 1].op] : when.start_ns;
+}
+
+/* Returns until when other requests show that a retry would have failed. Under a light load, the next answer may come
+ * much later. If a kind is rare, each try may meet another fault, which says nothing about the time between them. */
+static uint64_t refused_until_ns(const struct work *w, const struct due_operation *r, uint64_t failed_ns) {
+    const struct history *h = w->h;
+    BISECT(uint32_t, next, 0, h->faults_count, h->faults[next].start_ns <= failed_ns);
+    struct span same_faults = {failed_ns, next < h->faults_count ? h->faults[next].start_ns : UINT64_MAX};
+    uint64_t kind_ns = last_vain_try_ns(w, &w->of_kind[r->f], same_faults, VAIN_TRIES_MIN);
+    uint64_t all_ns = last_vain_try_ns(w, w->all, (struct span){failed_ns, UINT64_MAX}, 1);
+    return MAX(kind_ns, all_ns);
 }
 
 /* Returns the last operation of the request's stream that was sent by at_ns, or NULL. */
@@ -179,7 +191,7 @@ static void set_range(const struct work *w, struct due_operation *r, uint64_t qu
     } else {
         /* A target file's own operation may fail rightly, so repeated failures prove no outage. */
         uint64_t failed_ns = end_ns - queued_ns;
-        uint64_t tried_ns = is_failed_custom(w->h, r->op) ? failed_ns : last_vain_try_ns(w, failed_ns);
+        uint64_t tried_ns = is_failed_custom(w->h, r->op) ? failed_ns : refused_until_ns(w, r, failed_ns);
         r->latency_ns = latency_with_retry_ns(w, r, end_ns);
         r->least_ns = latency_with_retry_ns(w, r, failed_ns);
         tried_ns = MAX(tried_ns, r->due_ns + MIN(stalled_ns, queued_ns));
@@ -235,7 +247,7 @@ static uint16_t next_kind(struct work *w, const struct due_operation *r) {
     struct stream *streams = &w->streams[(size_t)r->origin * w->kinds];
     uint32_t best = 0;
     for (uint32_t f = 0; f < w->kinds; f++) {
-        streams[f].credit += (int64_t)w->sent_of_kind[f] * r->count;
+        streams[f].credit += (int64_t)w->of_kind[f].count * r->count;
         if (streams[f].credit > streams[best].credit) best = f;
     }
     streams[best].credit -= (int64_t)w->sent * r->count;
@@ -293,8 +305,9 @@ void due_operations_init(struct due_operations *d, const struct measure_input *i
     d->ops = xmalloc(d->capacity * sizeof *d->ops);
     struct work w = {in, h, d, .kinds = OP_CUSTOM + h->custom_count, .failovers = failovers_find(in)};
     w.answered = find_answered(in);
-    w.streams = xcalloc((size_t)d->origins * w.kinds, sizeof *w.streams);
-    w.sent_of_kind = xcalloc(w.kinds, sizeof *w.sent_of_kind);
+    w.streams = xcalloc((d->origins + (size_t)1) * w.kinds + 1, sizeof *w.streams);
+    w.of_kind = w.streams + (size_t)d->origins * w.kinds;
+    w.all = w.of_kind + w.kinds;
 
     list_operations(&w);
     find_first_answers(&w);
@@ -305,11 +318,9 @@ void due_operations_init(struct due_operations *d, const struct measure_input *i
     qsort(d->ops, d->count, sizeof *d->ops, by_due_time);
     mark_faults(h, d);
 
-    for (size_t i = 0; i < (size_t)d->origins * w.kinds; i++) free(w.streams[i].ops);
+    for (struct stream *s = w.streams; s <= w.all; s++) free(s->ops);
     free(w.answered);
     free(w.streams);
-    free(w.sent_of_kind);
-    free(w.next_answered);
     free(w.failovers);
 }
 

@@ -134,6 +134,7 @@ local function knee_text(curve)
       :format(rate_text(curve.throughput), text.figure(curve.latency_p50))
     or "no knee up to %s ops/s"
   return said:format(rate_text(curve.highest_throughput)) .. (not curve.all_valid and ", but some runs are not valid"
+    or curve.limited_by_rate and ", which is the rate of the workload: raise --set rate"
     or curve.limited_by_clients and ", which is the limit of the clients: raise --set clients" or "")
 end
 
@@ -167,10 +168,13 @@ local function answer_by_peak(s)
   local names = text.list(list.map(best, function(curve) return curve_name(s, curve) end))
   local headline = ("%s %s %s ops/s"):format(names, best[2] and "reach about" or "reaches", rate_text(peak))
   if curves[1].limited_by_clients then return headline, "That is the limit of the clients, not of the target." end
+  if curves[1].limited_by_rate then
+    return headline, "That is the rate of the workload, not the limit of the target."
+  end
   if not curves[1].has_knee then return headline, "The curve has no knee yet, so the limit may be higher." end
   if #best == #curves then return headline end
   local open = list.map(curves, function(c)
-    return (c.limited_by_clients or not c.has_knee and c.throughput > 0) and curve_name(s, c)
+    return (c.limited_by_clients or c.limited_by_rate or not c.has_knee and c.throughput > 0) and curve_name(s, c)
   end)
   if open[1] then return headline, ("There is no winner, since %s may reach more."):format(text.list(open)) end
   return headline .. ", the highest throughput", cause_of_peak(s, curves[1], curves[#curves])
@@ -188,7 +192,8 @@ local function describe_too_few_clients(s)
   end)
   return values[1] and ("With %s=%s, there are too few clients to compare latencies. %s"):format(
     table.concat(s.sweep, "/"), table.concat(values, ","), list.has(s.sweep, "clients")
-      and ("About %d would do."):format(figure.clients_needed(lacking)) or method.advise_clients(lacking))
+      and ("About %d would do, unless the system is saturated."):format(figure.clients_needed(lacking))
+      or method.advise_clients(lacking))
 end
 
 -- Returns the headline, and sentences about its cause or nil.

@@ -130,6 +130,40 @@ static void the_last_wait_of_the_start_does_not_begin_the_tested_time(void **sta
     assert_true(m.values[MEASURE_AVAILABILITY] == 50);
 }
 
+/* Reads succeed throughout. Returns the first of the writes, which fail from 3 s until 10 s. */
+static struct due_operation refused_write(uint64_t every_ms, bool each_in_a_fault) {
+    history_clear(h);
+    for (uint64_t due = 3000; due < MAIN_MS; due += 50) {
+        bool is_write = (due - 3000) % every_ms == 0;
+        uint32_t op = answer(due, due, due + 2, 0, is_write ? OP_WRITE : OP_READ);
+        if (!is_write || due >= 10000) continue;
+        h->status[op] = OP_INFO;
+        if (each_in_a_fault)
+            history_fault_end(h, history_fault_start(h, due * MS, "loss", "", ""), (due + 2) * MS, 1, 1);
+    }
+    struct due_operations d;
+    due_operations_init(&d, &(struct measure_input){h, .main_ns = MAIN_MS * MS});
+    struct due_operation first = d.ops[0];
+    due_operations_free(&d);
+    return first;
+}
+
+static void a_failed_write_waits_for_an_answered_write(void **state) {
+    assert_int_equal(refused_write(100, false).latency_ns, 7002 * MS);
+    assert_int_equal(refused_write(100, false).proven_ns, 6900 * MS);
+}
+
+static void failures_of_a_rare_kind_prove_no_long_wait(void **state) {
+    assert_int_equal(refused_write(5000, false).proven_ns, 2 * MS);
+    assert_int_equal(refused_write(2000, true).proven_ns, 2 * MS);
+}
+
+static void the_backlog_of_the_start_is_no_throughput(void **state) {
+    run((struct load){CLIENTS_MAX, 10, 2, 9000, 0, 6000});
+    measure_run(&(struct measure_input){h, .warmup_ns = 5000 * MS, .main_ns = MAIN_MS * MS}, &m);
+    assert_int_equal(lround(m.values[MEASURE_THROUGHPUT]), 100);
+}
+
 static void any_percentile_has_the_nearest_rank(void **state) {
     assert_int_equal(percentile_rank(10000, 10 * 99.99), 9999);
     assert_int_equal(percentile_rank(10001, 10 * 99.99), 10000);
@@ -148,6 +182,9 @@ int main(void) {
         TEST(a_lost_request_is_a_timeout_and_no_outage),
         TEST(extra_reads_end_no_outage),
         TEST(the_last_wait_of_the_start_does_not_begin_the_tested_time),
+        TEST(a_failed_write_waits_for_an_answered_write),
+        TEST(failures_of_a_rare_kind_prove_no_long_wait),
+        TEST(the_backlog_of_the_start_is_no_throughput),
         TEST(any_percentile_has_the_nearest_rank),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -210,7 +210,7 @@ static void harmless_faults_are_not_in_the_median_failover(void **state) {
 static void a_failed_operation_waits_until_a_later_one_is_answered(void **state) {
     struct history *h = history_new();
     steady(h, 0, 1000, 100, 10);
-    act(h, 1000, 1001, 0, OP_WRITE, OP_FAIL);
+    act(h, 1000, 1001, 0, OP_READ, OP_FAIL);
     steady(h, 1500, 3000, 100, 10);
     struct measured m = measure(h, 3000);
     assert_true(m.latencies[0].p50_ns == 10 * MS && m.latencies[0].p99_ns == 510 * MS);

@@ -428,6 +428,7 @@ static json_t *point_json(const struct grid *s, uint32_t point, bool with_detail
 struct knee {        /* the point with the highest ratio of throughput to median latency */
     bool found;      /* false if the curve does not bend, or if the target is overloaded from the start */
     bool by_clients; /* the number of clients, not the target, limits the throughput */
+    bool by_rate;    /* the sweep keeps one rate, and the target reaches it */
     bool not_valid;  /* some runs are */
     uint32_t point;
     double throughput, latency_ms;
@@ -436,12 +437,12 @@ struct knee {        /* the point with the highest ratio of throughput to median
 
 /* The ratio of throughput to latency is Kleinrock's "power". By Little's law, n clients complete at most n operations
  * per latency. So a target that comes near this bound at its lowest latency was waiting for the clients, unless its
- * nodes were saturated. */
+ * nodes were saturated. The first rate that overloads it tells which it was, or else the greatest number of clients. */
 static struct knee find_knee(const struct grid *s, uint32_t first_point, uint32_t target) {
     const struct compare_row throughput = compare_row_of(MEASURE_THROUGHPUT), p50 = compare_key_figure(0);
     struct knee k = {.point = first_point};
     double best = 0, lowest_ms = INFINITY;
-    bool was_overloaded = false;
+    bool was_overloaded = false, of_clients = strcmp(s->sweep.axes[0].name, "clients") == 0;
     for (uint32_t i = first_point; i < first_point + s->sweep.axes[0].count; i++) {
         const struct compared_target *t = &s->points[i].targets[target];
         double x = compare_spread(&throughput, t).median, y = compare_spread(&p50, t).median;
@@ -449,13 +450,15 @@ static struct knee find_knee(const struct grid *s, uint32_t first_point, uint32_
         k.most = fmax(k.most, x);
         k.not_valid |= compare_not_valid(t) > 0;
         lowest_ms = fmin(lowest_ms, y);
-        if (overloaded && !was_overloaded && t->runs[0].done)
-            k.by_clients =
-                t->runs[0].measured->too_few_clients && x * lowest_ms / 1000 > t->runs[0].measured->clients / 2.0;
+        if ((of_clients || !was_overloaded) && t->runs[0].done) {
+            const struct measured *m = t->runs[0].measured;
+            k.by_clients = overloaded && m->too_few_clients && x * lowest_ms / 1000 > m->clients / 2.0;
+            k.by_rate = of_clients && !overloaded && !m->closed_loop && x > 0;
+        }
         was_overloaded |= overloaded;
         if (!overloaded && x / y > best) {
             best = x / y;
-            k = (struct knee){false, k.by_clients, k.not_valid, i, x, y, k.most};
+            k = (struct knee){false, k.by_clients, k.by_rate, k.not_valid, i, x, y, k.most};
         } else if (best > 0) {
             k.found |= overloaded || x / y < BENT * best;
         }
@@ -468,7 +471,8 @@ static void add_curve(const struct grid *s, uint32_t first_point, uint32_t targe
     json_t *o = json_pack("{s:o, s:o, s:f, s:f, s:f, s:b}", "target", result_text(s->points->targets[target].name),
                           "parameters", parameters_json(s, k.point), "throughput", k.throughput, "latency_p50",
                           k.latency_ms, "highest_throughput", k.most, "limited_by_clients", k.by_clients);
-    with_unprinted(o, json_pack("{s:b, s:b, s:i}", "has_knee", k.found, "all_valid", !k.not_valid, "point", k.point));
+    with_unprinted(o, json_pack("{s:b, s:b, s:b, s:i}", "has_knee", k.found, "limited_by_rate", k.by_rate, "all_valid",
+                                !k.not_valid, "point", k.point));
     if (k.found) json_array_append(knees, o);
     json_array_append_new(curves, o);
 }

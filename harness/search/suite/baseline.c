@@ -21,6 +21,7 @@
 
 struct kind_latencies { /* of one run */
     uint32_t count;
+    uint32_t clients_needed; /* 0 if there were enough */
     struct latency items[MEASURE_LATENCIES_MAX];
 };
 
@@ -156,6 +157,7 @@ void baseline_share_run(const struct test *t, uint32_t run, const struct measure
     if (!t->kinds || run >= FIGURE_VALUES_MAX) return;
     struct kind_latencies *kinds = &t->kinds[run];
     kinds->count = 0;
+    kinds->clients_needed = m->clients_needed;
     for (const struct latency *l = m->latencies; l < m->latencies + m->latencies_count; l++)
         if (*l->operation && !*l->region) kinds->items[kinds->count++] = *l;
 }
@@ -187,6 +189,22 @@ static void add_kinds(struct test *t) {
             }
         }
     }
+}
+
+/* A regression stays one, since a slower system also needs more clients. */
+static void name_too_few_clients(struct test *t) {
+    uint32_t runs = 0, lacking = 0, needed = 0;
+    for (size_t run = 0; run < t->results_count && run < FIGURE_VALUES_MAX; run++) {
+        if (t->results[run].outcome != OUTCOME_VALID) continue;
+        runs++;
+        lacking += t->kinds[run].clients_needed > 0;
+        if (t->kinds[run].clients_needed > needed) needed = t->kinds[run].clients_needed;
+    }
+    if (lacking && 2 * lacking >= runs)
+        buffer_printf(&t->compared,
+                      "there were too few clients in %u of %u run%s, so the latencies include waits for a client; "
+                      "about %u would do, unless the system is saturated\n",
+                      lacking, runs, plural(runs), needed);
 }
 
 struct figure_values {
@@ -363,6 +381,7 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
     if (!worse && t->baseline != VERDICT_VALID) worse = ALL_FIGURES;
     if (!t->compared.size) buffer_printf(&t->compared, "no figure is more than %lu %% worse\n", tolerance);
     name_uncompared(known, t);
+    name_too_few_clients(t);
     if (worse && !is_of_this_model(known))
         buffer_printf(&t->compared, "the baseline is from another model: harrow now simulates or measures differently, "
                                     "which may explain this\nto record it again, repeat this command with "
@@ -376,6 +395,7 @@ static json_t *record_test(const struct suite *s, struct test *t) {
     uint64_t valid = t->counts[OUTCOME_VALID];
     json_object_set_new(record, "model", json_integer(FIGURES_MODEL));
     buffer_printf(&t->compared, "recorded from %lu run%s; nothing was compared\n", valid, plural(valid));
+    name_too_few_clients(t);
     if (typical) {
         json_object_del(typical, "run"); /* it has the date, and equal runs should give equal files */
         json_object_set_new(record, "typical", typical);

@@ -78,6 +78,14 @@ for file in new old; do
     cd ..
 done
 
+scenario few.lua 3
+suite few.lua --baseline few.json
+expect_none "enough clients need no note" "$(grep 'too few clients' out.txt)"
+suite few.lua --baseline few.json --set clients=1
+expect_run "a regression says that the clients were too few" 1 'too few clients in 8 of 8 runs'
+suite few.lua --baseline few.json --set clients=1 --update-baseline
+expect_run "and so does a recording" 0 'too few clients in 8 of 8 runs'
+
 scenario red.lua 1
 suite red.lua --baseline red.json --out gone
 rm -r gone

@@ -68,6 +68,10 @@ fi
 
 sweep calm --targets raft --seeds 1 --set nodes=3 --set clients=2 --set costs=none --time 4 --sweep rate=300,5000
 expect "too few clients are not blamed on the target" says "$out" '^raft: .*the limit of the clients'
+sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set rate=2000 --time 4 --sweep clients=1,32
+expect "nor is the rate blamed on the clients" says "$out" '^raft: .*the rate of the workload'
+sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set rate=2000 --time 4 --sweep clients=1,2
+expect "unless even the most are too few" says "$out" '^raft: .*the limit of the clients'
 sweep calm --targets raft --seeds 1 --set nodes=3 --sweep rate=2000,100000
 expect "a sweep of the rate adds the preset, and says so" says "$out" 'the preset costs=measured'
 expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+\*$'

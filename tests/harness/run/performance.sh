@@ -52,10 +52,23 @@ expect_check "and are missing from the throughput" throughput invalid
 judge 'success { at_least = 0.9 }, throughput { at_least = 80 }, latency { p50 = 0.5 }' \
     'network = { latency = 0.01 },' --set clients=1
 for check in success throughput latency; do
-    expect_check "too few clients leave $check unknown" $check unknown 'were busy'
+    expect_check "too few clients leave $check unknown" $check unknown 'were busy.*unless the system is saturated'
 done
 judge 'throughput { at_least = 150 }'
 expect_check "so does a rate below the limit" throughput unknown 'offered only'
+
+paused_for() { echo "nemesis = function(c) c:during(process.pause('all'), $1) end,"; }
+for seconds in 4 6; do
+    judge 'throughput { at_least = 115 }' "$(paused_for $seconds)" --set clients=500
+    expect_check "the backlog of the first $seconds s is no throughput" throughput unknown 'offered only'
+done
+judge 'success { when = "during" }, throughput { at_least = 1, when = "during" },
+    latency { p50 = 1, when = "during" }' "$(paused_for 3)"
+for check in success throughput latency; do
+    expect_check "$check names a start that covers the fault" $check unknown 'except in the start.*the start, until 3'
+done
+judge 'success {}' "$(paused_for 15)" --set clients=500
+expect_check "timeouts before the first success count after the start" success invalid 'the start, until 5'
 
 echo 'return { time = 4, min_ops = 1, workload = bank { rate = 200 }, checks = { latency { p99 = 1 } } }' >s.lua
 run run s.lua --seed 1 --no-report

@@ -124,7 +124,7 @@ def latency(case, request, answers):
         return request.ended - request.due
     if request.ended == math.inf:
         return case.time - request.due
-    retry = min([a.ended for a in answers if a.sent >= request.ended] + [case.time])
+    retry = min([a.ended for a in answers if a.sent >= request.ended and request.kind in (None, a.kind)] + [case.time])
     return max(request.ended, retry) - request.due
 
 
@@ -182,7 +182,8 @@ def metrics(case, requests):
         "availability": 100 - 100 * sum(x for x in lengths if x > threshold) / (stretches[-1][1] - stretches[0][0]),
         "longest_outage": 1000 * max(lengths),
         "first_answer": 1000 * (min(a.ended for a in answers) - requests[0].due),
-        "throughput": sum(start < a.ended < case.time for a in answers) / (case.time - start),
+        "throughput": min(sum(start < a.ended < case.time for a in answers), sum(r.due >= start for r in requests))
+        / (case.time - start),
         "unanswered": 100 * sum(not r.answered for r in counted) / len(counted),
     }
     if calm := [x for r, x in latencies if is_calm(case, r.due, r.due + x)]:

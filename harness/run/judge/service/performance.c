@@ -13,6 +13,7 @@
 
 #define THROUGHPUT_SAMPLE_MIN 10 /* operations; fewer may be missing by chance */
 #define KEEPING_UP 0.9           /* a system that serves this fraction of its load has not shown its limit */
+#define BUT_IN_START ", except in the start"
 
 static const char *const when_texts[WHEN_COUNT] = {"in the whole run", "before the first fault", "during faults",
                                                    "after faults"};
@@ -51,12 +52,8 @@ static struct phrase describe_time(const struct service_check *k) {
                 k->when ? when_texts[k->when] : "");
 }
 
-static uint64_t first_success_ns(const struct service_record *s) { /* 0 if there is none */
-    const struct history *h = s->history;
-    uint64_t first_ns = UINT64_MAX;
-    for (uint32_t op = 0; op < h->count; op++)
-        if (h->status[op] == OP_OK && history_is_load(h, op)) first_ns = MIN(first_ns, h->complete_ns[op]);
-    return first_ns > s->end_ns ? 0 : first_ns;
+static void name_start(uint64_t start_ns, uint64_t count, const char *what, struct check_result *out) {
+    result_left_out(out, count, what, show("the start, until %s", show_duration(start_ns).text).text);
 }
 
 static struct due_operations requests_of(const struct service_record *s) {
@@ -90,7 +87,7 @@ static void leave_undecided(struct check_result *out, const char *reason) {
 static void blame_clients(const struct service_record *s, struct check_result *out) {
     result_caveat(out,
                   "harrow's clients (%u) were busy, and the limit may be met without the wait for them; use more "
-                  "clients or a lower rate",
+                  "clients unless the system is saturated, or a lower rate",
                   s->clients);
     leave_undecided(out, "there were too few clients");
 }
@@ -185,7 +182,8 @@ void judge_latency(const struct service_record *s, const struct service_check *k
     if (k->operation) buffer_printf(&text, "`%s` ", k->operation);
     buffer_printf(&text, "operation%s ", l.count ? plural(l.count) : " ran");
     if (k->region) buffer_printf(&text, "in region %s ", k->region);
-    service_result(out, l.count ? VERDICT_VALID : VERDICT_UNKNOWN, "%s%s", buffer_text(&text), describe_time(k).text);
+    service_result(out, l.count ? VERDICT_VALID : VERDICT_UNKNOWN, "%s%s%s", buffer_text(&text), describe_time(k).text,
+                   early && !l.count ? BUT_IN_START : "");
     buffer_free(&text);
 
     for (const struct latency_limit *limit = k->percentiles; limit < end; limit++)
@@ -193,7 +191,7 @@ void judge_latency(const struct service_record *s, const struct service_check *k
     if (l.answered < l.count) result_caveat(out, "%lu got no answer", l.count - l.answered);
     if (l.count == 0 && k->operation) name_operations(s->history, out);
     result_judged(out, l.answered || out->verdict != VERDICT_VALID ? l.count : 0, "operations");
-    result_left_out(out, early, "operations", show("the start, until %s", show_duration(start_ns).text).text);
+    name_start(start_ns, early, "operations", out);
     due_operations_free(&d);
 }
 
@@ -202,29 +200,25 @@ struct successes {
     double offered; /* the requests that could succeed, unlike a comparison that does not match */
 };
 
-static struct successes count_successes(const struct service_record *s, const struct spans *spans) {
-    struct due_operations d = requests_of(s);
+static struct successes count_successes(const struct service_record *s, const struct due_operations *d,
+                                        const struct spans *spans) {
     struct successes n = {0};
-    for (const struct due_operation *r = d.ops; r < d.ops + d.count; r++) {
+    for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
         bool ok = r->answered && s->history->status[r->op] == OP_OK, untried = r->op == UNSENT && !r->hopeless;
         if (ok && spans_contain(spans, r->due_ns + r->latency_ns)) n.seen++;
         if ((ok || untried) && spans_contain(spans, r->due_ns + r->least_ns)) n.with_enough_clients += r->count;
         if ((ok || !r->answered) && spans_contain(spans, r->due_ns)) n.offered += r->count;
     }
-    due_operations_free(&d);
+    if (s->history->loops == LOOP_OPEN) { /* a backlog from an earlier time shows no rate that the system can sustain */
+        n.seen = MIN(n.seen, n.offered);
+        n.with_enough_clients = MIN(n.with_enough_clients, n.offered);
+    }
     return n;
 }
 
-void judge_throughput(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    struct spans spans = spans_of(s, k, first_success_ns(s));
-    struct successes n = count_successes(s, &spans);
-    double seconds = ns_to_seconds(spans.total_ns), needed = k->least * seconds;
-    result_judged(out, spans.count / 2, "periods");
-    free(spans.times);
-    if (spans.total_ns == 0) {
-        service_result(out, VERDICT_UNKNOWN, "the run had no time %s", describe_time(k).text);
-        return;
-    }
+static void judge_rate(const struct service_record *s, const struct service_check *k, struct successes n,
+                       double seconds, struct check_result *out) {
+    double needed = k->least * seconds;
     if (n.seen < needed && needed < THROUGHPUT_SAMPLE_MIN) {
         service_result(out, VERDICT_UNKNOWN,
                        "the run had only %.3g s %s, which is too short to measure a rate of %.14g", seconds,
@@ -247,20 +241,42 @@ void judge_throughput(const struct service_record *s, const struct service_check
     }
 }
 
+void judge_throughput(const struct service_record *s, const struct service_check *k, struct check_result *out) {
+    uint64_t start_ns = history_start_ns(s->history, s->end_ns);
+    struct spans spans = spans_of(s, k, start_ns), with_start = spans_of(s, k, 0);
+    struct due_operations d = requests_of(s);
+    if (spans.total_ns)
+        judge_rate(s, k, count_successes(s, &d, &spans), ns_to_seconds(spans.total_ns), out);
+    else
+        service_result(out, VERDICT_UNKNOWN, "the run had no time %s%s", describe_time(k).text,
+                       with_start.total_ns ? BUT_IN_START : "");
+    result_judged(out, spans.count / 2, "periods");
+    name_start(start_ns, select_requests(s, k, start_ns, &d), "operations", out);
+    due_operations_free(&d);
+    free(with_start.times);
+    free(spans.times);
+}
+
 struct outcomes {
     uint64_t sent, served;
     uint64_t dropped, hopeless; /* as in struct due_operation */
     uint64_t waiting;           /* for a client, when the main phase ended */
+    uint64_t early;             /* they belong to the start */
     const struct request *first_unserved;
 };
 
-static struct outcomes count_outcomes(const struct service_record *s, const struct spans *spans) {
+static struct outcomes count_outcomes(const struct service_record *s, const struct spans *spans, uint64_t start_ns) {
     const struct history *h = s->history;
     struct outcomes n = {0};
     for (const struct request *r = s->requests; r < s->requests + s->requests_count; r++) {
         if (r->ended_ns == UINT64_MAX || is_extra_read(s, r)) continue;
         uint64_t queued_ns = r->op < h->count ? h->invoke_ns[r->op] - h->intended_ns[r->op] : 0;
-        if (!spans_contain(spans, r->sent_ns - queued_ns)) continue;
+        struct due_operation step = {r->sent_ns - queued_ns, r->sent_ns};
+        if (!spans_contain(spans, step.due_ns)) continue;
+        if (!is_after_start(&step, start_ns)) {
+            n.early++;
+            continue;
+        }
         n.sent++;
         n.served += r->served;
         if (!r->served && !n.first_unserved) n.first_unserved = r;
@@ -269,6 +285,10 @@ static struct outcomes count_outcomes(const struct service_record *s, const stru
     struct due_operations d = requests_of(s);
     for (const struct due_operation *r = d.ops; r < d.ops + d.count; r++) {
         if (r->op != UNSENT || !spans_contain(spans, r->due_ns)) continue;
+        if (!is_after_start(r, start_ns)) {
+            n.early += r->count;
+            continue;
+        }
         *(r->dropped ? &n.dropped : &n.waiting) += r->count;
         if (r->hopeless) n.hopeless += r->count;
     }
@@ -277,12 +297,14 @@ static struct outcomes count_outcomes(const struct service_record *s, const stru
 }
 
 void judge_success(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    struct spans spans = spans_of(s, k, first_success_ns(s));
-    struct outcomes n = count_outcomes(s, &spans);
+    uint64_t start_ns = history_start_ns(s->history, s->end_ns);
+    struct spans spans = spans_of(s, k, 0);
+    struct outcomes n = count_outcomes(s, &spans, start_ns);
     uint64_t all = n.sent + n.dropped;
     free(spans.times);
     if (all == 0) {
-        service_result(out, VERDICT_UNKNOWN, "no request was sent %s", describe_time(k).text);
+        service_result(out, VERDICT_UNKNOWN, "no request was sent %s%s", describe_time(k).text,
+                       n.early ? BUT_IN_START : "");
     } else {
         double most = (double)(n.served + n.dropped - n.hopeless) / (double)all;
         service_result(out, most < k->least ? VERDICT_INVALID : VERDICT_VALID,
@@ -292,6 +314,7 @@ void judge_success(const struct service_record *s, const struct service_check *k
         if (out->verdict == VERDICT_VALID && (double)n.served / (double)all < k->least) blame_clients(s, out);
     }
     result_judged(out, all, "requests");
+    name_start(start_ns, n.early, "requests", out);
     result_left_out(out, n.waiting, "requests", "still waiting for a client at the end");
     if (n.first_unserved && out->verdict == VERDICT_INVALID) service_name_operation(out, n.first_unserved->op);
 }
