@@ -150,6 +150,9 @@ void scenario_read(lua_State *L) {
     checks_read(&f);
     read_spares(&f, &out->world);
     world_settings_read(&f, &out->world);
+    for (size_t i = 0; i < WORKLOAD_CHECKS_MAX && s->workload.checks[i]; i++) /* its nodes expect a topology */
+        if (!out->world.topology && out->workload_source && strcmp(s->workload.checks[i], "broadcast") == 0)
+            out->world.topology = TOPOLOGY_GRID;
     checks_require_regions(&f);
     read_expectations(&f, out);
     refuse_misplaced_fields(&f);

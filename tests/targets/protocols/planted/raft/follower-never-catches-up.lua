@@ -1,5 +1,5 @@
 -- raft/follower-never-catches-up fails catches_up.
--- harrow: --target raft --seed 1 --time 8.5
+-- harrow: --target raft --seed 1881 --time 4.2
 local scenario = (function()
 -- A whole region is cut off with its clients or loses power, and later returns. Two regions have two nodes each and the
 -- third has one, so a majority always remains. The clients of a region without power use the next region.
@@ -14,7 +14,8 @@ return {
   nodes = 5,
   time = 90,
   settle = 20,
-  workload = register { clients = 12, keys = 2, rate = 40, conflict = 0.1, mix = { read = 1, write = 1 } },
+  -- A region that is cut off holds each of its requests for up to the timeout, and each needs a client.
+  workload = register { clients = 480, keys = 2, rate = 40, conflict = 0.1, mix = { read = 1, write = 1 } },
   cluster = { leader = "va", heartbeat = 0.15, election_timeout = 0.8, snapshot_entries = 200 },
   client = { timeout = 10, try_timeout = 1.5 },
   network = {
@@ -44,8 +45,7 @@ end)()
 local changes = {
   min_ops = 1, stable = true,
   nemesis = timeline {
-    { "link", at = 1.8, lasts = 7.7, cut = true, links = { { 2, 5, 7 }, { 1, 3, 4, 6, 8 }, { 2, 5, 7 }, { 2, 5, 7 },
-      { 1, 3, 4, 6, 8 }, { 2, 5 }, { 1, 3, 4 }, { 2, 5 } } },
+    { "power", at = 1.6, lasts = 3.4, nodes = { 5 } },
   },
 }
 for field, value in pairs(changes) do scenario[field] = value end

@@ -1,5 +1,5 @@
 -- raft/pending-write-refused fails linearizable.
--- harrow: --target raft --seed 4
+-- harrow: --target raft --seed 2
 return {
   nodes = 3, time = 5, min_ops = 1, stable = true,
   client = { timeout = 1, pinned = true },

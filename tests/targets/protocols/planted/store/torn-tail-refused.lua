@@ -1,5 +1,5 @@
 -- store/torn-tail-refused fails recovers.
--- harrow: --target raft --seed 3
+-- harrow: --target raft --seed 1
 return {
   nodes = 3, time = 2, min_ops = 1, stable = true,
   cluster = { sync = 0.02 },
