@@ -177,7 +177,7 @@ check_shard_of_format_2() {
     check_shard shard-2 '0\.3\.0 \(commit 8bd299f, sources 6751d3e76bf1\)' \
         "$shrunk invalid 6333 3 2 $found invalid 3 56 3"
     check_shard_run $found 22947a53cbeb1fa3 'answer reflects index 21, but n1 had committed index 24 at 2.5497 s' \
-        '^1 .*read by client 158 returned 47'
+        'another run, because the build of harrow has changed .*linearizable failed in the stored run'
     check_shard_run $shrunk d4a513d488984f75 'answer reflects index 1, but n2 had committed index 4 at 1.1559 s' \
         '^1 .*linearizable: key k0'
     check_shard_index $found 'read by client 158 returned 47'

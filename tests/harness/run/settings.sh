@@ -47,7 +47,7 @@ cluster.write_cost|0.0001|hash above above above
 cluster.apply_cost|0.0001|hash above above above
 client.timeout|0.01|seen seen seen seen|"reason": "timeout|network.latency = 0.02
 client.try_timeout|0.001|hash shared - -
-client.pinned|true|seen seen seen seen|each client stays with its node
+client.pinned|true|seen seen seen seen|each client stays with its node|nemesis = kill_n2
 client.fixed_arrivals|true|shared shared shared shared
 client.traceparent|true|- above shared above
 network.latency|0.05|seen seen seen seen|writes are slow
@@ -62,6 +62,7 @@ scenario() { # Lua statements that change the fields
 local nodes, time, settle, min_ops, stable, clients, rate = 3, 1.5, 1, 1, nil, 6, 200
 local spares, nemesis, extra_reads, preconnect, checks
 local cluster, client, network = {}, {}, {}
+local function kill_n2(c) sleep(0.8) c:during(process.kill(2), 0.2) end
 $1
 local function facts(history)
   local writes, quick, last, stays = 0, 0, 0, true

@@ -38,7 +38,6 @@ if [ "${1:-}" = node-programs ]; then
     names=$(workloads 'Node programs' -v lin-kv) # which is `register`
     for name in $names; do
         options=(--target "$tree/tests/maelstrom/node.py:workload=$name")
-        [ "$name" != broadcast ] || options+=(--set topology=grid)
         try "maelstrom.${name//-/_} { clients = 3, rate = 30 }" "${options[@]}"
         expect_pause "$name"
         expect_open "$name"

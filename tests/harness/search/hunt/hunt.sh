@@ -107,7 +107,8 @@ expect_status "a majority keeps serving without the destroyed nodes" 0
 expect "which never start again" [ "$(grep -c ' boots$' trace.txt)" = 3 ]
 expect "and only refuse connections" \
     [ "$(awk '$1 > 1.1 && /n. sends/ && !/connection refused/ { print $2 }' trace.txt | sort -u | wc -l)" = 2 ]
-traced "$(once 'disk.damage(1)')"
+# With this seed, the bit is not in the last batch, where it would look like a torn write.
+traced 'every { min = 1.5, max = 1.5, times = 1, duration = 1, fault = disk.damage(1) }'
 expect_says "a node notices lasting damage of its log" "$out" \
     'recovers +invalid +n1 is down: .*changed durable data; leave this node down'
 traced "$(once 'disk.restore(1, { age = 1 })')"
