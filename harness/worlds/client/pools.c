@@ -17,7 +17,7 @@ void pools_join(struct client_pools *all, const struct world_config *c, struct p
         m->rank = p->last->rank + 1;
         p->last->next = m;
     } else {
-        p->route.node = p->reads.node = home;
+        p->route.node = p->reads.node = p->local.node = home;
         p->endpoint = regions_client_endpoint(&c->regions, c->nodes, client);
         p->first = m;
     }

@@ -23,6 +23,7 @@ struct pool_route {
 
 struct client_pool {
     struct pool_route route, reads; /* the second is used if reads and writes go to different nodes */
+    struct pool_route local;        /* for what every node serves, so that writes do not draw it to the leader */
     struct pool_member *first, *last;
     uint8_t endpoint;
     bool has_written;

@@ -152,23 +152,31 @@ static void on_try_timeout(struct client_slot *c) {
     struct client_action a = client_on_try_timeout(&c->client, &c->all->rules);
     share_move(c, &c->member.pool->route);
     share_move(c, &c->member.pool->reads);
+    share_move(c, &c->member.pool->local);
     slot_execute(c, a);
 }
 
-static bool only_reads(const struct history *h, const struct world_op *op) {
+static struct pool_route *route_of(const struct client_slot *c, const struct world_op *op) {
+    const struct client_rules *rules = &c->all->rules;
+    struct client_pool *pool = c->member.pool;
+    bool local_reads = rules->session_reads || c->all->config->reads == READ_LOCAL;
+    if (!local_reads && !rules->two_hints && (op->f != OP_TXN || op->argument.size != 1)) return &pool->route;
+
     const char *why;
     struct kv_command command;
-    return kv_from_op(h, op, &command, &why) && kv_command_reads_only(&command);
+    if (!kv_from_op(c->all->world->caller.history, op, &command, &why) || !kv_command_reads_only(&command))
+        return &pool->route;
+    if (local_reads || (command.ops_count == 1 && command.ops[0].f == KV_CHANGES)) return &pool->local;
+    return rules->two_hints ? &pool->reads : &pool->route;
 }
 
 /* A client stays with the leader, since its own node would only redirect it there, unless every node serves. */
 static void take_route(struct client_slot *c, const struct world_op *op) {
     const struct world *w = c->all->world;
     struct client_pool *pool = c->member.pool;
-    bool reads = c->all->rules.two_hints && only_reads(w->caller.history, op);
-    struct pool_route *r = c->route = reads ? &pool->reads : &pool->route;
+    struct pool_route *r = c->route = route_of(c, op);
     uint8_t home = c->client.nearest[0];
-    if (r->node != home && ((reads && c->all->rules.session_reads) || (!r->hinted && r->node != w->ops->leader(w))))
+    if (r->node != home && (r == &pool->local || (!r->hinted && r->node != w->ops->leader(w))))
         route_try_home(r, w, pool->endpoint, home);
     c->client.node = r->node;
     c->client.hinted = r->hinted;

@@ -17,7 +17,7 @@ expect_cause store/lease-never-ends "leases: a lease never ended"
 expect_cause raft/one-node-refuses-writes "recovers: no write succeeds through a node"
 
 cat >stale.lua <<'END'
-return { nodes = 3, time = 3, cluster = { reads = "local" }, client = { pinned = true },
+return { nodes = 3, time = 3, cluster = { reads = "local" },
   workload = register { keys = 1, mix = { read = 3, write = 1 } },
   nemesis = every { min = 0.5, max = 0.5, duration = 1, fault = network.delay { by = 0.05 } } }
 END
