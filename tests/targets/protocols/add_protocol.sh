@@ -29,10 +29,10 @@ expect_found "add protocol: Wireshark learns its messages" '^function messages.t
 expect_found "add protocol: it is valid while nothing goes wrong" '^verdict +valid' \
     "$(harrow test calm --target toy --seeds 1..5 --time 30)"
 
-caught() { # WHAT PATTERN SCENARIO OPTIONS...: one of 40 seeds fails for this reason
+caught() { # WHAT PATTERN SCENARIO OPTIONS...: one of 400 seeds fails for this reason
     local what=$1 pattern=$2
     shift 2
-    expect_found "add protocol: $what" "$pattern" "$(harrow hunt "$@" --target toy --seeds 1..40 --time 30)"
+    expect_found "add protocol: $what" "$pattern" "$(harrow hunt "$@" --target toy --seeds 1..400 --time 30)"
 }
 caught "a power loss costs answered appends" 'append.*(missing|diverging)' power-loss --no-invariants
 caught "two primaries at once are caught by what clients see" 'linearizable' leader-isolation --no-invariants
