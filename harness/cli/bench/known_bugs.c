@@ -155,10 +155,11 @@ static bool acquire_outlasted_lease(const struct failed_run *run) {
 
 /* etcd logs a sync that took more than a second. Here, one ended during the life of the lease. */
 static bool leader_sync_stalled(const struct failed_run *run) {
+    const uint64_t rest_ns = 5 * NS_PER_S; /* etcd logs a slow sync when it ends, which may be after the failure */
     const struct history *h = run->history;
     uint32_t end = last_offender(run);
-    return end != NO_OP &&
-           was_logged(run, "slow fdatasync", NODE_NONE, h->invoke_ns[run->check->ops[0]], h->complete_ns[end]);
+    return end != NO_OP && was_logged(run, "slow fdatasync", NODE_NONE, h->invoke_ns[run->check->ops[0]],
+                                      h->complete_ns[end] + rest_ns);
 }
 
 /* Returns whether another change of the same key was under way at the same time. */

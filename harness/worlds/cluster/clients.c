@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "history/lists.h"
 #include "history/span_ids.h"
 
 #define BACKOFF_MIN_NS (50 * NS_PER_MS)
@@ -59,7 +60,8 @@ static void spread_over_members(struct cluster *cluster) {
         struct cluster_client *c = &cluster->clients[slot];
         list_nearest(cluster, slot, c->nearest);
         pools_join(&cluster->pools, &cluster->config, &c->member, slot, c->nearest[0]);
-        if (c->member.pool && cluster->start_ns) c->member.pool->route.returned_ns = world_now_ns(&cluster->world);
+        if (c->member.pool && cluster->start_ns)
+            c->member.pool->route.returned_ns = c->member.pool->local.returned_ns = world_now_ns(&cluster->world);
     }
 }
 
@@ -101,13 +103,22 @@ static bool may_ask_node(const struct cluster_client *c, uint8_t node) {
     return !(c->cluster->world.roster.other_sides[c->nearest[0]] >> node & 1);
 }
 
+/* A watch stays on a node that answers it, even if the writes of its pool fail there. */
+static struct pool_route *route_of(const struct cluster_client *c) {
+    const struct history *h = c->cluster->world.caller.history;
+    bool is_one_step = c->op.f == OP_TXN && list_size(c->op.argument) == 1;
+    bool watches = is_one_step ? strcmp(step_name(h, list_element(h, c->op.argument, 0)), "changes") == 0
+                               : strcmp(history_function_name(h, c->op.f), "watch") == 0;
+    return watches ? &c->member.pool->local : &c->member.pool->route;
+}
+
 static void move_to_next_node(struct cluster_client *c) {
     follow_members(c->cluster);
     uint32_t at = 0;
     while (at + 1 < serving_count(c->cluster) && c->nearest[at] != c->asked) at++;
     do at = (at + 1) % serving_count(c->cluster);
     while (!may_ask_node(c, c->nearest[at]));
-    route_left(&c->member.pool->route, &c->cluster->world, c->started_ns, c->asked, c->nearest[at], false);
+    route_left(route_of(c), &c->cluster->world, c->started_ns, c->asked, c->nearest[at], false);
     c->asked = c->nearest[at];
 }
 
@@ -188,7 +199,7 @@ static void preconnect(struct cluster_client *c, uint8_t node) {
 /* Node programs have no connections, and a client program connects when it starts. */
 static void share_answer(struct cluster_client *c) {
     struct cluster *cluster = c->cluster;
-    struct pool_route *route = &c->member.pool->route;
+    struct pool_route *route = route_of(c);
     route_served(route, &cluster->world, c->started_ns, c->asked, c->nearest[0], false);
     if (!cluster->config.preconnect || c->op.anywhere || cluster->target->routed || cluster->target->has_client_program)
         return;
@@ -349,10 +360,10 @@ static uint8_t first_node(struct cluster_client *c) {
     struct client_pool *pool = c->member.pool;
     if (c->op.through && !(w->not_serving >> (c->op.through - 1) & 1)) return (uint8_t)(c->op.through - 1);
     if (is_pinned(c)) return c->nearest[0];
-    route_try_home(&pool->route, w, pool->endpoint, c->nearest[0]);
-    if (!may_ask_node(c, pool->route.node))
-        route_left(&pool->route, w, c->started_ns, pool->route.node, c->nearest[0], false);
-    return pool->route.node;
+    struct pool_route *route = route_of(c);
+    route_try_home(route, w, pool->endpoint, c->nearest[0]);
+    if (!may_ask_node(c, route->node)) route_left(route, w, c->started_ns, route->node, c->nearest[0], false);
+    return route->node;
 }
 
 uint8_t cluster_clients_submit(struct cluster *cluster, uint32_t slot, const struct world_op *op) {

@@ -61,7 +61,8 @@ for target in root["targets"]:
     for run in target["runs"]:
         figures = {(f["metric"], f["operation"], f["region"]): f["value"] for f in run["figures"]}
         measured = run["main_seconds"] - run["warmup_seconds"]
-        assert abs(figures["throughput", None, None] - run["committed"] / measured) < 1e-6
+        due_in_start = run["committed"] - figures["throughput", None, None] * measured
+        assert abs(due_in_start - round(due_in_start)) < 1e-4 and 0 <= round(due_in_start) <= 3
         assert figures["messages_per_op", None, None] > 1 and figures["syncs_per_op", None, None] > 0
         assert ("fast_path", None, None) in figures or target["name"] == "raft"
         assert [f["start_ms"] for f in run["faults"]] == [2000] and run["faults"][0]["failover_ms"] > 0

@@ -15,20 +15,17 @@ expect_no_note() { # what, options
 }
 note='no client stayed with a node that was cut off.*--set pinned=true'
 
-write_scenario 'cluster = { reads = "local" },'
+write_scenario ''
 run run s.lua --seed 1 --no-report
-expect_said "a stale read that nobody asks for is valid, with a note" 0 "^note +$note"
+expect_said "a node that nobody asks gets a note" 0 "^note +$note"
 expect "which is stored for the page" grep -Eq "$note" store/*/notes.json
 run run s.lua --seed 1 --no-report --json
 expect_says "the JSON has it" "$(jq -r .warning out.txt)" "^$note"
 run test s.lua --seeds 1..3
 expect "a suite has it once" [ "$(grep -Ec "$note" out.txt)" = 1 ]
-run run s.lua --seed 1 --no-report --set pinned=true
-expect_said "the setting reveals the stale read" 1 '^why +linearizable'
-run run s.lua --seed 1 --no-report --set extra_reads=true
-expect_said "and so do extra reads" 1 '^why +linearizable'
+run run s.lua --seed 1 --no-report --set reads=local
+expect_said "local reads stay with their node, which reveals that they are stale" 1 '^why +linearizable'
 
-write_scenario ''
 expect_no_note "extra reads need no note" --set extra_reads=true
 for value in side true; do
     expect_no_note "clients stay with pinned=$value" --set pinned=$value
