@@ -41,16 +41,19 @@ declare -A symptoms=(
     ['Jepsen 2026, P4']='list-append: .*lost-update'
     ['#3489']='recovers: .*exited by itself'
 )
-declare -A packages=([Redis]=redis-server [ZooKeeper]=zookeeper)
-packages[MariaDB]=mariadb-server
 
 export CHECKPOINT_DISABLE=1 # HashiCorp's programs never check for updates
 
-installed_version() { # of a system; those without a package are asked
-    [ "$1" != PostgreSQL ] || { /opt/postgresql-12.3/bin/postgres --version 2>/dev/null; return; }
-    [ "$1" != etcd ] || { etcd --version; return; }
-    [ "$1" != NATS ] || { PATH=$PATH:/usr/sbin nats-server --version; return; }
-    if [ -n "${packages[$1]:-}" ]; then dpkg-query -W -f '${Version}' "${packages[$1]}"; else "${1,,}" version; fi
+installed_version() { # of a system
+    case $1 in
+    PostgreSQL) /opt/postgresql-12.3/bin/postgres --version 2>/dev/null ;;
+    etcd) etcd --version ;;
+    NATS) PATH=$PATH:/usr/sbin nats-server --version ;;
+    Redis) redis-server --version ;;
+    MariaDB) dpkg-query -W -f '${Version}' mariadb-server-core ;;
+    ZooKeeper) dpkg-query -W -f '${Version}' libzookeeper-java ;;
+    *) "${1,,}" version ;;
+    esac
 }
 
 # The benchmark must count the seed that has just failed for this bug, and so for no other. Its row comes first.

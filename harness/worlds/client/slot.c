@@ -166,7 +166,9 @@ static struct pool_route *route_of(const struct client_slot *c, const struct wor
     struct kv_command command;
     if (!kv_from_op(c->all->world->caller.history, op, &command, &why) || !kv_command_reads_only(&command))
         return &pool->route;
-    if (local_reads || (command.ops_count == 1 && command.ops[0].f == KV_CHANGES)) return &pool->local;
+    bool is_later_step = c->token && c->client.op == op->op; /* a recipe may expect to see its own writes */
+    if (local_reads || (!is_later_step && command.ops_count == 1 && command.ops[0].f == KV_CHANGES))
+        return &pool->local;
     return rules->two_hints ? &pool->reads : &pool->route;
 }
 

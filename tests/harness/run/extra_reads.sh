@@ -11,25 +11,29 @@ write_cut() { # workload, other fields, fault
 try() { run run s.lua --seed 1 --no-report "$@"; }
 invocations() { "$harrow" convert last 2>/dev/null | jq -c "select(.type == \"invoke\") | $1"; }
 
-while IFS='|' read -r workload fault; do
-    write_cut "$workload" '' "$fault"
+# The only client stays with the leader, so the workload itself reads nothing stale.
+while read -r workload; do
+    write_cut "$workload" 'clients = 1, cluster = { leader = 1 },' "partition.one 'follower'"
+    try --set reads=local --no-invariants --set extra_reads=false
+    expect_status "local reads go unseen without extra reads: $workload" 0
     missed=''
     for seed in 1 2 3 4 5; do
         run run s.lua --seed $seed --no-report --set reads=local --no-invariants
         [ "$status" = 1 ] || missed+=" $seed"
     done
-    expect_none "local reads are caught with every seed: $workload, $fault" "$missed"
+    expect_none "with them, every seed catches those" "$missed"
     try
     expect_status "and correct reads are valid" 0
     expect_none "without a note" "$(grep 'no client stayed' out.txt || true)"
 done <<'END'
-register { keys = 5000 }|partition.one 'follower'
-counter {}|partition.one 'leader'
-transactions {}|partition.one 'leader'
-config {}|partition.one 'follower'
+register { keys = 5000, start = 1.5 }
+counter { start = 1.5 }
+transactions { start = 1.5 }
+config { rate = 4 }
 END
 
-write_cut 'register {}' 'cluster = { leader = 1 }, network = { regions = { names = { "a", "b" },
+write_cut 'register { clients = 1, start = 1.5 }' 'cluster = { leader = 1 },
+  network = { regions = { names = { "a", "b" },
   placement = { 1, 1, 1, 1, 2 }, clients = "a", rtt = { { 0.001, 0.01 }, { 0.01, 0.001 } } } },' 'partition.region "b"'
 try --set reads=local --no-invariants
 expect_status "a region without clients is asked from inside" 1
@@ -38,7 +42,7 @@ write_cut 'register { rate = 3.3, steady = true }' '' 'partition.isolate({ 1, 2 
 try --set nodes=4 --set reads=local --no-invariants
 expect_said "answers that cannot be stale get a note" 0 '^note +a node answered reads while it was cut off'
 
-write_cut 'register {}' '' "partition.one 'follower'"
+write_cut 'register { clients = 1, start = 1.5 }' 'cluster = { leader = 1 },' "partition.one 'follower'"
 try --set reads=local --no-invariants
 run shrink last --runs 200 -j 1 --write small.lua --no-report
 run run small.lua --no-report --no-invariants

@@ -201,7 +201,8 @@ static void a_final_read_is_repeated_with_its_recipe(void **state) {
              "end\n"
              "return { time = 1, checks = {}, workload = generator { recipes = { read = read },\n"
              "  final = gen.once { f = 'read', key = 'k' }, gen.once { f = 'write', key = 'j', value = 1 } } }");
-    assert_int_equal(r->history->count, 4);
+    assert_int_equal(r->history->count, 8); /* the last four ask the other nodes */
+    assert_true(!r->history->extra[3] && r->history->extra[4]);
     assert_string_equal(outcome_of(2), "fail not yet");
     assert_string_equal(outcome_of(3), "ok \"k3\"");
     runner_free(r);
