@@ -102,9 +102,9 @@ local function driver(g, clients, recipes)
   end
 
   function self.stop(now)
-    for _, running in ipairs(internal.schedules(g, now, {})) do
-      core.close_schedule(running[1], running[2], now)
-      core.stop_arrivals(running[1], now)
+    for _, entry in ipairs(internal.schedules(g, now, {})) do
+      core.close_schedule(entry[1], entry[2], now)
+      core.stop_arrivals(entry[1], now)
     end
   end
 

@@ -39,6 +39,7 @@ ask() { sqlite3 store/harrow.db "$1"; }
 load='ops WHERE NOT final_phase AND op NOT IN (SELECT op FROM extra_reads)'
 unsent() { ask 'SELECT coalesce(sum(requests), 0) FROM unsent'; }
 due() { echo $(($(ask "SELECT count(*) FROM $load") + $(unsent))); }
+# shellcheck disable=SC2317 # expect calls it
 between() { [ "$2" -ge "$1" ] && [ "$2" -le "$3" ]; }
 
 for with in c bank own mapped reserved limited; do
