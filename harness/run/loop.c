@@ -38,6 +38,7 @@ static struct gen_context make_gen_context(const struct runner *r) {
         .process = r->loop.process,
         .free_clients = r->loop.clients_free,
         .history = r->history,
+        .layout = r->loop.layout,
     };
 }
 
@@ -90,8 +91,9 @@ bool is_for_one_node(const struct runner *r, uint32_t key) {
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
     bool anywhere = r->loop.final_phase && !is_for_one_node(r, key);
     struct world_op w = {.op = op, .f = f, .key = key, .argument = argument, .anywhere = anywhere};
+    if (r->loop.through) w = (struct world_op){op, f, key, argument, .through = r->loop.through, .only = true};
     uint8_t node = r->world->ops->submit(r->world, client, &w);
-    requests_sent(r, client, &w, node);
+    if (!w.only) requests_sent(r, client, &w, node);
     if (r->history->node[op] == NODE_NONE) r->history->node[op] = node;
 }
 
@@ -108,6 +110,13 @@ static void trace_invocation(const struct runner *r, uint32_t op) {
     buffer_append(&line, "", 1);
     world_trace(r->world, (char *)line.data);
     buffer_free(&line);
+}
+
+static void note_invocation(struct runner *r, uint32_t op, bool is_extra) {
+    r->history->extra[op] = is_extra;
+    if (world_is_traced(r->world)) trace_invocation(r, op);
+    ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
+    r->seen.error_kinds[op] = ERROR_OTHER;
 }
 
 static void stop_at_operation(const struct runner *r, uint32_t op, bool ends) {
@@ -138,7 +147,8 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
     enum error_kind kind = passed_on ? step->error_kind : error_kind_of(reason);
     if (!passed_on && kind == ERROR_MISMATCH && !history_means_mismatch(h, h->f[op], h->argument[op], reason))
         kind = ERROR_OTHER;
-    end_operation(r, &(struct completion){op, client, a->status, a->result, a->error, .error_kind = kind});
+    end_operation(r, &(struct completion){op, client, a->status, a->result, a->error, .error_kind = kind,
+                                          .refused = passed_on && step->refused});
     return true;
 }
 
@@ -172,15 +182,28 @@ static bool issue_op(struct runner *r) {
     uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE, recorded,
                                  g.key, g.argument);
     r->history->final_phase[op] = r->loop.final_phase;
-    if (world_is_traced(r->world)) trace_invocation(r, op);
-    ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
-    r->seen.error_kinds[op] = ERROR_OTHER;
+    if (!r->loop.final_phase) r->history->loops |= g.scheduled ? LOOP_OPEN : LOOP_CLOSED;
+    note_invocation(r, op, r->loop.through);
     r->loop.busy[g.client] = 1;
     r->loop.clients_free--;
     r->loop.client[g.client].recipe = g.recipe;
     if (!g.recipe) submit_op(r, g.client, op, g.f, g.key, g.argument);
     stop_at_operation(r, op, false);
     return !g.recipe || recipe_step(r, g.client, op, NULL);
+}
+
+void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct world_op read) {
+    uint64_t now = now_ns(r);
+    read.op = history_invoke(r->history, now, now, process, node, read.f, read.key, read.argument);
+    read.through = (uint8_t)(node + 1);
+    read.only = true;
+    note_invocation(r, read.op, true);
+    r->world->ops->submit(r->world, r->loop.clients + node, &read);
+    stop_at_operation(r, read.op, false);
+}
+
+uint32_t loop_new_process(struct runner *r, uint32_t client) {
+    return r->loop.last_process[client] += r->loop.clients;
 }
 
 static void set_timer(struct runner *r, uint64_t due_ns) {
@@ -198,7 +221,8 @@ static bool detect_endless_loop(struct runner *r);
 /* Starts all operations that are due. If no client is free, the next completion calls this again. */
 static void issue_due_operations(struct runner *r) {
     if (now_ns(r) >= r->loop.until_ns) return;
-    while (r->loop.generator && !r->loop.generator_done && r->halt == HALT_NONE && r->loop.clients_free > 0) {
+    while (r->loop.generator && !r->loop.generator_done && r->halt == HALT_NONE &&
+           r->loop.clients_free > r->loop.reserved) {
         struct gen_context c = make_gen_context(r);
         uint64_t due_ns = c.now_ns;
         switch (r->loop.generator->ops->peek(r->loop.generator, &c, &due_ns, &r->failure)) {
@@ -225,15 +249,18 @@ static void schedule_issue(struct runner *r) {
     r->world->ops->wake_at(r->world, now_ns(r), TAG_ISSUE_NOW);
 }
 
+static void record_outcome(struct runner *r, struct completion c) {
+    history_complete(r->history, c.op, now_ns(r), c.status, c.result, c.error);
+    stop_at_operation(r, c.op, true);
+    if (!r->history->extra[c.op]) r->seen.error_kinds[c.op] = (uint8_t)c.error_kind;
+}
+
 static void end_operation(struct runner *r, const struct completion *c) {
-    struct history *h = r->history;
-    history_complete(h, c->op, now_ns(r), c->status, c->result, c->error);
-    stop_at_operation(r, c->op, true);
-    r->seen.error_kinds[c->op] = (uint8_t)c->error_kind;
+    record_outcome(r, r->loop.node_reads ? node_reads_ended(r->loop.node_reads, *c) : *c);
     r->loop.busy[c->client] = 0;
     r->loop.clients_free++;
     /* After an unknown outcome, the client continues as a new process. */
-    if (c->status == OP_INFO) r->loop.process[c->client] += r->loop.clients;
+    if (c->status == OP_INFO) r->loop.process[c->client] = loop_new_process(r, c->client);
     if (r->halt != HALT_NONE || !notify_generator(r, c->op, c->client)) return;
     schedule_issue(r);
     finish_if_idle(r);
@@ -241,7 +268,7 @@ static void end_operation(struct runner *r, const struct completion *c) {
 
 static void record_nodes(struct runner *r, const struct completion *c) {
     r->history->node[c->op] = c->has_route ? c->last_node : c->node;
-    if (!c->has_route) return;
+    if (!c->has_route || r->history->extra[c->op]) return;
     struct request *request = &r->seen.requests.log[r->seen.requests.open[c->client].index];
     if (request->first_node < NODES_MAX) request->chosen = 1u << request->first_node;
     request->first_node = c->first_node;
@@ -250,7 +277,13 @@ static void record_nodes(struct runner *r, const struct completion *c) {
 
 static void on_complete(void *ctx, const struct completion *c) {
     struct runner *r = ctx;
-    assert(c->client < r->loop.clients && r->loop.busy[c->client]);
+    if (c->client >= r->loop.clients) {
+        record_nodes(r, c);
+        record_outcome(r, *c);
+        cut_off_ended(r, (uint8_t)(c->client - r->loop.clients), c->status);
+        return;
+    }
+    assert(r->loop.busy[c->client]);
     if (r->loop.probing) {
         r->loop.probe = *c;
         r->loop.busy[c->client] = 0;
@@ -259,16 +292,39 @@ static void on_complete(void *ctx, const struct completion *c) {
         return;
     }
     assert(c->op < r->history->count && r->history->process[c->op] == r->loop.process[c->client]);
-    requests_ended(r, c);
+    if (!r->loop.through) requests_ended(r, c);
     record_nodes(r, c);
+    if (c->status == OP_OK && !r->main_end_ns && !r->loop.client[c->client].recipe) cut_off_observe(r, c->op);
     if (r->loop.client[c->client].recipe)
         recipe_step(r, c->client, c->op, c);
     else
         end_operation(r, c);
 }
 
+static void mark_if_all_start(struct runner *r) {
+    struct loop *l = &r->loop;
+    if (l->starting < l->clients) return;
+    ARRAY_ROOM(l->restarts_ns, l->restarts_count, l->restarts_capacity);
+    l->restarts_ns[l->restarts_count++] = now_ns(r);
+}
+
+void loop_excuse_restarts(struct runner *r) {
+    struct history *h = r->history;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < h->unsent_count; i++)
+        if (first_at_or_after(r->loop.restarts_ns, r->loop.restarts_count, h->unsent[i].first_ns) % 2 == 0)
+            h->unsent[kept++] = h->unsent[i];
+    if (kept < h->unsent_count)
+        world_warn(
+            r->world,
+            "some requests were never sent because all client programs were restarting; they count in no metric");
+    h->unsent_count = kept;
+}
+
 static bool end_client_start(struct runner *r, uint32_t client) {
     if (r->loop.client[client].started_ns != UINT64_MAX) return false;
+    mark_if_all_start(r);
+    r->loop.starting--;
     r->loop.client[client].started_ns = now_ns(r);
     r->loop.busy[client] = 0;
     r->loop.clients_free++;
@@ -278,10 +334,13 @@ static bool end_client_start(struct runner *r, uint32_t client) {
 /* In the main phase, a client gets no operation while its program starts. The later phases measure no latency. */
 static void on_client_start(void *ctx, uint32_t client, bool begins) {
     struct runner *r = ctx;
+    if (client >= r->loop.clients) return; /* an extra read waits for the program */
     if (begins && r->loop.generator && !r->loop.final_phase && !r->loop.busy[client]) {
         r->loop.client[client] = (struct loop_client){.starting_ns = now_ns(r), .started_ns = UINT64_MAX};
         r->loop.busy[client] = 1;
         r->loop.clients_free--;
+        r->loop.starting++;
+        mark_if_all_start(r);
     } else if (!begins && end_client_start(r, client)) {
         schedule_issue(r);
         finish_if_idle(r);
@@ -316,6 +375,11 @@ static void on_wake(void *ctx, uint64_t tag) {
     }
     if (tag & SCRIPT_TAG) {
         if (script_wake(r->script, tag, &r->failure)) halt_loop(r, HALT_SCRIPT);
+        cut_off_watch(r);
+        return;
+    }
+    if (tag == CUT_OFF_TAG) {
+        cut_off_send(r);
         return;
     }
     if (tag & RECIPE_TAG) {
@@ -351,7 +415,10 @@ struct world_caller loop_caller(struct runner *r) {
 void loop_free(struct loop *l) {
     free(l->busy);
     free(l->process);
+    free(l->last_process);
     free(l->client);
+    free(l->homes);
+    free(l->restarts_ns);
 }
 
 void loop_reset(struct runner *r, uint32_t clients) {
@@ -361,14 +428,28 @@ void loop_reset(struct runner *r, uint32_t clients) {
                             .clients_free = clients,
                             .busy = xcalloc(clients, 1),
                             .process = xcalloc(clients, sizeof *r->loop.process),
+                            .last_process = xcalloc(clients, sizeof *r->loop.last_process),
                             .client = xcalloc(clients, sizeof *r->loop.client),
                             .timer_ns = UINT64_MAX,
                             .stuck_ns = UINT64_MAX,
                             .wall_tick_ns = r->record.wall_start_ns};
-    for (uint32_t i = 0; i < clients; i++) r->loop.process[i] = i;
+    for (uint32_t i = 0; i < clients; i++) r->loop.process[i] = r->loop.last_process[i] = i;
     observed_reset(&r->seen, clients);
     r->halt = HALT_NONE;
     r->failure.text[0] = 0;
+}
+
+void loop_locate_clients(struct runner *r) {
+    const struct world_config *w = &r->scenario->world;
+    uint32_t serving = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
+    r->loop.homes = xmalloc(r->loop.clients * sizeof *r->loop.homes);
+    for (uint32_t client = 0; client < r->loop.clients; client++) {
+        uint32_t region = regions_of_process(&w->regions, client);
+        r->loop.homes[client] = (struct client_home){(uint8_t)region, regions_own_node(&w->regions, serving, client),
+                                                     w->regions.weighted ? w->regions.clients[region] : 1};
+    }
+    r->loop.layout =
+        (struct client_layout){r->loop.homes, w->clients_pinned || w->clients_stay_on_side, w->op_timeout_ns};
 }
 
 /* The first interrupt ends the main phase as if its time were up. The second ends all phases. */
@@ -451,6 +532,13 @@ static void run_slice(struct runner *r, uint64_t until_ns) {
     if (r->warmup_ns == UINT64_MAX && !r->main_end_ns) watch_start(r);
 }
 
+static void stop_generator(struct runner *r, struct generator *g) {
+    struct gen_context c = make_gen_context(r);
+    if (c.now_ns > r->loop.until_ns) c.now_ns = r->loop.until_ns;
+    if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN || !g->ops->stop) return;
+    if (g->ops->stop(g, &c, &r->failure)) r->halt = HALT_SCRIPT;
+}
+
 void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool drain) {
     if (runner_stopped(r)) return;
     r->halt = HALT_NONE;
@@ -465,8 +553,10 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
     while (r->halt == HALT_NONE && now_ns(r) < until_ns) {
         run_slice(r, until_ns);
         sample_nodes(r);
+        busiest_watch_leader(r);
         do_periodic_work(r);
     }
+    if (g) stop_generator(r, g);
     r->loop.generator = NULL;
     for (uint32_t client = 0; g && client < r->loop.clients; client++) end_client_start(r, client);
 }

@@ -75,6 +75,8 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.mutant = o->mutant ? o->mutant : "";
     c.seed = o->seed;
     c.invariants = o->invariants;
+    c.extra_clients = cut_off_reads_wanted(r) ? c.nodes : 0;
+    c.clients += c.extra_clients;
     c.hosts = o->hosts;
     c.needs = r->scenario->needs;
     c.output = o->output;
@@ -257,6 +259,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
     if (has_folder && make_folder(r, e)) return -1;
     if (prepare_world(r, e) || check_workload(r, e)) return -1;
+    loop_locate_clients(r);
     r->recovery = (struct recovery){0};
     r->main_end_ns = r->interrupted_ns = 0;
     injector_start(&r->injector, o, r->scenario, r->world, r->history);
@@ -324,11 +327,20 @@ static void warn_of_unasked_minority(const struct runner *r, struct run_result *
     bool pinned = w->clients_pinned || w->clients_stay_on_side;
     if (out->verdict == VERDICT_INVALID || r->scenario->lists_operations || (pinned && w->clients >= out->nodes))
         return;
-    if ((r->scenario->drawn && !r->options->rundb) || !clients_left_minorities(&record)) return;
+    if ((r->scenario->drawn && !r->options->rundb) || !cut_off_needs_clients(r) || !clients_left_minorities(&record))
+        return;
     char *text = xformat("no client stayed with a node that was cut off, so a stale read there would go unseen; %s",
                          pinned ? "use a client for each node" : "try --set pinned=true");
     run_result_warn(out, text);
     free(text);
+}
+
+static void warn_of_idle_majority(const struct runner *r, struct run_result *out) {
+    const struct cut_off_reads *x = &r->cut_off;
+    if (out->verdict == VERDICT_INVALID || r->scenario->drawn || r->scenario->lists_operations) return;
+    if (x->got_value && x->written && !x->could_be_stale)
+        run_result_warn(out, "a node answered reads while it was cut off, but no write succeeded meanwhile, so a stale "
+                             "read could go unseen; use more clients or a longer partition");
 }
 
 /* These are stored with the run, and a batch of runs passes them on. */
@@ -343,7 +355,11 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     if (r->halt == HALT_CERTAIN)
         run_result_warn(out, "the history was invalid, so the hunt did not wait until the nodes serve and agree again; "
                              "`harrow run` waits");
+    if (r->recovery.final.cut_short)
+        run_result_warn(out, "harrow stopped the workload's final operations after two minutes in which they reached "
+                             "no further key; the rest of them did not run");
     warn_of_unasked_minority(r, out);
+    warn_of_idle_majority(r, out);
 }
 
 /* A batch of runs finds these by itself. */

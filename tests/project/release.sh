@@ -114,6 +114,7 @@ check_baseline() { # sample, its median of latency_p50, pattern of its row in a 
     cp speed/baseline.json before.json
     run test speed --baseline speed/baseline.json --tolerance 50
     expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
+    expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
     run test speed --baseline speed/baseline.json --tolerance 50 --set latency_ms=10
     expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"
     if grep -qx "#define FIGURES_MODEL ${4:-none}" "$source_tree/history/figures/figures.h"; then
@@ -176,7 +177,7 @@ check_shard_of_format_2() {
     check_shard shard-2 '0\.3\.0 \(commit 8bd299f, sources 6751d3e76bf1\)' \
         "$shrunk invalid 6333 3 2 $found invalid 3 56 3"
     check_shard_run $found 22947a53cbeb1fa3 'answer reflects index 21, but n1 had committed index 24 at 2.5497 s' \
-        '^1 .*read by client 158 returned 47'
+        'another run, because the build of harrow has changed .*linearizable failed in the stored run'
     check_shard_run $shrunk d4a513d488984f75 'answer reflects index 1, but n2 had committed index 4 at 1.1559 s' \
         '^1 .*linearizable: key k0'
     check_shard_index $found 'read by client 158 returned 47'

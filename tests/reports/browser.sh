@@ -82,10 +82,10 @@ expect_says "faults that end because the run stops are active at the failure" "$
     'faults at that time delay from n1 to n2; n2 cannot send to n3; n3 cannot send to n2'
 run run "$planted/raft/transfer-never-ends.lua" --seed 1 --mutant raft/transfer-never-ends --out stuck
 expect_says "a failed recovery has the times of its wait" "$(header stuck)" \
-    '13\.2 s after the workload ended\) when 6\.1[0-9]* s to 16\.2.* n1 cut off ended at 2\.000 s'
+    '13\.6 s after the workload ended\) when 6\.5[0-9]* s to 16\.6.* n1 cut off ended at 2\.000 s'
 expect_says "and the transfer that had no effect" "$(opening stuck)" 'transfer its leadership to n1'
-run run failover-reads --seed 3 --mutant raft/vote-without-log-check --no-invariants --out down
-expect "a node that stops itself has its reason" grep -q 'on n1 n3 n4: </b>a committed entry would' down/*/report.html
+run run failover-reads --seed 6 --mutant raft/vote-without-log-check --no-invariants --out down
+expect "a node that stops itself has its reason" grep -q 'on n1 n4 n5: </b>a committed entry would' down/*/report.html
 
 echo 'local function broken(name) return check(name, function() return false, "no", { 1 } end) end
 return { time = 2, workload = register {}, checks = { broken "first", broken "second" } }' >own.lua
@@ -111,8 +111,13 @@ size=$(stat -c %s large/*/report.html)
 expect "the large run has 100,000 operations or more ($operations)" [ "$operations" -ge 100000 ]
 expect "its page has at most 10 MB ($size bytes)" [ "$size" -le 10000000 ]
 
+run report --latency last --out roles
+run compare leader-kill --seeds 1..2 --time 9 --out wide
+run tradeoffs --targets raft,multipaxos,epaxos --seeds 1 --out wide
+
 # shellcheck disable=SC2016
 HOME=$PWD unshare --map-root-user --net sh -c 'ip link set lo up && exec /usr/bin/python3 "$@"' sh \
-    "$here/browser.py" "$markup" "$PWD"/hostile/*/report.html "$PWD"/large/*/report.html ||
+    "$here/browser.py" "$markup" "$PWD"/hostile/*/report.html "$PWD"/large/*/report.html \
+    "$PWD"/roles/*/latency/latency.html "$PWD"/wide/*.html ||
     not_ok "the pages work in a browser"
 finish

@@ -210,7 +210,7 @@ static void harmless_faults_are_not_in_the_median_failover(void **state) {
 static void a_failed_operation_waits_until_a_later_one_is_answered(void **state) {
     struct history *h = history_new();
     steady(h, 0, 1000, 100, 10);
-    act(h, 1000, 1001, 0, OP_WRITE, OP_FAIL);
+    act(h, 1000, 1001, 0, OP_READ, OP_FAIL);
     steady(h, 1500, 3000, 100, 10);
     struct measured m = measure(h, 3000);
     assert_true(m.latencies[0].p50_ns == 10 * MS && m.latencies[0].p99_ns == 510 * MS);
@@ -485,11 +485,11 @@ static void what_the_warm_up_brings_counts_in_no_figure(void **state) {
     steady(h, 2000, 4000, 100, 10);
     struct measure_input in = input(h, 4000);
     in.warmup_ns = 1000 * MS;
-    in.messages = 40;
+    in.messages = 42;
     struct measured m;
     measure_run(&in, &m);
-    assert_int_equal(m.committed, 20);
-    expect(m.values[MEASURE_THROUGHPUT], 20 / 3.0);
+    assert_int_equal(m.committed, 21); /* the first answer came after the warm-up */
+    expect(m.values[MEASURE_THROUGHPUT], 21 / 3.0);
     expect(m.values[MEASURE_OUTAGE], 900); /* the part of the wait after the warm-up */
     expect(m.values[MEASURE_MESSAGES], 2);
     expect(m.values[MEASURE_ELECTIONS], 0);

@@ -13,10 +13,15 @@
 -- and an optional time in nanoseconds. PENDING means: ask again after a completion or at that time. update returns the
 -- generator as it is after an event. A context has now (nanoseconds), time (seconds), clients (all client numbers),
 -- free (those without an operation in progress), and the tables is_free and process, which are indexed by client.
+-- Inside gen.rate, `senders` replaces `free` as the list from which an operation gets its client.
+--
+-- After a stall, a schedule is behind the clock. If it ends then, what follows must begin in the past, or the stall
+-- would go unseen. So a generator with a schedule sets ctx.resume to its end when it answers that it is exhausted.
 local core = ...
 local gen = {}
 local PENDING = setmetatable({}, { __name = "pending" })
 local EMPTY_STEPS_MAX = 10000 -- consecutive tries without an operation, before that is an error
+local POLL_NS = 1000000 -- how often gen.time_limit looks whether a schedule has sent or dropped its last requests
 local type, rawget, getmetatable, setmetatable = type, rawget, getmetatable, setmetatable
 local classes = {} -- the set of all generator classes
 local ask, update
@@ -45,6 +50,21 @@ end
 
 local function copy_op(op)
   return { f = op.f, key = op.key, value = op.value, client = op.client, time = op.time, log = op.log }
+end
+
+-- A generator that holds operations back would make those of a schedule late, and the system would get the blame.
+local function unscheduled(op, what)
+  if op.schedule then
+    core.fail("gen.rate cannot keep its schedule inside " .. what .. "; put gen.rate on the outside, or combine "
+      .. "several rates with gen.any or gen.reserve")
+  end
+  return op
+end
+
+-- Returns a list of { schedule, deadline } with the schedules that are running in g.
+local function schedules(g, deadline, list)
+  if g and classes[getmetatable(g)] then g:schedules(deadline, list) end
+  return list
 end
 
 -- Returns the operation, or a copy with the time `due` if that is later.
@@ -91,10 +111,15 @@ local function update_inner(self, ctx, event)
   return g == self.g and self or with_inner(self, g)
 end
 
+local function schedules_inner(self, deadline, list)
+  schedules(self.g, deadline, list)
+end
+
 -- Creates a class whose objects behave like the generator that they wrap. A class may override ask, update, or only
 -- pass, which gets each operation of g with g's successor, and returns an operation and the next generator.
 local function class()
-  local methods = { __name = "generator", ask = ask_inner, pass = pass, update = update_inner }
+  local methods = { __name = "generator", ask = ask_inner, pass = pass, update = update_inner,
+    schedules = schedules_inner }
   methods.__index = methods
   classes[methods] = true
   return methods
@@ -160,7 +185,7 @@ function ask(g, ctx)
   if kind == "function" then return ask_function(g, nil, ctx) end
   if kind == "table" then
     if rawget(g, "f") ~= nil then
-      local op = core.operation(g, ctx.free, ctx.is_free, ctx.now)
+      local op = core.operation(g, ctx.senders or ctx.free, ctx.is_free, ctx.now)
       if op then return op, nil end
       return PENDING, g
     end
@@ -192,6 +217,7 @@ end
 
 function Synchronize:ask(ctx)
   if #ctx.free < #ctx.clients then return PENDING, self end
+  ctx.resume = false
   return ask(self.config, ctx)
 end
 
@@ -213,7 +239,7 @@ function FlipFlop:ask(ctx)
   local op, rest, wake = ask(self.a, ctx)
   if op == nil then return nil end
   if op == PENDING then return PENDING, gen.flip_flop(rest, self.b), wake end
-  return op, gen.flip_flop(self.b, rest)
+  return unscheduled(op, "gen.flip_flop"), gen.flip_flop(self.b, rest)
 end
 
 function FlipFlop:update(ctx, event)
@@ -241,7 +267,7 @@ function Cycle:ask(ctx)
   core.fail("gen.cycle: the generator has no operations")
 end
 
--- At most n operations.
+-- At most n operations. `config` is the time of the latest one, if it had a schedule.
 local Limit = class()
 
 function gen.limit(n, g)
@@ -249,12 +275,17 @@ function gen.limit(n, g)
 end
 
 function Limit:ask(ctx)
-  if self.state == 0 then return nil end
-  return ask_inner(self, ctx)
+  if self.state ~= 0 then return ask_inner(self, ctx) end
+  ctx.resume = self.config or ctx.resume
+  return nil
 end
 
 function Limit:pass(op, rest)
-  return op, wrap(Limit, rest, nil, self.state - 1)
+  return op, wrap(Limit, rest, op.schedule and op.time, self.state - 1)
+end
+
+function Limit:schedules(deadline, list)
+  if self.state ~= 0 then schedules(self.g, deadline, list) end
 end
 
 -- The first operation only.
@@ -273,7 +304,7 @@ function gen.repeated(times, g)
 end
 
 function Repeated:pass(op)
-  return op, self.state and wrap(Repeated, self.g, nil, self.state - 1) or self
+  return unscheduled(op, "gen.repeated"), self.state and wrap(Repeated, self.g, nil, self.state - 1) or self
 end
 
 -- Runs g for this many seconds, counted from when it is first asked.
@@ -283,15 +314,31 @@ function gen.time_limit(seconds, g)
   return wrap(TimeLimit, g, nanoseconds(seconds, "gen.time_limit"))
 end
 
+-- After the deadline, the schedules in g still send what was due before it.
 function TimeLimit:ask(ctx)
-  local deadline = self.state or ctx.now + self.config
-  if ctx.now >= deadline then return nil end
+  local deadline = self.state or (ctx.resume or ctx.now) + self.config
+  local is_over = ctx.now >= deadline
+  if is_over and (self.state or not ctx.resume) then
+    local is_behind = false
+    for _, running in ipairs(schedules(self.g, deadline, {})) do
+      is_behind = core.close_schedule(running[1], running[2], ctx.now) or is_behind
+      ctx.resume = deadline
+    end
+    if not is_behind then return nil end
+    ctx.resume = false
+  end
+
   local op, rest, wake = ask(self.g, ctx)
   if op == nil then return nil end
   local successor = wrap(TimeLimit, rest, self.config, deadline)
-  if op == PENDING then return PENDING, successor, earlier(wake, deadline) end
-  if op.time >= deadline then return nil end
-  return op, successor
+  if op == PENDING then return PENDING, successor, earlier(wake, not is_over and deadline or nil) end
+  if op.time < deadline then return op, successor end
+  if #schedules(self.g, deadline, {}) == 0 then return nil end
+  return PENDING, wrap(TimeLimit, self.g, self.config, deadline), is_over and ctx.now + POLL_NS or deadline
+end
+
+function TimeLimit:schedules(deadline, list)
+  schedules(self.g, earlier(deadline, self.state), list)
 end
 
 -- Runs g on at most n different processes. A client gets a new process after an operation with an unknown outcome.
@@ -347,7 +394,7 @@ function Stagger:ask(ctx)
   if op == nil then return nil end
   local due = self.state or ctx.now + core.exponential_ns(self.config)
   if op == PENDING then return PENDING, wrap(Stagger, rest, self.config, due), wake end
-  op = not_before(op, due)
+  op = not_before(unscheduled(op, "gen.stagger"), due)
   return op, wrap(Stagger, rest, self.config, op.time + core.exponential_ns(self.config))
 end
 
@@ -359,7 +406,7 @@ function gen.delay(seconds, g)
 end
 
 function Delay:pass(op, rest)
-  op = not_before(op, self.state or op.time)
+  op = not_before(unscheduled(op, "gen.delay"), self.state or op.time)
   return op, wrap(Delay, rest, self.config, op.time + self.config)
 end
 
@@ -371,9 +418,13 @@ function gen.sleep(seconds)
 end
 
 function Sleep:ask(ctx)
-  local deadline = self.state or ctx.now + self.config
-  if ctx.now >= deadline then return nil end
-  return PENDING, wrap(Sleep, nil, self.config, deadline), deadline
+  local deadline = self.state or (ctx.resume or ctx.now) + self.config
+  local follows_schedule = self.follows_schedule or ctx.resume
+  if ctx.now >= deadline then
+    ctx.resume = follows_schedule and deadline
+    return nil
+  end
+  return PENDING, setmetatable({ state = deadline, follows_schedule = follows_schedule }, Sleep), deadline
 end
 
 -- Prints the text to the history when it is reached. This needs no time and no client.
@@ -439,7 +490,7 @@ function Weighted:ask(ctx)
   while true do
     local op, rest, wake = ask(entries[i][2], ctx)
     if op == PENDING then return PENDING, weighted(with_entry(entries, i, rest), i), wake end
-    if op then return op, weighted(with_entry(entries, i, rest), nil) end
+    if op then return unscheduled(op, "gen.mix or gen.weighted"), weighted(with_entry(entries, i, rest), nil) end
     entries = with_entry(entries, i, nil)
     if #entries == 0 then return nil end
     i = draw_entry(entries)
@@ -471,8 +522,11 @@ end
 
 function Any:ask(ctx)
   local list, best, best_op, best_rest, ties, wake, exhausted = {}, nil, nil, nil, 0, nil, true
+  local begin, latest_end = ctx.resume, 0
   for i = 1, self.count do
+    ctx.resume = begin
     local op, rest, part_wake = ask(self.list[i], ctx)
+    latest_end = latest_end and ctx.resume and math.max(latest_end, ctx.resume)
     list[i] = self.list[i]
     exhausted = exhausted and op == nil
     if op == PENDING then
@@ -484,8 +538,9 @@ function Any:ask(ctx)
       end
     end
   end
+  ctx.resume = self.count > 0 and latest_end
   if exhausted then return nil end
-  if not best then return PENDING, any(list, self.count), wake end
+  if not best or (wake and wake < best_op.time) then return PENDING, any(list, self.count), wake end
   list[best] = best_rest
   return best_op, any(list, self.count)
 end
@@ -499,6 +554,10 @@ function Any:update(ctx, event)
   return changed and any(list, self.count) or self
 end
 
+function Any:schedules(deadline, list)
+  for i = 1, self.count do schedules(self.list[i], deadline, list) end
+end
+
 -- Replaces each operation by f(op, ctx).
 local Map = class()
 
@@ -508,10 +567,11 @@ end
 
 function Map:pass(op, rest, ctx)
   if not op.log then
-    local time, client = op.time, op.client
+    local time, client, schedule, origin = op.time, op.client, op.schedule, op.origin
     op = self.config(copy_op(op), ctx)
     if not is_operation(op) then core.fail("gen.map: the function must return an operation, not a " .. type(op)) end
     op.time, op.client = op.time or time, op.client or client
+    op.schedule, op.origin = schedule, origin
   end
   return op, with_inner(self, rest)
 end
@@ -555,7 +615,8 @@ end
 
 function React:ask(ctx)
   if #ctx.free == 0 then return PENDING, self end
-  local op, _, wake = ask(self.config(self.state, ctx), ctx)
+  local op, rest, wake = ask(self.config(self.state, ctx), ctx)
+  if op == PENDING then unscheduled({ schedule = schedules(rest, nil, {})[1] }, "gen.react") end
   return op, op and self, wake
 end
 
@@ -568,5 +629,6 @@ gen.update = update
 return {
   gen = gen, PENDING = PENDING, EMPTY_STEPS_MAX = EMPTY_STEPS_MAX, ask = ask, update = update, class = class,
   wrap = wrap, with_inner = with_inner, is_object = is_object, is_operation = is_operation, nanoseconds = nanoseconds,
-  count_arg = count_arg, function_arg = function_arg, copy_list = copy_list,
+  count_arg = count_arg, function_arg = function_arg, copy_list = copy_list, copy_op = copy_op,
+  schedules = schedules, unscheduled = unscheduled,
 }

@@ -142,10 +142,18 @@ void scenario_read(lua_State *L) {
     out->lists_operations = s->workload.listed != NULL;
     out->rate_unused = out->lists_operations && params_take_override(s, "rate");
     fields_boolean(&f, "stable", &out->world.stable);
+    /* A list of operations says exactly what the clients send. */
+    out->world.extra_reads = out->world.preconnect = !out->lists_operations;
+    fields_boolean(&f, "extra_reads", &out->world.extra_reads);
+    fields_boolean(&f, "preconnect", &out->world.preconnect);
     read_nemeses(&f);
     checks_read(&f);
     read_spares(&f, &out->world);
     world_settings_read(&f, &out->world);
+    for (size_t i = 0; i < WORKLOAD_CHECKS_MAX && s->workload.checks[i]; i++) /* its nodes expect a topology */
+        if (!out->world.topology && out->workload_source && strcmp(s->workload.checks[i], "broadcast") == 0)
+            out->world.topology = TOPOLOGY_GRID;
+    checks_require_regions(&f);
     read_expectations(&f, out);
     refuse_misplaced_fields(&f);
     fields_end(&f);

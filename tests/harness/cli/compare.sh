@@ -61,7 +61,8 @@ for target in root["targets"]:
     for run in target["runs"]:
         figures = {(f["metric"], f["operation"], f["region"]): f["value"] for f in run["figures"]}
         measured = run["main_seconds"] - run["warmup_seconds"]
-        assert abs(figures["throughput", None, None] - run["committed"] / measured) < 1e-6
+        due_in_start = run["committed"] - figures["throughput", None, None] * measured
+        assert abs(due_in_start - round(due_in_start)) < 1e-4 and 0 <= round(due_in_start) <= 3
         assert figures["messages_per_op", None, None] > 1 and figures["syncs_per_op", None, None] > 0
         assert ("fast_path", None, None) in figures or target["name"] == "raft"
         assert [f["start_ms"] for f in run["faults"]] == [2000] and run["faults"][0]["failover_ms"] > 0
@@ -123,7 +124,7 @@ expect_refused "an unknown mutant is refused" 'no target or mutant "raft/nothing
     compare cut.lua --targets raft,raft/nothing
 expect_refused "a bad scenario is refused" 'no-such' compare no-such --targets raft,epaxos
 expect_refused "a bad setting is refused" 'nothing' compare cut.lua --targets raft,epaxos --set nothing=1
-run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --time 12
+run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --time 12 --set clients=100
 expect "settings are compared like targets" says "$out" '^raft:reads=lease has the lowest median latency of reads'
 expect "the answer comes in sentences" says "$out" '^epaxos has the shortest failover'
 expect "the client's timeout does not dominate failover" says "$out" '^failover, median, ms +[345][0-9][0-9] '

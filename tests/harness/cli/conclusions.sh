@@ -23,7 +23,7 @@ expect_says "a region that gains nothing is named" "$said" 'Clients in va gain n
 expect_silent "a closed loop without saturation has no highest throughput" 'highest throughput'
 expect "no line is wider than 100 columns" [ -z "$(grep -E '^.{101}' out.txt)" ]
 
-compare leader-kill --targets raft,epaxos --time 12
+compare leader-kill --targets raft,epaxos --time 12 --set clients=100
 expect "availability sees the failover, but not the clients' timeout" all raft availability "\$1 > 90 && \$1 < 98.5"
 expect "the longest outage is the failover" [ "$(paste <(values raft longest_outage) <(values raft failover_max) |
     awk '$1 < 900 && $1 - $2 < 50' | wc -l)" -eq 4 ]
@@ -41,13 +41,13 @@ expect_silent "a killed leader refuses connections, so the clients need no timeo
 
 cat >silent.lua <<'EOF'
 return {
-  workload = register { clients = 10, rate = 200 },
+  workload = register { clients = 300, rate = 200 },
   nemesis = every { fault = disk.power_loss("leader"), min = 3, max = 5, duration = 2 },
 }
 EOF
 compare silent.lua --targets raft,epaxos --time 12
 expect_says "a silent leader makes the timeout the cause of the p99" "$said" \
-    "^The p99 of raft depends on the clients' timeout \(1 s\)"
+    "^The p99 of raft and epaxos depends on the clients' timeout \(1 s\)"
 
 compare saturation --targets raft,chain --time 0.4
 expect_says "a closed loop that leaves nodes idle is named" "$said" 'But the busiest node of chain works only [67]'
@@ -55,7 +55,7 @@ expect_silent "sizes of batches are no price" 'more messages per operation'
 
 echo 'return { workload = register { clients = 10, rate = 270 }, checks = { linearizable() } }' >few.lua
 compare few.lua --targets raft,raft:latency=0.01 --time 6
-expect_says "a wait for harrow's own clients is named" "$said" "waiting for a free client"
+expect_says "a wait for harrow's own clients is named" "$said" "^Requests to raft:latency=0.01 waited for a free"
 
 compare calm --targets raft,epaxos --time 2 --set rate=0
 expect "requests before the first boot cause no outage" all epaxos availability "\$1 == 100"

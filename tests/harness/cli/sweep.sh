@@ -68,12 +68,27 @@ fi
 
 sweep calm --targets raft --seeds 1 --set nodes=3 --set clients=2 --set costs=none --time 4 --sweep rate=300,5000
 expect "too few clients are not blamed on the target" says "$out" '^raft: .*the limit of the clients'
+sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set rate=2000 --time 4 --sweep clients=1,32
+expect "nor is the rate blamed on the clients" says "$out" '^raft: .*the rate of the workload'
+sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set rate=2000 --time 4 --sweep clients=1,2
+expect "unless even the most are too few" says "$out" '^raft: .*the limit of the clients'
 sweep calm --targets raft --seeds 1 --set nodes=3 --sweep rate=2000,100000
 expect "a sweep of the rate adds the preset, and says so" says "$out" 'the preset costs=measured'
 expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+\*$'
 
 sweep calm --targets raft --seeds 1 --set nodes=1 --time 3 --sweep clients=1,4 --csv
 expect "a sweep of the clients closes the loop" between "$(median out.txt 4 throughput)" 1000 10000
+
+echo 'return { nodes = 3, workload = revisions {} }' >library.lua
+sweep library.lua --targets raft --seeds 1 --set latency=0.01 --time 6 --sweep rate=200,600 --csv
+expect "a workload in Lua gets the clients for its rate" between "$(median out.txt 600 throughput)" 550 650
+sweep library.lua --targets raft --seeds 1 --time 3 --sweep clients=2,4 --csv
+expect "and a closed loop in a sweep of the clients" between "$(median out.txt 4 throughput)" 500 10000
+echo 'return { nodes = 3, min_ops = 1, workload = jobs {} }' >jobs.lua
+sweep jobs.lua --targets raft --seeds 1 --time 3 --sweep clients=4,6
+expect_status "unless it needs a rate" 0
+sweep revisions --targets raft --seeds 1 --time 3 --set min_ops=1 --sweep keys=2,9 --json
+expect_same "a sweep reaches its keys" "$(jq '[.points[].targets[].runs[].trace_hash] | unique | length' out.txt)" 2
 
 sweep calm --targets raft --seeds 1 --time 10 --sweep read_share=0,1 --csv
 expect "read_share=0 has only updates, and 1 only reads" \
@@ -85,10 +100,10 @@ sweep calm --targets raft --seeds 1 --time 4 --set min_ops=1 --sweep latency=0.0
 expect "a sweep names the figure that changes most, and why" says "$(xargs <out.txt)" \
     'The (median latency of (read|write)s|p99) changes most with latency\. .* the time on the network'
 expect "and so does its page" grep -q '<h1>The [a-z0-9 ]* changes most with latency</h1>' far/compare.html
-sweep calm --targets chain,raft --seeds 1..4 --time 4 --set min_ops=1 --sweep latency=0.001,0.02
+sweep calm --targets chain,raft --seeds 1..4 --time 6 --set min_ops=1 --set read_share=0 --sweep latency=0.001,0.02
 expect "it names the winner, and the figure of each target" says "$(xargs <out.txt)" \
     'raft has the lowest .* with every latency\. .*=0.02, it is [0-9.]+ ms for raft and [0-9.]+ ms for chain'
-sweep leader-isolation --targets raft --seeds 1..3 --sweep pinned=false,true --out new/folder
+sweep leader-isolation --targets raft --seeds 1..3 --set extra_reads=false --sweep pinned=false,true --out new/folder
 expect "a warning names the values that it is about" says "$out" '^note +with pinned=false: no client'
 expect "--out creates its parents" [ -s new/folder/compare.html ]
 "$harrow" compare calm --targets raft,paxos --seeds 1..700 -j 1 --out stopped >out.txt 2>&1 &

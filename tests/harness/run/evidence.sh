@@ -5,7 +5,11 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-run run figure-eight --time 300 --seed 1 --no-report
+echo 'return { nodes = 3, time = 20, settle = 3, network = { latency = 0.02 },
+  cluster = { snapshot_entries = 200, message_bytes = 1024 },
+  workload = register { keys = 10000, rate = 400, clients = 100, value_bytes = 700, mix = { write = 1 } },
+  nemesis = function(c) sleep(1) c:start(process.kill "follower") end }' >behind.lua
+run run behind.lua --seed 1 --no-report
 expect_said "a node that is still receiving a snapshot is not stuck" 2 '^why +recovers: .*still catching up'
 
 scenario() { # fields, options
@@ -21,7 +25,7 @@ scenario "$late" --no-invariants
 expect_said "without them, it is left out by name" 2 '^why +faults: .*left out: 1 fault \([a-z]+ at 1.5 s: no later'
 
 run run calm --seed 1 --time 0.3 --no-report
-expect_said "the first election is not the fault of a short run" 2 'stable_leader +unknown' 'latency +valid'
+expect_said "the first election is not the fault of a short run" 2 'stable_leader +unknown' 'latency +unknown'
 run run calm --seed 1 --time 12 --set clients=1 --no-report
 expect_said "nor of a run with one client" 0 'latency +valid .*left out: [0-9]+ operations \(the start'
 scenario 'workload = register { rate = 1 }, checks = { throughput { at_least = 50, when = "during" } },
@@ -38,7 +42,8 @@ scenario 'workload = generator { gen.limit(3, gen.repeated { f = "read", key = "
 expect_said "more time cannot help a workload that has ended" 2 'let the workload last longer'
 
 scenario 'workload = register { keys = 1 }, checks = { latency { p99 = 1 } }'
-expect_said "a cas that does not match has not failed" 0 'latency +valid .*operations? \(a comparison did not match\)$'
+expect_said "a cas that does not match has not failed" 0 \
+    'latency +valid .*in the whole run; left out: [^;]*the start[^;]*$'
 writes='workload = generator { gen.stagger(0.1, gen.repeated { f = "write", key = "k", value = 1 }) }'
 scenario "$writes"
 expect_said "a load of writes is valid, with a remark" 0 'linearizable +valid .*nothing was read'

@@ -21,6 +21,8 @@ time|0.5|seen seen seen seen|nothing was due after 0.5 s
 settle|0.1|seen shared shared shared|"why": "recovers|time = 0.1
 min_ops|99999|seen seen seen seen|at least 99999
 stable|true|hash - - -
+extra_reads|false|hash shared shared shared||checks = { linearizable() }
+preconnect|false|hash shared hash shared||clients = 30
 cluster.reads|"log"|hash argv - -|--reads log
 cluster.leader|1|hash shared - -
 cluster.sync|0.1|seen seen seen seen|writes are slow
@@ -45,8 +47,8 @@ cluster.write_cost|0.0001|hash above above above
 cluster.apply_cost|0.0001|hash above above above
 client.timeout|0.01|seen seen seen seen|"reason": "timeout|network.latency = 0.02
 client.try_timeout|0.001|hash shared - -
-client.pinned|true|seen seen seen seen|each client stays with its node
-client.fixed_arrivals|true|hash shared shared shared
+client.pinned|true|seen seen seen seen|each client stays with its node|nemesis = kill_n2
+client.fixed_arrivals|true|shared shared shared shared
 client.traceparent|true|- above shared above
 network.latency|0.05|seen seen seen seen|writes are slow
 network.jitter|0.4|seen seen seen seen|writes are slow|clients = 60
@@ -58,8 +60,9 @@ others='doc needs clients workload operations nemesis checks expect cluster clie
 scenario() { # Lua statements that change the fields
     cat <<END
 local nodes, time, settle, min_ops, stable, clients, rate = 3, 1.5, 1, 1, nil, 6, 200
-local spares, nemesis
+local spares, nemesis, extra_reads, preconnect, checks
 local cluster, client, network = {}, {}, {}
+local function kill_n2(c) sleep(0.8) c:during(process.kill(2), 0.2) end
 $1
 local function facts(history)
   local writes, quick, last, stays = 0, 0, 0, true
@@ -73,7 +76,7 @@ local function facts(history)
 end
 return { nodes = nodes, time = time, settle = settle, min_ops = min_ops, stable = stable, cluster = cluster,
   spares = spares, client = client, network = network, workload = register { keys = 1, clients = clients, rate = rate },
-  nemesis = nemesis, checks = { check("facts", facts) } }
+  extra_reads = extra_reads, preconnect = preconnect, nemesis = nemesis, checks = checks or { check("facts", facts) } }
 END
 }
 

@@ -1,0 +1,63 @@
+-- gen.rate, the open loop. See generator.lua, and workloads/arrivals.h for the schedule.
+--
+-- Unlike a generator, a schedule changes. So asking only looks at its next request, and marks the operation with the
+-- fields `schedule` and `origin`. The driver takes the request when it starts that operation.
+local core = ...
+local internal = core.import("harness/script/generators/generator.lua")
+local gen, PENDING, ask, wrap = internal.gen, internal.PENDING, internal.ask, internal.wrap
+
+local RATE_MIN, RATE_MAX = 0.001, 1000000
+
+-- `config` is the rate, and `state` the schedule.
+local Rate = internal.class()
+
+function gen.rate(rate, g)
+  if type(rate) ~= "number" or not (rate == 0 or (rate >= RATE_MIN and rate <= RATE_MAX)) or g == nil then
+    core.fail(("gen.rate: expected operations per second, from %g to %d or 0 for no limit, and a generator, as in "
+      .. "gen.rate(100, generator)"):format(RATE_MIN, RATE_MAX))
+  end
+  return rate == 0 and g or wrap(Rate, g, rate)
+end
+
+-- The inner generator lives in the schedule's time, so a stall does not shift its limits and sleeps.
+local function ask_at(g, ctx, due, client)
+  local now, time = ctx.now, ctx.time
+  ctx.now, ctx.time, ctx.senders, ctx.resume = due, due / 1e9, { client }, false
+  local op, rest, wake = ask(g, ctx)
+  ctx.now, ctx.time, ctx.senders, ctx.resume = now, time, false, op == nil and due
+  return op, rest, wake
+end
+
+function Rate:ask(ctx)
+  local schedule = self.state
+  if not schedule then -- unlike an answer with an operation, PENDING is never discarded with its successor
+    schedule = core.schedule(self.config, ctx.clients, ctx.resume or ctx.now)
+    return PENDING, wrap(Rate, self.g, self.config, schedule), ctx.now
+  end
+  local due, client, origin = core.next_arrival(schedule, ctx.now, ctx.is_free)
+  if not due then return PENDING, self end
+
+  local op, rest, wake = ask_at(self.g, ctx, due, client)
+  if op == nil or op == PENDING then -- before the inner generator ends or sleeps, it serves the origins that are behind
+    local oldest, _, its_origin = core.next_arrival(schedule, ctx.now, ctx.is_free, true)
+    if oldest < due then
+      due, origin = oldest, its_origin
+      op, rest, wake = ask_at(self.g, ctx, due, client)
+    end
+  end
+  if op == nil then return nil end
+  local successor = rest == self.g and self or wrap(Rate, rest, self.config, schedule)
+
+  -- Time in which the inner generator sleeps is no wait for the system.
+  if op == PENDING and wake and wake > due then core.skip_arrivals(schedule, wake) end
+  if op == PENDING or op.log then return op, successor, wake end
+  op = internal.copy_op(internal.unscheduled(op, "another gen.rate"))
+  op.time, op.schedule, op.origin = math.max(op.time, due), schedule, origin
+  return op, successor
+end
+
+function Rate:schedules(deadline, list)
+  if self.state and self.g ~= nil then list[#list + 1] = { self.state, deadline } end
+end
+
+return gen
