@@ -52,7 +52,7 @@ photograph your-own-system 800 your-own-system/*/report.html
 run index test leader-kill power-loss stale-reads --mutant raft/leader-reads-locally --no-invariants
 photograph index 480 index/index.html
 
-run hunt hunt lagging-leader --target etcd --seeds 1..6 --keep-going --no-shrink
+run hunt hunt lagging-leader --target etcd --seeds 9..14 --keep-going --no-shrink
 photograph hunt 640 hunt/hunt.html
 
 run compare compare leader-kill --targets raft,epaxos --set clients=100
