@@ -179,8 +179,10 @@ static double override_option(lua_State *L, const char *name, double low, double
     int workload = lua_gettop(L);
     double value = -1;
     if (lua_istable(L, workload) && lua_getfield(L, workload, "with") == LUA_TFUNCTION &&
-        lua_getfield(L, workload, "options") == LUA_TTABLE && lua_getfield(L, -1, name) == LUA_TNUMBER)
-        value = lua_tonumber(L, -1);
+        lua_getfield(L, workload, "options") == LUA_TFUNCTION) {
+        lua_call(L, 0, 1);
+        if (lua_getfield(L, -1, name) == LUA_TNUMBER) value = lua_tonumber(L, -1);
+    }
     if (value >= 0 && read_set_number(L, name, low, high, whole, &value)) {
         lua_settop(L, workload + 1);
         lua_pushstring(L, name);

@@ -76,21 +76,44 @@ function common.require_rate(name, options)
   return options
 end
 
+-- Returns a function that tells whether these tables still have the fields that they have now.
+local function watch_fields(...)
+  local copies = {}
+  for _, t in ipairs { ... } do
+    copies[#copies + 1] = { t, {} }
+    for field, value in pairs(t) do copies[#copies][2][field] = value end
+  end
+  return function()
+    for _, pair in ipairs(copies) do
+      for side = 1, 2 do
+        for field, value in pairs(pair[side]) do
+          if pair[3 - side][field] ~= value then return false end
+        end
+      end
+    end
+    return true
+  end
+end
+
 -- Wraps the workloads of a file to record how they are called, so that a hunt can write the call into a scenario. The
--- loader applies --set with a workload's `options` and `with`, which builds it again with one other option.
+-- loader applies --set with a workload's `options` and `with`, which builds it again with one other option. That would
+-- lose what a scenario has changed in the workload, so a changed one has no options.
 function common.library(workloads, prefix)
   local out = {}
   for name, make in pairs(workloads) do
     out[name] = function(given)
       built_options = nil
       local workload, fields = make(given), {}
-      workload.options = built_options
+      local own_options, is_unchanged = built_options, nil
+      function workload.options() return is_unchanged() and own_options or {} end
       function workload.with(option, number)
+        if option == "clients" and number == own_options.watchers then return workload end -- all of them watch
         local changed = {}
         for field, value in pairs(given or {}) do changed[field] = value end
         changed[option] = math.tointeger(number) or number
         return out[name](changed)
       end
+      is_unchanged = watch_fields(workload, workload.checks or {}, workload.recipes and workload.recipes.by_name)
       for field, value in pairs(given or {}) do fields[#fields + 1] = " " .. field .. " = " .. tostring(value) end
       local options = " {" .. table.concat(fields, ",") .. (#fields > 0 and " }" or "}")
       core.sources[workload.body] = (prefix or "") .. name .. options

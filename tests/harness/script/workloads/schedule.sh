@@ -91,4 +91,14 @@ expect "--set reaches the rate of a workload in Lua" between 55 "$(due)" 105
 expect "and its keys" [ "$(ask "SELECT min(json_array_length(argument)) FROM $load")" = 5 ]
 try with=bank keys=5
 expect_says "but not an option that it lacks" "$err" 'set keys: there is no such parameter.* rate'
+
+for change in 'w.checks = { "queue" }' 'w.checks[2] = "queue"'; do
+    echo "local w = bank {} $change return { time = 2, min_ops = 1, workload = w }" >s.lua
+    try clients=4
+    expect_says "--set clients keeps $change" "$out" '^  queue +unknown'
+    try rate=10
+    expect_says "and --set rate, which would lose it, is refused" "$err" 'set rate: there is no such parameter'
+done
+run run watch --seed 1 --time 3 --no-report --set clients=5
+expect_status "--set clients may leave only the watchers" 2
 finish
