@@ -147,7 +147,7 @@ struct history {
     uint8_t *final_phase;              /* 1: issued after all faults were healed (final reads) */
     uint8_t *extra;                    /* 1: a read that harrow added to test a node; it counts in no metric */
     bool untimed;                      /* the file had no times, so these give only the order of events */
-    bool open_loop;                    /* the workload is known to have a rate */
+    bool open_loop;                    /* the stored run had a rate; used only if `loops` is 0 */
     struct value *overridden;          /* NULL, or of an import: the argument that the ok value replaced, or nil */
     uint64_t file_unit_ns;             /* the unit that was guessed for times with fractions; otherwise 0 */
     void *columns;                     /* one allocation for all columns */
@@ -275,5 +275,3 @@ struct quantiles {
     uint64_t count, p50_ns, p90_ns, p99_ns, p999_ns, max_ns, mean_ns;
 };
 struct quantiles history_latency(const struct history *h, uint16_t f);
-struct quantiles history_latency_from(const struct history *h, uint16_t f,
-                                      uint64_t due_ns); /* of those due then or later */

@@ -19,7 +19,7 @@ function gen.rate(rate, g)
   return rate == 0 and g or wrap(Rate, g, rate)
 end
 
--- The inner generator lives in the schedule's time, so a stall does not shift its limits and sleeps.
+-- Asks g with the request's due time as the current time, so that a stall does not shift g's limits and sleeps.
 local function ask_at(g, ctx, due, client)
   local now, time = ctx.now, ctx.time
   ctx.now, ctx.time, ctx.senders, ctx.resume = due, due / 1e9, { client }, false
@@ -30,7 +30,7 @@ end
 
 function Rate:ask(ctx)
   local schedule = self.state
-  if not schedule then -- unlike an answer with an operation, PENDING is never discarded with its successor
+  if not schedule then -- callers always keep the successor of PENDING, so the schedule is created only once
     schedule = core.schedule(self.config, ctx.clients, ctx.resume or ctx.now)
     return PENDING, wrap(Rate, self.g, self.config, schedule), ctx.now
   end
@@ -48,7 +48,7 @@ function Rate:ask(ctx)
   if op == nil then return nil end
   local successor = rest == self.g and self or wrap(Rate, rest, self.config, schedule)
 
-  -- Time in which the inner generator sleeps is no wait for the system.
+  -- No requests are due while the inner generator sleeps.
   if op == PENDING and wake and wake > due then core.skip_arrivals(schedule, wake) end
   if op == PENDING or op.log then return op, successor, wake end
   op = internal.copy_op(internal.unscheduled(op, "another gen.rate"))
