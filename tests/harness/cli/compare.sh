@@ -82,6 +82,10 @@ assert checked >= 30, checked
 PY
     }
     expect "JSON and CSV add up" adds_up one
+    run compare calm --targets raft,epaxos --seeds 1 --time 2 --set rate=0 --set clients=2 --json
+    expect_same "without a rate to cap it, the throughput is exactly what was committed" "$(jq -c '[.targets[].runs[] |
+        (.figures[] | select(.metric == "throughput").value) - .committed / (.main_seconds - .warmup_seconds) |
+        fabs < 1e-6]' out.txt)" '[true,true]'
     run compare "${two[@]}" --json
     expect "--json prints what the folder gets" python3 -c '
 import json, sys
