@@ -49,18 +49,20 @@ void cut_off_watch(struct runner *r) {
     r->world->ops->wake_at(r->world, now_ns(r) + READ_PERIOD_NS, CUT_OFF_TAG);
 }
 
-void cut_off_observe(struct runner *r, uint32_t op) {
+void cut_off_observe(struct runner *r, uint32_t op, struct generator *recipe) {
     const struct history *h = r->history;
     struct cut_off_reads *x = &r->cut_off;
     if (operation_is_read(h, op)) {
-        if (h->f[op] == OP_TXN || h->key[op] != NO_STRING) x->read = op + 1;
+        if (!recipe && h->f[op] != OP_TXN && h->key[op] == NO_STRING) return;
+        x->read = op + 1;
+        x->recipe = recipe;
     } else if (r->scenario->workload_config) {
         x->written = op + 1;
     }
 }
 
 /* Returns a transaction that reads the first key that these steps write. */
-static struct world_op read_in_transaction(struct history *h, struct value steps) {
+static struct gen_op read_in_transaction(struct history *h, struct value steps) {
     struct value step[] = {{.kind = VALUE_STRING, .string = history_intern(h, "r")}, VALUE_OF_NIL, VALUE_OF_NIL};
     for (uint32_t i = steps.size; i-- > 0;) {
         struct value old = h->pool[steps.first + i];
@@ -68,17 +70,19 @@ static struct world_op read_in_transaction(struct history *h, struct value steps
             step[1] = h->pool[old.first + 1];
     }
     struct value only = history_list(h, step, 3);
-    return (struct world_op){.f = OP_TXN, .key = NO_STRING, .argument = history_list(h, &only, 1)};
+    return (struct gen_op){.f = OP_TXN, .key = NO_STRING, .argument = history_list(h, &only, 1)};
 }
 
 /* The key of the latest write is the one that a node which is cut off is least likely to have. Only the workloads in C
  * are known to read single keys, so for the others, this repeats their latest read. */
-static struct world_op choose_read(struct runner *r) {
+static struct gen_op choose_read(struct runner *r) {
     struct history *h = r->history;
     uint32_t op = (r->cut_off.written ? r->cut_off.written : r->cut_off.read) - 1;
-    if (!r->cut_off.written) return (struct world_op){.f = h->f[op], .key = h->key[op], .argument = h->argument[op]};
+    if (!r->cut_off.written)
+        return (struct gen_op){
+            .f = h->f[op], .key = h->key[op], .argument = h->argument[op], .recipe = r->cut_off.recipe};
     if (h->f[op] == OP_TXN) return read_in_transaction(h, h->argument[op]);
-    return (struct world_op){.f = OP_READ, .key = h->key[op], .argument = VALUE_OF_NIL};
+    return (struct gen_op){.f = OP_READ, .key = h->key[op], .argument = VALUE_OF_NIL};
 }
 
 /* A node that is not ready is asked, too, because it may still answer. */
@@ -99,9 +103,7 @@ void cut_off_send(struct runner *r) {
     uint32_t nodes = r->injector.has_cuts && (x->read || x->written) ? nodes_to_ask(r) : 0;
     x->in_session &= nodes;
     EACH_PLACE(node, nodes & ~x->open) {
-        struct world_op read = choose_read(r);
-        /* A node may ignore one read and answer the next. But a client program that times out has to start again. */
-        if (!r->target->has_client_program) read.timeout_ns = r->scenario->world.try_timeout_ns;
+        struct gen_op read = choose_read(r);
         if (!(x->in_session >> node & 1)) x->process[node] = loop_new_process(r, node % r->loop.clients);
         x->in_session |= 1u << node;
         x->could_be_stale |= x->written && r->history->invoke_ns[x->written - 1] > x->since_ns;

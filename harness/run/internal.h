@@ -126,8 +126,8 @@ struct loop_client {
 
 struct loop {
     uint32_t clients, clients_free;
-    uint8_t *busy; /* this array and the next three have an element for each client */
-    uint32_t *process;
+    uint8_t *busy;     /* this array and the next three have an element for each client */
+    uint32_t *process; /* this and the next also have one for each extra client */
     struct loop_client *client;
     struct client_home *homes;
     struct client_layout layout;
@@ -160,8 +160,9 @@ struct cut_off_reads {
     bool got_value;      /* a node has answered a read */
     bool could_be_stale; /* a read has asked for a write from during its partition */
     bool timer_set;
-    uint32_t read;    /* the latest read of the workload that succeeded, plus one */
-    uint32_t written; /* in a workload in C, the latest acknowledged write plus one */
+    uint32_t read;            /* the latest read of the workload that succeeded, plus one */
+    struct generator *recipe; /* of that read, or NULL */
+    uint32_t written;         /* in a workload in C, the latest acknowledged write plus one */
 };
 
 struct injector {
@@ -259,7 +260,7 @@ void loop_probe(struct runner *r, struct world_op op);
 void loop_excuse_restarts(struct runner *r);
 uint32_t loop_new_process(struct runner *r, uint32_t client); /* returns a number that no operation has yet */
 /* Sends an extra read to a node, with the extra client of that node. */
-void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct world_op read);
+void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct gen_op read);
 /* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
  * or counter, and all copies must converge. */
 bool is_for_one_node(const struct runner *r, uint32_t key);
@@ -280,9 +281,10 @@ void injector_free(struct injector *in);
 #define CUT_OFF_TAG (UINT64_C(1) << 60)               /* a wake-up for cut_off_send */
 bool extra_reads_are_checked(const struct runner *r); /* the scenario allows them, and a check would judge them */
 bool cut_off_reads_wanted(const struct runner *r);
-bool cut_off_needs_clients(const struct runner *r);  /* only the workload's clients could have shown a stale read */
-void cut_off_watch(struct runner *r);                /* call it whenever a fault may have begun */
-void cut_off_observe(struct runner *r, uint32_t op); /* an operation of the load without a recipe has succeeded */
+bool cut_off_needs_clients(const struct runner *r); /* only the workload's clients could have shown a stale read */
+void cut_off_watch(struct runner *r);               /* call it whenever a fault may have begun */
+/* An operation of the load has succeeded, or a step of its recipe, which may be NULL. */
+void cut_off_observe(struct runner *r, uint32_t op, struct generator *recipe);
 void cut_off_send(struct runner *r);
 void cut_off_ended(struct runner *r, uint8_t node, enum op_status status);
 

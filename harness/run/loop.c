@@ -88,10 +88,20 @@ bool is_for_one_node(const struct runner *r, uint32_t key) {
     return r->target->maelstrom_workloads && key == NO_STRING;
 }
 
+/* After the workload's clients comes one for each node, which reads from that node while it is cut off. */
+static bool is_extra_client(const struct runner *r, uint32_t client) {
+    return client >= r->loop.clients;
+}
+
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
     bool anywhere = r->loop.final_phase && !is_for_one_node(r, key);
     struct world_op w = {.op = op, .f = f, .key = key, .argument = argument, .anywhere = anywhere};
     if (r->loop.through) w = (struct world_op){op, f, key, argument, .through = r->loop.through, .only = true};
+    if (is_extra_client(r, client)) {
+        w = (struct world_op){op, f, key, argument, .through = (uint8_t)(client - r->loop.clients + 1), .only = true};
+        /* A node may ignore one read and answer the next. But a client program that times out has to start again. */
+        if (!r->target->has_client_program) w.timeout_ns = r->scenario->world.try_timeout_ns;
+    }
     uint8_t node = r->world->ops->submit(r->world, client, &w);
     if (!w.only) requests_sent(r, client, &w, node);
     if (r->history->node[op] == NODE_NONE) r->history->node[op] = node;
@@ -165,6 +175,14 @@ static uint64_t latency_start_ns(const struct runner *r, const struct gen_op *g,
                                    : due_ns + c->started_ns - (due_ns > c->starting_ns ? due_ns : c->starting_ns);
 }
 
+/* Returns false if the script failed. */
+static bool start_operation(struct runner *r, uint32_t op, const struct gen_op *g) {
+    r->loop.client[g->client].recipe = g->recipe;
+    if (!g->recipe) submit_op(r, g->client, op, g->f, g->key, g->argument);
+    stop_at_operation(r, op, false);
+    return !g->recipe || recipe_step(r, g->client, op, NULL);
+}
+
 /* Takes the next operation from the generator, records it and starts it. */
 static bool issue_op(struct runner *r) {
     struct gen_context c = make_gen_context(r);
@@ -186,20 +204,21 @@ static bool issue_op(struct runner *r) {
     note_invocation(r, op, r->loop.through);
     r->loop.busy[g.client] = 1;
     r->loop.clients_free--;
-    r->loop.client[g.client].recipe = g.recipe;
-    if (!g.recipe) submit_op(r, g.client, op, g.f, g.key, g.argument);
-    stop_at_operation(r, op, false);
-    return !g.recipe || recipe_step(r, g.client, op, NULL);
+    return start_operation(r, op, &g);
 }
 
-void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct world_op read) {
-    uint64_t now = now_ns(r);
-    read.op = history_invoke(r->history, now, now, process, node, read.f, read.key, read.argument);
-    read.through = (uint8_t)(node + 1);
-    read.only = true;
-    note_invocation(r, read.op, true);
-    r->world->ops->submit(r->world, r->loop.clients + node, &read);
-    stop_at_operation(r, read.op, false);
+void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct gen_op read) {
+    struct gen_context c = make_gen_context(r);
+    read.client = r->loop.clients + node;
+    r->loop.process[read.client] = process;
+    if (read.recipe && read.recipe->ops->adopt(read.recipe, &c, &read, &r->failure)) {
+        halt_loop(r, HALT_SCRIPT);
+        return;
+    }
+
+    uint32_t op = history_invoke(r->history, c.now_ns, c.now_ns, process, node, read.f, read.key, read.argument);
+    note_invocation(r, op, true);
+    start_operation(r, op, &read);
 }
 
 uint32_t loop_new_process(struct runner *r, uint32_t client) {
@@ -256,6 +275,11 @@ static void record_outcome(struct runner *r, struct completion c) {
 }
 
 static void end_operation(struct runner *r, const struct completion *c) {
+    if (is_extra_client(r, c->client)) {
+        record_outcome(r, *c);
+        cut_off_ended(r, (uint8_t)(c->client - r->loop.clients), c->status);
+        return;
+    }
     record_outcome(r, r->loop.node_reads ? node_reads_ended(r->loop.node_reads, *c) : *c);
     r->loop.busy[c->client] = 0;
     r->loop.clients_free++;
@@ -277,14 +301,9 @@ static void record_nodes(struct runner *r, const struct completion *c) {
 
 static void on_complete(void *ctx, const struct completion *c) {
     struct runner *r = ctx;
-    if (c->client >= r->loop.clients) {
-        record_nodes(r, c);
-        record_outcome(r, *c);
-        cut_off_ended(r, (uint8_t)(c->client - r->loop.clients), c->status);
-        return;
-    }
-    assert(r->loop.busy[c->client]);
-    if (r->loop.probing) {
+    bool extra = is_extra_client(r, c->client);
+    assert(extra || r->loop.busy[c->client]);
+    if (r->loop.probing && !extra) {
         r->loop.probe = *c;
         r->loop.busy[c->client] = 0;
         r->loop.clients_free++;
@@ -292,9 +311,9 @@ static void on_complete(void *ctx, const struct completion *c) {
         return;
     }
     assert(c->op < r->history->count && r->history->process[c->op] == r->loop.process[c->client]);
-    if (!r->loop.through) requests_ended(r, c);
+    if (!r->loop.through && !extra) requests_ended(r, c);
     record_nodes(r, c);
-    if (c->status == OP_OK && !r->main_end_ns && !r->loop.client[c->client].recipe) cut_off_observe(r, c->op);
+    if (c->status == OP_OK && !r->main_end_ns && !extra) cut_off_observe(r, c->op, r->loop.client[c->client].recipe);
     if (r->loop.client[c->client].recipe)
         recipe_step(r, c->client, c->op, c);
     else
@@ -334,7 +353,7 @@ static bool end_client_start(struct runner *r, uint32_t client) {
 /* In the main phase, a client gets no operation while its program starts. The later phases measure no latency. */
 static void on_client_start(void *ctx, uint32_t client, bool begins) {
     struct runner *r = ctx;
-    if (client >= r->loop.clients) return; /* an extra read waits for the program */
+    if (is_extra_client(r, client)) return; /* an extra read waits for the program */
     if (begins && r->loop.generator && !r->loop.final_phase && !r->loop.busy[client]) {
         r->loop.client[client] = (struct loop_client){.starting_ns = now_ns(r), .started_ns = UINT64_MAX};
         r->loop.busy[client] = 1;
@@ -427,9 +446,9 @@ void loop_reset(struct runner *r, uint32_t clients) {
     r->loop = (struct loop){.clients = clients,
                             .clients_free = clients,
                             .busy = xcalloc(clients, 1),
-                            .process = xcalloc(clients, sizeof *r->loop.process),
+                            .process = xcalloc(clients + NODES_MAX, sizeof *r->loop.process),
                             .last_process = xcalloc(clients, sizeof *r->loop.last_process),
-                            .client = xcalloc(clients, sizeof *r->loop.client),
+                            .client = xcalloc(clients + NODES_MAX, sizeof *r->loop.client),
                             .timer_ns = UINT64_MAX,
                             .stuck_ns = UINT64_MAX,
                             .wall_tick_ns = r->record.wall_start_ns};

@@ -32,6 +32,14 @@ transactions { start = 1.5 }
 config { rate = 4 }
 END
 
+write_cut 'bank {}'
+try --set reads=local --no-invariants
+expect "a read that is a recipe also goes to the node that is cut off" \
+    [ "$(invocations 'select(.extra_read and .f == "read")' | wc -l)" -ge 3 ]
+try
+expect_status "and is valid" 0
+expect_none "without a note" "$(grep 'no client stayed' out.txt || true)"
+
 write_cut 'register { clients = 1, start = 1.5 }' 'cluster = { leader = 1 },
   network = { regions = { names = { "a", "b" },
   placement = { 1, 1, 1, 1, 2 }, clients = "a", rtt = { { 0.001, 0.01 }, { 0.01, 0.001 } } } },' 'partition.region "b"'
