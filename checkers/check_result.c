@@ -13,7 +13,19 @@ void check_result_free(struct check_result *r) {
         free(r->left_out[i].why);
     }
     free(r->left_out);
+    for (uint32_t i = 0; i < r->exercises_count; i++) free(r->exercises[i].name);
+    free(r->exercises);
     *r = (struct check_result){0};
+}
+
+void result_exercise(struct check_result *out, const char *name, bool done) {
+    for (uint32_t i = 0; i < out->exercises_count; i++) {
+        if (strcmp(out->exercises[i].name, name) != 0) continue;
+        out->exercises[i].done |= done;
+        return;
+    }
+    out->exercises = xrealloc(out->exercises, (out->exercises_count + 1) * sizeof *out->exercises);
+    out->exercises[out->exercises_count++] = (struct exercise){xstrdup(name), done};
 }
 
 const char *verdict_name(enum verdict v) {
@@ -110,6 +122,7 @@ void result_require_evidence(struct check_result *out) {
         return;
     result_set(out, VERDICT_UNKNOWN, NOTHING_CHECKED ": there were no %s to judge", out->judged_what);
     out->reason = NOTHING_CHECKED;
+    out->not_exercised = true;
 }
 
 void result_explain(struct check_result *out, struct buffer *text) {

@@ -79,6 +79,16 @@ struct left_out { /* things that a check could not judge; it owns both texts */
     uint64_t count;
     char *what, *why;
 };
+struct measurement {        /* what a check compared with its limit */
+    const char *unit;       /* a constant, such as "seconds"; NULL if the check measures nothing */
+    double least, greatest; /* the true value lies between them; `greatest` may be infinite */
+    double limit;
+    bool is_minimum; /* the limit is the lowest value that is allowed, not the highest */
+};
+struct exercise { /* a part of a test that needs evidence of its own, such as a kind of fault or an expectation */
+    char *name;   /* the same for every seed of a scenario; owned */
+    bool done;
+};
 struct check_result { /* every check initialises this itself */
     char *name;       /* "linearizable", "append", ...; owned */
     enum verdict verdict;
@@ -102,8 +112,15 @@ struct check_result { /* every check initialises this itself */
     const char *consistency; /* a constant: the consistency model of a check of transactions; else NULL */
     bool has_period;         /* see result_period */
     uint64_t from_ns, to_ns;
+    uint32_t nodes; /* mask of the nodes that the result is about */
+    struct measurement measured;
+    bool not_exercised;         /* the verdict is unknown only because the run did not test this; else it is undecided */
+    struct exercise *exercises; /* owned; without any, the check as a whole is its only part */
+    uint32_t exercises_count;
 };
 void check_result_free(struct check_result *r);
+/* Records whether the run has exercised a part of the test. The name is copied. If it repeats, one `done` suffices. */
+void result_exercise(struct check_result *out, const char *name, bool done);
 /* Records when a violation took place, if no operations show that. For a moment, both times are the same. */
 void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns);
 /* Records what the check judged, in place of an earlier count. `what` is a constant plural noun. */

@@ -86,8 +86,33 @@ const char *fault_capability(uint32_t needs) {
     return names[__builtin_ctz(needs)];
 }
 
+static bool only_delays(const struct link_condition *c) {
+    return !(c->cut || c->hold || c->loss_ppm || c->duplicate_ppm || c->reorder_ppm || c->late_ppm || c->corrupt_ppm ||
+             c->damage_ppm || c->reset_ns || c->rate_bytes_per_s);
+}
+
+static enum fault_severity severity_of(const struct fault_spec *spec) {
+    const int64_t slight_ns = 10 * NS_PER_MS, offset_ns = spec->clock.wall_offset_ns;
+    switch (spec->kind) {
+    case FAULT_KILL:
+    case FAULT_PAUSE:
+    case FAULT_POWER:
+    case FAULT_MEMBERS: return SEVERITY_STOPS;
+    case FAULT_CLOCK:
+        if (spec->clock.drift_ppm) return SEVERITY_HINDERS;
+        return -slight_ns <= offset_ns && offset_ns <= slight_ns ? SEVERITY_SLIGHT : SEVERITY_WALL_CLOCK;
+    case FAULT_LINK:
+        if (spec->link.cut || spec->link.hold) return SEVERITY_STOPS;
+        return only_delays(&spec->link) && spec->link.delay_ns + spec->link.jitter_ns <= (uint64_t)slight_ns
+                   ? SEVERITY_SLIGHT
+                   : SEVERITY_HINDERS;
+    default: return SEVERITY_HINDERS;
+    }
+}
+
 struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     struct fault_scope scope = {.nodes = spec->nodes, .pauses = spec->kind == FAULT_PAUSE && !spec->program[0]};
+    scope.severity = severity_of(spec);
     scope.changes_members = spec->kind == FAULT_MEMBERS;
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
     if (spec->kind != FAULT_LINK) return scope;

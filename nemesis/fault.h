@@ -138,14 +138,22 @@ int fault_kind_find(const char *name); /* returns the kind with this name, or -1
 uint32_t fault_needs(const struct fault_spec *spec);
 const char *fault_capability(uint32_t needs); /* returns the name of the lowest capability in the mask */
 
+enum fault_severity {     /* what a fault means for the liveness of a correct system */
+    SEVERITY_HINDERS,     /* its nodes or links work badly */
+    SEVERITY_STOPS,       /* it kills or pauses programs, cuts links, or changes the members */
+    SEVERITY_WALL_CLOCK,  /* only wall clocks are wrong */
+    SEVERITY_SLIGHT,      /* it only delays messages or shifts wall clocks, by at most 10 ms */
+};
+
 struct fault_scope {               /* the nodes and links that a fault affects */
     uint32_t nodes;                /* mask of the affected nodes */
     uint32_t links[ENDPOINTS_MAX]; /* for each sender, the mask of the affected receivers */
-    uint64_t lingers_ns;           /* how long after the fault's end the links may carry messages that it delayed */
+    uint64_t lingers_ns;           /* how long after its end the messages or disk operations that it delayed may last */
     bool queues;                   /* the links have a rate limit */
     bool pauses;                   /* the nodes do not run */
     bool cuts;                     /* the links drop or hold all traffic */
     bool changes_members;          /* the nodes join, leave or get another role */
+    enum fault_severity severity;
 };
 struct fault_scope fault_scope_of(const struct fault_spec *spec);
 /* Sets sides[n] to the mask of the nodes that node n reaches and that reach n, directly or through other nodes.

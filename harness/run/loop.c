@@ -294,7 +294,6 @@ static void record_nodes(struct runner *r, const struct completion *c) {
     r->history->node[c->op] = c->has_route ? c->last_node : c->node;
     if (!c->has_route || r->history->extra[c->op]) return;
     struct request *request = &r->seen.requests.log[r->seen.requests.open[c->client].index];
-    if (request->first_node < NODES_MAX) request->chosen = 1u << request->first_node;
     request->first_node = c->first_node;
     request->last_node = c->last_node;
 }

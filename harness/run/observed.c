@@ -127,7 +127,9 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
     if (op->f < OP_CUSTOM) q->functions |= 1u << op->f;
     q->open[client] = (struct open_request){*op, q->count};
     ARRAY_ROOM(q->log, q->count, q->capacity);
-    q->log[q->count++] = (struct request){now_ns(r), UINT64_MAX, op->op, REQUEST_OTHER, node, NODE_NONE};
+    const struct world_config *w = &r->scenario->world;
+    q->log[q->count++] = (struct request){now_ns(r), UINT64_MAX, op->op, REQUEST_OTHER, node, NODE_NONE,
+        .endpoint = regions_client_endpoint(&w->regions, w->nodes, client)};
 }
 
 void requests_ended(struct runner *r, const struct completion *c) {

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/run/command.h"
+#include "harness/run/facts/collect.h"
 #include "harness/worlds/cluster/cluster_world.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "reports/reports.h"
@@ -253,7 +254,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     loop_reset(r, clients);
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
-    r->history->keeps_tries = o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line;
+    r->history->keeps_tries = o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line || checks_need_tries(r->scenario);
     r->warmup_ns = o->measured && !o->warmup_ns ? UINT64_MAX : o->warmup_ns;
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
     if (has_folder && make_folder(r, e)) return -1;

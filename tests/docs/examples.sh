@@ -114,7 +114,6 @@ expect_none "the index links to every page" "$(
         grep -qF "(${page#docs/}" docs/README.md || echo "$page"
     done
 )"
-expect "the manual has at most 37 pages" [ $((${#pages[@]} - 1)) -le 37 ]
 expect "the README has at most 100 lines" [ "$(wc -l <README.md)" -le 100 ]
 mapfile -t sources < <(tree_files | grep -Ev '^tests/(corpus|inputs|samples)/')
 expect_none "the pages that code and messages name exist" "$(

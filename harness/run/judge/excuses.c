@@ -33,20 +33,8 @@ struct lateness find_late_windows(const struct runner *r) {
     return l;
 }
 
-/* Returns the total length of the late windows before time_ns. */
-static uint64_t lateness_before(const struct lateness *l, uint64_t time_ns) {
-    size_t windows = first_at_or_after(l->start_ns, l->count, time_ns);
-    if (windows == 0) return 0;
-    uint64_t in_last_ns = time_ns - l->start_ns[windows - 1];
-    return (windows - 1) * LATE_WINDOW_NS + (in_last_ns < LATE_WINDOW_NS ? in_last_ns : LATE_WINDOW_NS);
-}
-
-uint64_t lateness_between(const struct lateness *l, uint64_t from_ns, uint64_t to_ns) {
-    return lateness_before(l, to_ns) - lateness_before(l, from_ns);
-}
-
 static uint64_t without_lateness_ns(const struct lateness *l, uint64_t time_ns) {
-    return time_ns == UINT64_MAX ? time_ns : time_ns - lateness_before(l, time_ns);
+    return time_ns == UINT64_MAX ? time_ns : time_ns - lateness_between(l, 0, time_ns);
 }
 
 static uint64_t *corrected_times(const struct lateness *l, const uint64_t *times, uint32_t count, struct arena *a) {

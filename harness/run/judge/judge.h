@@ -11,19 +11,13 @@
 #pragma once
 
 #include "harness/run/internal.h"
+#include "harness/run/judge/range.h"
 
 void judge_run(struct runner *r, struct run_result *out);
 void judge_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
 void mark_if_cut(char *text, size_t size); /* ends a text that fills its buffer with a whole word and "..." */
 
-struct lateness {
-    uint64_t *start_ns; /* the sorted start times of the windows (LATE_WINDOW_NS long) in which harrow was late */
-    size_t count;
-    const char *cause; /* describes the delay in messages, such as "harrow itself was late" */
-    const char *cure;
-};
 struct lateness find_late_windows(const struct runner *r); /* the caller frees start_ns */
-uint64_t lateness_between(const struct lateness *l, uint64_t from_ns, uint64_t to_ns);
 
 enum check_trait {
     /* A full disk, a lack of memory or a bug in the target file can make the check fail. Such problems can crash or
@@ -69,6 +63,8 @@ struct check_result exits_check(const struct runner *r);
 struct check_result logs_check(const struct runner *r);
 struct check_result assertions_check(const struct runner *r);
 struct check_result terms_check(const struct runner *r);
+void name_log_line(struct check_result *out, const char *event, const char *line);
+void name_crash(const struct runner *r, const struct node_exit *x, const char *event, struct check_result *out);
 
 /* Runs the check. A violation that the system under test did not cause gets the verdict unknown. */
 struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,

@@ -5,19 +5,8 @@
  * each request, so they run at the end of a run and not on a history from a file. */
 #pragma once
 
+#include "harness/run/judge/facts.h"
 #include "harness/script/script.h"
-
-/* A request is an operation, or one transaction of a recipe. */
-enum request_class { REQUEST_READ, REQUEST_WRITE, REQUEST_OTHER };
-struct request {
-    uint64_t sent_ns, ended_ns; /* ended_ns is UINT64_MAX until the request ends */
-    uint32_t op;
-    uint8_t class;                 /* enum request_class */
-    uint8_t first_node, last_node; /* the first and last node that the client asked */
-    bool served;                   /* the request succeeded, or the system said that a comparison did not match */
-    bool ok;
-    uint32_t chosen; /* the mask of the node that harrow chose, if the client was free to ask another one */
-};
 
 struct service_record { /* what a run observed */
     const struct history *history;

@@ -40,7 +40,6 @@ static bool matches_class(const struct service_record *s, const struct outage_se
 }
 
 static bool was_asked(const struct outage_search *w, const struct request *r) {
-    if (w->redirected && !r->served && r->chosen & w->asked) return true;
     return r->first_node == NODE_NONE ? w->pessimistic || w->asked == ANY_NODE : has_node(w->asked, r->first_node);
 }
 

@@ -1,0 +1,26 @@
+/* Collects the facts that all checks share, and calls the collectors of the other parts. */
+#include "harness/run/facts/collect.h"
+
+#include "harness/run/judge/judge.h"
+
+void facts_collect(const struct runner *r, struct facts *f) {
+    const struct world_config *w = &r->scenario->world;
+    *f = (struct facts){.history = r->history,
+                        .scopes = r->injector.base.scopes,
+                        .nodes = w->nodes,
+                        .endpoints = regions_endpoints(&w->regions, w->nodes),
+                        .end_ns = r->main_end_ns,
+                        .late = find_late_windows(r)};
+    collect_service(r, f);
+    collect_replicas(r, f);
+    collect_exits(r, f);
+    collect_recovery(r, f);
+    collect_nemeses(r, f);
+    collect_load(r, f);
+    collect_setup(r, f);
+}
+
+void facts_free(struct facts *f) {
+    free(f->late.start_ns);
+    arena_free(&f->arena);
+}

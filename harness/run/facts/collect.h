@@ -1,0 +1,17 @@
+/* Collects the facts of a run for the judge. Each file fills in one part of struct facts. */
+#pragma once
+
+#include "harness/run/internal.h"
+
+/* The facts borrow from the runner, and are valid until it goes on. */
+void facts_collect(const struct runner *r, struct facts *f);
+void facts_free(struct facts *f);
+bool checks_need_tries(const struct scenario *s); /* whether the history must keep the tries */
+
+void collect_service(const struct runner *r, struct facts *f);
+void collect_replicas(const struct runner *r, struct facts *f);
+void collect_exits(const struct runner *r, struct facts *f);
+void collect_recovery(const struct runner *r, struct facts *f);
+void collect_nemeses(const struct runner *r, struct facts *f);
+void collect_load(const struct runner *r, struct facts *f);
+void collect_setup(const struct runner *r, struct facts *f);

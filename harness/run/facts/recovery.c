@@ -1,0 +1,6 @@
+/* Collects facts: what the cluster did after the faults. */
+#include "harness/run/facts/collect.h"
+
+void collect_recovery(const struct runner *r, struct facts *f) {
+    f->recovery.recorded = true;
+}

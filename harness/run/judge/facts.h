@@ -1,0 +1,30 @@
+/* What happened in a run, as plain data. The judge reads only this and the scenario's checks, so tests can judge tables
+ * that they have drawn, and a stored run can be judged again. harness/run/facts/ collects and stores the facts.
+ *
+ * Times are nanoseconds since the run began. Sets of nodes are masks, with bit 0 for n1. */
+#pragma once
+
+#include "harness/run/judge/exit_facts.h"
+#include "harness/run/judge/load_facts.h"
+#include "harness/run/judge/nemesis_facts.h"
+#include "harness/run/judge/range.h"
+#include "harness/run/judge/recovery_facts.h"
+#include "harness/run/judge/service_facts.h"
+#include "harness/run/judge/setup_facts.h"
+
+struct facts {
+    const struct history *history; /* the operations, faults (by their start) and samples; it holds interned texts */
+    struct fault_scope *scopes;    /* what each fault of the history reached */
+    uint32_t nodes, endpoints;     /* the endpoints are the nodes, and then the clients of each region */
+    uint64_t end_ns;               /* when the main phase ended */
+    struct lateness late;
+
+    struct service_facts service;
+    struct exit_facts exits;
+    struct recovery_facts recovery;
+    struct nemesis_facts nemeses;
+    struct load_facts load;
+    struct setup_facts setup;
+
+    struct arena arena; /* owns what the facts do not borrow from their run */
+};

@@ -1,0 +1,49 @@
+/* Facts: what the clients asked for and got, and what the nodes said about themselves. */
+#pragma once
+
+#include "harness/worlds/world.h"
+
+/* A request is an operation, or one transaction of a recipe. Extra reads and probes are not requests. */
+enum request_class { REQUEST_READ, REQUEST_WRITE, REQUEST_OTHER };
+struct request {
+    uint64_t sent_ns, ended_ns; /* ended_ns is UINT64_MAX until the request ends */
+    uint32_t op;
+    uint8_t class;                 /* enum request_class */
+    uint8_t first_node, last_node; /* the first and last node that the client asked; NODE_NONE if that is unknown */
+    bool served;                   /* the request succeeded, or the system said that a comparison did not match */
+    bool ok;
+    uint8_t endpoint; /* that of its client, as in fault_scope.links */
+};
+
+struct request_try { /* a request to one node; only the last try of a request can be served */
+    uint64_t start_ns, end_ns;
+    uint32_t request; /* its index */
+    uint8_t node;     /* NODE_NONE if that is unknown */
+};
+
+#define ROLE_DOWN ROLES /* the node does not run, or has not been ready since it started */
+struct role_span {      /* from from_ns until just before to_ns, the node's role is known */
+    uint64_t from_ns, to_ns, term; /* the term is 0 if the node reports none */
+    uint8_t node, role;            /* enum role, or ROLE_DOWN */
+};
+
+struct service_facts {
+    struct request *requests; /* in the order in which they were sent */
+    size_t requests_count;
+    struct request_try *tries; /* by request, then by time; a request without any had one try, at its first node */
+    size_t tries_count;
+    /* Sorted by from_ns; those of one node do not overlap. Outside of them, a node was not seen. */
+    struct role_span *roles;
+    size_t roles_count;
+    /* For each node, the mask of the replicas whose indices can be compared with its own, itself included. The indices
+     * are the history's SAMPLE_APPLIED. */
+    uint32_t groups[NODES_MAX];
+    bool several_leaders;
+    uint64_t failover_ns; /* the time in which the target promises to replace a leader; 0: no promise */
+    uint64_t retry_ns;    /* how long a client waits for a node that does not answer */
+    uint64_t timeout_ns;  /* how long it waits for the result of an operation */
+    struct message_counts messages;
+    uint32_t clients;
+    bool pinned; /* each client stays with its node, or on its side */
+    struct regions regions;
+};
