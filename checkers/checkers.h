@@ -114,7 +114,7 @@ struct check_result { /* every check initialises this itself */
     uint64_t from_ns, to_ns;
     uint32_t nodes; /* mask of the nodes that the result is about */
     struct measurement measured;
-    bool not_exercised;         /* the verdict is unknown only because the run did not test this; else it is undecided */
+    bool not_exercised; /* the verdict is unknown only because the run did not test this; else it is undecided */
     struct exercise *exercises; /* owned; without any, the check as a whole is its only part */
     uint32_t exercises_count;
 };
@@ -268,12 +268,6 @@ void check_append(const struct history *h, const struct check_options *o, struct
  * so no add was applied twice. This is necessary, but not sufficient, for linearizability. */
 void check_counter(const struct history *h, const struct check_options *o, struct check_result *out);
 
-/* Checks that an operation succeeds within `within_ns` after the start, and after each time that all faults have ended.
- * With `during`, no gap between successes may be longer than that, even during faults. A wait counts from the first
- * attempt, since an idle client misses nothing. It is ignored if a fault or the end of the run cuts it short. Up to
- * `misses` waits may exceed the limit. */
-void check_available(const struct history *h, uint64_t within_ns, bool during, uint32_t misses, uint64_t end_ns,
-                     struct check_result *out);
 /* Unknown unless at least min_ok operations succeeded. */
 void check_load(const struct history *h, uint32_t min_ok, struct check_result *out);
 /* Unknown unless every kind (name) of fault that was requested had a measurable effect. */

@@ -3,24 +3,15 @@
  * them to find the longest valid orders. */
 #pragma once
 
+#include "checkers/explanations/phrase.h"
 #include "checkers/internal.h"
 
-/* A part of a message. It is returned by value, so that a whole sentence can be one format string:
- *
- *     buffer_printf(out, "%s was read after %s", show_value(h, v).text, show_duration(ns).text);
- *
- * The text lives until the end of the statement. Long strings and lists are cut, so two values always fit. */
-struct phrase {
-    char text[6144];
-};
-struct phrase show(const char *format, ...) PRINTF_LIKE(1, 2);
 struct phrase show_buffer(struct buffer *text); /* frees the buffer */
 struct phrase show_value(const struct history *h, struct value v);
 struct phrase show_value_id(const struct values *v, const struct history *h, uint32_t id);
 struct phrase show_key(const struct history *h, uint32_t key); /* `key k3` */
 struct phrase show_text(const struct history *h, uint32_t id); /* always a single line */
 struct phrase show_function(const struct history *h, uint32_t op);
-struct phrase show_duration(uint64_t ns);                                          /* `1.2 s`, `35 ms` */
 struct phrase show_span(const struct history *h, uint64_t ns);                     /* `some time` if h has no times */
 struct phrase show_gap(const struct history *h, uint32_t earlier, uint32_t later); /* from an end to an invocation */
 

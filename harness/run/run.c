@@ -254,7 +254,8 @@ static int prepare_run(struct runner *r, struct error *e) {
     loop_reset(r, clients);
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
-    r->history->keeps_tries = o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line || checks_need_tries(r->scenario);
+    r->history->keeps_tries =
+        o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line || checks_need_tries(r->scenario);
     r->warmup_ns = o->measured && !o->warmup_ns ? UINT64_MAX : o->warmup_ns;
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
     if (has_folder && make_folder(r, e)) return -1;
@@ -323,12 +324,15 @@ static void warn_of_worthless_latencies(const struct runner *r, struct run_resul
 /* A hunt need not say this about a drawn scenario, because other seeds pin the clients. */
 static void warn_of_unasked_minority(const struct runner *r, struct run_result *out) {
     const struct world_config *w = &r->scenario->world;
-    struct service_record record = service_record_of(r);
     bool pinned = w->clients_pinned || w->clients_stay_on_side;
     if (out->verdict == VERDICT_INVALID || r->scenario->lists_operations || (pinned && w->clients >= out->nodes))
         return;
-    if ((r->scenario->drawn && !r->options->rundb) || !cut_off_needs_clients(r) || !clients_left_minorities(&record))
-        return;
+    if ((r->scenario->drawn && !r->options->rundb) || !cut_off_needs_clients(r)) return;
+    struct facts f;
+    facts_collect(r, &f);
+    bool left = clients_left_minorities(&f);
+    facts_free(&f);
+    if (!left) return;
     char *text = xformat("no client stayed with a node that was cut off, so a stale read there would go unseen; %s",
                          pinned ? "use a client for each node" : "try --set pinned=true");
     run_result_warn(out, text);

@@ -52,6 +52,7 @@ enum service_kind {
     SERVICE_THROUGHPUT,
     SERVICE_SUCCESS,
     SERVICE_MESSAGES,
+    SERVICE_AVAILABLE,
     SERVICE_KINDS
 };
 enum service_when { WHEN_ALWAYS, WHEN_BEFORE, WHEN_DURING, WHEN_AFTER, WHEN_COUNT };
@@ -75,17 +76,16 @@ struct service_check { /* a check of how the cluster serves under faults (docs/r
     struct latency_limit percentiles[LATENCY_LIMITS_MAX]; /* for LATENCY, in ascending order */
     uint32_t percentiles_count;
     const char *operation, *region; /* for LATENCY; NULL means all */
+    bool during;                    /* for AVAILABLE: the limit also applies during faults */
+    uint32_t misses;                /* for AVAILABLE: how often the limit may be exceeded */
 };
 const char *service_name(enum service_kind kind);
 
 struct scenario_check {
-    enum { CHECK_LINEARIZABLE, CHECK_AVAILABLE, CHECK_LUA, CHECK_MODEL, CHECK_NAMED, CHECK_SERVICE } kind;
+    enum { CHECK_LINEARIZABLE, CHECK_LUA, CHECK_MODEL, CHECK_NAMED, CHECK_SERVICE } kind;
     const char *name;
     const char *model;       /* the model's name, or "" to detect it; for CHECK_NAMED, with its options */
     const char *consistency; /* for CHECK_NAMED: the consistency model, or NULL for the default */
-    uint64_t within_ns;      /* the time limit of CHECK_AVAILABLE; if it was given, also in service.limit_ns */
-    bool during;             /* for CHECK_AVAILABLE: the time limit also applies during faults */
-    uint32_t misses;         /* for CHECK_AVAILABLE: how often the time limit may be exceeded */
     bool of_service;         /* for CHECK_LUA: it checks availability, not safety */
     int lua_index;           /* for CHECK_LUA and CHECK_MODEL: the argument of script_check or script_check_model */
     struct service_check service;

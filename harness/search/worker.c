@@ -176,6 +176,7 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .clients = r->clients,
                                         .pinned_nodes = pinned ? r->world.nodes : 0,
                                         .region_of_client = r->regions.count ? region_of_client : NULL,
+                                        .region_of_node = r->regions.of_node,
                                         .region_names = names,
                                         .regions_count = r->regions.count,
                                         .messages = r->counters.messages,

@@ -131,7 +131,8 @@ struct measure_input {
     uint64_t warmup_ns, main_ns;     /* the end of the warm-up, and of the main phase */
     bool warmup_is_start;            /* then only the totals count from warmup_ns, and all else from history_start_ns */
     uint32_t clients;                /* the number of client slots; process p uses slot p % clients */
-    uint32_t pinned_nodes;           /* if clients are pinned, slot c stays with node c % pinned_nodes; else 0 */
+    uint32_t pinned_nodes;           /* if clients are pinned, the number of nodes; else 0 */
+    const uint8_t *region_of_node;   /* may be NULL */
     const uint8_t *region_of_client; /* by slot; NULL: there are no regions */
     const char *const *region_names;
     uint32_t regions_count;

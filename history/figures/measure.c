@@ -453,14 +453,21 @@ struct measure_input measure_input_of(const struct history *h, uint64_t main_ns,
     in.pinned_nodes = MIN((uint32_t)json_integer_at(options, "pinned_nodes"), NODES_MAX);
 
     const char **names = arena_alloc(a, MEASURE_REGIONS_MAX * sizeof *names);
-    uint8_t *region_of_client = arena_alloc(a, UINT16_MAX);
+    uint8_t *region_of_client = arena_alloc(a, UINT16_MAX),
+            *region_of_node = memset(arena_alloc(a, NODES_MAX), 0, NODES_MAX);
     for (uint32_t r = 0; r < in.regions_count; r++) {
         const json_t *region = json_array_get(regions, r);
         const char *name = json_text_at(region, "name");
         names[r] = arena_copy(a, name, strlen(name) + 1);
         for (json_int_t n = json_integer_at(region, "clients"); n > 0 && in.clients < UINT16_MAX; n--)
             region_of_client[in.clients++] = (uint8_t)r;
+        const json_t *nodes = json_object_get(region, "nodes");
+        for (size_t i = 0; i < json_array_size(nodes); i++) {
+            json_int_t node = json_integer_value(json_array_get(nodes, i));
+            if (node >= 1 && node <= NODES_MAX) region_of_node[node - 1] = (uint8_t)r;
+        }
     }
+    in.region_of_node = region_of_node;
     in.region_names = names;
     if (in.clients)
         in.region_of_client = region_of_client;

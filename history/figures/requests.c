@@ -80,11 +80,19 @@ static uint64_t time_between(uint64_t from_ns, uint64_t to_ns) {
     return to_ns > from_ns ? to_ns - from_ns : 0;
 }
 
+/* The pinned clients of a region take its nodes in turn. */
+static uint32_t origins_in(const struct measure_input *in, uint32_t region) {
+    uint32_t nodes = 0;
+    for (uint32_t node = 0; node < in->pinned_nodes; node++)
+        nodes += !in->region_of_node || in->region_of_node[node] == region;
+    return MAX(nodes, 1);
+}
+
 static struct due_operation *add_request(struct work *w, struct due_operation r, uint32_t process) {
     const struct measure_input *in = w->in;
     uint32_t slot = in->clients ? process % in->clients : 0, nodes = MAX(in->pinned_nodes, 1);
     r.region = in->region_of_client ? in->region_of_client[slot] : 0;
-    r.origin = r.region * nodes + slot % nodes;
+    r.origin = r.region * nodes + slot % origins_in(in, r.region);
     assert(r.origin < w->d->origins);
     ARRAY_ROOM(w->d->ops, w->d->count, w->d->capacity);
     w->d->ops[w->d->count] = r;

@@ -359,92 +359,6 @@ static void changes_that_nobody_read_are_a_remark_if_the_options_say_so(void **s
     }
 }
 
-static void expect_available(const struct history *h, uint64_t within_ns, bool during, uint64_t end_ns,
-                             enum verdict verdict, const char *says) {
-    struct check_result r;
-    check_available(h, within_ns, during, 0, end_ns, &r);
-    if (r.verdict != verdict || !strstr(r.detail, says)) {
-        print_judged(h, &r);
-        fail();
-    }
-    check_result_free(&r);
-}
-
-static void available_after_the_last_fault(void **state) {
-    const uint64_t s = NS_PER_S;
-    struct history *h = history_new();
-    add_op(h, 1, 0, 1, OP_READ, "x", NIL, OP_OK, NIL);
-    uint32_t first = history_fault_start(h, 10 * s, "cut", NULL, NULL);
-    uint32_t second = history_fault_start(h, 12 * s, "kill", NULL, NULL);
-    history_fault_end(h, first, 20 * s, 1, 1);
-    history_fault_end(h, second, 30 * s, 1, 1);
-    add_op(h, 1, 21 * s, 22 * s, OP_READ, "x", NIL, OP_INFO, NIL);
-    add_op(h, 2, 31 * s, 32 * s, OP_READ, "x", NIL, OP_INFO, NIL);
-    add_op(h, 3, 33 * s, 38 * s, OP_READ, "x", NIL, OP_OK, NIL);
-    expect_available(h, 5 * s, false, 60 * s, VERDICT_INVALID,
-                     "after the last fault ended at 30 s: no operation succeeded within 5 s of the first attempt (the "
-                     "first took 7 s)");
-    expect_available(h, 8 * s, false, 60 * s, VERDICT_VALID, "in time 2 of 2 times");
-    expect_available(h, 15 * s, true, 60 * s, VERDICT_INVALID, "during the run at 2 ns");
-    expect_available(h, 20 * s, true, 60 * s, VERDICT_VALID, "2 of 4 operations succeeded");
-    expect_available(h, 5 * s, false, 35 * s, VERDICT_VALID, "in time 1 of 1 time");
-    history_free(h);
-}
-
-static void some_waits_may_be_longer(void **state) {
-    const uint64_t s = NS_PER_S;
-    struct history *h = history_new();
-    for (uint64_t at = 0; at < 40; at += 10) add_op(h, 1, at * s, at * s + 1, OP_READ, "x", NIL, OP_OK, NIL);
-    add_op(h, 1, 31 * s, 37 * s, OP_READ, "x", NIL, OP_OK, NIL);
-    add_op(h, 1, 41 * s, 48 * s, OP_READ, "x", NIL, OP_OK, NIL);
-    struct check_result r;
-    check_available(h, 5 * s, true, 2, 60 * s, &r);
-    assert_int_equal(r.verdict, VERDICT_VALID);
-    assert_string_equal(r.detail, "6 of 6 operations succeeded; 2 gaps in service longer than 5 s");
-    check_result_free(&r);
-    check_available(h, 5 * s, true, 1, 60 * s, &r);
-    assert_int_equal(r.verdict, VERDICT_INVALID);
-    assert_non_null(strstr(r.detail, "(the first took 7 s)"));
-    check_result_free(&r);
-    history_free(h);
-}
-
-static void an_outage_that_never_ends_is_no_allowed_miss(void **state) {
-    static const struct {
-        uint64_t from_s, to_s; /* operations fail in this time; the run ends at 60 s */
-        enum verdict verdict;
-    } rows[] = {{0, 60, VERDICT_INVALID},
-                {20, 60, VERDICT_INVALID},
-                {50, 60, VERDICT_UNKNOWN},
-                {57, 60, VERDICT_VALID},
-                {0, 50, VERDICT_VALID}};
-    const uint64_t s = NS_PER_S;
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct history *h = history_new();
-        for (uint64_t at = 0; at < 60; at++)
-            add_op(h, 1, at * s, at * s + 1, OP_READ, "x", NIL,
-                   at >= rows[i].from_s && at < rows[i].to_s ? OP_FAIL : OP_OK, NIL);
-        struct check_result r;
-        check_available(h, 5 * s, true, 1, 60 * s, &r);
-        assert_int_equal(r.verdict, rows[i].verdict);
-        check_result_free(&r);
-        history_free(h);
-    }
-}
-
-static void available_judges_only_what_was_tried(void **state) {
-    const uint64_t s = NS_PER_S;
-    struct history *h = history_new();
-    expect_available(h, 5 * s, true, 60 * s, VERDICT_UNKNOWN, "no waits for service");
-    history_fault_end(h, history_fault_start(h, 1 * s, "cut", NULL, NULL), 2 * s, 1, 1);
-    history_fault_end(h, history_fault_start(h, 4 * s, "cut", NULL, NULL), 20 * s, 1, 1);
-    add_op(h, 1, 3 * s, 50 * s, OP_READ, "x", NIL, OP_INFO, NIL);
-    expect_available(h, 5 * s, false, 60 * s, VERDICT_UNKNOWN, "no waits for service");
-    add_op(h, 2, 40 * s, 41 * s, OP_READ, "x", NIL, OP_OK, NIL);
-    expect_available(h, 5 * s, false, 60 * s, VERDICT_VALID, "in time 1 of 1 time");
-    history_free(h);
-}
-
 static void load_is_unknown_when_too_low(void **state) {
     struct history *h = history_new();
     add_op(h, 1, 0, 1, OP_READ, "x", NIL, OP_OK, NIL);
@@ -504,10 +418,6 @@ int main(void) {
         cmocka_unit_test(counter_reads_never_lose_an_add),
         cmocka_unit_test(counter_is_unknown_where_it_cannot_judge),
         cmocka_unit_test(changes_that_nobody_read_are_a_remark_if_the_options_say_so),
-        cmocka_unit_test(available_after_the_last_fault),
-        cmocka_unit_test(some_waits_may_be_longer),
-        cmocka_unit_test(an_outage_that_never_ends_is_no_allowed_miss),
-        cmocka_unit_test(available_judges_only_what_was_tried),
         cmocka_unit_test(load_is_unknown_when_too_low),
         cmocka_unit_test(faults_without_effect_are_named),
     };

@@ -73,15 +73,10 @@ struct check_result scenario_check_judge(const struct runner *r, const struct sc
 bool history_is_invalid(const struct runner *r);
 uint32_t scenario_check_traits(const struct scenario_check *k);
 bool is_timed_check(const struct scenario_check *k); /* whether a slow machine can make the check fail */
-struct service_record service_record_of(const struct runner *r);
-void judge_timed_check(const struct service_record *s, const struct scenario_check *k, struct check_result *out);
 
 bool is_set_by_name(const struct run_options *o, enum setting_id id); /* with --set */
 void check_outside_causes(const struct runner *r, const struct lateness *late, struct check_list *c);
 void downgrade_to_unknown(struct check_result *c, const char *reason, ...) PRINTF_LIKE(2, 3); /* from invalid */
-/* Makes the violation of a timed check unknown if a slow machine or the start explains it. */
-void excuse_timed_check(const struct runner *r, const struct scenario_check *k, const struct lateness *late,
-                        struct check_result *out);
 /* Adds notes on the busiest simulated processor, and on requests that never got a client. */
 void overload_note(const struct runner *r, struct check_result *load);
 /* Returns a node whose simulated processor worked for most of the time since the main phase, or NODE_NONE. */

@@ -24,7 +24,8 @@ struct measurement count_measurement(struct range count, uint64_t limit, const c
 struct phrase show_time_range(struct range ns) {
     struct phrase least = show("%.3f", ns_to_seconds(ns.least)), greatest = show("%.3f", ns_to_seconds(ns.greatest));
     if (ns.greatest == UNBOUNDED) return show("at least %s s", least.text);
-    return strcmp(least.text, greatest.text) == 0 ? show("%s s", least.text) : show("%s to %s s", least.text, greatest.text);
+    return strcmp(least.text, greatest.text) == 0 ? show("%s s", least.text)
+                                                  : show("%s to %s s", least.text, greatest.text);
 }
 
 /* Returns the total length of the late windows before time_ns. */

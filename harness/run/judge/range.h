@@ -3,7 +3,7 @@
 #pragma once
 
 #include "checkers/checkers.h"
-#include "checkers/explanations/explanations.h"
+#include "checkers/explanations/phrase.h"
 
 #define UNBOUNDED UINT64_MAX
 #define LATENESS_EFFECT_NS (10 * NS_PER_S) /* how long a delay of harrow may affect the state of a cluster */

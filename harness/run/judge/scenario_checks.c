@@ -4,58 +4,19 @@
 
 #include "base/clock.h"
 #include "checkers/work_clock.h"
+#include "harness/run/facts/collect.h"
 #include "reports/reports.h"
 
-/* A bundled protocol gets this many election timeouts to replace a leader, since elections may end in a tie. */
-#define FAILOVER_TIMEOUTS 10u
 /* A final read may be stale by at most this time. Without a limit, a lost write could never be detected. */
 #define FINAL_READ_AGE_NS NS_PER_S
 
 bool is_timed_check(const struct scenario_check *k) {
-    if (k->kind == CHECK_SERVICE)
-        return k->service.kind != SERVICE_MINORITY_REFUSES && k->service.kind != SERVICE_MESSAGES;
-    return k->kind == CHECK_AVAILABLE;
+    return k->kind == CHECK_SERVICE && k->service.kind != SERVICE_MINORITY_REFUSES &&
+           k->service.kind != SERVICE_MESSAGES;
 }
 
 static bool is_latency_check(const struct scenario_check *k) {
     return k->kind == CHECK_SERVICE && k->service.kind == SERVICE_LATENCY;
-}
-
-static uint64_t failover_ns(const struct runner *r) {
-    const struct world_config *w = &r->scenario->world;
-    uint64_t elections_ns = FAILOVER_TIMEOUTS * w->election_timeout_ns, promised_ns = r->target->failover_ns;
-    if (r->target->takes_settings) return elections_ns;
-    /* A target file's promise is for its own timeouts, so it must grow with longer ones. */
-    bool grows = promised_ns && r->target->takes_timeouts && w->timeouts_given && elections_ns > promised_ns;
-    return grows ? elections_ns : promised_ns;
-}
-
-struct service_record service_record_of(const struct runner *r) {
-    const struct world_config *w = &r->scenario->world;
-    return (struct service_record){.history = r->history,
-                                   .scopes = r->injector.base.scopes,
-                                   .requests = r->seen.requests.log,
-                                   .requests_count = r->seen.requests.count,
-                                   .nodes = w->nodes,
-                                   .endpoints = regions_endpoints(&w->regions, w->nodes),
-                                   .end_ns = r->main_end_ns,
-                                   .failover_ns = failover_ns(r),
-                                   .several_leaders = r->target->several_leaders,
-                                   .retry_ns = client_try_timeout_ns(r),
-                                   .timeout_ns = w->op_timeout_ns,
-                                   .messages = r->seen.final.messages,
-                                   .clients = r->loop.clients,
-                                   .pinned = w->clients_pinned || w->clients_stay_on_side,
-                                   .regions = &w->regions};
-}
-
-void judge_timed_check(const struct service_record *s, const struct scenario_check *k, struct check_result *out) {
-    if (k->kind == CHECK_SERVICE) {
-        service_judge(s, &k->service, out);
-    } else {
-        check_available(s->history, k->within_ns, k->during, k->misses, s->end_ns, out);
-        service_judge_reads_and_writes(s, k->within_ns, k->during, k->misses, out);
-    }
 }
 
 static struct check_result linearizable_check(const struct history *h, const char *model_name,
@@ -84,10 +45,11 @@ static void scenario_check_run(const struct runner *r, const struct history *h, 
     checks_watch_interrupts(r->options->observers.interrupts);
     switch (k->kind) {
     case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model, &o); break;
-    case CHECK_AVAILABLE:
     case CHECK_SERVICE: {
-        struct service_record record = service_record_of(r);
-        judge_timed_check(&record, k, out);
+        struct facts f;
+        facts_collect(r, &f);
+        service_judge(&f, &k->service, out);
+        facts_free(&f);
         break;
     }
     case CHECK_LUA: script_check(r->script, k->lua_index, h, out); break;
@@ -297,9 +259,7 @@ static void promises_review(const struct runner *r, const struct scenario_check 
 
 /* Names the violation of a check that has only one rule, or whose rules are the user's. */
 static void name_anomaly(const struct history *h, const struct scenario_check *k, struct check_result *out) {
-    if (k->kind == CHECK_AVAILABLE) {
-        result_anomaly(out, "requests were not served in time");
-    } else if (out->ops_count && !scenario_check_traits(k)) {
+    if (out->ops_count && !scenario_check_traits(k)) {
         uint32_t last = out->ops[0];
         for (const uint32_t *op = out->ops; op < out->ops + out->ops_count; op++)
             if (h->status[*op] == OP_OK && (h->status[last] != OP_OK || h->complete_ns[*op] > h->complete_ns[last]))
@@ -329,7 +289,6 @@ struct check_result scenario_check_judge(const struct runner *r, const struct sc
                                          const struct lateness *late) {
     struct check_result out;
     scenario_check_run(r, r->history, k, &out);
-    if (out.verdict == VERDICT_INVALID && is_timed_check(k)) excuse_timed_check(r, k, late, &out);
     promises_review(r, k, &out);
     note_unreachable_limit(r, k->service.limit_ns, &out);
     note_closed_loop(r, k, &out);

@@ -66,17 +66,6 @@ static int new_linearizable(lua_State *L) {
     return 1;
 }
 
-static int new_available(lua_State *L) {
-    struct fields f = fields_of_argument(L, "available", "available { within = 5 }");
-    struct scenario_check *c = push_new_check(L, CHECK_AVAILABLE, "available");
-    c->within_ns = 5 * NS_PER_S;
-    if (fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &c->within_ns)) c->service.limit_ns = c->within_ns;
-    fields_boolean(&f, "during", &c->during);
-    fields_count(&f, "misses", 0, INT32_MAX, &c->misses);
-    fields_end(&f);
-    return 1;
-}
-
 static void require_consistency_model(lua_State *L, const struct checker *c, const char *consistency) {
     if (!c->takes_consistency) script_fail(L, "check: %s does not support consistency models", c->name);
     if (!consistency_known(consistency))
@@ -175,6 +164,7 @@ static const struct {
     [SERVICE_THROUGHPUT] = {"throughput", "throughput { at_least = OPERATIONS_PER_SECOND }"},
     [SERVICE_SUCCESS] = {"success", "success { at_least = 0.99 }"},
     [SERVICE_MESSAGES] = {"messages", "messages { per_op = NUMBER }"},
+    [SERVICE_AVAILABLE] = {"available", "available { within = 5 }"},
 };
 
 const char *service_name(enum service_kind kind) {
@@ -248,6 +238,11 @@ static int new_service_check(lua_State *L) {
         break;
     case SERVICE_MESSAGES: has_limit = fields_number(&f, "per_op", 0, 1e9, &check.per_op); break;
     case SERVICE_MINORITY_REFUSES: break;
+    case SERVICE_AVAILABLE:
+        fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &check.limit_ns);
+        fields_boolean(&f, "during", &check.during);
+        fields_count(&f, "misses", 0, INT32_MAX, &check.misses);
+        break;
     default: fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &check.limit_ns);
     }
     fields_boolean(&f, "optional", &check.optional);
@@ -258,8 +253,7 @@ static int new_service_check(lua_State *L) {
 }
 
 void checks_open(lua_State *L) {
-    static const luaL_Reg functions[] = {
-        {"linearizable", new_linearizable}, {"available", new_available}, {"check", new_lua_check}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"linearizable", new_linearizable}, {"check", new_lua_check}, {NULL, NULL}};
     luaL_setfuncs(L, functions, 0);
     for (enum service_kind kind = 0; kind < SERVICE_KINDS; kind++) {
         lua_pushinteger(L, kind);

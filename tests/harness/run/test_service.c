@@ -9,7 +9,6 @@
 
 #include "harness/run/judge/service/internal.h"
 #include "history/member_samples.h"
-#include "tests/harness/run/run_bench.h"
 
 #define S NS_PER_S
 #define MS NS_PER_MS
@@ -17,11 +16,17 @@
 static struct history *h;
 static struct fault_scope scopes[8];
 static struct request requests[64];
-static struct service_record record;
+static struct role_span roles[64];
+static struct facts record;
 
 static int set_up(void **state) {
     h = history_new();
-    record = (struct service_record){h, scopes, requests, .nodes = 5, .endpoints = 6, .end_ns = 60 * S};
+    record = (struct facts){.history = h,
+                            .scopes = scopes,
+                            .nodes = 5,
+                            .endpoints = 6,
+                            .end_ns = 60 * S,
+                            .service = {requests, .roles = roles, .groups = {31, 31, 31, 31, 31}}};
     return 0;
 }
 
@@ -44,7 +49,8 @@ static void cut_off(uint64_t from_ns, uint64_t to_ns, uint32_t side) {
 }
 
 static void request(uint8_t class, uint8_t node, uint64_t sent_ns, uint64_t ended_ns, bool served) {
-    requests[record.requests_count++] = (struct request){sent_ns, ended_ns, 0, class, node, node, served, served};
+    requests[record.service.requests_count++] =
+        (struct request){sent_ns, ended_ns, 0, class, node, node, served, served};
 }
 
 static enum verdict verdict_of(enum service_kind kind, uint64_t limit_ns) {
@@ -57,11 +63,7 @@ static enum verdict verdict_of(enum service_kind kind, uint64_t limit_ns) {
 }
 
 static enum verdict available_for_writes(void) {
-    struct check_result out = {.verdict = VERDICT_VALID};
-    service_judge_reads_and_writes(&record, 3 * S, false, 0, &out);
-    enum verdict verdict = out.verdict;
-    check_result_free(&out);
-    return verdict;
+    return verdict_of(SERVICE_AVAILABLE, 3 * S);
 }
 
 static void writes_that_keep_failing_are_an_outage(void **state) {
@@ -104,7 +106,7 @@ static void a_minority_may_acknowledge_only_what_could_reach_a_majority(void **s
     request(REQUEST_WRITE, 0, 19 * S, 21 * S, true);           /* n1 was with n2, and then with n3 */
     request(REQUEST_WRITE, 0, 29 * S, 31 * S, true);           /* acknowledged after the cut */
     assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_VALID);
-    record.requests_count = 0;
+    record.service.requests_count = 0;
     request(REQUEST_WRITE, 0, 15 * S, 16 * S, true);
     assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_INVALID);
 }
@@ -130,7 +132,6 @@ static void clients_that_wait_for_a_dead_primary_neither_blame_nor_clear_the_maj
     fault(10 * S, 20 * S, 1);
     for (uint64_t t = 11; t < 19; t++) {
         request(REQUEST_WRITE, 0, t * S, t * S + MS, false);
-        requests[record.requests_count - 1].chosen = 2;
     }
     assert_int_equal(verdict_of(SERVICE_MAJORITY_SERVES, 3 * S), VERDICT_UNKNOWN);
 }
@@ -142,7 +143,7 @@ static void read_taking(uint64_t ns, enum op_status status) {
 }
 
 static void a_timeout_within_the_limit_may_hide_any_latency(void **state) {
-    record.timeout_ns = S;
+    record.service.timeout_ns = S;
     for (int i = 0; i < 150; i++) read_taking(MS, i % 15 == 5 ? OP_INFO : OP_OK); /* lost with their connection */
     assert_int_equal(verdict_of(SERVICE_LATENCY, 50 * MS), VERDICT_UNKNOWN);      /* nobody tried again for 100 ms */
     read_taking(S, OP_INFO);
@@ -199,10 +200,9 @@ static void an_open_change_may_or_may_not_have_taken_effect(void **state) {
 }
 
 static uint32_t healthy_nodes(void) {
-    size_t count;
-    struct period *periods = periods_of(&record, S, &count);
-    uint32_t healthy = periods[0].healthy;
-    free(periods);
+    struct timeline t = timeline_of(&record);
+    uint32_t healthy = t.periods[0].healthy;
+    free(t.periods);
     return healthy;
 }
 
@@ -297,24 +297,6 @@ static void a_node_may_be_silent_while_it_starts_or_has_a_fault(void **state) {
     expect_after_silence(5, 20, VERDICT_UNKNOWN);
 }
 
-/* A third-party system whose third node refuses probes, after so many clients have written through their own nodes. */
-static void expect_recovery(uint32_t clients, enum verdict verdict, const char *part) {
-    struct bench b = bench_new(clients);
-    struct steady g = closed_loop(12);
-    b.r->target = target_of("redis");
-    b.fake->refuses_probes = 4;
-    bench_run(&b, &g, NULL);
-    assert_int_equal(check_named(&b, "recovers")->verdict, verdict);
-    assert_contains(check_named(&b, "recovers")->detail, part);
-    assert_int_equal(b.r->history->count, 12);
-    bench_free(&b);
-}
-
-static void only_a_system_that_served_everywhere_must_do_so_again(void **state) {
-    expect_recovery(1, VERDICT_VALID, "some node serves");
-    expect_recovery(3, VERDICT_INVALID, "no write succeeds through n3; the last try: refused");
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -340,7 +322,6 @@ int main(void) {
         TEST(a_stuck_node_is_not_hidden_by_frequent_faults_or_a_high_limit),
         TEST(a_node_that_reports_no_index_may_be_stuck),
         TEST(a_node_may_be_silent_while_it_starts_or_has_a_fault),
-        TEST(only_a_system_that_served_everywhere_must_do_so_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -114,7 +114,8 @@ static void a_cluster_gets_more_time_where_harrow_was_late(void **state) {
 static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
-    struct scenario_check available = {.kind = CHECK_AVAILABLE, .name = "available", .within_ns = NS_PER_S / 2};
+    struct scenario_check available = {
+        .kind = CHECK_SERVICE, .name = "available", .service = {SERVICE_AVAILABLE, .limit_ns = NS_PER_S / 2}};
     b.scenario.checks = &available;
     b.scenario.checks_count = 1;
     b.fake->answer = writes_are_refused;
@@ -171,7 +172,8 @@ static struct fake_answer silent_for_a_while(struct fake *f, const struct histor
 static void expect_available(uint64_t silent_ns, uint32_t late_windows, enum verdict verdict) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
-    struct scenario_check available = {.kind = CHECK_AVAILABLE, .name = "available", .within_ns = 2 * NS_PER_S};
+    struct scenario_check available = {
+        .kind = CHECK_SERVICE, .name = "available", .service = {SERVICE_AVAILABLE, .limit_ns = 2 * NS_PER_S}};
     b.scenario.checks = &available;
     b.scenario.checks_count = 1;
     b.r->time_ns = 15 * NS_PER_S;
@@ -252,7 +254,8 @@ static struct fake_answer nothing_is_allowed(struct fake *f, const struct histor
 static void a_third_party_system_that_never_answered_is_not_blamed(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
-    struct scenario_check available = {.kind = CHECK_AVAILABLE, .name = "available", .within_ns = NS_PER_S / 2};
+    struct scenario_check available = {
+        .kind = CHECK_SERVICE, .name = "available", .service = {SERVICE_AVAILABLE, .limit_ns = NS_PER_S / 2}};
     b.r->target = target_of("redis");
     b.scenario.checks = &available;
     b.scenario.checks_count = 1;

@@ -168,7 +168,7 @@ static void every_field_is_read(void **state) {
     assert_string_equal(c->checks[0].model, "kv");
     assert_string_equal(c->checks[1].model, "append");
     assert_string_equal(c->checks[2].model, "counter");
-    assert_true(c->checks[3].during && c->checks[3].within_ns == 4 * NS_PER_S);
+    assert_true(c->checks[3].service.during && c->checks[3].service.limit_ns == 4 * NS_PER_S);
     assert_int_equal(c->checks[4].service.percentiles[0].ns, 250 * NS_PER_MS);
     assert_int_equal(c->checks[5].kind, CHECK_LUA);
     assert_string_equal(c->checks[5].name, "mine");

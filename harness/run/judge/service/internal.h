@@ -1,23 +1,46 @@
 /* Declares the periods of a run and the helpers that the checks share. Private to harness/run/judge/service. */
 #pragma once
 
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "base/clock.h"
 #include "base/members.h"
 #include "harness/run/judge/service/service.h"
 
-struct period { /* a time in which no fault starts or ends and the members stay; sets of nodes are masks */
-    uint64_t from_ns, to_ns;
-    uint32_t members, voters;
-    uint32_t changing;             /* nodes of an open change: each may or may not have a vote already */
-    bool faulty;                   /* some fault is active */
-    uint32_t disturbed;            /* nodes that have a fault, or whose links to all clients have one */
-    uint32_t bad_links[NODES_MAX]; /* for each node, the peers with which it has a faulty link */
-    uint32_t sides[NODES_MAX];     /* for each node, its side of the partition (see sides_of) */
-    uint32_t lost;                 /* nodes that are paused, or have no direct connection to a majority */
-    uint32_t unreachable;          /* nodes that are paused, or cut off from all clients */
-    uint32_t healthy;              /* nodes of a majority in which no node or link has a fault */
+struct damage {                /* what some faults do; sets of nodes are masks */
+    uint32_t nodes;            /* those that have a fault */
+    uint32_t links[NODES_MAX]; /* for each node, the endpoints with which it has a faulty link, in either direction */
 };
-/* Divides the time from 0 to end_ns into periods. The caller frees them. */
-struct period *periods_of(const struct service_record *s, uint64_t end_ns, size_t *count);
+
+struct period { /* a time in which no fault starts or ends, and the members stay */
+    uint64_t from_ns, to_ns;
+    uint64_t stretch_ns; /* if there are healthy nodes: when the longest stretch began that includes this period */
+    bool faulty;         /* some fault is active */
+    bool impaired;       /* one that is not slight */
+    uint32_t members, voters;
+    uint32_t changing;         /* nodes of an open change: each may or may not have a vote already */
+    struct damage damage;      /* of the active faults that are neither slight nor a wrong wall clock */
+    struct damage blocked;     /* the paused nodes, and the links that are cut */
+    uint32_t sides[NODES_MAX]; /* for each node, its side */
+    uint32_t can_lead, healthy;
+};
+
+struct timeline { /* the facts, divided into periods from time 0 to UINT64_MAX */
+    const struct facts *facts;
+    struct period *periods, *end;
+};
+struct timeline timeline_of(const struct facts *f); /* the caller frees `periods` */
+const struct period *period_at(const struct timeline *t, uint64_t time_ns);
+
+struct roles {                                 /* what is known of the nodes at one time; zero-initialize it */
+    size_t next;                               /* the first role span that begins later */
+    uint64_t until_ns;                         /* nothing changes before this time */
+    uint32_t seen;                             /* the nodes whose role is known */
+    uint32_t with[ROLE_DOWN + 1];              /* those with each role */
+    const struct role_span *latest[NODES_MAX]; /* it may have ended */
+};
+void roles_advance(struct roles *r, const struct facts *f, uint64_t time_ns); /* the time must not go back */
 
 /* Whether the set is a majority of the voters, however far the open changes have come. */
 static inline bool is_majority(const struct period *p, uint32_t set) {
@@ -25,21 +48,41 @@ static inline bool is_majority(const struct period *p, uint32_t set) {
     return 2 * mask_count(certain) > mask_count(certain | ((p->voters | p->changing) & ~set));
 }
 
-static inline bool may_be_majority(const struct period *p, uint32_t set) {
-    return mask_count(set & (p->voters | p->changing)) > mask_count(p->voters & ~p->changing & ~set);
+static inline bool is_minority(const struct period *p, uint32_t set) {
+    return mask_count(set & (p->voters | p->changing)) <= mask_count(p->voters & ~p->changing & ~set);
 }
 
 static inline bool has_node(uint32_t set, uint8_t node) {
     return node < NODES_MAX && set >> node & 1;
 }
 
-static inline bool is_extra_read(const struct service_record *s, const struct request *r) {
-    return r->op < s->history->count && s->history->extra[r->op];
-}
+struct wait { /* a time in which the system owed something, and did not deliver it */
+    struct range ns;
+    uint64_t from_ns, to_ns;
+    uint32_t nodes;
+    uint32_t op;   /* of an outage: its first operation */
+    uint8_t class; /* of an outage: enum request_class */
+};
+struct longest_wait { /* the waits with the highest least value and with the highest greatest value */
+    struct wait certain, possible;
+};
+void longest_wait_add(struct longest_wait *l, struct wait w);
+/* Sets the measurement and the verdict. Returns the wait that decides, after recording its times and nodes. */
+const struct wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out);
+struct phrase show_longest_wait(const struct longest_wait *l);
 
-void service_result(struct check_result *out, enum verdict verdict, const char *format, ...) PRINTF_LIKE(3, 4);
+void service_decide(struct check_result *out, struct measurement m); /* sets the measurement and the verdict */
+void service_describe(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
+/* If the verdict is unknown so far, says why the range is too wide: lateness between these times, or else `why`. */
+void explain_range(const struct facts *f, uint64_t from_ns, uint64_t to_ns, const char *why, struct check_result *out);
+/* If the verdict is valid so far, makes it "not exercised", with this description. */
+void service_not_exercised(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
+void service_cannot_check(struct check_result *out, const char *why); /* the verdict is undecided */
+void service_skip(struct check_result *out, const char *why);         /* the verdict is valid */
+/* Reports requests whose node is unknown. They are to blame if the verdict is unknown. */
+void report_unknown_nodes(const struct service_check *k, size_t count, struct check_result *out);
 void service_name_operation(struct check_result *out, uint32_t op); /* records op as the cause of the violation */
 
-typedef void service_function(const struct service_record *s, const struct service_check *k, struct check_result *out);
-service_function judge_new_leader, judge_stable_leader, judge_majority_serves, judge_minority_refuses, judge_lag,
-    judge_catches_up, judge_latency, judge_throughput, judge_success, judge_messages;
+typedef void service_function(const struct timeline *t, const struct service_check *k, struct check_result *out);
+service_function judge_available, judge_new_leader, judge_stable_leader, judge_majority_serves, judge_minority_refuses,
+    judge_lag, judge_catches_up, judge_latency, judge_throughput, judge_success, judge_messages;

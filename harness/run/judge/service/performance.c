@@ -1,14 +1,10 @@
-/* The checks latency, throughput and success. They take their requests from history/figures, as reports do.
- *
- * Each measures a range: what the clients got, and what they could have got if there had been enough of them. A limit
- * that lies within the range gives the verdict unknown. */
+/* The checks latency, throughput, success and messages. The first three take their requests from history/figures, as
+ * reports do. Each measures a range: from what the clients got, to what they could have got if there had been enough
+ * of them, on a machine that is never late. */
 #include "harness/run/judge/service/internal.h"
 
-#include <stdlib.h>
-#include <sys/param.h>
+#include <math.h>
 
-#include "base/clock.h"
-#include "checkers/explanations/explanations.h"
 #include "history/figures/figures.h"
 
 #define THROUGHPUT_SAMPLE_MIN 10 /* operations; fewer may be missing by chance */
@@ -24,20 +20,41 @@ struct spans { /* the parts of the main phase that a check looks at: start, end,
     uint64_t total_ns;
 };
 
+static uint64_t first_fault_ns(const struct facts *f) {
+    return f->history->faults_count ? f->history->faults[0].start_ns : UINT64_MAX;
+}
+
+/* Returns until when the cluster may just have been slow to start: its first answer, or a fault before that. */
+static uint64_t slow_start_ns(const struct facts *f) {
+    const struct history *h = f->history;
+    uint64_t answer_ns = UINT64_MAX;
+    for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < answer_ns; op++)
+        if (!h->extra[op] && h->status[op] == OP_OK) answer_ns = MIN(answer_ns, h->complete_ns[op]);
+    return answer_ns == UINT64_MAX ? 0 : MIN(answer_ns, first_fault_ns(f));
+}
+
+/* Explains an unknown verdict that has no reason yet, or that lateness may have caused. */
+static void explain_rest(const struct facts *f, struct check_result *out) {
+    explain_range(
+        f, 0, UINT64_MAX,
+        out->reason ? NULL : "only operations that waited for the cluster to start miss the limit; set a longer --time",
+        out);
+}
+
 /* Returns the spans from start_ns on that the check's `when`, `from` and `to` select. */
-static struct spans spans_of(const struct service_record *s, const struct service_check *k, uint64_t start_ns) {
-    size_t count;
-    struct period *periods = periods_of(s, k->to_ns ? MIN(k->to_ns, s->end_ns) : s->end_ns, &count);
-    struct spans spans = {.times = xmalloc((2 * count + 1) * sizeof *spans.times)};
-    for (const struct period *p = periods; p < periods + count; p++) {
-        enum service_when phase = p->faulty ? WHEN_DURING : p == periods ? WHEN_BEFORE : WHEN_AFTER;
-        uint64_t from_ns = MAX(p->from_ns, MAX(start_ns, k->from_ns));
-        if ((k->when != WHEN_ALWAYS && k->when != phase) || from_ns >= p->to_ns) continue;
+static struct spans spans_of(const struct timeline *t, const struct service_check *k, uint64_t start_ns) {
+    uint64_t end_ns = k->to_ns ? MIN(k->to_ns, t->facts->end_ns) : t->facts->end_ns;
+    struct spans spans = {.times = xmalloc(2 * (size_t)(t->end - t->periods) * sizeof *spans.times)};
+    for (const struct period *p = t->periods; p < t->end; p++) {
+        enum service_when phase = p->faulty                               ? WHEN_DURING
+                                  : p->from_ns < first_fault_ns(t->facts) ? WHEN_BEFORE
+                                                                          : WHEN_AFTER;
+        uint64_t from_ns = MAX(p->from_ns, MAX(start_ns, k->from_ns)), to_ns = MIN(p->to_ns, end_ns);
+        if ((k->when != WHEN_ALWAYS && k->when != phase) || from_ns >= to_ns) continue;
         spans.times[spans.count++] = from_ns;
-        spans.times[spans.count++] = p->to_ns;
-        spans.total_ns += p->to_ns - from_ns;
+        spans.times[spans.count++] = to_ns;
+        spans.total_ns += to_ns - from_ns;
     }
-    free(periods);
     return spans;
 }
 
@@ -56,19 +73,22 @@ static void name_start(uint64_t start_ns, uint64_t count, const char *what, stru
     result_left_out(out, count, what, show("the start, until %s", show_duration(start_ns).text).text);
 }
 
-static struct due_operations requests_of(const struct service_record *s) {
-    struct measure_input in = {s->history, .main_ns = s->end_ns, .clients = s->clients};
+static struct due_operations requests_of(const struct timeline *t) {
+    const struct facts *f = t->facts;
+    const struct service_facts *s = &f->service;
     uint8_t *region_of_client = xcalloc(s->clients + (size_t)1, 1);
-    if (s->pinned) in.pinned_nodes = s->nodes;
-    if (s->regions) {
-        for (uint32_t i = 0; i < s->clients; i++) region_of_client[i] = (uint8_t)regions_of_process(s->regions, i);
-        in.region_of_client = region_of_client;
-        in.regions_count = s->regions->count;
-    }
+    for (uint32_t i = 0; i < s->clients; i++) region_of_client[i] = (uint8_t)regions_of_process(&s->regions, i);
+    struct measure_input in = {f->history,
+                               .main_ns = f->end_ns,
+                               .clients = s->clients,
+                               .pinned_nodes = s->pinned ? f->nodes : 0,
+                               .region_of_client = region_of_client,
+                               .region_of_node = s->regions.of_node,
+                               .regions_count = s->regions.count};
 
-    bool *served = xcalloc(s->history->count + (size_t)1, sizeof *served);
-    for (const struct request *r = s->requests; r < s->requests + s->requests_count; r++)
-        if (r->op < s->history->count) served[r->op] = r->served;
+    bool *served = xcalloc(f->history->count + (size_t)1, sizeof *served);
+    for (size_t i = 0; i < s->requests_count; i++)
+        if (s->requests[i].op < f->history->count) served[s->requests[i].op] = s->requests[i].served;
     in.last_step_answered = served;
 
     struct due_operations d;
@@ -78,30 +98,24 @@ static struct due_operations requests_of(const struct service_record *s) {
     return d;
 }
 
-static void leave_undecided(struct check_result *out, const char *reason) {
-    if (out->verdict == VERDICT_INVALID) return;
-    out->verdict = VERDICT_UNKNOWN;
-    out->reason = reason;
-}
-
-static void blame_clients(const struct service_record *s, struct check_result *out) {
+static void blame_clients(const struct timeline *t, struct check_result *out) {
     result_caveat(out,
                   "harrow's clients (%u) were busy, and the limit may be met without the wait for them; use more "
                   "clients unless the system is saturated, or a lower rate",
-                  s->clients);
-    leave_undecided(out, "there were too few clients");
+                  t->facts->service.clients);
+    out->reason = "there were too few clients";
 }
 
 /* Keeps only the requests that the check is about. Returns how many more of them belong to the start. */
-static uint64_t select_requests(const struct service_record *s, const struct service_check *k, uint64_t start_ns,
+static uint64_t select_requests(const struct timeline *t, const struct service_check *k, uint64_t start_ns,
                                 struct due_operations *d) {
-    struct spans spans = spans_of(s, k, 0);
+    struct spans spans = spans_of(t, k, 0);
     uint64_t early = 0;
     size_t kept = 0;
     for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
         if (!spans_contain(&spans, r->due_ns)) continue;
-        if (k->operation && strcmp(k->operation, history_function_name(s->history, r->f)) != 0) continue;
-        if (k->region && strcmp(k->region, s->regions->name[r->region]) != 0) continue;
+        if (k->operation && strcmp(k->operation, history_function_name(t->facts->history, r->f)) != 0) continue;
+        if (k->region && strcmp(k->region, t->facts->service.regions.name[r->region]) != 0) continue;
         if (is_after_start(r, start_ns))
             d->ops[kept++] = *r;
         else
@@ -113,8 +127,9 @@ static uint64_t select_requests(const struct service_record *s, const struct ser
 }
 
 /* Whether harrow stopped waiting, so that the answer might have taken any time. */
-static bool is_open_ended(const struct service_record *s, const struct due_operation *r) {
-    return !r->answered && (r->op == UNSENT || s->history->complete_ns[r->op] - r->sent_ns >= s->timeout_ns);
+static bool is_open_ended(const struct timeline *t, const struct due_operation *r) {
+    return !r->answered &&
+           (r->op == UNSENT || t->facts->history->complete_ns[r->op] - r->sent_ns >= t->facts->service.timeout_ns);
 }
 
 static void describe_percentile(struct percentile p, struct latency_limit limit, struct buffer *text) {
@@ -127,33 +142,63 @@ static void describe_percentile(struct percentile p, struct latency_limit limit,
                   p.ns > limit.ns ? "exceeds" : "is within", most.text);
 }
 
-static void judge_percentile(const struct service_record *s, const struct due_operations *d, const struct latencies *l,
+struct bound { /* of the latency of some requests */
+    uint64_t ns, count;
+};
+
+static uint64_t bound_at_rank(struct bound *all, size_t count, uint64_t rank) {
+    qsort(all, count, sizeof *all, order_u64);
+    for (; all->count < rank; all++) rank -= all->count;
+    return all->ns;
+}
+
+static struct range latency_at_rank(const struct timeline *t, const struct due_operations *d, uint64_t rank) {
+    struct bound *least = xcalloc(2 * d->count, sizeof *least), *greatest = least + d->count;
+    uint64_t started_ns = slow_start_ns(t->facts);
+    for (size_t i = 0; i < d->count; i++) {
+        const struct due_operation *r = &d->ops[i];
+        uint64_t late_ns = lateness_between(&t->facts->late, r->due_ns, r->due_ns + r->latency_ns);
+        uint64_t proven_ns = r->due_ns < started_ns ? 0 : MIN(r->proven_ns, r->latency_ns);
+        least[i] = (struct bound){proven_ns - MIN(proven_ns, late_ns), r->count};
+        greatest[i] = (struct bound){is_open_ended(t, r) ? UNBOUNDED : r->latency_ns, r->count};
+    }
+    struct range ns = {bound_at_rank(least, d->count, rank), bound_at_rank(greatest, d->count, rank)};
+    free(least);
+    return ns;
+}
+
+static bool has_unproven_waits(const struct due_operations *d, uint64_t limit_ns) {
+    for (size_t i = 0; i < d->count; i++)
+        if (d->ops[i].proven_ns <= limit_ns && d->ops[i].least_ns > limit_ns) return true;
+    return false;
+}
+
+/* The result keeps the measurement of the highest percentile with the worst verdict. */
+static void judge_percentile(const struct timeline *t, const struct due_operations *d, const struct latencies *l,
                              struct latency_limit limit, struct check_result *out) {
     struct percentile p = latencies_percentile(l, 10 * limit.percent);
-    uint64_t allowed = l->count - percentile_rank(l->count, 10 * limit.percent), slow = 0, maybe_slow = 0;
-    for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
-        if (r->proven_ns > limit.ns) slow += r->count;
-        if (r->latency_ns > limit.ns || is_open_ended(s, r)) maybe_slow += r->count;
-    }
-    if (allowed == 0 && limit.percent < 100)
+    uint64_t rank = percentile_rank(l->count, 10 * limit.percent);
+    struct measurement m = time_measurement(latency_at_rank(t, d, rank), limit.ns);
+    if (measurement_verdict(m) >= out->verdict) service_decide(out, m);
+
+    if (rank == l->count && limit.percent < 100)
         result_caveat(out, "p%.10g is the maximum of only %lu operation%s", limit.percent, l->count, plural(l->count));
     if (p.timeout) result_caveat(out, "p%.10g depends on the clients' timeout", limit.percent);
     if (p.too_few_clients)
         result_caveat(out, "with enough clients, p%.10g might be %s", limit.percent, show_duration(p.least_ns).text);
 
-    if (slow > allowed) {
-        out->verdict = VERDICT_INVALID;
-        out->reason = NULL;
-    } else if (p.least_ns > limit.ns) {
+    if (measurement_verdict(m) != VERDICT_UNKNOWN) return;
+    if (p.least_ns > limit.ns) {
+        if (!has_unproven_waits(d, limit.ns)) return;
         result_caveat(out, "that counts operations that failed until the next answer, but nothing shows that a retry "
                            "would have taken so long; use a higher rate, or select another `operation`");
-        leave_undecided(out, "failures hide the latency");
+        out->reason = "failures hide the latency";
     } else if (p.ns > limit.ns) {
-        blame_clients(s, out);
-    } else if (maybe_slow > allowed) {
+        blame_clients(t, out);
+    } else {
         result_caveat(out, "operations that timed out or were never sent might have broken the limit; set a client "
                            "timeout above it, and enough clients");
-        leave_undecided(out, "timeouts hide the latency");
+        out->reason = "timeouts hide the latency";
     }
 }
 
@@ -164,13 +209,14 @@ static void name_operations(const struct history *h, struct check_result *out) {
         while (op < h->count && (h->f[op] != f || !history_is_load(h, op))) op++;
         if (op < h->count) buffer_printf(&names, "%s%s", names.size ? ", " : "", history_function_name(h, (uint16_t)f));
     }
-    if (names.size) result_caveat(out, "the run has the operations %s", buffer_text(&names));
+    if (names.size) result_caveat(out, "the run has the operations %s", (char *)names.data);
     buffer_free(&names);
 }
 
-void judge_latency(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    struct due_operations d = requests_of(s);
-    uint64_t start_ns = history_start_ns(s->history, s->end_ns), early = select_requests(s, k, start_ns, &d);
+void judge_latency(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    struct due_operations d = requests_of(t);
+    uint64_t start_ns = history_start_ns(t->facts->history, t->facts->end_ns),
+             early = select_requests(t, k, start_ns, &d);
     struct latencies l = latencies_of(&d, (struct latency_group){LATENCY_ALL, LATENCY_ALL},
                                       (struct span){0, UINT64_MAX}, PHASE_INTERVAL);
     const struct latency_limit *end = k->percentiles + (l.count ? k->percentiles_count : 0);
@@ -182,14 +228,15 @@ void judge_latency(const struct service_record *s, const struct service_check *k
     if (k->operation) buffer_printf(&text, "`%s` ", k->operation);
     buffer_printf(&text, "operation%s ", l.count ? plural(l.count) : " ran");
     if (k->region) buffer_printf(&text, "in region %s ", k->region);
-    service_result(out, l.count ? VERDICT_VALID : VERDICT_UNKNOWN, "%s%s%s", buffer_text(&text), describe_time(k).text,
-                   early && !l.count ? BUT_IN_START : "");
+    (l.count ? service_describe : service_not_exercised)(out, "%s%s%s", (char *)text.data, describe_time(k).text,
+                                                         early && !l.count ? BUT_IN_START : "");
     buffer_free(&text);
 
     for (const struct latency_limit *limit = k->percentiles; limit < end; limit++)
-        judge_percentile(s, &d, &l, *limit, out);
+        judge_percentile(t, &d, &l, *limit, out);
+    if (l.count) explain_rest(t->facts, out);
     if (l.answered < l.count) result_caveat(out, "%lu got no answer", l.count - l.answered);
-    if (l.count == 0 && k->operation) name_operations(s->history, out);
+    if (l.count == 0 && k->operation) name_operations(t->facts->history, out);
     result_judged(out, l.answered || out->verdict != VERDICT_VALID ? l.count : 0, "operations");
     name_start(start_ns, early, "operations", out);
     due_operations_free(&d);
@@ -200,58 +247,73 @@ struct successes {
     double offered; /* the requests that could succeed, unlike a comparison that does not match */
 };
 
-static struct successes count_successes(const struct service_record *s, const struct due_operations *d,
+static struct successes count_successes(const struct timeline *t, const struct due_operations *d,
                                         const struct spans *spans) {
     struct successes n = {0};
     for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
-        bool ok = r->answered && s->history->status[r->op] == OP_OK, untried = r->op == UNSENT && !r->hopeless;
+        bool ok = r->answered && t->facts->history->status[r->op] == OP_OK, untried = r->op == UNSENT && !r->hopeless;
         if (ok && spans_contain(spans, r->due_ns + r->latency_ns)) n.seen++;
         if ((ok || untried) && spans_contain(spans, r->due_ns + r->least_ns)) n.with_enough_clients += r->count;
         if ((ok || !r->answered) && spans_contain(spans, r->due_ns)) n.offered += r->count;
     }
-    if (s->history->loops == LOOP_OPEN) { /* a backlog from an earlier time shows no rate that the system can sustain */
+    if (t->facts->history->loops ==
+        LOOP_OPEN) { /* a backlog from an earlier time shows no rate that the system can sustain */
         n.seen = MIN(n.seen, n.offered);
         n.with_enough_clients = MIN(n.with_enough_clients, n.offered);
     }
     return n;
 }
 
-static void judge_rate(const struct service_record *s, const struct service_check *k, struct successes n,
-                       double seconds, struct check_result *out) {
-    double needed = k->least * seconds;
+/* Returns how long the system certainly had to do its work. */
+static uint64_t working_time_ns(const struct facts *f, const struct spans *spans) {
+    uint64_t started_ns = slow_start_ns(f), total_ns = 0;
+    for (size_t i = 0; i < spans->count; i += 2)
+        total_ns +=
+            time_between(&f->late, MAX(spans->times[i], started_ns), MAX(spans->times[i + 1], started_ns)).least;
+    return total_ns;
+}
+
+static void judge_rate(const struct timeline *t, const struct service_check *k, struct successes n,
+                       const struct spans *spans, struct check_result *out) {
+    double seconds = ns_to_seconds(spans->total_ns), needed = k->least * seconds;
     if (n.seen < needed && needed < THROUGHPUT_SAMPLE_MIN) {
-        service_result(out, VERDICT_UNKNOWN,
-                       "the run had only %.3g s %s, which is too short to measure a rate of %.14g", seconds,
-                       describe_time(k).text, k->least);
+        service_not_exercised(out, "the run had only %.3g s %s, which is too short to measure a rate of %.14g", seconds,
+                              describe_time(k).text, k->least);
         return;
     }
 
-    service_result(out, VERDICT_VALID, "%.1f operations a second succeeded %s (%.0f in %.1f s); the minimum is %.14g",
-                   n.seen / seconds, describe_time(k).text, n.seen, seconds, k->least);
-    if (n.seen / seconds >= k->least) return;
+    uint64_t working_ns = working_time_ns(t->facts, spans);
+    bool keeps_up =
+        t->facts->history->loops == LOOP_OPEN && n.offered < needed && n.with_enough_clients >= KEEPING_UP * n.offered;
+    double most =
+        keeps_up || !working_ns ? (double)INFINITY : MAX(n.seen, n.with_enough_clients) / ns_to_seconds(working_ns);
+    service_decide(out,
+                   (struct measurement){"operations per second", n.seen / seconds, most, k->least, .is_minimum = true});
+    service_describe(out, "%.1f operations a second succeeded %s (%.0f in %.1f s); the minimum is %.14g",
+                     n.seen / seconds, describe_time(k).text, n.seen, seconds, k->least);
+    if (out->verdict != VERDICT_UNKNOWN) return;
+
     if (n.with_enough_clients >= needed) {
-        blame_clients(s, out);
-    } else if (s->history->loops == LOOP_OPEN && n.offered < needed &&
-               n.with_enough_clients >= KEEPING_UP * n.offered) {
+        blame_clients(t, out);
+    } else if (keeps_up) {
         result_caveat(out, "the workload offered only %.1f a second that could succeed; raise its `rate`",
                       n.offered / seconds);
-        leave_undecided(out, "the load was below the limit");
-    } else {
-        out->verdict = VERDICT_INVALID;
+        out->reason = "the load was below the limit";
     }
+    explain_rest(t->facts, out);
 }
 
-void judge_throughput(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    uint64_t start_ns = history_start_ns(s->history, s->end_ns);
-    struct spans spans = spans_of(s, k, start_ns), with_start = spans_of(s, k, 0);
-    struct due_operations d = requests_of(s);
+void judge_throughput(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    uint64_t start_ns = history_start_ns(t->facts->history, t->facts->end_ns);
+    struct spans spans = spans_of(t, k, start_ns), with_start = spans_of(t, k, 0);
+    struct due_operations d = requests_of(t);
     if (spans.total_ns)
-        judge_rate(s, k, count_successes(s, &d, &spans), ns_to_seconds(spans.total_ns), out);
+        judge_rate(t, k, count_successes(t, &d, &spans), &spans, out);
     else
-        service_result(out, VERDICT_UNKNOWN, "the run had no time %s%s", describe_time(k).text,
-                       with_start.total_ns ? BUT_IN_START : "");
+        service_not_exercised(out, "the run had no time %s%s", describe_time(k).text,
+                              with_start.total_ns ? BUT_IN_START : "");
     result_judged(out, spans.count / 2, "periods");
-    name_start(start_ns, select_requests(s, k, start_ns, &d), "operations", out);
+    name_start(start_ns, select_requests(t, k, start_ns, &d), "operations", out);
     due_operations_free(&d);
     free(with_start.times);
     free(spans.times);
@@ -260,16 +322,19 @@ void judge_throughput(const struct service_record *s, const struct service_check
 struct outcomes {
     uint64_t sent, served;
     uint64_t dropped, hopeless; /* as in struct due_operation */
+    uint64_t excused;           /* unserved or hopeless, but perhaps through lateness or a slow start */
     uint64_t waiting;           /* for a client, when the main phase ended */
     uint64_t early;             /* they belong to the start */
     const struct request *first_unserved;
 };
 
-static struct outcomes count_outcomes(const struct service_record *s, const struct spans *spans, uint64_t start_ns) {
-    const struct history *h = s->history;
+static struct outcomes count_outcomes(const struct timeline *t, const struct spans *spans, uint64_t start_ns) {
+    const struct history *h = t->facts->history;
+    uint64_t started_ns = slow_start_ns(t->facts);
     struct outcomes n = {0};
-    for (const struct request *r = s->requests; r < s->requests + s->requests_count; r++) {
-        if (r->ended_ns == UINT64_MAX || is_extra_read(s, r)) continue;
+    for (const struct request *r = t->facts->service.requests;
+         r < t->facts->service.requests + t->facts->service.requests_count; r++) {
+        if (r->ended_ns == UINT64_MAX) continue;
         uint64_t queued_ns = r->op < h->count ? h->invoke_ns[r->op] - h->intended_ns[r->op] : 0;
         struct due_operation step = {r->sent_ns - queued_ns, r->sent_ns};
         if (!spans_contain(spans, step.due_ns)) continue;
@@ -279,10 +344,14 @@ static struct outcomes count_outcomes(const struct service_record *s, const stru
         }
         n.sent++;
         n.served += r->served;
-        if (!r->served && !n.first_unserved) n.first_unserved = r;
+        if (r->served) continue;
+        if (step.due_ns < started_ns || follows_lateness(&t->facts->late, r->ended_ns))
+            n.excused++;
+        else if (!n.first_unserved)
+            n.first_unserved = r;
     }
 
-    struct due_operations d = requests_of(s);
+    struct due_operations d = requests_of(t);
     for (const struct due_operation *r = d.ops; r < d.ops + d.count; r++) {
         if (r->op != UNSENT || !spans_contain(spans, r->due_ns)) continue;
         if (!is_after_start(r, start_ns)) {
@@ -290,31 +359,53 @@ static struct outcomes count_outcomes(const struct service_record *s, const stru
             continue;
         }
         *(r->dropped ? &n.dropped : &n.waiting) += r->count;
-        if (r->hopeless) n.hopeless += r->count;
+        if (!r->hopeless || !r->dropped) continue;
+        n.hopeless += r->count;
+        if (r->due_ns < started_ns || follows_lateness(&t->facts->late, r->due_ns + t->facts->service.timeout_ns))
+            n.excused += r->count;
     }
     due_operations_free(&d);
     return n;
 }
 
-void judge_success(const struct service_record *s, const struct service_check *k, struct check_result *out) {
-    uint64_t start_ns = history_start_ns(s->history, s->end_ns);
-    struct spans spans = spans_of(s, k, 0);
-    struct outcomes n = count_outcomes(s, &spans, start_ns);
+void judge_success(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    uint64_t start_ns = history_start_ns(t->facts->history, t->facts->end_ns);
+    struct spans spans = spans_of(t, k, 0);
+    struct outcomes n = count_outcomes(t, &spans, start_ns);
     uint64_t all = n.sent + n.dropped;
     free(spans.times);
     if (all == 0) {
-        service_result(out, VERDICT_UNKNOWN, "no request was sent %s%s", describe_time(k).text,
-                       n.early ? BUT_IN_START : "");
+        service_not_exercised(out, "no request was sent %s%s", describe_time(k).text, n.early ? BUT_IN_START : "");
     } else {
-        double most = (double)(n.served + n.dropped - n.hopeless) / (double)all;
-        service_result(out, most < k->least ? VERDICT_INVALID : VERDICT_VALID,
-                       "%lu of %lu request%s served %s; the minimum is %.14g %%", n.served, all,
-                       all == 1 ? " was" : "s were", describe_time(k).text, 100 * k->least);
+        double most = (double)(n.served + n.dropped - n.hopeless + n.excused) / (double)all;
+        service_decide(
+            out, (struct measurement){"fraction", (double)n.served / (double)all, most, k->least, .is_minimum = true});
+        service_describe(out, "%lu of %lu request%s served %s; the minimum is %.14g %%", n.served, all,
+                         all == 1 ? " was" : "s were", describe_time(k).text, 100 * k->least);
         if (n.dropped) result_caveat(out, "%lu found no free client within the timeout", n.dropped);
-        if (out->verdict == VERDICT_VALID && (double)n.served / (double)all < k->least) blame_clients(s, out);
+        if (out->verdict == VERDICT_UNKNOWN && n.dropped > n.hopeless) blame_clients(t, out);
+        explain_rest(t->facts, out);
     }
     result_judged(out, all, "requests");
     name_start(start_ns, n.early, "requests", out);
     result_left_out(out, n.waiting, "requests", "still waiting for a client at the end");
     if (n.first_unserved && out->verdict == VERDICT_INVALID) service_name_operation(out, n.first_unserved->op);
+}
+
+void judge_messages(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    const struct history *h = t->facts->history;
+    const struct message_counts *sent = &t->facts->service.messages;
+    uint32_t ops = 0;
+    for (uint32_t op = 0; op < h->count; op++) ops += !h->extra[op];
+    if (!sent->clients) {
+        service_cannot_check(out, "harrow counts only the messages of node programs");
+    } else if (ops == 0) {
+        service_not_exercised(out, "no operation ran");
+    } else {
+        double per_op = (double)sent->servers / ops;
+        service_decide(out, (struct measurement){"messages per operation", per_op, per_op, k->per_op});
+        service_describe(out, "%.2f messages between servers per operation (%lu for %u); the limit is %.14g", per_op,
+                         sent->servers, ops, k->per_op);
+    }
+    result_judged(out, sent->clients ? ops : 0, "operations");
 }

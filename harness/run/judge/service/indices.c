@@ -1,0 +1,188 @@
+/* The checks lag and catches_up, from the samples of the nodes' applied indices. */
+#include "harness/run/judge/service/internal.h"
+
+static const char silence[] =
+    "a node without a fault reported no index; `status` in the target file must return `applied` for every node";
+
+struct index_sample {
+    uint64_t time_ns;
+    const struct period *period;
+    uint32_t reporting, down;
+    uint64_t index[NODES_MAX]; /* of a node that does not report one: its last, or 0 */
+};
+
+/* Returns all samples, which the caller frees. If there are none, sets the result and returns NULL. */
+static struct index_sample *index_samples(const struct timeline *t, size_t *count, struct check_result *out) {
+    const struct history *h = t->facts->history;
+    struct index_sample *all = NULL;
+    struct roles roles = {0};
+    size_t capacity = 0;
+    *count = 0;
+    for (uint32_t i = 0; i < h->samples_count; i++) {
+        const struct sample *s = &h->samples[i];
+        if (s->kind != SAMPLE_APPLIED) continue;
+        roles_advance(&roles, t->facts, s->time_ns);
+        ARRAY_ROOM(all, *count, capacity);
+        struct index_sample *next = &all[(*count)++];
+        *next = (struct index_sample){s->time_ns, period_at(t, s->time_ns), .down = roles.with[ROLE_DOWN]};
+        history_sample_applied(h, s, next->index, NODES_MAX);
+        for (uint32_t node = 0; node < t->facts->nodes; node++) {
+            if (next->index[node] != APPLIED_UNKNOWN)
+                next->reporting |= 1u << node;
+            else
+                next->index[node] = next > all ? next[-1].index[node] : 0;
+        }
+    }
+    if (!all) service_cannot_check(out, "no node reported an index; `status` in the target file must return `applied`");
+    return all;
+}
+
+static uint64_t highest_index(const struct index_sample *s, uint32_t among) {
+    uint64_t index = 0;
+    EACH_PLACE(node, among & s->reporting) index = MAX(index, s->index[node]);
+    return index;
+}
+
+static uint32_t other_replicas(const struct facts *f, uint32_t node) {
+    return f->service.groups[node] & ~(1u << node);
+}
+
+struct lag {
+    uint64_t entries, time_ns;
+    uint32_t node;
+};
+
+void judge_lag(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    const struct facts *f = t->facts;
+    size_t count, compared = 0, silent = 0;
+    struct index_sample *all = index_samples(t, &count, out);
+    if (!all) return;
+
+    struct lag certain = {0}, possible = {0};
+    for (const struct index_sample *s = all; s < all + count; s++) {
+        const struct period *p = s->period;
+        bool compares = false;
+        EACH_PLACE(node, p->voters & ~p->changing & ~s->down & (s->reporting | p->healthy)) {
+            uint32_t others = other_replicas(f, node) & s->reporting & ~p->changing;
+            bool reports = s->reporting >> node & 1;
+            struct lag lag = {MAX(highest_index(s, others), s->index[node]) - s->index[node], s->time_ns, node};
+            compares |= others && reports;
+            silent += others && !reports;
+            if (lag.entries > possible.entries) possible = lag;
+            if (lag.entries > certain.entries && reports && !follows_lateness(&f->late, s->time_ns)) certain = lag;
+        }
+        compared += compares;
+    }
+    free(all);
+
+    service_decide(out, count_measurement((struct range){certain.entries, possible.entries}, k->most, "entries"));
+    struct lag worst = out->verdict == VERDICT_INVALID ? certain : possible;
+    if (worst.entries) {
+        service_describe(out, "n%u was %s%lu entr%s behind at %.1f s, the most in this run; the limit is %u",
+                         worst.node + 1, worst.entries > certain.entries ? "up to " : "", worst.entries,
+                         worst.entries == 1 ? "y" : "ies", ns_to_seconds(worst.time_ns), k->most);
+        result_period(out, worst.time_ns, worst.time_ns);
+        out->nodes = 1u << worst.node;
+    } else {
+        service_describe(out, "no node was behind; the limit is %u", k->most);
+    }
+    explain_range(f, worst.time_ns - MIN(worst.time_ns, LATENESS_EFFECT_NS), worst.time_ns + 1, silence, out);
+    if (!compared) service_not_exercised(out, "no sample has the indices of two replicas");
+    result_judged(out, compared, "samples of two or more nodes");
+    result_left_out(out, silent, "samples", "a node without a fault reported no index");
+}
+
+/* Any node that can lead may be the one from which this node gets its entries. */
+static bool owes_progress(const struct period *p, uint8_t node) {
+    return has_node(p->healthy, node) && !(p->damage.links[node] & p->can_lead);
+}
+
+struct obligation { /* follows one node through the run */
+    const struct period *period;
+    size_t role;
+    uint64_t since_ns;
+};
+
+/* Returns since when the node has owed progress within one stretch, or a later time if it owes none now. */
+static uint64_t owed_since_ns(const struct facts *f, uint8_t node, const struct index_sample *s, struct obligation *o) {
+    for (; o->period <= s->period; o->period++)
+        o->since_ns = MAX(o->since_ns, owes_progress(o->period, node) ? o->period->stretch_ns : o->period->to_ns);
+    for (; o->role < f->service.roles_count && f->service.roles[o->role].from_ns <= s->time_ns; o->role++) {
+        const struct role_span *r = &f->service.roles[o->role];
+        if (r->node == node && r->role == ROLE_DOWN) o->since_ns = MAX(o->since_ns, r->to_ns);
+    }
+    return o->since_ns;
+}
+
+struct catching_up {
+    struct longest_wait longest;
+    uint32_t behind, advanced; /* the nodes that may have been behind, and those that advanced to another's index */
+    uint64_t advances;
+    uint64_t index, goal; /* of longest.certain */
+};
+
+static uint64_t goal_of(const struct facts *f, const struct index_sample *s, uint8_t node) {
+    return highest_index(s, other_replicas(f, node) & s->period->healthy);
+}
+
+static void follow_node(const struct timeline *t, const struct index_sample *all, size_t count, uint8_t node,
+                        struct catching_up *c) {
+    const struct facts *f = t->facts;
+    struct obligation obligation = {t->periods};
+    const struct index_sample *oldest = all; /* the first sample whose goal the node has not reached */
+    for (const struct index_sample *s = all; s < all + count; s++) {
+        uint64_t since_ns = owed_since_ns(f, node, s, &obligation), before = s > all ? s[-1].index[node] : 0;
+        if (since_ns > s->time_ns) continue;
+        while (oldest < s && (oldest->time_ns < since_ns || goal_of(f, oldest, node) <= before)) oldest++;
+        struct wait w = {{0, s->time_ns - oldest->time_ns}, oldest->time_ns, s->time_ns, 1u << node};
+
+        bool advances = false;
+        for (; oldest <= s && goal_of(f, oldest, node) <= s->index[node]; oldest++)
+            advances |= s > all && goal_of(f, oldest, node) > before;
+        c->advances += advances;
+        c->advanced |= (uint32_t)advances << node;
+        c->behind |= (uint32_t)(oldest <= s) << node;
+
+        if (oldest < s && has_node(s->reporting, node))
+            w.ns.least = time_between(&f->late, oldest->time_ns, s->time_ns).least;
+        if (w.ns.least > c->longest.certain.ns.least) {
+            c->index = s->index[node];
+            c->goal = goal_of(f, oldest, node);
+        }
+        longest_wait_add(&c->longest, w);
+    }
+}
+
+void judge_catches_up(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    size_t count;
+    struct index_sample *all = index_samples(t, &count, out);
+    if (!all) return;
+    struct catching_up c = {0};
+    for (uint8_t node = 0; node < t->facts->nodes; node++) follow_node(t, all, count, node, &c);
+    free(all);
+
+    const struct wait *w = decide_wait(&c.longest, k->limit_ns, out);
+    double limit = ns_to_seconds(k->limit_ns);
+    if (out->verdict == VERDICT_INVALID)
+        service_describe(out,
+                         "%s had no fault, but was still at index %lu at %.1f s, which is %.1f s after another node "
+                         "had applied %lu; the limit is %.14g s",
+                         node_names_of(w->nodes).text, c.index, ns_to_seconds(w->to_ns), ns_to_seconds(w->ns.least),
+                         c.goal, limit);
+    else if (out->verdict == VERDICT_UNKNOWN)
+        service_describe(out, "%s had no fault, and was behind from %.1f s on for %s; the limit is %.14g s",
+                         node_names_of(w->nodes).text, ns_to_seconds(w->from_ns), show_longest_wait(&c.longest).text,
+                         limit);
+    else
+        service_describe(out, "no node without a fault stayed behind for more than %.1f s; the limit is %.14g s",
+                         ns_to_seconds(w->ns.greatest), limit);
+    explain_range(t->facts, w->from_ns, w->to_ns, "it reported no index for the rest of that time", out);
+
+    if (c.behind & ~c.advanced)
+        service_not_exercised(out,
+                              "%s stayed behind the others, but never had %.14g s to catch up; let the run last "
+                              "longer, and its faults begin less often",
+                              node_names_of(c.behind & ~c.advanced).text, limit);
+    if (!c.advanced) service_not_exercised(out, "no two nodes were free of faults for long enough to catch up");
+    result_judged(out, c.advances, "samples");
+}

@@ -1,0 +1,143 @@
+/* The checks new_leader and stable_leader, from the roles that the nodes reported. */
+#include "harness/run/judge/service/internal.h"
+
+/* Sets the result and returns false if the target does not have one leader, or does not report it. */
+static bool has_one_leader(const struct service_facts *s, const struct service_check *k, struct check_result *out) {
+    uint32_t roles = 0;
+    for (size_t i = 0; i < s->roles_count; i++) roles |= 1u << s->roles[i].role;
+    if (s->several_leaders && k->optional)
+        service_skip(out, "the target has several leaders");
+    else if (s->several_leaders)
+        service_cannot_check(out, "not checked: the target has several leaders");
+    else if (roles >> ROLE_PEER & 1 && !(roles >> ROLE_LEADER & 1))
+        service_skip(out, "this protocol has no leader");
+    else if (!(roles & ~(1u << ROLE_DOWN)))
+        service_cannot_check(
+            out, "no node reported its role; the target file needs `status` or `leader`, and a node program the "
+                 "setting leader_sends");
+    else
+        return true;
+    return false;
+}
+
+struct successions {
+    uint64_t first_ns;       /* when the first leader appeared, or UINT64_MAX */
+    uint64_t *start_ns;      /* when each new leader did, and then UINT64_MAX */
+    uint64_t *last_write_ns; /* for each: when the last write before that was served; UINT64_MAX for the last */
+    size_t count;
+};
+
+static struct successions find_successions(const struct timeline *t) {
+    const struct service_facts *s = &t->facts->service;
+    const struct role_span *previous[NODES_MAX] = {NULL};
+    uint64_t *unseen_ns = xcalloc(s->roles_count + 1, sizeof *unseen_ns); /* from when each new leader may have led */
+    struct successions all = {UINT64_MAX, xcalloc(s->roles_count + 1, sizeof *all.start_ns),
+                              xcalloc(s->roles_count + 1, sizeof *all.last_write_ns)};
+    for (const struct role_span *r = s->roles; r < s->roles + s->roles_count && r->from_ns < t->facts->end_ns; r++) {
+        const struct role_span *before = previous[r->node];
+        previous[r->node] = r;
+        if (r->role != ROLE_LEADER || (before && before->role == ROLE_LEADER && before->term == r->term)) continue;
+        const struct period *p = period_at(t, r->from_ns);
+        all.first_ns = MIN(all.first_ns, r->from_ns);
+        if (r->from_ns == all.first_ns || !p->healthy || !has_node(p->can_lead, r->node)) continue;
+        unseen_ns[all.count] = before ? before->to_ns : 0;
+        all.start_ns[all.count++] = r->from_ns;
+    }
+
+    for (size_t i = 0; i < s->requests_count; i++) {
+        const struct request *r = &s->requests[i];
+        if (r->class != REQUEST_WRITE || !r->served) continue;
+        size_t next = first_at_or_after(all.start_ns, all.count, r->ended_ns + 1);
+        if (next < all.count && r->ended_ns >= unseen_ns[next]) continue; /* that leader may have served it */
+        all.last_write_ns[next] = MAX(all.last_write_ns[next], r->ended_ns);
+    }
+    all.start_ns[all.count] = all.last_write_ns[all.count] = UINT64_MAX;
+    free(unseen_ns);
+    return all;
+}
+
+/* Walks through the times in which neither a role nor a fault changes. */
+static struct longest_wait longest_vacancy(const struct timeline *t, const struct successions *all) {
+    const struct facts *f = t->facts;
+    struct longest_wait longest = {0};
+    struct roles roles = {0};
+    uint64_t led_until_ns = all->first_ns, maybe_led_until_ns = all->first_ns;
+    for (uint64_t at_ns = all->first_ns, until_ns; at_ns < f->end_ns; at_ns = until_ns) {
+        const struct period *p = period_at(t, at_ns);
+        size_t next = first_at_or_after(all->start_ns, all->count, at_ns + 1);
+        bool writes_follow = at_ns < all->last_write_ns[next];
+        roles_advance(&roles, f, at_ns);
+        until_ns = MIN(MIN(p->to_ns, roles.until_ns), writes_follow ? all->last_write_ns[next] : UINT64_MAX);
+
+        uint32_t leaders = roles.with[ROLE_LEADER] & p->can_lead;
+        if (leaders & p->healthy || (leaders && writes_follow)) led_until_ns = until_ns;
+        if (leaders || p->can_lead & ~roles.seen) maybe_led_until_ns = until_ns;
+        if (!p->healthy) continue;
+
+        uint64_t from_ns = MAX(led_until_ns, p->stretch_ns);
+        struct range ns = {time_between(&f->late, MAX(maybe_led_until_ns, from_ns), until_ns).least,
+                           until_ns - from_ns};
+        longest_wait_add(&longest, (struct wait){ns, from_ns, until_ns, p->healthy});
+    }
+    return longest;
+}
+
+void judge_new_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    if (!has_one_leader(&t->facts->service, k, out)) return;
+    struct successions all = find_successions(t);
+    struct longest_wait longest = longest_vacancy(t, &all);
+    free(all.start_ns);
+    free(all.last_write_ns);
+
+    const struct wait *w = decide_wait(&longest, k->limit_ns, out);
+    if (out->verdict == VERDICT_VALID)
+        service_describe(out, "%zu new leader%s; the longest wait for one lasted %s; the limit is %.14g s", all.count,
+                         plural(all.count), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
+    else
+        service_describe(out, "from %.3f s on, a healthy majority had no leader for %s; the limit is %.14g s",
+                         ns_to_seconds(w->from_ns), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
+    explain_range(t->facts, w->from_ns, w->to_ns,
+                  "for the rest of that time, harrow did not see a node's role, or only a faulty node claimed to lead",
+                  out);
+    if (all.count == 0)
+        service_not_exercised(
+            out,
+            "no leader was replaced while a majority was healthy; kill, pause or cut off the leader for "
+            "longer than the limit of %.14g s",
+            ns_to_seconds(k->limit_ns));
+    result_judged(out, all.count, "new leaders");
+}
+
+void judge_stable_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    const struct facts *f = t->facts;
+    const struct service_facts *s = &f->service;
+    if (!has_one_leader(s, k, out)) return;
+
+    uint64_t term = 0, allowed = k->most;
+    for (uint32_t i = 0; i < f->history->faults_count; i++)
+        if (f->scopes[i].severity != SEVERITY_SLIGHT) allowed += k->per_fault;
+    struct range elections = {0};
+    const struct role_span *leader = NULL, *excess = NULL;
+    for (const struct role_span *r = s->roles; r < s->roles + s->roles_count && r->from_ns < f->end_ns; r++) {
+        if (r->role == ROLE_DOWN || !has_node(period_at(t, r->from_ns)->members, r->node)) continue;
+        if (leader && (r->term ? r->term > term : r->role == ROLE_LEADER && r->node != leader->node)) {
+            if (elections.greatest++ == allowed) excess = r;
+            elections.least += !follows_lateness(&f->late, r->from_ns);
+        }
+        term = MAX(term, r->term);
+        if (r->role == ROLE_LEADER) leader = r;
+    }
+
+    service_decide(out, count_measurement(elections, allowed, "elections"));
+    if (excess) {
+        service_describe(out, "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s",
+                         elections.greatest, plural(elections.greatest), allowed, ns_to_seconds(excess->from_ns));
+        result_period(out, excess->from_ns, excess->from_ns);
+        out->nodes = 1u << excess->node;
+    } else {
+        service_describe(out, "%lu election%s after the first leader; the limit is %lu", elections.greatest,
+                         plural(elections.greatest), allowed);
+    }
+    explain_range(f, 0, f->end_ns, NULL, out);
+    if (!leader) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
+}

@@ -1,0 +1,109 @@
+/* What the clients of a minority get: the minority_refuses check, and whether any client stayed there. */
+#include "harness/run/judge/service/internal.h"
+
+/* Returns the members that stay on the same minority side between two times of the main phase. If the sides change, a
+ * write can legally reach a majority, one node at a time. */
+static uint32_t lasting_minorities(const struct timeline *t, uint64_t from_ns, uint64_t to_ns) {
+    const struct period *first = period_at(t, from_ns);
+    uint32_t nodes = to_ns < t->facts->end_ns ? first->members : 0;
+    for (const struct period *p = first; nodes && p < t->end && p->from_ns <= to_ns; p++) {
+        nodes &= p->members;
+        EACH_PLACE(node, nodes)
+            if (p->sides[node] != first->sides[node] || !is_minority(p, p->sides[node])) nodes &= ~(1u << node);
+    }
+    return nodes;
+}
+
+static bool can_arrive(const struct period *p, uint8_t node, uint32_t endpoint) {
+    return !has_node(p->blocked.nodes, node) && !(p->blocked.links[node] >> endpoint & 1);
+}
+
+struct minority_writes {
+    struct range acknowledged;
+    const struct request *first; /* of those that a minority certainly acknowledged */
+    size_t asked, lost, unknown;
+};
+
+static struct minority_writes count_writes(const struct timeline *t) {
+    const struct service_facts *s = &t->facts->service;
+    struct minority_writes n = {0};
+    struct roles roles = {0};
+    for (size_t i = 0; i < s->requests_count; i++) {
+        const struct request *r = &s->requests[i];
+        uint32_t minorities = r->class == REQUEST_WRITE ? lasting_minorities(t, r->sent_ns, r->sent_ns) : 0;
+        if (!minorities) continue;
+
+        roles_advance(&roles, t->facts, r->sent_ns);
+        if (has_node(minorities, r->first_node)) {
+            bool arrives = !has_node(roles.with[ROLE_DOWN], r->first_node) &&
+                           can_arrive(period_at(t, r->sent_ns), r->first_node, r->endpoint);
+            ++*(arrives ? &n.asked : &n.lost);
+        }
+        n.unknown += r->last_node == NODE_NONE && r->ended_ns != UINT64_MAX;
+
+        uint32_t must_refuse = r->ok ? lasting_minorities(t, r->sent_ns, r->ended_ns) : 0;
+        uint32_t candidates = r->last_node == NODE_NONE ? period_at(t, r->sent_ns)->members : 1u << r->last_node;
+        if (!(must_refuse & candidates)) continue;
+        n.acknowledged.greatest++;
+        if (r->last_node != NODE_NONE && n.acknowledged.least++ == 0) n.first = r;
+    }
+    return n;
+}
+
+void judge_minority_refuses(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    struct minority_writes n = count_writes(t);
+    service_decide(out, count_measurement(n.acknowledged, 0, "writes"));
+    result_judged(out, n.asked, "writes");
+    if (n.first) {
+        const struct request *r = n.first;
+        service_describe(out, "n%u acknowledged a write at %.3f s, while its side (%s) was a minority",
+                         r->last_node + 1u, ns_to_seconds(r->ended_ns),
+                         node_names_of(period_at(t, r->sent_ns)->sides[r->last_node]).text);
+        service_name_operation(out, r->op);
+        result_period(out, r->sent_ns, r->ended_ns);
+        out->nodes = 1u << r->last_node;
+        return;
+    }
+
+    service_describe(out, "a minority was asked for %zu write%s and acknowledged none", n.asked, plural(n.asked));
+    if (n.asked == 0 && n.lost)
+        service_not_exercised(out, "no write arrived at a minority; cut nodes off only from other nodes");
+    if (n.asked == 0)
+        service_not_exercised(
+            out, "no write was sent to a minority; cut some nodes off, and keep clients there with client = { "
+                 "pinned = \"side\" }, or cut off the node that the target's clients choose");
+    report_unknown_nodes(k, n.unknown, out);
+    result_left_out(out, n.lost, "writes", "the node was down, paused or cut off from the clients");
+}
+
+/* Whether the node is in a minority that clients can still reach. */
+static bool is_cut_off(const struct facts *f, const struct period *p, uint8_t node) {
+    if (p->from_ns >= f->end_ns || !has_node(p->members & ~p->changing, node) || !is_minority(p, p->sides[node]))
+        return false;
+    for (uint32_t endpoint = f->nodes; endpoint < f->endpoints; endpoint++)
+        if (can_arrive(p, node, endpoint)) return true;
+    return false;
+}
+
+/* Clients take a while to leave a node, so only the second half of the time counts. An unknown node may be this one. */
+static bool client_stayed(const struct service_facts *s, uint8_t node, uint64_t from_ns, uint64_t to_ns) {
+    for (const struct request *r = s->requests; r < s->requests + s->requests_count && r->sent_ns < to_ns; r++)
+        if (r->ended_ns >= (from_ns + to_ns) / 2 && (r->last_node == node || r->last_node == NODE_NONE)) return true;
+    return false;
+}
+
+bool clients_left_minorities(const struct facts *f) {
+    struct timeline t = timeline_of(f);
+    bool was_cut = false, stayed = false;
+    for (uint8_t node = 0; node < f->nodes; node++) {
+        for (const struct period *p = t.periods; p < t.end && !stayed; p++) {
+            if (!is_cut_off(f, p, node)) continue;
+            uint64_t from_ns = p->from_ns;
+            while (p + 1 < t.end && is_cut_off(f, p + 1, node)) p++;
+            was_cut = true;
+            stayed = client_stayed(&f->service, node, from_ns, p->to_ns);
+        }
+    }
+    free(t.periods);
+    return was_cut && !stayed;
+}

@@ -1,0 +1,201 @@
+/* Works out when a system owes service. The starts and ends of faults divide a run into periods. Each period says which
+ * nodes are healthy, and since when the system has had a healthy majority and no new work.
+ *
+ * Stretches can overlap. With three nodes, a slow n2 in period 1, no fault in period 2 and a slow n3 in period 3, one
+ * stretch covers the periods 1 and 2, and another 2 and 3. No majority is healthy in all three. */
+#include "harness/run/judge/service/internal.h"
+
+#include "history/member_samples.h"
+
+struct sweep { /* the state of the walk through the periods */
+    const struct facts *facts;
+    uint32_t *active, active_count; /* the active faults */
+    uint32_t next_fault, next_sample;
+    struct members members; /* until the first sample, all nodes are voters */
+    struct roles roles;
+    const struct period *stretch; /* the first period of the current stretch */
+    /* When the latest period with damage to each node and link ends. */
+    uint64_t node_damaged_ns[NODES_MAX], link_damaged_ns[NODES_MAX][ENDPOINTS_MAX];
+};
+
+void roles_advance(struct roles *r, const struct facts *f, uint64_t time_ns) {
+    const struct service_facts *s = &f->service;
+    if (time_ns < r->until_ns) return;
+    for (; r->next < s->roles_count && s->roles[r->next].from_ns <= time_ns; r->next++)
+        r->latest[s->roles[r->next].node] = &s->roles[r->next];
+
+    r->until_ns = r->next < s->roles_count ? s->roles[r->next].from_ns : UINT64_MAX;
+    r->seen = 0;
+    memset(r->with, 0, sizeof r->with);
+    for (uint32_t node = 0; node < f->nodes; node++) {
+        const struct role_span *span = r->latest[node];
+        if (!span || span->to_ns <= time_ns) continue;
+        r->seen |= 1u << node;
+        r->with[span->role] |= 1u << node;
+        r->until_ns = MIN(r->until_ns, span->to_ns);
+    }
+}
+
+static void add_links(const struct facts *f, const struct fault_scope *scope, struct damage *d) {
+    for (uint32_t from = 0; from < f->endpoints; from++) {
+        uint32_t receivers = scope->links[from] & ~(1u << from);
+        if (from < f->nodes) d->links[from] |= receivers;
+        EACH_PLACE(to, receivers & first_nodes(f->nodes)) d->links[to] |= 1u << from;
+    }
+}
+
+/* Returns the union of all majorities that consist of `chosen` and some candidates, and contain no faulty link. */
+static uint32_t extend_majority(const struct period *p, const struct damage *d, uint32_t chosen, uint32_t candidates) {
+    uint32_t found = 0;
+    if (is_majority(p, chosen)) return chosen | candidates;
+    while (is_majority(p, chosen | candidates) && (chosen | candidates) & ~found) {
+        uint32_t node = (uint32_t)__builtin_ctz(candidates);
+        candidates &= candidates - 1;
+        found |= extend_majority(p, d, chosen | 1u << node, candidates & ~d->links[node]);
+    }
+    return found;
+}
+
+static uint32_t healthy_nodes(const struct facts *f, const struct period *p, const struct damage *d) {
+    uint32_t clients = ((1u << f->endpoints) - 1) & ~first_nodes(f->nodes), candidates = p->voters & ~d->nodes;
+    EACH_PLACE(node, candidates)
+        if (!(clients & ~d->links[node])) candidates &= ~(1u << node);
+    return extend_majority(p, d, 0, candidates);
+}
+
+static uint64_t end_of_effect_ns(const struct facts *f, uint32_t fault) {
+    uint64_t end_ns = f->history->faults[fault].end_ns, lingers_ns = f->scopes[fault].lingers_ns;
+    return end_ns > UINT64_MAX - lingers_ns ? UINT64_MAX : end_ns + lingers_ns;
+}
+
+static void find_members(struct sweep *s, struct period *p) {
+    const struct history *h = s->facts->history;
+    for (; s->next_sample < h->samples_count; s->next_sample++) {
+        const struct sample *sample = &h->samples[s->next_sample];
+        if (sample->kind == SAMPLE_MEMBERS && sample->time_ns > p->from_ns) break;
+        history_sample_members(h, sample, &s->members);
+    }
+    p->members = s->members.voters ? members_all(&s->members) : first_nodes(s->facts->nodes);
+    p->voters = s->members.voters ? members_voting(&s->members) : first_nodes(s->facts->nodes);
+}
+
+static void find_active_faults(struct sweep *s, uint64_t time_ns) {
+    const struct history *h = s->facts->history;
+    while (s->next_fault < h->faults_count && h->faults[s->next_fault].start_ns <= time_ns)
+        s->active[s->active_count++] = s->next_fault++;
+    for (uint32_t i = s->active_count; i-- > 0;)
+        if (end_of_effect_ns(s->facts, s->active[i]) <= time_ns) s->active[i] = s->active[--s->active_count];
+}
+
+static void apply_faults(const struct sweep *s, struct period *p) {
+    const struct facts *f = s->facts;
+    uint32_t wrong_clocks = 0, cut[NODES_MAX] = {0};
+    p->faulty = s->active_count > 0;
+    for (uint32_t i = 0; i < s->active_count; i++) {
+        const struct fault_scope *scope = &f->scopes[s->active[i]];
+        if (scope->severity == SEVERITY_SLIGHT) continue;
+        p->impaired = true;
+        *(scope->severity == SEVERITY_WALL_CLOCK ? &wrong_clocks : &p->damage.nodes) |= scope->nodes;
+        add_links(f, scope, &p->damage);
+        if (scope->changes_members) p->changing |= scope->nodes;
+        if (scope->pauses) p->blocked.nodes |= scope->nodes;
+        if (!scope->cuts) continue;
+        add_links(f, scope, &p->blocked);
+        for (uint32_t from = 0; from < f->nodes; from++) cut[from] |= scope->links[from];
+    }
+
+    uint32_t all = first_nodes(f->nodes);
+    p->members |= p->changing;
+    EACH_PLACE(node, all & ~p->members) cut[node] = all; /* it does not connect two sides */
+    sides_of(f->nodes, cut, p->sides);
+    EACH_PLACE(node, p->members & ~p->blocked.nodes)
+        if (!is_minority(p, all & ~p->blocked.links[node])) p->can_lead |= 1u << node;
+
+    struct damage with_clocks = p->damage;
+    with_clocks.nodes |= wrong_clocks;
+    p->healthy = healthy_nodes(f, p, &with_clocks);
+}
+
+/* Whether a fault that begins right after the period `before` gives the system new work. */
+static bool is_new_work(const struct sweep *s, const struct period *before, const struct period *p, uint32_t fault) {
+    const struct fault_scope *scope = &s->facts->scopes[fault];
+    if (scope->severity == SEVERITY_SLIGHT || scope->severity == SEVERITY_WALL_CLOCK) return false;
+    if (scope->severity == SEVERITY_STOPS) {
+        if (scope->nodes & before->healthy) return true;
+        EACH_PLACE(node, before->healthy)
+            if (scope->links[node] & before->healthy & ~(1u << node)) return true;
+    }
+    uint32_t in_charge = s->roles.with[ROLE_LEADER] | s->roles.with[ROLE_CANDIDATE];
+    return in_charge & before->healthy & ~healthy_nodes(s->facts, p, &p->damage);
+}
+
+/* Whether one majority has been healthy from a time until the end of the period, apart from wrong wall clocks. */
+static bool has_lasting_majority(const struct sweep *s, const struct period *p, uint64_t from_ns) {
+    struct damage d = {0};
+    for (uint32_t node = 0; node < s->facts->nodes; node++) {
+        d.nodes |= (uint32_t)(s->node_damaged_ns[node] > from_ns) << node;
+        for (uint32_t peer = 0; peer < s->facts->endpoints; peer++)
+            d.links[node] |= (uint32_t)(s->link_damaged_ns[node][peer] > from_ns) << peer;
+    }
+    return healthy_nodes(s->facts, p, &d) != 0;
+}
+
+/* The faults from first_new on begin with this period. */
+static void find_stretch(struct sweep *s, struct period *p, uint32_t first_new) {
+    EACH_PLACE(node, p->damage.nodes & first_nodes(s->facts->nodes)) s->node_damaged_ns[node] = p->to_ns;
+    for (uint32_t node = 0; node < s->facts->nodes; node++)
+        for (uint32_t peer = 0; peer < s->facts->endpoints; peer++)
+            if (p->damage.links[node] >> peer & 1) s->link_damaged_ns[node][peer] = p->to_ns;
+
+    bool begins = p->from_ns == 0 || !p[-1].healthy || !p->healthy || p[-1].voters != p->voters;
+    if (!begins) roles_advance(&s->roles, s->facts, p->from_ns - 1);
+    for (uint32_t fault = first_new; fault < s->next_fault && !begins; fault++)
+        begins = is_new_work(s, p - 1, p, fault);
+    if (begins) s->stretch = p;
+    while (s->stretch < p && !has_lasting_majority(s, p, s->stretch->from_ns)) s->stretch++;
+    p->stretch_ns = s->stretch->from_ns;
+}
+
+/* Returns the sorted times at which something changes, from 0 to UINT64_MAX. A time may repeat. */
+static uint64_t *boundaries_of(const struct facts *f, size_t *count) {
+    const struct history *h = f->history;
+    uint64_t *times = xmalloc((2 * (size_t)h->faults_count + h->samples_count + 3) * sizeof *times), *end = times;
+    *end++ = 0;
+    *end++ = f->end_ns;
+    *end++ = UINT64_MAX;
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        *end++ = h->faults[i].start_ns;
+        *end++ = end_of_effect_ns(f, i);
+    }
+    for (uint32_t i = 0; i < h->samples_count; i++)
+        if (h->samples[i].kind == SAMPLE_MEMBERS) *end++ = h->samples[i].time_ns;
+    *count = (size_t)(end - times);
+    qsort(times, *count, sizeof *times, order_u64);
+    return times;
+}
+
+struct timeline timeline_of(const struct facts *f) {
+    size_t count;
+    uint64_t *times = boundaries_of(f, &count);
+    struct sweep s = {f, .active = xcalloc(f->history->faults_count + (size_t)1, sizeof *s.active)};
+    struct timeline t = {f, .periods = xmalloc(count * sizeof *t.periods)};
+    s.stretch = t.end = t.periods;
+    for (size_t i = 0; i + 1 < count; i++) {
+        if (times[i] == times[i + 1]) continue;
+        struct period *p = t.end++;
+        uint32_t first_new = s.next_fault;
+        *p = (struct period){.from_ns = times[i], .to_ns = times[i + 1]};
+        find_members(&s, p);
+        find_active_faults(&s, p->from_ns);
+        apply_faults(&s, p);
+        find_stretch(&s, p, first_new);
+    }
+    free(s.active);
+    free(times);
+    return t;
+}
+
+const struct period *period_at(const struct timeline *t, uint64_t time_ns) {
+    BISECT(size_t, at, 0, (size_t)(t->end - t->periods) - 1, t->periods[at].to_ns <= time_ns);
+    return &t->periods[at];
+}
