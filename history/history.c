@@ -13,8 +13,9 @@
 #define ROOM UINT32_MAX /* the kind of an element of the pool that is still free: the list before it may take it */
 
 const char *const history_status_names[4] = {"pending", "ok", "fail", "info"};
-const char *const history_sample_names[SAMPLE_KINDS] = {"role",    "node-down", "node-up", "log",     "late",  "link",
-                                                        "applied", "loss",      "finding", "members", "change"};
+const char *const history_sample_names[SAMPLE_KINDS] = {"role",    "node-down", "node-up", "log",
+                                                        "late",    "link",      "applied", "loss",
+                                                        "finding", "members",   "change",  "no-answer"};
 const char *const history_finding_names[FINDING_KINDS] = {"delayed", "unsupported", "not repeatable", "standstill",
                                                           "wrong answer"};
 const char *const history_try_names[TRY_OUTCOMES] = {"answered", "session", "refused", "timeout", "unknown"};

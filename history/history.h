@@ -73,6 +73,7 @@ enum sample_kind {
     SAMPLE_FINDING, /* of the simulated kernel; text is a JSON object: kind, program, what, node, time, count */
     SAMPLE_MEMBERS, /* this and the next: see history/member_samples.h */
     SAMPLE_CHANGE,
+    SAMPLE_NO_ANSWER, /* a polled node has stopped answering; its role is unknown until its next SAMPLE_ROLE */
     SAMPLE_KINDS
 };
 /* What the simulated kernel could not do, the least grave first. */

@@ -58,7 +58,9 @@ struct target {
     bool several_leaders;  /* it has shards, each with its own leader */
     bool checksums;        /* it detects corrupted messages by itself */
     uint64_t failover_ns;  /* the time in which it promises to replace a leader; 0: no promise, or takes_settings */
-    struct third_party_promises promises, default_promises; /* with these settings, and without any */
+    uint64_t recovery_ns;  /* the time in which it recovers after the faults, and the default of `settle`; or 0 */
+    struct third_party_promises promises, default_promises; /* of one node: with these settings, and without any */
+    struct third_party_promises *promises_by_size;          /* see target_promises; may be NULL */
 
     enum target_driver driver; /* the members below are only for that driver */
 
@@ -80,6 +82,11 @@ struct target {
 
     struct target *next;
 };
+
+/* Returns what a cluster of this many founders promises. Only `stale_reads` and `transactions` depend on that. */
+static inline const struct third_party_promises *target_promises(const struct target *t, uint32_t size) {
+    return t->promises_by_size && size ? &t->promises_by_size[size - 1] : &t->promises;
+}
 
 /* Loads the target at the first call, and keeps it until the process ends. NULL with e set: there is no such target, or
  * its file or a setting is wrong. */

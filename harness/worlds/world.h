@@ -130,16 +130,33 @@ struct world_caller { /* the caller of a world, and its callbacks */
     struct world_observers observers;
 };
 
+/* What the observer knows of a third-party node. It asks the file's `status`, or else its `ready`, all the time and from
+ * outside all faults. A node program is not asked: it answers as long as it is up. */
+struct observation {
+    bool answers;      /* the latest question that has ended got an answer; if not, the status has no term or index */
+    bool has_answered; /* at any time, also before a restart */
+    uint64_t asked_ns; /* when the latest question that got an answer was asked */
+    bool has_index;    /* `answers`, and applied_index was in the answer; it may be 0 */
+    bool has_role;     /* `answers`, and the role was in the answer; or the target names its leaders in another way */
+    /* If role_seen: the node led one term, or else did not lead, from role_from_ns to role_to_ns. */
+    bool role_seen;
+    uint64_t role_from_ns, role_to_ns;
+    /* The mask of the nodes whose indices can be compared with its own, itself included: those of its kind for which
+     * `status` has named the same `group`. With several leaders, a node without a `group` is alone. */
+    uint32_t group;
+};
+
 struct node_status {
     const char *kind; /* NULL if the nodes of the target are all alike */
     bool up, paused;
     bool recovering; /* as in struct probe */
-    bool opaque;     /* a third-party node: its indices cannot be compared with those of other nodes */
+    bool opaque;     /* a third-party node: harrow knows only what `seen` says, and no hash of its state */
     uint8_t role;    /* enum role */
     uint8_t leader;  /* the leader according to this node, or NODE_NONE */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
     uint64_t led_term;       /* a term that a third-party node has just led, or 0 */
     uint64_t snapshot_bytes; /* of a snapshot that is still arriving; only the simulator knows it */
+    struct observation seen; /* only if `opaque`; bundled nodes report each change, and form one group */
 };
 
 struct node_counters {        /* only the simulator of the bundled protocols counts these; elsewhere they are 0 */

@@ -77,6 +77,7 @@ const char *third_party_doc(const struct third_party_target *t);
 struct third_party_facts {
     const char *folder;                                     /* of the file, as an absolute path */
     uint64_t failover_ns, compute_limit_ns, start_limit_ns; /* the first two are 0 if the file sets none */
+    uint64_t recovery_ns;                                   /* 0 if the file sets none */
 };
 struct third_party_facts third_party_facts(const struct third_party_target *t);
 /* Returns whether this field of the target file, such as "leader" or "may_exit", is a function or true. */
@@ -114,7 +115,8 @@ struct third_party_promises { /* a zeroed struct makes the strongest promises */
     char transactions[64];    /* a consistency model; "" means strict serializability */
     bool exact_terms;         /* its `status` reports terms that have at most one leader */
 };
-/* Reads the consistency that the system promises with these settings (see third_party_settings). */
+/* Reads the consistency that the system promises with these settings (see third_party_settings). `out` has NODES_MAX
+ * items, for clusters of 1, 2, ... nodes. */
 int third_party_promises(const struct third_party_target *t, const char *const *settings,
                          struct third_party_promises *out, struct error *e);
 
@@ -266,6 +268,11 @@ struct third_party_node_state { /* the result of polling one node */
     bool mistake;       /* the error is a bug in the target file */
     uint32_t leaders;   /* only for the poller of leaders(): mask of the nodes that it returned */
     uint32_t starting;  /* mask of the programs that third_party_await_program still waits for */
+    /* As in struct observation, but the times are those of the host's clock. */
+    bool answers, has_answered, has_index, has_role, role_seen;
+    uint64_t asked_ns, role_from_ns, role_to_ns;
+    uint64_t group;        /* a hash of the latest `group` that status() has named for the node, or 0 */
+    char unknown_role[32]; /* the latest `role` that harrow does not know, or "" */
 };
 
 #define THIRD_PARTY_ID_MAX 64
@@ -306,6 +313,8 @@ void third_party_node_vacant(struct third_party_pool *p, uint32_t node);
 void third_party_await_program(struct third_party_pool *p, uint32_t node, uint8_t program);
 void third_party_node_state(struct third_party_pool *p, uint32_t node, struct third_party_node_state *out);
 uint8_t third_party_leader(struct third_party_pool *p); /* returns NODE_NONE if no leader is known */
+/* Returns the mask of the nodes with the same `group` as this one. */
+uint32_t third_party_group(struct third_party_pool *p, uint32_t node);
 /* Returns the node's latest digest. From the first call on, each poll also calls the file's `digest`. */
 void third_party_digest(struct third_party_pool *p, uint32_t node, struct node_digest *out);
 /* The same for the file's `list_members`. */
