@@ -37,7 +37,7 @@ static uint32_t grown(uint32_t capacity) {
  * largest elements come first, so that each is aligned. */
 #define EACH_COLUMN(X)                                                                                                 \
     (X(argument), X(result), X(intended_ns), X(invoke_ns), X(complete_ns), X(process), X(key), X(error), X(f),         \
-     X(node), X(status), X(final_phase), X(extra))
+     X(node), X(status), X(error_kind), X(final_phase), X(extra))
 
 struct block {
     uint8_t *at;
@@ -384,6 +384,7 @@ uint32_t history_invoke(struct history *h, uint64_t now_ns, uint64_t intended_ns
     h->invoke_ns[op] = now_ns;
     h->complete_ns[op] = UINT64_MAX;
     h->error[op] = NO_STRING;
+    h->error_kind[op] = ERROR_OTHER;
     h->final_phase[op] = h->extra[op] = 0;
     return op;
 }
@@ -397,6 +398,8 @@ void history_complete(struct history *h, uint32_t op, uint64_t now_ns, enum op_s
     h->result[op] = result;
     h->complete_ns[op] = now_ns;
     h->error[op] = error;
+    if (error != NO_STRING)
+        h->error_kind[op] = (uint8_t)history_error_kind(h, h->f[op], h->argument[op], status, history_text(h, error));
 }
 
 uint32_t history_fault_add(struct history *h, struct fault_record fault) {

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/cluster.h"
+#include "base/error_kind.h"
 #include "base/operations.h"
 
 enum op_status { OP_PENDING, OP_OK, OP_FAIL, OP_INFO }; /* pending is checked like info */
@@ -145,6 +146,7 @@ struct history {
     uint64_t *intended_ns;             /* the scheduled start in an open loop; otherwise invoke_ns */
     uint64_t *invoke_ns, *complete_ns; /* complete_ns UINT64_MAX while pending; info: when the client gave up */
     uint32_t *error;                   /* intern id of an error text, or NO_STRING */
+    uint8_t *error_kind;               /* enum error_kind */
     uint8_t *final_phase;              /* 1: issued after all faults were healed (final reads) */
     uint8_t *extra;                    /* 1: a read that harrow added to test a node; it counts in no metric */
     bool untimed;                      /* the file had no times, so these give only the order of events */
@@ -244,7 +246,8 @@ uint32_t history_invoke(struct history *h, uint64_t now_ns, uint64_t intended_ns
 /* Overwrites operation `at`. The two histories must share their strings and lists. */
 void history_copy_op(struct history *to, uint32_t at, const struct history *from, uint32_t op);
 /* Records a completion; status is OK, FAIL or INFO. The result matters only with OK, with two exceptions: the value
- * that a failed cas saw, and the partial result of an operation on a log. */
+ * that a failed cas saw, and the partial result of an operation on a log. The error gets its kind from
+ * history_error_kind; a caller that knows the kind overwrites it. */
 void history_complete(struct history *h, uint32_t op, uint64_t now_ns, enum op_status status, struct value result,
                       uint32_t error);
 uint32_t history_fault_start(struct history *h, uint64_t now_ns, const char *name, const char *detail,
@@ -260,10 +263,10 @@ void history_add_applied(struct history *h, uint64_t time_ns, const uint64_t *ap
 uint32_t history_sample_applied(const struct history *h, const struct sample *s, uint64_t *applied, uint32_t capacity);
 void history_moment(struct history *h, const char *text, uint64_t count); /* count 0 only registers it */
 
-/* Whether the reason of a failed operation says that its comparison did not match. For a cas, or a transaction with a
- * comparison, it must contain "mismatch". For an operation that harrow does not know, it must be that word, or the
- * "cas mismatch" that a recipe passes on from the bundled store. All other operations compare nothing. */
-bool history_means_mismatch(const struct history *h, uint16_t f, struct value argument, const char *reason);
+/* Returns the kind of an error whose text comes from a user: from a target file, a recipe or a history file. This is the
+ * only place that knows the documented words, such as "mismatch". */
+enum error_kind history_error_kind(const struct history *h, uint16_t f, struct value argument, enum op_status status,
+                                   const char *reason);
 /* Whether the operation got its result. A comparison that does not match ends as `fail`, but is answered. */
 bool history_answered(const struct history *h, uint32_t op);
 /* Returns when the start of a run is over: the cluster has answered, and the clients have caught up with what was due

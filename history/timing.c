@@ -17,26 +17,6 @@ void history_add_unsent(struct history *h, struct unsent_requests u) {
     h->unsent[h->unsent_count++] = u;
 }
 
-static bool has_comparison(const struct history *h, struct value steps) {
-    for (uint32_t i = 0; i < list_size(steps); i++) {
-        const char *name = step_name(h, h->pool[steps.first + i]);
-        if (strcmp(name, "cas") == 0 || strcmp(name, "compare") == 0) return true;
-    }
-    return false;
-}
-
-bool history_means_mismatch(const struct history *h, uint16_t f, struct value argument, const char *reason) {
-    if (f >= OP_CUSTOM) return strcmp(reason, "mismatch") == 0 || strcmp(reason, "cas mismatch") == 0;
-    return strstr(reason, "mismatch") && (operation_compares(f) || (f == OP_TXN && has_comparison(h, argument)));
-}
-
-/* fail("mismatch") is part of the documented interface of target files, and the text is all that a stored run keeps. */
-bool history_answered(const struct history *h, uint32_t op) {
-    if (h->status[op] != OP_FAIL) return h->status[op] == OP_OK;
-    return h->result[op].kind != VALUE_NIL ||
-           history_means_mismatch(h, h->f[op], h->argument[op], history_text(h, h->error[op]));
-}
-
 uint64_t history_start_ns(const struct history *h, uint64_t main_ns) {
     uint32_t first = 0;
     while (first < h->count && h->extra[first]) first++;

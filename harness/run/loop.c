@@ -154,9 +154,8 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
     const struct gen_answer *a = &next.answer;
     const struct history *h = r->history;
     const char *reason = history_text(h, a->error);
-    enum error_kind kind = passed_on ? step->error_kind : error_kind_of(reason);
-    if (!passed_on && kind == ERROR_MISMATCH && !history_means_mismatch(h, h->f[op], h->argument[op], reason))
-        kind = ERROR_OTHER;
+    enum error_kind kind =
+        passed_on ? step->error_kind : history_error_kind(h, h->f[op], h->argument[op], a->status, reason);
     end_operation(r, &(struct completion){op, client, a->status, a->result, a->error, .error_kind = kind,
                                           .refused = passed_on && step->refused});
     return true;
@@ -270,6 +269,7 @@ static void schedule_issue(struct runner *r) {
 
 static void record_outcome(struct runner *r, struct completion c) {
     history_complete(r->history, c.op, now_ns(r), c.status, c.result, c.error);
+    r->history->error_kind[c.op] = (uint8_t)c.error_kind;
     stop_at_operation(r, c.op, true);
     if (!r->history->extra[c.op]) r->seen.error_kinds[c.op] = (uint8_t)c.error_kind;
 }

@@ -8,13 +8,13 @@
 
 #include <signal.h>
 
+#include "base/error_kind.h"
 #include "base/members.h"
 #include "harness/worlds/config.h"
 #include "harness/worlds/stops.h"
 #include "history/history.h"
 #include "history/logs.h"
 #include "targets/digest.h"
-#include "targets/error_kind.h"
 
 struct world;
 

@@ -193,7 +193,7 @@ static bool is_read(const char *f) {
 void work_fail(struct work *w, enum third_party_status status, const char *reason) {
     w->status = status;
     w->reason = arena_copy(&w->memory, reason, strlen(reason) + 1);
-    w->error_kind = error_kind_of(reason);
+    w->error_kind = ERROR_OTHER;
 }
 
 /* Connects to the node unless the slot is connected. If that fails, the call is refused, since nothing was sent. */

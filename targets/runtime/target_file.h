@@ -7,8 +7,8 @@
 #pragma once
 
 #include "base/cluster.h"
+#include "base/error_kind.h"
 #include "targets/digest.h"
-#include "targets/error_kind.h"
 
 struct third_party_tool {                 /* a program that a function of the target file starts; all is borrowed */
     const char *const *argv, *const *env; /* `env` adds variables, and may be NULL */

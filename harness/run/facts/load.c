@@ -2,5 +2,5 @@
 #include "harness/run/facts/collect.h"
 
 void collect_load(const struct runner *r, struct facts *f) {
-    f->load.recorded = true;
+    f->load.min_ops = r->scenario->min_ops;
 }

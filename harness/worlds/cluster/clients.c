@@ -340,9 +340,8 @@ void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum thir
     }
     if (!c->busy || c->token != token) return;
     const struct history *h = c->cluster->world.caller.history;
-    if (kind == ERROR_MISMATCH &&
-        (status != THIRD_PARTY_FAIL || !history_means_mismatch(h, c->op.f, c->op.argument, reason)))
-        kind = ERROR_OTHER;
+    if (kind == ERROR_OTHER && reason)
+        kind = history_error_kind(h, c->op.f, c->op.argument, status == THIRD_PARTY_FAIL ? OP_FAIL : OP_INFO, reason);
     set_reason(c, reason, kind);
     bool answered = status == THIRD_PARTY_OK || kind == ERROR_MISMATCH;
     record_try(c, route, answered ? TRY_ANSWERED : status == THIRD_PARTY_INFO ? TRY_UNKNOWN : TRY_REFUSED);
