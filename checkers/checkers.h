@@ -117,10 +117,14 @@ struct check_result { /* every check initialises this itself */
     bool not_exercised; /* the verdict is unknown only because the run did not test this; else it is undecided */
     struct exercise *exercises; /* owned; without any, the check as a whole is its only part */
     uint32_t exercises_count;
+    char rule[64];       /* the name of the invariant that is broken, or "" */
+    uint32_t table_line; /* the line of `explanation`, from 1, that introduces the offending operations; or 0 */
 };
 void check_result_free(struct check_result *r);
 /* Records whether the run has exercised a part of the test. The name is copied. If it repeats, one `done` suffices. */
 void result_exercise(struct check_result *out, const char *name, bool done);
+/* Sets table_line to the next line of this text, which will be the explanation. */
+void result_mark_table(struct check_result *out, const struct buffer *text);
 /* Records when a violation took place, if no operations show that. For a moment, both times are the same. */
 void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns);
 /* Records what the check judged, in place of an earlier count. `what` is a constant plural noun. */
@@ -217,6 +221,7 @@ struct checker {
     bool by_name_only;                     /* checker_guess never returns it */
     bool depends_on_time;                  /* a slow machine can make it fail */
     bool measures_time;                    /* it compares times with timeouts, so their unit matters */
+    bool needs_releases;                   /* it relies on clients to release a lock before its lease ends */
     const struct model_option *options[MODEL_OPTIONS_MAX];
     /* A row has one of these two, or neither for a built-in model of linearizability. */
     void (*check)(const struct history *h, const struct check_options *o, struct check_result *out);

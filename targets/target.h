@@ -108,6 +108,7 @@ const char *target_reachable_spec(const char *spec);
 size_t target_moments(const struct target *t, const char **names);
 /* The same, but with the moments of the target's own code if it runs in process. Unused names are NULL. */
 size_t target_all_moments(const struct target *t, bool in_process, const char *names[MOMENTS_MAX]);
+bool target_is_change_moment(const struct target *t, const char *name); /* it occurs only while the members change */
 
 /* Returns the message_names of its protocol if it runs_in_process, or NULL. */
 const char *const *target_message_names(const struct target *t);

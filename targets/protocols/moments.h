@@ -11,6 +11,7 @@ enum { MOMENTS_MAX = 256, MOMENTS_OF_STEP_MAX = 8 };
 
 struct moment {
     const char *text, *file;
+    bool of_change; /* it occurs only while the members change, so a hunt waits for it only in such runs */
 };
 extern const struct moment *const __start_harrow_moments[], *const __stop_harrow_moments[];
 
@@ -24,9 +25,11 @@ static inline void moment_reach(struct moments_reached *r, const struct moment *
         r->numbers[r->count++] = number;
 }
 
-#define sometimes(fx, condition, text)                                                                                 \
+#define sometimes(fx, condition, text) MARK_MOMENT(fx, condition, text, false)
+#define sometimes_in_change(fx, condition, text) MARK_MOMENT(fx, condition, text, true)
+#define MARK_MOMENT(fx, condition, text, of_change)                                                                    \
     do {                                                                                                               \
-        static const struct moment moment = {text, __FILE__};                                                          \
+        static const struct moment moment = {text, __FILE__, of_change};                                               \
         static const struct moment *const mark __attribute__((section("harrow_moments"), used)) = &moment;             \
         if (condition) moment_reach(&(fx)->moments, &mark);                                                            \
     } while (0)

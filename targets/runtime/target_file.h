@@ -137,7 +137,8 @@ struct log_patterns {
         enum { LOG_DEFAULT_FAILURE, LOG_FAILURE, LOG_MOMENT } kind;
         const char *pattern;
         const char *moment;    /* its name; NULL for a failure */
-    } items[LOG_PATTERNS_MAX]; /* the moments come last, sorted by name */
+        bool of_change;        /* it is one of `change_moments` */
+    } items[LOG_PATTERNS_MAX]; /* the failures, then `moments` and `change_moments`, each sorted by name */
     uint32_t count;
 };
 /* Here and in log_matcher_new, NULL stands for a target that has only the default failures. */
