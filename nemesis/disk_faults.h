@@ -9,6 +9,7 @@
 struct disk_counters {
     uint64_t writes, syncs, sync_errors, write_errors, writes_dropped, writes_torn, writes_kept, bits_rotted, reads,
         read_errors, syncs_lied, syncs_stalled;
+    uint64_t limits_shown; /* how often a program asked for the free space while a fault limited it */
 };
 struct fault_evidence disk_evidence(const struct disk_counters *c); /* counts affected calls and all calls */
 

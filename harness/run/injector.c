@@ -280,7 +280,7 @@ const char *injector_explain_exit(const struct injector *in, const struct node_e
         const struct fault_record *f = &in->base.history->faults[cause->record];
         if (x->time_ns < f->start_ns) continue;
         bool during = x->time_ns <= f->end_ns || x->time_ns - f->end_ns <= EXIT_GRACE_NS;
-        uint32_t nodes = cause->always | (during ? cause->during : 0) | (x->starting ? cause->starting : 0);
+        uint32_t nodes = cause->always | (during ? cause->during : 0) | (x->phase.starting ? cause->starting : 0);
         if (nodes >> x->node & 1) return history_text(in->base.history, f->name);
     }
     return NULL;

@@ -11,6 +11,7 @@
 #include "base/error_kind.h"
 #include "base/members.h"
 #include "harness/worlds/config.h"
+#include "harness/worlds/node_events.h"
 #include "harness/worlds/stops.h"
 #include "history/history.h"
 #include "history/logs.h"
@@ -50,30 +51,6 @@ struct completion {
     uint8_t first_node, last_node;
     bool guessed; /* the kind is ERROR_MISMATCH only because a longer reason has that word */
     bool refused; /* the node has refused or redirected an operation with `only` */
-};
-
-struct node_exit { /* a node's process ended although harrow did not stop it */
-    uint64_t time_ns;
-    uint8_t node;
-    enum { EXIT_OF_NODE, EXIT_ASSERTION /* of a bundled node */, EXIT_KILLED /* by another process */ } kind;
-    bool starting;       /* the process ended before it began to serve requests */
-    uint32_t text;       /* the id of an interned text: how the process ended, and the end of its log */
-    char last_line[144]; /* of its log, apart from stack frames, or the signal's name; "" if `text` says why */
-};
-
-struct node_failure { /* what a third-party node wrote to its log or its file of assertions */
-    uint64_t time_ns;
-    uint8_t node;
-    enum failure_kind {
-        FAILURE_LINE,  /* a log line that the target file names */
-        FAILURE_PANIC, /* a log line that is a failure by default */
-        FAILURE_ASSERTION,
-        FAILURE_WRONG_PATTERN, /* this and the next kind mean that harrow may have missed a failure */
-        FAILURE_WRONG_ASSERTION,
-    } kind;
-    bool starting, stopping; /* the node had not served requests yet; harrow had sent it SIGTERM */
-    uint32_t text;           /* the id of an interned text */
-    size_t summary_size;     /* the bytes of the text before its details; 0 if it has none */
 };
 
 enum change_answer { /* what a node answers to a change of members; only the members' views prove that it is done */
@@ -283,6 +260,7 @@ struct world_activity {          /* what the nodes have done; the run only reads
     uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
     struct message_counts messages;
+    struct disk_effects disks;
     struct node_failure *failures; /* in the order of time; the world owns them */
     size_t failures_count, failures_capacity;
     bool has_assertions;         /* a node has reported the result of an assertion */

@@ -2,5 +2,5 @@
 #include "harness/run/facts/collect.h"
 
 void collect_exits(const struct runner *r, struct facts *f) {
-    f->exits.recorded = true;
+    f->exits.looks_inside = r->options->invariants;
 }

@@ -1,8 +1,56 @@
-/* Facts: how nodes ended, and which failures they reported. */
+/* Facts: how nodes ended, which failures they reported, and what faults delivered to them. */
 #pragma once
 
+#include "harness/worlds/node_events.h"
 #include "history/history.h"
 
-struct exit_facts {
-    bool recorded;
+struct delivery { /* one fault has done one kind of thing to one node, once or several times */
+    /* When it first and last did so. An effect of a disk may be dated later, but not after the node's next exit or
+     * failure, nor after the end of its process. */
+    uint64_t first_ns, last_ns;
+    uint64_t amount_ns; /* the length of a stall, or the greatest error of a clock; otherwise 0 */
+    uint32_t fault;     /* its index in the history */
+    uint8_t node;
+    uint8_t kind; /* enum delivery_kind */
 };
+
+struct term_claim { /* the first time that a node was seen to lead a term */
+    uint64_t time_ns, term;
+    uint32_t restores; /* how often a new cluster, with terms of its own, had been formed from a backup */
+    uint8_t node;
+};
+
+struct exit_facts {
+    struct node_exit *exits; /* in the order of time, like the failures and the claims */
+    size_t exits_count;
+    struct node_failure *failures;
+    size_t failures_count;
+    struct delivery *deliveries;
+    size_t deliveries_count;
+    struct term_claim *claims;
+    size_t claims_count;
+
+    bool may_exit, may_exit_joining, exact_terms; /* as the target declares */
+    bool has_target_file;
+    bool looks_inside;   /* false with --no-invariants */
+    bool has_assertions; /* a node has reported the result of an assertion */
+
+    bool bundled;                      /* the target is a bundled protocol, so it has invariants */
+    bool has_oracle;                   /* the simulator checked them between the nodes, until a restore */
+    bool restored;                     /* a new cluster was formed from a backup */
+    uint64_t events;                   /* of the simulator */
+    const char *invariant, *violation; /* the name of the one that was broken, and its message; or NULL */
+    bool names_cause;                  /* the message is a node's own, and tells different failures apart */
+};
+
+struct facts;
+struct check_result;
+
+/* Whether a fault delivered this to the node after that time. */
+bool was_delivered(const struct facts *f, enum delivery_kind kind, uint8_t node, uint64_t after_ns);
+/* Whether the program ended in an orderly way, as harrow expected: after SIGTERM, or while it left or joined. */
+bool exit_is_routine(const struct facts *f, const struct node_exit *x);
+/* Returns the name of what excuses an exit, or NULL if nothing does. */
+const char *exit_excuse(const struct facts *f, const struct node_exit *x);
+/* Sets the anomaly to "EVENT: " and the cause of an exit, which must be one of f->exits.exits. */
+void name_exit(const struct facts *f, const struct node_exit *x, const char *event, struct check_result *out);

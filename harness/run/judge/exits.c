@@ -49,8 +49,8 @@ void name_crash(const struct runner *r, const struct node_exit *x, const char *e
 
 /* Returns the reason that excuses the exit, or NULL if the exit counts as a failure. */
 static const char *explain_exit(const struct runner *r, const struct node_exit *x) {
-    if (x->kind == EXIT_KILLED) return "killed from outside";
-    if (x->kind == EXIT_ASSERTION) return "failed assertion"; /* the check "invariants" reports these */
+    if (x->signal == SIGKILL) return "killed from outside";
+    if (x->failed_assertion) return "failed assertion"; /* the check "invariants" reports these */
     const char *fault = injector_explain_exit(&r->injector, x);
     if (fault) return fault;
     if (!r->target->transparent && members_were_removing(r, x->node, x->time_ns)) return "removed";
@@ -114,11 +114,11 @@ static bool is_sanitizer_report(const char *line) {
  * races or corrupts its memory on purpose. */
 static const char *explain_line(const struct runner *r, const struct node_failure *f) {
     if (is_sanitizer_report(history_text(r->history, f->text))) return NULL;
-    struct node_exit x = {.time_ns = f->time_ns, .node = f->node, .starting = f->starting};
+    struct node_exit x = {.time_ns = f->time_ns, .node = f->node, .phase = f->phase};
     const char *fault = injector_explain_exit(&r->injector, &x);
     if (fault || f->kind != FAILURE_PANIC) return fault;
     if (members_were_removing(r, f->node, f->time_ns)) return "its removal";
-    return f->stopping ? "SIGTERM" : r->target->may_exit ? "may_exit" : NULL;
+    return f->phase.stopping ? "SIGTERM" : r->target->may_exit ? "may_exit" : NULL;
 }
 
 /* Some systems assert that their disk never fails. Such an assertion quotes the error, and is excused whenever an exit

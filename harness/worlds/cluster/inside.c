@@ -266,8 +266,8 @@ static void read_new_lines(struct cluster *c, struct followed_file *f) {
     const struct program_state *p = &c->node[f->node].program[f->program];
     f->seen = (struct node_failure){.time_ns = world_now_ns(&c->world),
                                     .node = f->node,
-                                    .starting = !c->driver->report(c, f->node).has_served && !p->has_served,
-                                    .stopping = p->kill_due_ns != 0};
+                                    .phase.starting = !c->driver->report(c, f->node).has_served && !p->has_served,
+                                    .phase.stopping = p->kill_due_ns != 0};
     for (ssize_t got; f->offset < size && (got = pread(fd, block, sizeof block, f->offset)) > 0; f->offset += got)
         split_lines(c, f, block, block + got);
     close(fd);

@@ -227,9 +227,10 @@ static bool is_crash(int status) {
 }
 
 static void report_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool has_served) {
-    struct node_exit x = {.node = node, .kind = EXIT_OF_NODE, .starting = !has_served};
-    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) x.kind = EXIT_KILLED;
-    if (c->target->transparent && WIFEXITED(status) && WEXITSTATUS(status) == NODE_ASSERTION) x.kind = EXIT_ASSERTION;
+    struct node_exit x = {.node = node, .phase.starting = !has_served};
+    x.signal = WIFSIGNALED(status) ? (uint8_t)WTERMSIG(status) : 0;
+    x.status = WIFEXITED(status) ? (uint8_t)WEXITSTATUS(status) : 0;
+    x.failed_assertion = c->target->transparent && x.status == NODE_ASSERTION;
     format_last_lines(c->host->node[node].log[program].path, c->node[node].program[program].log_start, 1, x.last_line,
                       sizeof x.last_line);
     /* A program says why it exits or aborts. Any other signal is unrelated to what it logged last. */

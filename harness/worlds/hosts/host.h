@@ -74,6 +74,8 @@ struct host_ops {
     int (*link)(struct host *h, struct active_fault *f, bool begins, struct error *e);
     bool (*apply)(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
     struct fault_evidence (*count)(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
+    /* Returns the totals of a node's disk. NULL if the host calls world_note_disk itself. */
+    struct disk_counters (*count_disk)(struct host *h, uint8_t node);
 
     /* Selects the network endpoint from which later connections and calls of the target file are made. */
     void (*enter)(struct host *h, uint8_t endpoint);

@@ -125,7 +125,7 @@ static void env_fatal(void *ctx, bool assertion, const char *reason) {
     if (assertion && s->config.invariants) oracle_assertion(s->oracle, n->id, reason);
     if (world_is_traced(&s->world)) trace_node(s, NOTE_RARE_EFFECT, n->id, "stops itself: %s", reason);
     world_log(&s->world, n->id, "%s", reason);
-    world_exit(&s->world, (struct node_exit){.node = n->id, .kind = assertion ? EXIT_ASSERTION : EXIT_OF_NODE}, reason);
+    world_exit(&s->world, (struct node_exit){.node = n->id, .status = 1, .failed_assertion = assertion}, reason);
 }
 
 NEVER_INLINE static void observe_slow_path(struct sim_node *n, const struct effect *e) {

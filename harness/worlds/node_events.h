@@ -1,0 +1,75 @@
+/* What a world observes of its nodes: their exits, the failures that they report, and what faults deliver to them. */
+#pragma once
+
+#include "nemesis/disk_faults.h"
+
+enum failure_subject { /* what went wrong, according to the signal or the message */
+    SUBJECT_OTHER,
+    SUBJECT_IO,     /* a read or write failed */
+    SUBJECT_MEMORY, /* a memory fault, a race, or a sanitizer's report */
+};
+
+struct node_phase { /* the state of a program at an exit or a failure */
+    bool starting;  /* it had not been ready yet */
+    bool stopping;  /* harrow had sent it SIGTERM */
+    bool joining;   /* it belongs to a new member, which had never been ready */
+    bool leaving;   /* the node was removed, or harrow had just asked for that */
+};
+
+struct node_exit { /* a program ended, and harrow had not killed it */
+    uint64_t time_ns;
+    uint8_t node;
+    uint8_t signal, status; /* the signal that ended it, or else 0 and its exit status */
+    uint8_t subject;        /* enum failure_subject */
+    bool failed_assertion;  /* of a bundled node */
+    struct node_phase phase;
+    uint32_t text;       /* the id of an interned text: how the process ended, and the end of its log */
+    char last_line[144]; /* of its log, apart from stack frames, or the signal's name; "" if `text` says why */
+};
+
+struct node_failure { /* what a third-party node wrote to its log or its file of assertions */
+    uint64_t time_ns;
+    uint8_t node;
+    enum failure_kind {
+        FAILURE_LINE,  /* a log line that the target file names */
+        FAILURE_PANIC, /* a log line that is a failure by default */
+        FAILURE_ASSERTION,
+        FAILURE_WRONG_PATTERN, /* this and the next kind mean that harrow may have missed a failure */
+        FAILURE_WRONG_ASSERTION,
+    } kind;
+    uint8_t subject; /* enum failure_subject */
+    struct node_phase phase;
+    uint32_t text;       /* the id of an interned text */
+    size_t summary_size; /* the bytes of the text before its details; 0 if it has none */
+};
+
+enum delivery_kind {
+    DELIVERY_WRITE_ERROR, /* a write or a sync failed, or the disk was found full */
+    DELIVERY_READ_ERROR,
+    DELIVERY_STALL,      /* the node waited for its disk */
+    DELIVERY_FALSE_SYNC, /* a sync made nothing durable, which shows only after a power loss */
+    DELIVERY_BAD_DATA,   /* stored data was damaged or replaced, or a read or a message had a flipped bit */
+    DELIVERY_WRONG_CLOCK,
+    DELIVERY_KILL, /* with any signal */
+    DELIVERY_POWER_LOSS,
+    DELIVERY_KINDS
+};
+
+/* A disk counts the calls that it disturbs. A world compares these counters before it reports an exit or a failure,
+ * and when a program or a fault ends. So it knows which came first, without a clock in the disk's threads. */
+struct disk_effects {
+    struct disk_effect {
+        uint64_t time_ns; /* when it was noticed */
+        uint32_t faults;  /* how many faults the history had then */
+        uint32_t kinds;   /* mask of enum delivery_kind */
+        uint8_t node;
+    } * list; /* the world owns it */
+    size_t count, capacity;
+    struct disk_counters last[NODES_MAX];
+};
+
+struct world;
+void world_note_disk(struct world *w, uint8_t node, const struct disk_counters *now, uint64_t time_ns);
+
+enum failure_subject subject_of_message(struct bytes message);
+enum failure_subject subject_of_exit(const struct node_exit *x); /* from its signal, status and last line */
