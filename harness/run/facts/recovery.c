@@ -2,5 +2,5 @@
 #include "harness/run/facts/collect.h"
 
 void collect_recovery(const struct runner *r, struct facts *f) {
-    f->recovery.recorded = true;
+    f->recovery.healed_ns = r->recovery.healed_ns;
 }

@@ -1,8 +1,112 @@
-/* Facts: what the cluster did after the faults. */
+/* Facts: what the cluster did after the faults. harrow waits for one thing after another, in the order of the fields of
+ * struct recovery_facts. Texts are ids of the history's strings, or NO_STRING, and appear only in messages. */
 #pragma once
 
-#include "history/history.h"
+#include "harness/worlds/world.h"
+
+struct wait {
+    bool began; /* otherwise harrow did not wait for this, and its facts are empty */
+    uint64_t from_ns;
+    uint64_t missing_ns; /* the last time at which harrow saw that the thing was still missing, or 0 */
+    uint64_t until_ns;   /* when harrow saw the thing, or gave up */
+};
+
+struct node_view { /* a node at the end of a wait */
+    bool up;       /* it runs and is ready */
+    bool paused;
+    bool third_party;
+    bool silent;    /* it has answered `status` or `ready` before, but not the latest question */
+    uint8_t role;   /* enum role */
+    uint8_t leader; /* the leader that it names, or NODE_NONE */
+    uint32_t group; /* the replicas of its data, itself included */
+    bool has_index;
+    uint64_t applied_index;
+    uint64_t last_index, state_hash; /* count only for a bundled node */
+    uint64_t gained_ns; /* when it last came closer than before to the index that it owes, in this wait; or 0 */
+
+    bool exited; /* its process has ended at exited_ns, and has not been started again */
+    uint64_t exited_ns;
+    uint32_t exits;     /* how often its process has ended since healed_ns */
+    bool failed_writes; /* a fault has made writes or syncs of its present process fail */
+    uint32_t message;   /* harrow's last message about it */
+};
+
+struct health_facts {
+    struct wait wait;
+    uint32_t members; /* the members that no fault has destroyed; only these have a view */
+    struct node_view nodes[NODES_MAX];
+};
+
+struct request_wait { /* a request that harrow repeated until it was served, or gave up */
+    uint32_t tries;   /* including one that was served; 0 if it was not sent */
+    bool served;
+    uint64_t from_ns, failed_ns; /* when the wait began, and when the last try that failed ended */
+    uint8_t node;                /* the node that had to serve it, or NODE_NONE for any */
+    uint32_t name, key, error;   /* texts; the error is that of the last try that failed */
+    bool target_file_error;      /* that error is a bug in the target file */
+    bool may_fail;               /* a healthy system may refuse to repeat it */
+    uint64_t last_served_ns;     /* with may_fail: when the workload's last request of this kind was served */
+};
+
+struct final_read_facts {
+    struct request_wait wait; /* a try repeats all reads that have failed; the wait begins when the first try ends */
+    uint32_t failed;          /* in the last try */
+    uint64_t stalled_ns;      /* if not 0, some reads were never sent, because none had succeeded for this long */
+    uint32_t over_limit;      /* extra reads that were not sent, to limit the cost */
+    uint32_t unanswered;      /* extra reads that a node neither answered nor refused */
+    uint8_t unanswered_node;  /* the first such node */
+    uint32_t unanswered_error;
+};
+
+struct digest_view { /* with neither flag, the node keeps no data */
+    bool known, missing;
+    uint32_t group; /* the nodes that should have the same digest, itself included */
+    uint64_t hash;
+    uint32_t version; /* equal versions have equal ids */
+    uint32_t text;    /* the digest, or why it is missing */
+};
+
+struct member_facts {
+    uint32_t changes; /* how many have begun; the history has their outcomes */
+    uint32_t voters, learners, dead;
+    bool quorum_lost;  /* a forced change may have left no majority of the voters alive */
+    bool has_conflict; /* two bundled nodes committed different members at one index */
+    uint32_t conflict_text;
+
+    /* The changes that the cluster had accepted, but not made, when their time was up, and the longest time for which
+     * one of them had then waited without progress and without another fault. */
+    uint32_t ignored;
+    uint64_t ignored_from_ns, ignored_until_ns;
+    uint32_t ignored_text;
+
+    /* The time without progress at the end of the wait for the members, and their state then. */
+    uint64_t from_ns, until_ns;
+    uint32_t differing; /* live members that list other members than the cluster has, or have not committed them */
+    uint32_t unlisted;  /* live members that list none */
+    bool joint;         /* the configuration is joint */
+    bool open;          /* a change may still take effect */
+    bool asking;        /* harrow is still asking for such a change */
+    uint32_t state_text;
+};
 
 struct recovery_facts {
-    bool recorded;
+    uint64_t healed_ns; /* when every fault had ended */
+    uint64_t limit_ns;  /* `settle` */
+    bool several_leaders;
+    bool compares_states; /* false with --no-invariants */
+    bool stopped;         /* the run was stopped before the last wait had ended */
+    bool certain;         /* harrow stopped it, because another check had failed */
+
+    struct health_facts health;
+    struct member_facts members;
+    struct final_read_facts final_reads;
+    struct request_wait *probes; /* those that were not served at the first try */
+    size_t probes_count;
+    uint32_t kinds_served;  /* the kinds of request whose probes were all served */
+    uint32_t keys_left_out; /* probes of further keys that were not sent, to limit the cost */
+    bool some_nodes;        /* not every kind was served through every node */
+    /* The second look at the nodes. If a request was not served, harrow looks once and does not wait. */
+    struct health_facts replicas;
+    struct wait digest_wait; /* here, missing_ns is when two digests last differed */
+    struct digest_view digests[NODES_MAX];
 };
