@@ -16,6 +16,7 @@
 #define PROGRAMS_MAX 9
 #define PROGRAM_NAME_MAX 32
 #define FAULT_SETTINGS_MAX 256
+#define DISK_HANG_NS (3600 * NS_PER_S) /* this delay of a disk, or a longer one, lasts until its fault ends */
 #define ALL_PROGRAMS UINT32_MAX /* as a mask */
 
 enum fault_kind {
@@ -151,6 +152,7 @@ struct fault_scope {               /* the nodes and links that a fault affects *
     uint64_t lingers_ns;           /* how long after its end the messages or disk operations that it delayed may last */
     bool queues;                   /* the links have a rate limit */
     bool pauses;                   /* the nodes do not run */
+    bool destroys;                 /* the nodes never run again */
     bool cuts;                     /* the links drop or hold all traffic */
     bool changes_members;          /* the nodes join, leave or get another role */
     enum fault_severity severity;

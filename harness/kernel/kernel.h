@@ -119,6 +119,7 @@ void kernel_set_power(struct kernel *k, uint8_t host, bool on);
 void kernel_wake(struct kernel *k, uint8_t host); /* the caller has read or written a pipe of the host */
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */
+void kernel_end_hanging_syncs(struct kernel *k, uint8_t host); /* those for which on_sync gave DISK_HANG_NS or more */
 void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);
 void kernel_preempt(struct kernel *k, uint8_t host, struct preempt_condition c);
 struct fault_evidence kernel_preemptions(const struct kernel *k, uint8_t host); /* holds, and chances for one */

@@ -9,6 +9,7 @@
  * script.c connects these parts. It loads a scenario file and the Lua library. */
 #pragma once
 
+#include "harness/script/nemesis_state.h"
 #include "harness/script/script.h"
 
 #include <jansson.h>

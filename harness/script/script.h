@@ -10,6 +10,7 @@
 #include "harness/worlds/settings.h"
 
 struct membership;
+struct nemesis_log;
 struct script;
 struct target;
 struct third_party_outline;
@@ -39,6 +40,7 @@ struct script_options {
     size_t moments_count;
     const char *const *messages; /* likewise, those of the messages at which a fault can be aimed */
     size_t messages_count;
+    bool prepares_disks; /* the world must know before the run whether there will be disk faults */
 };
 
 enum service_kind {
@@ -112,8 +114,8 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     const struct target *target; /* with the settings below; NULL without script_options.use_settings */
     struct target_settings target_settings;
     uint32_t leader_nodes;  /* mask of the nodes on which the leader should be; 0 means any node */
-    uint32_t needs;         /* mask of the fault kinds (and FAULT_LINK_FILTERS) that the script may use */
-    uint32_t certain_needs; /* those that refuse a run at its start; the others do so when the fault starts */
+    uint32_t needs;         /* mask of the capabilities (nemesis/fault.h) to prepare for; it may have too many */
+    uint32_t certain_needs; /* those that the nemeses have declared: without them, a run is refused at its start */
     struct scenario_check *checks;
     size_t checks_count;
     struct expectation *expectations;
@@ -173,21 +175,13 @@ struct script_cluster {
 #define SCRIPT_TAG (UINT64_C(1) << 63)
 int script_start(struct script *s, struct script_cluster *cluster, struct error *e);
 int script_wake(struct script *s, uint64_t tag, struct error *e);
-void script_stop(struct script *s);                /* stops all nemeses; the caller ends their faults */
-bool script_was_cut_short(const struct script *s); /* whether a nemesis has not returned */
-
-struct script_expectations { /* the results of the scenario's calls of expect() */
-    bool written;            /* the text of the scenario calls expect() */
-    uint64_t stated, held, failed;
-    char failure[400]; /* describes the first failed expectation, which lasted from began_ns to failed_ns */
-    uint64_t began_ns, failed_ns;
-};
-const struct script_expectations *script_expectations(const struct script *s);
+void script_stop(struct script *s); /* stops all nemeses; the caller ends their faults */
+/* Returns what the stopped nemeses have done, and what a rehearsal shows that they had left to do. */
+const struct nemesis_log *script_nemesis_log(struct script *s);
+/* Returns the capabilities that the nemeses have declared, or ask for in a rehearsal. Call it before script_start. */
+uint32_t script_rehearse_needs(struct script *s);
 /* Makes nemeses and workload use this seed from now on, and delays the events of timelines by a random time. */
 void script_reseed(struct script *s, uint64_t seed);
-const char *script_missed_event(const struct script *s); /* names the first timeline event not yet begun, or NULL */
-const char *script_unfinished(const struct script *s);   /* names an operator's procedure that has not ended, or NULL */
-uint64_t script_parts_waiting(const struct script *s);   /* counts the parts of staggered faults that have not begun */
 const char *script_warning(const struct script *s, size_t index); /* about a mistake of a nemesis; NULL past the last */
 /* Returns the scenario's text with drawn() and between() replaced by their results, or NULL if it uses neither or calls
  * between() in a loop or in a required file. `text` is the content of its file. The caller frees the result. */

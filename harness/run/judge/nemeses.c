@@ -1,5 +1,6 @@
 /* The checks of what the nemeses did: faults, crashes and expectations. */
 #include "harness/run/judge/judge.h"
+#include "harness/script/nemesis_state.h"
 
 #define FAULTS_NAMED_MAX 3u                /* for each reason to leave faults out */
 

@@ -1,8 +1,29 @@
-/* Facts: what each nemesis did. */
+/* Facts: what each nemesis did, and what it still had to do. A nemesis here is an element of the scenario's field
+ * `nemesis`, together with all that it has spawned. */
 #pragma once
 
+#include "harness/script/nemesis_log.h"
 #include "history/history.h"
 
 struct nemesis_facts {
-    bool recorded;
+    struct nemesis_log log;
+    bool *skipped; /* for each fault of the history: --without or `harrow explain` made harrow skip it */
+    size_t skipped_count;
+    uint32_t dead; /* the nodes that are destroyed for good */
+
+    bool drawn;            /* a hunt has drawn the scenario */
+    bool lists_operations; /* it has the field `operations`, as a shrunk one does */
+    bool invariants;       /* the simulator checked the invariants of a bundled protocol to the end */
+    bool node_programs;    /* the nodes are node programs, so service_facts.messages counts their messages */
+    bool idle_links_ok;    /* the target has `idle_links=ok` */
+
+    /* For a target whose nodes forget their state in a crash: */
+    uint32_t crashes_spared; /* how many faults spared some of their nodes, so that a majority stayed up */
+    bool crash_too_wide;     /* one fault alone asked for more than a minority */
+
+    /* Only for messages: */
+    bool workload_ended;     /* the workload ended before the scenario's time */
+    bool names_no_leader;    /* the target file has neither `leader` nor `status` */
+    const char *target;      /* its title */
+    const char *idle_remark; /* what the world said about a fault without an effect; may be NULL */
 };

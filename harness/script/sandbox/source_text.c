@@ -49,7 +49,26 @@ static const struct fault_functions {
     const char *names[7]; /* ends with NULL */
 } fault_table[] = {
 #define FAULT_FUNCTIONS(mask, ...) {mask, {__VA_ARGS__}},
-#include "nemesis/faults.def"
+FAULT_FUNCTIONS(1u << FAULT_LINK, "partition.", "network.", ":isolate", ":partition", ":cut")
+FAULT_FUNCTIONS(FAULT_CORRUPTION, "network.corrupt", "network.storm")
+FAULT_FUNCTIONS(1u << FAULT_KILL, "process.kill", "process.restart", "process.terminate", "process.start_failure")
+FAULT_FUNCTIONS(1u << FAULT_KILL, "process.destroy", ":kill", ":terminate")
+FAULT_FUNCTIONS(1u << FAULT_PAUSE, "process.pause", ":pause")
+FAULT_FUNCTIONS(1u << FAULT_SLOW, "process.slow")
+FAULT_FUNCTIONS(1u << FAULT_PREEMPT, "process.preempt")
+FAULT_FUNCTIONS(1u << FAULT_CLOCK, "clock.")
+FAULT_FUNCTIONS(1u << FAULT_POWER, "disk.power_loss", "disk.damage", "disk.restore", ":power_loss")
+FAULT_FUNCTIONS(1u << FAULT_MEMBERS, "cluster:add", "cluster:promote", "cluster:remove", "cluster:replace")
+FAULT_FUNCTIONS(1u << FAULT_MEMBERS, "cluster:resize", "cluster:change", "churn {", "churn{", "churn()", "churn({")
+FAULT_FUNCTIONS(1u << FAULT_MEMBERS, "operator.replace", "operator.reconcile", "operator.evacuate")
+FAULT_FUNCTIONS(1u << FAULT_KILL, "operator.restart", "operator.replace")
+FAULT_FUNCTIONS(1u << FAULT_KILL | FAULT_SETTINGS, "operator.upgrade")
+FAULT_FUNCTIONS(1u << FAULT_POWER | FAULT_NEW_CLUSTER, "operator.restore")
+FAULT_FUNCTIONS(1u << FAULT_UPKEEP, "upkeep(")
+FAULT_FUNCTIONS(FAULT_MOMENTS, ":await")
+FAULT_FUNCTIONS(1u << FAULT_DISK, "disk.stall", "disk.error", "disk.lie")
+FAULT_FUNCTIONS(1u << FAULT_DISK | FAULT_WHOLE_DISKS, "disk.full", "disk.rot", "disk.read_error", "disk.slow")
+
 };
 
 /* Whether the name is that of a global function, like churn, and the scenario has its own function of that name. */

@@ -1,0 +1,46 @@
+/* What the nemeses of a run have done, as plain data. Nemeses are numbered from 0, in the order of the scenario's field
+ * `nemesis`. What a nemesis has spawned counts as that nemesis. */
+#pragma once
+
+#include "base/base.h"
+
+struct nemesis_record {
+    bool has_faults;    /* it was built from faults, or it starts one in a rehearsal of the rest of its code */
+    uint32_t transfers; /* how often it asked for a transfer of the leadership */
+    const char *awaits; /* the moment for which it was waiting at the end, or NULL */
+};
+
+struct started_fault { /* a transfer of the leadership is a fault of the history that has no such record */
+    uint32_t fault;    /* its index in the history */
+    uint32_t nemesis;
+};
+
+struct nemesis_step { /* an event of a timeline, or the procedure of an operator */
+    const char *name;
+    uint32_t nemesis;
+    bool is_procedure;
+    bool done; /* the event has begun, or the procedure is complete */
+};
+
+/* A line that calls expect(), and that the run or a rehearsal has reached. */
+struct expectation_record {
+    const char *place;             /* such as "a.lua:3", or "a.lua:3, called from a.lua:9" */
+    uint64_t stated, held, failed; /* calls in the run; those that neither held nor failed were still waiting */
+    bool nemesis_returns;          /* if `stated` is 0: its nemesis returned in the rehearsal, so it is not endless */
+};
+
+struct failed_expectation {
+    uint32_t expectation; /* its index in nemesis_log.expectations */
+    const char *text;
+    uint64_t began_ns, failed_ns, within_ns;
+};
+
+struct nemesis_log {
+    struct nemesis_record *nemeses;
+    struct started_fault *faults;
+    struct nemesis_step *steps;
+    struct expectation_record *expectations;
+    struct failed_expectation *failures; /* by failed_ns; at most one a second for each line */
+    size_t nemeses_count, faults_count, steps_count, expectations_count, failures_count;
+    uint64_t parts_waiting; /* the parts of staggered faults that had not begun at the end */
+};
