@@ -170,7 +170,7 @@ static bool snapshot_decode(struct wal_record *record) {
 
 bool wal_record_decode(struct reader *r, struct wal_record *record) {
     struct codec c = {.reads = true, .in = *r};
-    uint32_t payload_size;
+    uint32_t payload_size = 0;
     code_record_header(&c, &record->type, &record->kind, &payload_size, &record->index, &record->term);
     record->payload = bytes_of(reader_take(&c.in, payload_size), payload_size);
     *r = c.in;

@@ -35,7 +35,7 @@ struct totals { /* of one node since its start */
     double cpu_s, messages, bytes, syncs, answers, applied;
 };
 
-struct observation { /* one node under one load */
+struct node_cost { /* one node under one load */
     double cpu_s, count[COSTS];
 };
 
@@ -127,7 +127,7 @@ static int run_load(const struct cluster *k, struct load load, uint64_t seconds,
     return result.ok ? 0 : error_set(e, "the nodes answered no request in %lu s", seconds);
 }
 
-static int observe(const struct cluster *k, struct load load, uint64_t seconds, struct observation out[NODES],
+static int observe(const struct cluster *k, struct load load, uint64_t seconds, struct node_cost out[NODES],
                    struct error *e) {
     struct totals before[NODES], now;
     for (uint32_t i = 0; i < NODES; i++)
@@ -137,7 +137,7 @@ static int observe(const struct cluster *k, struct load load, uint64_t seconds, 
         if (read_totals(k, i, &now, e)) return -1;
         double answers = now.answers - before[i].answers, applied = now.applied - before[i].applied;
         bool puts = load.mix == KV_LOAD_PUT;
-        out[i] = (struct observation){now.cpu_s - before[i].cpu_s,
+        out[i] = (struct node_cost){now.cpu_s - before[i].cpu_s,
                                       {[COST_MESSAGE] = now.messages - before[i].messages,
                                        [COST_BYTE] = now.bytes - before[i].bytes,
                                        [COST_SYNC] = now.syncs - before[i].syncs,
@@ -148,7 +148,7 @@ static int observe(const struct cluster *k, struct load load, uint64_t seconds, 
     return 0;
 }
 
-static int observe_all(struct cluster *k, const char *protocol, uint64_t seconds, struct observation *out,
+static int observe_all(struct cluster *k, const char *protocol, uint64_t seconds, struct node_cost *out,
                        struct error *e) {
     int failed = start_nodes(k, protocol, e);
     if (failed) return -1;
@@ -157,7 +157,7 @@ static int observe_all(struct cluster *k, const char *protocol, uint64_t seconds
     return failed;
 }
 
-static double predict_s(const struct observation *o, const double costs[COSTS]) {
+static double predict_s(const struct node_cost *o, const double costs[COSTS]) {
     double sum = 0;
     for (size_t c = 0; c < COSTS; c++) sum += o->count[c] * costs[c];
     return sum;
@@ -165,11 +165,11 @@ static double predict_s(const struct observation *o, const double costs[COSTS]) 
 
 /* Non-negative least squares by coordinate descent. Errors are absolute, so the busiest nodes, which limit the
  * throughput, count most. */
-static void fit_costs(const struct observation *all, size_t count, double costs[COSTS]) {
+static void fit_costs(const struct node_cost *all, size_t count, double costs[COSTS]) {
     for (size_t round = 0; round < FIT_ROUNDS * COSTS; round++) {
         size_t c = round % COSTS;
         double slope = 0, squares = 0;
-        for (const struct observation *o = all; o < all + count; o++) {
+        for (const struct node_cost *o = all; o < all + count; o++) {
             slope += o->count[c] * (o->cpu_s - predict_s(o, costs));
             squares += o->count[c] * o->count[c];
         }
@@ -177,7 +177,7 @@ static void fit_costs(const struct observation *all, size_t count, double costs[
     }
 }
 
-static void print_costs(const struct cli *c, const struct observation *all, const double costs[COSTS]) {
+static void print_costs(const struct cli *c, const struct node_cost *all, const double costs[COSTS]) {
     FILE *out = cli_out(c);
     json_t *figures = json_object();
     double error_s = 0, total_s = 0;
@@ -204,7 +204,7 @@ static void print_costs(const struct cli *c, const struct observation *all, cons
 
 int bench_costs(struct cli *c) {
     struct error e = {{0}};
-    struct observation all[LOADS * NODES];
+    struct node_cost all[LOADS * NODES];
     double costs[COSTS] = {0};
     const char *parent = getenv("TMPDIR"), *protocol = cli_text(c, OPTION_TARGET, script_default_world()->target);
     const struct protocol *p;
