@@ -134,7 +134,7 @@ static void follow_node(const struct timeline *t, const struct index_sample *all
         uint64_t since_ns = owed_since_ns(f, node, s, &obligation), before = s > all ? s[-1].index[node] : 0;
         if (since_ns > s->time_ns) continue;
         while (oldest < s && (oldest->time_ns < since_ns || goal_of(f, oldest, node) <= before)) oldest++;
-        struct wait w = {{0, s->time_ns - oldest->time_ns}, oldest->time_ns, s->time_ns, 1u << node};
+        struct owed_wait w = {{0, s->time_ns - oldest->time_ns}, oldest->time_ns, s->time_ns, 1u << node};
 
         bool advances = false;
         for (; oldest <= s && goal_of(f, oldest, node) <= s->index[node]; oldest++)
@@ -161,7 +161,7 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
     for (uint8_t node = 0; node < t->facts->nodes; node++) follow_node(t, all, count, node, &c);
     free(all);
 
-    const struct wait *w = decide_wait(&c.longest, k->limit_ns, out);
+    const struct owed_wait *w = decide_wait(&c.longest, k->limit_ns, out);
     double limit = ns_to_seconds(k->limit_ns);
     if (out->verdict == VERDICT_INVALID)
         service_describe(out,

@@ -56,7 +56,7 @@ static inline bool has_node(uint32_t set, uint8_t node) {
     return node < NODES_MAX && set >> node & 1;
 }
 
-struct wait { /* a time in which the system owed something, and did not deliver it */
+struct owed_wait { /* a time in which the system owed something, and did not deliver it */
     struct range ns;
     uint64_t from_ns, to_ns;
     uint32_t nodes;
@@ -64,11 +64,11 @@ struct wait { /* a time in which the system owed something, and did not deliver 
     uint8_t class; /* of an outage: enum request_class */
 };
 struct longest_wait { /* the waits with the highest least value and with the highest greatest value */
-    struct wait certain, possible;
+    struct owed_wait certain, possible;
 };
-void longest_wait_add(struct longest_wait *l, struct wait w);
+void longest_wait_add(struct longest_wait *l, struct owed_wait w);
 /* Sets the measurement and the verdict. Returns the wait that decides, after recording its times and nodes. */
-const struct wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out);
+const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out);
 struct phrase show_longest_wait(const struct longest_wait *l);
 
 void service_decide(struct check_result *out, struct measurement m); /* sets the measurement and the verdict */

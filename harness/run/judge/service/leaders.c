@@ -77,7 +77,7 @@ static struct longest_wait longest_vacancy(const struct timeline *t, const struc
         uint64_t from_ns = MAX(led_until_ns, p->stretch_ns);
         struct range ns = {time_between(&f->late, MAX(maybe_led_until_ns, from_ns), until_ns).least,
                            until_ns - from_ns};
-        longest_wait_add(&longest, (struct wait){ns, from_ns, until_ns, p->healthy});
+        longest_wait_add(&longest, (struct owed_wait){ns, from_ns, until_ns, p->healthy});
     }
     return longest;
 }
@@ -89,7 +89,7 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
     free(all.start_ns);
     free(all.last_write_ns);
 
-    const struct wait *w = decide_wait(&longest, k->limit_ns, out);
+    const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
     if (out->verdict == VERDICT_VALID)
         service_describe(out, "%zu new leader%s; the longest wait for one lasted %s; the limit is %.14g s", all.count,
                          plural(all.count), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));

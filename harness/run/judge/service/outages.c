@@ -40,7 +40,7 @@ struct search { /* for the outages of one class of requests */
     struct attempt *attempts; /* by their start */
     size_t attempts_count, attempts_capacity;
 
-    struct wait *waits;
+    struct owed_wait *waits;
     size_t waits_count, waits_capacity;
     struct longest_wait longest; /* if the check allows misses, `waits` has the outages instead */
 };
@@ -112,15 +112,16 @@ static void gather_requests(struct search *s) {
 }
 
 /* Returns the outage that the attempts prove in a time without any answer. Only its least length is set. */
-static struct wait proven_outage(const struct search *s, uint64_t from_ns, uint64_t to_ns) {
+static struct owed_wait proven_outage(const struct search *s, uint64_t from_ns, uint64_t to_ns) {
     BISECT(size_t, first, 0, s->attempts_count, s->attempts[first].start_ns < from_ns);
     size_t end = first;
     uint64_t last_failure_ns = 0;
     for (; end < s->attempts_count && s->attempts[end].start_ns < to_ns; end++)
         if (!s->attempts[end].served) last_failure_ns = s->attempts[end].start_ns;
-    if (end - first < (s->class == ANY_CLASS && !is_of_majority(s->check) ? 1 : ATTEMPTS_MIN)) return (struct wait){0};
+    if (end - first < (s->class == ANY_CLASS && !is_of_majority(s->check) ? 1 : ATTEMPTS_MIN))
+        return (struct owed_wait){0};
 
-    struct wait w = {.op = s->attempts[first].op};
+    struct owed_wait w = {.op = s->attempts[first].op};
     uint64_t counted_until_ns = s->attempts[first].start_ns;
     for (const struct attempt *a = s->attempts + first; a < s->attempts + end; a++) {
         if (a->start_ns > last_failure_ns) counted_until_ns = MAX(counted_until_ns, a->start_ns); /* nobody waited */
@@ -135,11 +136,11 @@ static void add_outage(struct search *s, uint64_t from_ns, uint64_t to_ns) {
     bool keeps_all = s->check->misses > 0;
     if (!keeps_all && to_ns - from_ns <= s->longest.certain.ns.least) return; /* it cannot be the longest */
 
-    struct wait w = {{0, to_ns - from_ns}, from_ns, to_ns, .class = s->class};
+    struct owed_wait w = {{0, to_ns - from_ns}, from_ns, to_ns, .class = s->class};
     if (is_of_majority(s->check)) w.nodes = period_at(s->timeline, from_ns)->healthy;
     for (uint64_t at_ns = from_ns, next_ns; at_ns < to_ns; at_ns = next_ns) {
         next_ns = MIN(next_time(&s->possible_answers, at_ns + 1), to_ns);
-        struct wait part = proven_outage(s, at_ns, next_ns);
+        struct owed_wait part = proven_outage(s, at_ns, next_ns);
         if (part.ns.least <= w.ns.least) continue;
         w.ns.least = part.ns.least;
         w.op = part.op;
@@ -169,12 +170,12 @@ static void search_interval(struct search *s, struct interval owed) {
 }
 
 static int longest_certain_first(const void *a, const void *b) {
-    const struct wait *x = a, *y = b;
+    const struct owed_wait *x = a, *y = b;
     return x->ns.least != y->ns.least ? order_u64(&y->ns.least, &x->ns.least) : order_u64(&x->from_ns, &y->from_ns);
 }
 
 static int longest_possible_first(const void *a, const void *b) {
-    const struct wait *x = a, *y = b;
+    const struct owed_wait *x = a, *y = b;
     return x->ns.greatest != y->ns.greatest ? order_u64(&y->ns.greatest, &x->ns.greatest)
                                             : order_u64(&x->from_ns, &y->from_ns);
 }
@@ -189,7 +190,7 @@ static void leave_out_misses(struct search *s) {
         s->longest.possible = s->waits[misses];
     }
     for (size_t i = 0; i < s->waits_count && s->class == ANY_CLASS; i++) {
-        const struct wait *w = &s->waits[i];
+        const struct owed_wait *w = &s->waits[i];
         bool never_ends = next_time(&s->answers, w->to_ns) == UINT64_MAX;
         if (never_ends && w->ns.greatest > MAX(s->check->limit_ns, s->longest.possible.ns.greatest))
             s->longest.possible = *w;
@@ -256,7 +257,7 @@ static struct evidence find_evidence(const struct timeline *t, const struct serv
     return e;
 }
 
-static void describe_outage(const struct wait *w, const char *who, uint64_t limit_ns, struct check_result *out) {
+static void describe_outage(const struct owed_wait *w, const char *who, uint64_t limit_ns, struct check_result *out) {
     service_describe(out, "%s served no %s from %.3f s to %.3f s, an outage of %s; the limit is %.14g s", who,
                      class_names[w->class], ns_to_seconds(w->from_ns), ns_to_seconds(w->to_ns),
                      show_time_range(w->ns).text, ns_to_seconds(limit_ns));
@@ -270,7 +271,7 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
     struct evidence e = find_evidence(t, k, ANY_CLASS, owed, count);
     free(owed);
 
-    const struct wait *w = decide_wait(&longest, k->limit_ns, out);
+    const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
     if (out->verdict == VERDICT_VALID)
         service_describe(out, "the longest outage%s lasted %s; the limit is %.14g s",
                          k->during ? "" : " without a fault", show_longest_wait(&longest).text,
@@ -302,7 +303,7 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
     struct evidence e = find_evidence(t, k, required, owed, count);
     free(owed);
 
-    const struct wait *w = decide_wait(&longest, k->limit_ns, out);
+    const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
     if (out->verdict == VERDICT_VALID)
         service_describe(
             out,

@@ -89,7 +89,7 @@ void service_name_operation(struct check_result *out, uint32_t op) {
     out->ops_count = 1;
 }
 
-void longest_wait_add(struct longest_wait *l, struct wait w) {
+void longest_wait_add(struct longest_wait *l, struct owed_wait w) {
     if (w.ns.least > l->certain.ns.least) l->certain = w;
     if (w.ns.greatest > l->possible.ns.greatest) l->possible = w;
 }
@@ -102,9 +102,9 @@ struct phrase show_longest_wait(const struct longest_wait *l) {
     return show_time_range(range_of(l));
 }
 
-const struct wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out) {
+const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out) {
     service_decide(out, time_measurement(range_of(l), limit_ns));
-    const struct wait *w = out->verdict == VERDICT_INVALID ? &l->certain : &l->possible;
+    const struct owed_wait *w = out->verdict == VERDICT_INVALID ? &l->certain : &l->possible;
     if (out->verdict == VERDICT_VALID) return w;
     result_period(out, w->from_ns, w->to_ns);
     out->nodes = w->nodes;
