@@ -204,6 +204,7 @@ static void on_statfs(fuse_req_t request, fuse_ino_t number) {
     if (reply_if_error(request, fstatvfs(f->trash, &st) ? errno : 0)) return;
     if (f->settings.simulated) st.f_bavail = st.f_bfree = UINT32_MAX; /* the machine's free memory must not show */
     uint64_t left = space_left(f) / st.f_frsize;
+    filesystem_count(f, &f->counters.limits_shown, left < st.f_bavail);
     if (left < st.f_bavail) st.f_bavail = st.f_bfree = left;
     fuse_reply_statfs(request, &st);
 }

@@ -4,14 +4,17 @@
 #include <lualib.h>
 #include <stdlib.h>
 
+/* A report may begin in the middle of another thread's line, or after the prefix of a wrapper. So only the patterns that
+ * could occur in a harmless sentence must begin the line. */
 static const char *const default_failures[] = {
     "^panic: ",                     /* Go */
     "^fatal error: ",               /* Go's runtime */
-    "^WARNING: DATA RACE",          /* Go's race detector */
+    "fatal error: concurrent map ", /* which also notices some races */
+    "WARNING: DATA RACE",           /* Go's race detector */
     "^thread '.*panicked at ",      /* Rust */
-    "^==%d+== ?%u+: %a+Sanitizer",  /* AddressSanitizer and its relatives */
-    "^WARNING: ThreadSanitizer: ",  /* which prints no process id */
-    "^%S+:%d+:%d+: runtime error:", /* UndefinedBehaviorSanitizer */
+    "==%d+== ?%u+: %a+Sanitizer",   /* AddressSanitizer and its relatives */
+    "WARNING: ThreadSanitizer: ",   /* which prints no process id */
+    "%D:%d+:%d+: runtime error:",   /* UndefinedBehaviorSanitizer */
 };
 
 /* Lua notices a malformed pattern only when a line matches up to the mistake, which may be never. */

@@ -52,5 +52,6 @@ bool was_delivered(const struct facts *f, enum delivery_kind kind, uint8_t node,
 bool exit_is_routine(const struct facts *f, const struct node_exit *x);
 /* Returns the name of what excuses an exit, or NULL if nothing does. */
 const char *exit_excuse(const struct facts *f, const struct node_exit *x);
+const char *failure_excuse(const struct facts *f, const struct node_failure *failure); /* the same */
 /* Sets the anomaly to "EVENT: " and the cause of an exit, which must be one of f->exits.exits. */
 void name_exit(const struct facts *f, const struct node_exit *x, const char *event, struct check_result *out);

@@ -208,6 +208,7 @@ static void free_world(struct world *w) {
     if (c->driver_state) c->driver->close(c);
     if (c->host) c->host->ops->free(c->host);
     inside_close(c);
+    free(c->world.activity.disks.list);
     json_decref(w->caveats.later_targets);
     free(c->clients);
     heap_free(&c->wakes);

@@ -128,8 +128,9 @@ static int check_program(void *cluster, const char *name, struct error *e) {
 }
 
 static struct fault_evidence count_evidence(void *cluster, uint8_t node, const struct fault_spec *spec, bool at_end) {
-    const struct cluster *c = cluster;
+    struct cluster *c = cluster;
     struct host *h = c->host;
+    node_note_disk(c, node, world_now_ns(&c->world));
     if (spec->kind == FAULT_UPKEEP) return c->driver->count_upkeep(c, spec->task, node, at_end);
     return spec->kind == FAULT_PAUSE ? (struct fault_evidence){0, at_end} : h->ops->count(h, node, spec, at_end);
 }

@@ -16,6 +16,7 @@
 #define MOMENT_POLL_NS (NS_PER_MS / 2) /* in real time */
 #define LINE_BYTES_MAX (1u << 20)      /* the rest of a line is dropped */
 #define QUOTED_BYTES_MAX 300           /* of a log line */
+#define ESCAPE '\033'
 #define KEY "antithesis_assert"
 #define DECODE_FLAGS (JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL)
 #define FIELD_BYTES_MAX 200 /* of an assertion */
@@ -36,8 +37,10 @@ struct inside {
     size_t files_count, files_capacity;
     struct moment_waiters waiters;
     bool timer_set;
-    char warning[64];   /* about an assertion whose JSON breaks off */
-    char *variables[2]; /* those that inside_follow returned last */
+    bool rereads;        /* harrow is reading a file of assertions for the second time */
+    struct buffer plain; /* the current log line without its colours */
+    char warning[64];    /* about an assertion whose JSON breaks off */
+    char *variables[2];  /* those that inside_follow returned last */
 };
 
 int inside_open(struct cluster *c, struct error *e) {
@@ -59,6 +62,7 @@ void inside_close(struct cluster *c) {
         buffer_free(&in->files[i].line);
     }
     log_matcher_free(in->matcher);
+    buffer_free(&in->plain);
     free(in->files);
     free(in->waiters.list);
     free(in->variables[0]);
@@ -67,13 +71,16 @@ void inside_close(struct cluster *c) {
     free(c->world.activity.failures);
 }
 
-/* Returns whether the list has this failure already. Of a flood of log lines, it keeps one for each reading. */
-static bool is_known(const struct world *w, const struct node_failure *f) {
+/* Returns whether a failure adds nothing to the list. Of a flood of log lines, each reading keeps one of those that
+ * the judge cannot tell apart. The same failure at another time or on another node may lack the excuse of the first. */
+static bool is_known(const struct cluster *c, const struct node_failure *f) {
     bool is_line = f->kind == FAILURE_LINE || f->kind == FAILURE_PANIC;
-    for (size_t i = w->activity.failures_count; i-- > 0;) {
-        const struct node_failure *old = &w->activity.failures[i];
-        if (is_line && old->time_ns != f->time_ns) return false;
-        if (old->kind == f->kind && (is_line ? old->node == f->node : old->text == f->text)) return true;
+    bool time_matters = is_line || (f->kind == FAILURE_ASSERTION && !c->inside->rereads);
+    for (size_t i = c->world.activity.failures_count; i-- > 0;) {
+        const struct node_failure *old = &c->world.activity.failures[i];
+        if (time_matters && old->time_ns != f->time_ns) return false;
+        if (old->kind != f->kind || old->node != f->node || old->subject != f->subject) continue;
+        if (is_line ? memcmp(&old->phase, &f->phase, sizeof f->phase) == 0 : old->text == f->text) return true;
     }
     return false;
 }
@@ -86,9 +93,12 @@ static void add_failure(struct cluster *c, struct node_failure f, const char *te
     if (is_cut) strcpy(copy + strlen(text), "\u2026");
     f.text = history_intern(w->caller.history, copy);
     free(copy);
-    if (is_known(w, &f)) return;
+    if (is_known(c, &f)) return;
     ARRAY_ROOM(w->activity.failures, w->activity.failures_count, w->activity.failures_capacity);
-    w->activity.failures[w->activity.failures_count++] = f;
+    size_t at = w->activity.failures_count++; /* a line without its newline is older than the latest failures */
+    for (; at && w->activity.failures[at - 1].time_ns > f.time_ns; at--)
+        w->activity.failures[at] = w->activity.failures[at - 1];
+    w->activity.failures[at] = f;
 }
 
 /* Python writes NaN and Infinity, which are not JSON. They can occur only in the details, which it writes last. */
@@ -121,6 +131,8 @@ static void add_broken(struct cluster *c, const struct followed_file *file, cons
     f.summary_size = text.size;
     char *values =
         json_object_size(details) ? shorten_json_numbers(json_dumps(details, JSON_COMPACT | JSON_ENSURE_ASCII)) : NULL;
+    f.subject = (uint8_t)subject_of_message(message);
+    if (values && f.subject == SUBJECT_OTHER) f.subject = (uint8_t)subject_of_message(bytes_str(values));
     if (values) buffer_printf(&text, "; details: %.*s", FIELD_BYTES_MAX, values);
     add_failure(c, f, (char *)text.data, values && strlen(values) > FIELD_BYTES_MAX);
     free(values);
@@ -200,6 +212,7 @@ void inside_on_event(struct cluster *c, uint8_t node, const char *event, struct 
 
 static void on_failure_line(struct cluster *c, const struct followed_file *log, bool is_default, struct bytes line) {
     struct node_failure f = failure_in(log, is_default ? FAILURE_PANIC : FAILURE_LINE);
+    f.subject = (uint8_t)subject_of_message(line);
     size_t tail = line.size > LOG_WINDOW_BYTES ? QUOTED_BYTES_MAX / 2 : 0;
     char *text = xformat("%.*s%s%s", QUOTED_BYTES_MAX - (int)tail, message_text(line).text, tail ? " ... " : "",
                          message_text(bytes_of(line.data + line.size - tail, tail)).text);
@@ -207,15 +220,36 @@ static void on_failure_line(struct cluster *c, const struct followed_file *log, 
     free(text);
 }
 
-static void on_log_line(struct cluster *c, const struct followed_file *log, struct bytes line) {
-    static const char long_line[] = "harrow searched a very long log line in pieces, and may have missed a failure";
-    const struct inside *in = c->inside;
+/* Removes the control sequences of terminals: ESC, '[', parameters, and a letter. */
+static struct bytes without_colours(struct bytes line, struct buffer *plain) {
+    if (!memchr(line.data, ESCAPE, line.size)) return line;
+    plain->size = 0;
+    for (size_t i = 0; i < line.size; i++) {
+        if (line.data[i] != ESCAPE || i + 1 == line.size || line.data[i + 1] != '[') {
+            buffer_append(plain, line.data + i, 1);
+            continue;
+        }
+        i += 2;
+        while (i < line.size && line.data[i] < '@') i++;
+    }
+    return plain->size ? bytes_of(plain->data, plain->size) : line;
+}
+
+static uint64_t match_line(struct cluster *c, const struct followed_file *log, struct bytes line) {
     struct error e;
     uint64_t matches;
+    if (log_matcher_match(c->inside->matcher, line, &matches, &e))
+        add_failure(c, failure_in(log, FAILURE_WRONG_PATTERN), e.text, false);
+    return matches;
+}
+
+static void on_log_line(struct cluster *c, const struct followed_file *log, struct bytes line) {
+    static const char long_line[] = "harrow searched a very long log line in pieces, and may have missed a failure";
+    struct inside *in = c->inside;
     if (line.data[line.size - 1] == '\r') line.size--;
     if (c->target->routed) inside_on_event(c, log->node, EVENT_LOGS, line);
-    if (log_matcher_match(in->matcher, line, &matches, &e))
-        add_failure(c, failure_in(log, FAILURE_WRONG_PATTERN), e.text, false);
+    struct bytes plain = without_colours(line, &in->plain);
+    uint64_t matches = match_line(c, log, line) | (plain.size < line.size ? match_line(c, log, plain) : 0);
     for (uint32_t i = 0; i < in->patterns->count; i++) {
         if (line.size > LOG_WINDOW_BYTES && in->patterns->items[i].kind == LOG_FAILURE)
             world_warn(&c->world, long_line);
@@ -223,7 +257,7 @@ static void on_log_line(struct cluster *c, const struct followed_file *log, stru
         if (in->patterns->items[i].kind == LOG_MOMENT)
             inside_on_moment(c, log->node, in->patterns->items[i].moment);
         else
-            on_failure_line(c, log, in->patterns->items[i].kind == LOG_DEFAULT_FAILURE, line);
+            on_failure_line(c, log, in->patterns->items[i].kind == LOG_DEFAULT_FAILURE, plain);
     }
 }
 
@@ -263,14 +297,11 @@ static void read_new_lines(struct cluster *c, struct followed_file *f) {
     if (size < f->offset) seek(f, 0);
     int fd = size > f->offset ? open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
     if (fd < 0) return;
-    const struct program_state *p = &c->node[f->node].program[f->program];
-    f->seen = (struct node_failure){.time_ns = world_now_ns(&c->world),
-                                    .node = f->node,
-                                    .phase.starting = !c->driver->report(c, f->node).has_served && !p->has_served,
-                                    .phase.stopping = p->kill_due_ns != 0};
+    f->seen = (struct node_failure){world_now_ns(&c->world), f->node, .phase = node_phase(c, f->node, f->program)};
     for (ssize_t got; f->offset < size && (got = pread(fd, block, sizeof block, f->offset)) > 0; f->offset += got)
         split_lines(c, f, block, block + got);
     close(fd);
+    node_note_disk(c, f->node, f->seen.time_ns);
 }
 
 void inside_read(struct cluster *c) {
@@ -278,13 +309,16 @@ void inside_read(struct cluster *c) {
     for (size_t i = 0; c->inside && i < c->inside->files_count; i++) read_new_lines(c, &c->inside->files[i]);
 }
 
+/* Only simulated time can stand still between a line and a fault. */
 void inside_read_before_fault(struct cluster *c) {
-    size_t known = c->world.activity.failures_count;
+    struct world_activity *a = &c->world.activity;
     inside_read(c);
-    for (size_t i = known; i < c->world.activity.failures_count; i++)
-        c->world.activity.failures[i].time_ns -= c->world.activity.failures[i].time_ns > 0;
-    for (size_t i = 0; c->inside && i < c->inside->files_count; i++)
-        c->inside->files[i].seen.time_ns -= c->inside->files[i].seen.time_ns > 0;
+    uint64_t now_ns = world_now_ns(&c->world);
+    if (!c->inside || now_ns == 0) return;
+    for (size_t i = a->failures_count; i-- > 0 && a->failures[i].time_ns == now_ns;) a->failures[i].time_ns--;
+    for (size_t i = a->disks.count; i-- > 0 && a->disks.list[i].time_ns == now_ns;) a->disks.list[i].time_ns--;
+    for (size_t i = 0; i < c->inside->files_count; i++)
+        c->inside->files[i].seen.time_ns -= c->inside->files[i].seen.time_ns == now_ns;
 }
 
 void inside_skip(struct cluster *c, uint32_t nodes) {
@@ -299,9 +333,15 @@ void inside_skip(struct cluster *c, uint32_t nodes) {
 /* Reads the rest of a file, whose last line may lack its end. Reads a file of assertions once more as a whole,
  * because a child of the program may have rewritten it. */
 static void read_to_end(struct cluster *c, struct followed_file *f) {
-    if (!f->is_log) seek(f, 0);
     read_new_lines(c, f);
     end_line(c, f, false);
+    if (f->is_log) return;
+
+    c->inside->rereads = true;
+    seek(f, 0);
+    read_new_lines(c, f);
+    end_line(c, f, false);
+    c->inside->rereads = false;
 }
 
 void inside_finish(struct cluster *c) {
@@ -325,9 +365,10 @@ static struct followed_file *follow(struct cluster *c, uint8_t node, const char 
 
 /* Follows a file of assertions, and empties it. An SDK would do that when it starts, and could then write as much as
  * before, so that harrow would not notice. */
-static void follow_assertions(struct cluster *c, uint8_t node, const char *folder, const char *name) {
+static void follow_assertions(struct cluster *c, uint8_t node, uint8_t program, const char *folder, const char *name) {
     char *path = xformat("%s/%s", folder, name);
     struct followed_file *f = follow(c, node, path, false);
+    f->program = program;
     if (f->offset == 0 || truncate(path, 0) == 0) seek(f, 0);
     free(path);
 }
@@ -342,7 +383,7 @@ const char **inside_follow(struct cluster *c, uint8_t node, uint8_t program, con
     char *folder = h->files->follow(h, node, program, suffix);
     if (folder && mkdir(folder, 0777) == 0) chmod(folder, 0777);
     for (size_t i = 0; folder && i < HOST_ASSERTION_FILES; i++)
-        follow_assertions(c, node, folder, host_assertion_files[i]);
+        follow_assertions(c, node, program, folder, host_assertion_files[i]);
     free(in->variables[0]);
     free(in->variables[1]);
     in->variables[0] = folder ? xformat("ANTITHESIS_OUTPUT_DIR=%s%s", own, suffix) : NULL;

@@ -171,6 +171,8 @@ int node_add_program(struct cluster *c, uint8_t node, const char *name, struct e
 uint32_t programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
 void node_restart(struct cluster *c, uint8_t node);              /* soon starts the programs that no fault keeps down */
 void node_on_start_timer(struct cluster *c, uint8_t node);
+struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t program);
+void node_note_disk(struct cluster *c, uint8_t node, uint64_t time_ns); /* see struct disk_effects */
 void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status);
 /* Returns the mask of the running programs, after it has handled exits that the host has not reported yet. */
 uint32_t node_still_runs(struct cluster *c, uint8_t node);

@@ -103,6 +103,21 @@ static bool node_is_leaving(const struct cluster *c, uint8_t node) {
     return node_is_removed(c, node) || (asked_ns && host_now_ns(c) - asked_ns < LEAVING_NS);
 }
 
+struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t program) {
+    const struct node *n = &c->node[node];
+    bool has_served = c->driver->report(c, node).has_served;
+    return (struct node_phase){.starting = !has_served && !n->program[program].has_served,
+                               .stopping = n->program[program].kill_due_ns != 0,
+                               .joining = n->id.incarnation && !has_served && !n->has_served && !n->preparing,
+                               .leaving = node_is_leaving(c, node)};
+}
+
+void node_note_disk(struct cluster *c, uint8_t node, uint64_t time_ns) {
+    if (!c->host->ops->count_disk) return;
+    struct disk_counters counters = c->host->ops->count_disk(c->host, node);
+    world_note_disk(&c->world, node, &counters, time_ns);
+}
+
 static void record_node_state(const struct cluster *c, uint8_t node, enum sample_kind kind) {
     world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, NULL);
 }
@@ -211,6 +226,7 @@ void node_on_start_timer(struct cluster *c, uint8_t node) {
 /* A node is down when none of its programs runs. */
 static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program) {
     c->node[node].has_served |= c->driver->report(c, node).has_served;
+    node_note_disk(c, node, world_now_ns(&c->world));
     c->node[node].runs &= ~(1u << program);
     c->node[node].program[program].kill_due_ns = 0;
     if (c->node[node].runs) return;
@@ -226,8 +242,8 @@ static bool is_crash(int status) {
     return signal != SIGKILL && signal != SIGTERM && signal != SIGINT && signal != SIGHUP;
 }
 
-static void report_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool has_served) {
-    struct node_exit x = {.node = node, .phase.starting = !has_served};
+static struct node_exit observe_exit(const struct cluster *c, uint8_t node, uint8_t program, int status) {
+    struct node_exit x = {.node = node, .phase = node_phase(c, node, program)};
     x.signal = WIFSIGNALED(status) ? (uint8_t)WTERMSIG(status) : 0;
     x.status = WIFEXITED(status) ? (uint8_t)WEXITSTATUS(status) : 0;
     x.failed_assertion = c->target->transparent && x.status == NODE_ASSERTION;
@@ -237,14 +253,8 @@ static void report_exit(struct cluster *c, uint8_t node, uint8_t program, int st
     if (WIFSIGNALED(status) && (WTERMSIG(status) != SIGABRT || !*x.last_line))
         snprintf(x.last_line, sizeof x.last_line, "%s", strsignal(WTERMSIG(status)));
     if (!*x.last_line) strcpy(x.last_line, "no message");
-    machine_on_exit(&c->machine, node, status);
-    c->host->ops->check_machine(c->host);
-    world_exit(&c->world, x, c->node[node].ended);
-}
-
-static bool may_exit_joining(const struct cluster *c, uint8_t node) {
-    const struct node *n = &c->node[node];
-    return n->id.incarnation && !n->has_served && !n->preparing && c->target->may_exit_joining;
+    x.subject = (uint8_t)subject_of_exit(&x);
+    return x;
 }
 
 void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
@@ -252,8 +262,10 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
     struct node *n = &c->node[node];
     struct program_state *p = &n->program[program];
     struct node_report report = c->driver->report(c, node);
-    bool crash = c->target->transparent && is_crash(status), ordered = p->kill_due_ns && !crash;
     inside_read(c);
+    struct node_exit x = observe_exit(c, node, program, status);
+    bool crash = c->target->transparent && is_crash(status);
+    bool ordered = x.phase.stopping && !crash && x.subject != SUBJECT_MEMORY;
     if (status == 0 && (n->restoring || (n->preparing && !ordered))) {
         if (n->restoring) log_node_event(c, node, "has restored the backup");
         n->restoring = n->preparing = false;
@@ -268,10 +280,14 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         machine_fail(&c->machine, "this machine lacks a program that n%u needs: %s", node + 1u, n->ended);
     log_node_event(c, node, n->ended);
     mark_stopped(c, node, program);
-    bool expected = WIFEXITED(status) && !crash && (node_is_leaving(c, node) || may_exit_joining(c, node));
-    if (!ordered && !expected) report_exit(c, node, program, status, report.has_served || p->has_served);
+    bool expected = !x.signal && (x.phase.leaving || (x.phase.joining && c->target->may_exit_joining));
+    if (!ordered && !expected) {
+        machine_on_exit(&c->machine, node, status);
+        c->host->ops->check_machine(c->host);
+    }
+    if (!ordered && !expected) world_exit(&c->world, x, n->ended);
     if (crash) cluster_violate(c, "assertion of a node", "n%u %s", node + 1u, n->ended);
-    p->stays_down = !ordered && (c->target->stays_down || node_is_removed(c, node));
+    p->stays_down = !x.phase.stopping && (c->target->stays_down || node_is_removed(c, node));
     if (!p->stays_down) restart_later(c, node, program);
 }
 

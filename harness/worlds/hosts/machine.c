@@ -68,7 +68,7 @@ void machine_on_exit(struct machine *m, uint8_t node, int status) {
     bool memory = read_oom_kills() > m->oom_kills;
     machine_fail(m,
                  memory ? "the kernel killed n%u because this machine ran out of memory"
-                        : "n%u was killed with SIGKILL by another program, not by harrow",
+                        : "n%u was killed with SIGKILL by another program or by itself, not by harrow",
                  node + 1u);
 }
 

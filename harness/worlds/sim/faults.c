@@ -74,6 +74,7 @@ static struct fault_evidence collect_evidence(void *world, uint8_t node, const s
     struct sim *s = world;
     struct sim_node *n = &s->node[node];
     const struct disk_counters *d = &n->disk.counters;
+    world_note_disk(&s->world, node, d, s->now_ns);
     switch (spec->kind) {
     case FAULT_PAUSE:
     case FAULT_SLOW: return (struct fault_evidence){n->inputs_waited, n->inputs};

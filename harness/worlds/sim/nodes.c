@@ -125,6 +125,7 @@ static void env_fatal(void *ctx, bool assertion, const char *reason) {
     if (assertion && s->config.invariants) oracle_assertion(s->oracle, n->id, reason);
     if (world_is_traced(&s->world)) trace_node(s, NOTE_RARE_EFFECT, n->id, "stops itself: %s", reason);
     world_log(&s->world, n->id, "%s", reason);
+    world_note_disk(&s->world, n->id, &n->disk.counters, s->now_ns);
     world_exit(&s->world, (struct node_exit){.node = n->id, .status = 1, .failed_assertion = assertion}, reason);
 }
 

@@ -216,6 +216,7 @@ static void sim_free(struct world *w) {
     map64_free(&s->reads.arrival_of);
     heap_free(&s->heap);
     free(s->paths.waits);
+    free(w->activity.disks.list);
     free(s->wakes);
     free(s->waiters.list);
     free(s->requests);
@@ -296,6 +297,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     fill_defaults(&s->config);
     s->endpoints = regions_endpoints(&s->config.regions, s->nodes);
     s->now_ns = s->sequence = 0;
+    free(w->activity.disks.list);
     world_begin(w, c);
     s->world.activity.trace_hash = hash_u64(c->seed);
     s->counters = (struct world_counters){0};

@@ -32,15 +32,21 @@ bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, c
     return observed;
 }
 
-struct disk_counters local_sync_counters(const struct local_node *n) {
-    struct disk_counters sum = {0};
-    for (struct local_program *p = NULL; (p = next_program(n, p));) {
-        struct disk_counters one = process_sync_counters(p->process);
-        sum.syncs += one.syncs;
-        sum.sync_errors += one.sync_errors;
-        sum.syncs_lied += one.syncs_lied;
-        sum.syncs_stalled += one.syncs_stalled;
-    }
+void local_add_syncs(struct disk_counters *sum, const struct local_program *p) {
+    struct disk_counters one = process_sync_counters(p->process);
+    sum->syncs += one.syncs;
+    sum->sync_errors += one.sync_errors;
+    sum->syncs_lied += one.syncs_lied;
+    sum->syncs_stalled += one.syncs_stalled;
+}
+
+struct disk_counters local_count_disk(struct host *h, uint8_t node) {
+    const struct local_node *n = &local_of(h)->node[node];
+    struct disk_counters sum = n->ended_syncs;
+    if (h->node[node].filesystem)
+        filesystem_counters(h->node[node].filesystem, &sum);
+    else
+        for (struct local_program *p = NULL; (p = next_program(n, p));) local_add_syncs(&sum, p);
     return sum;
 }
 
@@ -62,8 +68,7 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
         return (struct fault_evidence){stops, at_end};
     case FAULT_CLOCK: return (struct fault_evidence){at_end && clock_is_skewed(n, &spec->clock), at_end};
     case FAULT_DISK:
-        d = local_sync_counters(n);
-        if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
+        d = local_count_disk(h, node);
         struct fault_evidence e = disk_evidence(&d);
         if (spec->disk.io_delay_ns) e.affected += d.writes + d.reads;
         return e;

@@ -137,7 +137,7 @@ static void free_process(struct local_node *n, struct local_program *p) {
         free(p->exit_watch);
     process_kill(p->process);
     n->ended_cpu_ns += process_cpu_ns(p->process);
-    n->ended_syncs += process_sync_counters(p->process).syncs;
+    local_add_syncs(&n->ended_syncs, p);
     process_free(p->process);
     host_flush_logs(&n->local->host, n->id);
     *p = (struct local_program){0};
@@ -256,6 +256,7 @@ static const struct host_ops local_ops = {
     .link = local_link_fault,
     .apply = local_apply_condition,
     .count = local_evidence,
+    .count_disk = local_count_disk,
     .enter = enter_endpoint,
     .watch_calls = watch_calls,
     .counters = counters_read,

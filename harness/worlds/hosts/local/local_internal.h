@@ -23,8 +23,9 @@ struct local_node {
         uv_poll_t *exit_watch;   /* watches for the process's exit; owned */
         bool paused;
     } program[PROGRAMS_MAX];
-    uint32_t silence_rule;              /* cuts its links while it has no power; otherwise 0 */
-    uint64_t ended_cpu_ns, ended_syncs; /* totals of the node's earlier processes */
+    uint32_t silence_rule; /* cuts its links while it has no power; otherwise 0 */
+    uint64_t ended_cpu_ns; /* this and the next are totals of the node's earlier processes */
+    struct disk_counters ended_syncs;
 };
 
 struct local {
@@ -68,7 +69,8 @@ static inline struct local_program *next_program(const struct local_node *n, con
 void local_poll_nodes(struct local *l); /* call it several times a second */
 
 /* faults.c */
-struct disk_counters local_sync_counters(const struct local_node *n); /* the sum of its running programs */
+void local_add_syncs(struct disk_counters *sum, const struct local_program *p);
+struct disk_counters local_count_disk(struct host *h, uint8_t node);
 int local_set_power(struct host *h, uint8_t node, bool on, struct error *e);
 int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
 bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);

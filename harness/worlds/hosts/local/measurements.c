@@ -19,11 +19,7 @@ static json_t *endpoint_name(const struct local *l, uint8_t endpoint) {
 }
 
 static uint64_t node_syncs(const struct local_node *n) {
-    struct filesystem *filesystem = n->local->host.node[n->id].filesystem;
-    struct disk_counters disk;
-    if (!filesystem) return local_sync_counters(n).syncs + n->ended_syncs;
-    filesystem_counters(filesystem, &disk);
-    return disk.syncs;
+    return local_count_disk(&n->local->host, n->id).syncs;
 }
 
 void counters_read(const struct host *h, struct world_counters *out) {

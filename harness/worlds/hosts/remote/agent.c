@@ -48,6 +48,7 @@ struct agent {
     struct agent_node {
         struct control control;
         uint32_t process[PROGRAMS_MAX]; /* as in struct remote_node */
+        uint64_t disk_effects;          /* how many of them the controller knows */
     } node[NODES_MAX];
     struct map64 rules;        /* of the switch, by the id of their fault */
     struct map64 totals;       /* the last counts of each fault on each node */
@@ -57,6 +58,7 @@ struct agent {
     struct followed {
         char *path; /* owned; NULL if there is none */
         off_t sent;
+        uint64_t hash;                                             /* of the assertions that were sent */
     } followed[NODES_MAX][PROGRAMS_MAX][1 + HOST_ASSERTION_FILES]; /* indexed as in struct output_head */
     int64_t under_way;  /* bytes of output that the controller has not taken yet */
     uint32_t powerless; /* a mask of nodes */
@@ -75,6 +77,15 @@ static uint8_t node_of(const struct agent *a, const struct link_message *m) {
     return (uint8_t)node;
 }
 
+/* Call it before sending anything that an effect of the disk may have caused. */
+static void send_disk_effects(struct agent *a, uint8_t node) {
+    struct disk_counters counters = a->host->ops->count_disk(a->host, node);
+    uint64_t effects = disk_evidence(&counters).affected + counters.limits_shown;
+    if (effects == a->node[node].disk_effects) return;
+    a->node[node].disk_effects = effects;
+    agent_send(a, FROM_AGENT_DISK, json_pack("{s:i}", "node", node), bytes_of(&counters, sizeof counters));
+}
+
 enum extent { AS_WINDOW_ALLOWS, ALL_SO_FAR, TO_THE_END };
 
 /* Sends what is new in a file, or all of it if it has shrunk. Of assertions it sends whole lines until the end. */
@@ -83,7 +94,7 @@ static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t fi
     struct followed *f = &a->followed[node][program][file];
     struct stat st;
     if (!f->path || lstat(f->path, &st) || !S_ISREG(st.st_mode) || st.st_size == f->sent) return;
-    if (st.st_size < f->sent) f->sent = 0;
+    if (st.st_size < f->sent) *f = (struct followed){f->path};
     struct {
         struct output_head head;
         char text[LINK_CHUNK_BYTES];
@@ -97,6 +108,8 @@ static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t fi
         if (size <= 0 || (unfinished && extent != TO_THE_END)) break;
         f->sent += size;
         if (unfinished) size = (char *)mempcpy(out.text + size, ending, strlen(ending)) - out.text;
+        for (ssize_t i = 0; file && i < size; i++) f->hash = hash_mix(f->hash, (uint8_t)out.text[i]);
+        send_disk_effects(a, node);
         agent_send(a, FROM_AGENT_OUTPUT, NULL, bytes_of(&out, sizeof out.head + (size_t)size));
         a->under_way += size;
     }
@@ -104,6 +117,7 @@ static void send_file(struct agent *a, uint8_t node, uint8_t program, uint8_t fi
 }
 
 static void send_node(struct agent *a, uint8_t node, bool all) {
+    if (a->nodes >> node & 1) send_disk_effects(a, node);
     if (all) host_flush_logs(a->host, node);
     for (uint8_t program = 0; program < PROGRAMS_MAX; program++)
         for (uint8_t file = 0; file <= HOST_ASSERTION_FILES; file++)
@@ -124,10 +138,22 @@ static void send_output(struct agent *a, uint32_t completely) {
     agent_send(a, FROM_AGENT_NOTICE, NULL, bytes_str(h->stray_data));
 }
 
-/* A child of the program may have rewritten its file of assertions, so the last version is sent as a whole. */
-static void send_assertions_again(struct agent *a, uint8_t node, uint8_t program) {
+static bool was_rewritten(const struct followed *f) {
+    int fd = f->sent ? open(f->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
+    if (fd < 0) return false;
+    uint8_t block[1 << 14];
+    uint64_t hash = 0;
+    for (ssize_t got, left = f->sent; left > 0 && (got = read(fd, block, sizeof block)) > 0; left -= got)
+        for (ssize_t i = 0; i < got && i < left; i++) hash = hash_mix(hash, block[i]);
+    close(fd);
+    return hash != f->hash;
+}
+
+/* Sends the rest of a program's assertions, or all of them if a child of the program has rewritten the file. */
+static void send_last_assertions(struct agent *a, uint8_t node, uint8_t program) {
     for (uint8_t file = 1; file <= HOST_ASSERTION_FILES; file++) {
-        a->followed[node][program][file].sent = 0;
+        struct followed *f = &a->followed[node][program][file];
+        if (was_rewritten(f)) *f = (struct followed){f->path};
         send_file(a, node, program, file, TO_THE_END);
     }
 }
@@ -141,7 +167,7 @@ static void request_disk(struct agent *a, const struct link_message *m) {
     if (request.kind == DISK_POWER_OFF) a->powerless |= 1u << node;
     if (request.kind == DISK_POWER_LOSS) a->powerless &= ~(1u << node);
     for (uint8_t program = 0; request.kind == DISK_INSPECT && program < PROGRAMS_MAX; program++)
-        send_assertions_again(a, node, program);
+        send_last_assertions(a, node, program);
     int result = host_disk(a->host, node, request, &e);
     if (result < 0) machine_fail(&a->machine, "%s", e.text);
     if (result > 0) a->affected--;
@@ -158,7 +184,7 @@ static void follow_program(struct agent *a, const struct link_message *m) {
         f[0].path = xstrdup(path);
         if (host_open_log_file(log, path, &e)) machine_fail(&a->machine, "%s", e.text);
     }
-    send_assertions_again(a, node, program);
+    send_last_assertions(a, node, program);
     char *folder = xformat("%s%.*s", a->host->layout.nodes[node].folder, (int)m->data.size, m->data.data);
     if (mkdir(folder, 0777) == 0) chmod(folder, 0777);
     for (uint8_t file = 1; file <= HOST_ASSERTION_FILES; file++) {

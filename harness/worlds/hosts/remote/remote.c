@@ -150,6 +150,11 @@ static void on_no_effect(const struct world_caller *caller, const struct remote_
     free(why);
 }
 
+static void on_disk_counters(struct world *w, const struct remote_node *n, const struct link_message *m) {
+    struct disk_counters counters;
+    if (n && message_struct(m, &counters, sizeof counters)) world_note_disk(w, n->id, &counters, world_now_ns(w));
+}
+
 static void on_applied(struct peer *p, const struct link_message *m) {
     struct remote *r = p->remote;
     uint64_t id = (uint64_t)message_number(m, "fault"), sent_ns = (uint64_t)message_number(m, "sent");
@@ -193,6 +198,7 @@ void remote_handle(struct peer *p, const struct link_message *m) {
     case FROM_AGENT_CONTROL:
         if (n) control_deliver(&n->control, m);
         break;
+    case FROM_AGENT_DISK: on_disk_counters(p->remote->host->user.world, n, m); break;
     case FROM_AGENT_APPLIED: on_applied(p, m); break;
     case FROM_AGENT_SAMPLE: on_sample(p->remote, n, m); break;
     case FROM_AGENT_NO_EFFECT: on_no_effect(&p->remote->host->user.world->caller, n, m); break;
@@ -502,6 +508,7 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     r->ops.link = link_fault;
     r->ops.apply = apply_condition;
     r->ops.count = count_evidence;
+    r->ops.count_disk = NULL;
     h->ops = &r->ops;
     h->capabilities = UINT32_MAX; /* what all agents can do */
     user->world->no_fuse = NULL;  /* the controller has no disks */

@@ -55,6 +55,7 @@ enum message_type {
     FROM_AGENT_PIECE,
     FROM_AGENT_LACKS_IMAGE,
     FROM_AGENT_PROGRAM,
+    FROM_AGENT_DISK, /* data: struct disk_counters */
 };
 
 struct output_head {  /* begins the data of FROM_AGENT_OUTPUT */

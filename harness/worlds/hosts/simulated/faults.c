@@ -163,20 +163,24 @@ static uint64_t faults_on_sync(void *ctx, uint8_t node) {
     return duration_ns + n->stall_ns;
 }
 
+struct disk_counters simulated_count_disk(struct host *h, uint8_t node) {
+    const struct simulated_node *n = &simulated_of(h)->node[node];
+    struct disk_counters d = {0};
+    if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
+    d.syncs = n->syncs; /* includes those of files outside the disk */
+    d.syncs_stalled = n->syncs_disturbed;
+    return d;
+}
+
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
     const struct simulated *s = simulated_of(h);
     const struct simulated_node *n = &s->node[node];
-    struct disk_counters d = {0};
+    struct disk_counters d = simulated_count_disk(h, node);
     switch (spec->kind) {
     case FAULT_SLOW: return (struct fault_evidence){n->slices, at_end};
     case FAULT_PREEMPT: return kernel_preemptions(s->kernel, node);
     case FAULT_CLOCK: return (struct fault_evidence){at_end && kernel_is_running(s->kernel, node), at_end};
-    case FAULT_DISK:
-        if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
-        d.syncs = n->syncs; /* includes those of files outside the disk */
-        struct fault_evidence e = disk_evidence(&d);
-        e.affected += n->syncs_disturbed;
-        return e;
+    case FAULT_DISK: return disk_evidence(&d);
     default: return (struct fault_evidence){0};
     }
 }

@@ -231,6 +231,7 @@ static const struct host_ops simulated_ops = {
     .link = simulated_link_fault,
     .apply = simulated_apply_condition,
     .count = simulated_evidence,
+    .count_disk = simulated_count_disk,
     .enter = enter_endpoint,
     .wake = wake_node,
     .hash = add_to_trace_hash,

@@ -74,6 +74,7 @@ void conditions_begin(struct simulated *s); /* sets up the links, and the events
 int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e);
 int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct error *e);
 bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, const struct node_condition *c);
+struct disk_counters simulated_count_disk(struct host *h, uint8_t node);
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end);
 void expire_reads(struct simulated *s, uint8_t node);
 void toggle_slow_node(struct simulated *s, uint8_t node);

@@ -191,7 +191,8 @@ static void restarts_are_counted_until_a_node_serves(void **state) {
 
 static void what_the_machine_did_is_not_blamed_on_the_node(void **state) {
     fake_node_exits(c, N2, SIGKILL);
-    assert_string_equal(c->world.caveats.machine_fault, "n2 was killed with SIGKILL by another program, not by harrow");
+    assert_string_equal(c->world.caveats.machine_fault,
+                        "n2 was killed with SIGKILL by another program or by itself, not by harrow");
     c->world.caveats.machine_fault = NULL;
     n2->spawn_error = "x: cannot start it: Resource temporarily unavailable";
     n2->spawn_errno = EACCES; /* errno decides, not the message */
