@@ -55,10 +55,12 @@ static int find_shipped_file(struct target *t, struct error *e) {
     return 0;
 }
 
-static int read_promises(const struct target *t, const char *spec, struct third_party_promises *out, struct error *e) {
+/* Fills promises_by_size, and sets *out to the promises of one node. */
+static int read_promises(struct target *t, const char *spec, struct third_party_promises *out, struct error *e) {
     char **settings = third_party_settings(t->file, spec, e);
-    int failed = !settings || third_party_promises(t->file, (const char *const *)settings, out, e);
+    int failed = !settings || third_party_promises(t->file, (const char *const *)settings, t->promises_by_size, e);
     third_party_settings_free(settings);
+    *out = t->promises_by_size[0];
     return failed ? -1 : 0;
 }
 
@@ -67,7 +69,8 @@ static int describe_file(struct target *t, struct error *e) {
     struct bytes whole = third_party_source(t->file); /* with the shipped modules, so that a stored run keeps them */
     free((void *)(uintptr_t)t->text.data);
     t->text = bytes_of(memcpy(xmalloc(whole.size), whole.data, whole.size), whole.size);
-    if (read_promises(t, t->spec, &t->promises, e) || read_promises(t, t->name, &t->default_promises, e)) return -1;
+    t->promises_by_size = xcalloc(NODES_MAX, sizeof *t->promises_by_size);
+    if (read_promises(t, t->name, &t->default_promises, e) || read_promises(t, t->spec, &t->promises, e)) return -1;
     if (!(t->install = install_read(t->file, t->spec, e))) return -1;
     size_t count;
     const struct third_party_setting *settings = third_party_settings_all(t->file, &count);
@@ -99,6 +102,7 @@ static int describe_file(struct target *t, struct error *e) {
     t->may_exit = third_party_has(t->file, "may_exit");
     t->stays_down = third_party_has(t->file, "stays_down");
     t->failover_ns = facts.failover_ns;
+    t->recovery_ns = facts.recovery_ns;
     t->compute_limit_ns = facts.compute_limit_ns;
     t->start_limit_ns = facts.start_limit_ns;
     return 0;
@@ -294,6 +298,7 @@ static const struct target *load(const char *spec, const char *path, struct erro
     third_party_free(t->file);
     free((void *)(uintptr_t)t->text.data);
     free(t->settings);
+    free(t->promises_by_size);
     free(t->name);
     free(t->spec);
     free(t);

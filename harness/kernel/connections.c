@@ -267,6 +267,7 @@ static int begin_attempt(struct thread *t, struct socket *s, int copy) {
     if (!error) error = s->state == SOCKET_IDLE ? address_route(s, &to) : EISCONN;
     if (!error && !find_port(s)) error = EADDRNOTAVAIL;
     if (error) return error;
+    port_set_owner(s->k, s->host, IPPROTO_TCP, s->local.port, t->program->is_observer);
     s->connect_unreported = true;
     start_connecting(s, copy);
     return 0;
@@ -345,14 +346,15 @@ void handle_close(struct thread *t) {
 int kernel_connect(struct kernel *k, uint8_t from, uint8_t to, uint16_t port, uint32_t *connection) {
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair)) return -1;
-    struct socket *s = socket_add(k, from, AF_INET);
-    s->local = address_of_ipv4(k->hosts[from].address, 0);
+    struct socket *s = socket_add(k, real_host(k, from), AF_INET);
+    s->local = address_of_ipv4(k->hosts[s->host].address, 0);
     s->remote = address_of_ipv4(k->hosts[to].address, port);
     s->remote_host = to;
     s->wake_bytes = CALLER_WAKE_BYTES;
     s->is_callers = true;
     socket_attach(s, pair[0], pair[1]);
     find_port(s);
+    port_set_owner(k, s->host, IPPROTO_TCP, s->local.port, from == KERNEL_OBSERVER);
     start_connecting(s, pair[0]);
     *connection = s->id;
     return pair[0];
@@ -394,7 +396,9 @@ uint32_t kernel_reset_connections(struct kernel *k, uint8_t a, uint8_t b) {
     uint32_t counts[2] = {0};
     for (size_t id = 0; id < k->net->sockets_count; id++) {
         struct socket *s = k->net->sockets[id];
-        bool is_between = (s->host == a && s->remote_host == b) || (s->host == b && s->remote_host == a);
+        uint8_t near = link_end(k, s->host, IPPROTO_TCP, s->local.port);
+        uint8_t far = link_end(k, s->remote_host, IPPROTO_TCP, s->remote.port);
+        bool is_between = (near == a && far == b) || (near == b && far == a);
         if (!is_between || s->state == SOCKET_CONNECTING || s->tcp.state == TCP_CLOSE) continue;
         counts[s->host == b] += s->our_fd >= 0;
         connection_abort(s, ECONNRESET);

@@ -195,6 +195,7 @@ struct program { /* one traced process */
         ino_t inode;
     } log; /* the file that the main process got as its standard error; 0 if that is no file */
     bool is_go;
+    bool is_observer; /* a tool of KERNEL_OBSERVER, or its descendant */
     bool has_leak_sanitizer;
     struct {
         int fd, copy;
@@ -315,6 +316,7 @@ struct host_name host_name(const struct kernel *k, uint8_t host);
 void host_request_poll(struct kernel *k, uint8_t host);
 void host_note_event(struct kernel *k, uint8_t host); /* the same, and ends the skips of its polling threads */
 bool is_caller_host(const struct kernel *k, uint8_t host);
+uint8_t real_host(const struct kernel *k, uint8_t host); /* resolves KERNEL_OBSERVER */
 void event_add(struct kernel *k, uint64_t time_ns, enum event kind, uint64_t payload);
 void trace(struct kernel *k, const char *format, ...) PRINTF_LIKE(2, 3);
 void report_finding(const struct thread *t, enum finding_kind kind, const char *format, ...) PRINTF_LIKE(3, 4);

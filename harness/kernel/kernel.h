@@ -18,6 +18,9 @@
 #include "nemesis/fault.h"
 
 #define KERNEL_HOSTS_MAX ENDPOINTS_MAX
+/* Stands for the caller's first host in kernel_connect and kernel_start_tool. The callbacks about links then get this
+ * number for the packets of that connection or tool, so that the caller can spare them its faults. */
+#define KERNEL_OBSERVER KERNEL_HOSTS_MAX
 #define KERNEL_PROCESSORS_MAX 64u
 #define KERNEL_WALL_START_NS (UINT64_C(1767225600) * NS_PER_S) /* the wall clock at time 0: 2026-01-01 */
 

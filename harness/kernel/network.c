@@ -50,6 +50,7 @@ void net_free(struct net *net) {
     close(net->epoll_fd);
     map64_free(&net->ids);
     map64_free(&net->connections);
+    map64_free(&net->observer_ports);
     map64_free(&net->valid_options);
     free(net->awaiting);
     free(net->looped);
@@ -248,12 +249,28 @@ int address_route(struct socket *s, const struct raw_address *to) {
     return error;
 }
 
+uint8_t real_host(const struct kernel *k, uint8_t host) {
+    return host == KERNEL_OBSERVER ? (uint8_t)(k->options.hosts - k->options.callers) : host;
+}
+
+void port_set_owner(struct kernel *k, uint8_t host, int protocol, uint16_t port, bool is_observer) {
+    if (host == real_host(k, KERNEL_OBSERVER))
+        *map64_put(&k->net->observer_ports, (uint64_t)protocol << 16 | port, NULL) = is_observer;
+}
+
+uint8_t link_end(const struct kernel *k, uint8_t host, int protocol, uint16_t port) {
+    if (host != real_host(k, KERNEL_OBSERVER)) return host;
+    const uint64_t *is_observer = map64_get(&k->net->observer_ports, (uint64_t)protocol << 16 | port);
+    return is_observer && *is_observer ? KERNEL_OBSERVER : host;
+}
+
 struct passage {
     uint8_t from, to;
     uint16_t from_port, to_port;
     const char *what;
     struct bytes data;
     uint64_t sent_ns;
+    int protocol;
 };
 
 static void trace_passage(struct kernel *k, enum packet_event event, struct passage p) {
@@ -266,7 +283,8 @@ static void trace_passage(struct kernel *k, enum packet_event event, struct pass
         buffer_printf(&line, "%s:%u %s to %s:%u", from.text, p.from_port, event == PACKET_LOST ? "LOST" : "sends",
                       p.to == HOST_NONE ? "nobody" : to.text, p.to_port);
     if (event != PACKET_ARRIVES && p.to != HOST_NONE && p.from != p.to && k->events->describe_link)
-        k->events->describe_link(k->events->ctx, p.from, p.to, &line);
+        k->events->describe_link(k->events->ctx, link_end(k, p.from, p.protocol, p.from_port),
+                                 link_end(k, p.to, p.protocol, p.to_port), &line);
     buffer_printf(&line, ": %s", p.what);
     if (p.data.size) buffer_printf(&line, "%zu bytes %08x ", p.data.size, (uint32_t)hash_bytes(p.data, 0));
     for (size_t i = 0; i < p.data.size && i < PAYLOAD_SHOWN_BYTES; i++)
@@ -287,7 +305,8 @@ void observe_packet(struct kernel *k, const struct packet *p, enum packet_event 
         char what[32];
         snprintf(what, sizeof what, "%s%s", s->is_repeated ? "again " : "", name);
         trace_passage(k, event,
-                      (struct passage){p->from, p->to, p->source.port, p->destination.port, what, s->data, p->sent_ns});
+                      (struct passage){p->from, p->to, p->source.port, p->destination.port, what, s->data, p->sent_ns,
+                                       IPPROTO_TCP});
     }
     if (k->options.capture && !(arrives && p->from == p->to))
         capture_segment(k->options.capture, arrives ? p->to : p->from, k->now_ns,
@@ -309,5 +328,5 @@ void observe_datagram(struct kernel *k, uint8_t from, uint8_t to, struct bytes p
     const char *what = ip.protocol == IPPROTO_ICMP ? "port unreachable" : has_ports ? "UDP, " : "UDP fragment, ";
     trace_passage(k, event,
                   (struct passage){from, to, ntohs(udp.source), ntohs(udp.dest), what,
-                                   bytes_of(packet.data + at, packet.size - at), sent_ns});
+                                   bytes_of(packet.data + at, packet.size - at), sent_ns, IPPROTO_UDP});
 }

@@ -126,6 +126,7 @@ struct net {
     size_t ready_capacity;
     struct udp_host udp[KERNEL_HOSTS_MAX];
     uint32_t ports_used[KERNEL_HOSTS_MAX];
+    struct map64 observer_ports; /* by protocol and port: whether the observer was the last to take it */
     bool without_power[KERNEL_HOSTS_MAX];
 };
 
@@ -146,6 +147,9 @@ int address_bind(struct kernel *k, uint8_t host, int fd, struct raw_address a); 
 int address_route(struct socket *s, const struct raw_address *to);              /* sets the socket's addresses */
 bool is_port_forbidden(struct thread *t, const struct raw_address *a);
 uint16_t ephemeral_port(struct kernel *k, uint8_t host);
+void port_set_owner(struct kernel *k, uint8_t host, int protocol, uint16_t port, bool is_observer);
+/* Returns the end of the link that a port uses: its host, or KERNEL_OBSERVER. */
+uint8_t link_end(const struct kernel *k, uint8_t host, int protocol, uint16_t port);
 enum packet_event { PACKET_SENT, PACKET_LOST, PACKET_ARRIVES };
 void observe_packet(struct kernel *k, const struct packet *p, enum packet_event event);
 void observe_datagram(struct kernel *k, uint8_t from, uint8_t to, struct bytes packet, uint64_t sent_ns,

@@ -35,6 +35,14 @@ static struct packet *packet_copy(const struct packet *p) {
     return copy;
 }
 
+static uint8_t sender_of(const struct kernel *k, const struct packet *p) {
+    return link_end(k, p->from, IPPROTO_TCP, p->source.port);
+}
+
+static uint8_t receiver_of(const struct kernel *k, const struct packet *p) {
+    return link_end(k, p->to, IPPROTO_TCP, p->destination.port);
+}
+
 static void transmit(struct kernel *k, const struct packet *p) {
     struct net *net = k->net;
     uint64_t delay_ns[2];
@@ -45,9 +53,10 @@ static void transmit(struct kernel *k, const struct packet *p) {
         net->looped[net->looped_count++] = packet_copy(p);
         return;
     }
-    uint32_t copies = net_is_reachable(k, p->to)
-                          ? k->events->on_packet(k->events->ctx, p->from, p->to, size + HEADER_BYTES, delay_ns)
-                          : 0;
+    uint32_t copies =
+        net_is_reachable(k, p->to)
+            ? k->events->on_packet(k->events->ctx, sender_of(k, p), receiver_of(k, p), size + HEADER_BYTES, delay_ns)
+            : 0;
     observe_packet(k, p, copies ? PACKET_SENT : PACKET_LOST);
     for (uint32_t i = 0; i < copies; i++) {
         struct packet *copy = packet_copy(p);
@@ -70,7 +79,8 @@ void packets_send(struct socket *s) {
     while (has_next) {
         p.segment = next;
         while ((has_next = tcp_output(&s->tcp, k->now_ns, &next)) && continues(&p.segment, &next) &&
-               (p.from == p.to || !k->events->is_impaired || !k->events->is_impaired(k->events->ctx, p.from, p.to))) {
+               (p.from == p.to || !k->events->is_impaired ||
+                !k->events->is_impaired(k->events->ctx, sender_of(k, &p), receiver_of(k, &p)))) {
             p.segment.data.size += next.data.size;
             p.segment.flags |= next.flags;
         }
@@ -121,5 +131,7 @@ void packets_deliver_looped(struct kernel *k) {
 }
 
 void packets_on_arrival(struct kernel *k, const struct packet *p) {
-    if (net_is_reachable(k, p->to) && k->events->on_arrival(k->events->ctx, p->from, p->to, p->sent_ns)) deliver(k, p);
+    if (net_is_reachable(k, p->to) &&
+        k->events->on_arrival(k->events->ctx, sender_of(k, p), receiver_of(k, p), p->sent_ns))
+        deliver(k, p);
 }

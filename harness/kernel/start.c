@@ -144,12 +144,14 @@ int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_progra
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
         return error_set(e, "%s: socketpair: %s", p->path, strerror(errno));
-    struct program *started = start_program(k, host, p, e);
+    struct program *started = start_program(k, real_host(k, host), p, e);
     if (!started) {
         close(pair[0]);
         close(pair[1]);
         return -1;
     }
+    started->is_observer = host == KERNEL_OBSERVER;
+    host = started->host;
     /* On a node, it ends with the first program that runs there. */
     while (kernel_is_running(k, host) && !k->hosts[host].main[started->number]) started->number++;
     *status = pair[0];

@@ -24,6 +24,7 @@
 
 struct datagram { /* an IP packet in flight, which may be a fragment */
     uint8_t from, to;
+    uint8_t sender, receiver; /* the ends of its link */
     uint64_t sent_ns;
     size_t size;
     _Alignas(struct iphdr) uint8_t data[ETH_DATA_LEN];
@@ -84,10 +85,10 @@ static void await_loopback(const struct udp_host *h) {
 static int bind_socket(struct thread *t, int copy, struct raw_address a) {
     struct sock_filter first = BPF_STMT(BPF_RET | BPF_K, 0);
     int error = address_bind(t->k, t->program->host, copy, a);
-    if (!error)
-        setsockopt(copy, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &(struct sock_fprog){1, &first},
-                   sizeof(struct sock_fprog));
-    return error;
+    if (error) return error;
+    setsockopt(copy, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &(struct sock_fprog){1, &first}, sizeof(struct sock_fprog));
+    port_set_owner(t->k, t->program->host, IPPROTO_UDP, address_of_socket(copy).port, t->program->is_observer);
+    return 0;
 }
 
 static void bind_if_unbound(struct thread *t, int copy) {
@@ -141,7 +142,7 @@ static void expose_to_corruption(const struct kernel *k, struct datagram *d) {
 
 static void transmit(struct kernel *k, struct datagram *d) {
     uint64_t delay_ns[2];
-    uint32_t copies = k->events->on_packet(k->events->ctx, d->from, d->to, d->size + ETH_HLEN, delay_ns);
+    uint32_t copies = k->events->on_packet(k->events->ctx, d->sender, d->receiver, d->size + ETH_HLEN, delay_ns);
     observe_datagram(k, d->from, d->to, bytes_of(d->data, d->size), d->sent_ns, copies ? PACKET_SENT : PACKET_LOST);
     if (copies) expose_to_corruption(k, d);
     for (uint32_t i = 0; i < copies; i++)
@@ -155,6 +156,16 @@ static bool is_carried(struct datagram *d) {
     return ip->protocol == IPPROTO_UDP || (ip->protocol == IPPROTO_ICMP && d->data[ip->ihl * 4] == ICMP_DEST_UNREACH);
 }
 
+/* A later fragment has no ports, and keeps the observer's link if the fragment before it in *d had that. */
+static void choose_link(const struct kernel *k, struct datagram *d) {
+    const struct iphdr *ip = header_of(d);
+    struct udphdr udp = {0};
+    if (!is_first_fragment(ip) && (d->sender == KERNEL_OBSERVER || d->receiver == KERNEL_OBSERVER)) return;
+    if (is_first_fragment(ip) && ip->protocol == IPPROTO_UDP) memcpy(&udp, d->data + ip->ihl * 4u, sizeof udp);
+    d->sender = link_end(k, d->from, IPPROTO_UDP, ntohs(udp.source));
+    d->receiver = link_end(k, d->to, IPPROTO_UDP, ntohs(udp.dest));
+}
+
 void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender) {
     struct udp_host *h = &k->net->udp[host];
     struct datagram d = {.from = host, .sent_ns = k->now_ns};
@@ -166,6 +177,7 @@ void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender) {
         ip->id = htons(h->last_id); /* Linux's is random */
         ip->check = 0;
         d.to = kernel_find_host(k, ip->daddr);
+        choose_link(k, &d);
         if (net_is_reachable(k, d.to))
             transmit(k, &d);
         else if (sender && (IN_MULTICAST(ntohl(ip->daddr)) || (uint8_t)ntohl(ip->daddr) == UINT8_MAX))
@@ -174,7 +186,7 @@ void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender) {
 }
 
 void udp_on_arrival(struct kernel *k, struct datagram *d) {
-    if (net_is_reachable(k, d->to) && k->events->on_arrival(k->events->ctx, d->from, d->to, d->sent_ns) &&
+    if (net_is_reachable(k, d->to) && k->events->on_arrival(k->events->ctx, d->sender, d->receiver, d->sent_ns) &&
         open_host(k, d->to)) {
         struct raw_address to = address_to_raw(address_of_ipv4(header_of(d)->daddr, 0), AF_INET);
         kernel_hash_add(k, hash_bytes(bytes_of(d->data, d->size), k->now_ns));

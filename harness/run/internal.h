@@ -2,6 +2,7 @@
 #pragma once
 
 #include "harness/run/judge/service/service.h"
+#include "harness/run/polled_roles.h"
 #include "harness/run/run.h"
 #include "harness/worlds/members/membership.h"
 
@@ -105,7 +106,10 @@ struct observed { /* what the checks need besides the history */
     size_t error_kinds_capacity;
     char *no_effect; /* the first reason why a fault had no effect, or NULL */
     uint64_t next_sample_ns;
-    struct sample roles[NODES_MAX];
+    struct latest_answer {
+        uint64_t asked_ns, noticed_ns;
+    } answers[NODES_MAX]; /* of the polled nodes */
+    struct polled_roles roles;
     struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
     struct busiest {
         struct node_counters sum, counted[NODES_MAX]; /* the totals at the last call of busiest_add_up */

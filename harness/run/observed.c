@@ -4,7 +4,8 @@
 #include "harness/run/internal.h"
 
 #define SAMPLE_PERIOD_NS (100 * NS_PER_MS)
-#define SAMPLES_MAX 6000u /* a long run is sampled less often */
+#define ANSWER_LASTS_NS (250 * NS_PER_MS) /* a little more than the longest period of polling */
+#define SAMPLES_MAX 6000u                 /* a long run is sampled less often */
 
 /* These lists classify the transaction steps that are not also operations. Steps in neither list ("lock", "keepalive")
  * may block, or may be served by a leader without a quorum. */
@@ -104,7 +105,8 @@ void observed_reset(struct observed *o, uint32_t clients) {
     ARRAY_ROOM(q->log, q->count, q->capacity); /* allocates now, so that loops never start at NULL */
     ARRAY_ROOM(q->kinds, q->kinds_count, q->kinds_capacity);
     memset(q->serving, 0, sizeof q->serving);
-    memset(o->roles, 0, sizeof o->roles);
+    memset(o->answers, 0, sizeof o->answers);
+    polled_roles_free(&o->roles);
     map64_free(&o->terms.leaders);
     o->terms = (struct terms){0};
     o->busiest = (struct busiest){0};
@@ -116,6 +118,7 @@ void observed_free(struct observed *o) {
     free(o->requests.open);
     free(o->requests.log);
     free(o->requests.kinds);
+    polled_roles_free(&o->roles);
     map64_free(&o->terms.leaders);
     free(o->exits);
     free(o->error_kinds);
@@ -128,8 +131,13 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
     q->open[client] = (struct open_request){*op, q->count};
     ARRAY_ROOM(q->log, q->count, q->capacity);
     const struct world_config *w = &r->scenario->world;
-    q->log[q->count++] = (struct request){now_ns(r), UINT64_MAX, op->op, REQUEST_OTHER, node, NODE_NONE,
-        .endpoint = regions_client_endpoint(&w->regions, w->nodes, client)};
+    q->log[q->count++] = (struct request){now_ns(r),
+                                          UINT64_MAX,
+                                          op->op,
+                                          REQUEST_OTHER,
+                                          node,
+                                          NODE_NONE,
+                                          .endpoint = regions_client_endpoint(&w->regions, w->nodes, client)};
 }
 
 void requests_ended(struct runner *r, const struct completion *c) {
@@ -143,14 +151,12 @@ void requests_ended(struct runner *r, const struct completion *c) {
     if (logged->served && r->history->faults_count == 0) q->serving[logged->class] |= 1u << c->node;
 }
 
-static void sample_role(struct runner *r, uint8_t node, struct node_status status) {
-    struct sample *last = &r->seen.roles[node];
-    struct sample now = {.kind = SAMPLE_ROLE, .node = node, .role = status.role, .term = status.term};
-    if (r->world->ops->leader(r->world) == node) now.role = ROLE_LEADER;
-    if (now.term == 0) now.term = last->term; /* the node did not answer */
-    if (!status.up) now.role = ROLE_FOLLOWER;
-    if (status.up && (now.role != last->role || now.term != last->term)) world_sample(r->world, now, NULL);
-    *last = status.up ? now : (struct sample){.role = ROLE_FOLLOWER, .term = last->term};
+/* An answer stands for the node until the next one is overdue, not for as long as a question hangs. */
+static bool has_current_index(struct runner *r, uint8_t node, const struct node_status *status) {
+    struct latest_answer *latest = &r->seen.answers[node];
+    if (!status->opaque) return status->up;
+    if (status->seen.asked_ns != latest->asked_ns) *latest = (struct latest_answer){status->seen.asked_ns, now_ns(r)};
+    return status->up && status->seen.has_index && now_ns(r) <= latest->noticed_ns + ANSWER_LASTS_NS;
 }
 
 static bool needs_applied_indices(const struct runner *r) {
@@ -183,9 +189,8 @@ void sample_nodes(struct runner *r) {
     if (!indices && r->target->transparent) return;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct node_status status = r->world->ops->node_status(r->world, node);
-        bool known = status.up && !(r->world->roster.non_members >> node & 1) &&
-                     (status.applied_index || r->target->transparent);
-        if (!r->target->transparent) sample_role(r, node, status);
+        bool known = has_current_index(r, node, &status) && !(r->world->roster.non_members >> node & 1);
+        if (!r->target->transparent) polled_roles_update(&r->seen.roles, r->history, now, node, &status);
         if (r->target->promises.exact_terms && (status.up || !r->world->roster.restores))
             terms_observe(r, node, status.led_term);
         applied[node] = known ? status.applied_index : APPLIED_UNKNOWN;

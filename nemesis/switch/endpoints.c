@@ -26,7 +26,6 @@
 
 #include "base/clock.h"
 #include "base/members.h"
-#include "nemesis/switch/switch.h"
 
 #define ADDRESS_BASE UINT32_C(0x0a4d0001) /* 10.77.0.1 */
 #define ADDRESS_PREFIX 24
@@ -249,7 +248,7 @@ static void assign_names(struct network *n, uint32_t endpoints) {
 }
 
 int network_make(struct network *n, const struct network_options *o, struct error *e) {
-    assert(o->endpoints >= 1 && o->endpoints <= ENDPOINTS_MAX);
+    assert(o->endpoints >= 1 && o->endpoints <= SWITCH_PORTS_MAX);
     assign_names(n, o->endpoints);
     n->remote = o->remote;
     int original = open_current_namespace();

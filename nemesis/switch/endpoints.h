@@ -8,18 +8,17 @@
 
 #include <netinet/in.h>
 
-#include "nemesis/fault.h"
 #include "nemesis/process/confinement.h"
+#include "nemesis/switch/switch.h"
 
 struct network {
     uint32_t endpoints, remote;
-    int fabric;                        /* the descriptor of the switch's network namespace */
-    int endpoint[ENDPOINTS_MAX];       /* the descriptor of each endpoint's network namespace; -1 if remote */
-    char interface[ENDPOINTS_MAX][16]; /* the names of the veth ends in the fabric */
-    uint8_t mac[ENDPOINTS_MAX][6];
-    char address[ENDPOINTS_MAX][16];
+    int fabric;                           /* the descriptor of the switch's network namespace */
+    int endpoint[SWITCH_PORTS_MAX];       /* the descriptor of each endpoint's network namespace; -1 if remote */
+    char interface[SWITCH_PORTS_MAX][16]; /* the names of the veth ends in the fabric */
+    uint8_t mac[SWITCH_PORTS_MAX][6];
+    char address[SWITCH_PORTS_MAX][16];
 };
-struct switch_options;
 
 struct network_options {
     uint32_t endpoints;

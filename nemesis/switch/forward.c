@@ -16,14 +16,14 @@ struct port_reader { /* the context of on_frame */
     uint8_t from;
 };
 
-/* Returns the endpoint to which a frame from this port goes, or ENDPOINTS_MAX if there is none. */
+/* Returns the endpoint to which a frame from this port goes, or SWITCH_PORTS_MAX if there is none. */
 static uint8_t find_destination(const struct net_switch *s, uint8_t from, const uint8_t *frame, size_t size) {
     const struct switch_port *ports = s->options.ports;
     if (size < 34 || frame[12] != 0x08 || frame[13] != 0x00 || memcmp(frame + 6, ports[from].mac, 6) != 0)
-        return ENDPOINTS_MAX;
+        return SWITCH_PORTS_MAX;
     for (uint8_t to = 0; to < s->options.endpoints; to++)
-        if (memcmp(frame, ports[to].mac, 6) == 0) return to == from ? ENDPOINTS_MAX : to;
-    return ENDPOINTS_MAX;
+        if (memcmp(frame, ports[to].mac, 6) == 0) return to == from ? SWITCH_PORTS_MAX : to;
+    return SWITCH_PORTS_MAX;
 }
 
 static void enqueue_frame(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t due_ns) {
@@ -90,7 +90,7 @@ static void on_frame(u_char *user, const struct pcap_pkthdr *header, const u_cha
     const struct port_reader *in = (const struct port_reader *)(void *)user;
     struct net_switch *s = in->s;
     uint8_t to = find_destination(s, in->from, data, header->caplen);
-    if (to == ENDPOINTS_MAX) return;
+    if (to == SWITCH_PORTS_MAX) return;
     /* Drop a truncated frame. No interface would accept it; the sender has segmentation offload enabled. */
     if (header->caplen < header->len) {
         s->inject_failed++;

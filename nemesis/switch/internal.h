@@ -41,11 +41,11 @@ struct link {
 
 struct rule {
     uint32_t id; /* 0: a free slot */
-    uint32_t links[ENDPOINTS_MAX];
+    uint32_t links[SWITCH_PORTS_MAX];
     struct link_condition condition;
     char filter[FAULT_FILTER_MAX];
-    struct bpf_program program;                /* the compiled filter, if there is a filter */
-    struct link_queue (*lanes)[ENDPOINTS_MAX]; /* the filter's lanes, indexed by [from][to]; NULL without a filter */
+    struct bpf_program program;                   /* the compiled filter, if there is a filter */
+    struct link_queue (*lanes)[SWITCH_PORTS_MAX]; /* the filter's lanes, indexed by [from][to]; NULL without a filter */
     struct fault_evidence evidence;
 };
 
@@ -96,8 +96,8 @@ struct net_switch {
     uint64_t spin_start_ns;   /* the start of the current period in which the thread may spin */
 
     struct prng prng;
-    struct port ports[ENDPOINTS_MAX];
-    struct link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
+    struct port ports[SWITCH_PORTS_MAX];
+    struct link links[SWITCH_PORTS_MAX][SWITCH_PORTS_MAX];
 
     struct rule rules[RULES_MAX];
     uint32_t rules_added;

@@ -72,7 +72,7 @@ static json_t *rule_json(const struct rule *r) {
     const struct link_condition *c = &r->condition;
     json_t *links = json_array();
     for (int from = 0; from < ENDPOINTS_MAX; from++)
-        for (int to = 0; to < ENDPOINTS_MAX; to++)
+        for (int to = 0; to < SWITCH_PORTS_MAX; to++)
             if (r->links[from] >> to & 1) json_array_append_new(links, json_pack("[i,i]", from, to));
     json_t *condition = json_object();
 #define LINK_FIELD(member, name, unit, ...) json_object_set_new(condition, #member, JSON_##unit(c->member));
@@ -92,7 +92,7 @@ static int filter_compile(struct rule *r, const char *filter, struct error *e) {
         status =
             error_set(e, "the link filter \"%s\" is not a tcpdump expression: %s", filter, pcap_geterr(dead_handle));
     pcap_close(dead_handle);
-    if (!status) r->lanes = xcalloc(ENDPOINTS_MAX, sizeof *r->lanes);
+    if (!status) r->lanes = xcalloc(SWITCH_PORTS_MAX, sizeof *r->lanes);
     return status;
 }
 
@@ -105,7 +105,7 @@ static void rule_clear(struct rule *r) {
 uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MAX],
                          const struct link_condition *condition, const char *filter, struct error *e) {
     struct rule added = {.condition = *condition};
-    memcpy(added.links, links, sizeof added.links);
+    memcpy(added.links, links, ENDPOINTS_MAX * sizeof *links);
     for (uint32_t from = 0; from < ENDPOINTS_MAX; from++) {
         added.links[from] &= ~(UINT32_C(1) << from);
         uint32_t existing = from < s->options.endpoints ? (UINT32_C(1) << s->options.endpoints) - 1 : 0;

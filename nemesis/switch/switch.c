@@ -38,7 +38,7 @@
 #define LATE_NS_DEFAULT (20 * NS_PER_MS)
 #define SNAP_BYTES_DEFAULT 128u
 
-enum { EVENT_TIMER = ENDPOINTS_MAX, EVENT_WAKE, EVENTS_MAX };
+enum { EVENT_TIMER = SWITCH_PORTS_MAX, EVENT_WAKE, EVENTS_MAX };
 
 struct sched_params { /* struct sched_attr, which older headers lack */
     uint32_t size, policy;
@@ -189,7 +189,7 @@ static void handle_events(struct net_switch *s, const struct epoll_event *events
     for (size_t i = 0; i < count; i++) {
         uint32_t what = events[i].data.u32;
         uint64_t ignored;
-        if (what < ENDPOINTS_MAX)
+        if (what < SWITCH_PORTS_MAX)
             forward_from_port(s, (uint8_t)what, POLL_FRAMES_MAX);
         else if (what == EVENT_TIMER)
             s->armed_ns = read(s->timer, &ignored, sizeof ignored) > 0 ? 0 : s->armed_ns;
@@ -254,7 +254,7 @@ static int start_switch(struct net_switch *s, struct error *e) {
 }
 
 struct net_switch *switch_new(const struct switch_options *o, struct error *e) {
-    assert(o->endpoints >= 1 && o->endpoints <= ENDPOINTS_MAX);
+    assert(o->endpoints >= 1 && o->endpoints <= SWITCH_PORTS_MAX);
     struct net_switch *s = xcalloc(1, sizeof *s);
     s->options = *o;
     if (!s->options.pcap_snap_bytes) s->options.pcap_snap_bytes = SNAP_BYTES_DEFAULT;

@@ -18,6 +18,8 @@
 
 #include "nemesis/fault.h"
 
+#define SWITCH_PORTS_MAX (ENDPOINTS_MAX + 1) /* one more for the observer */
+
 struct net_switch;
 
 struct switch_port {
@@ -25,10 +27,11 @@ struct switch_port {
     uint8_t mac[6];     /* the endpoint's MAC address */
 };
 struct switch_options {
-    uint32_t endpoints; /* 1..ENDPOINTS_MAX */
+    uint32_t endpoints; /* 1..SWITCH_PORTS_MAX */
     uint32_t nodes;     /* how many endpoints are nodes; the rest are clients. 0: all but the last */
     uint32_t remote;    /* a mask of the endpoints on other machines; they have no interface and no capture here */
-    struct switch_port ports[ENDPOINTS_MAX];
+    bool has_observer;  /* the last endpoint is no client, and has no capture of its own */
+    struct switch_port ports[SWITCH_PORTS_MAX];
     uint64_t seed;        /* for the random decisions about frames */
     uint64_t start_ns;    /* the CLOCK_MONOTONIC time from which the log and the late windows count */
     const char *log_path; /* gets a JSON line for each rule that is added or removed; may be NULL */

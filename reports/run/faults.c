@@ -106,7 +106,8 @@ static uint32_t nodes_hit(const struct fault_record *f, uint32_t nodes) {
 int fault_leader_hit(const struct history *h, const struct fault_record *f, uint32_t nodes) {
     uint8_t leader = NODE_NONE;
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++) {
-        if (s->time_ns > f->start_ns || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
+        bool ends_role = s->kind == SAMPLE_ROLE || s->kind == SAMPLE_NODE_DOWN || s->kind == SAMPLE_NO_ANSWER;
+        if (s->time_ns > f->start_ns || !ends_role) continue;
         if (s->kind == SAMPLE_ROLE && s->role == ROLE_LEADER)
             leader = s->node;
         else if (s->node == leader && s->time_ns < f->start_ns)

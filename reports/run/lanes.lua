@@ -13,7 +13,8 @@ local FAULT_LANES_LEAST, FAULT_LANES_MAX = 2, 30
 local BYTES_MAX = 500000 -- of the lanes of one picture
 local LATE_WINDOW, LATE_BANDS_MAX = 0.1, 1000
 
-local ROLE_LOOKS = { leader = { "lead", "solid" }, candidate = { "info", "tint" }, down = { "ink", "hatched" } }
+local ROLE_LOOKS = { leader = { "lead", "solid" }, candidate = { "info", "tint" }, down = { "ink", "hatched" },
+  ["no answer"] = { "late", "hatched" } }
 local SEAT_LOOKS = { voter = { "ok", "quiet" }, learner = { "info", "solid" }, outgoing = { "late", "solid" } }
 local CHANGE_COLOURS = { done = "good", refused = "fail", ["given up"] = "late" }
 -- Black would vanish on a dark page, and red is for the failure.
@@ -49,7 +50,9 @@ function Cluster:turn(node, role, term, why)
   if (leads or role == "candidate") and term > self.highest_term then
     self.highest_term, self.elections = term, self.elections + 1
   end
-  if leads then self.won = self.won + 1 end
+  -- A leader that answers again after a silence has won nothing.
+  if leads and not (node.role == "no answer" and node.led_term == term) then self.won = self.won + 1 end
+  node.led_term = led and node.term
   if leads and not led and self.leaders == 0 then self:end_leaderless() end
   self.leaders = self.leaders + (leads and 1 or 0) - (led and 1 or 0)
   if led and self.leaders == 0 then self.leaderless_since = self.now end
@@ -80,6 +83,8 @@ function Cluster:follow(sample)
     self.has_roles = self.has_roles or sample.role ~= "peer"
     node.down = false
     self:turn(node, sample.role, sample.term)
+  elseif sample.kind == "no-answer" then
+    self:turn(node, "no answer", 0)
   elseif sample.kind == "node-down" or sample.kind == "node-up" then
     node.down = sample.kind == "node-down"
     node.left = node.left and node.down

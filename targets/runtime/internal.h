@@ -33,7 +33,7 @@ struct third_party_target {
     struct arena memory; /* owns the strings and lists that are read from the file */
     struct buffer text;
     uint64_t hash; /* of file_name and text */
-    uint64_t failover_ns, compute_limit_ns, start_limit_ns;
+    uint64_t failover_ns, compute_limit_ns, start_limit_ns, recovery_ns;
     uint32_t lacks;                       /* mask of the features in this field */
     struct third_party_setting *settings; /* sorted by name */
     size_t settings_count;
@@ -215,6 +215,16 @@ struct slot {
     int cancel_fd;
 };
 
+struct epochs {
+    struct epoch {
+        uint64_t group, number;
+        uint64_t first, highest; /* joined indices */
+    } * list;
+    size_t count, capacity;
+};
+/* epochs.c. Returns an index that can be compared with those of the group's other epochs. */
+uint64_t epochs_join(struct epochs *all, uint64_t group, uint64_t number, uint64_t index);
+
 struct third_party_pool {
     const struct third_party_target *target; /* borrowed, only read */
     struct third_party_cluster cluster;      /* its settings are copied into `memory` */
@@ -230,6 +240,7 @@ struct third_party_pool {
     struct work *done, **done_end; /* completions in order */
     struct poller *pollers;
     uint32_t pollers_count;
+    struct epochs epochs;
     struct error setup_error; /* these two belong to the poller that calls setup() */
     bool setup_hopeless;
     _Atomic bool wants_digests, wants_members;

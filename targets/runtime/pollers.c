@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define READY_AGAIN_NS NS_PER_S /* how often to call ready() while it returns true; it may cost a round of consensus */
@@ -21,13 +22,14 @@ struct poller {
     uint8_t transfer_to; /* under the pool's lock: the target of a requested transfer, or NODE_NONE */
     uint32_t starts;     /* under the pool's lock: how often the node, or any node, was started */
     uint64_t ready_ns;   /* when ready() last returned */
+    uint64_t named_ns;   /* under the pool's lock: since when leader() has always named the node, or never */
     uint32_t tried;      /* the value of `starts` for which started() was last called */
     uint32_t greeted;    /* and for which it has succeeded */
     bool greeting;       /* under the pool's lock: started() is running */
     int cancel_fd;       /* becomes readable to stop the poller, or to cancel started() */
     struct state state;
     uint32_t mistakes;                    /* polls in a row that hit a bug in the file while the node was ready */
-    struct third_party_node_state answer; /* under the pool's lock; the poller of leader() sets only `leader` */
+    struct third_party_node_state answer; /* under the pool's lock; that of leader() is about all nodes */
     struct node_digest digest;            /* under the pool's lock */
     struct third_party_members members;   /* under the pool's lock */
     _Atomic bool vacant, replaced;        /* the place has no node now; it had another one when `state` was opened */
@@ -47,6 +49,7 @@ int poll_init(struct third_party_pool *p) {
 struct poll_query {
     struct poller *poller;
     uint8_t transfer_to;
+    uint64_t asked_ns; /* when the last function was called; 0 if none was due */
     struct third_party_node_state answer;
 };
 
@@ -68,16 +71,20 @@ static int poll_state(lua_State *L) {
     struct poll_query *a = lua_touserdata(L, 1);
     struct poller *po = a->poller;
     if (po->node == po->pool->cluster.size) {
+        a->asked_ns = state_now(&po->state);
         leader_query(L, &a->answer);
         return 0;
     }
     if (!a->answer.ready && !a->answer.starting) {
+        a->asked_ns = state_now(&po->state);
         state_call(L, "ready", po->node, 2);
         a->answer.ready = lua_toboolean(L, -2);
         if (!a->answer.ready) explain_not_ready(L, po, "ready()", &a->answer.error);
         po->ready_ns = state_now(&po->state);
     }
-    if (third_party_has(po->pool->target, "status")) status_query(L, po->node, &a->answer);
+    if (!third_party_has(po->pool->target, "status")) return 0;
+    a->asked_ns = state_now(&po->state);
+    status_query(L, po->node, &a->answer);
     return 0;
 }
 
@@ -178,12 +185,21 @@ static int poll_programs(lua_State *L) {
     return 0;
 }
 
+/* Forgets all that was true only of the node's earlier process. */
+static struct third_party_node_state blank_answer(const struct third_party_node_state *old) {
+    return (struct third_party_node_state){.leader = NODE_NONE,
+                                           .starting = old->starting,
+                                           .has_answered = old->has_answered,
+                                           .asked_ns = old->asked_ns,
+                                           .group = old->group};
+}
+
 /* Returns whether no program is starting. This comes before the steps, which may need the later programs. */
 static bool await_programs(struct poller *po) {
     struct third_party_pool *p = po->pool;
     pthread_mutex_lock(&p->lock);
     uint32_t starts = po->starts;
-    struct poll_query a = {.poller = po, .answer = {.leader = NODE_NONE, .starting = po->answer.starting}};
+    struct poll_query a = {.poller = po, .answer = blank_answer(&po->answer)};
     pthread_mutex_unlock(&p->lock);
     if (!a.answer.starting) return true;
     state_begin(&po->state, state_now(&po->state) + POLL_TIMEOUT_NS);
@@ -223,20 +239,50 @@ static uint64_t led_term(const struct third_party_node_state *a, const struct th
     return a->known && b->known && a->role == ROLE_LEADER && b->role == ROLE_LEADER && a->term == b->term ? a->term : 0;
 }
 
+/* Whether a node can be taken to have led, or not to have led, all the time between two answers. */
+static bool role_continues(const struct third_party_node_state *a, const struct third_party_node_state *b) {
+    if (!a->role_seen || (a->role == ROLE_LEADER) != (b->role == ROLE_LEADER)) return false;
+    return a->role != ROLE_LEADER || a->term == b->term;
+}
+
+/* An answer was true at some time between the question and its arrival. So a series of equal answers proves the time
+ * from the arrival of the first to the question of the last. The caller holds the pool's lock. */
+static void store_answer(struct poller *po, struct third_party_node_state answer, uint64_t asked_ns) {
+    struct third_party_pool *p = po->pool;
+    const struct third_party_node_state *old = &po->answer;
+    uint64_t now_ns = state_now(&po->state);
+    answer.served = answer.ready || old->served;
+    answer.answers = third_party_has(p->target, "status") ? answer.known : answer.ready;
+    answer.has_answered |= answer.answers;
+    if (answer.answers && asked_ns) answer.asked_ns = asked_ns;
+
+    answer.led_term = led_term(old, &answer);
+    answer.role_from_ns = role_continues(old, &answer) ? old->role_from_ns : now_ns;
+    answer.role_to_ns = asked_ns;
+    for (uint32_t node = 0; node < p->cluster.size; node++)
+        if ((old->leaders ^ answer.leaders) >> node & 1) p->pollers[node].named_ns = now_ns;
+
+    if (answer.has_index) {
+        uint64_t joined = epochs_join(&p->epochs, answer.group, answer.epoch, answer.applied_index);
+        if (answer.last_index >= answer.applied_index) answer.last_index += joined - answer.applied_index;
+        answer.applied_index = joined;
+    }
+    po->answer = answer;
+}
+
 static void poll_once(struct poller *po) {
     struct third_party_pool *p = po->pool;
     struct error e;
     bool polls_leader = po->node == p->cluster.size;
     uint64_t began_ns = state_now(&po->state);
-    struct poll_query a = {.poller = po, .answer.leader = NODE_NONE};
     pthread_mutex_lock(&p->lock);
+    struct poll_query a = {.poller = po, .answer = blank_answer(&po->answer)};
     uint32_t starts = third_party_has(p->target, "started") && !polls_leader ? po->greeted : po->starts;
-    a.answer.starting = po->answer.starting;
     a.answer.ready = po->answer.ready && began_ns < po->ready_ns + READY_AGAIN_NS;
     pthread_mutex_unlock(&p->lock);
     state_begin(&po->state, began_ns + POLL_TIMEOUT_NS);
     if (state_protect(&po->state, poll_state, &a, &e)) {
-        a.answer.known = false;
+        a.answer.known = a.answer.role_seen = a.answer.has_role = a.answer.has_index = false;
         if (!*a.answer.error.text) { /* why the node is not ready says more than what status() then raises */
             a.answer.mistake = po->state.mistake;
             error_set(&a.answer.error, "%s%s", po->state.mistake ? TARGET_FILE_ERROR : "", e.text);
@@ -247,9 +293,8 @@ static void poll_once(struct poller *po) {
     }
     report_target_file_bug(po, &a.answer);
     pthread_mutex_lock(&p->lock);
-    a.answer.served = a.answer.ready || po->answer.served;
-    a.answer.led_term = led_term(&po->answer, &a.answer);
-    if (starts == po->starts) po->answer = a.answer; /* otherwise it may be about the previous process */
+    if (starts == po->starts)
+        store_answer(po, a.answer, a.asked_ns); /* otherwise it may be about the previous process */
     a.transfer_to = po->transfer_to;
     po->transfer_to = NODE_NONE;
     pthread_mutex_unlock(&p->lock);
@@ -298,12 +343,12 @@ void poll_end(struct third_party_pool *p) {
             pthread_join(p->pollers[i].thread, NULL);
     for (uint32_t i = 0; i < p->pollers_count; i++) close(p->pollers[i].cancel_fd);
     free(p->pollers);
+    free(p->epochs.list);
 }
 
 void third_party_node_started(struct third_party_pool *p, uint32_t node) {
     pthread_mutex_lock(&p->lock);
-    p->pollers[node].answer =
-        (struct third_party_node_state){.leader = NODE_NONE, .starting = p->pollers[node].answer.starting};
+    p->pollers[node].answer = blank_answer(&p->pollers[node].answer);
     p->pollers[node].members = (struct third_party_members){0};
     p->pollers[node].vacant = false;
     p->pollers[node].starts++;
@@ -334,11 +379,39 @@ void third_party_await_program(struct third_party_pool *p, uint32_t node, uint8_
     pthread_mutex_unlock(&p->lock);
 }
 
+/* Adds what leader() or leaders() says of a node. That cannot make up for a status() without an answer. */
+static void add_named_role(const struct third_party_pool *p, uint32_t node, struct third_party_node_state *out) {
+    const struct third_party_node_state *named = &p->pollers[p->cluster.size].answer;
+    if (!third_party_has(p->target, "status")) {
+        out->role_seen = true;
+        out->role_from_ns = 0;
+        out->role_to_ns = UINT64_MAX;
+    }
+    bool leads = named->leaders >> node & 1;
+    if (leads ? out->role != ROLE_LEADER : !out->has_role) { /* the role rests on that function */
+        out->role_seen &= named->role_seen;
+        out->role_from_ns = MAX(out->role_from_ns, named->role_from_ns);
+        out->role_to_ns = MIN(out->role_to_ns, named->role_to_ns);
+    }
+    if (out->role != ROLE_LEADER) out->role_from_ns = MAX(out->role_from_ns, p->pollers[node].named_ns);
+    if (leads) out->role = ROLE_LEADER;
+    out->has_role = true;
+}
+
+uint32_t third_party_group(struct third_party_pool *p, uint32_t node) {
+    uint32_t mask = 0;
+    pthread_mutex_lock(&p->lock);
+    for (uint32_t other = 0; other < p->cluster.size; other++)
+        if (p->pollers[other].answer.group == p->pollers[node].answer.group) mask |= 1u << other;
+    pthread_mutex_unlock(&p->lock);
+    return mask;
+}
+
 void third_party_node_state(struct third_party_pool *p, uint32_t node, struct third_party_node_state *out) {
     assert(node < p->cluster.size);
     pthread_mutex_lock(&p->lock);
     *out = p->pollers[node].answer;
-    if (p->pollers[p->cluster.size].answer.leaders >> node & 1) out->role = ROLE_LEADER;
+    if (polls_cluster(p->target)) add_named_role(p, node, out);
     pthread_mutex_unlock(&p->lock);
 }
 

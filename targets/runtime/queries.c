@@ -3,6 +3,7 @@
 #include "targets/runtime/internal.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 #define DIGEST_TIMEOUT_NS (5 * NS_PER_S)
 
@@ -26,25 +27,56 @@ static void read_counter(const struct schema_reader *r, void *counter) {
     *(uint64_t *)counter = number > 0 ? (uint64_t)number : 0;
 }
 
-static void read_role(const struct schema_reader *r, void *role) {
-    const char *text = lua_isstring(r->L, -1) ? lua_tostring(r->L, -1) : "";
-    if (strcmp(text, "candidate") == 0) *(uint8_t *)role = ROLE_CANDIDATE;
-    if (strcmp(text, "leader") == 0 || strcmp(text, "primary") == 0 || strcmp(text, "master") == 0)
-        *(uint8_t *)role = ROLE_LEADER;
+static void read_applied(const struct schema_reader *r, void *state) {
+    struct third_party_node_state *out = state;
+    int is_integer;
+    out->has_index = lua_tointegerx(r->L, -1, &is_integer) >= 0 && is_integer;
+    read_counter(r, &out->applied_index);
+}
+
+static void read_group(const struct schema_reader *r, void *group) {
+    if (lua_isstring(r->L, -1)) *(uint64_t *)group = hash_bytes(bytes_str(lua_tostring(r->L, -1)), 0) | 1;
+}
+
+static const struct {
+    const char *name;
+    enum role role;
+} role_names[] = {{"leader", ROLE_LEADER},       {"primary", ROLE_LEADER},    {"master", ROLE_LEADER},
+                  {"candidate", ROLE_CANDIDATE}, {"follower", ROLE_FOLLOWER}, {"replica", ROLE_FOLLOWER},
+                  {"secondary", ROLE_FOLLOWER},  {"standby", ROLE_FOLLOWER},  {"backup", ROLE_FOLLOWER},
+                  {"slave", ROLE_FOLLOWER},      {"learner", ROLE_FOLLOWER}};
+
+static void read_role(const struct schema_reader *r, void *state) {
+    struct third_party_node_state *out = state;
+    out->has_role = lua_isstring(r->L, -1);
+    if (!out->has_role) return;
+    for (size_t i = 0; i < sizeof role_names / sizeof *role_names; i++) {
+        if (strcasecmp(lua_tostring(r->L, -1), role_names[i].name) != 0) continue;
+        out->role = (uint8_t)role_names[i].role;
+        return;
+    }
+    struct error note;
+    error_set(&note, "the unknown role '%.40s' counts as a follower; return \"leader\", \"candidate\" or \"follower\"",
+              message_on_top(r->L).text);
+    r->report(r, r->field, note.text, false);
 }
 
 /* Files pass on what the system answered, so a value of another type counts as absent. */
 static const struct schema_field status_fields[] = {
-    {"role", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, role), .read = read_role},
+    {"role", SCHEMA_ANY, .read = read_role},
     {"leader", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, leader), .read = read_leader},
     {"term", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, term), .read = read_counter},
-    {"applied", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, applied_index), .read = read_counter},
+    {"applied", SCHEMA_ANY, .read = read_applied},
     {"last", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, last_index), .read = read_counter},
+    {"epoch", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, epoch), .read = read_counter},
+    {"group", SCHEMA_ANY, SCHEMA_AT(struct third_party_node_state, group), .read = read_group},
     {NULL},
 };
 
 void status_query(lua_State *L, uint32_t node, struct third_party_node_state *out) {
+    state_of(L)->broken = false;
     state_call(L, "status", node, 1);
+    out->role_seen = lua_istable(L, -1) || !state_of(L)->broken; /* nil after an answer: it serves in no role */
     if (!lua_istable(L, -1)) return;
     struct schema_reader r = result_reader(L, "status");
     r.tolerant = true; /* released versions accepted unknown fields */
@@ -58,7 +90,9 @@ void leader_query(lua_State *L, struct third_party_node_state *out) {
     bool several = third_party_has(state_of(L)->target, "leaders");
     state_push_call(L, several ? "leaders" : "leader");
     lua_call(L, 1, 1);
-    if (!several) out->leader = to_node(L);
+    if (!several && (out->leader = to_node(L)) != NODE_NONE) out->leaders = 1u << out->leader;
+    /* If its time ran out, the function may not have asked every node. */
+    out->role_seen = out->leaders || state_now(state_of(L)) < state_of(L)->deadline_ns;
     if (!several || lua_isnil(L, -1)) return;
     if (!lua_istable(L, -1)) luaL_error(L, "leaders() must return a list, not a %s", luaL_typename(L, -1));
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {

@@ -173,6 +173,7 @@ static const struct schema_field target_fields[] = {
     {"settings", SCHEMA_MAP, ITEMS(settings), .item = &setting_item},
     {"upkeep", SCHEMA_MAP, ITEMS(upkeep), .item = &operation_item},
     {"failover", SCHEMA_SECONDS, AT(failover_ns), .low = 0.001, .high = 86400},
+    {"recovery", SCHEMA_SECONDS, AT(recovery_ns), .low = 0.1, .high = 86400},
     {"compute_limit", SCHEMA_SECONDS, AT(compute_limit_ns), .low = 0.001, .high = 86400},
     {"start_limit", SCHEMA_SECONDS, AT(start_limit_ns), .low = 0.001, .high = 86400},
     {"takes_timeouts", SCHEMA_BOOLEAN, .or_function = true},
@@ -314,7 +315,8 @@ struct bytes third_party_source(const struct third_party_target *t) {
 }
 
 struct third_party_facts third_party_facts(const struct third_party_target *t) {
-    return (struct third_party_facts){t->folder, t->failover_ns, t->compute_limit_ns, t->start_limit_ns};
+    return (struct third_party_facts){t->folder, t->failover_ns, t->compute_limit_ns, t->start_limit_ns,
+                                      t->recovery_ns};
 }
 
 const char *third_party_name(const struct third_party_target *t) {

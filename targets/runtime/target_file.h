@@ -267,13 +267,13 @@ struct third_party_node_state { /* the result of polling one node */
     uint64_t led_term;  /* a term that the node led in two answers in a row, or 0 */
     struct error error; /* what ready() or status() raised, with file and line, or why the node is not ready */
     bool mistake;       /* the error is a bug in the target file */
-    uint32_t leaders;   /* only for the poller of leaders(): mask of the nodes that it returned */
+    uint32_t leaders;   /* only for the poller of leader() or leaders(): mask of the nodes returned */
     uint32_t starting;  /* mask of the programs that third_party_await_program still waits for */
     /* As in struct observation, but the times are those of the host's clock. */
     bool answers, has_answered, has_index, has_role, role_seen;
     uint64_t asked_ns, role_from_ns, role_to_ns;
-    uint64_t group;        /* a hash of the latest `group` that status() has named for the node, or 0 */
-    char unknown_role[32]; /* the latest `role` that harrow does not know, or "" */
+    uint64_t group; /* a hash of the latest `group` that status() has named for the node, or 0 */
+    uint64_t epoch; /* in which status() has counted the indices, or 0 */
 };
 
 #define THIRD_PARTY_ID_MAX 64

@@ -225,17 +225,27 @@ static const struct schema_field promise_fields[] = {
 static int read_promises(lua_State *L) {
     struct third_party_promises *out = lua_touserdata(L, 1);
     push_for_settings(L, "exact_terms");
-    out->exact_terms = lua_toboolean(L, -1);
-    if (push_for_settings(L, "promises") == LUA_TNIL && !third_party_has(state_of(L)->target, "promises")) return 0;
-    struct schema_reader r = result_reader(L, "promises");
-    r.name = "the promises";
-    schema_read(&r, promise_fields, out);
+    bool exact_terms = lua_toboolean(L, -1);
+    for (int size = 1; size <= NODES_MAX; size++, out++) {
+        *out = (struct third_party_promises){.exact_terms = exact_terms};
+        lua_settop(L, 0);
+        state_push_cluster(L);
+        state_push_file(L);
+        if (lua_getfield(L, 2, "promises") == LUA_TNIL) continue;
+        if (lua_isfunction(L, -1)) {
+            lua_getfield(L, 1, "settings");
+            lua_pushinteger(L, size);
+            lua_call(L, 2, 1);
+        }
+        struct schema_reader r = result_reader(L, "promises");
+        r.name = "the promises";
+        schema_read(&r, promise_fields, out);
+    }
     return 0;
 }
 
 int third_party_promises(const struct third_party_target *t, const char *const *settings,
                          struct third_party_promises *out, struct error *e) {
-    *out = (struct third_party_promises){0};
     return state_run(t, &(struct third_party_cluster){.settings = settings}, NO_IO_WHILE_LOADING, read_promises, out,
                      e);
 }

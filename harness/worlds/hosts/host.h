@@ -51,6 +51,9 @@ struct host_program {
     const struct container_image *image; /* in which it runs; NULL: on the machine's files */
 };
 
+/* The endpoint from which the nodes are polled. No fault of the network can name it. */
+#define OBSERVER_ENDPOINT ENDPOINTS_MAX
+
 struct host;
 struct host_ops {
     void (*free)(struct host *h);  /* kills all processes */

@@ -106,6 +106,8 @@ struct node_programs {
     char notice[200]; /* about a node that is stuck at the end of the run */
     uint8_t leader;   /* or NODE_NONE */
     double leader_term;
+    bool has_had_leader;
+    uint64_t role_since_ns[NODES_MAX]; /* when each node last began or ceased to be `leader` */
 };
 
 static inline const char *message_type(const struct message *message) {

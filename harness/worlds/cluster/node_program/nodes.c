@@ -180,9 +180,19 @@ static void on_stopped(struct cluster *c, uint8_t node) {
 }
 
 static struct node_report report_node(const struct cluster *c, uint8_t node) {
-    const struct node_pipes *p = &node_programs_of(c)->node[node];
-    bool ready = p->initialized && !p->lacks_topology;
-    return (struct node_report){{.up = p->open && ready, .leader = NODE_NONE}, ready};
+    const struct node_programs *np = node_programs_of(c);
+    const struct node_pipes *p = &np->node[node];
+    bool ready = p->initialized && !p->lacks_topology, up = p->open && ready;
+    struct observation seen = {.answers = up,
+                               .has_answered = true,
+                               .asked_ns = world_now_ns(&c->world),
+                               .has_role = np->has_had_leader,
+                               .role_seen = up,
+                               .role_from_ns = np->role_since_ns[node],
+                               .role_to_ns = world_now_ns(&c->world),
+                               .group = first_nodes(c->config.nodes)};
+    uint8_t role = np->leader == node ? ROLE_LEADER : ROLE_FOLLOWER;
+    return (struct node_report){{.up = up, .role = role, .leader = NODE_NONE, .seen = seen}, ready};
 }
 
 /* Programs do not say who leads. So the leader is the node that has last sent what only a leader sends, unless the
@@ -192,6 +202,11 @@ void leader_on_message(struct node_programs *np, const struct message *message) 
     if (message->from >= c->config.nodes || strcmp(message_type(message), c->target->leader_sends) != 0) return;
     double term = json_number_at(message->body, "term");
     if (np->leader != NODE_NONE && term < np->leader_term) return;
+    if (np->leader != message->from) {
+        np->role_since_ns[message->from] = world_now_ns(&c->world);
+        if (np->leader != NODE_NONE) np->role_since_ns[np->leader] = world_now_ns(&c->world);
+    }
+    np->has_had_leader = true;
     np->leader = message->from;
     np->leader_term = term;
 }

@@ -44,7 +44,9 @@ static int open_nodes(struct cluster *c, struct error *e) {
     if (!(f->pool = third_party_pool_new(f->file, &h->layout, slots, e))) return -1;
     cluster_clients_open(c);
     if (h->ops->watch_calls && h->ops->watch_calls(h, third_party_pool_fd(f->pool), e)) return -1;
+    h->ops->enter(h, OBSERVER_ENDPOINT);
     third_party_poll(f->pool, h->poll_ns);
+    h->ops->enter(h, (uint8_t)c->config.nodes);
     return 0;
 }
 
@@ -128,6 +130,33 @@ static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct e
     return failed;
 }
 
+static uint64_t run_time_ns(const struct cluster *c, uint64_t host_ns) {
+    return c->start_ns && host_ns > c->start_ns ? host_ns - c->start_ns : 0;
+}
+
+static uint32_t group_of(const struct cluster *c, uint8_t node, bool is_named) {
+    if (!is_named && c->target->several_leaders) return 1u << node;
+    uint32_t group = third_party_group(nodes_of(c)->pool, node);
+    for (uint8_t other = 0; other < c->config.nodes; other++)
+        if (c->kinds.name[other] != c->kinds.name[node]) group &= ~(1u << other);
+    return group;
+}
+
+static struct observation observation_of(const struct cluster *c, uint8_t node,
+                                         const struct third_party_node_state *s) {
+    /* The latest answer may be that of a dead process. leader() hides that a paused node did not answer it. */
+    bool runs = c->node[node].runs, is_silent = !runs || (!s->known && faults_on_node(&c->faults, node).paused);
+    return (struct observation){.answers = s->answers && runs,
+                                .has_answered = s->has_answered,
+                                .asked_ns = run_time_ns(c, s->asked_ns),
+                                .has_index = s->has_index && runs,
+                                .has_role = s->has_role && runs,
+                                .role_seen = s->role_seen && !is_silent,
+                                .role_from_ns = run_time_ns(c, s->role_from_ns),
+                                .role_to_ns = run_time_ns(c, s->role_to_ns),
+                                .group = group_of(c, node, s->group)};
+}
+
 static struct node_report report_node(const struct cluster *c, uint8_t node) {
     struct third_party_node_state s;
     third_party_node_state(nodes_of(c)->pool, node, &s);
@@ -138,7 +167,8 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
                                  .led_term = s.led_term,
                                  .commit_index = s.applied_index,
                                  .applied_index = s.applied_index,
-                                 .last_index = s.last_index};
+                                 .last_index = s.last_index,
+                                 .seen = observation_of(c, node, &s)};
     return (struct node_report){status, s.served, s.error, s.mistake, s.starting};
 }
 

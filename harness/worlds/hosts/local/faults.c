@@ -95,10 +95,9 @@ int local_set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     if (on && *rule) switch_rule_remove(h->net_switch, *rule);
     if (on) *rule = 0;
     if (on || *rule) return 0;
-    for (uint32_t other = 0; other < l->network.endpoints; other++) {
-        links[node] |= 1u << other;
-        links[other] |= 1u << node;
-    }
+    for (uint32_t other = 0; other < regions_endpoints(&l->config->regions, l->nodes); other++)
+        links[other] = 1u << node;
+    links[node] = first_nodes(l->network.endpoints); /* the observer gets no answer either */
     *rule = switch_rule_add(h->net_switch, links, &(struct link_condition){.cut = true}, NULL, e);
     return *rule ? 0 : -1;
 }

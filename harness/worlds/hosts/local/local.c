@@ -65,7 +65,9 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
 static void enter_endpoint(struct host *h, uint8_t endpoint) {
     struct local *l = local_of(h);
     struct error e;
-    if (l->config->regions.count <= 1) return; /* the thread is already in the clients' namespace */
+    if (endpoint == OBSERVER_ENDPOINT) endpoint = (uint8_t)(l->network.endpoints - 1);
+    if (endpoint == l->entered) return;
+    l->entered = endpoint;
     int failed = network_enter(l->network.endpoint[endpoint], &e);
     assert(!failed && "a namespace that is held can be entered");
 }
@@ -272,13 +274,16 @@ static int make_event_loop(struct local *l, struct error *e) {
     return watch_descriptor(l, &l->timer, l->timer_fd, on_timer_fd, l, e);
 }
 
-/* Creates the network and the switch, and leaves this thread in the clients' network namespace. */
+/* Creates the network and the switch, and leaves this thread in the clients' network namespace. Only
+ * third-party nodes are polled over the network, from an endpoint after those that faults can name. */
 static int make_network(struct local *l, struct error *e) {
-    struct network_options o = {.endpoints = regions_endpoints(&l->config->regions, l->nodes),
-                                .remote = l->host.user.elsewhere};
+    bool has_observer = l->host.user.target->third_party;
+    uint32_t endpoints = regions_endpoints(&l->config->regions, l->nodes) + has_observer;
+    struct network_options o = {.endpoints = endpoints, .remote = l->host.user.elsewhere & first_nodes(endpoints)};
     if (network_make(&l->network, &o, e) != 0) return -1;
     char *log = xformat("%s/switch.jsonl", l->config->output.folder);
     struct switch_options so = {.nodes = l->nodes,
+                                .has_observer = has_observer,
                                 .seed = l->config->seed,
                                 .start_ns = monotonic_ns(),
                                 .log_path = log,
@@ -289,6 +294,7 @@ static int make_network(struct local *l, struct error *e) {
     l->host.net_switch = network_switch(&l->network, &so, e);
     free(log);
     if (!l->host.net_switch) return -1;
+    l->entered = (uint8_t)l->nodes;
     return host_has(&l->host, l->nodes) ? network_enter(l->network.endpoint[l->nodes], e) : 0;
 }
 

@@ -42,6 +42,7 @@ struct local {
     struct heap timers;
     uint64_t sequence;
     struct network network;
+    uint8_t entered; /* the endpoint in whose network namespace the thread is */
     struct local_node node[NODES_MAX];
     uint32_t polls; /* counts the calls of local_poll_nodes */
     bool has_filesystem, has_syncs, has_clock;

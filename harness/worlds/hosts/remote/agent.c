@@ -517,9 +517,8 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     a->world = (struct world){.ops = &ops, .caller = {a, history_new(), .on_no_effect = on_no_effect}};
     machine_begin(&a->machine, &a->world);
     for (uint32_t i = 0; i < config.nodes; i++) a->nodes |= (uint32_t)(agent_of_node(i, agents) == self) << i;
-    uint32_t endpoints = (1u << regions_endpoints(&config.regions, config.nodes)) - 1;
     struct host_user user = {&a->config, &a->target, &a->world,    NULL,        &a->machine,
-                             a,          on_timer,   on_node_exit, on_requests, .elsewhere = endpoints & ~a->nodes};
+                             a,          on_timer,   on_node_exit, on_requests, .elsewhere = ~a->nodes};
     if (!(a->host = local_host_new(&user, e)) || a->host->ops->watch_calls(a->host, link_fd(a->link), e)) return -1;
     EACH_PLACE(node, a->nodes) a->followed[node][0][0].path = xstrdup(a->host->node[node].log[0].path);
     struct tunnel_options o = remote_placement(a->host, agents, self);

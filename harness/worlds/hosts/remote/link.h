@@ -73,7 +73,7 @@ struct tunnel_options {
     struct net_switch *net_switch;
     uint8_t self, hosts; /* this host's number, and the number of hosts including the controller */
     int socket; /* an unbound UDP socket (AF_INET) of the host's own network, or -1; the tunnel takes it over */
-    uint8_t host_of[ENDPOINTS_MAX];      /* where each endpoint lives */
+    uint8_t host_of[ENDPOINTS_MAX + 1];  /* where each endpoint lives, and the observer */
     struct link *link[TUNNEL_HOSTS_MAX]; /* the connection to each host; an agent has only link[0] */
     const char *name[TUNNEL_HOSTS_MAX];  /* on the controller: the agents' names, which must outlive the tunnel */
 };

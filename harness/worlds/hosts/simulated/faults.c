@@ -4,13 +4,26 @@
 #define SLOW_PERIOD_NS (100 * NS_PER_MS) /* a slow node runs for only a part of each period */
 #define READ_CACHE_NS (10 * NS_PER_MS)   /* how long the page cache keeps a read during a read fault */
 
+static_assert(OBSERVER_ENDPOINT == KERNEL_OBSERVER, "the kernel gets the observer's endpoint as a host");
+
+/* The observer is on the machine of the first clients. It shares each of their links until a fault reaches that, and
+ * from then on has a copy that no fault changes. */
+static struct simulated_link *link_between(struct simulated *s, uint8_t from, uint8_t to) {
+    struct simulated_link *shared =
+        &s->links[from == OBSERVER_ENDPOINT ? s->nodes : from][to == OBSERVER_ENDPOINT ? s->nodes : to];
+    return shared->has_had_fault ? &s->links[from][to] : shared;
+}
+
 static void refresh_link_conditions(struct simulated *s) {
     for (uint8_t from = 0; from < s->endpoints; from++) {
         for (uint8_t to = 0; to < s->endpoints; to++) {
             struct simulated_link *l = &s->links[from][to];
+            if (!l->has_had_fault && from == s->nodes) s->links[OBSERVER_ENDPOINT][to] = *l;
+            if (!l->has_had_fault && to == s->nodes) s->links[from][OBSERVER_ENDPOINT] = *l;
             l->condition =
                 (struct link_condition){.jitter_ns = s->config->jitter_ns, .rate_bytes_per_s = s->config->bandwidth};
             l->faults = faults_on_link(s->host.user.faults, from, to, &l->condition);
+            l->has_had_fault |= l->faults > 0;
         }
     }
 }
@@ -32,7 +45,7 @@ int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, st
 /* Decides the fate of a packet, and counts it. Returns how many copies arrive. */
 static uint32_t links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
     struct simulated *s = ctx;
-    struct simulated_link *l = &s->links[from][to];
+    struct simulated_link *l = link_between(s, from, to);
     struct frame_fate fate = frame_decide(&l->condition, l->base_ns, &s->network_prng);
     uint64_t now = kernel_now(s->kernel);
     bool is_limited = link_queue_limit(&l->queue, l->condition.rate_bytes_per_s, now, size, &fate);
@@ -49,11 +62,12 @@ static uint32_t links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size
 }
 
 static bool links_is_impaired(void *ctx, uint8_t from, uint8_t to) {
-    const struct simulated_link *l = &((struct simulated *)ctx)->links[from][to];
+    const struct simulated_link *l = link_between(ctx, from, to);
     return l->faults || l->condition.rate_bytes_per_s;
 }
 
 static void links_describe(void *ctx, uint8_t from, uint8_t to, struct buffer *line) {
+    if (from == OBSERVER_ENDPOINT || to == OBSERVER_ENDPOINT) return;
     faults_print_link(((const struct simulated *)ctx)->host.user.faults, from, to, line);
 }
 
@@ -66,7 +80,7 @@ static void links_on_data(void *ctx, uint8_t *data, size_t size) {
 
 static bool links_on_arrival(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns) {
     struct simulated *s = ctx;
-    if (!s->links[from][to].condition.cut) {
+    if (!link_between(s, from, to)->condition.cut) {
         if (from < s->nodes && to < s->nodes)
             world_report_if_late(s->world, from, to, kernel_now(s->kernel) - sent_ns, s->links[from][to].base_ns);
         return true;

@@ -22,6 +22,7 @@ struct simulated_link {
     uint64_t base_ns;
     struct link_queue queue;
     uint32_t faults; /* the number of active faults on this link */
+    bool has_had_fault;
 };
 
 struct simulated_node {
@@ -46,7 +47,7 @@ struct simulated {
     uint64_t next_late_window;
     bool tried_debug_registers, lacks_debug_registers;
     struct prng network_prng, sync_prng;
-    struct simulated_link links[ENDPOINTS_MAX][ENDPOINTS_MAX];
+    struct simulated_link links[OBSERVER_ENDPOINT + 1][OBSERVER_ENDPOINT + 1];
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */
     struct simulated_node node[NODES_MAX];
     struct world_counters counters;
