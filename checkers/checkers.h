@@ -275,8 +275,6 @@ void check_counter(const struct history *h, const struct check_options *o, struc
 
 /* Unknown unless at least min_ok operations succeeded. */
 void check_load(const struct history *h, uint32_t min_ok, struct check_result *out);
-/* Unknown unless every kind (name) of fault that was requested had a measurable effect. */
-void check_faults(const struct history *h, struct check_result *out);
 
 /* Prints operations in order as aligned lines (time, process, node, f, key, argument, result, status). */
 void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out);

@@ -378,27 +378,6 @@ static void load_is_unknown_when_too_low(void **state) {
     history_free(h);
 }
 
-static void faults_without_effect_are_named(void **state) {
-    struct history *h = history_new();
-    struct check_result r;
-    check_faults(h, &r);
-    assert_int_equal(r.verdict, VERDICT_VALID);
-    check_result_free(&r);
-    for (uint32_t i = 0; i < 3; i++)
-        history_fault_end(h, history_fault_start(h, i, "partition halves", NULL, NULL), i + 1, 0, 9);
-    history_fault_end(h, history_fault_start(h, 5, "kill", NULL, NULL), 6, 0, 0);
-    history_fault_end(h, history_fault_start(h, 7, "kill", NULL, NULL), 8, 1, 1);
-    check_faults(h, &r);
-    assert_int_equal(r.verdict, VERDICT_UNKNOWN);
-    assert_string_equal(r.detail, "without any measurable effect: partition halves (started 3 times)");
-    check_result_free(&r);
-    h->faults[1].affected = 1;
-    check_faults(h, &r);
-    assert_int_equal(r.verdict, VERDICT_VALID);
-    check_result_free(&r);
-    history_free(h);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(append_is_exact),
@@ -419,7 +398,6 @@ int main(void) {
         cmocka_unit_test(counter_is_unknown_where_it_cannot_judge),
         cmocka_unit_test(changes_that_nobody_read_are_a_remark_if_the_options_say_so),
         cmocka_unit_test(load_is_unknown_when_too_low),
-        cmocka_unit_test(faults_without_effect_are_named),
     };
     checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);

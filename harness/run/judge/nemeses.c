@@ -67,6 +67,47 @@ static enum fault_test test_of(const struct runner *r, uint32_t fault, bool inde
     return r->scenario->lists_operations && invariants ? BY_INVARIANTS : hit ? NODES_IDLE : TOO_LATE;
 }
 
+struct kind {
+    uint32_t name, times;
+    bool effective;
+};
+
+static uint32_t collect_kinds(const struct history *h, struct kind *kinds) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < h->faults_count; i++) {
+        uint32_t k = 0;
+        while (k < count && kinds[k].name != h->faults[i].name) k++;
+        if (k == count) kinds[count++] = (struct kind){.name = h->faults[i].name};
+        kinds[k].times++;
+        kinds[k].effective |= h->faults[i].affected > 0;
+    }
+    return count;
+}
+
+static void check_faults(const struct history *h, struct check_result *out) {
+    result_start(out, "faults");
+    struct kind *kinds = xmalloc(h->faults_count * sizeof *kinds);
+    uint32_t count = collect_kinds(h, kinds), idle = 0;
+    struct buffer names = {0};
+    if (count) result_judged(out, h->faults_count, "faults"); /* a scenario need not have any */
+    for (uint32_t i = 0; i < count; i++) {
+        if (kinds[i].effective) continue;
+        buffer_printf(&names, "%s%s (started %u time%s)", idle++ ? ", " : "", show_text(h, kinds[i].name).text,
+                      kinds[i].times, plural(kinds[i].times));
+    }
+    if (idle) {
+        result_set(out, VERDICT_UNKNOWN, "without any measurable effect: %s", buffer_text(&names));
+        out->reason = "a fault had no effect";
+    } else if (count == 0) {
+        result_set(out, VERDICT_VALID, "the scenario has no faults");
+    } else {
+        result_set(out, VERDICT_VALID, "%u fault%s of %u kind%s; every kind took effect", h->faults_count,
+                   plural(h->faults_count), count, plural(count));
+    }
+    buffer_free(&names);
+    free(kinds);
+}
+
 static void check_effects(const struct runner *r, struct check_result *out) {
     const struct history *h = r->history;
     const struct message_counts *sent = &r->seen.final.messages;
