@@ -45,6 +45,7 @@ struct check_options {         /* pass NULL for all defaults */
     bool guess_time_unit;      /* the history is from a file, whose times may not be nanoseconds */
     struct found_order *order; /* if not NULL, check_steps appends the order that it finds for each object */
     bool needs_reads;          /* result_require_reads does more than add a remark */
+    bool stale_refusals;       /* a cas may be refused because of an earlier value, as a stale read returns one */
 };
 
 /* A picture is a counterexample as data, for reports and for users of the library. It owns all its memory. Operations
