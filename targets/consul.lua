@@ -38,11 +38,22 @@ local function session_of(lease)
   return sessions[lease] or error("a client can use only the leases that it was granted itself", 0)
 end
 
+-- A session ends when its node leaves the catalog. So all belong to an entry that stands for no server.
+local session_node, registered = "harrow-sessions", false
+
+local function register_session_node(connection)
+  local entry = json.encode { Node = session_node, Address = "127.0.0.1" }
+  registered = registered or connection.http:put("/v1/catalog/register", entry) == 200
+  return registered
+end
+
 -- Steps that are alone in their transaction. Each returns its answer, or nil and an outcome.
 local alone = {
   grant = function(connection, lease, ms)
+    if not register_session_node(connection) then return nil, retry("cannot register the node of the sessions") end
     local none = json.array() -- without health checks, only its TTL ends a session
-    local request = { TTL = ms .. "ms", LockDelay = "0s", Behavior = "delete", Checks = none, NodeChecks = none }
+    local request = { Node = session_node, TTL = ms .. "ms", LockDelay = "0s", Behavior = "delete",
+      Checks = none, NodeChecks = none }
     local status, body, sent = connection.http:put("/v1/session/create", json.encode(request))
     if status ~= 200 then return nil, unanswered(status, body, sent) end
     sessions[lease] = json.decode(body).ID
@@ -168,6 +179,7 @@ return {
   settings = common.with_options({ reads = { "consistent", "default", "stale" }, node_id = { "fixed", "file" } },
     options),
   upkeep = { backup = function(_, node) return common.http_outcome(connect(node):get("/v1/snapshot?stale")) end },
+  recovery = 30, -- a leader waits up to 10.24 s between two attempts to reach a follower
   promises = function(settings) return { reads = settings.reads == "consistent" and "linearizable" or "stale" } end,
 
   node = function(cluster, node)
@@ -177,9 +189,9 @@ return {
       server = true, node_name = node.name, data_dir = "data",
       bootstrap_expect = not node.joins and cluster.size or nil,
       node_id = cluster.settings.node_id == "fixed" and id or nil,
-      -- With spare places, only the scenario removes servers, and a new one gets its vote sooner.
-      autopilot = #cluster.places > cluster.size and { cleanup_dead_servers = false, server_stabilization_time = "1s" }
-        or nil,
+      -- Only the scenario removes servers. With spare places, a new one gets its vote sooner.
+      autopilot = { cleanup_dead_servers = false,
+        server_stabilization_time = #cluster.places > cluster.size and "1s" or nil },
       bind_addr = node.address, client_addr = node.address, retry_join = others, retry_interval = "1s",
       disable_update_check = true, disable_anonymous_signature = true, disable_host_node_id = true,
       ports = { dns = -1, serf_wan = -1 }, performance = { raft_multiplier = 1 }, session_ttl_min = "1s",

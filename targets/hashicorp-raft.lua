@@ -53,6 +53,7 @@ return {
   settings = { reads = { "barrier", "local" }, snapshots = { 8192, vary = { 5, 50 } } },
   promises = function(settings) return { reads = settings.reads == "local" and "stale" or "linearizable" } end,
   failover = 5, -- several rounds of an election
+  recovery = 30, -- a leader waits up to 10.24 s between two attempts to reach a follower
   takes_timeouts = true, -- the library sends ten heartbeats in each election timeout
   timeouts = function(cluster) return cluster.election_timeout or 0.5, (cluster.election_timeout or 0.5) / 10 end,
 

@@ -95,6 +95,7 @@ return {
     version = "1.32", -- docs/reference/targets.md says why not a later version
   }, etcd_options, api_options),
   upkeep = { defragment = on_etcd(etcd_upkeep.defragment), backup = on_etcd(etcd_upkeep.backup) },
+  recovery = 30, -- an API server backs off between its attempts to reach etcd
   promises = function(settings) return { reads = settings.reads == "cache" and "stale" or "linearizable" } end,
   may_exit = true, -- an API server gives up if it starts without etcd, and expects to be started again
   kinds = { { name = "etcd", serves = false }, { name = "api", nodes = 2, after = "etcd" } },

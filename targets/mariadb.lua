@@ -132,8 +132,11 @@ return {
     rewrite_table = task "optimize table harrow.kv",
     flush_tables = task "flush tables",
   },
-  promises = function(s)
-    return { reads = s.reads == "local" and "stale" or "linearizable", transactions = s.isolation }
+  recovery = 60, -- a node of Galera may need a copy of all data
+  promises = function(s, size)
+    -- Galera compares only the writes of transactions on different nodes, so it allows write skew at any level.
+    local level = size > 1 and s.isolation ~= "read-committed" and "snapshot-isolation" or s.isolation
+    return { reads = s.reads == "local" and "stale" or "linearizable", transactions = level }
   end,
   user = true,
 

@@ -189,6 +189,7 @@ return {
     update_stream = stream_task("UPDATE", bucket_settings),
   },
   exact_terms = function(settings) return settings.terms == "exact" end,
+  recovery = 30, -- after a partition, replication waits for TCP to retransmit
   promises = { reads = "stale" }, -- a leader that has been deposed still answers reads
 
   node = function(cluster, node)

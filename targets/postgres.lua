@@ -87,9 +87,27 @@ local function on_primary(...)
   end
 end
 
--- Without a slot, a checkpoint would remove the log that a standby still needs.
-local keep_log = "select pg_create_physical_replication_slot('keep', true) "
-  .. "where not exists (table pg_replication_slots)"
+-- By default, each checkpoint removes log that a standby may still need. The setting was renamed in version 13.
+local keep_log = [[
+old = float(open("data/PG_VERSION").read()) < 13
+with open("data/postgresql.conf", "a") as conf:
+    print("wal_keep_segments = 1000000" if old else "wal_keep_size = 1TB", file=conf)
+]]
+
+-- Logs in, runs the query if there is one, and logs out; much cheaper than psql. Returns all that the server sent.
+local function ask(node, query)
+  local connection, word = tcp.connect(node.address, 5432)
+  if not connection then return nil, word end
+  connection:send(string.pack(">i4i4", 39, 3 << 16) .. "user\0harrow\0database\0postgres\0\0"
+    .. (query and string.pack(">c1i4z", "Q", #query + 5, query) or "") .. "X\0\0\0\4")
+  local answer = connection:receive("all") or ""
+  connection:close()
+  return answer
+end
+
+local ready_for_query, too_many_clients = "Z\0\0\0\5", "\0C53300"
+
+local function serves(answer) return (answer:find(ready_for_query) or answer:find(too_many_clients)) ~= nil end
 
 return {
   doc = "PostgreSQL (package postgresql) through psycopg2: a primary (node 1) and standbys, without failover",
@@ -107,11 +125,12 @@ return {
     reads = { "primary", "any" },
   }, options),
   upkeep = {
-    checkpoint = on_primary(keep_log, "select pg_switch_wal()", "checkpoint"),
+    checkpoint = on_primary("select pg_switch_wal()", "checkpoint"),
     vacuum = on_primary("vacuum (freeze, analyze) kv"),
     rewrite_table = on_primary("vacuum full kv"),
     reindex = on_primary("reindex table kv"),
   },
+  recovery = 30, -- after a partition, replication waits for TCP to retransmit
   promises = function(s)
     return { reads = s.reads == "any" and "stale" or "linearizable", transactions = models[s.isolation] or s.isolation }
   end,
@@ -127,6 +146,7 @@ return {
       { bin .. "/initdb", "-D", "data", "-U", "harrow", "-A", "trust", "--no-locale", "-EUTF8", "--wal-segsize=1" },
       { python, "-Sc", with_input, "create table kv (k text primary key, v jsonb)",
         bin .. "/postgres", "--single", "-D", "data", "-c", "exit_on_error=on", "postgres" },
+      cluster.size > 1 and { python, "-Sc", keep_log } or nil,
     } }
   end,
 
@@ -145,14 +165,18 @@ return {
     return { argv = argv, files = { ["hba.conf"] = "host all all all trust\nhost replication all all trust\n" } }
   end,
 
-  ready = function(cluster, node)
-    local connection, word = tcp.connect(node.address, 5432) -- logs in and out; much cheaper than pg_isready
-    if not connection then return false, word end
-    connection:send(string.pack(">i4i4", 39, 3 << 16) .. "user\0harrow\0database\0postgres\0\0X\0\0\0\4")
-    local answer = connection:receive("all") or ""
-    connection:close()
-    local serves = answer:find("Z\0\0\0\5") or answer:find("\0C53300") -- "ready for query", or "too many clients"
-    return serves ~= nil, answer:match("\0M([^\0]*)") -- the message of an error
+  ready = function(_, node)
+    local answer, word = ask(node)
+    if not answer then return false, word end
+    return serves(answer), answer:match("\0M([^\0]*)") -- the message of an error
+  end,
+  status = function(cluster, node)
+    if cluster.size == 1 then return nil end -- there is nothing to compare, and each question costs a process
+    local position = node.id == 1 and "pg_current_wal_flush_lsn()" or "pg_last_wal_replay_lsn()"
+    local answer = ask(node, "select " .. position) or ""
+    if not serves(answer) then return nil end
+    local high, low = answer:match("(%x+)/(%x+)C\0\0\0.SELECT")
+    return { applied = high and tonumber(high, 16) << 32 | tonumber(low, 16) }
   end,
   leader = function() return 1 end,
 

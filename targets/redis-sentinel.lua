@@ -65,6 +65,7 @@ return {
   settings = common.with_options(
     { down_after_ms = 1000, min_replicas = 0, appendfsync = { "always", "everysec", "no" } }, upkeep.options),
   upkeep = upkeep.tasks,
+  recovery = 30, -- demoting a former primary can take over 10 s
   promises = { reads = "stale" },
 
   node = function(cluster, node)

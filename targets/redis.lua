@@ -156,6 +156,7 @@ return {
   settings = common.with_options({ reads = { "primary", "any" }, appendfsync = { "everysec", "always", "no" } },
     upkeep.options),
   upkeep = upkeep.tasks,
+  recovery = 30, -- after a partition, replication waits for TCP to retransmit
   promises = function(settings) return { reads = settings.reads == "any" and "stale" or "linearizable" } end,
 
   node = function(cluster, node)

@@ -96,6 +96,8 @@ return {
   install = { command = "vault", version_command = { "vault", "version" } },
   ports = { client = 8200, peer = 8201 },
   settings = common.with_options({ unseal = { "once", "repeat" } }, raft_options),
+  promises = { reads = "stale" }, -- the active node reads its own copy, also just after it has been deposed
+  recovery = 30, -- a leader waits up to 10.24 s between two attempts to reach a follower
   upkeep = {
     backup = task("GET", "sys/storage/raft/snapshot"),
     rotate_key = task("POST", "sys/rotate"),

@@ -140,6 +140,7 @@ return {
   ports = { client = client_port, peer = peer_port, election = election_port },
   settings = common.with_options({ reads = { "sync", "quorum", "local" }, tick = 500 }, options),
   failover = 20, -- followers wait five ticks for a silent leader; this allows ticks of up to 2 s
+  recovery = 30, -- a server that looks for a leader waits longer after each attempt
   promises = function(settings) return { reads = settings.reads == "quorum" and "linearizable" or "stale" } end,
 
   node = function(cluster, node)
@@ -181,7 +182,8 @@ return {
     local mode, zxid = text:match("Mode: (%a+)"), math.tointeger(text:match("Zxid: (0x%x+)"))
     if not mode then return nil end
     local leads = mode == "leader" or mode == "standalone"
-    return { role = leads and "leader" or "follower", term = zxid >> 32, applied = zxid, last = zxid }
+    local epoch, count = zxid >> 32, zxid & 0xffffffff
+    return { role = leads and "leader" or "follower", term = epoch, epoch = epoch, applied = count, last = count }
   end,
 
   open = open,
