@@ -1,6 +1,8 @@
 /* The result of a run: its counts, the simulated kernel's findings, its JSON, and the command that repeats it. */
 #include "harness/run/internal.h"
 
+#include <math.h>
+
 #include "history/member_samples.h"
 #include "reports/console.h"
 
@@ -123,6 +125,36 @@ void json_add_evidence(json_t *object, const struct check_result *c) {
     json_object_set_new(object, "left_out", left_out);
 }
 
+static json_t *finite_or_null(double value) {
+    return isfinite(value) ? json_real(value) : json_null();
+}
+
+static json_t *measurement_json(const struct measurement *m) {
+    if (!m->unit) return json_null();
+    return json_pack("{s:o, s:o, s:o, s:o, s:b}", "unit", json_text(m->unit), "least", finite_or_null(m->least),
+                     "greatest", finite_or_null(m->greatest), "limit", finite_or_null(m->limit), "is_minimum",
+                     m->is_minimum);
+}
+
+static void add_result_fields(json_t *check, const struct check_result *c) {
+    json_t *nodes = json_array(), *exercises = json_array(), *period = json_null();
+    for (uint32_t node = 0; node < NODES_MAX; node++)
+        if (c->nodes >> node & 1) json_array_append_new(nodes, json_sprintf("n%u", node + 1));
+    for (uint32_t i = 0; i < c->exercises_count; i++)
+        json_array_append_new(
+            exercises, json_pack("{s:o, s:b}", "name", json_text(c->exercises[i].name), "done", c->exercises[i].done));
+    if (c->has_period)
+        period = json_pack("{s:f, s:o}", "from", ns_to_seconds(c->from_ns), "to",
+                           c->to_ns == UINT64_MAX ? json_null() : json_real(ns_to_seconds(c->to_ns)));
+
+    json_object_set_new(check, "anomaly", json_text_or_null(c->verdict == VERDICT_INVALID ? c->anomaly : NULL));
+    json_object_set_new(check, "nodes", nodes);
+    json_object_set_new(check, "period", period);
+    json_object_set_new(check, "measured", measurement_json(&c->measured));
+    json_object_set_new(check, "not_exercised", json_boolean(c->verdict == VERDICT_UNKNOWN && c->not_exercised));
+    json_object_set_new(check, "exercises", exercises);
+}
+
 static json_t *checks_json(const struct run_result *r) {
     json_t *array = json_array();
     for (size_t i = 0; i < r->checks_count; i++) {
@@ -133,6 +165,7 @@ static json_t *checks_json(const struct run_result *r) {
                                   verdict_name(c->verdict), "detail", json_text(c->detail), "ops", ops);
         if (c->explanation) json_object_set_new(check, "explanation", json_text(c->explanation));
         json_add_evidence(check, c);
+        add_result_fields(check, c);
         json_array_append_new(array, check);
     }
     return array;

@@ -239,59 +239,6 @@ void record_failed(struct runner *r, const char *detail) {
     forget_row(r);
 }
 
-struct check_row *run_check_rows(const struct check_result *checks, size_t count) {
-    struct check_row *rows = xcalloc(count ? count : 1, sizeof *rows);
-    for (size_t i = 0; i < count; i++) {
-        const struct check_result *c = &checks[i];
-        bool more = c->explanation && *c->explanation;
-        struct buffer ops = {0};
-        for (uint32_t n = 0; n < c->ops_count; n++) buffer_printf(&ops, "%s%u", n ? "," : "", c->ops[n]);
-        rows[i] = (struct check_row){
-            .name = xstrdup(c->name),
-            .verdict = xstrdup(verdict_name(c->verdict)),
-            .detail = xformat("%s%s%s", c->detail, more ? "\n" : "", more ? c->explanation : ""),
-            .ops_json = xformat("[%.*s]", (int)ops.size, ops.data ? (const char *)ops.data : ""),
-        };
-        buffer_free(&ops);
-    }
-    return rows;
-}
-
-static void parse_ops_json(const char *text, struct check_result *c) {
-    json_t *array = json_loads(text ? text : "[]", 0, NULL);
-    size_t count = json_array_size(array);
-    c->ops = xcalloc(count ? count : 1, sizeof *c->ops);
-    for (size_t i = 0; i < count; i++) c->ops[c->ops_count++] = (uint32_t)json_integer_value(json_array_get(array, i));
-    json_decref(array);
-}
-
-static enum verdict parse_verdict(const char *name) {
-    if (strcmp(name, verdict_name(VERDICT_VALID)) == 0) return VERDICT_VALID;
-    return strcmp(name, verdict_name(VERDICT_INVALID)) == 0 ? VERDICT_INVALID : VERDICT_UNKNOWN;
-}
-
-struct check_result *run_checks_of_rows(const struct check_row *rows, size_t count) {
-    struct check_result *checks = xcalloc(count ? count : 1, sizeof *checks);
-    for (size_t i = 0; i < count; i++) {
-        struct check_result *c = &checks[i];
-        c->name = xstrdup(rows[i].name);
-        c->verdict = parse_verdict(rows[i].verdict);
-        c->detail = xstrdup(rows[i].detail);
-        char *end = strchr(c->detail, '\n');
-        if (end) {
-            *end = 0;
-            c->explanation = xstrdup(end + 1);
-        }
-        parse_ops_json(rows[i].ops_json, c);
-    }
-    return checks;
-}
-
-void run_checks_free(struct check_result *checks, size_t count) {
-    for (size_t i = 0; i < count; i++) check_result_free(&checks[i]);
-    free(checks);
-}
-
 struct stored_options { /* memory that the restored run_options point to */
     json_t *root;
     struct script_set sets[SETS_MAX];

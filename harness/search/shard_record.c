@@ -3,165 +3,101 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <math.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "harness/run/fields.h"
 
 #define CUT_MARK " (cut)\n"
 #define RESUME_CURE "remove its folder, or choose another --out"
 #define MERGE_CURE "merge with the files that the shards had"
 
-struct member { /* of a struct that is recorded as a JSON object; a table ends with a row without a name */
-    const char *name;
-    size_t offset, size; /* `size` is that of one item of an array */
-    size_t count;        /* 0 unless it is an array */
-    enum { AS_INTEGER, AS_FLAG, AS_REAL, AS_TEXT, AS_OBJECT } kind;
-    const struct member *members; /* of an object */
-};
-#define SIZE_OF(type, path) sizeof(((struct type *)0)->path)
-#define COUNT_OF(type, name) (SIZE_OF(type, name) / SIZE_OF(type, name[0]))
-#define MEMBER(type, name, kind) #name, offsetof(struct type, name), SIZE_OF(type, name), 0, kind
-#define ARRAY(type, name, kind) #name, offsetof(struct type, name), SIZE_OF(type, name[0]), COUNT_OF(type, name), kind
-
-static const struct member report_members[] = {
-    {MEMBER(pool_report, index, AS_INTEGER)},
-    {MEMBER(pool_report, ops, AS_INTEGER)},
-    {MEMBER(pool_report, ops_ok, AS_INTEGER)},
-    {MEMBER(pool_report, events, AS_INTEGER)},
-    {MEMBER(pool_report, trace_hash, AS_INTEGER)},
-    {MEMBER(pool_report, end_ns, AS_INTEGER)},
-    {MEMBER(pool_report, unknown_checks, AS_INTEGER)},
-    {MEMBER(pool_report, verdict, AS_INTEGER)},
-    {MEMBER(pool_report, refused, AS_FLAG)},
-    {MEMBER(pool_report, crashed, AS_FLAG)},
-    {MEMBER(pool_report, only_speed, AS_FLAG)},
-    {MEMBER(pool_report, only_untested, AS_FLAG)},
-    {MEMBER(pool_report, measured, AS_FLAG)},
-    {MEMBER(pool_report, workload, AS_TEXT)},
-    {MEMBER(pool_report, check, AS_TEXT)},
-    {MEMBER(pool_report, invariant, AS_TEXT)},
-    {MEMBER(pool_report, cause, AS_TEXT)},
-    {MEMBER(pool_report, why, AS_TEXT)},
-    {MEMBER(pool_report, undecided, AS_TEXT)},
-    {MEMBER(pool_report, run, AS_TEXT)},
-    {MEMBER(pool_report, findings, AS_TEXT)},
-    {MEMBER(pool_report, wall_seconds, AS_REAL)},
-    {ARRAY(pool_report, figures, AS_REAL)},
+static const struct field report_fields[] = {
+    {FIELD(pool_report, index, AS_INTEGER)},
+    {FIELD(pool_report, ops, AS_INTEGER)},
+    {FIELD(pool_report, ops_ok, AS_INTEGER)},
+    {FIELD(pool_report, events, AS_INTEGER)},
+    {FIELD(pool_report, trace_hash, AS_INTEGER)},
+    {FIELD(pool_report, end_ns, AS_INTEGER)},
+    {FIELD(pool_report, unknown_checks, AS_INTEGER)},
+    {FIELD(pool_report, verdict, AS_INTEGER)},
+    {FIELD(pool_report, refused, AS_FLAG)},
+    {FIELD(pool_report, crashed, AS_FLAG)},
+    {FIELD(pool_report, only_speed, AS_FLAG)},
+    {FIELD(pool_report, only_untested, AS_FLAG)},
+    {FIELD(pool_report, measured, AS_FLAG)},
+    {FIELD(pool_report, workload, AS_TEXT)},
+    {FIELD(pool_report, check, AS_TEXT)},
+    {FIELD(pool_report, invariant, AS_TEXT)},
+    {FIELD(pool_report, cause, AS_TEXT)},
+    {FIELD(pool_report, why, AS_TEXT)},
+    {FIELD(pool_report, undecided, AS_TEXT)},
+    {FIELD(pool_report, run, AS_TEXT)},
+    {FIELD(pool_report, findings, AS_TEXT)},
+    {FIELD(pool_report, wall_seconds, AS_REAL)},
+    {FIELD_ARRAY(pool_report, figures, AS_REAL)},
     {0},
 };
-static const struct member latency_members[] = {
-    {MEMBER(latency, operation, AS_TEXT)},          {MEMBER(latency, region, AS_TEXT)},
-    {MEMBER(latency, count, AS_INTEGER)},           {MEMBER(latency, p50_ns, AS_INTEGER)},
-    {MEMBER(latency, p99_ns, AS_INTEGER)},          {MEMBER(latency, p999_ns, AS_INTEGER)},
-    {MEMBER(latency, at_least, AS_INTEGER)},        {MEMBER(latency, timeout, AS_INTEGER)},
-    {MEMBER(latency, too_few_clients, AS_INTEGER)}, {MEMBER(latency, calm_p50_ns, AS_INTEGER)},
-    {MEMBER(latency, calm_p99_ns, AS_INTEGER)},     {MEMBER(latency, faulty_p50_ns, AS_INTEGER)},
-    {MEMBER(latency, faulty_p99_ns, AS_INTEGER)},   {0},
+static const struct field latency_fields[] = {
+    {FIELD(latency, operation, AS_TEXT)},          {FIELD(latency, region, AS_TEXT)},
+    {FIELD(latency, count, AS_INTEGER)},           {FIELD(latency, p50_ns, AS_INTEGER)},
+    {FIELD(latency, p99_ns, AS_INTEGER)},          {FIELD(latency, p999_ns, AS_INTEGER)},
+    {FIELD(latency, at_least, AS_INTEGER)},        {FIELD(latency, timeout, AS_INTEGER)},
+    {FIELD(latency, too_few_clients, AS_INTEGER)}, {FIELD(latency, calm_p50_ns, AS_INTEGER)},
+    {FIELD(latency, calm_p99_ns, AS_INTEGER)},     {FIELD(latency, faulty_p50_ns, AS_INTEGER)},
+    {FIELD(latency, faulty_p99_ns, AS_INTEGER)},   {0},
 };
-static const struct member fault_members[] = {
-    {MEMBER(fault_time, name, AS_TEXT)},
-    {MEMBER(fault_time, start_ns, AS_INTEGER)},
-    {MEMBER(fault_time, end_ns, AS_INTEGER)},
-    {MEMBER(fault_time, failover_ns, AS_INTEGER)},
-    {MEMBER(fault_time, recovery_ns, AS_INTEGER)},
-    {MEMBER(fault_time, recovery_known, AS_FLAG)},
+static const struct field fault_time_fields[] = {
+    {FIELD(fault_time, name, AS_TEXT)},
+    {FIELD(fault_time, start_ns, AS_INTEGER)},
+    {FIELD(fault_time, end_ns, AS_INTEGER)},
+    {FIELD(fault_time, failover_ns, AS_INTEGER)},
+    {FIELD(fault_time, recovery_ns, AS_INTEGER)},
+    {FIELD(fault_time, recovery_known, AS_FLAG)},
     {0},
 };
-static const struct member measured_members[] = {
-    {ARRAY(measured, values, AS_REAL)},
-    {MEMBER(measured, clients, AS_INTEGER)},
-    {MEMBER(measured, warmup_ns, AS_INTEGER)},
-    {MEMBER(measured, main_ns, AS_INTEGER)},
-    {MEMBER(measured, committed, AS_INTEGER)},
-    {MEMBER(measured, latencies_count, AS_INTEGER)},
-    {MEMBER(measured, faults_count, AS_INTEGER)},
-    {ARRAY(measured, buckets, AS_INTEGER)},
-    {MEMBER(measured, bin_ns, AS_INTEGER)},
-    {ARRAY(measured, bins, AS_INTEGER)},
-    {MEMBER(measured, bins_count, AS_INTEGER)},
-    {MEMBER(measured, clients_needed, AS_INTEGER)},
-    {MEMBER(measured, too_few_clients, AS_FLAG)},
-    {MEMBER(measured, closed_loop, AS_FLAG)},
-    {MEMBER(measured, overloaded, AS_FLAG)},
-    {MEMBER(measured, third_party, AS_FLAG)},
-    {MEMBER(measured, schedule_hash, AS_INTEGER)},
-    {ARRAY(measured, settings, AS_TEXT)},
-    {MEMBER(measured, remark, AS_TEXT)},
-    {"parts_ms", offsetof(struct measured, parts_ms), sizeof(double), (size_t)PARTS_BANDS *LATENCY_PARTS, AS_REAL},
-    {ARRAY(measured, unsent_ms, AS_REAL)},
-    {ARRAY(measured, latencies, AS_OBJECT), latency_members},
-    {ARRAY(measured, faults, AS_OBJECT), fault_members},
+static const struct field measured_fields[] = {
+    {FIELD_ARRAY(measured, values, AS_REAL)},
+    {FIELD(measured, clients, AS_INTEGER)},
+    {FIELD(measured, warmup_ns, AS_INTEGER)},
+    {FIELD(measured, main_ns, AS_INTEGER)},
+    {FIELD(measured, committed, AS_INTEGER)},
+    {FIELD(measured, latencies_count, AS_INTEGER)},
+    {FIELD(measured, faults_count, AS_INTEGER)},
+    {FIELD_ARRAY(measured, buckets, AS_INTEGER)},
+    {FIELD(measured, bin_ns, AS_INTEGER)},
+    {FIELD_ARRAY(measured, bins, AS_INTEGER)},
+    {FIELD(measured, bins_count, AS_INTEGER)},
+    {FIELD(measured, clients_needed, AS_INTEGER)},
+    {FIELD(measured, too_few_clients, AS_FLAG)},
+    {FIELD(measured, closed_loop, AS_FLAG)},
+    {FIELD(measured, overloaded, AS_FLAG)},
+    {FIELD(measured, third_party, AS_FLAG)},
+    {FIELD(measured, schedule_hash, AS_INTEGER)},
+    {FIELD_ARRAY(measured, settings, AS_TEXT)},
+    {FIELD(measured, remark, AS_TEXT)},
+    {FIELD_MATRIX(measured, parts_ms, AS_REAL)},
+    {FIELD_ARRAY(measured, unsent_ms, AS_REAL)},
+    {FIELD_ARRAY(measured, latencies, AS_OBJECT), latency_fields},
+    {FIELD_ARRAY(measured, faults, AS_OBJECT), fault_time_fields},
     {0},
 };
-
-static json_t *struct_to_json(const struct member *members, const void *from);
-static void struct_from_json(const struct member *members, const json_t *object, void *to);
-
-static json_t *item_to_json(const struct member *m, const void *from) {
-    json_int_t integer = 0;
-    switch (m->kind) {
-    case AS_FLAG: return json_boolean(*(const bool *)from);
-    case AS_REAL: return isfinite(*(const double *)from) ? json_real(*(const double *)from) : json_null();
-    case AS_TEXT: return json_text(from);
-    case AS_OBJECT: return struct_to_json(m->members, from);
-    case AS_INTEGER: memcpy(&integer, from, m->size); /* harrow runs only on little-endian machines */
-    }
-    return json_integer(integer);
-}
-
-static void item_from_json(const struct member *m, const json_t *item, void *to) {
-    switch (m->kind) {
-    case AS_FLAG: *(bool *)to = json_is_true(item); break;
-    case AS_REAL: *(double *)to = json_is_null(item) ? (double)NAN : json_number_value(item); break;
-    case AS_TEXT: snprintf(to, m->size, "%s", json_is_string(item) ? json_string_value(item) : ""); break;
-    case AS_OBJECT: struct_from_json(m->members, item, to); break;
-    case AS_INTEGER: memcpy(to, &(json_int_t){json_integer_value(item)}, m->size); break;
-    }
-}
-
-/* Leaves out flags and texts that are not set, and the zeros at the end of each array. */
-static json_t *struct_to_json(const struct member *members, const void *from) {
-    json_t *object = json_object();
-    for (const struct member *m = members; m->name; m++) {
-        const char *at = (const char *)from + m->offset, *end = at + m->count * m->size;
-        if (!m->count) {
-            if (*at || (m->kind != AS_FLAG && m->kind != AS_TEXT))
-                json_object_set_new(object, m->name, item_to_json(m, at));
-            continue;
-        }
-        while (end > at && !end[-1]) end--;
-        if (at < end) json_object_set_new(object, m->name, json_array());
-        for (; at < end; at += m->size) json_array_append_new(json_object_get(object, m->name), item_to_json(m, at));
-    }
-    return object;
-}
-
-/* Sets what the object lacks to zero. */
-static void struct_from_json(const struct member *members, const json_t *object, void *to) {
-    for (const struct member *m = members; m->name; m++) {
-        const json_t *value = json_object_get(object, m->name);
-        char *at = (char *)to + m->offset;
-        if (!m->count) item_from_json(m, value, at);
-        for (size_t i = 0; i < m->count; i++) item_from_json(m, json_array_get(value, i), at + i * m->size);
-    }
-}
 
 /* Returns false if the line is not a report. */
 static bool report_from_json(const json_t *line, struct pool_report *r) {
     *r = (struct pool_report){0};
-    struct_from_json(report_members, line, r);
+    fields_from_json(report_fields, line, r, NULL, NULL);
     return json_is_integer(json_object_get(line, "index")) && json_is_integer(json_object_get(line, "verdict")) &&
            (r->verdict == VERDICT_VALID || r->verdict == VERDICT_INVALID || r->verdict == VERDICT_UNKNOWN);
 }
 
 json_t *measured_to_json(const struct measured *m) {
-    return struct_to_json(measured_members, m);
+    return fields_to_json(measured_fields, m, NULL);
 }
 
 bool measured_from_json(const json_t *detail, struct measured *m) {
-    struct_from_json(measured_members, detail, m);
+    fields_from_json(measured_fields, detail, m, NULL, NULL);
     bool sound = json_object_get(detail, "values") && m->latencies_count <= MEASURE_LATENCIES_MAX &&
                  m->faults_count <= MEASURE_FAULTS_MAX && m->bins_count <= MEASURE_BINS_MAX;
     if (!sound) memset(m, 0, sizeof *m);
@@ -278,7 +214,7 @@ static int record_files(struct shard *s, struct error *e) {
 
 int shard_append(struct shard *s, const struct pool_report *r, struct error *e) {
     if (record_files(s, e)) return -1;
-    json_t *line = struct_to_json(report_members, r);
+    json_t *line = fields_to_json(report_fields, r, NULL);
     if (s->detail) json_object_set_new(line, "detail", s->detail);
     s->detail = NULL;
     return write_timed_line(s, line, e);
@@ -286,7 +222,7 @@ int shard_append(struct shard *s, const struct pool_report *r, struct error *e) 
 
 void shard_add_crash(struct shard *s, const struct pool_report *r) {
     if (!s->crashes) s->crashes = json_array();
-    json_array_append_new(s->crashes, struct_to_json(report_members, r));
+    json_array_append_new(s->crashes, fields_to_json(report_fields, r, NULL));
 }
 
 int shard_complete(struct shard *s, uint64_t runs, struct error *e) {

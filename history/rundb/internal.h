@@ -24,6 +24,7 @@ enum statement {
     INSERT_UNSENT,
     INSERT_SCOPE,
     INSERT_CHECK,
+    INSERT_CHECK_FIELDS,
     STATEMENTS_COUNT,
 };
 

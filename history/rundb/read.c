@@ -164,6 +164,10 @@ void run_infos_free(struct run_info *runs, size_t count) {
     free(runs);
 }
 
+static bool has_table(const struct rundb *s, const char *name) {
+    return sqlite3_table_column_metadata(s->db, NULL, name, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
+}
+
 struct checks {
     struct check_row *items;
     size_t count, capacity;
@@ -172,13 +176,17 @@ struct checks {
 static int load_check(void *ctx, sqlite3_stmt *row) {
     struct checks *checks = ctx;
     ARRAY_ROOM(checks->items, checks->count, checks->capacity);
-    checks->items[checks->count++] = (struct check_row){copy_column_text(row, 0), copy_column_text(row, 1),
-                                                        copy_column_text(row, 2), copy_column_text(row, 3)};
+    checks->items[checks->count++] =
+        (struct check_row){copy_column_text(row, 0), copy_column_text(row, 1), copy_column_text(row, 2),
+                           copy_column_text(row, 3), copy_column_text(row, 4)};
     return 0;
 }
 
 int rundb_checks(struct rundb *s, const char *run, struct check_row **out, size_t *count, struct error *e) {
-    static const char sql[] = "SELECT name, verdict, detail, ops_json FROM checks WHERE run_id = ? ORDER BY number";
+    const char *sql = has_table(s, "check_fields")
+                          ? "SELECT name, verdict, detail, ops_json, fields_json FROM checks"
+                            " LEFT JOIN check_fields USING (run_id, number) WHERE run_id = ? ORDER BY number"
+                          : "SELECT name, verdict, detail, ops_json, NULL FROM checks WHERE run_id = ? ORDER BY number";
     struct checks checks = {0};
     int64_t id;
     int rc = rundb_resolve(s, run, &id, e) ? -1 : for_each_row(s, sql, id, load_check, &checks, e);
@@ -194,6 +202,7 @@ void check_rows_free(struct check_row *rows, size_t count) {
         free(rows[i].verdict);
         free(rows[i].detail);
         free(rows[i].ops_json);
+        free(rows[i].fields_json);
     }
     free(rows);
 }
@@ -376,10 +385,6 @@ static int check_row_counts(void *ctx, sqlite3_stmt *row) {
                      "cannot read run %s in %s: only %u of %lu operations and %u of %lu faults are left; the file is "
                      "damaged or was edited",
                      l->run, l->s->path, l->h->count, ops, l->h->faults_count, faults);
-}
-
-static bool has_table(const struct rundb *s, const char *name) {
-    return sqlite3_table_column_metadata(s->db, NULL, name, NULL, NULL, NULL, NULL, NULL, NULL) == SQLITE_OK;
 }
 
 int rundb_load(struct rundb *s, const char *run, struct history *out, struct error *e) {

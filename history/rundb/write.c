@@ -38,6 +38,7 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
                       " VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_SCOPE] = "REPLACE INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
+    [INSERT_CHECK_FIELDS] = "INSERT INTO check_fields (run_id, number, fields_json) VALUES (?, ?, ?)",
     [INSERT_CHECK] = "INSERT INTO checks (run_id, number, name, verdict, detail, ops_json) VALUES (?, ?, ?, ?, ?, ?)",
 };
 
@@ -316,6 +317,9 @@ static bool insert_checks(struct rundb *s, uint64_t run_id, const struct check_r
         const char *ops = c->ops_json && c->ops_json[0] ? c->ops_json : "[]";
         if (!WRITE_ROW(s, INSERT_CHECK, int_cell(run_id), int_cell(i), text_cell(c->name), text_cell(c->verdict),
                        text_cell(c->detail), text_cell(ops)))
+            return false;
+        if (c->fields_json &&
+            !WRITE_ROW(s, INSERT_CHECK_FIELDS, int_cell(run_id), int_cell(i), text_cell(c->fields_json)))
             return false;
     }
     return true;

@@ -1,0 +1,61 @@
+/* How the facts that service.c and replicas.c collect are stored. */
+#include "harness/run/facts/store.h"
+
+static const struct field request_fields[] = {
+    {FIELD(request, sent_ns, AS_INTEGER)},
+    {FIELD(request, ended_ns, AS_INTEGER)},
+    {FIELD(request, op, AS_OP)},
+    {FIELD(request, class, AS_INTEGER), .below = REQUEST_OTHER + 1},
+    {FIELD(request, first_node, AS_NODE)},
+    {FIELD(request, last_node, AS_NODE)},
+    {FIELD(request, served, AS_FLAG)},
+    {FIELD(request, ok, AS_FLAG)},
+    {FIELD(request, endpoint, AS_INTEGER), .below = ENDPOINTS_MAX},
+    {0},
+};
+static const struct field try_fields[] = {
+    {FIELD(request_try, start_ns, AS_INTEGER)},
+    {FIELD(request_try, end_ns, AS_INTEGER)},
+    {FIELD(request_try, request, AS_INTEGER)},
+    {FIELD(request_try, node, AS_NODE)},
+    {0},
+};
+static const struct field role_fields[] = {
+    {FIELD(role_span, from_ns, AS_INTEGER)},
+    {FIELD(role_span, to_ns, AS_INTEGER)},
+    {FIELD(role_span, term, AS_INTEGER)},
+    {FIELD(role_span, node, AS_NODE)},
+    {FIELD(role_span, role, AS_INTEGER), .below = ROLE_DOWN + 1},
+    {0},
+};
+static const struct field message_fields[] = {
+    {FIELD(message_counts, clients, AS_INTEGER)},
+    {FIELD(message_counts, servers, AS_INTEGER)},
+    {FIELD(message_counts, peers, AS_INTEGER)},
+    {FIELD(message_counts, peer_bytes, AS_INTEGER)},
+    {0},
+};
+static const struct field regions_fields[] = {
+    {FIELD(regions, count, AS_INTEGER), .below = REGIONS_MAX + 1},
+    {FIELD_ARRAY(regions, name, AS_TEXT)},
+    {FIELD_ARRAY(regions, of_node, AS_INTEGER), .below = REGIONS_MAX, .by_node = true},
+    {FIELD_ARRAY(regions, clients, AS_INTEGER)},
+    {FIELD(regions, weighted, AS_FLAG)},
+    {FIELD_MATRIX(regions, one_way_ns, AS_INTEGER)},
+    {0},
+};
+const struct field service_facts_fields[] = {
+    {FIELD_LIST(service_facts, requests, requests_count, AS_OBJECT), request_fields, .packed = true},
+    {FIELD_LIST(service_facts, tries, tries_count, AS_OBJECT), try_fields, .packed = true},
+    {FIELD_LIST(service_facts, roles, roles_count, AS_OBJECT), role_fields, .packed = true},
+    {FIELD_ARRAY(service_facts, groups, AS_NODES), .by_node = true},
+    {FIELD(service_facts, several_leaders, AS_FLAG)},
+    {FIELD(service_facts, failover_ns, AS_INTEGER)},
+    {FIELD(service_facts, retry_ns, AS_INTEGER)},
+    {FIELD(service_facts, timeout_ns, AS_INTEGER)},
+    {FIELD(service_facts, messages, AS_OBJECT), message_fields},
+    {FIELD(service_facts, clients, AS_INTEGER)},
+    {FIELD(service_facts, pinned, AS_FLAG)},
+    {FIELD(service_facts, regions, AS_OBJECT), regions_fields},
+    {0},
+};

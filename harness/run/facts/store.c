@@ -1,0 +1,104 @@
+/* Stores and loads facts as compressed JSON. The checksum of gzip shows a damaged file, and the size of the history
+ * shows a file that belongs to another run. */
+#include "harness/run/facts/store.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include <zlib.h>
+
+/* Raise this when a field changes its meaning, or when the judge needs a new field for which zero is wrong. */
+#define FACTS_FORMAT 1
+
+static const struct field scope_fields[] = {
+    {FIELD(fault_scope, nodes, AS_NODES)},
+    {FIELD_ARRAY(fault_scope, links, AS_NODES), .by_node = true},
+    {FIELD(fault_scope, lingers_ns, AS_INTEGER)},
+    {FIELD(fault_scope, queues, AS_FLAG)},
+    {FIELD(fault_scope, pauses, AS_FLAG)},
+    {FIELD(fault_scope, cuts, AS_FLAG)},
+    {FIELD(fault_scope, changes_members, AS_FLAG)},
+    {FIELD(fault_scope, severity, AS_INTEGER)},
+    {0},
+};
+static const struct field lateness_fields[] = {
+    {FIELD_LIST(lateness, start_ns, count, AS_INTEGER)},
+    {FIELD(lateness, cause, AS_STRING)},
+    {FIELD(lateness, cure, AS_STRING)},
+    {0},
+};
+const struct field facts_fields[] = {
+    {FIELD_PER_FAULT(facts, scopes, AS_OBJECT), scope_fields},
+    {FIELD(facts, nodes, AS_INTEGER), .below = NODES_MAX + 1},
+    {FIELD(facts, endpoints, AS_INTEGER), .below = ENDPOINTS_MAX + 1},
+    {FIELD(facts, end_ns, AS_INTEGER)},
+    {FIELD(facts, late, AS_OBJECT), lateness_fields},
+    {FIELD(facts, service, AS_OBJECT), service_facts_fields},
+    {0},
+};
+
+static json_t *history_size(const struct history *h) {
+    return json_pack("{s:I, s:I, s:I}", "operations", (json_int_t)h->count, "faults", (json_int_t)h->faults_count,
+                     "samples", (json_int_t)h->samples_count);
+}
+
+static int write_part(const char *text, size_t size, void *file) {
+    return gzfwrite(text, 1, size, file) == size ? 0 : -1;
+}
+
+int facts_store(const struct facts *f, const char *path, struct error *e) {
+    gzFile file = gzopen(path, "wbe1");
+    if (!file) return error_set(e, "cannot write %s: %s", path, strerror(errno));
+    json_t *root = json_pack("{s:i, s:o, s:o}", "format", FACTS_FORMAT, "history", history_size(f->history), "facts",
+                             fields_to_json(facts_fields, f, f->history));
+    int failed = json_dump_callback(root, write_part, file, JSON_COMPACT);
+    if (gzclose(file) != Z_OK || failed) failed = error_set(e, "cannot write %s: %s", path, strerror(errno));
+    if (failed) unlink(path);
+    json_decref(root);
+    return failed;
+}
+
+static size_t read_part(void *text, size_t size, void *file) {
+    return gzfread(text, 1, size, file);
+}
+
+/* Checks the references that the tables cannot express. */
+static const char *wrong_reference(const struct facts *f) {
+    const struct service_facts *s = &f->service;
+    for (size_t i = 0; i < s->requests_count; i++)
+        if (s->requests[i].op >= f->history->count) return "requests";
+    for (size_t i = 0; i < s->tries_count; i++)
+        if (s->tries[i].request >= s->requests_count) return "tries";
+    for (size_t i = 0; i < s->roles_count; i++)
+        if (s->roles[i].node >= f->nodes) return "roles";
+    return f->nodes == 0 || f->endpoints < f->nodes ? "nodes" : NULL;
+}
+
+static int facts_from_json(const char *path, const json_t *root, struct history *h, struct facts *f, struct error *e) {
+    json_int_t format = json_integer_at(root, "format");
+    if (format != FACTS_FORMAT)
+        return error_set(e, "%s has format %lld, and this harrow reads format %d", path, format, FACTS_FORMAT);
+
+    json_t *size = history_size(h);
+    bool fits = json_equal(size, json_object_get(root, "history"));
+    json_decref(size);
+    if (!fits) return error_set(e, "%s belongs to another history than the stored one", path);
+
+    const char *wrong = fields_from_json(facts_fields, json_object_get(root, "facts"), f, h, &f->arena);
+    if (!wrong) wrong = wrong_reference(f);
+    return wrong ? error_set(e, "%s is damaged: \"%s\" has an impossible value", path, wrong) : 0;
+}
+
+int facts_load(const char *path, struct history *h, struct facts *f, struct error *e) {
+    *f = (struct facts){.history = h};
+    gzFile file = gzopen(path, "rbe");
+    if (!file) return error_set(e, "cannot read %s: %s", path, strerror(errno));
+    json_t *root = json_load_callback(read_part, file, 0, NULL);
+    int status;
+    gzerror(file, &status);
+    gzclose(file);
+    int failed = root && status == Z_OK ? facts_from_json(path, root, h, f, e) : error_set(e, "%s is damaged", path);
+    if (failed) arena_free(&f->arena);
+    json_decref(root);
+    return failed;
+}
