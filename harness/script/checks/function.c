@@ -173,7 +173,8 @@ size_t leaderships_of(const struct history *h, struct leadership *all) {
     size_t count = 0;
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
-        if (s->node >= NODES_MAX || (s->kind != SAMPLE_ROLE && s->kind != SAMPLE_NODE_DOWN)) continue;
+        bool ends_role = s->kind == SAMPLE_ROLE || s->kind == SAMPLE_NODE_DOWN || s->kind == SAMPLE_NO_ANSWER;
+        if (s->node >= NODES_MAX || !ends_role) continue;
         if (open[s->node]) open[s->node]->to_ns = s->time_ns;
         open[s->node] = NULL;
         if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER) continue;

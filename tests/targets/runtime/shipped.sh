@@ -130,14 +130,6 @@ check_vault() {
     expect_repeats leader-kill vault --set nodes=3 --time 10 --set rate=30 --set min_ops=50
 }
 
-build_raft_service() {
-    [ -d /usr/share/gocode/src/github.com/hashicorp/raft-boltdb ] && command -v go >/dev/null || return 0
-    GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=${GOCACHE:-$temporary/cache} \
-        go build -o bin/raft-kv "$tree/docs/examples/raft-kv.go" || not_ok "raft-kv builds"
-    PATH=$PWD/bin:$PATH
-    HARROW_DOCTOR=$temporary/doctor-with-raft-kv.txt # the earlier report does not know the service
-}
-
 [ $# -gt 0 ] ||
     set -- consul etcd hashicorp-raft kubernetes mariadb nats postgres redis redis-sentinel serf vault zookeeper
 for target in "$@"; do
