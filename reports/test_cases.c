@@ -83,6 +83,17 @@ int report_junit(const char *path, const json_t *cases, struct error *e) {
     return result;
 }
 
+static void summarize_cases(FILE *out, const json_t *cases, enum case_result r) {
+    size_t i, count = 0;
+    const json_t *c;
+    json_array_foreach(cases, i, c) {
+        if (result_of(c) == r && (r != CASE_PASSED || json_true_at(c, "notable")) && count++ < SHOWN_MAX)
+            fprintf(out, "<p><b>%s</b>: %s</p>\n\n<pre>%s</pre>\n\n", html(json_text_at(c, "name")), words[r],
+                    html(json_text_at(c, "detail")));
+    }
+    if (count > SHOWN_MAX) fprintf(out, "And %zu more: %s.\n\n", count - SHOWN_MAX, words[r]);
+}
+
 int report_summary(const char *path, const json_t *cases, struct error *e) {
     FILE *out = fopen(path, "a");
     if (!out) return error_set(e, "cannot write %s: %s", path, strerror(errno));
@@ -90,16 +101,8 @@ int report_summary(const char *path, const json_t *cases, struct error *e) {
     for (enum case_result r = CASE_PASSED; r < CASE_RESULTS; r++)
         fprintf(out, "%s %zu %s", r ? "," : ":", count_cases(cases, r), words[r]);
     fputs("\n\n", out);
-    for (enum case_result r = CASE_FAILED; r < CASE_RESULTS; r++) {
-        size_t i, count = 0;
-        const json_t *c;
-        json_array_foreach(cases, i, c) {
-            if (result_of(c) == r && count++ < SHOWN_MAX)
-                fprintf(out, "<p><b>%s</b>: %s</p>\n\n<pre>%s</pre>\n\n", html(json_text_at(c, "name")), words[r],
-                        html(json_text_at(c, "detail")));
-        }
-        if (count > SHOWN_MAX) fprintf(out, "And %zu more: %s.\n\n", count - SHOWN_MAX, words[r]);
-    }
+    for (enum case_result r = CASE_FAILED; r < CASE_RESULTS; r++) summarize_cases(out, cases, r);
+    summarize_cases(out, cases, CASE_PASSED);
     texts_free();
     return file_close(out) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
 }

@@ -171,13 +171,18 @@ function results.missed_moments(out, moments)
   end
 end
 
-function results.unknown_seeds(out, hunt)
-  if hunt.seeds_unknown == 0 then return end
-  out:line("%d seed%s undecided (verdict unknown):", hunt.seeds_unknown, hunt.seeds_unknown == 1 and " is" or "s are")
-  local commonest_first = list.sorted(groups_of(hunt.unknown_reasons), function(reason) return -reason.count end)
+local function print_reasons(out, seeds, kind, reasons)
+  if seeds == 0 then return end
+  out:line("%s %s %s (verdict unknown):", text.plural(seeds, "seed"), seeds == 1 and "is" or "are", kind)
+  local commonest_first = list.sorted(groups_of(reasons), function(reason) return -reason.count end)
   out:each(commonest_first, 2, function(reason)
     out:line("%7d  %s\n         seed %d: %s", reason.count, reason.name, reason.seed, reason.why)
   end)
+end
+
+function results.unknown_seeds(out, hunt)
+  print_reasons(out, hunt.seeds_unknown - hunt.seeds_not_exercised, "undecided", hunt.undecided_reasons)
+  print_reasons(out, hunt.seeds_not_exercised, "not exercised", hunt.not_exercised_reasons)
 end
 
 return results

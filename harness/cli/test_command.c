@@ -52,8 +52,7 @@ static struct buffer describe_test(const json_t *test, bool with_repeats) {
     struct buffer out = {0};
     json_t *failures = json_object_get(test, "failures");
     failures = with_repeats ? json_incref(failures) : first_of_each_check(failures);
-    json_int_t all =
-        json_integer_at(test, "seeds") - json_integer_at(test, "valid") - json_integer_at(test, "expected");
+    json_int_t all = json_integer_at(json_object_get(test, UNPRINTED), "not_passed");
     size_t others = (size_t)all - json_array_size(failures);
     describe_seeds(failures, &out);
     if (others)
@@ -63,21 +62,26 @@ static struct buffer describe_test(const json_t *test, bool with_repeats) {
     return out;
 }
 
+static json_int_t undecided_runs(const json_t *test) {
+    return json_integer_at(test, "unknown") - json_integer_at(test, "not_exercised");
+}
+
 static void print_test(FILE *out, const json_t *test, bool verbose) {
     const json_t *more = json_object_get(test, UNPRINTED);
     json_int_t seeds = json_integer_at(test, "seeds");
-    json_int_t invalid = json_integer_at(test, "invalid"), unknown = json_integer_at(test, "unknown");
+    json_int_t invalid = json_integer_at(test, "invalid"), undecided = undecided_runs(test);
     json_int_t broken = json_integer_at(more, "not_completed");
     fprintf(out, "%-36s %4lld seed%-1s  %6lld ops/run  %6.1f s  %s", json_text_at(more, "name"), seeds,
             plural((uint64_t)seeds), json_integer_at(more, "ops_ok_mean"), json_number_at(test, "seconds"),
             cli_verdict_text(cli_parse_verdict(json_text_at(test, "verdict")), out));
     if (json_string_at(more, "as_expected")) fprintf(out, " (%s)", json_string_at(more, "as_expected"));
     if (json_true_at(more, "expected_elsewhere")) fprintf(out, " (the expected failure is left to the other shards)");
-    if (invalid || unknown || broken)
-        fprintf(out, " (%lld invalid, %lld unknown, %lld not completed)", invalid, unknown, broken);
+    if (invalid || undecided || broken)
+        fprintf(out, " (%lld invalid, %lld undecided, %lld not completed)", invalid, undecided, broken);
     fputc('\n', out);
     if (json_string_at(more, "note")) fprintf(out, "    note: %s\n", json_string_at(more, "note"));
     print_indented(out, json_string_at(more, "expected_note"), "    ");
+    print_indented(out, json_string_at(more, "exercises"), "    ");
     findings_print(out, json_object_get(test, "findings"));
     struct buffer lines = describe_test(test, verbose);
     print_indented(out, (char *)lines.data, "    ");
@@ -137,6 +141,7 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     struct buffer why = describe_test(test, true);
     why.size = strcspn((char *)why.data, "\n"); /* the first line */
     buffer_printf(&why, "%s%s", why.size ? "\n" : "", json_text_at(more, "as_expected"));
+    buffer_printf(&why, "%s", json_text_at(more, "exercises"));
     if (baseline == CASE_FAILED || baseline == CASE_ERROR) buffer_printf(&why, "%s", json_text_at(test, "baseline"));
     cli_log_result(c, file, o,
                    json_pack("{s:o, s:f, s:s, s:I, s:s, s:O}", "why", json_text((char *)why.data), "wall_seconds",
@@ -188,6 +193,12 @@ static void add_test_cases(json_t *cases, const json_t *test) {
             buffer_printf(&detail, "%s\n%s", json_string_at(more, "as_expected"), json_text_at(more, "expected_note"));
         add_case(cases, test, "", json_number_at(test, "seconds"), json_integer_at(more, "result"), detail,
                  json_object_get(test, "failures"));
+    }
+    if (json_string_at(more, "exercises")) {
+        struct buffer counts = {0};
+        buffer_printf(&counts, "%s", json_string_at(more, "exercises"));
+        add_case(cases, test, " exercised", 0, json_integer_at(more, "exercises_result"), counts, NULL);
+        json_object_set_new(json_array_get(cases, json_array_size(cases) - 1), "notable", json_true());
     }
     if (!json_string_at(test, "baseline")) return;
     struct buffer compared = {0};
@@ -262,6 +273,8 @@ static int test_scenarios(struct cli *c) {
     struct test_command k = {c};
     k.suite = (struct suite){.batch = cli_batch(c),
                              .stores = c->given[OPTION_OUT],
+                             .verbose = c->verbose,
+                             .has_unknown_max = c->given[OPTION_MAX_UNKNOWN],
                              .unknown_max_percent = c->number[OPTION_MAX_UNKNOWN],
                              .baseline_path = c->given[OPTION_BASELINE],
                              .updates_baseline = c->given[OPTION_UPDATE_BASELINE],

@@ -2,6 +2,7 @@
  *
  *   worker_pool.c  manages the worker processes
  *   worker.c       runs one scenario in a worker, and measures its figures
+ *   tally.h        counts named things over the runs of all workers
  *   run_batch.h    declares what hunt/, suite/ and compare/ share: their options, progress, shards and exit status
  *   shrink/        searches for a smaller failing run
  *   explain/       finds when a failure became likely, the steps that led to it, and the faults that it needs */
@@ -31,7 +32,7 @@ struct pool_report {
     double wall_seconds;
     char workload[32], check[64], invariant[64], cause[128], why[900];
     uint64_t unknown_checks; /* one bit for each check with the verdict unknown, chosen by the hash of its name */
-    char undecided[128];     /* the first check with the verdict unknown and its reason, or "" */
+    char undecided[128];     /* the first undecided check, or else unexercised one, and its reason; or "" */
     char run[128];           /* the id of the run, if it was stored */
     bool measured;           /* `figures` is set */
     double figures[KEY_FIGURES];
@@ -67,6 +68,8 @@ bool pool_failed(const struct pool_report *r); /* returns true if the run is inv
 const struct history *worker_run(const char *rundb_path, const struct run_options *options, uint64_t seed,
                                  const volatile sig_atomic_t *interrupted, struct pool_report *out,
                                  struct run_result *result);
+/* Returns the result of the last run whose caller did not take it. It is valid until the next such run. */
+const struct run_result *worker_last_result(void);
 /* Like worker_run, but also computes the run's figures. */
 void worker_measure(const char *rundb_path, const struct run_options *o, const volatile sig_atomic_t *interrupted,
                     struct pool_report *out, struct measured *m);
@@ -76,6 +79,7 @@ void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed);
 /* The pool collects the warnings from all reports. If there are any, warnings_report prints them,
  * unless `out` is NULL, and adds them to the result as "warnings". */
 void warnings_collect(const struct pool_report *r);
+void warnings_add(const char *text); /* one of the batch as a whole */
 void warnings_report(FILE *out, json_t *result);
 
 /* Returns the value of observers.interrupts for a run that repeats a failure. A bundled target's run is quick, so it

@@ -8,6 +8,7 @@
 /* A worker reuses the runner and the run database for all its runs. */
 static struct runner *runner;
 static struct rundb *rundb;
+static struct run_result last_result;
 
 static json_t *warnings; /* of all workers, each once; only their parent has them */
 
@@ -78,16 +79,20 @@ void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed) 
     json_decref(packed);
 }
 
+void warnings_add(const char *text) {
+    if (!warnings) warnings = json_object();
+    json_object_set_new(warnings, text, json_string(text));
+}
+
 void warnings_collect(const struct pool_report *r) {
     json_t *item, *packed = *r->findings ? json_loads(r->findings, 0, NULL) : NULL;
     size_t i;
     json_array_foreach(packed, i, item) {
         if (!json_is_string(item)) continue;
-        if (!warnings) warnings = json_object();
         const char *text = json_string_value(item);
         if (json_object_size(warnings) >= WARNINGS_MAX && !json_object_get(warnings, text))
             text = "the runs have more warnings; run a seed to see all of its own";
-        json_object_set_new(warnings, text, json_string(text));
+        warnings_add(text);
     }
     json_decref(packed);
 }
@@ -103,13 +108,24 @@ void warnings_report(FILE *out, json_t *result) {
 }
 
 static void record_unknown_checks(const struct run_result *r, struct pool_report *out) {
+    const struct check_result *first = NULL;
     for (const struct check_result *c = r->checks; c < r->checks + r->checks_count; c++) {
         if (c->verdict != VERDICT_UNKNOWN) continue;
-        if (!out->unknown_checks)
-            snprintf(out->undecided, sizeof out->undecided, "%s%s%s", c->name, c->reason ? ": " : "",
-                     c->reason ? c->reason : "");
+        if (!first || (first->not_exercised && !c->not_exercised)) first = c;
         out->unknown_checks |= UINT64_C(1) << hash_bytes(bytes_str(c->name), 0) % 63;
     }
+    if (first)
+        snprintf(out->undecided, sizeof out->undecided, "%s%s%s", first->name, first->reason ? ": " : "",
+                 first->reason ? first->reason : "");
+}
+
+static void keep_result(const struct run_result *r) {
+    run_result_free(&last_result);
+    last_result = *r;
+}
+
+const struct run_result *worker_last_result(void) {
+    return &last_result;
 }
 
 const struct history *worker_run(const char *rundb_path, const struct run_options *options, uint64_t seed,
@@ -156,7 +172,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     snprintf(out->why, sizeof out->why, "%s", r->why);
     snprintf(out->workload, sizeof out->workload, "%s", r->workload);
     snprintf(out->run, sizeof out->run, "%s", r->run_id);
-    if (!result) run_result_free(&own);
+    if (!result) keep_result(&own);
     return runner_history(runner);
 }
 
@@ -257,5 +273,5 @@ void worker_measure(const char *rundb_path, const struct run_options *options, c
         struct compare_row row = compare_key_figure(i);
         out->figures[i] = compare_value(&row, m);
     }
-    run_result_free(&result);
+    keep_result(&result);
 }

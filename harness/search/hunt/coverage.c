@@ -1,38 +1,26 @@
-/* Counts which moments (named events) the runs of a hunt reached, and which operations and workloads succeeded. The
- * hash tables are in shared memory. They have no locks, because a worker may die at any time. */
+/* Counts which moments (named events) the runs of a hunt reached, and which operations and workloads succeeded. */
 #include "harness/search/hunt/hunt.h"
 
-#include <stdatomic.h>
-#include <sys/mman.h>
-
 #include "base/lua_bundle.h"
+#include "harness/search/tally.h"
 
-enum { TABLE_ROWS = 1024, TEXT_BYTES_MAX = 200, STEP_KINDS_MAX = 32 };
+/* A scenario may name other moments in each run. A table holds some 16,000, which a page can still show. */
+enum { TABLE_BYTES = 1 << 20, TEXT_BYTES_MAX = 200, STEP_KINDS_MAX = 32 };
 /* A workload is reported as untested only after this many runs, because a few runs can all be unknown by chance. */
 enum { WORKLOAD_RUNS_MIN = 5 };
 
-struct counter {
-    _Atomic uint64_t hash, tried, runs; /* `runs` counts the runs that reached the moment or succeeded */
-    char text[TEXT_BYTES_MAX];
-};
-
+enum table { MOMENTS, OPERATIONS, WORKLOADS, TABLES };
 struct coverage {
-    struct counter moments[TABLE_ROWS], operations[TABLE_ROWS], workloads[TABLE_ROWS];
+    struct tally *tables[TABLES]; /* apart, so that moments cannot crowd out what decides the verdict */
 };
 
-static void count_in_table(struct counter *rows, struct bytes text, bool happened) {
-    uint64_t hash = hash_bytes(text, 0) | 1;
-    for (uint32_t i = 0; i < TABLE_ROWS; i++) {
-        struct counter *r = &rows[(hash / 2 + i) % TABLE_ROWS];
-        uint64_t found = r->hash;
-        if (!found && atomic_compare_exchange_strong(&r->hash, &found, hash))
-            snprintf(r->text, sizeof r->text, "%.*s", (int)text.size, text.data);
-        else if (found != hash)
-            continue;
-        r->tried++;
-        if (happened) r->runs++;
-        return;
-    }
+struct counting {
+    struct coverage *coverage;
+    json_t *log;
+};
+
+static void count(struct counting c, uint32_t table, const char *text, bool happened) {
+    tally_count(c.coverage->tables[table], table, text, happened, c.log);
 }
 
 /* Finds the calls of sometimes() in the source, so that moments that no run reaches are listed, too. */
@@ -49,53 +37,45 @@ static void find_sometimes_calls(struct coverage *c, struct bytes file) {
         const uint8_t *closing_quote =
             at < end && (*at == '"' || *at == '\'') ? memchr(at + 1, *at, (size_t)(end - at - 1)) : NULL;
         if (!comment && closing_quote && closing_quote + 1 < end && strchr(",)\r\n", closing_quote[1]) &&
-            !memchr(at, '\\', (size_t)(closing_quote - at)))
-            count_in_table(c->moments, bytes_of(at + 1, (size_t)(closing_quote - at - 1)), false);
+            !memchr(at, '\\', (size_t)(closing_quote - at))) {
+            char *text = xformat("%.*s", (int)(closing_quote - at - 1), at + 1);
+            count((struct counting){c}, MOMENTS, text, false);
+            free(text);
+        }
     }
 }
 
 struct coverage *coverage_new(const struct run_options *o) {
-    struct coverage *c = shared_calloc(sizeof *c);
+    struct coverage *c = xmalloc(sizeof *c);
+    for (size_t i = 0; i < TABLES; i++) c->tables[i] = tally_new(TABLE_BYTES);
     find_sometimes_calls(c, o->scenario_text);
     if (target_of(o->target)->text.size) find_sometimes_calls(c, target_of(o->target)->text);
     return c;
 }
 
 void coverage_free(struct coverage *c) {
-    if (c) munmap(c, sizeof *c);
-}
-
-enum table { MOMENTS, OPERATIONS, WORKLOADS };
-struct tally {
-    struct coverage *coverage;
-    json_t *log;
-};
-
-static void count(struct tally c, json_int_t table, const char *text, bool happened) {
-    struct coverage *all = c.coverage;
-    struct counter *rows = table == MOMENTS ? all->moments : table == OPERATIONS ? all->operations : all->workloads;
-    count_in_table(rows, bytes_str(text), happened);
-    if (c.log) json_array_append_new(c.log, json_pack("[I, o, i]", table, json_text(text), happened));
+    for (size_t i = 0; c && i < TABLES; i++) tally_free(c->tables[i]);
+    free(c);
 }
 
 void coverage_add_log(struct coverage *c, const json_t *log) {
     for (size_t i = 0; i < json_array_size(log); i++) {
-        json_int_t table;
+        uint32_t table;
         const char *text;
-        int happened;
-        if (json_unpack(json_array_get(log, i), "[I, s, i]", &table, &text, &happened) == 0)
-            count((struct tally){c}, table, text, happened);
+        bool happened;
+        if (tally_read_entry(json_array_get(log, i), &table, &text, &happened) && table < TABLES)
+            count((struct counting){c}, table, text, happened);
     }
 }
 
-static void count_operation(struct tally c, const char *what, const char *name, const char *workload, bool ok) {
+static void count_operation(struct counting c, const char *what, const char *name, const char *workload, bool ok) {
     char text[TEXT_BYTES_MAX];
     snprintf(text, sizeof text, "the %s %s%s%s", what, name, *workload ? " of the workload " : "", workload);
     count(c, OPERATIONS, text, ok);
 }
 
 /* Counts each kind of step in transactions separately, because all writes may fail while the reads succeed. */
-static void count_txn_steps(struct tally c, const struct history *h, const char *workload) {
+static void count_txn_steps(struct counting c, const struct history *h, const char *workload) {
     uint32_t names[STEP_KINDS_MAX], known = 0;
     bool ok[STEP_KINDS_MAX] = {false};
     for (uint32_t op = 0; op < h->count; op++) {
@@ -115,7 +95,7 @@ static void count_txn_steps(struct tally c, const struct history *h, const char 
 
 void coverage_add(struct coverage *all, const struct history *h, const char *workload, enum verdict verdict,
                   json_t *log) {
-    struct tally c = {all, log};
+    struct counting c = {all, log};
     bool tried[OP_CUSTOM + 256] = {false}, ok[OP_CUSTOM + 256] = {false};
     for (uint32_t i = 0; i < h->moments_count; i++) count(c, MOMENTS, h->moments[i].text, h->moments[i].count);
     for (uint32_t op = 0; op < h->count; op++) {
@@ -129,32 +109,50 @@ void coverage_add(struct coverage *all, const struct history *h, const char *wor
     if (*workload) count(c, WORKLOADS, workload, verdict != VERDICT_UNKNOWN);
 }
 
+void coverage_warn_if_full(const struct coverage *c) {
+    static const char *const nouns[TABLES] = {"moments", "operations", "workloads"};
+    for (size_t i = 0; i < TABLES; i++) {
+        if (!tally_is_full(c->tables[i])) continue;
+        char *text = xformat("the runs have too many different %s, so some were not counted; give them the same names "
+                             "in all seeds",
+                             nouns[i]);
+        warnings_add(text);
+        free(text);
+    }
+}
+
 json_t *coverage_json(const struct coverage *c) {
     json_t *all = json_object();
-    for (const struct counter *r = c->moments; r < c->moments + TABLE_ROWS; r++)
-        if (r->text[0]) json_object_set_new(all, r->text, json_integer((json_int_t)r->runs));
+    size_t size;
+    struct tally_row *rows = tally_rows(c->tables[MOMENTS], MOMENTS, &size);
+    for (size_t i = 0; i < size; i++) {
+        json_t *name = json_text(rows[i].name); /* a key must be UTF-8 */
+        json_int_t runs = json_integer_at(all, json_string_value(name)) + (json_int_t)rows[i].happened;
+        json_object_set_new(all, json_string_value(name), json_integer(runs));
+        json_decref(name);
+    }
+    free(rows);
     return all;
 }
 
-/* Inserts the text in sorted order, and frees it. Without sorting, the order would depend on the workers' timing. */
-static void insert_sorted(json_t *list, char *text) {
-    size_t at = 0;
-    while (at < json_array_size(list) && strcmp(json_string_value(json_array_get(list, at)), text) < 0) at++;
-    json_array_insert_new(list, at, json_text(text));
+static void append_and_free(json_t *list, char *text) {
+    json_array_append_new(list, json_text(text));
     free(text);
 }
 
 json_t *coverage_untested(const struct coverage *c) {
     json_t *list = json_array();
-    for (const struct counter *r = c->operations; r < c->operations + TABLE_ROWS; r++) {
-        uint64_t tried = r->tried;
-        if (tried && !r->runs)
-            insert_sorted(list, xformat("%s never succeeded in %lu run%s", r->text, tried, plural(tried)));
-    }
-    for (const struct counter *r = c->workloads; r < c->workloads + TABLE_ROWS; r++) {
-        uint64_t tried = r->tried;
-        if (tried >= WORKLOAD_RUNS_MIN && !r->runs)
-            insert_sorted(list, xformat("the workload %s was unknown in all of its %lu runs", r->text, tried));
-    }
+    size_t size;
+    struct tally_row *rows = tally_rows(c->tables[OPERATIONS], OPERATIONS, &size);
+    for (const struct tally_row *r = rows; r && r < rows + size; r++)
+        if (!r->happened)
+            append_and_free(list, xformat("%s never succeeded in %lu run%s", r->name, r->tried, plural(r->tried)));
+    free(rows);
+
+    rows = tally_rows(c->tables[WORKLOADS], WORKLOADS, &size);
+    for (const struct tally_row *r = rows; r && r < rows + size; r++)
+        if (r->tried >= WORKLOAD_RUNS_MIN && !r->happened)
+            append_and_free(list, xformat("the workload %s was unknown in all of its %lu runs", r->name, r->tried));
+    free(rows);
     return list;
 }

@@ -82,7 +82,9 @@ static void on_report(void *ctx, const struct pool_report *r) {
         add_failure(h, r);
     } else if (r->verdict == VERDICT_UNKNOWN) {
         h->unknown++;
+        h->not_exercised += r->only_untested;
         add_to_group(h, h->reasons, r->undecided, r);
+        add_to_group(h, r->only_untested ? h->not_exercised_reasons : h->undecided_reasons, r->undecided, r);
     }
 }
 
@@ -107,6 +109,8 @@ int hunt_run(struct hunt *h, struct error *e) {
                      .ctx = h};
     h->causes = json_object();
     h->reasons = json_object();
+    h->undecided_reasons = json_object();
+    h->not_exercised_reasons = json_object();
     h->findings = json_array();
     h->coverage = coverage_new(&h->options);
     /* A run in real time cannot be repeated in full, and the invariants of a bundled protocol may yet fail. */
@@ -115,6 +119,9 @@ int hunt_run(struct hunt *h, struct error *e) {
     int failed = hunt_code_open(h, e) ? -1 : batch_run(&h->batch, p, e);
     h->options.skips_useless_waits = false; /* for the run that is stored */
     h->reasons = sort_groups(h->reasons);
+    h->undecided_reasons = sort_groups(h->undecided_reasons);
+    h->not_exercised_reasons = sort_groups(h->not_exercised_reasons);
+    coverage_warn_if_full(h->coverage);
     return failed;
 }
 
@@ -174,10 +181,13 @@ json_t *hunt_json(const struct hunt *h, int *status) {
     json_object_set_new(root, "verdict", json_text(verdict_name(verdict)));
     json_object_set_new(root, "seeds_run", json_integer((json_int_t)b->totals.done));
     json_object_set_new(root, "seeds_unknown", json_integer((json_int_t)h->unknown));
+    json_object_set_new(root, "seeds_not_exercised", json_integer((json_int_t)h->not_exercised));
     json_object_set_new(root, "seeds_failed", json_integer((json_int_t)h->failed));
     json_object_set_new(root, "failures", failures);
     json_object_set(root, "causes", h->causes);
     json_object_set(root, "unknown_reasons", h->reasons);
+    json_object_set(root, "undecided_reasons", h->undecided_reasons);
+    json_object_set(root, "not_exercised_reasons", h->not_exercised_reasons);
     json_object_set(root, "findings", h->findings);
     json_object_set_new(root, "untested", untested);
     json_object_set_new(root, "moments", coverage_json(h->coverage));
@@ -197,6 +207,8 @@ void hunt_free(struct hunt *h) {
     free(h->failures);
     json_decref(h->causes);
     json_decref(h->reasons);
+    json_decref(h->undecided_reasons);
+    json_decref(h->not_exercised_reasons);
     json_decref(h->findings);
     coverage_free(h->coverage);
     code_coverage_free(h->code);

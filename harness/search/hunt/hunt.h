@@ -15,8 +15,10 @@ struct hunt {
     struct pool_report *failures; /* sorted by seed; at most 1,000 */
     size_t failures_count;
     uint64_t failed, unknown, events, ops_ok;
+    uint64_t not_exercised;   /* of the unknown runs; the others are undecided */
     json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
-    json_t *findings;         /* as findings_collect sets it */
+    json_t *undecided_reasons, *not_exercised_reasons; /* `reasons` for each kind of unknown run */
+    json_t *findings;                                  /* as findings_collect sets it */
     struct coverage *coverage;
     struct code_coverage *code; /* NULL if it is not measured */
     uint64_t first_hash;        /* the trace hash of the first seed; 0 if that run did not finish */
@@ -45,6 +47,7 @@ void coverage_free(struct coverage *c);
 /* Counts a run. Unless `log` is NULL, also appends what it counted to that array, for coverage_add_log. */
 void coverage_add(struct coverage *c, const struct history *h, const char *workload, enum verdict verdict, json_t *log);
 void coverage_add_log(struct coverage *c, const json_t *log);
-json_t *coverage_json(const struct coverage *c); /* maps each moment to the number of runs that reached it */
+void coverage_warn_if_full(const struct coverage *c); /* with warnings_add */
+json_t *coverage_json(const struct coverage *c);      /* maps each moment to the number of runs that reached it */
 /* Returns one sentence for each operation that never succeeded, and for each workload that was always unknown. */
 json_t *coverage_untested(const struct coverage *c);

@@ -15,6 +15,7 @@
 #include "targets/node/catalogue.h"
 
 #define SEEDS_MAX UINT64_C(1000000000)
+#define EXERCISES_BYTES (16u << 20) /* for about 250,000 checks and parts of all tests */
 #define TEST_WEIGHT_MAX 4u
 #define TIMED_REPORTS_MAX 10u     /* with --for, later failures of a test are listed, but get no report */
 #define TIMED_BROKEN_RUNS_MAX 10u /* with --for, a test stops after this many refused or crashed runs */
@@ -203,6 +204,7 @@ void suite_free(struct suite *s) {
     baseline_free(s);
     for (size_t i = 0; i < s->count; i++) test_free(s->tests[i]);
     free(s->tests);
+    tally_free(s->exercises);
     if (s->progress) munmap(s->progress, (s->count + 1) * sizeof *s->progress);
 }
 
@@ -236,7 +238,8 @@ static uint64_t claim_next_seed(void *ctx) {
 
 static enum outcome outcome_of(const struct test *t, const struct pool_report *r) {
     if (r->crashed || r->refused) return r->crashed ? OUTCOME_CRASHED : OUTCOME_REFUSED;
-    if (r->verdict != VERDICT_INVALID) return r->verdict == VERDICT_VALID ? OUTCOME_VALID : OUTCOME_UNKNOWN;
+    if (r->verdict == VERDICT_VALID) return OUTCOME_VALID;
+    if (r->verdict == VERDICT_UNKNOWN) return r->only_untested ? OUTCOME_NOT_EXERCISED : OUTCOME_UNDECIDED;
     return t->expected && (!*t->expected || strcmp(t->expected, r->check) == 0) ? OUTCOME_EXPECTED : OUTCOME_INVALID;
 }
 
@@ -252,6 +255,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
         worker_measure(s->batch.store, &o, interrupted, out, &measured);
     else
         worker_run(s->batch.store, &o, o.seed, interrupted, out, NULL);
+    if (!out->refused && !out->crashed && !out->interrupted) exercises_add_run(s, t, worker_last_result());
     if (out->measured) baseline_share_run(t, (uint32_t)index, &measured);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
@@ -267,7 +271,8 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
 
 static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *detail) {
     const struct suite *s = ctx;
-    return (uint32_t)r->index < s->tests[r->index >> 32]->seeds;
+    const struct test *t = s->tests[r->index >> 32];
+    return (uint32_t)r->index < t->seeds && exercises_restore(s, t, r, detail);
 }
 
 static void announce(const struct suite *s, struct test *t) {
@@ -293,7 +298,6 @@ static void on_report(void *ctx, const struct pool_report *r) {
     t->counts[outcome]++;
     t->ops_ok += r->ops_ok;
     t->seconds += r->wall_seconds;
-    s->unknown += outcome == OUTCOME_UNKNOWN && !t->expected;
     if (outcome == OUTCOME_VALID && r->measured) baseline_add_run(t, r);
     if (s->batch.for_ns && (outcome == OUTCOME_EXPECTED || test_broken_runs(t) >= TIMED_BROKEN_RUNS_MAX))
         t->progress->closed = true;
@@ -314,13 +318,18 @@ int suite_run(struct suite *s) {
                      .on_tick = on_tick,
                      .restore = restore_seed,
                      .ctx = s};
+    s->exercises = tally_new(EXERCISES_BYTES);
     s->progress = shared_calloc((s->count + 1) * sizeof *s->progress);
     for (size_t i = 0; i < s->count; i++) {
         s->tests[i]->progress = &s->progress[i];
         if (s->tests[i]->error) announce(s, s->tests[i]);
     }
     baseline_prepare(s);
-    return batch_run(&s->batch, p, &s->error);
+    if (batch_run(&s->batch, p, &s->error)) return -1;
+    if (tally_is_full(s->exercises))
+        return error_set(&s->error, "the checks, faults and expectations have too many different names to count; "
+                                    "split the suite, or give them the same names in all seeds");
+    return 0;
 }
 
 void suite_announce_rest(const struct suite *s) {

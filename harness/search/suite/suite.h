@@ -2,18 +2,21 @@
  *
  *   suite.c        finds the scenarios, makes tests of them, and distributes their seeds to the workers
  *   verdicts.c     judges the tests, and returns the results as JSON
+ *   exercises.c    counts the seeds that exercised each check and each kind of fault
  *   baseline.c     compares their figures with those of an earlier suite
  *   typical_run.c  stores one run that stands for the figures of a test */
 #pragma once
 
 #include "harness/search/run_batch.h"
+#include "harness/search/tally.h"
 
 enum outcome {
     OUTCOME_NONE,
     OUTCOME_CRASHED,
     OUTCOME_REFUSED,
     OUTCOME_INVALID,
-    OUTCOME_UNKNOWN,
+    OUTCOME_UNDECIDED,
+    OUTCOME_NOT_EXERCISED,
     OUTCOME_EXPECTED,
     OUTCOME_VALID,
     OUTCOMES
@@ -57,6 +60,8 @@ struct test { /* a scenario with its options */
 struct suite {
     struct run_batch batch;
     bool stores; /* keep the run and the report of each failure */
+    bool verbose;
+    bool has_unknown_max; /* then that limit alone says whether unknown tests fail the suite */
     uint64_t unknown_max_percent;
     const char *baseline_path; /* may be NULL */
     bool updates_baseline;
@@ -69,7 +74,7 @@ struct suite {
     struct test **tests;
     size_t count, capacity;
     struct test_progress *progress; /* of each test */
-    uint64_t unknown;
+    struct tally *exercises;
     json_t *baseline;
     uint64_t compared, recorded; /* how many tests were compared with the baseline, and recorded in it */
     bool baseline_unrelated;     /* the baseline has tests, but none of this suite */
@@ -92,6 +97,15 @@ static inline uint64_t test_broken_runs(const struct test *t) {
     return t->counts[OUTCOME_CRASHED] + t->counts[OUTCOME_REFUSED];
 }
 bool test_is_complete(const struct suite *s, const struct test *t);
+
+void exercises_add_run(const struct suite *s, const struct test *t, const struct run_result *r); /* in a worker */
+/* Counts a run from the record of a shard. Returns false, and counts nothing, if its log is damaged. */
+bool exercises_restore(const struct suite *s, const struct test *t, const struct pool_report *r, const json_t *log);
+/* Whether all seeds of a test that must be valid have run without a failure, and none exercised some check or part. */
+bool exercises_are_missing(const struct suite *s, const struct test *t);
+json_t *exercises_json(const struct suite *s, const struct test *t); /* `name` and `seeds` of each, the rarest first */
+/* Appends a line for what is missing, and one for what only some seeds exercised. */
+void exercises_describe(const struct suite *s, const struct test *t, struct buffer *out);
 
 int baseline_load(struct suite *s, struct error *e);
 void baseline_free(struct suite *s);

@@ -5,6 +5,8 @@
  *   expected_elsewhere   the expected failure may be in another shard
  *   running              the seeds that were running when the suite was stopped, like the failures
  *   problem              what is wrong with the test, apart from single seeds
+ *   exercises            as exercises_describe says; exercises_result is its enum case_result
+ *   not_passed           the number of seeds for which `failures` stands
  *   runs                 on request, each seed with its enum case_result; but not for a test that counts as a whole
  *   result, baseline     the enum case_result of the test as a whole, and of its comparison with the baseline
  *   run, figures         for the index: the id of the first failure, and the medians
@@ -35,17 +37,31 @@ static enum verdict verdict_without_unknown_runs(const struct suite *s, const st
     return finished ? verdict_merge(test_expectation(t), t->baseline) : VERDICT_UNKNOWN;
 }
 
+/* Returns the unknown runs that speak against a test. It is normal that a seed exercises only a part of its scenario,
+ * as long as the other seeds exercise the rest. */
+static uint64_t counted_unknown_runs(const struct suite *s, const struct test *t) {
+    if (t->expected) return 0;
+    return t->counts[OUTCOME_UNDECIDED] + (exercises_are_missing(s, t) ? t->counts[OUTCOME_NOT_EXERCISED] : 0);
+}
+
 static enum verdict test_verdict(const struct suite *s, const struct test *t) {
-    bool unknown = t->counts[OUTCOME_UNKNOWN] && !t->expected;
+    bool unknown = counted_unknown_runs(s, t) || exercises_are_missing(s, t);
     return verdict_merge(verdict_without_unknown_runs(s, t), unknown ? VERDICT_UNKNOWN : VERDICT_VALID);
 }
 
+static uint64_t suite_unknown_runs(const struct suite *s) {
+    uint64_t count = 0;
+    for (size_t i = 0; i < s->count; i++) count += counted_unknown_runs(s, s->tests[i]);
+    return count;
+}
+
 static bool has_too_many_unknown(const struct suite *s) {
-    return s->unknown * 100 > s->batch.totals.done * s->unknown_max_percent;
+    return suite_unknown_runs(s) * 100 > s->batch.totals.done * s->unknown_max_percent;
 }
 
 static enum verdict suite_verdict(const struct suite *s) {
     bool unknown = has_too_many_unknown(s) || s->baseline_unused || *shard_gaps(s->batch.shard);
+    for (size_t i = 0; i < s->count && !s->has_unknown_max; i++) unknown |= exercises_are_missing(s, s->tests[i]);
     enum verdict verdict = unknown ? VERDICT_UNKNOWN : VERDICT_VALID;
     for (size_t i = 0; i < s->count; i++)
         verdict = verdict_merge(verdict, verdict_without_unknown_runs(s, s->tests[i]));
@@ -62,7 +78,16 @@ int suite_status(const struct suite *s) {
 static enum case_result result_of_all_seeds(const struct suite *s, const struct test *t) {
     if (t->counts[OUTCOME_INVALID] || test_expectation(t) == VERDICT_INVALID) return CASE_FAILED;
     if (!test_is_complete(s, t) || test_broken_runs(t) || test_expectation(t) != VERDICT_VALID) return CASE_ERROR;
-    return t->counts[OUTCOME_UNKNOWN] == t->done ? CASE_SKIPPED : CASE_PASSED;
+    return counted_unknown_runs(s, t) == t->done ? CASE_SKIPPED : CASE_PASSED;
+}
+
+static enum case_result result_of_exercises(const struct suite *s, const struct test *t) {
+    return !exercises_are_missing(s, t) ? CASE_PASSED : s->has_unknown_max ? CASE_SKIPPED : CASE_ERROR;
+}
+
+/* Whether the seeds that were not exercised help to explain why the test does not pass. */
+static bool shows_unexercised_seeds(const struct suite *s, const struct test *t) {
+    return exercises_are_missing(s, t) || test_expectation(t) != VERDICT_VALID;
 }
 
 static enum case_result result_of_baseline(const struct test *t) {
@@ -101,7 +126,8 @@ static json_t *failure_json(const struct suite *s, const struct test *t, uint64_
 /* Selects the seeds to show, the worst outcomes first. Sets *run to the id of the first. */
 static json_t *worst_seeds(const struct suite *s, const struct test *t, const char **run) {
     json_t *failures = json_array();
-    for (enum outcome outcome = OUTCOME_CRASHED; outcome <= OUTCOME_UNKNOWN; outcome++) {
+    enum outcome last = shows_unexercised_seeds(s, t) ? OUTCOME_NOT_EXERCISED : OUTCOME_UNDECIDED;
+    for (enum outcome outcome = OUTCOME_CRASHED; outcome <= last; outcome++) {
         size_t limit = outcome == OUTCOME_INVALID ? FAILURES_SHOWN_MAX : UNKNOWN_SHOWN_MAX;
         for (size_t n = 0; t->counts[outcome] && n < t->results_count && json_array_size(failures) < limit; n++) {
             if (t->results[n].outcome != outcome) continue;
@@ -125,10 +151,12 @@ static json_t *running_seeds(const struct suite *s, const struct test *t) {
 }
 
 static json_t *all_seeds(const struct suite *s, const struct test *t) {
-    static const enum case_result results[OUTCOMES] = {[OUTCOME_CRASHED] = CASE_ERROR,
-                                                       [OUTCOME_REFUSED] = CASE_ERROR,
-                                                       [OUTCOME_INVALID] = CASE_FAILED,
-                                                       [OUTCOME_UNKNOWN] = CASE_SKIPPED};
+    enum case_result unexercised = exercises_are_missing(s, t) ? CASE_SKIPPED : CASE_PASSED;
+    const enum case_result results[OUTCOMES] = {[OUTCOME_CRASHED] = CASE_ERROR,
+                                                [OUTCOME_REFUSED] = CASE_ERROR,
+                                                [OUTCOME_INVALID] = CASE_FAILED,
+                                                [OUTCOME_UNDECIDED] = CASE_SKIPPED,
+                                                [OUTCOME_NOT_EXERCISED] = unexercised};
     json_t *seeds = json_array();
     for (size_t n = 0; n < t->results_count; n++) {
         const struct seed_result *r = &t->results[n];
@@ -195,15 +223,29 @@ static json_t *test_problem(const struct suite *s, const struct test *t) {
     return take_text(&out);
 }
 
+static void add_exercises(const struct suite *s, const struct test *t, json_t *test, json_t *more) {
+    struct buffer text = {0};
+    uint64_t unexercised = t->counts[OUTCOME_NOT_EXERCISED];
+    uint64_t passed = t->counts[OUTCOME_VALID] + t->counts[OUTCOME_EXPECTED];
+    if (!shows_unexercised_seeds(s, t)) passed += unexercised;
+    exercises_describe(s, t, &text);
+    json_object_set_new(test, "not_exercised", json_integer((json_int_t)unexercised));
+    json_object_set_new(test, "exercised", exercises_json(s, t));
+    json_object_set_new(more, "exercises", take_text(&text));
+    json_object_set_new(more, "exercises_result", json_integer(result_of_exercises(s, t)));
+    json_object_set_new(more, "not_passed", json_integer((json_int_t)(t->done - passed)));
+}
+
 json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     const char *run = NULL;
+    uint64_t unknown = t->counts[OUTCOME_UNDECIDED] + t->counts[OUTCOME_NOT_EXERCISED];
     json_t *o = json_pack("{s:o, s:s}", "scenario", result_text(t->file), "verdict", verdict_name(test_verdict(s, t)));
     json_object_set_new(o, "mutant", json_text_or_null(t->options.mutant));
     json_object_set_new(o, "error", result_text(t->error));
     json_object_set_new(o, "seeds", json_integer((json_int_t)t->done));
     json_object_set_new(o, "valid", json_integer((json_int_t)t->counts[OUTCOME_VALID]));
     json_object_set_new(o, "invalid", json_integer((json_int_t)t->counts[OUTCOME_INVALID]));
-    json_object_set_new(o, "unknown", json_integer((json_int_t)t->counts[OUTCOME_UNKNOWN]));
+    json_object_set_new(o, "unknown", json_integer((json_int_t)unknown));
     json_object_set_new(o, "expected", json_integer((json_int_t)t->counts[OUTCOME_EXPECTED]));
     json_object_set_new(o, "broken", json_integer((json_int_t)test_broken_runs(t)));
     json_object_set_new(o, "ops_ok_min", json_integer((json_int_t)t->ops_ok_min));
@@ -226,20 +268,21 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     json_object_set_new(more, "problem", test_problem(s, t));
     json_object_set_new(more, "result", json_integer(result_of_all_seeds(s, t)));
     json_object_set_new(more, "baseline", json_integer(result_of_baseline(t)));
+    add_exercises(s, t, o, more);
     if (with_runs && !s->batch.for_ns && !t->expected) json_object_set_new(more, "runs", all_seeds(s, t));
     json_object_set_new_nocheck(o, UNPRINTED, more);
     return o;
 }
 
 static void describe_unknown_share(const struct suite *s, struct buffer *out) {
-    buffer_printf(out, "unknown: %lu of %lu runs (%.3g %%); --max-unknown allows %lu %%\n", s->unknown,
-                  s->batch.totals.done, 100.0 * (double)s->unknown / (double)s->batch.totals.done,
-                  s->unknown_max_percent);
+    uint64_t unknown = suite_unknown_runs(s);
+    buffer_printf(out, "unknown: %lu of %lu runs (%.3g %%); --max-unknown allows %lu %%\n", unknown,
+                  s->batch.totals.done, 100.0 * (double)unknown / (double)s->batch.totals.done, s->unknown_max_percent);
 }
 
 json_t *suite_json(const struct suite *s, bool with_runs) {
     struct buffer notes = {0}, problem = {0};
-    if (s->unknown) describe_unknown_share(s, &notes);
+    if (suite_unknown_runs(s)) describe_unknown_share(s, &notes);
     if (s->baseline) baseline_describe(s, &notes);
     if (*s->error.text || !s->batch.ended)
         buffer_printf(&problem, "%s\n", *s->error.text ? s->error.text : "the suite did not finish");

@@ -1,0 +1,110 @@
+/* Counts in how many seeds of a test each check was exercised, and each part of a check that needs its own evidence,
+ * such as a kind of fault. The workers count into suite.exercises, in which each test is a group. */
+#include "harness/search/suite/suite.h"
+
+#define COUNTS_SHOWN_MAX 6u /* in the line of a test, unless all are asked for */
+
+static uint32_t group_of(const struct suite *s, const struct test *t) {
+    return (uint32_t)(t->progress - s->progress);
+}
+
+/* A scenario may list a check several times, with other limits. These are "latency #1" and "latency #2". */
+static char *label_of(const struct run_result *r, const struct check_result *c) {
+    size_t count = 0, number = 0;
+    for (const struct check_result *other = r->checks; other < r->checks + r->checks_count; other++) {
+        count += strcmp(other->name, c->name) == 0;
+        if (other == c) number = count;
+    }
+    return count > 1 ? xformat("%s #%zu", c->name, number) : xstrdup(c->name);
+}
+
+/* No seed needs to exercise all parts of a check. So the check itself counts if only some of its parts are missing. */
+static bool was_exercised(const struct check_result *c) {
+    uint32_t done = 0;
+    for (uint32_t i = 0; i < c->exercises_count; i++) done += c->exercises[i].done;
+    return c->verdict != VERDICT_UNKNOWN || (done > 0 && done < c->exercises_count);
+}
+
+void exercises_add_run(const struct suite *s, const struct test *t, const struct run_result *r) {
+    json_t *log = s->batch.shard ? s->batch.shard->detail = json_array() : NULL;
+    for (const struct check_result *c = r->checks; c < r->checks + r->checks_count; c++) {
+        if (c->verdict == VERDICT_UNKNOWN && !c->not_exercised) continue; /* an undecided check shows nothing */
+        char *label = label_of(r, c);
+        tally_count(s->exercises, group_of(s, t), label, was_exercised(c), log);
+        for (uint32_t i = 0; i < c->exercises_count; i++) {
+            char *name = xformat("%s: %s", label, c->exercises[i].name);
+            tally_count(s->exercises, group_of(s, t), name, c->exercises[i].done, log);
+            free(name);
+        }
+        free(label);
+    }
+}
+
+bool exercises_restore(const struct suite *s, const struct test *t, const struct pool_report *r, const json_t *log) {
+    uint32_t group;
+    const char *name;
+    bool done;
+    if (r->only_untested && !json_array_size(log)) return false;
+    for (size_t i = 0; i < json_array_size(log); i++)
+        if (!tally_read_entry(json_array_get(log, i), &group, &name, &done) || group != group_of(s, t)) return false;
+    for (size_t i = 0; tally_read_entry(json_array_get(log, i), &group, &name, &done); i++)
+        tally_count(s->exercises, group, name, done, NULL);
+    return true;
+}
+
+static int order_rarest_first(const void *a, const void *b) {
+    const struct tally_row *x = a, *y = b;
+    return x->happened != y->happened ? order_u64(&x->happened, &y->happened) : strcmp(x->name, y->name);
+}
+
+static struct tally_row *rarest_first(const struct suite *s, const struct test *t, size_t *count) {
+    *count = 0;
+    struct tally_row *rows = t->progress ? tally_rows(s->exercises, group_of(s, t), count) : NULL;
+    if (rows) qsort(rows, *count, sizeof *rows, order_rarest_first);
+    return rows;
+}
+
+bool exercises_are_missing(const struct suite *s, const struct test *t) {
+    bool has_all_seeds = test_is_complete(s, t) && t->due == t->seeds; /* of a shard, the merge decides */
+    if (!has_all_seeds || t->expected || t->counts[OUTCOME_INVALID]) return false;
+    size_t count;
+    struct tally_row *rows = rarest_first(s, t, &count);
+    bool missing = count && !rows[0].happened;
+    free(rows);
+    return missing;
+}
+
+json_t *exercises_json(const struct suite *s, const struct test *t) {
+    size_t count;
+    struct tally_row *rows = rarest_first(s, t, &count);
+    json_t *all = json_array();
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(
+            all, json_pack("{s:o, s:I}", "name", json_text(rows[i].name), "seeds", (json_int_t)rows[i].happened));
+    free(rows);
+    return all;
+}
+
+void exercises_describe(const struct suite *s, const struct test *t, struct buffer *out) {
+    if (t->expected || t->counts[OUTCOME_INVALID]) return; /* a failure may cut its run short */
+    size_t count, at = 0, partial = 0;
+    struct tally_row *rows = rarest_first(s, t, &count);
+    if (exercises_are_missing(s, t)) {
+        for (; at < count && !rows[at].happened; at++)
+            buffer_printf(out, "%s`%s`", at ? ", " : "no seed exercised ", rows[at].name);
+        buffer_printf(out, "; try more seeds, or change the scenario\n");
+    }
+
+    for (; at < count; at++) {
+        if (rows[at].happened >= t->done && !s->verbose) continue;
+        if (++partial == 1)
+            buffer_printf(out, "exercised `%s` in %lu of %lu seed%s", rows[at].name, rows[at].happened, t->done,
+                          plural(t->done));
+        else if (partial <= COUNTS_SHOWN_MAX || s->verbose)
+            buffer_printf(out, ", `%s` in %lu", rows[at].name, rows[at].happened);
+    }
+    if (partial > COUNTS_SHOWN_MAX && !s->verbose)
+        buffer_printf(out, ", and %zu more (see --verbose)", partial - COUNTS_SHOWN_MAX);
+    if (partial) buffer_printf(out, "%s\n", t->due < t->seeds ? "; the merge adds the other shards" : "");
+    free(rows);
+}
