@@ -104,15 +104,17 @@ done
 try by=any --repeat 2
 expect_said "one call receives all records that have arrived" 0 ' ok, 0 failed, 0 with unknown outcome'
 mkdir a
-cp tls.lua server.py reads.lua a
+cp tls.lua reads.lua a
+{ echo "print(__file__, flush=True)" && cat server.py; } >a/server.py
 cd a
 try by=tcp
+run replay last
+expect_said "a replay repeats the run" 0 'the same as in the stored run'
 cd ..
 mv a a-longer-path
 cd a-longer-path
 run replay last
-expect "a replay on another path repeats the run, or names the path" \
-    says "$status $err" '^0 |the path of the target has changed'
+expect_says "a replay that differs because the server has moved says so" "$err" 'the path of the target has changed'
 cd ..
 [ "${1:-}" = check-all ] || finish
 

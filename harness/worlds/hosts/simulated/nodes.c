@@ -179,8 +179,12 @@ static void save_disk(const struct simulated *s, uint8_t node) {
     struct process_options o = {.argv = copy, .output = STDERR_FILENO, .network = -1, .pass = -1};
     struct error e = {""};
     struct process *p = process_start(&o, &e);
-    if (p) poll(&(struct pollfd){.fd = process_fd(p), .events = POLLIN}, 1, -1);
-    if (!p) fprintf(stderr, "harrow: cannot copy the disk of n%u: %s\n", node + 1u, e.text);
+    int status = 0;
+    while (p && !process_ended(p, &status)) poll(&(struct pollfd){.fd = process_fd(p), .events = POLLIN}, 1, -1);
+    if (status)
+        error_set(&e, "cp %s %d, so %s is incomplete", WIFEXITED(status) ? "exited with status" : "died of signal",
+                  WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status), to);
+    if (!p || status) fprintf(stderr, "harrow: cannot copy the disk of n%u: %s\n", node + 1u, e.text);
     process_free(p);
     free(from);
     free(to);

@@ -7,7 +7,9 @@
 shards() { # count, folder, arguments
     for i in $(seq "$1"); do run "${@:3}" --shard "$i/$1" --out "$2" -j 1; done
 }
-failures_of() { sed -n '/^  "seeds_run"/,/^  "causes"/p' <<<"$out"; }
+failures_of() { # prints nothing without a failure
+    jq -S 'select(.failures | length > 0) | {seeds_run, seeds_unknown, seeds_failed, failures, causes}' out.txt
+}
 checksums() { find "$1" -type f -exec cksum {} + | sort; }
 
 bug=(packet-storm --mutant raft/truncate-always --time 1 --seeds 1..60 --keep-going --no-shrink --no-report)
@@ -18,7 +20,7 @@ shards 3 bug hunt "${bug[@]}"
 before=$(checksums bug)
 run merge bug --out merged --no-shrink --no-report --json --junit hunt.xml
 expect_status "the merged hunt is invalid" 1
-expect "it has the failures of one hunt" [ "$(failures_of)" = "$whole" ]
+expect_same "it has the failures of one hunt" "$(failures_of)" "$whole"
 expect_says "its JUnit file has the cause" "$(cat hunt.xml)" '<failure'
 expect_says "its index lists it" "$(cat merged/index.html)" 'hunt, 60 seeds'
 expect "merging leaves the shards as they are" [ "$(checksums bug)" = "$before" ]

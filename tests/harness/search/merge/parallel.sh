@@ -17,7 +17,9 @@ shards() {
     HOME=$temporary parallel --hostgroups -j 1 --rsync-opts '-rlzR --delete' --return 'shards/shard-{}-of-4' \
         "./harrow $hunt -j 1 --shard {}/4 --out shards" ::: 1@h1 2@h2 3@h3 4@h4 >parallel.txt 2>&1 </dev/null || true
 }
-failures_of() { sed -n '/^  "seeds_run"/,/^  "unknown_reasons"/p' <<<"$out"; }
+failures_of() { # prints nothing without a failure
+    jq -S 'select(.failures | length > 0) | {seeds_run, seeds_unknown, seeds_failed, failures, causes}' out.txt
+}
 
 shards &
 await enter h2 grep -q '"index":401,' shards/shard-2-of-4/shard.jsonl
@@ -36,5 +38,5 @@ expect "it lists every failure" [ "$(grep -c '"replay"' out.txt)" -ge "$(field s
 merged=$(failures_of)
 # shellcheck disable=SC2086
 run $hunt --out whole --json
-expect_none "its $(field seeds_failed <out.txt) failures are those of one hunt" "$(diff - <(failures_of) <<<"$merged")"
+expect_same "its $(field seeds_failed <out.txt) failures are those of one hunt" "$merged" "$(failures_of)"
 finish
