@@ -73,6 +73,11 @@ void result_anomaly(struct check_result *out, const char *format, ...) {
     va_end(args);
 }
 
+void result_mark_table(struct check_result *out, const struct buffer *text) {
+    out->table_line = 1;
+    for (size_t i = 0; i < text->size; i++) out->table_line += text->data[i] == '\n';
+}
+
 void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns) {
     out->has_period = true;
     out->from_ns = from_ns;

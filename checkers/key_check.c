@@ -48,10 +48,11 @@ bool finding_name(struct finding *f, const struct history *h, struct value eleme
     return true;
 }
 
-void finding_name_key(struct finding *f, const struct history *h, uint32_t key) {
+void finding_name_key(struct finding *f, const struct history *h, uint32_t key, const char *noun) {
     if (key == NO_STRING) return;
     struct buffer line = {0};
-    buffer_printf(&line, "%s: %.*s", show_key(h, key).text, (int)f->line.size, (const char *)f->line.data);
+    struct phrase name = noun ? show("%s %s", noun, show_text(h, key).text) : show_key(h, key);
+    buffer_printf(&line, "%s: %.*s", name.text, (int)f->line.size, (const char *)f->line.data);
     buffer_free(&f->line);
     f->line = line;
 }
@@ -120,7 +121,7 @@ bool key_check_all(struct key_check *k, void (*judge)(struct key_check *k, const
         uint64_t claimed = k->budget.memory_bytes;
         k->key = groups.key[g];
         judge(k, groups.ops + groups.first[g], groups.first[g + 1] - groups.first[g]);
-        if (k->finding.line.size) finding_name_key(&k->finding, k->h, k->key);
+        if (k->finding.line.size) finding_name_key(&k->finding, k->h, k->key, k->key_noun);
         memory_free(&k->memory);
         budget_release(&k->budget, k->budget.memory_bytes - claimed);
     }

@@ -28,7 +28,8 @@ void finding_op(struct finding *f, uint32_t op); /* ignores NONE */
 void finding_free(struct finding *f);
 /* Adds the nth element to a list in the line, such as `lost: elements 1, 2`. Returns false if the list is full. */
 bool finding_name(struct finding *f, const struct history *h, struct value element, uint64_t nth, const char *what);
-void finding_name_key(struct finding *f, const struct history *h, uint32_t key); /* prepends the key to the line */
+/* Prepends the key to the line. Unless `noun` is NULL, it replaces the word "key". */
+void finding_name_key(struct finding *f, const struct history *h, uint32_t key, const char *noun);
 /* Sets an invalid result, with the line, a table of the operations, and their lanes. */
 void finding_report(struct finding *f, const struct history *h, struct check_result *out);
 
@@ -40,6 +41,7 @@ struct key_check { /* a check with more state embeds this as its first member */
     struct finding finding; /* of the first invalid key */
     struct buffer unknown;  /* why the verdict is unknown; empty if it is not */
     uint32_t unfit_op;      /* the operation that `unknown` blames, or NONE */
+    const char *key_noun;   /* what a finding calls a key, such as "lease"; may be NULL */
     uint32_t key, keys;     /* the key that is being judged, and the number of keys */
     uint64_t judged;        /* the check's own count of its evidence */
     uint64_t unread_count;  /* acknowledged changes that no read followed */

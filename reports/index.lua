@@ -38,7 +38,7 @@ local function results_table(folder, rows)
     local shrunk = report_link(folder, row.shrunk, "shrunk")
     local why = {}
     for line in ((row.kind == "test" or not is_valid(row)) and row.why or ""):gmatch "[^\n]+" do
-      local command = line:match "^  (harrow .*)"
+      local command = line:match "^  (.*)" -- commands and paths are indented
       table.insert(why, { html.br {}, html.small(command and html.code(command) or html.value(line)) })
     end
     local name = text.scenario(row.file, not row.kind)

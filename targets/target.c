@@ -360,6 +360,17 @@ size_t target_all_moments(const struct target *t, bool in_process, const char *n
     return MOMENTS_MAX;
 }
 
+bool target_is_change_moment(const struct target *t, const char *name) {
+    const struct log_patterns *logs = third_party_log_patterns(t->file);
+    for (const struct log_pattern *p = logs->items; p < logs->items + logs->count; p++)
+        if (p->moment && strcmp(p->moment, name) == 0) return p->of_change;
+    const char *names[MOMENTS_MAX] = {0};
+    if (t->protocol) protocol_moments(t->protocol, names);
+    for (size_t i = 0; i < MOMENTS_MAX; i++)
+        if (names[i] && strcmp(names[i], name) == 0) return __start_harrow_moments[i]->of_change;
+    return false;
+}
+
 const char *const *target_message_names(const struct target *t) {
     return t->runs_in_process ? t->protocol->message_names : NULL;
 }

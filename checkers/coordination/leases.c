@@ -258,7 +258,8 @@ static void judge_lease(struct key_check *k, const uint32_t *ops, uint32_t count
 }
 
 void check_leases(const struct history *h, const struct check_options *o, struct check_result *out) {
-    struct leases all = {.faults_end_ns = last_fault_end_ns(h), .imported = o && o->unread_is_valid};
+    struct leases all = {
+        .k.key_noun = "lease", .faults_end_ns = last_fault_end_ns(h), .imported = o && o->unread_is_valid};
     bool valid =
         key_check_start(&all.k, "leases", lease_functions, h, o, out) && key_check_all(&all.k, judge_lease, out);
     if (valid && h->untimed) {

@@ -359,7 +359,7 @@ static void report_stuck(const struct lock_check *c, uint32_t stuck, struct chec
         if (c->owners.undecided[op] && h->key[op] == h->key[stuck] && h->invoke_ns[op] <= h->complete_ns[stuck])
             finding_op(&f, op);
     finding_op(&f, stuck);
-    finding_name_key(&f, h, h->key[stuck]);
+    finding_name_key(&f, h, h->key[stuck], NULL);
     finding_report(&f, h, out);
     finding_free(&f);
 }

@@ -122,6 +122,7 @@ static void describe_subset(const struct history *h, const struct evidence *e, c
     if (r.verdict == VERDICT_INVALID && r.explanation) {
         struct check_result original = *out;
         out->explanation = r.explanation;
+        out->table_line = r.table_line;
         out->picture = r.picture;
         r.explanation = original.explanation;
         r.picture = original.picture;

@@ -165,7 +165,7 @@ static void explain_otherwise(const struct counterexample *ce, const struct call
 
 /* for_all: the other operations cannot make it right. Otherwise one of them may have written the same value again. */
 static void print_evidence(const struct counterexample *ce, const struct partition *whole, const struct model *m,
-                           bool for_all, const struct check_result *out, struct buffer *text) {
+                           bool for_all, struct check_result *out, struct buffer *text) {
     const struct history *h = ce->least.h;
     const struct call *last = &ce->least.calls[ce->last];
     struct phrase object = ce->least.key == NO_STRING ? show("The history") : show_key(h, ce->least.key);
@@ -187,13 +187,15 @@ static void print_evidence(const struct counterexample *ce, const struct partiti
         buffer_printf(text, "\n");
     }
     uint32_t others = whole->count - ce->least.count;
+    buffer_printf(text, "\n");
+    result_mark_table(out, text);
     if (ce->least.count == 1) {
-        buffer_printf(text, "\nIt is impossible, whatever the other %u operations did:\n", others);
+        buffer_printf(text, "It is impossible, whatever the other %u operations did:\n", others);
     } else if (for_all) {
-        buffer_printf(text, "\nThese %u operations have no valid order, whatever the other %u did:\n", ce->least.count,
+        buffer_printf(text, "These %u operations have no valid order, whatever the other %u did:\n", ce->least.count,
                       others);
     } else {
-        buffer_printf(text, "\nThese %u operations alone have no valid order:\n", ce->least.count);
+        buffer_printf(text, "These %u operations alone have no valid order:\n", ce->least.count);
     }
     uint32_t skipped = out->ops_count > ROWS_MAX ? out->ops_count - ROWS_MAX : 0;
     if (skipped) buffer_printf(text, "(the first %u are not shown)\n", skipped);

@@ -161,7 +161,9 @@ static bool find_few(struct linearizability *l, const struct call *stuck, struct
 static void explain_few(struct linearizability *l, struct budget *b, struct buffer *text) {
     struct check_result *out = l->out;
     const struct step_memo *memo = l->partition.steps;
-    buffer_printf(text, "\n%s %u operation%s alone ha%s no order that the model allows:\n",
+    buffer_printf(text, "\n");
+    result_mark_table(out, text);
+    buffer_printf(text, "%s %u operation%s alone ha%s no order that the model allows:\n",
                   out->ops_count == 1 ? "This" : "These", out->ops_count, plural(out->ops_count),
                   out->ops_count == 1 ? "s" : "ve");
     check_print_ops(l->h, out->ops, out->ops_count, text);
@@ -202,10 +204,12 @@ void steps_explain(struct linearizability *l, uint32_t group) {
     result_set(l->out, VERDICT_INVALID, "%s: no order that %s allows includes %s", object.text, m->name,
                show_op_of(m, l->h, stuck->op).text);
     if (l->verdict_only) return;
+    buffer_printf(&text, "%s does not follow the model %s.\n\n", object.text, m->name);
+    result_mark_table(l->out, &text);
     buffer_printf(&text,
-                  "%s does not follow the model %s.\n\nOf its %u completed operations, the first %u to end have a "
-                  "valid order. No valid order includes the next one:\n",
-                  object.text, m->name, p->returns_count, stuck_at);
+                  "Of its %u completed operations, the first %u to end have a valid order. No valid order includes the "
+                  "next one:\n",
+                  p->returns_count, stuck_at);
     check_print_ops(l->h, &stuck->op, 1, &text);
     struct budget b = budget_to_explain(&l->budget);
     l->explaining = &b;

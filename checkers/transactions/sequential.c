@@ -247,6 +247,7 @@ static void set_no_order(const struct tables *t, const uint32_t *txns, uint32_t 
     for (uint32_t n = 0; n < count; n++)
         if (t->status[txns ? txns[n] : n] != OP_FAIL) ops[named++] = txns ? txns[n] : n;
     result_set(out, VERDICT_INVALID, "not sequential: no order that keeps the order of each client explains all reads");
+    result_mark_table(out, &text);
     buffer_printf(&text, "No order of %u operation%s keeps the order of each client and explains all reads%s\n", named,
                   plural(named), named <= SMALL_MAX ? ":" : ".");
     if (named <= SMALL_MAX) check_print_ops(t->h, ops, named, &text);

@@ -108,6 +108,7 @@ static void set_no_order(const struct tables *t, const char *name, struct check_
     struct buffer text = {0};
     for (uint32_t txn = 0; txn < t->count; txn++)
         if (t->happened[txn]) ops[count++] = txn;
+    result_mark_table(out, &text);
     buffer_printf(&text, "No order of the %u transactions explains all their reads:\n", count);
     check_print_ops(t->h, ops, count, &text);
     result_set(out, VERDICT_INVALID,

@@ -325,8 +325,10 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
                     order_lost);
         if (k->info.run && strcmp(k->info.state, "done") != 0)
             fprintf(out, "the run is %s; harrow checks the part that was recorded\n", k->info.state);
-        if (*harrow_result_explanation(r))
-            print_excerpt(c, text_printf("%s\n", harrow_result_explanation(r)), "", SCREEN_LINES - 5);
+        if (*harrow_result_explanation(r)) {
+            print_counterexample(c, library_result_inside(r), "", SCREEN_LINES - 6);
+            fputc('\n', out);
+        }
     }
     if (k->ordered && !c->json && !c->quiet) print_order(k, out);
     enum verdict verdict = (enum verdict)harrow_result_verdict(r);

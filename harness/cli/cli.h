@@ -134,6 +134,8 @@ void print_result(const struct cli *c, const struct run_result *r, const struct 
 void print_result_json(const struct run_result *r, const struct run_options *o, const struct repeats *repeats);
 void print_indented(FILE *out, const char *text, const char *indent);
 void print_excerpt(const struct cli *c, const char *text, const char *indent, size_t lines); /* cuts it if brief */
+/* The same for the explanation of a result. The excerpt keeps its table of operations. */
+void print_counterexample(const struct cli *c, const struct check_result *r, const char *indent, size_t lines);
 /* Prints a line for each check, and then the explanations of the invalid ones. */
 void print_checks(const struct cli *c, const struct check_result *checks, size_t count, bool with_valid);
 /* Prints why `total` operations ended with this status; nothing if total is 0. */

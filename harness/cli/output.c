@@ -86,24 +86,13 @@ void print_header(FILE *out, const struct run_options *o) {
     fputc('\n', out);
 }
 
-/* Returns the number of the line that introduces the last table of operations, with a colon, or else SIZE_MAX. */
-static size_t table_line(const char *text) {
-    size_t found = SIZE_MAX, introduction = SIZE_MAX;
-    for (size_t i = 0; text && *text; i++) {
-        size_t size = strcspn(text, "\n");
-        if (!size || text[size - 1] == ':') introduction = size ? i : SIZE_MAX;
-        if (memmem(text, size, "  client  ", strlen("  client  "))) found = introduction;
-        text += size + (text[size] != 0);
-    }
-    return found;
-}
-
-/* Of a text that has more than `limit` lines, prints its table and what follows, or else the start and the end. */
-static void print_lines(FILE *out, const char *text, const char *indent, size_t limit) {
+/* Of a text that has more than `limit` lines, prints its table (see check_result.table_line) and what follows, or else
+ * the start and the end. */
+static void print_lines(FILE *out, const char *text, const char *indent, size_t limit, size_t table_line) {
     size_t count = 0;
     for (const char *at = text; at && *at; at++) count += *at == '\n' || !at[1];
     size_t gap = (limit - 1) / 3, gap_size = count > limit ? count - limit + 1 : 0;
-    size_t table = gap_size ? table_line(text) : SIZE_MAX, first = 0;
+    size_t table = gap_size && table_line ? table_line - 1 : SIZE_MAX, first = 0;
     if (table < gap + gap_size) {
         first = table;
         gap = MIN(first + limit - 1, count);
@@ -118,11 +107,15 @@ static void print_lines(FILE *out, const char *text, const char *indent, size_t 
 }
 
 void print_indented(FILE *out, const char *text, const char *indent) {
-    print_lines(out, text, indent, SIZE_MAX);
+    print_lines(out, text, indent, SIZE_MAX, 0);
 }
 
 void print_excerpt(const struct cli *c, const char *text, const char *indent, size_t lines) {
-    print_lines(cli_out(c), text, indent, cli_is_brief(c) ? lines : SIZE_MAX);
+    print_lines(cli_out(c), text, indent, cli_is_brief(c) ? lines : SIZE_MAX, 0);
+}
+
+void print_counterexample(const struct cli *c, const struct check_result *r, const char *indent, size_t lines) {
+    print_lines(cli_out(c), r->explanation, indent, cli_is_brief(c) ? lines : SIZE_MAX, r->table_line);
 }
 
 /* Completes the current line with a text. Further lines of the text are indented, so that they cannot be mistaken for
@@ -146,7 +139,7 @@ void print_checks(const struct cli *c, const struct check_result *checks, size_t
     for (const struct check_result *k = checks; k < checks + count; k++) {
         if (k->verdict != VERDICT_INVALID || !k->explanation || !*k->explanation) continue;
         fprintf(out, "\n%s:\n", k->name);
-        print_excerpt(c, k->explanation, "    ", EXPLANATION_LINES);
+        print_counterexample(c, k, "    ", EXPLANATION_LINES);
     }
 }
 

@@ -55,6 +55,7 @@ static struct run_view view_of(const struct report_input *in, const json_t *expl
     for (size_t i = 0; i < in->checks_count; i++) {
         const struct check_result *c = &in->checks[i];
         if (c->verdict != VERDICT_VALID && (!v.culprit || c->verdict > v.culprit->verdict)) v.culprit = c;
+        if (c->verdict == VERDICT_UNKNOWN && !c->not_exercised && v.culprit->not_exercised) v.culprit = c;
     }
     struct span all = {0, history_end_ns(v.h)};
     /* A failure that stops the run also ends its faults. They must not seem to have ended before it. */
@@ -101,6 +102,15 @@ static json_t *accesses_json(const struct history *h, uint32_t op) {
     return all;
 }
 
+/* Returns the result as a list if it is one or two integers, and otherwise an empty list. */
+static json_t *numbers_json(const struct history *h, struct value result) {
+    bool is_pair = result.kind == VALUE_LIST && result.size == 2;
+    const struct value *v = is_pair ? &h->pool[result.first] : &result;
+    if (v[0].kind != VALUE_INT || (is_pair && v[1].kind != VALUE_INT)) return json_array();
+    return is_pair ? json_pack("[II]", (json_int_t)v[0].integer, (json_int_t)v[1].integer)
+                   : json_pack("[I]", (json_int_t)v[0].integer);
+}
+
 /* Returns a reference to the operation's object in `ops`, which has one for each number; or NULL if there is no such
  * operation. */
 static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
@@ -116,6 +126,9 @@ static json_t *op_json(json_t *ops, const struct history *h, uint32_t op) {
         json_stringn_nocheck((const char *)kept.data, kept.size), "error", interned_text(h, h->error[op]), "final",
         h->final_phase[op], "extra", h->extra[op], "start", ns_to_seconds(h->invoke_ns[op]), "tries");
     if (h->complete_ns[op] != UINT64_MAX) put(o, "stop", json_real(ns_to_seconds(h->complete_ns[op])));
+    put(o, "f", raw_text(history_function_name(h, h->f[op])));
+    put(o, "key", interned_text(h, h->key[op]));
+    put(o, "numbers", numbers_json(h, h->result[op]));
     put(o, "accesses", accesses_json(h, op));
     json_object_set(ops, key, o);
     return o;
@@ -128,8 +141,9 @@ static void tries_add(json_t *ops, const struct history *h) {
         snprintf(key, sizeof key, "%u", t->op);
         json_t *o = json_object_get(ops, key);
         if (!o || t->outcome == TRY_SESSION) continue;
+        json_t *text = json_sprintf("n%d %s", node_number(t->node), history_try_names[t->outcome]);
         json_array_append_new(json_object_get(o, "tries"),
-                              json_sprintf("n%d %s", node_number(t->node), history_try_names[t->outcome]));
+                              json_pack("{so sb}", "text", text, "answered", t->outcome == TRY_ANSWERED));
         /* Earlier releases stored the first node that was asked, and not the last. */
         if (json_integer_at(o, "node")) put(o, "node", json_integer(node_number(t->node)));
     }
@@ -166,11 +180,19 @@ static json_t *check_json(json_t *ops, const struct history *h, const struct che
     json_t *offending = json_array();
     for (uint32_t i = 0; i < c->ops_count && json_array_size(offending) < CHECK_OPS_MAX; i++)
         json_array_append_new(offending, op_json(ops, h, c->ops[i]));
-    return json_pack("{so ss so so so sb sb so sI so*}", "name", raw_text(text_or(c->name, "unnamed")), "verdict",
-                     verdict_name(c->verdict), "detail", raw_text(text_or(c->detail, "")), "explanation",
-                     raw_text(text_or(c->explanation, NULL)), "consistency", raw_text(c->consistency), "is_custom",
-                     is_custom, "has_period", c->has_period, "ops", offending, "ops_count", (json_int_t)c->ops_count,
-                     "picture", c->picture ? picture_json(ops, h, c->picture) : NULL);
+    json_t *o = json_pack("{so ss so so so sb sb so sI so*}", "name", raw_text(text_or(c->name, "unnamed")), "verdict",
+                          verdict_name(c->verdict), "detail", raw_text(text_or(c->detail, "")), "explanation",
+                          raw_text(text_or(c->explanation, NULL)), "consistency", raw_text(c->consistency), "is_custom",
+                          is_custom, "has_period", c->has_period, "ops", offending, "ops_count",
+                          (json_int_t)c->ops_count, "picture", c->picture ? picture_json(ops, h, c->picture) : NULL);
+    const struct checker *model = is_custom || !c->name ? NULL : checker_find(c->name);
+    put(o, "model", raw_text(model ? model->name : NULL));
+    put(o, "anomaly", raw_text(text_or(c->anomaly, NULL)));
+    put(o, "rule", raw_text(text_or(c->rule, NULL)));
+    put(o, "not_exercised", json_boolean(c->not_exercised));
+    put(o, "nodes", json_array());
+    EACH_PLACE(node, c->nodes) json_array_append_new(json_object_get(o, "nodes"), json_integer(node + 1));
+    return o;
 }
 
 /* Returns a few operations without success, spread over the time of the failure. */
@@ -195,7 +217,7 @@ static uint32_t why_down(const struct history *h, uint32_t down) {
         bool is_near = log->time_ns + NS_PER_MS > s->time_ns && log->time_ns < s->time_ns + NS_PER_MS;
         if (log->kind == SAMPLE_LOG && log->node == s->node && is_near) return log->text;
     }
-    return s->text;
+    return NO_STRING;
 }
 
 /* The nodes' states, and what the worlds noted. lists.c has the log lines, and series.c the applied indexes. */
@@ -209,12 +231,13 @@ static json_t *samples_json(const struct history *h) {
         json_t *value = history_sample_members(h, s, &m)
                             ? json_pack("{si si si}", "voter", m.voters, "outgoing", m.outgoing, "learner", m.learners)
                             : json_loadb((const char *)text.data, text.size, 0, NULL);
-        json_array_append_new(
-            samples,
-            json_pack("{ss sf si ss* sI so so*}", "kind", history_sample_names[s->kind], "time",
-                      ns_to_seconds(s->time_ns), "node", node_number(s->node), "role",
-                      s->kind == SAMPLE_ROLE ? history_role_names[s->role] : NULL, "term", (json_int_t)s->term, "text",
-                      interned_text(h, s->kind == SAMPLE_NODE_DOWN ? why_down(h, i) : s->text), "value", value));
+        json_array_append_new(samples,
+                              json_pack("{ss sf si ss* sI so so so*}", "kind", history_sample_names[s->kind], "time",
+                                        ns_to_seconds(s->time_ns), "node", node_number(s->node), "role",
+                                        s->kind == SAMPLE_ROLE ? history_role_names[s->role] : NULL, "term",
+                                        (json_int_t)s->term, "text", interned_text(h, s->text), "logged",
+                                        interned_text(h, s->kind == SAMPLE_NODE_DOWN ? why_down(h, i) : NO_STRING),
+                                        "value", value));
     }
     return samples;
 }

@@ -6,6 +6,7 @@ local list = require "reports.list"
 local common = require "reports.run.common"
 
 local REMARKS_MAX = 4
+local GROWING_LISTS = { append = true, ["list-append"] = true } -- the models in which the order of elements is fixed
 
 local elements = {}
 
@@ -70,7 +71,7 @@ function elements.annotate(check)
     local function same_key(other) return other.key == read.key end
     compare_with_adds(read, list.filter(adds, same_key))
     local earlier = common.last(list.filter(list.slice(reads, 1, i - 1), same_key), 1)[1]
-    if earlier and check.name:find("append") and not read.op.is_wrong then compare_reads(earlier, read) end
+    if earlier and GROWING_LISTS[check.model] and not read.op.is_wrong then compare_reads(earlier, read) end
   end
   for _, op in ipairs(ops) do
     local remarks = common.distinct(op.remarks or {})

@@ -33,36 +33,31 @@ end
 
 -- The reason of a check of transactions only names the anomaly. Its picture has the keys, clients and values.
 local function transactions_sentence(picture)
-  local clients, clauses = {}, list.pluck(picture.edges, "text")
-  for i, op in ipairs(picture.transactions) do clients["T" .. i] = op.client end
+  local clauses = list.pluck(picture.edges, "text")
   clauses[#clauses + 1] = picture.conclusion
-  return #clauses > 0 and #clauses <= CLAUSES_MAX and table.concat(clauses, "; "):gsub("%f[%w]T%d+", function(name)
-    local client = clients[name]
-    clients[name] = nil
-    return client and ("%s (client %d)"):format(name, client)
-  end)
+  if #clauses == 0 or #clauses > CLAUSES_MAX then return nil end
+  local clients = list.map(picture.transactions, function(op, i) return ("T%d: client %d"):format(i, op.client) end)
+  return table.concat(clauses, "; ") .. (#clients > 0 and " (" .. table.concat(clients, ", ") .. ")" or "")
 end
 
--- Returns the sentence below the headline, and the reason if that is another text. The table of checks has all of it.
-function failure.sentence(check, reason)
-  if reason:sub(1, #check.name + 2) == check.name .. ": " then reason = reason:sub(#check.name + 3) end
-  if check.name == "leases" then reason = reason:gsub("^key ", "lease ") end
+-- Returns the sentence below the headline, and the check's reason if that is another text.
+function failure.sentence(check)
   local plain = check.picture and transactions_sentence(check.picture)
-  if plain then return plain, reason end
-  return (reason:gsub("; the end of (n%d+/%S+): .* | ", "; its log ends with: "))
+  if plain then return plain, check.detail end
+  return check.detail
 end
 
 -- The key facts for the header: when, where, and under which faults.
 function failure.facts(data)
-  local span, nodes = data.failure, scene.nodes(data.culprit, data.failure)
+  local span, nodes = data.failure, scene.nodes(data, data.culprit, data.failure)
   local active, earlier = scene.faults(data, span)
   local facts = { data.culprit.has_time and not data.untimed and { "when", common.period(span) } or nil }
   local function add(...) table.insert(facts, { ... }) end
   if #nodes > 0 or span.is_outage then
     add(#nodes == 1 and "node" or "nodes", #nodes > 0 and table.concat(nodes, " ") or "the whole cluster")
   end
-  local latest, settings = earlier[#earlier], {}
-  for setting in (data.run and data.run.command or ""):gmatch("%-%-set (%S+)") do table.insert(settings, setting) end
+  local latest, sets = earlier[#earlier], data.options and data.options.sets or {}
+  local settings = list.map(list.keys(sets), function(key) return ("%s=%s"):format(key, sets[key]) end)
   if #settings > 0 then add("settings", html.value(table.concat(settings, " "))) end
   if data.run and data.run.mutant then add("planted bug", html.value(data.run.mutant)) end
   if not data.culprit.has_time then
@@ -99,9 +94,9 @@ local function op_events(add, check)
   local ops = scene.essential(check)
   for i, op in ipairs(ops) do
     if i <= OPS_MAX / 2 or i > #ops - OPS_MAX / 2 then
-      local was_retried = #op.tries > 1 and list.find(op.tries, function(try) return not try:find(" answered$") end)
+      local was_retried = #op.tries > 1 and list.find(op.tries, function(try) return not try.answered end)
       local tries = was_retried and ("; %d tries: %s%s"):format(#op.tries, #op.tries > TRIES_MAX and "… " or "",
-        table.concat(common.last(op.tries, TRIES_MAX), ", "))
+        table.concat(list.pluck(common.last(op.tries, TRIES_MAX), "text"), ", "))
       local remark = quiet { op.error and { html.value(op.error), "; " }, "client ", op.client, tries }
       if op.stop and op.stop - op.start >= LONG_OP then
         add(op.start, 0, { common.op_link(op), " client ", op.client, " begins" }, "op")
@@ -130,16 +125,16 @@ end
 
 -- Returns nil for a change that the story does without, such as a follower's next term.
 local function change_text(cluster, lane, before, bar)
-  if bar.short == "down" then return { "goes down", bar.tip and { ": ", html.value(bar.tip:match("^[^;]*")) } } end
-  if bar.short == "leader" then
+  if bar.role == "down" then return { "goes down", bar.cause and { ": ", scene.cause(bar.cause) } } end
+  if bar.role == "leader" then
     local others = list.map(cluster.lanes, function(other)
-      local function leads(b) return b.short == "leader" and b.start <= bar.start and b.stop > bar.start end
+      local function leads(b) return b.role == "leader" and b.start <= bar.start and b.stop > bar.start end
       return other ~= lane and list.find(other.bars, leads) and other.name
     end)
-    return { "is ", html.b((bar.text:gsub(", term", " in term"))),
+    return { "is ", html.b { "leader", bar.term and { " in term ", bar.term } },
       #others > 0 and "; not yet seen to step down: " .. table.concat(others, " ") }
   end
-  return before.short == "down" and "starts again" or before.short == "leader" and "no longer leads: " .. bar.text
+  return before.role == "down" and "starts again" or before.role == "leader" and "no longer leads: " .. bar.text
 end
 
 local function role_events(add, data)
@@ -147,8 +142,8 @@ local function role_events(add, data)
   for _, lane in ipairs(data.cluster.lanes) do
     for i, bar in ipairs(lane.bars) do
       local before = lane.bars[i - 1] or {}
-      local is_known = bar.start <= data.failure.stop + (bar.short == "down" and 0 or STATUS_LAG)
-      if is_known and (notable[bar.short] or notable[before.short]) then
+      local is_known = bar.start <= data.failure.stop + (bar.role == "down" and 0 or STATUS_LAG)
+      if is_known and (notable[bar.role] or notable[before.role]) then
         table.insert(changes, { lane, before, bar })
       end
     end
@@ -288,7 +283,8 @@ function failure.sections(data)
   return {
     first and page.section { id = "opening", evidence(data, first, data.run ~= nil) },
     list.map(list.slice(others, 1, CHECKS_MAX - 1), function(check)
-      local title = check.verdict == "invalid" and "Also broken: " .. promise(check) or "What is undecided"
+      local title = check.verdict == "invalid" and "Also broken: " .. promise(check) or
+        check.not_exercised and "What was not exercised" or "What is undecided"
       return page.folded { class = check.verdict, title = html.value(title), note = html.value(check.name),
         open = not first, html.p(check.detail), evidence(data, check) }
     end),

@@ -22,11 +22,15 @@ local FAULT_COLOURS = { ["#111111"] = "ink", ["#d62728"] = "p99" }
 
 local lanes = {}
 
+-- The bar inherits its `role`, `term` and `cause`, which keeps them out of the JSON for drawing.
 local function role_bar(state, stop)
   local look = ROLE_LOOKS[state.role] or { "late", "quiet" }
   local has_term = state.term > 0 and state.role ~= "up" and state.role ~= "down"
-  return { start = state.since, stop = stop, colour = look[1], look = look[2], short = state.role, tip = state.why,
-    text = has_term and ("%s, term %d"):format(state.role, state.term) or state.role }
+  local why = state.why or {}
+  local about = { role = state.role, term = has_term and state.term, cause = why.text or why.logged }
+  return setmetatable({ start = state.since, stop = stop, colour = look[1], look = look[2], short = state.role,
+    tip = why.logged or why.text, text = has_term and ("%s, term %d"):format(state.role, state.term) or state.role },
+    { __index = about })
 end
 
 local Cluster = {} -- follows the samples in the order of time
@@ -59,7 +63,7 @@ function Cluster:turn(node, role, term, why)
   node.role, node.term, node.since, node.why = role, term, self.now, why
 end
 
--- A node that is no member is not drawn as down.
+-- A node that is no member is not drawn as down. `why` is the sample of the change, if there is one.
 function Cluster:show_down(node, why)
   self:turn(node, not node.down and "up" or node.absent and "absent" or "down", node.term, why)
 end
@@ -88,7 +92,7 @@ function Cluster:follow(sample)
   elseif sample.kind == "node-down" or sample.kind == "node-up" then
     node.down = sample.kind == "node-down"
     node.left = node.left and node.down
-    self:show_down(node, sample.text)
+    self:show_down(node, sample)
   elseif sample.kind == "members" and type(sample.value) == "table" and sample.value.voter then
     self:follow_members(sample.value.voter | sample.value.learner | sample.value.outgoing)
   end
@@ -139,8 +143,7 @@ end
 -- "delay from n1 to n2 (delay 0.3 s)"
 function lanes.fault_text(fault)
   local is_told = fault.parameters == "" or fault.parameters == "cut" or fault.parameters == fault.detail
-  local parameters = fault.parameters:gsub("^stall ([%d.]+ s)", "each sync takes %1 longer")
-  return is_told and fault.title or ("%s (%s)"):format(fault.title, parameters)
+  return is_told and fault.title or ("%s (%s)"):format(fault.title, fault.parameters)
 end
 
 function lanes.fault_bar(fault)

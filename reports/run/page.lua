@@ -16,10 +16,8 @@ local timeline = require "reports.run.timeline"
 
 local CHECKS_MAX, DETAIL_BYTES_MAX = 200, 2000
 local DETAILS = { "faults", "changes", "latency", "losses", "findings", "late", "links", "run", "files" }
-local LEASE_WORDS = { -- for the bare numbers in the operations on leases
-  { "^(grant %S+) %d+ → %[(%d+),(%d+)%]$", "%1 → TTL %2 ms, keys: %3" },
-  { "^(keepalive %S+) → (%d+)$", "%1 → TTL %2 ms" },
-  { "^(read %S+) → (%d+)$", "%1 → keys: %2" },
+local LEASE_RESULTS = { -- explain the bare numbers that operations on leases return; by their count
+  grant = { "TTL %d ms", "TTL %d ms, keys: %d" }, keepalive = { "TTL %d ms" }, read = { "keys: %d" },
 }
 
 local run_page = {}
@@ -30,8 +28,8 @@ end
 
 local function detail(reason) return html.clip(reason, DETAIL_BYTES_MAX) end
 
-local function failure_lead(check, reason)
-  local sentence, anomaly = failure.sentence(check, reason)
+local function failure_lead(check)
+  local sentence, anomaly = failure.sentence(check)
   return { detail(sentence), anomaly and { ". ", html.small { "In technical terms: ", detail(anomaly) } } }
 end
 
@@ -39,8 +37,9 @@ local function prepare(data)
   for _, check in ipairs(data.checks) do
     check.ops = elements.annotate(check)
     check.has_time = check.has_period or #check.ops > 0 or check.name == "invariants" -- which ends the run at once
-    for _, op in ipairs(check.name == "leases" and check.ops or {}) do
-      for _, words in ipairs(LEASE_WORDS) do op.text = op.text:gsub(table.unpack(words)) end
+    for _, op in ipairs(check.model == "leases" and check.ops or {}) do
+      local words = op.key and (LEASE_RESULTS[op.f] or {})[#op.numbers]
+      if words then op.text = ("%s %s → " .. words):format(op.f, op.key, table.unpack(op.numbers)) end
     end
   end
   data.culprit = data.checks[data.culprit]
@@ -74,6 +73,9 @@ end
 
 local function headline(verdict, culprit, passed)
   if verdict == "valid" then return passed end
+  if verdict == "unknown" and culprit and culprit.not_exercised then
+    return { "Nothing failed, but the check “", html.value(culprit.name), "” was not exercised" }
+  end
   if verdict == "unknown" then return "There is not enough evidence for a verdict" end
   return culprit and { "Broken promise: ", html.value(promise(culprit)) } or "A check failed"
 end
@@ -106,7 +108,7 @@ function run_page.of_run(data)
   return page.render {
     kind = "run", verdict = verdict, about = { run.scenario or "unnamed scenario", run.target or "no target", run.id },
     headline = headline(verdict, culprit, "Every check passed"),
-    lead = is_broken and failure_lead(culprit, reason) or
+    lead = is_broken and failure_lead(culprit) or
       detail(verdict == "valid" and (run.doc or reason or "") or reason or "No reason was recorded."),
     facts = is_broken and failure.facts(data) or key_figures(data),
     command = run.command, command_label = run.real_time and "Replay (in real time, so it will differ)",
@@ -128,7 +130,7 @@ function run_page.of_history(data)
     kind = "check", verdict = check.verdict,
     about = { data.name, check.name, text.plural(data.ops_count, "operation") },
     headline = headline(check.verdict, check, { "The promise holds: ", html.value(promise(check)) }),
-    lead = failure_lead(check, check.detail), facts = #check.ops > 0 and failure.facts(data) or nil,
+    lead = failure_lead(check), facts = #check.ops > 0 and failure.facts(data) or nil,
     styles = files(".css", { "scene" }), scripts = files(".js", { "pen", "scene" }),
     (#check.ops > 0 or check.explanation) and failure.sections(data),
   }

@@ -168,12 +168,13 @@ end
 
 -- Each name of a fault has a letter; where several are active at once, there is a star.
 local function text_faults(data)
-  local row, letters, legend = list.map(data.bins, function() return " " end), {}, ""
+  local row, letters, legend, is_full = list.map(data.bins, function() return " " end), {}, "", false
   for i, name in ipairs(list.slice(common.distinct(list.pluck(data.faults, "name")), 1, LETTERS)) do
     letters[name] = string.char(64 + i)
     local entry = ("  %s %s"):format(letters[name], gnuplot.label(name))
-    if not legend:find(" %.%.%.$") then
-      legend = legend .. (#legend + #entry + 4 > LEGEND_COLUMNS and " ..." or entry)
+    if not is_full then
+      is_full = #legend + #entry + 4 > LEGEND_COLUMNS
+      legend = legend .. (is_full and " ..." or entry)
     end
   end
   for _, fault in ipairs(data.faults) do

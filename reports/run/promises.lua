@@ -69,7 +69,7 @@ local INVARIANTS = {
 local CHANGES = { "put", "put-all", "register", "remove", "delete" } -- the writes among the operations of `watch`
 
 local function only_changes(ops)
-  return #ops > 0 and not list.find(ops, function(op) return not list.has(CHANGES, op.text:match("^%S*")) end)
+  return #ops > 0 and not list.find(ops, function(op) return not list.has(CHANGES, op.f) end)
 end
 
 return function(check)
@@ -77,10 +77,10 @@ return function(check)
   if check.is_custom then return custom end
   if check.consistency then return ("transactions keep the consistency model “%s”"):format(check.consistency) end
   if check.name == "invariants" then
-    local name = check.detail:match("^(.-): ") or "no node fails"
-    return INVARIANTS[name] or ("the protocol keeps its rule “%s”"):format(name)
+    if not check.rule then return "the protocol keeps its invariants" end -- an older run has it only in the reason
+    return INVARIANTS[check.rule] or ("the protocol keeps its rule “%s”"):format(check.rule)
   end
-  local name = check.name:match("^[^:]*") -- options may follow
+  local name = check.model or check.name
   if name == "watch" and only_changes(check.ops) then return "each change gets a new, higher revision" end
   for names, promise in pairs(PROMISES) do
     if (" " .. names .. " "):find(" " .. name .. " ", 1, true) then return promise end

@@ -16,6 +16,7 @@ local FAULTS_LEAST, FAULTS_MAX = 3, 5
 local LEADERS_MAX = 3 -- changes of the leader that get a place on the axis
 local OP_ROOM, MARGIN_LEFT, MARGIN_RIGHT = 5, 0.9, 1 -- the shortest gap has the width 1
 local LABEL_BYTES_USUAL, LABEL_BYTES_MAX = 22, 50 -- a longer label gets more room
+local CAUSE_BYTES_MAX = 160 -- an older run has only the log line about an exit, with the end of the node's log
 local ROUNDING = 1e-3 -- seconds; an outage often ends because the next fault begins
 local HEIGHT, GAP = 30, 12 -- pixels: of an operation's lane, and between the groups of lanes
 
@@ -46,12 +47,15 @@ function scene.faults(data, span)
   return active, common.last(earlier, math.max(0, FAULTS_LEAST - #active))
 end
 
--- Returns the names of the nodes that served the check's operations, or else of those that its reason names.
-function scene.nodes(check, span)
+function scene.cause(cause) return html.clip(cause, CAUSE_BYTES_MAX) end
+
+-- Returns the names of the nodes that served the check's operations, or else of those that its result is about, or
+-- else of the one in whose step the failure showed.
+function scene.nodes(data, check, span)
   local names = list.map(check.ops, function(op) return not span.is_outage and op.node > 0 and common.node(op.node) end)
   if #names > 0 then return common.distinct(names) end
-  for name in check.detail:gmatch("%f[%w]n%d%d?%f[%W]") do table.insert(names, name) end
-  return common.distinct(names)
+  if #check.nodes > 0 or span.is_outage or check ~= data.culprit then return list.map(check.nodes, common.node) end
+  return list.map(data.steps, function(step) return step.offending and common.node(step.node) end)
 end
 
 -- Returns the set of operations at which the violation showed: a cycle, reads with wrong elements, those that fit no
@@ -84,7 +88,7 @@ local function op_lanes(check, ops, wrong, duration)
     local colour = wrong[op.id] and "bad" or op.status == "pending" and "info" or op.status
     table.insert(lane.bars, { start = op.start, stop = op.stop or duration, colour = colour, look = "boxed", op = op.id,
       text = name .. op.text .. outcome .. remark, tip = "operation #" .. op.id,
-      short = op.remark and name .. op.text:gsub("%b[]", "[…]") .. outcome .. remark })
+      short = op.remark and name .. op.f .. (op.key and " " .. op.key or "") .. " …" .. outcome .. remark })
     if op.status == "info" then -- it may take effect at any later time
       table.insert(lane.bars, { start = op.stop, stop = math.huge, colour = "info", look = "trail" })
     end
@@ -96,17 +100,17 @@ end
 local function event_lanes(data, check, span)
   local steps = check == data.culprit and span.start == span.stop and data.steps or {}
   local all = list.map(common.last(steps, FAULTS_LEAST), function(step)
-    local what = step.offending and step.effects ~= "" and step.text .. " → " .. step.effects or step.text
+    local effects = step.offending and step.effects ~= "" and step.effects
     local time = math.min(step.time, span.stop) -- a step's time is rounded
     if step.offending and span.stop - time < ROUNDING then time = span.stop end
     local bar = { start = time, stop = time, colour = step.offending and "bad" or "ok", look = "point",
-      text = what:gsub(" %(operation %d+: .-%)( →)", "%1") }
-    bar.short = bar.text:match("^[^;]*")
+      text = effects and step.text .. " → " .. effects or step.text,
+      short = effects and common.node(step.node) .. " " .. effects or nil }
     return { name = step.offending and "broken here" or "before that", bars = { bar }, height = HEIGHT,
       stressed = true }
   end)
   if list.find(steps, function(step) return step.offending end) then return all end
-  local bar = { start = span.start, stop = span.stop, colour = "bad", text = check.detail:match("^[^;]*"),
+  local bar = { start = span.start, stop = span.stop, colour = "bad", text = check.detail, short = check.anomaly,
     look = span.start == span.stop and "point" or "boxed" }
   table.insert(all, { name = check.has_time and "broken here" or "judged here", bars = { bar }, height = HEIGHT,
     stressed = true })
@@ -177,11 +181,11 @@ local function add_context(all, data, check, span, first)
     if data.untimed then bar.text = lanes.fault_text(fault) end
     return { name = is_earlier and "earlier fault" or "fault", bars = { bar } }
   end))
-  local nodes, involved, elected = lanes.nodes(data.cluster, faults), scene.nodes(check, span), {}
+  local nodes, involved, elected = lanes.nodes(data.cluster, faults), scene.nodes(data, check, span), {}
   for _, lane in ipairs(nodes) do
     lane.stressed = list.has(involved, lane.name)
     for _, bar in ipairs(lane.bars) do
-      if bar.short == "leader" and bar.start > first and bar.start < span.stop then table.insert(elected, bar.start) end
+      if bar.role == "leader" and bar.start > first and bar.start < span.stop then table.insert(elected, bar.start) end
     end
   end
   append(all, nodes)
@@ -198,9 +202,9 @@ local function down_notes(data, shown, drawn_faults)
       local function hits(fault)
         return fault.nodes >> (lane.number - 1) & 1 == 1 and math.abs(fault.start - bar.start) < ROUNDING
       end
-      if bar.short == "down" and common.overlap(bar, shown) and (bar.tip or not list.find(drawn_faults, hits)) then
+      if bar.role == "down" and common.overlap(bar, shown) and (bar.cause or not list.find(drawn_faults, hits)) then
         local fault = list.find(data.faults, hits)
-        cause = bar.tip and bar.tip:match("^[^;]*") or fault and
+        cause = bar.cause or fault and
           ("the fault “%s” at %s, which is not drawn"):format(fault.title, common.moment(fault.start)) or cause
       end
     end
@@ -210,7 +214,7 @@ local function down_notes(data, shown, drawn_faults)
     end
   end
   return list.map(common.distinct(causes), function(cause)
-    return common.note { html.b { "Cause of “down” (hatched) on", nodes[cause], ": " }, html.value(cause) }
+    return common.note { html.b { "Cause of “down” (hatched) on", nodes[cause], ": " }, scene.cause(cause) }
   end)
 end
 

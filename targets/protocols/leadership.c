@@ -27,7 +27,7 @@ void leadership_end(struct leadership *l, struct effects *fx) {
     read_queue_drop(&l->reads, fx);
     l->lease_until_ns = 0;
     l->transfer_to = NODE_NONE;
-    sometimes(fx, l->change.token, "a leader stepped down during a change of members");
+    sometimes_in_change(fx, l->change.token, "a leader stepped down during a change of members");
     if (l->change.token)
         effect_respond(l->change.token, l->change.begun ? STATUS_UNKNOWN : STATUS_NOT_LEADER, NODE_NONE, fx);
     l->change.token = 0;
@@ -270,7 +270,7 @@ bool leadership_next_configuration(struct leadership *l, const struct config *c,
     enum change_step step = members_step(m, &p->wanted, 0, next);
     if (step == CHANGE_CATCH_UP) {
         uint32_t learners = p->wanted.voters & m->learners & ~(1u << c->self);
-        sometimes(fx, !p->rounds, "a learner began to catch up");
+        sometimes_in_change(fx, !p->rounds, "a learner began to catch up");
         if (have_caught_up(l, c, learners, last, now_ns)) step = members_step(m, &p->wanted, p->wanted.voters, next);
     }
     switch (step) {

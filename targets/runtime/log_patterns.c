@@ -41,8 +41,8 @@ static bool is_well_formed(const char *p) {
 
 struct logs {                     /* the field `logs`, while it is being read */
     struct log_patterns patterns; /* first, since the rows without a member get the whole struct */
-    struct third_party_text *moments;
-    size_t moments_count;
+    struct third_party_text *moments, *change_moments;
+    size_t moments_count, change_moments_count;
 };
 
 static void add_pattern(const struct schema_reader *r, struct log_patterns *all, struct log_pattern p) {
@@ -71,6 +71,7 @@ static const struct schema_field logs_fields[] = {
     {"defaults", SCHEMA_BOOLEAN, .read = read_defaults},
     {"failures", SCHEMA_TABLE, .read = read_failures},
     {"moments", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct logs, moments), .item = &text_item},
+    {"change_moments", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct logs, change_moments), .item = &text_item},
     {NULL},
 };
 
@@ -82,6 +83,14 @@ void logs_read(const struct schema_reader *outer, void *patterns) {
     for (size_t i = 0; i < logs.moments_count; i++) {
         const struct third_party_text *m = &logs.moments[i];
         add_pattern(&r, &logs.patterns, (struct log_pattern){LOG_MOMENT, (const char *)m->text.data, m->name});
+    }
+    for (size_t i = 0; i < logs.change_moments_count; i++) {
+        const struct third_party_text *m = &logs.change_moments[i];
+        for (size_t other = 0; other < logs.moments_count; other++)
+            if (strcmp(logs.moments[other].name, m->name) == 0)
+                schema_fail(&r, NULL, "\"%s\" is in both moments and change_moments; remove one", m->name);
+        add_pattern(&r, &logs.patterns,
+                    (struct log_pattern){LOG_MOMENT, (const char *)m->text.data, m->name, .of_change = true});
     }
     *(struct log_patterns *)patterns = logs.patterns;
 }

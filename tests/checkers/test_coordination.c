@@ -278,7 +278,7 @@ static void test_a_resource_refuses_old_tokens(void **state) {
 
 static void test_leases_say_what_is_wrong(void **state) {
     const struct line grant = {1, 0, 1, "grant", "2000", OP_OK, "[3000,3]"};
-    EXPECT(check_leases, VERDICT_INVALID, "key k: a read found no keys 1.9 s after the lease was renewed for 3 s",
+    EXPECT(check_leases, VERDICT_INVALID, "lease k: a read found no keys 1.9 s after the lease was renewed for 3 s",
            grant, {1, 1000, 1001, "keepalive", NULL, OP_OK, "3000"}, {2, 2890, 2900, "read", NULL, OP_OK, "0"});
     EXPECT(check_leases, VERDICT_VALID, "1 read of 1 lease", grant, {1, 1000, 1001, "keepalive", NULL, OP_INFO, NULL},
            {2, 2890, 2900, "read", NULL, OP_OK, "0"});

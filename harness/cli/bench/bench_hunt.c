@@ -23,15 +23,18 @@ static double median_of_field(const json_t *objects, const char *field) {
     return middle;
 }
 
-static const char *const figures[] = {"seeds", "seconds", "faults", "operations", "shrink_seconds"};
+static const struct {
+    const char *key;
+    int decimals;
+} figures[] = {{"seeds", 0}, {"seconds", 2}, {"faults", 0}, {"operations", 0}, {"shrink_seconds", 2}};
 
 /* Prints the medians and adds them to `summary`. Returns `summary`. */
 static json_t *add_medians(const struct cli *c, json_t *summary, const json_t *objects) {
     for (size_t i = 0; i < sizeof figures / sizeof *figures; i++) {
         bool known = i < 2 || median_of_field(objects, "shrink_seconds") > 0;
-        double value = median_of_field(objects, figures[i]);
-        if (known) json_object_set_new(summary, figures[i], json_real(value));
-        if (known) fprintf(cli_out(c), " %10.*f", strstr(figures[i], "seconds") ? 2 : 0, value);
+        double value = median_of_field(objects, figures[i].key);
+        if (known) json_object_set_new(summary, figures[i].key, json_real(value));
+        if (known) fprintf(cli_out(c), " %10.*f", figures[i].decimals, value);
     }
     fputc('\n', cli_out(c));
     fflush(cli_out(c));

@@ -122,7 +122,7 @@ static int hunt_system(const struct cli *c, const struct known_system *system, s
     if (scenario_check(&o, NULL, e) || prepare_process(&o, e)) return -1;
     struct bug_hunt h = {system, cli_batch(c), o, shared_calloc(sizeof *h.progress), json_object(), json_object()};
     h.batch.seeds = range;
-    fprintf(h.batch.out, "  %-8s %-10s %9s %6s %12s\n", "bug", "in mind", "", "seeds", "CPU seconds");
+    fprintf(h.batch.out, "  %-8s %-10s %9s %6s %12s\n", "bug", "foreseen", "", "seeds", "CPU seconds");
     fflush(h.batch.out);
     for (size_t i = 0; system->bugs[i].name; i++) h.progress->missing |= UINT64_C(1) << i;
     struct pool pool = {.count = range.last - range.first + 1,

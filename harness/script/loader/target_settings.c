@@ -105,7 +105,14 @@ static int push_names(lua_State *L, const char *const *names, size_t size) {
 
 static int list_moments(lua_State *L) {
     const struct script_options *o = load_options(L, "moments");
-    return push_names(L, o->moments, o->moments_count);
+    bool only_changes = luaL_checkoption(L, 1, "all", (const char *const[]){"all", "change", NULL});
+    const char *names[MOMENTS_MAX] = {0};
+    assert(o->moments_count <= MOMENTS_MAX);
+    for (size_t i = 0; i < o->moments_count; i++)
+        if (!only_changes ||
+            (o->moments[i] && o->given_target && target_is_change_moment(o->given_target, o->moments[i])))
+            names[i] = o->moments[i];
+    return push_names(L, names, o->moments_count);
 }
 
 static int list_messages(lua_State *L) {

@@ -43,11 +43,10 @@ local read_mode = tunable and param("reads", sequential and "local" or pick("ind
 -- A bad lease shows only if a deposed leader gets a read at the right time, so such runs have more of both.
 local leased = read_mode == "lease" and supports "transfer"
 -- Faults wait for the moments of a change of members only in runs that have changes.
-local all_moments, change_moments = {}, {}
+local all_moments, change_moments, of_change = {}, supports "membership" and moments "change" or {}, {}
+for _, moment in ipairs(change_moments) do of_change[moment] = true end
 for _, moment in ipairs(moments()) do
-  local of_change = supports "membership" and (moment:find("member") or moment:find("configuration")
-    or moment:find("learner") or moment:find("voter") or moment:find("removal"))
-  table.insert(of_change and change_moments or all_moments, moment)
+  if not of_change[moment] then all_moments[#all_moments + 1] = moment end
 end
 
 -- In a template, <a|b> becomes a or b, 2T becomes twice the election timeout, and $name becomes one of `words`.
@@ -354,6 +353,13 @@ calm = math.min(calm, time / 4)
 local faults_end = quorum and time - 2 * limit or procedure and time / 2
 
 local nemesis = {}
+local function calls(...) -- whether the nemeses so far call one of these functions of the library
+  local source = table.concat(nemesis)
+  for _, name in ipairs { ... } do
+    if source:find(name, 1, true) then return true end
+  end
+  return false
+end
 local function add_nemesis(fault, when, after, schedule)
   nemesis[#nemesis + 1] = fill("    every { " .. when .. "fault = " .. fault .. ",\n      "
     .. (after > 0 and ("after = %.4g, "):format(after) or "") .. schedule .. " },\n")
@@ -551,7 +557,7 @@ if real then
     param("snapshot_bytes", pick(64, 1024, 1 << 20, 1 << 20)),
     pick("{ 0.0002, 0.002 }", "{ 0.002, 0.01 }"), param("clock_drift_ppm", 50000),
     message_bytes ~= 0 and ", message_bytes = " .. message_bytes or "",
-    table.concat(nemesis):find("disk.power_loss", 1, true) and ", folder_sync = " .. tostring(chance(0.85)) or "")
+    calls "disk.power_loss" and ", folder_sync = " .. tostring(chance(0.85)) or "")
 elseif tunable then
   local log_entries = param("log_entries", pick(256, small and 8192 or 1024, 8192))
   local snapshot_entries = math.min(small and pick(4, 8, 20, 100, 2000) or pick(20, 200, 2000), log_entries // 4)
@@ -567,15 +573,15 @@ elseif tunable then
     param("costs", chance(0.15) and "measured" or "none"), param("clock_drift_ppm", pick(50000, 50000, 200000)),
     any_fault and supports "transfer" and not faults_end and chance(0.04) and ", leader = " .. random(nodes) or "")
 else
-  local fields, text = {}, table.concat(nemesis)
-  if text:find("disk.power_loss", 1, true) then
+  local fields = {}
+  if calls "disk.power_loss" then
     -- Linux may write files back at any time, and does so after 30 seconds. That needs a longer run.
     local writeback = pick(false, 3, 3, 30)
     if writeback == 30 then time = time + 20 end
     fields[1] = ("writeback = %s, folder_sync = %s"):format(writeback, not avoid and chance(0.3))
   end
   if supports "preempt" then -- Go has races only with several processors, but they make a run slower
-    local processors = text:find("process.preempt", 1, true) and pick(2, 4, 4) or pick(1, 1, 1, 2)
+    local processors = calls "process.preempt" and pick(2, 4, 4) or pick(1, 1, 1, 2)
     fields[#fields + 1] = "processors = " .. param("processors", processors)
   end
   if #fields > 0 then cluster = ("\n  cluster = { %s },"):format(table.concat(fields, ", ")) end
@@ -610,7 +616,7 @@ if param("members", members_wanted or any_fault and supports "membership" and no
     add_if_allowed("moment", 0.4, template_of(at_moment), choose(change_moments), schedule_of(false))
   end
   -- A leader is asked although it is cut off. That could leave too few voters for a node to be destroyed.
-  if not table.concat(nemesis):find("process.destroy", 1, true) then
+  if not calls "process.destroy" then
     add_if_allowed("cut", 0.3, [[function(cluster)
         local leader = cluster:pick("leader")[1]
         local cut = cluster:start(partition.isolate(leader))
@@ -623,7 +629,7 @@ if param("members", members_wanted or any_fault and supports "membership" and no
 end
 
 -- A fault of the disk needs writes to hit. A pinned client gets most requests refused, unless its node leads.
-local on_disk = table.concat(nemesis):find("disk%.[sef]")
+local on_disk = calls("disk.stall", "disk.slow", "disk.error", "disk.full")
 if tunable and (on_disk or pinned) then rate = math.max(rate, pinned and 100 or 60) end
 clients, rate = param("clients", clients), param("rate", small and rate or math.min(rate, math.ceil(20000 / time)))
 words.clients, words.watchers = "clients = " .. clients, clients // 2

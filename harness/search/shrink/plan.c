@@ -15,7 +15,8 @@ static bool depends_on_timing(const struct scenario *k, const char *check) {
  * look wrong if a check relies on the clients to keep trying, or to release a lock before its lease ends. */
 static bool can_list_ops(const struct plan_origin *origin) {
     const struct scenario *k = origin->scenario;
-    return !k->own_recipes && origin->history->count <= PLAN_OPS_MAX && !strstr(origin->check, "mutex") &&
+    const struct checker *model = checker_find(origin->check);
+    return !k->own_recipes && origin->history->count <= PLAN_OPS_MAX && !(model && model->needs_releases) &&
            !depends_on_timing(k, origin->check);
 }
 

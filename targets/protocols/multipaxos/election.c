@@ -62,7 +62,7 @@ void mp_become_leader(struct multipaxos *p, struct effects *fx) {
     mp_set_role(p, ROLE_LEADER, fx);
     sometimes(fx, true, "a leader was elected");
     sometimes(fx, p->found_top > p->commit + 1, "a new leader had uncommitted entries");
-    sometimes(fx, p->stop, "a new leader found a configuration");
+    sometimes_in_change(fx, p->stop, "a new leader found a configuration");
     mp_lead(p, fx);
 }
 

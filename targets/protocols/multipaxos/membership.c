@@ -32,7 +32,7 @@ void mp_adopt(struct multipaxos *p, const struct entry *e, struct effects *fx) {
     bool good = members_read(&r, &p->members);
     assert(good); /* multipaxos_decode has checked it */
     p->members_slot = e->index;
-    sometimes(fx, p->role == ROLE_FOLLOWER, "a follower learnt that a configuration is chosen");
+    sometimes_in_change(fx, p->role == ROLE_FOLLOWER, "a follower learnt that a configuration is chosen");
     /* A removed replica will not hear what became of its requests. */
     if (!members_include(&p->members, p->c.self, p->c.incarnation)) mp_abandon_requests(p, e->index, p->slots.top, fx);
 }
@@ -70,8 +70,8 @@ void mp_enter_configuration(struct multipaxos *p, struct effects *fx) {
         leave(p, fx);
         return;
     }
-    sometimes(fx, true, "a leader began phase 1 in a new configuration");
-    sometimes(fx, !is_voter(p), "a leader's own removal was chosen");
+    sometimes_in_change(fx, true, "a leader began phase 1 in a new configuration");
+    sometimes_in_change(fx, !is_voter(p), "a leader's own removal was chosen");
     uint64_t token = p->lead.change.token; /* the request outlasts this election */
     p->lead.change.token = 0;
     mp_become_follower(p, NODE_NONE, fx);
@@ -88,14 +88,14 @@ void mp_enter_configuration(struct multipaxos *p, struct effects *fx) {
  * leader could find this one and choose it behind that. */
 static void propose_configuration(struct multipaxos *p, const struct members *next, struct effects *fx) {
     p->closed = true;
-    sometimes(fx, p->commit < p->slots.top, "a configuration waited for earlier slots");
+    sometimes_in_change(fx, p->commit < p->slots.top, "a configuration waited for earlier slots");
     if (p->commit < p->slots.top) return;
     uint8_t value[MEMBERS_BYTES_MAX];
     struct writer w = {.data = value, .capacity = sizeof value};
     members_write(&w, next);
     if (!mp_propose(p, ENTRY_CONFIGURATION, bytes_of(value, w.size), fx)) return;
     p->stop = p->slots.top;
-    sometimes(fx, true, "a configuration was proposed");
+    sometimes_in_change(fx, true, "a configuration was proposed");
 }
 
 void mp_change_progress(struct multipaxos *p, struct effects *fx) {

@@ -134,7 +134,7 @@ static bool is_heeded(struct multipaxos *p, uint8_t from, uint32_t incarnation, 
     switch (m->kind) {
     case MULTIPAXOS_PREPARE:
         if (!mp_is_outdated(p, from, incarnation, m->slot)) return true;
-        sometimes(fx, true, "a candidate had missed a change of members");
+        sometimes_in_change(fx, true, "a candidate had missed a change of members");
         mp_invite(p, from, incarnation);
         return false;
     case MULTIPAXOS_PROMISE:
@@ -142,7 +142,7 @@ static bool is_heeded(struct multipaxos *p, uint8_t from, uint32_t incarnation, 
     case MULTIPAXOS_SNAPSHOT_REPLY:
         if (members_include(&p->members, from, incarnation)) return true;
         if (members_all(&p->members) >> from & 1) {
-            sometimes(fx, true, "another incarnation of a member answered");
+            sometimes_in_change(fx, true, "another incarnation of a member answered");
             return PLANTED_BUG(p, ignores_incarnations);
         }
         return p->role == ROLE_LEADER && m->ballot == p->promised && leadership_has_peer(&p->lead, from, incarnation);

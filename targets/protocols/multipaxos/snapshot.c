@@ -107,7 +107,7 @@ void mp_on_installed(struct multipaxos *p, uint64_t index, struct bytes header, 
     p->receiver = (struct receiver){0};
     uint64_t members_slot = p->members_slot;
     if (!PLANTED_BUG(p, ignores_snapshot_members)) mp_restore_members(p, index, header, fx);
-    sometimes(fx, p->members_slot != members_slot, "a snapshot brought other members");
+    sometimes_in_change(fx, p->members_slot != members_slot, "a snapshot brought other members");
     /* These requests may have been applied elsewhere. */
     bool is_member = members_include(&p->members, p->c.self, p->c.incarnation);
     mp_abandon_requests(p, p->applied, is_member ? index : p->slots.top, fx);

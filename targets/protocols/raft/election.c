@@ -21,7 +21,7 @@ static void become_leader(struct raft *r, struct effects *fx) {
     assert(r->role == ROLE_CANDIDATE && !r->pre_voting);
     sometimes(fx, true, "a leader was elected");
     sometimes(fx, r->log.last > r->log.commit + 1, "a new leader had uncommitted entries");
-    sometimes(fx, r->latest.members.outgoing, "a leader was elected in a joint configuration");
+    sometimes_in_change(fx, r->latest.members.outgoing, "a leader was elected in a joint configuration");
     r->leader = r->c.self;
     raft_set_role(r, ROLE_LEADER, fx);
     replication_start(r, fx);

@@ -54,7 +54,7 @@ void membership_on_append(struct raft *r, uint64_t index) {
 
 void membership_on_apply(struct raft *r, uint64_t index, struct effects *fx) {
     r->as_applied = configuration_at(r, index);
-    sometimes(fx, r->role == ROLE_LEADER, "a leader committed a configuration");
+    sometimes_in_change(fx, r->role == ROLE_LEADER, "a leader committed a configuration");
     if (r->latest.index < index) r->latest = r->as_applied; /* only after a planted bug has lost it */
     if (PLANTED_BUG(r, configures_on_apply)) configure_leader(r);
 }
@@ -70,7 +70,8 @@ void membership_search_log(struct raft *r) {
 struct bytes membership_header(const struct raft *r, struct effects *fx) {
     const struct raft_configuration *saved =
         PLANTED_BUG(r, snapshots_latest_configuration) ? &r->latest : &r->as_applied;
-    sometimes(fx, r->latest.index > r->log.applied, "a snapshot was taken while a configuration was uncommitted");
+    sometimes_in_change(fx, r->latest.index > r->log.applied,
+                        "a snapshot was taken while a configuration was uncommitted");
     if (saved->index == 0) return bytes_of(NULL, 0);
     struct writer w = effects_scratch(fx);
     write_u64(&w, saved->index);
@@ -104,10 +105,11 @@ static void append_configuration(struct raft *r, const struct members *next, str
     struct writer w = {.data = payload, .capacity = sizeof payload};
     members_write(&w, next);
     if (!raft_append(r, r->term, ENTRY_CONFIGURATION, 0, bytes_of(payload, w.size), fx)) return;
-    sometimes(fx, next->outgoing, "a leader entered a joint configuration");
-    sometimes(fx, r->previous.outgoing, "a leader left a joint configuration");
-    sometimes(fx, !next->outgoing && next->voters != r->previous.voters, "a leader added or removed one voter");
-    sometimes(fx, !(members_voting(next) >> r->c.self & 1), "a leader removed itself from the voters");
+    sometimes_in_change(fx, next->outgoing, "a leader entered a joint configuration");
+    sometimes_in_change(fx, r->previous.outgoing, "a leader left a joint configuration");
+    sometimes_in_change(fx, !next->outgoing && next->voters != r->previous.voters,
+                        "a leader added or removed one voter");
+    sometimes_in_change(fx, !(members_voting(next) >> r->c.self & 1), "a leader removed itself from the voters");
     replication_send_all(r, false, fx);
 }
 

@@ -174,7 +174,7 @@ static void start(void *state, const struct config *c, const struct durable *d, 
     membership_load_header(r, d->snapshot_header, fx);
     r->latest = r->as_applied;
     if (!PLANTED_BUG(r, forgets_configuration)) membership_search_log(r);
-    sometimes(fx, r->latest.members.outgoing, "a node restarted in a joint configuration");
+    sometimes_in_change(fx, r->latest.members.outgoing, "a node restarted in a joint configuration");
     r->leader = NODE_NONE;
     /* A lease granted before the crash may still be valid, so act as if the leader had just been heard. */
     r->contact_ns = PLANTED_BUG(r, disloyal_after_restart) ? 0 : now_ns;

@@ -181,7 +181,7 @@ static void reject(struct raft *r, uint8_t from, const struct raft_message *m, s
 static bool truncate_log(struct raft *r, uint64_t index, struct effects *fx) {
     if (!log_truncate(&r->log, index, r->leader, fx)) return false;
     sometimes(fx, true, "a follower truncated its log");
-    sometimes(fx, r->latest.index >= index, "a follower took back a configuration");
+    sometimes_in_change(fx, r->latest.index >= index, "a follower took back a configuration");
     if (r->latest.index >= index) membership_search_log(r);
     return true;
 }
@@ -276,7 +276,7 @@ void snapshot_on_chunk(struct raft *r, uint8_t from, const struct raft_message *
 void snapshot_on_installed(struct raft *r, const struct event *ev, struct effects *fx) {
     bool uncommitted = r->latest.index > r->log.commit;
     bool retained = log_on_snapshot_installed(&r->log, ev, r->leader, fx); /* Figure 13, step 6 */
-    sometimes(fx, uncommitted && !retained, "a snapshot replaced a log with an uncommitted configuration");
+    sometimes_in_change(fx, uncommitted && !retained, "a snapshot replaced a log with an uncommitted configuration");
     membership_load_header(r, ev->snapshot.header, fx);
     if (!(uncommitted && PLANTED_BUG(r, keeps_stale_configuration))) membership_search_log(r);
     if (r->role == ROLE_FOLLOWER && r->leader == r->log.installing_from)
