@@ -302,9 +302,14 @@ bool events_finish(struct events *ev, bool keyed) {
             h->status[op] = OP_FAIL; /* the cas did not match */
             h->result[op] = VALUE_OF_NIL;
         }
-        if (h->f[op] != OP_TXN) continue;
-        drop_colons(h, h->argument[op]);
-        drop_colons(h, h->result[op]);
+        if (h->f[op] == OP_TXN) {
+            drop_colons(h, h->argument[op]);
+            drop_colons(h, h->result[op]);
+        }
+        /* The kind of an error depends on the function and its argument, which are final only now. */
+        if (h->error[op] != NO_STRING || h->error_kind[op] != ERROR_OTHER)
+            h->error_kind[op] =
+                (uint8_t)history_error_kind(h, h->f[op], h->argument[op], h->status[op], history_text(h, h->error[op]));
     }
     if (values_have_versions(h)) settle_versions(h);
     return true;

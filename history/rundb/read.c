@@ -349,6 +349,15 @@ static int load_extra_read(void *ctx, sqlite3_stmt *row) {
     return 0;
 }
 
+/* In runs of earlier releases, which lack these rows, errors keep the kind that their text gives them. */
+static int load_error_kind(void *ctx, sqlite3_stmt *row) {
+    struct loader *l = ctx;
+    uint64_t op = column_u64(row, 0), kind = column_u64(row, 1);
+    if (op >= l->h->count) return row_error(l, "error kind", sqlite3_column_int64(row, 0), "op");
+    l->h->error_kind[op] = kind < ERROR_KINDS ? (uint8_t)kind : ERROR_OTHER;
+    return 0;
+}
+
 static int load_loops(void *ctx, sqlite3_stmt *row) {
     struct loader *l = ctx;
     l->h->loops = (column_u64(row, 0) ? LOOP_OPEN : 0) | (column_u64(row, 1) ? LOOP_CLOSED : 0);
@@ -411,6 +420,7 @@ int rundb_load(struct rundb *s, const char *run, struct history *out, struct err
         {"SELECT fault, nodes, links, parameters FROM fault_scopes WHERE run_id = ?", load_scope, "fault_scopes"},
         {"SELECT try, op, node, start_ns, end_ns, outcome FROM tries WHERE run_id = ? ORDER BY try", load_try, "tries"},
         {"SELECT op FROM extra_reads WHERE run_id = ?", load_extra_read, "extra_reads"},
+        {"SELECT op, kind FROM error_kinds WHERE run_id = ?", load_error_kind, "error_kinds"},
         {"SELECT open_loop, closed_loop FROM loads WHERE run_id = ?", load_loops, "loads"},
         {"SELECT number, requests, first_ns, last_ns, waited_ns, client FROM unsent WHERE run_id = ? ORDER BY number",
          load_unsent, "unsent"},

@@ -33,6 +33,7 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
     [INSERT_SAMPLE] = "INSERT INTO samples (run_id, sample, time_ns, kind, node, role, term, text)"
                       " VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
     [INSERT_EXTRA_READ] = "REPLACE INTO extra_reads (run_id, op) VALUES (?, ?)",
+    [INSERT_ERROR_KIND] = "REPLACE INTO error_kinds (run_id, op, kind) VALUES (?, ?, ?)",
     [INSERT_LOAD] = "INSERT INTO loads (run_id, open_loop, closed_loop) VALUES (?, ?, ?)",
     [INSERT_UNSENT] = "INSERT INTO unsent (run_id, number, requests, first_ns, last_ns, waited_ns, client)"
                       " VALUES (?, ?, ?, ?, ?, ?, ?)",
@@ -146,6 +147,9 @@ struct batch {
 static bool insert_op(struct batch *p, uint32_t op) {
     const struct history *h = p->h;
     if (h->extra[op] && !WRITE_ROW(p->s, INSERT_EXTRA_READ, int_cell(p->run_id), int_cell(op))) return false;
+    if (h->error[op] != NO_STRING &&
+        !WRITE_ROW(p->s, INSERT_ERROR_KIND, int_cell(p->run_id), int_cell(op), int_cell(h->error_kind[op])))
+        return false;
     return WRITE_ROW(p->s, INSERT_OP, int_cell(p->run_id), int_cell(op), int_cell(h->process[op]),
                      node_cell(h->node[op]), text_cell(history_function_name(h, h->f[op])),
                      text_cell(history_status_names[h->status[op]]), string_cell(h, h->key[op]),
