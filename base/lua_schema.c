@@ -253,13 +253,6 @@ static void read_items(const struct schema_reader *r, const struct schema_field 
     if (row->count_offset) memcpy(out + row->count_offset, &count, sizeof count);
 }
 
-size_t lua_list_size(lua_State *L, int at) {
-    lua_Integer size = (lua_Integer)lua_rawlen(L, at);
-    for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1))
-        if (lua_isinteger(L, -2) && lua_tointeger(L, -2) > size) size = lua_tointeger(L, -2);
-    return (size_t)size;
-}
-
 bool lua_list_is_whole(lua_State *L, int at, size_t size, const char *other) {
     for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) {
         bool within = lua_isinteger(L, -2) && lua_tointeger(L, -2) >= 1 && lua_tointeger(L, -2) <= (lua_Integer)size;

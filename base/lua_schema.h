@@ -72,8 +72,5 @@ const char *join_names(lua_State *L, const char *const *names, size_t count); /*
 /* Returns "; did you mean 'NAME'?" for the end of a message, or "" if no name is similar. May push the text. */
 const char *did_you_mean(lua_State *L, const char *typed, const char *const *names, size_t count);
 
-/* Returns the index of the last element that is not nil. (The `#` of { nil, 5 } depends on the version of Lua.) `at` is
- * an absolute stack index. */
-size_t lua_list_size(lua_State *L, int at);
 /* Returns whether the only keys of the table are 1 to `size` and `other` (may be NULL). If not, pushes an extra key. */
 bool lua_list_is_whole(lua_State *L, int at, size_t size, const char *other);

@@ -90,16 +90,6 @@ local function await_ready(cluster, timeout)
   return true
 end
 
-local function is_value(value)
-  if type(value) ~= "table" then
-    return value == json.null or type(value) == "string" or type(value) == "number" and math.tointeger(value) ~= nil
-  end
-  for index, element in pairs(value) do
-    if type(index) ~= "number" or not is_value(element) then return false end
-  end
-  return true
-end
-
 local function outcome_of(answer, line)
   if not outcomes[answer.type] then reject(line, 'but "type" must be "ok", "fail", "info" or "retry"') end
   if answer.id ~= last_id then reject(line, 'but each request needs exactly one answer, with the same "id"') end
@@ -107,9 +97,6 @@ local function outcome_of(answer, line)
     if not answer_fields[name] then
       reject(line, 'but an answer has only "id", "type", "value", "error" and "node"')
     end
-  end
-  if answer.type == "ok" and answer.value ~= nil and not is_value(answer.value) then
-    reject(line, 'but "value" must be null, a whole number, a string or a list of these')
   end
   if answer.node ~= nil and answer.node ~= json.null and not pcall(answered_by, answer.node) then
     reject(line, 'but "node" must be the number or the address of a node')

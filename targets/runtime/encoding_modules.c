@@ -12,6 +12,24 @@
 #define DEPTH_MAX 100
 #define NOT_UTF8 "a string is not UTF-8 (use json.pack or base64), or there is not enough memory"
 
+static const char decoding_error_key; /* its address is the registry key of the last error of a decoder */
+
+/* Returns nil and the message on top of the stack to the caller of a decoder. */
+static int fail_decoding(lua_State *L) {
+    lua_pushvalue(L, -1);
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &decoding_error_key);
+    lua_pushnil(L);
+    lua_insert(L, -2);
+    return 2;
+}
+
+bool is_decoding_error(lua_State *L, int at) {
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &decoding_error_key);
+    bool same = lua_rawequal(L, at, -1);
+    lua_pop(L, 1);
+    return same;
+}
+
 /* Pushes a userdata that owns a jansson value, so that a Lua error does not leak it. */
 static json_t **push_json_owner(lua_State *L) {
     json_t **box = lua_newuserdatauv(L, sizeof(json_t *), 0);
@@ -67,9 +85,8 @@ int json_decode(lua_State *L) {
     json_error_t error;
     *box = json_loadb(text, size, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
     if (!*box) {
-        lua_pushnil(L);
         lua_pushfstring(L, "json: %s (line %d, column %d)", error.text, error.line, error.column);
-        return 2;
+        return fail_decoding(L);
     }
     push_json(L, *box, 0);
     json_decref(*box);
@@ -205,9 +222,8 @@ static int decode_base64(lua_State *L) {
     const char *in = luaL_checklstring(L, 1, &size);
     size_t digits = strspn(in, base64_alphabet), padding = strspn(in + digits, "=");
     if (size % 4 || size > INT_MAX || digits + padding != size || padding > 2) {
-        lua_pushnil(L);
         lua_pushliteral(L, "base64: the text has an invalid character, or its length is not a multiple of four");
-        return 2;
+        return fail_decoding(L);
     }
     luaL_Buffer b;
     EVP_DecodeBlock((uint8_t *)luaL_buffinitsize(L, &b, size), (const uint8_t *)in, (int)size);

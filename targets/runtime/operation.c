@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/lua_value.h"
+
 #define LIST_SIZE_MAX 1000000
 #define DEPTH_MAX 16
 #define CLOSE_TIMEOUT_NS (100 * NS_PER_MS) /* the time limit for the target file's close() */
@@ -37,82 +39,68 @@ static bool is_whole_number(const char *text, size_t size, int64_t *number) {
     return snprintf(again, sizeof again, "%lld", (long long)*number) == (int)size && memcmp(again, text, size) == 0;
 }
 
-/* Returns whether the table has the field n of table.pack, which allows trailing nils. Always sets *size. */
-static bool is_packed_table(lua_State *L, int at, size_t *size) {
-    lua_pushliteral(L, "n");
-    lua_rawget(L, at);
-    bool packed = lua_isinteger(L, -1) && lua_tointeger(L, -1) >= 0;
-    size_t length = packed ? (size_t)lua_tointeger(L, -1) : 0;
-    lua_pop(L, 1);
-    *size = packed ? length : lua_list_size(L, at);
-    return packed;
+/* Copies a Lua value into the work's memory. Unless the pool keeps texts, a string that is a whole number becomes that
+ * number. `at` is an absolute stack index; pass 0 as depth. */
+static int value_take(lua_State *L, int at, struct work *w, uint32_t depth, struct third_party_value *out,
+                      struct error *e) {
+    struct lua_value v;
+    *out = (struct third_party_value){.kind = THIRD_PARTY_NIL};
+    if (lua_value_read(L, at, depth, (struct lua_value_limits){LIST_SIZE_MAX, DEPTH_MAX}, &v, e)) return -1;
+    if (v.kind == LUA_VALUE_STRING && !w->pool->texts &&
+        is_whole_number((const char *)v.string.data, v.string.size, &v.integer))
+        v.kind = LUA_VALUE_INTEGER;
+
+    if (v.kind == LUA_VALUE_INTEGER) {
+        *out = (struct third_party_value){.kind = THIRD_PARTY_INT, .integer = v.integer};
+    } else if (v.kind == LUA_VALUE_STRING) {
+        struct bytes copy = bytes_of(arena_copy(&w->memory, v.string.data, v.string.size), v.string.size);
+        *out = (struct third_party_value){.kind = THIRD_PARTY_STRING, .string = copy};
+    } else if (v.kind == LUA_VALUE_LIST) {
+        struct third_party_value *list = arena_alloc(&w->memory, v.size * sizeof *list);
+        for (size_t i = 0; i < v.size; i++) {
+            lua_rawgeti(L, at, (lua_Integer)i + 1);
+            int rc = value_take(L, lua_gettop(L), w, depth + 1, &list[i], e);
+            lua_pop(L, 1);
+            if (rc) return -1;
+        }
+        *out = (struct third_party_value){.kind = THIRD_PARTY_LIST, .list = list, .list_size = (uint32_t)v.size};
+    }
+    return 0;
 }
 
-/* Copies a Lua value into the arena, or raises an error. Without `texts`, a string that is a whole number becomes that
- * number. `at` is an absolute stack index; pass 0 as depth. */
-static struct third_party_value value_take(lua_State *L, int at, struct arena *a, bool texts, unsigned depth) {
-    struct third_party_value v = {.kind = THIRD_PARTY_NIL};
-    int exact = 1;
-    size_t size = 0;
-    switch (lua_type(L, at)) {
-    case LUA_TNIL: return v;
-    case LUA_TLIGHTUSERDATA: /* json.null */
-        if (!lua_touserdata(L, at)) return v;
-        break;
-    case LUA_TNUMBER:
-        v.kind = THIRD_PARTY_INT;
-        v.integer = lua_tointegerx(L, at, &exact);
-        if (!exact) luaL_error(L, "%f cannot be a value: it is not a whole number", lua_tonumber(L, at));
-        return v;
-    case LUA_TSTRING: {
-        const char *text = lua_tolstring(L, at, &size);
-        if (!texts && is_whole_number(text, size, &v.integer)) {
-            v.kind = THIRD_PARTY_INT;
-            return v;
-        }
-        v.kind = THIRD_PARTY_STRING;
-        v.string = bytes_of(arena_copy(a, text, size), size);
-        return v;
-    }
-    case LUA_TTABLE: {
-        luaL_checkstack(L, 4, NULL);
-        bool packed = is_packed_table(L, at, &size);
-        if (size > LIST_SIZE_MAX || depth == DEPTH_MAX) luaL_error(L, "a list is too long or too deep to be a value");
-        if (!lua_list_is_whole(L, at, size, packed ? "n" : NULL))
-            luaL_error(L, "a table with the field '%s' cannot be a value; the table must be a list",
-                       luaL_tolstring(L, -1, NULL));
-        struct third_party_value *list = arena_alloc(a, size * sizeof *list);
-        for (size_t i = 0; i < size; i++) {
-            lua_rawgeti(L, at, (lua_Integer)i + 1);
-            list[i] = value_take(L, lua_gettop(L), a, texts, depth + 1);
-            lua_pop(L, 1);
-        }
-        v.kind = THIRD_PARTY_LIST;
-        v.list = list;
-        v.list_size = (uint32_t)size;
-        return v;
-    }
-    default: break;
-    }
-    luaL_error(L, "a %s cannot be a value; use nil, a whole number, a string or a list of these", luaL_typename(L, at));
-    return v;
+/* Takes the top value as the result, or raises an error. An object or a fraction may be what the system has answered, so
+ * the failed call then has its JSON text as the result. */
+static void result_take(lua_State *L, struct work *w) {
+    struct error e, unused;
+    int at = lua_gettop(L);
+    if (!value_take(L, at, w, 0, &w->result, &e)) return;
+    bool is_data = lua_type(L, at) == LUA_TNUMBER || (lua_istable(L, at) && lua_rawlen(L, at) <= LIST_SIZE_MAX);
+    lua_pushcfunction(L, json_encode);
+    lua_pushvalue(L, at);
+    if (is_data && lua_pcall(L, 1, 1, 0) == LUA_OK) value_take(L, lua_gettop(L), w, 0, &w->result, &unused);
+    luaL_error(L, "%s", e.text);
 }
 
 /* Implements ok, fail, info and retry, which return { status, value } with a private metatable. If ok() gets the
- * results of a failed call (nil, failure code, sent), the outcome is fail or info instead of ok(nil). */
+ * results of a failed call (nil, failure code, sent), the outcome is fail or info instead of ok(nil). If that call
+ * was a decoder, a third element is true. */
 static int make_outcome(lua_State *L) {
     lua_Integer status = lua_tointeger(L, lua_upvalueindex(1));
+    bool undecodable = false;
     if (status == THIRD_PARTY_OK && lua_isnil(L, 1) && lua_type(L, 2) == LUA_TSTRING) {
+        undecodable = is_decoding_error(L, 2);
         status = lua_isboolean(L, 3) && !lua_toboolean(L, 3) ? THIRD_PARTY_FAIL : THIRD_PARTY_INFO;
         lua_pushvalue(L, lua_type(L, 4) == LUA_TSTRING ? 4 : 2); /* prefer the text of an error reply */
         lua_replace(L, 1);
     }
     lua_settop(L, 1);
-    lua_createtable(L, 2, 0);
+    lua_createtable(L, 3, 0);
     lua_pushinteger(L, status);
     lua_rawseti(L, -2, 1);
     lua_pushvalue(L, 1);
     lua_rawseti(L, -2, 2);
+    lua_pushboolean(L, undecodable);
+    lua_rawseti(L, -2, 3);
     lua_rawgetp(L, LUA_REGISTRYINDEX, &outcome_key);
     lua_setmetatable(L, -2);
     return 1;
@@ -234,15 +222,18 @@ static int run_operation(lua_State *L) {
         value_push(L, &w->call.argument, false);
     }
     lua_call(L, arguments, 1);
-    enum third_party_status status = outcome_take(L, -1, w->call.f);
+    int outcome = lua_gettop(L);
+    enum third_party_status status = outcome_take(L, outcome, w->call.f);
     if (status == THIRD_PARTY_INFO && is_read(w->call.f)) { /* a read has no effect, whatever its outcome */
         status = THIRD_PARTY_FAIL;
         state_of(L)->broken = true;
     }
     if (status == THIRD_PARTY_OK)
-        w->result = value_take(L, lua_gettop(L), &w->memory, w->pool->texts, 0);
+        result_take(L, w);
     else
         work_fail(w, status, lua_tostring(L, -1));
+    lua_rawgeti(L, outcome, 3);
+    if (lua_toboolean(L, -1)) w->error_kind = ERROR_UNDECODABLE;
     w->status = status;
     return 0;
 }

@@ -2,6 +2,7 @@
  * returns the operation, which it may have changed, or false to drop it. */
 #include "harness/script/checks/checks.h"
 
+#include "base/lua_value.h"
 #include "history/adapt.h"
 
 struct map_call {
@@ -22,11 +23,10 @@ static const struct record_type op_type = {.metatable = "harrow.mapped-operation
 static bool is_unchanged(lua_State *L, struct history *h, struct value v) {
     if (v.kind != VALUE_LIST || !lua_istable(L, -1))
         return !lua_istable(L, -1) && history_value_equal(h, v, value_from_lua(L, -1, h, "the operation"));
-    luaL_checkstack(L, 4, NULL);
-    lua_pushliteral(L, "n");
-    bool counted = lua_rawget(L, -2) == LUA_TNUMBER;
-    bool same = (counted ? (size_t)lua_tointeger(L, -1) : lua_list_size(L, lua_gettop(L) - 1)) == v.size;
-    lua_pop(L, 1);
+    struct lua_value list;
+    struct error e; /* value_from_lua reports it */
+    bool same =
+        !lua_value_read(L, lua_gettop(L), 0, (struct lua_value_limits){v.size, 1}, &list, &e) && list.size == v.size;
     for (uint32_t i = 0; same && i < v.size; i++) {
         lua_rawgeti(L, -1, i + 1);
         same = is_unchanged(L, h, h->pool[v.first + i]);
@@ -75,8 +75,10 @@ static bool read_op(lua_State *L, struct history *h, uint32_t op) {
     bool changed = function != h->f[op] || key != h->key[op] || status != h->status[op] || final != h->final_phase[op];
     changed |= read_value(&f, "argument", h, &h->argument[op]);
     changed |= read_value(&f, "result", h, &h->result[op]);
-    h->error[op] = read_text(&f, "error", h);
+    uint32_t error = read_text(&f, "error", h);
     fields_end(&f);
+    changed |= error != h->error[op];
+    h->error[op] = error;
     h->f[op] = function;
     h->key[op] = key;
     h->status[op] = status;

@@ -4,41 +4,23 @@
 
 #include <math.h>
 
+#include "base/lua_value.h"
+
 #define LIST_ELEMENTS_MAX 10000
 
-static struct value list_from_lua(lua_State *L, int at, struct history *h, const char *what, uint32_t depth);
-
 static struct value nested_value_from_lua(lua_State *L, int at, struct history *h, const char *what, uint32_t depth) {
-    size_t size;
-    int is_integer;
-    switch (lua_type(L, at)) {
-    case LUA_TNONE:
-    case LUA_TNIL: return VALUE_OF_NIL;
-    case LUA_TNUMBER: {
-        lua_Integer integer = lua_tointegerx(L, at, &is_integer);
-        if (!is_integer) script_fail(L, "%s: %s is not a whole number", what, text_of(L, at));
-        return VALUE_OF_INT(integer);
+    struct lua_value v;
+    struct error e;
+    if (lua_value_read(L, at, depth, (struct lua_value_limits){LIST_ELEMENTS_MAX, VALUE_DEPTH_MAX}, &v, &e))
+        script_fail(L, "%s: %s", what, e.text);
+    switch (v.kind) {
+    case LUA_VALUE_NIL: return VALUE_OF_NIL;
+    case LUA_VALUE_INTEGER: return VALUE_OF_INT(v.integer);
+    case LUA_VALUE_STRING: return (struct value){.kind = VALUE_STRING, .string = history_intern_bytes(h, v.string)};
+    case LUA_VALUE_LIST: break;
     }
-    case LUA_TSTRING: {
-        const char *text = lua_tolstring(L, at, &size);
-        return (struct value){.kind = VALUE_STRING, .string = history_intern_bytes(h, bytes_of(text, size))};
-    }
-    case LUA_TTABLE: return list_from_lua(L, at, h, what, depth);
-    default:
-        script_fail(L, "%s: a %s cannot be a value; use nil, a whole number, a string or a list of these", what,
-                    luaL_typename(L, at));
-    }
-}
 
-static struct value list_from_lua(lua_State *L, int at, struct history *h, const char *what, uint32_t depth) {
-    if (depth == VALUE_DEPTH_MAX)
-        script_fail(L, "%s: lists are nested more than %u levels deep", what, VALUE_DEPTH_MAX);
-    size_t count = lua_list_size(L, at);
-    lua_pushliteral(L, "n"); /* a list that ends in nil has its length in the field n, as in table.pack */
-    if (lua_rawget(L, at) == LUA_TNUMBER && lua_tointeger(L, -1) >= 0) count = (size_t)lua_tointeger(L, -1);
-    lua_pop(L, 1);
-    if (count > LIST_ELEMENTS_MAX) script_fail(L, "%s: the list has more than %d elements", what, LIST_ELEMENTS_MAX);
-    luaL_checkstack(L, 4, NULL);
+    size_t count = v.size;
     struct value few[16], *elements = count <= 16 ? few : lua_newuserdatauv(L, count * sizeof *elements, 0);
     for (size_t i = 0; i < count; i++) {
         lua_rawgeti(L, at, (lua_Integer)i + 1);

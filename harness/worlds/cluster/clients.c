@@ -328,6 +328,18 @@ static struct value result_for_history(const struct cluster_client *c, const str
     return value.kind == VALUE_LIST ? history_list_share(h, c->op.key, value) : value;
 }
 
+/* A read may return data that cannot be a value, such as a JSON object. The call then fails, with the text of the data as
+ * its result. If the first read that found anything did so, the target file does not understand the system's answers.
+ * Otherwise it does, and the system has returned something that nobody wrote. */
+static bool read_has_found_data(struct cluster_client *c, enum third_party_status status,
+                                const struct third_party_value *result) {
+    struct cluster *cluster = c->cluster;
+    if (c->op.f != OP_READ || result->kind == THIRD_PARTY_NIL) return false;
+    if (cluster->first_read == FIRST_READ_NONE)
+        cluster->first_read = status == THIRD_PARTY_OK ? FIRST_READ_VALUE : FIRST_READ_OTHER;
+    return cluster->first_read == FIRST_READ_VALUE;
+}
+
 void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum third_party_status status,
                              const struct third_party_value *result, const char *reason, enum error_kind kind,
                              struct third_party_route route) {
@@ -340,7 +352,14 @@ void cluster_clients_on_done(void *ctx, uint32_t slot, uint64_t token, enum thir
     }
     if (!c->busy || c->token != token) return;
     const struct history *h = c->cluster->world.caller.history;
-    if (kind == ERROR_OTHER && reason)
+    if (read_has_found_data(c, status, result) && kind == ERROR_TARGET_FILE) {
+        status = THIRD_PARTY_OK;
+        reason = NULL;
+        kind = ERROR_OTHER;
+    }
+    if (kind == ERROR_UNDECODABLE && !operation_answers(c->op.f))
+        kind = ERROR_OTHER;                                                              /* it hides no value */
+    else if (kind == ERROR_OTHER && reason && c->cluster->driver == &target_file_driver) /* node programs have codes */
         kind = history_error_kind(h, c->op.f, c->op.argument, status == THIRD_PARTY_FAIL ? OP_FAIL : OP_INFO, reason);
     set_reason(c, reason, kind);
     bool answered = status == THIRD_PARTY_OK || kind == ERROR_MISMATCH;

@@ -128,6 +128,7 @@ struct cluster {
     struct third_party_kinds kinds;
     struct cluster_client *clients; /* NULL if the driver has its own */
     uint32_t left_out;              /* roster.non_members when these clients last looked */
+    enum { FIRST_READ_NONE, FIRST_READ_VALUE, FIRST_READ_OTHER } first_read; /* see read_has_found_data */
     struct client_pools pools;
     struct world_op served_read; /* the latest one, if has_served_read */
     bool has_served_read;

@@ -304,7 +304,8 @@ static void a_failing_lua_generator_names_its_line(void **state) {
          "test.lua: the generator returned the operation 'cas', which needs a pair { expected, new } as its value"},
         {"{ f = 'append', key = 'x', value = 'a' }",
          "test.lua: the generator returned the operation 'append', which needs a whole number as its value"},
-        {"{ f = 'write', value = 1.5 }", "test.lua: the generator's operation: 1.5 is not a whole number"},
+        {"{ f = 'write', value = 1.5 }",
+         "test.lua: the generator's operation: 1.5 cannot be a value: it is not a whole number"},
         {"{ f = 'write', value = true }", "test.lua: the generator's operation: a boolean cannot be a value; use nil, "
                                           "a whole number, a string or a list of these"},
         {"{ f = 'read', kee = 'x' }",

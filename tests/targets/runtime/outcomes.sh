@@ -104,7 +104,7 @@ expect_check "and no other one is blamed" minority_refuses unknown 'no write was
 client ', "node": "nowhere"'
 expect_said "a wrong node is the program's mistake" 2 'toy.lua:3: the client program printed .*"node" must be'
 client ', "value": 1.5'
-expect_said "and so is a wrong value" 2 'toy.lua:3: the client program printed .*"value" must be'
+expect_said "and so is a wrong value" 2 'toy.lua:3: 1.5 cannot be a value: it is not a whole number'
 
 check_sides() { # TARGET
     isolating 3
