@@ -121,6 +121,7 @@ local selects_nodes = { who = true, from = true, to = true } -- names of paramet
 local defaults_of_who = { -- where it is not a random node
   ["cluster:without"] = "no node", ["cluster:await"] = "all nodes", ["cluster:start_node"] = "all nodes",
   ["cluster:resume"] = "all nodes", ["partition.bridge"] = "a follower", ["partition.one_way"] = "the default",
+  ["partition.link"] = "the default",
 }
 
 -- Warns if nil is passed for a selection of nodes. Leaving the argument out is no mistake.

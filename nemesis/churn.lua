@@ -133,8 +133,8 @@ end
 -- docs/reference/faults.md describes the options.
 local function churn(given)
   local options = read_options(given)
-  core.need("members")
   local function nemesis(cluster)
+    core.changes_members()
     local places_count, count = #lib.everyone(cluster), 0
     options.size = options.size or { math.min(3, cluster.size), math.min(cluster.size + 2, places_count) }
     if options.size[2] > places_count then
@@ -157,7 +157,7 @@ local function churn(given)
     keep_changing(cluster)
   end
   args.churns[nemesis] = true
-  return nemesis
+  return core.declare(nemesis, "members")
 end
 
 return { churn = args.strict("churn", churn) }

@@ -69,7 +69,7 @@ end
 function clock.strobe(who, options)
   options = args.options_of("clock.strobe", options, { offset = { -5, 5 }, period = 0.5 })
   lib.check_who(who)
-  return {
+  return core.declare({
     name = "clock strobe",
     colour = core.colours.clock,
     start = function(cluster)
@@ -90,7 +90,7 @@ function clock.strobe(who, options)
       return state
     end,
     stop = function(_, state) state.running = false end,
-  }
+  }, "clock")
 end
 
 return args.library("clock", clock)

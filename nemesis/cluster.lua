@@ -428,6 +428,10 @@ function Cluster:partition(groups, name, filter)
   end
   local rest = self:without(seen)
   if #rest > 0 then parts[#parts + 1] = rest end
+  if #rest > 0 and #groups > 1 then -- with one group, the rest is clearly meant
+    core.warn("no group names " .. names(rest) .. ", which harrow cuts off from all groups, too",
+      "name all nodes, or cut only some links with partition.link(1, 2)")
+  end
   if #parts < 2 then return misfit("partition: all nodes are in one group") end
   for i, part in ipairs(parts) do
     labels[i] = names(part)
@@ -477,7 +481,7 @@ end
 local function on_nodes(kind, name, who, strengths, text, switches)
   check_who(who)
   for key, value in pairs(strengths) do args.check_range(name .. ": " .. key, value) end
-  return primitive(name, colours[kind], function(cluster)
+  local fault = primitive(name, colours[kind], function(cluster)
     local nodes = cluster:pick(who)
     local spec = { kind = kind, nodes = nodes, detail = names(nodes) }
     for key, value in pairs(strengths) do spec[key] = args.draw(name .. ": " .. key, value, cluster) end
@@ -486,6 +490,7 @@ local function on_nodes(kind, name, who, strengths, text, switches)
     if text then spec.detail = spec.detail .. " " .. text(spec) end
     return spec
   end)
+  return core.declare(fault, kind, strengths)
 end
 
 -- Like on_nodes, for a fault that hits only the program options.program, if that is given.
@@ -525,6 +530,7 @@ end
 -- Most runs never need members.lua, so it is loaded at the first call.
 for _, name in ipairs { "members", "change", "add", "promote", "remove", "replace", "resize" } do
   Cluster[name] = function(...)
+    if name ~= "members" then core.changes_members() end
     return args.strict_method(Cluster, name, core.import("nemesis/members.lua").methods[name])(...)
   end
 end

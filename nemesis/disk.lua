@@ -21,9 +21,9 @@ end
 -- The nodes go down, and one bit of the data on each disk is flipped permanently. They restart at the end.
 function disk.damage(who)
   lib.check_who(who)
-  return lib.primitive("disk damage", core.colours.power, function(cluster)
+  return core.declare(lib.primitive("disk damage", core.colours.power, function(cluster)
     return lose_power(nil, cluster:pick(who), "flip")
-  end)
+  end), "power")
 end
 
 -- The nodes restart once, so that harrow can take images of their disks. After `age` seconds they go down, and at the
@@ -31,12 +31,12 @@ end
 function disk.restore(who, options)
   lib.check_who(who)
   options = args.options_of("disk.restore", options, { age = 3 })
-  return lib.primitive("disk restore", core.colours.power, function(cluster)
+  return core.declare(lib.primitive("disk restore", core.colours.power, function(cluster)
     local nodes = cluster:pick(who)
     cluster:lift(cluster:inject(lose_power("disk backup", nodes, "backup")))
     sleep(args.draw("disk.restore: age", options.age))
     return lose_power(nil, nodes, "restore")
-  end)
+  end), "power")
 end
 
 -- Makes the function disk.<what>, whose only option `key` sets the fault's `field`.
@@ -47,7 +47,8 @@ local function fault(what, key, default, field)
   end
 end
 
-disk.stall = fault("stall", "by", 0.2, "stall") -- every sync takes `by` seconds longer
+-- Every sync takes `by` seconds longer. With math.huge, it hangs until the fault ends.
+disk.stall = fault("stall", "by", 0.2, "stall")
 disk.lie = fault("lie", "sync", 1, "sync_lie") -- this share of syncs makes nothing durable
 disk.read_error = fault("read_error", "read", 0.05, "read_error") -- this share of reads fails
 disk.rot = fault("rot", "read", 0.01, "read_rot") -- this share of reads returns one flipped bit

@@ -39,6 +39,10 @@ static void field_print(const struct fault_field *row, const struct fault_spec *
     int64_t value = fault_field_get(row, spec);
     if (!value) return;
     buffer_printf(out, "%s%s", out->size ? ", " : "", row->name);
+    if (spec->kind == FAULT_DISK && row->unit == FAULT_SECONDS && (uint64_t)value >= DISK_HANG_NS) {
+        buffer_printf(out, " until the fault ends");
+        return;
+    }
     switch (row->unit) {
     case FAULT_SWITCH:
     case FAULT_MOMENT: break;
@@ -110,16 +114,22 @@ static enum fault_severity severity_of(const struct fault_spec *spec) {
     }
 }
 
+static uint64_t outlasts_ns(uint64_t disk_delay_ns) {
+    return disk_delay_ns < DISK_HANG_NS ? disk_delay_ns : 0;
+}
+
 struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     struct fault_scope scope = {.nodes = spec->nodes, .pauses = spec->kind == FAULT_PAUSE && !spec->program[0]};
     scope.severity = severity_of(spec);
     scope.changes_members = spec->kind == FAULT_MEMBERS;
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
+    scope.destroys = spec->kind == FAULT_KILL && spec->kill.forever;
+    if (spec->kind == FAULT_DISK) scope.lingers_ns = outlasts_ns(spec->disk.sync_stall_ns) + outlasts_ns(spec->disk.io_delay_ns);
     if (spec->kind != FAULT_LINK) return scope;
     memcpy(scope.links, spec->links, sizeof scope.links);
     scope.cuts = (spec->link.cut || spec->link.hold) && !spec->filter[0] && !spec->message[0] && !spec->nth;
     if (scope.cuts) return scope;
-    scope.lingers_ns = spec->link.delay_ns + spec->link.jitter_ns;
+    scope.lingers_ns = spec->link.delay_ns + spec->link.jitter_ns + (spec->link.late_ppm ? spec->link.late_ns : 0);
     scope.queues = spec->link.rate_bytes_per_s != 0;
     return scope;
 }

@@ -51,10 +51,9 @@ local function link_fault(what, name, strengths, corrupt_regardless)
   for key, value in pairs(strengths) do defaults[key] = value end
   return function(options)
     options = args.options_of("network." .. what, options, defaults)
-    core.need("link", options.message)
     for _, key in ipairs { "nodes", "from", "to" } do lib.check_who(options[key]) end
     for key in pairs(strengths) do args.check_range("network." .. what .. ": " .. key, options[key] or 0) end
-    return lib.primitive(name, colour, function(cluster)
+    local fault = lib.primitive(name, colour, function(cluster)
       local spec = { kind = "link", filter = options.filter, corrupt_regardless = corrupt_regardless,
         message = options.message, nth = options.nth }
       spec.links, spec.detail = links_of(cluster, options)
@@ -65,8 +64,10 @@ local function link_fault(what, name, strengths, corrupt_regardless)
         if field == "rate" then strength = strength and math.tointeger(strength // 1) end
         spec[field] = strength
       end
+      if spec.delay == math.huge then spec.delay, spec.hold = nil, true end
       return spec
     end)
+    return core.declare(core.declare(fault, "link", options), nil, { [what] = options.p })
   end
 end
 
@@ -97,10 +98,10 @@ network.rate = link_fault("rate", "low bandwidth", { bytes_per_s = 50000 })
 function network.reset(options)
   options = args.options_of("network.reset", options, { nodes = args.none, clients = false, filter = args.none })
   lib.check_who(options.nodes)
-  return lib.primitive("connection reset", colour, function(cluster)
+  return core.declare(lib.primitive("connection reset", colour, function(cluster)
     local links, detail = links_of(cluster, options)
     return { kind = "link", reset = true, links = links, detail = detail, filter = options.filter }
-  end)
+  end), "link", options)
 end
 
 -- A delay that grows in steps of `step` seconds up to `by`, slowly enough that no heartbeat is missed.
@@ -108,7 +109,7 @@ function network.lag(options)
   options = args.options_of("network.lag", options,
     { nodes = args.none, from = args.none, to = args.none, by = 3, step = 0.2 })
   for _, key in ipairs { "nodes", "from", "to" } do lib.check_who(options[key]) end
-  return {
+  return core.declare({
     name = "lag",
     colour = colour,
     start = function(cluster)
@@ -125,7 +126,7 @@ function network.lag(options)
       return handle
     end,
     stop = function(cluster, handle) return handle and cluster:lift(handle) end,
-  }
+  }, "link")
 end
 
 -- Holds all messages on the links of some nodes, one node after another, `step` seconds apart. At the end it releases
@@ -135,7 +136,7 @@ function network.clog(options)
   lib.check_who(options.nodes)
   args.check_range("network.clog: step", options.step)
   local function step() sleep(args.draw("network.clog: step", options.step)) end
-  return {
+  return core.declare({
     name = "clog",
     colour = colour,
     start = function(cluster)
@@ -154,7 +155,7 @@ function network.clog(options)
         if i > 1 then step() end
       end
     end,
-  }
+  }, "link")
 end
 
 -- Loss, duplication, reordering, corruption and delay in one fault.

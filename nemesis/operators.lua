@@ -21,7 +21,7 @@ local function wait_until(condition, seconds)
   return true
 end
 
-local function mark(text, complete) core.expect(text, complete, true) end
+local function mark(text, complete) core.step(text, complete, true) end
 
 -- Reads a procedure's own options, and those that all have.
 local function options_of(what, given, defaults)
@@ -46,15 +46,25 @@ local function disturb(options)
   end)
 end
 
--- Returns a nemesis that runs body(cluster) once.
-local function procedure(text, options, body)
-  return function(cluster)
+-- Returns a nemesis that runs body(cluster), which starts faults of the kinds that `needs` lists, with its fields.
+local function declare(options, needs, body)
+  local function nemesis(cluster)
+    if contains(needs, "members") then core.changes_members() end
+    body(cluster)
+  end
+  for _, kind in ipairs(needs) do core.declare(nemesis, kind, needs) end
+  return core.inherit(nemesis, { options.during or nil })
+end
+
+-- Like declare, for a body that must be complete before the run ends.
+local function procedure(text, options, needs, body)
+  return declare(options, needs, function(cluster)
     mark(text, false)
     sleep(math.max(0, options.after - now()))
     body(cluster)
     mark(text, true)
     print(text .. " is complete")
-  end
+  end)
 end
 
 local function highest(cluster, index, kind)
@@ -102,7 +112,7 @@ local function shut_down(cluster, node, options, name)
 end
 
 local function roll(name, options)
-  return procedure("the rolling " .. name, options, function(cluster)
+  return procedure("the rolling " .. name, options, { "kill", settings = options.to }, function(cluster)
     local done, middle = {}, random(cluster.size)
     while true do
       await_caught_up(cluster)
@@ -148,7 +158,7 @@ end
 function operator.replace(given)
   local options = options_of("operator.replace", given, { who = "random", notice = 2 })
   lib.check_who(options.who)
-  return procedure("the replacement", options, function(cluster)
+  return procedure("the replacement", options, { "kill", "members" }, function(cluster)
     local size, node = #core.members().voters, cluster:pick(options.who)[1]
     cluster:start(process.destroy(node))
     sleep(options.notice)
@@ -198,7 +208,7 @@ function operator.reconcile(given)
     return false
   end
 
-  local resize = procedure("the reconciliation", options, function(cluster)
+  local resize = procedure("the reconciliation", options, { "members" }, function(cluster)
     for _, size in ipairs(sizes) do
       if size > #lib.everyone(cluster) then core.fail("operator.reconcile: raise `spares` for the size " .. size) end
       disturb(options)
@@ -206,10 +216,10 @@ function operator.reconcile(given)
       print("the operator sees " .. size .. " voters")
     end
   end)
-  return function(cluster)
+  return core.inherit(function(cluster)
     resize(cluster)
     while true do reconcile(cluster, sizes[#sizes]) end
-  end
+  end, { resize })
 end
 
 -- Returns the nodes that run, but take more than `seconds` to apply the leader's next entry. Its latest entry may be
@@ -277,7 +287,7 @@ end
 function operator.evacuate(given)
   local options = options_of("operator.evacuate", given, { limit = 0.2, notice = 3, times = math.huge })
   if options.limit == 0 then core.fail("operator.evacuate: limit must be above 0") end
-  return function(cluster)
+  return declare(options, { "members" }, function(cluster)
     if core.fixed() then core.fail("operator.evacuate: this target has a fixed membership") end
     if #cluster.regions < 2 then core.fail("operator.evacuate: the scenario needs at least two regions") end
     sleep(math.max(0, options.after - now()))
@@ -300,7 +310,7 @@ function operator.evacuate(given)
         end
       end
     end
-  end
+  end)
 end
 
 local times -- of the backup's begin, of its image, and of the restore
@@ -321,7 +331,7 @@ end
 
 function operator.restore(given)
   local options = options_of("operator.restore", given, { age = 3, down = 1 })
-  return procedure("the backup and restore", options, function(cluster)
+  return procedure("the backup and restore", options, { "kill", "power", restore_from = true }, function(cluster)
     local began = now()
     disturb(options)
     local node = await_current_leader(cluster)

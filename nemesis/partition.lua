@@ -16,13 +16,14 @@ end
 
 -- plan(cluster) returns the links to cut, their description, and the nodes next to which new nodes are placed.
 local function cut(name, options, plan)
-  return lib.primitive(name, core.colours.link, function(cluster)
+  local fault = lib.primitive(name, core.colours.link, function(cluster)
     if cluster.size < 2 then return lib.misfit(name .. ": a cluster of one node cannot be partitioned") end
     local links, detail, side = plan(cluster)
     if not links then return nil end
     if side then lib.place_non_members(cluster, links, side) end
     return { kind = "link", name = name, cut = true, links = links, detail = detail, filter = options.filter }
   end)
+  return core.declare(fault, "link", options)
 end
 
 local function split_off(cluster, inside, what)
@@ -67,7 +68,7 @@ function partition.region(name, options)
   end)
 end
 
--- Cuts one node off from all others, by default a random one.
+-- Cuts one group off from all other nodes: those that `who` selects, by default one random node.
 function partition.one(who, options)
   lib.check_who(who)
   return cut("partition one", options_of("one", options), function(cluster)
@@ -155,18 +156,32 @@ function partition.one_way(from, to, options)
   end)
 end
 
--- Separates the given groups: partition.groups { {1, 2}, {3, 4, 5} }.
+-- Cuts the links between `from` and `to` in both directions. By default between the leader and a follower.
+function partition.link(from, to, options)
+  lib.check_who(from)
+  lib.check_who(to)
+  return cut("link cut", options_of("link", options), function(cluster)
+    local a = cluster:pick(from or "leader")
+    local others = cluster:without(a)
+    if #others == 0 then return lib.misfit("partition.link: all nodes are at one end of the link") end
+    local b = to and to ~= "random" and cluster:pick(to) or { choose(others) }
+    local links = lib.both_ways(lib.widen(cluster, from, a), lib.widen(cluster, to, b))
+    return links, core.names(a) .. " <-> " .. core.names(b)
+  end)
+end
+
+-- Separates the given groups: partition.groups { {1, 2}, {3, 4, 5} }. The remaining nodes form another group.
 function partition.groups(groups, options)
   if type(options) == "table" and options[1] then
     core.fail("partition.groups: expected one list of groups, as in partition.groups { {1, 2}, {3, 4, 5} }")
   end
   options = options_of("groups", options)
-  return {
+  return core.declare({
     name = "partition",
     colour = core.colours.link,
     start = function(cluster) return cluster:partition(groups, nil, options.filter) end,
     stop = function(cluster, handle) return cluster:lift(handle) end,
-  }
+  }, "link", options)
 end
 
 return args.library("partition", partition)

@@ -16,7 +16,7 @@ end
 -- would no longer be a minority.
 function process.destroy(who)
   lib.check_who(who)
-  return {
+  return core.declare({
     name = "destroy",
     colour = core.colours.kill,
     start = function(cluster)
@@ -33,7 +33,7 @@ function process.destroy(who)
       core.begin { kind = "kill", name = "destroy", colour = core.colours.kill, nodes = nodes,
         detail = core.names(nodes), forever = true }
     end,
-  }
+  }, "kill")
 end
 
 -- Sends SIGTERM, to test a node's orderly shutdown, and SIGKILL after `grace` seconds. Restarts the nodes at the end.
@@ -54,12 +54,12 @@ end
 function process.restart(who, options)
   options = args.options_of("process.restart", options, { down = 0.5, program = args.none })
   local fault = on_program("kill", "restart", who, options)
-  return {
+  return core.declare({
     name = fault.name,
     colour = fault.colour,
     start = function(cluster) cluster:during(fault, args.draw("process.restart: down", options.down)) end,
     stop = function() end,
-  }
+  }, "kill")
 end
 
 -- Sends SIGSTOP, and SIGCONT at the end. The nodes keep their memory, and messages to them wait.

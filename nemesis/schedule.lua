@@ -11,7 +11,7 @@ local function combine(what, step, faults)
   for i, fault in ipairs(faults) do names[i] = args.check_fault(fault).name or "fault" end
   if #faults == 0 then core.fail(what .. ": at least one fault is needed") end
   local function wait() return step and sleep(args.draw(what .. ": step", step)) end
-  return {
+  return core.inherit({
     name = table.concat(names, " + "),
     colour = faults[1].colour,
     start = function(cluster)
@@ -33,7 +33,7 @@ local function combine(what, step, faults)
         if i > 1 then wait() end
       end
     end,
-  }
+  }, faults)
 end
 
 local function all_of(...) return combine("all_of", nil, { ... }) end
@@ -77,14 +77,13 @@ local function every(options)
     end
   end
   lib.check_who(options.on)
-  if options.when then core.need(nil, nil, true) end
   if not options.fault then core.fail("every: the fault is missing; write every { fault = partition.halves() }") end
   if type(options.fault) ~= "function" or args.churns[options.fault] then args.check_fault(options.fault) end
   if given.min and not given.max then options.max = math.max(options.max, options.min) end
   if given.max and not given.min then options.min = math.min(options.min, options.max) end
   if options.min > options.max then core.fail("every: min is greater than max") end
   if options.mean == nil and options.max <= 0 then core.fail("every: max must be above 0") end
-  return function(cluster)
+  local function nemesis(cluster)
     local count = 0
     if options.after then sleep(math.max(0, options.after - now())) end
     while count < options.times do
@@ -100,6 +99,8 @@ local function every(options)
       count = count + 1
     end
   end
+  if options.times <= 0 then return core.declare(nemesis) end
+  return core.declare(core.inherit(nemesis, { options.fault }), nil, { when = options.when })
 end
 
 -- Swarm testing: each run draws a random subset of the faults and runs them concurrently, in stormy periods separated
@@ -118,7 +119,7 @@ local function swarm(options)
   for _, fault in ipairs(faults) do
     if type(fault) ~= "function" or args.churns[fault] then args.check_fault(fault) end
   end
-  return function()
+  local function nemesis()
     local state = { storm = false, active = 0 }
     for _, fault in ipairs(subset(faults, 1, math.min(#faults, options.kinds))) do
       spawn(function(cluster)
@@ -143,6 +144,7 @@ local function swarm(options)
       state.storm = false
     end
   end
+  return core.inherit(nemesis, faults)
 end
 
 return { every = args.strict("every", every), swarm = args.strict("swarm", swarm), all_of = all_of,

@@ -36,7 +36,7 @@ local function run(cluster, spec)
   local lasts, when, on = take(spec, "lasts"), take(spec, "when"), take(spec, "on")
   sleep(core.jitter())
   if when then cluster:await(when, on) end
-  if spec.kind == "transfer" then return cluster:transfer(spec.to) and core.expect(spec.name, true) end
+  if spec.kind == "transfer" then return cluster:transfer(spec.to) and core.step(spec.name, true) end
   if spec.kind == "link" then
     describe_links(cluster, spec)
   elseif spec.kind ~= "members" then
@@ -44,7 +44,7 @@ local function run(cluster, spec)
     spec.detail = core.names(spec.nodes) .. (spec.program and " " .. tostring(spec.program) or "")
   end
   local handle = cluster:inject(spec)
-  core.expect(spec.name, true)
+  core.step(spec.name, true)
   if not lasts then return end
   sleep(lasts)
   cluster:lift(handle)
@@ -60,15 +60,14 @@ local function timeline(events)
     if i > 1 and event.at < events[i - 1].at then
       core.fail("timeline: event " .. i .. " is earlier than the one before it; sort them by their time")
     end
-    core.need(event[1], event.message, event.when)
   end
-  return function()
+  local function nemesis()
     local specs = {}
     for i, event in ipairs(events) do
       local spec = args.copy(event)
       spec.kind, spec.at = take(spec, 1), nil
       spec.name = (spec.name or name_of(spec)) .. " #" .. i
-      core.expect(spec.name, false)
+      core.step(spec.name, false)
       specs[i] = spec
     end
     for i, spec in ipairs(specs) do
@@ -76,6 +75,8 @@ local function timeline(events)
       spawn(function(cluster) run(cluster, spec) end)
     end
   end
+  for _, event in ipairs(events) do core.declare(nemesis, event[1], event) end
+  return core.declare(nemesis, nil, { timeline = true })
 end
 
 return { timeline = timeline }

@@ -9,7 +9,7 @@
  * script.c connects these parts. It loads a scenario file and the Lua library. */
 #pragma once
 
-#include "harness/script/nemesis_state.h"
+#include "harness/script/nemesis_log.h"
 #include "harness/script/script.h"
 
 #include <jansson.h>
@@ -32,7 +32,10 @@ struct nemesis {
     lua_State *co;
     int co_ref; /* registry reference that keeps co alive; LUA_NOREF after the nemesis has ended */
     struct prng prng;
+    uint32_t number; /* counts all coroutines of the run, whereas slots are used again */
+    uint32_t listed; /* its index in the scenario's list, or that of its ancestor; beyond the list for harrow's own */
     bool started, sleeping;
+    uint64_t wake_ns;
     uint64_t resumed_ns; /* when the nemesis was last resumed */
     uint32_t resumes;    /* how often the nemesis was resumed without time advancing */
     struct awaited_moment moment;
@@ -47,10 +50,24 @@ struct lua_generator {
     uint64_t due_ns;
 };
 
-/* Masks of capabilities (nemesis/fault.h). A fault that the text names is possible. It is certain if it is named in the
- * table that the scenario returns, and that table has no condition and no index. */
+/* A mask of needs has the capabilities of nemesis/fault.h, and these bits. */
+#define NEEDS_OWN_CODE (UINT32_C(1) << 31)        /* it runs a function of the scenario, which may need anything */
+#define NEEDS_SOME_FAULT (UINT32_C(1) << 30)      /* it is meant to start faults, even if their kinds are unknown */
+#define NEEDS_NUMBERED_PLACES (UINT32_C(1) << 29) /* it is a timeline */
+#define NEEDS_CAPABILITIES (NEEDS_NUMBERED_PLACES - 1)
+#define NEEDS_DISKS (UINT32_C(1) << FAULT_POWER | UINT32_C(1) << FAULT_DISK)
+
+struct source_hints {            /* from the words in the scenario's files; see source_text.c */
+    uint32_t changes;            /* a bit for each way to change the members that the code names */
+    bool disks;                  /* the code names a disk fault */
+    bool may_change, may_expect; /* without these, a rehearsal for changes or expectations would be wasted */
+};
+
 struct needs {
-    uint32_t possible, certain;
+    uint32_t built;     /* of all faults and nemeses that were built during loading, even if they are never used */
+    uint32_t listed;    /* of those in the field `nemesis` */
+    uint32_t rehearsed; /* what a rehearsal has found, for which the scenario is now loaded again */
+    struct source_hints hints;
 };
 
 struct script_limits { /* what the sandbox enforces */
@@ -96,10 +113,18 @@ struct script_nemeses {
     uint32_t count, started;
     struct nemesis *running; /* or NULL */
     bool stopped, reseeded;
-    struct script_expectations expectations;
+    enum { REHEARSAL_NONE, REHEARSAL_BEFORE_RUN, REHEARSAL_AFTER_RUN } rehearsal;
+    uint32_t asked; /* in a rehearsal: the capabilities that the nemeses have asked for */
     json_t *warnings;       /* for script_warning */
-    json_t *pending_events; /* a set: the names of the timeline events that have not begun yet */
     int64_t parts_waiting;  /* how many parts of staggered faults wait for their turn */
+};
+
+struct script_log {
+    struct nemesis_log all;
+    uint32_t *needs; /* for each listed nemesis, what it has declared */
+    uint32_t *first_callers; /* for each expectation, the number of the coroutine that reached it first */
+    size_t faults_capacity, steps_capacity, expectations_capacity, callers_capacity, failures_capacity;
+    bool complete;
 };
 
 struct script_prints {
@@ -123,6 +148,7 @@ struct script {
     struct script_loading load;
     struct script_workload workload;
     struct script_nemeses nemeses;
+    struct script_log log;
     struct script_prints prints;
 
     struct script_cluster *cluster; /* NULL before script_start, like its world and its history */
@@ -139,6 +165,13 @@ struct script {
 static inline struct script *script_of(lua_State *L) {
     return *(struct script **)lua_getextraspace(L);
 }
+
+/* Whether this source, as lua_getinfo gives it, is the scenario or a file that it requires. C functions count, too. */
+static inline bool script_owns_source(const struct script *s, const char *source) {
+    return *source == '=' || strcmp(source, s->chunk) == 0;
+}
+
+int script_append_bytecode(lua_State *L, const void *data, size_t size, void *buffer); /* a writer for lua_dump */
 
 /* Creates a script and calls `body` in protected mode to read its text. Returns NULL with e set if that fails. */
 struct script *script_load_with(const char *name, struct bytes text, const struct script_options *o, lua_CFunction body,

@@ -44,3 +44,6 @@ struct nemesis_log {
     size_t nemeses_count, faults_count, steps_count, expectations_count, failures_count;
     uint64_t parts_waiting; /* the parts of staggered faults that had not begun at the end */
 };
+
+/* Returns a line that describes the failure. The caller frees it. */
+char *nemesis_log_describe(const struct nemesis_log *log, const struct failed_expectation *x);

@@ -13,11 +13,11 @@
 static struct { /* the scenario that was compiled last */
     char *chunk;
     struct buffer text, code;
-    struct needs needs;
+    struct source_hints hints;
 } last_compiled;
 
-static int append_bytecode(lua_State *L, const void *data, size_t size, void *context) {
-    buffer_append(context, data, size);
+int script_append_bytecode(lua_State *L, const void *data, size_t size, void *buffer) {
+    buffer_append(buffer, data, size);
     return 0;
 }
 
@@ -30,7 +30,8 @@ void modules_compile(lua_State *L, struct bytes text) {
     struct error e;
     if (source_check(s->name, text, &e)) script_raise(L, e.text);
     load_chunk(L, text.data, text.size, s->chunk, "t");
-    s->load.needs = source_needs(text);
+    s->load.needs = (struct needs){.rehearsed = s->load.needs.rehearsed}; /* a drawn text replaces its file */
+    source_add_hints(&s->load.needs.hints, text);
 }
 
 /* Like modules_compile, but caches the last result. */
@@ -43,11 +44,11 @@ static void compile_cached(lua_State *L, struct bytes text) {
         last_compiled.chunk = xstrdup(s->chunk);
         last_compiled.text.size = last_compiled.code.size = 0;
         buffer_append(&last_compiled.text, text.data, text.size);
-        lua_dump(L, append_bytecode, &last_compiled.code, 0);
-        last_compiled.needs = s->load.needs;
+        lua_dump(L, script_append_bytecode, &last_compiled.code, 0);
+        last_compiled.hints = s->load.needs.hints;
     } else {
         load_chunk(L, last_compiled.code.data, last_compiled.code.size, s->chunk, "b");
-        s->load.needs = last_compiled.needs;
+        s->load.needs.hints = last_compiled.hints;
     }
 }
 
@@ -56,8 +57,7 @@ static void compile_required(lua_State *L, const char *chunk, struct bytes text)
     struct error e;
     if (source_check(chunk + 1, text, &e)) luaL_error(L, "%s", e.text);
     load_chunk(L, text.data, text.size, chunk, "t");
-    s->load.needs.possible |= source_needs(text).possible;
-    s->nemeses.expectations.written |= source_calls_expect(text);
+    source_add_hints(&s->load.needs.hints, text);
 }
 
 /* The faults that a scenario names must be known before the run starts, so it cannot require a file later. */
@@ -74,6 +74,7 @@ static void push_core_table(lua_State *L) {
     lua_newtable(L);
     core_open(L);
     luaL_setfuncs(L, nemesis_core, 0);
+    luaL_setfuncs(L, needs_core, 0);
     luaL_setfuncs(L, generators_core, 0);
     luaL_setfuncs(L, schedules_core, 0);
     lua_pushvalue(L, -1);
@@ -90,7 +91,7 @@ static void load_module(lua_State *L, const struct embedded_file *file) {
     }
     load_chunk(L, file->text, file->size, lua_pushfstring(L, "@%s", file->name), "t");
     lua_remove(L, -2);
-    lua_dump(L, append_bytecode, code, 0);
+    lua_dump(L, script_append_bytecode, code, 0);
 }
 
 void modules_push(lua_State *L, const char *file) {
@@ -148,6 +149,11 @@ static int load_scenario_protected(lua_State *L) {
     return 0;
 }
 
+static int load_with_spares_protected(lua_State *L) {
+    script_of(L)->load.needs.rehearsed = 1u << FAULT_MEMBERS;
+    return load_scenario_protected(L);
+}
+
 static void open_globals(lua_State *L) {
     workloads_open(L);
     checks_open(L);
@@ -189,7 +195,16 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
 
 struct script *script_load(const char *name, struct bytes text, const struct script_options *o, struct error *e) {
     struct script *s = script_load_with(name, text, o, load_scenario_protected, e);
-    if (s) generators_start(s);
+    bool prepares_disks = o && o->prepares_disks;
+    uint32_t more = s ? needs_unprepared(s, prepares_disks) : 0;
+    if (more >> FAULT_MEMBERS & 1) { /* other fields depend on the number of places */
+        script_free(s);
+        s = script_load_with(name, text, o, load_with_spares_protected, e);
+        more = s ? needs_unprepared(s, prepares_disks) : 0;
+    }
+    if (!s) return NULL;
+    s->scenario.needs |= more;
+    generators_start(s);
     return s;
 }
 
@@ -202,7 +217,7 @@ void script_free(struct script *s) {
     arena_free(&s->arena);
     json_decref(s->load.params);
     free(s->load.betweens);
-    json_decref(s->nemeses.pending_events);
+    nemesis_log_free(&s->log);
     json_decref(s->nemeses.warnings);
     free(s);
 }
@@ -270,10 +285,4 @@ int script_find(const char *argument, char **name, struct bytes *text, struct er
     *name = xstrdup(argument);
     *text = bytes_of(content.data, content.size - 1);
     return 0;
-}
-
-bool script_was_cut_short(const struct script *s) {
-    for (uint32_t i = 0; i < s->nemeses.count; i++)
-        if (s->nemeses.slots[i].co_ref != LUA_NOREF) return true;
-    return false;
 }

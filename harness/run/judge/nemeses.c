@@ -1,200 +1,280 @@
-/* The checks of what the nemeses did: faults, crashes and expectations. */
+/* The checks `faults` and `crashes`, as docs/reference/checks.md defines them. */
 #include "harness/run/judge/judge.h"
-#include "harness/script/nemesis_state.h"
 
-#define FAULTS_NAMED_MAX 3u                /* for each reason to leave faults out */
-
-struct check_result expectations_check(const struct runner *r, const struct lateness *late) {
-    static const char name[] = "expectations";
-    const struct script_expectations *x = r->script ? script_expectations(r->script) : NULL;
-    /* A call of expect() in the text is missed only if a nemesis could still have reached it. */
-    if (!x || (!x->stated && !(x->written && script_was_cut_short(r->script)))) return NOTHING_TO_REPORT;
-    if (x->failed) {
-        struct check_result out =
-            check_result_new(name, VERDICT_INVALID, "%s (%lu of %lu failed)", x->failure, x->failed, x->stated);
-        result_period(&out, x->failed_ns, x->failed_ns);
-        uint64_t from_ns = x->began_ns > LATENESS_EFFECT_NS ? x->began_ns - LATENESS_EFFECT_NS : 0;
-        if (lateness_between(late, from_ns, x->failed_ns + 1))
-            downgrade_to_unknown(&out, "%s at that time; %s", late->cause, late->cure);
-        return out;
-    }
-    if (x->held == 0)
-        return check_result_new(name, VERDICT_UNKNOWN,
-                                "the run ended before any expect() was decided; set a longer --time");
-    struct check_result out = check_result_new(name, VERDICT_VALID, "%lu held", x->held);
-    result_judged(&out, x->held, "expectations");
-    result_left_out(&out, x->stated - x->held, "expectations", "still waiting when the run ended");
-    return out;
-}
-
-static bool is_between_nodes(const struct runner *r, const struct fault_scope *scope) {
-    uint32_t endpoints = 0;
-    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) endpoints |= scope->links[i] ? scope->links[i] | 1u << i : 0;
-    return endpoints && !(endpoints >> r->scenario->world.nodes);
-}
-
-/* Returns when the last request was sent that one of these nodes served, or 0. All bits stand for any node. */
-static uint64_t last_served_ns(const struct runner *r, uint32_t nodes) {
-    const struct requests *q = &r->seen.requests;
-    for (const struct request *at = q->log + q->count; at > q->log; at--) {
-        uint8_t node = at[-1].last_node;
-        if (at[-1].served && (nodes == UINT32_MAX || (node < NODES_MAX && nodes >> node & 1))) return at[-1].sent_ns;
-    }
-    return 0;
-}
+#define FAULTS_NAMED_MAX 3u /* for each reason to leave faults out */
 
 /* What a run shows of a fault. It is tested only if it had an effect that a later operation could have revealed. */
-enum fault_test { BY_OPERATIONS, BY_INVARIANTS, NO_EFFECT, NO_MESSAGES, TOO_LATE, NODES_IDLE, FAULT_TESTS };
+enum fault_test { BY_OPERATIONS, BY_INVARIANTS, SKIPPED, NO_EFFECT, NO_MESSAGES, TOO_LATE, NODES_IDLE, FAULT_TESTS };
 static const char *const why_left_out[FAULT_TESTS] = {
+    [SKIPPED] = "skipped by --without",
     [NO_EFFECT] = "no effect",
     [NO_MESSAGES] = "the nodes sent each other no messages, and still reached the services; use another kind of fault, "
                     "or add :idle_links=ok to the target",
     [TOO_LATE] = "no later operation was served; set a longer --time",
     [NODES_IDLE] = "the affected nodes served no later operation; set a longer --time"};
 
-/* Node programs may be `independent`: they send each other no messages. A fault between them then shows that a node
- * needs nobody else, unless it relies on a service. Any other fault needs an operation on a node that it hit. */
-static enum fault_test test_of(const struct runner *r, uint32_t fault, bool independent) {
-    const struct fault_record *f = &r->history->faults[fault];
-    const struct fault_scope *scope = independent ? &r->injector.base.scopes[fault] : NULL;
-    if (scope && is_between_nodes(r, scope))
-        return r->seen.final.messages.servers && !r->target->idle_links_ok ? NO_MESSAGES : BY_OPERATIONS;
-    if (!f->affected) return NO_EFFECT;
-    uint32_t hit = scope ? scope->nodes & ~r->world->roster.dead : 0;
-    if (last_served_ns(r, hit ? hit : UINT32_MAX) > f->start_ns) return BY_OPERATIONS;
-    /* Shrinking removes the operations after a fault if an invariant shows the failure. */
-    bool invariants = r->options->invariants && in_simulator(r) && !r->world->roster.restores;
-    return r->scenario->lists_operations && invariants ? BY_INVARIANTS : hit ? NODES_IDLE : TOO_LATE;
-}
-
-struct kind {
-    uint32_t name, times;
+struct evidence { /* for a kind of fault, a nemesis, or the whole run */
+    uint32_t started, skipped;
     bool effective;
 };
 
-static uint32_t collect_kinds(const struct history *h, struct kind *kinds) {
+struct judgement {
+    const struct facts *facts;
+    enum fault_test *tests;   /* for each fault */
+    struct evidence *nemeses; /* for each nemesis */
+    struct evidence run;
+    uint32_t tested;
+    struct check_result out;
+};
+
+const char *cure_of_short_run(const struct facts *f) {
+    return f->nemeses.workload_ended ? "let the workload last longer" : "set a longer --time";
+}
+
+/* Node programs may send each other no messages. A fault between them then shows that a node needs nobody else, unless
+ * it relies on a service. Any other fault needs an operation on a node that it hit. */
+static bool are_independent(const struct facts *f) {
+    return f->nemeses.node_programs && !f->service.messages.peers;
+}
+
+static bool hits_idle_links(const struct facts *f, uint32_t fault) {
+    const uint32_t *links = f->scopes[fault].links;
+    uint32_t endpoints = 0;
+    if (!are_independent(f)) return false;
+    for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) endpoints |= links[i] ? links[i] | 1u << i : 0;
+    return endpoints && !(endpoints >> f->nodes);
+}
+
+/* Whether one of these nodes has served a request that was sent after that time. 0 stands for any node. */
+static bool served_after(const struct facts *f, uint32_t nodes, uint64_t time_ns) {
+    for (size_t i = f->service.requests_count; i-- > 0 && f->service.requests[i].sent_ns > time_ns;) {
+        const struct request *q = &f->service.requests[i];
+        if (q->served && (!nodes || (q->last_node < NODES_MAX && nodes >> q->last_node & 1))) return true;
+    }
+    return false;
+}
+
+static enum fault_test test_of(const struct facts *f, uint32_t fault) {
+    const struct nemesis_facts *n = &f->nemeses;
+    if (fault < n->skipped_count && n->skipped[fault]) return SKIPPED;
+    if (hits_idle_links(f, fault)) return f->service.messages.servers && !n->idle_links_ok ? NO_MESSAGES : BY_OPERATIONS;
+    if (!f->history->faults[fault].affected) return NO_EFFECT;
+    uint32_t hit = are_independent(f) ? f->scopes[fault].nodes & ~n->dead : 0;
+    if (served_after(f, hit, f->history->faults[fault].start_ns)) return BY_OPERATIONS;
+    /* Shrinking removes the operations after a fault if an invariant shows the failure. */
+    return n->lists_operations && n->invariants ? BY_INVARIANTS : hit ? NODES_IDLE : TOO_LATE;
+}
+
+static void add_evidence(struct evidence *e, enum fault_test test) {
+    e->skipped += test == SKIPPED;
+    e->started += test != SKIPPED;
+    e->effective |= test != SKIPPED && test != NO_EFFECT;
+}
+
+static void gather_evidence(struct judgement *j) {
+    const struct nemesis_log *log = &j->facts->nemeses.log;
+    for (uint32_t i = 0; i < j->facts->history->faults_count; i++) {
+        j->tests[i] = test_of(j->facts, i);
+        j->tested += j->tests[i] == BY_OPERATIONS || j->tests[i] == BY_INVARIANTS;
+        add_evidence(&j->run, j->tests[i]);
+    }
+    for (size_t i = 0; i < log->faults_count; i++)
+        add_evidence(&j->nemeses[log->faults[i].nemesis], j->tests[log->faults[i].fault]);
+    for (size_t i = 0; i < log->steps_count; i++) j->nemeses[log->steps[i].nemesis].effective |= log->steps[i].done;
+    for (size_t i = 0; i < log->nemeses_count; i++) j->nemeses[i].effective |= log->nemeses[i].transfers > 0;
+}
+
+/* Makes the check not exercised. Returns true for the first such reason, for which the caller then writes the detail. */
+static bool is_first_miss(struct judgement *j, const char *reason) {
+    if (j->out.not_exercised) return false;
+    j->out.verdict = VERDICT_UNKNOWN;
+    j->out.not_exercised = true;
+    j->out.reason = reason;
+    return true;
+}
+
+static void add_part(struct judgement *j, const char *prefix, const char *name, bool done) {
+    char part[160];
+    snprintf(part, sizeof part, "%s %s", prefix, name);
+    result_exercise(&j->out, part, done);
+}
+
+static void judge_steps(struct judgement *j) {
+    const struct nemesis_log *log = &j->facts->nemeses.log;
+    for (size_t i = 0; i < log->steps_count; i++) {
+        const struct nemesis_step *step = &log->steps[i];
+        char owner[48];
+        if (j->nemeses[step->nemesis].skipped) continue;
+        snprintf(owner, sizeof owner, "nemesis %u %s", step->nemesis + 1, step->is_procedure ? "completes" : "begins");
+        add_part(j, owner, step->name, step->done);
+        if (step->done) continue;
+        if (step->is_procedure && is_first_miss(j, "an operator's procedure did not end"))
+            detail_append(&j->out, "the run ended before %s was complete; %s", step->name, cure_of_short_run(j->facts));
+        else if (is_first_miss(j, "an event of the timeline never began"))
+            detail_append(&j->out,
+                          "the timeline event \"%s\" never began: the run ended before the event was due, its moment "
+                          "never came, or there was no leader to transfer",
+                          step->name);
+    }
+}
+
+static void explain_wait(struct judgement *j, const struct nemesis_record *nemesis) {
+    if (nemesis->awaits)
+        detail_append(&j->out, "; the moment \"%s\" never came", nemesis->awaits);
+    else if (j->facts->nemeses.names_no_leader)
+        detail_append(&j->out, "; the target file has no `leader` or `status`, so a nemesis waits for a leader in vain");
+}
+
+/* result_require_evidence reports faults that have started, and of which none is tested. */
+static void judge_whole_run(struct judgement *j) {
+    const struct facts *f = j->facts;
+    const struct nemesis_log *log = &f->nemeses.log;
+    bool expects = false;
+    for (size_t i = 0; i < log->expectations_count; i++) expects |= log->expectations[i].stated > 0;
+    if (!f->history->faults_count && !log->nemeses_count) return;
+    bool owes = f->history->faults_count || !expects;
+    result_exercise(&j->out, "any fault", j->tested || !owes);
+    if (!owes || j->run.started || !is_first_miss(j, "no fault started")) return;
+    if (j->run.skipped) {
+        detail_append(&j->out, "--without skipped all faults of the scenario");
+        return;
+    }
+    detail_append(&j->out,
+                  "no fault started within %.1f s, although the scenario has %zu nemes%s; %s, or start a fault in the "
+                  "nemesis, for example with cluster:during(partition.halves(), 5)",
+                  ns_to_seconds(f->end_ns), log->nemeses_count, log->nemeses_count == 1 ? "is" : "es",
+                  cure_of_short_run(f));
+    explain_wait(j, &log->nemeses[0]);
+}
+
+/* Returns the number of kinds. */
+static uint32_t judge_kinds(struct judgement *j) {
+    const struct history *h = j->facts->history;
+    struct kind {
+        uint32_t name;
+        struct evidence seen;
+    } *kinds = xcalloc(h->faults_count + 1u, sizeof *kinds);
     uint32_t count = 0;
     for (uint32_t i = 0; i < h->faults_count; i++) {
         uint32_t k = 0;
+        if (j->tests[i] == SKIPPED) continue;
         while (k < count && kinds[k].name != h->faults[i].name) k++;
-        if (k == count) kinds[count++] = (struct kind){.name = h->faults[i].name};
-        kinds[k].times++;
-        kinds[k].effective |= h->faults[i].affected > 0;
+        if (k == count) kinds[count++].name = h->faults[i].name;
+        add_evidence(&kinds[k].seen, j->tests[i]);
     }
+
+    struct buffer idle = {0};
+    for (const struct kind *k = kinds; k < kinds + count; k++) {
+        add_part(j, "the fault", history_text(h, k->name), k->seen.effective);
+        if (!k->seen.effective)
+            buffer_printf(&idle, "%s%s (started %u time%s)", idle.size ? ", " : "", show_text(h, k->name).text,
+                          k->seen.started, plural(k->seen.started));
+    }
+    if (idle.size && is_first_miss(j, "a fault had no effect"))
+        detail_append(&j->out, "without any measurable effect: %s", (char *)idle.data);
+    buffer_free(&idle);
+    free(kinds);
     return count;
 }
 
-static void check_faults(const struct history *h, struct check_result *out) {
-    result_start(out, "faults");
-    struct kind *kinds = xmalloc(h->faults_count * sizeof *kinds);
-    uint32_t count = collect_kinds(h, kinds), idle = 0;
-    struct buffer names = {0};
-    if (count) result_judged(out, h->faults_count, "faults"); /* a scenario need not have any */
-    for (uint32_t i = 0; i < count; i++) {
-        if (kinds[i].effective) continue;
-        buffer_printf(&names, "%s%s (started %u time%s)", idle++ ? ", " : "", show_text(h, kinds[i].name).text,
-                      kinds[i].times, plural(kinds[i].times));
+/* A hunt draws more nemeses than can act in one run. Returns how many it has left out for that reason. */
+static uint32_t judge_nemeses(struct judgement *j) {
+    const struct facts *f = j->facts;
+    const struct nemesis_log *log = &f->nemeses.log;
+    uint32_t left_out = 0;
+    for (size_t i = 0; i < log->nemeses_count; i++) {
+        struct evidence seen = j->nemeses[i];
+        char name[32];
+        if ((!log->nemeses[i].has_faults && !seen.started) || seen.skipped) continue;
+        left_out += f->nemeses.drawn && !seen.effective;
+        if (f->nemeses.drawn) continue;
+        snprintf(name, sizeof name, "nemesis %zu", i + 1);
+        result_exercise(&j->out, name, seen.effective);
+        if (seen.effective || !is_first_miss(j, "a nemesis had no effect")) continue;
+        if (seen.started) {
+            detail_append(&j->out, "%s of %zu started %u fault%s without any measurable effect", name,
+                          log->nemeses_count, seen.started, plural(seen.started));
+            continue;
+        }
+        detail_append(&j->out, "%s of %zu started no fault within %.1f s", name, log->nemeses_count,
+                      ns_to_seconds(f->end_ns));
+        explain_wait(j, &log->nemeses[i]);
+        detail_append(&j->out, "; %s", cure_of_short_run(f));
     }
-    if (idle) {
-        result_set(out, VERDICT_UNKNOWN, "without any measurable effect: %s", buffer_text(&names));
-        out->reason = "a fault had no effect";
-    } else if (count == 0) {
-        result_set(out, VERDICT_VALID, "the scenario has no faults");
+    return left_out;
+}
+
+static void describe_effects(struct judgement *j, uint32_t kinds) {
+    const struct facts *f = j->facts;
+    uint32_t idle = 0;
+    for (uint32_t i = 0; i < f->history->faults_count; i++) idle += hits_idle_links(f, i);
+    if (j->out.not_exercised) {
+        if (f->nemeses.idle_remark) detail_append(&j->out, "; %s", f->nemeses.idle_remark);
+    } else if (idle < j->run.started) {
+        detail_append(&j->out, "%u fault%s of %u kind%s; every kind took effect%s", j->run.started,
+                      plural(j->run.started), kinds, plural(kinds), idle ? ", apart from those of links" : "");
     } else {
-        result_set(out, VERDICT_VALID, "%u fault%s of %u kind%s; every kind took effect", h->faults_count,
-                   plural(h->faults_count), count, plural(count));
+        detail_append(&j->out, "%s", idle ? "only faults of links" : "the scenario has no faults");
+    }
+    if (idle && !f->service.messages.servers)
+        detail_append(&j->out, "; the nodes sent each other no messages, so no fault of a link could affect them");
+    else if (idle && f->nemeses.idle_links_ok)
+        result_caveat(&j->out, "faults between nodes cut nothing: the nodes sent messages only to clients and services");
+}
+
+static void name_faults(struct judgement *j, enum fault_test test) {
+    const struct history *h = j->facts->history;
+    struct buffer names = {0};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < h->faults_count; i++)
+        if (j->tests[i] == test && count++ < FAULTS_NAMED_MAX)
+            buffer_printf(&names, "%s%s at %.1f s", names.size ? ", " : "", history_text(h, h->faults[i].name),
+                          ns_to_seconds(h->faults[i].start_ns));
+    if (!count) return;
+    if (count > FAULTS_NAMED_MAX) buffer_printf(&names, " and others");
+    if (test == BY_INVARIANTS) {
+        result_caveat(&j->out, "only the invariants were checked after %s", (char *)names.data);
+    } else {
+        buffer_printf(&names, ": %s", why_left_out[test]);
+        result_left_out(&j->out, count, test == NO_MESSAGES ? "faults between nodes" : "faults", (char *)names.data);
     }
     buffer_free(&names);
-    free(kinds);
 }
 
-static void check_effects(const struct runner *r, struct check_result *out) {
-    const struct history *h = r->history;
-    const struct message_counts *sent = &r->seen.final.messages;
-    bool independent = r->target->routed && !sent->peers;
-    uint32_t count[FAULT_TESTS] = {0};
-    struct buffer names[FAULT_TESTS] = {0};
-    struct history others = *h;
-    others.faults = xmalloc(h->faults_count * sizeof *others.faults);
-    others.faults_count = 0;
-    for (uint32_t i = 0; i < h->faults_count; i++) {
-        enum fault_test e = test_of(r, i, independent);
-        if (count[e]++ < FAULTS_NAMED_MAX)
-            buffer_printf(&names[e], "%s%s at %.1f s", names[e].size ? ", " : "", history_text(h, h->faults[i].name),
-                          ns_to_seconds(h->faults[i].start_ns));
-        if (!independent || !is_between_nodes(r, &r->injector.base.scopes[i]))
-            others.faults[others.faults_count++] = h->faults[i];
-    }
-    if (others.faults_count || !h->faults_count)
-        check_faults(&others, out);
-    else
-        *out = check_result_new("faults", VERDICT_VALID, "only faults of links");
-    free(others.faults);
-    if (others.faults_count < h->faults_count && !sent->servers)
-        detail_append(out, "; the nodes sent each other no messages, so no fault of a link could affect them");
-    else if (others.faults_count < h->faults_count && r->target->idle_links_ok)
-        result_caveat(out, "faults between nodes cut nothing: the nodes sent messages only to clients and services");
-    for (enum fault_test e = 0; e < FAULT_TESTS; e++) {
-        if (count[e] > FAULTS_NAMED_MAX) buffer_printf(&names[e], " and others");
-        if (e == BY_INVARIANTS && count[e])
-            result_caveat(out, "only the invariants were checked after %s", (char *)names[e].data);
-        if (why_left_out[e]) {
-            buffer_printf(&names[e], ": %s", why_left_out[e]);
-            result_left_out(out, count[e], e == NO_MESSAGES ? "faults between nodes" : "faults", (char *)names[e].data);
-        }
-        buffer_free(&names[e]);
-    }
-    if (h->faults_count) result_judged(out, count[BY_OPERATIONS] + count[BY_INVARIANTS], "faults");
-}
+struct check_result faults_check(const struct facts *f) {
+    struct judgement j = {f, xcalloc(f->history->faults_count + 1u, sizeof *j.tests),
+                          xcalloc(f->nemeses.log.nemeses_count + 1, sizeof *j.nemeses),
+                          .out = check_result_new("faults", VERDICT_VALID, "%s", "")};
+    gather_evidence(&j);
+    judge_steps(&j);
+    judge_whole_run(&j);
+    uint32_t kinds = judge_kinds(&j), idle_nemeses = judge_nemeses(&j);
 
-struct check_result faults_check(const struct runner *r) {
-    struct check_result out = {0};
-    uint32_t nemeses = r->scenario->nemeses;
-    bool only_expectations = r->script && script_expectations(r->script)->stated && !r->scenario->needs;
-    if (r->options->without) {
-        out = check_result_new("faults", VERDICT_VALID, "not checked, because --without skips some kinds of faults");
-    } else if (r->script && script_missed_event(r->script)) {
-        out = check_result_new("faults", VERDICT_UNKNOWN,
-                               "the timeline event \"%s\" never began: the run ended before the event was due, its "
-                               "moment never came, or there was no leader to transfer",
-                               script_missed_event(r->script));
-        out.reason = "an event of the timeline never began";
-    } else if (r->script && script_unfinished(r->script)) {
-        out = check_result_new("faults", VERDICT_UNKNOWN, "the run ended before %s was complete; set a longer --time",
-                               script_unfinished(r->script));
-        out.reason = "an operator's procedure did not end";
-    } else if (nemeses && r->history->faults_count == 0 && !only_expectations) {
-        out = check_result_new("faults", VERDICT_UNKNOWN,
-                               "no fault started within %.1f s, although the scenario has %u nemes%s; %s, or start a "
-                               "fault in the nemesis, for example with "
-                               "cluster:during(partition.halves(), 5)",
-                               ns_to_seconds(r->main_end_ns), nemeses, nemeses == 1 ? "is" : "es",
-                               r->main_end_ns < r->time_ns ? "let the workload last longer" : "set a longer --time");
-        out.reason = "no fault started";
-        if (r->target->text.size && !target_names_leader(r->target))
-            detail_append(&out,
-                          "; the target file has no `leader` or `status`, so a nemesis waits for a leader in vain");
-    } else {
-        check_effects(r, &out);
-        if (out.verdict == VERDICT_UNKNOWN && r->seen.no_effect) detail_append(&out, "; %s", r->seen.no_effect);
-        result_left_out(&out, r->script ? script_parts_waiting(r->script) : 0, "parts of a staggered fault",
-                        "never begun, because the time for faults was over");
-    }
-    return out;
+    describe_effects(&j, kinds);
+    for (enum fault_test test = BY_INVARIANTS; test < FAULT_TESTS; test++) name_faults(&j, test);
+    result_left_out(&j.out, idle_nemeses, "schedules of faults", "drawn, but without an effect in this run");
+    result_left_out(&j.out, f->nemeses.log.parts_waiting, "parts of a staggered fault",
+                    "never begun, because the time for faults was over");
+    if (f->history->faults_count) result_judged(&j.out, j.tested, "faults");
+    result_require_evidence(&j.out);
+    free(j.tests);
+    free(j.nemeses);
+    return j.out;
 }
 
 /* A drawn scenario asks for any crash, whatever the target. A written one was meant to test what it says. */
-struct check_result crashes_check(const struct runner *r) {
-    struct spared_nodes spared = r->injector.spared;
-    if (!spared.faults) return NOTHING_TO_REPORT;
-    uint32_t nodes = r->scenario->world.nodes;
-    bool untested = spared.too_wide && !r->scenario->drawn;
+struct check_result crashes_check(const struct facts *f) {
+    const struct nemesis_facts *n = &f->nemeses;
+    if (!n->crashes_spared) return NOTHING_TO_REPORT;
+    bool untested = n->crash_too_wide && !n->drawn;
     struct check_result out =
         check_result_new("crashes", untested ? VERDICT_UNKNOWN : VERDICT_VALID,
                          "%s loses a node's state in a crash, so at most %u of %u nodes may be down or recovering; %u "
                          "fault%s spared nodes",
-                         r->target->title, (nodes - 1) / 2, nodes, spared.faults, plural(spared.faults));
-    if (untested) out.reason = "the scenario crashes more nodes than the target tolerates";
+                         n->target, (f->nodes - 1) / 2, f->nodes, n->crashes_spared, plural(n->crashes_spared));
+    if (!untested) return out;
+    out.reason = "the scenario crashes more nodes than the target tolerates";
+    out.not_exercised = true;
+    result_exercise(&out, "a crash of more than a minority", false); /* no other seed can make up for it */
     return out;
 }
-

@@ -49,7 +49,9 @@ static void read_nemeses(struct fields *f) {
         }
     }
     s->scenario.nemeses = count;
+    nemesis_log_start(L);
     s->nemeses.functions_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    needs_read(L);
 }
 
 /* Reads the field `expect`, which is one table or a list of tables. */
@@ -106,7 +108,7 @@ static void read_spares(struct fields *f, struct world_config *w) {
     uint32_t room = w->nodes < MEMBERS_MAX ? MEMBERS_MAX - w->nodes : 0;
     const struct script *s = script_of(f->L);
     bool can_change = !s->load.options->supports || s->load.options->supports(s->load.options->target, "membership");
-    if (can_change && (s->load.needs.possible | s->load.needs.certain) >> FAULT_MEMBERS & 1)
+    if (can_change && s->scenario.needs >> FAULT_MEMBERS & 1)
         w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
     if (fields_count(f, "spares", 0, MEMBERS_MAX - 1, &w->spares) && w->spares > room)
         fields_fail(f, "spares", "spares: there are %d places, so %u nodes leave room for at most %u spares",
@@ -158,7 +160,4 @@ void scenario_read(lua_State *L) {
     refuse_misplaced_fields(&f);
     fields_end(&f);
     params_finish(L);
-    out->needs = s->load.needs.possible | s->load.needs.certain;
-    out->certain_needs = s->load.needs.certain;
-    s->nemeses.expectations.written |= source_calls_expect(s->text);
 }

@@ -89,7 +89,7 @@ static bool scenario_passes_nil(lua_State *L, int arguments) {
     while (arguments > 0 && !lua_isnil(L, arguments)) arguments--;
     if (arguments == 0 || !s->nemeses.running || !lua_getstack(L, 1, &caller)) return false;
     lua_getinfo(L, "S", &caller);
-    return *caller.source == '=' || strcmp(caller.source, s->chunk) == 0; /* a required file or pcall, or the text */
+    return script_owns_source(s, caller.source); /* or pcall */
 }
 
 static int call_guarded(lua_State *L) {
@@ -200,6 +200,15 @@ static void read_text_field(struct fields *f, const char *field, char *out, size
     memcpy(out, text, strlen(text) + 1);
 }
 
+/* Whether the field is the delay of a disk that hangs, such as math.huge. If so, it counts as read. */
+static bool is_hang(struct fields *f, const char *field) {
+    int top = lua_gettop(f->L);
+    bool hangs = lua_getfield(f->L, f->table, field) == LUA_TNUMBER &&
+                 lua_tonumber(f->L, -1) >= ns_to_seconds(DISK_HANG_NS) && fields_any(f, field);
+    lua_settop(f->L, top);
+    return hangs;
+}
+
 /* Reads the field that a row of faults.def describes into spec, in the unit that fault.h defines. */
 static void read_fault_field(struct fields *f, const struct fault_field *row, struct fault_spec *spec) {
     void *out = (char *)spec + row->offset;
@@ -213,7 +222,12 @@ static void read_fault_field(struct fields *f, const struct fault_field *row, st
         if (fields_number(f, row->name, row->low, row->high, &number))
             *(uint32_t *)out = (uint32_t)(number * 1e6 + 0.5);
         break;
-    case FAULT_SECONDS: fields_seconds(f, row->name, row->low, row->high, out); break;
+    case FAULT_SECONDS:
+        if (row->kinds >> FAULT_DISK & 1 && is_hang(f, row->name))
+            *(uint64_t *)out = DISK_HANG_NS;
+        else
+            fields_seconds(f, row->name, row->low, row->high, out);
+        break;
     case FAULT_OFFSET:
         if (fields_number(f, row->name, row->low, row->high, &number)) seconds_to_ns(number, row->low, out);
         break;
@@ -254,6 +268,12 @@ static void warn(lua_State *L, const char *message, const char *hint) {
                                        : xstrdup("there are more such warnings");
     json_array_append_new(s->nemeses.warnings, json_text(whole));
     free(whole);
+}
+
+/* warn(message, hint) */
+static int core_warn(lua_State *L) {
+    warn(L, luaL_checkstring(L, 1), luaL_checkstring(L, 2));
+    return 0;
 }
 
 static int core_warn_of_nil(lua_State *L) {
@@ -309,6 +329,7 @@ static int core_begin_fault(lua_State *L) {
     struct error e;
     uint32_t fault;
     if (s->cluster->begin(s->cluster, r, &fault, &e)) script_fail(L, "%s: %s", r.name, e.text);
+    nemesis_log_fault(s, fault);
     lua_pushinteger(L, fault);
     return 1;
 }
@@ -366,6 +387,7 @@ static int core_transfer_leadership(lua_State *L) {
     struct script *s = script_of(L);
     world_of(L);
     lua_pushboolean(L, s->cluster->transfer(s->cluster, node_argument(L, 1), lua_toboolean(L, 2), moment_of_caller(s)));
+    if (lua_toboolean(L, -1)) nemesis_log_transfer(s);
     return 1;
 }
 
@@ -441,7 +463,8 @@ void core_open(lua_State *L) {
                                          {"guarded", core_guard_function},
                                          {"of_service", core_mark_of_service},
                                          {"fail", core_fail},
-                                         {"warn_of_nil", core_warn_of_nil},
+                                         {"warn", core_warn},
+{"warn_of_nil", core_warn_of_nil},
                                          {"import", core_import},
                                          {"nearest", core_nearest_name},
                                          {"parameters", core_parameter_names},

@@ -30,6 +30,7 @@ static void nemesis_wake_at(lua_State *L, const char *what, uint64_t at_ns) {
     struct nemesis *n = nemesis_about_to_wait(L, what);
     s->world->ops->wake_at(s->world, at_ns, SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots));
     n->sleeping = true;
+    n->wake_ns = at_ns;
 }
 
 static int nemesis_sleep(lua_State *L) {
@@ -66,7 +67,7 @@ static void push_regions(lua_State *L, const struct world_config *w) {
 }
 
 /* Pops a function and schedules it as a nemesis, to start now with its own cluster object. */
-static void start_nemesis(lua_State *L) {
+static void start_nemesis(lua_State *L, uint32_t listed) {
     struct script *s = script_of(L);
     int function = lua_gettop(L);
     struct nemesis *n = find_free_nemesis_slot(L);
@@ -83,17 +84,18 @@ static void start_nemesis(lua_State *L) {
     mistakes_remember_methods(L);
     lua_xmove(L, co, 2);
     int co_ref = luaL_ref(L, LUA_REGISTRYINDEX);
-    *n = (struct nemesis){.co = co, .co_ref = co_ref};
+    *n = (struct nemesis){.co = co, .co_ref = co_ref, .number = s->nemeses.started, .listed = listed};
+    n->wake_ns = world_now_ns(s->world);
     prng_seed(&n->prng, s->seed, STREAM_NEMESIS + s->nemeses.started++);
     lua_pop(L, 1);
-    s->world->ops->wake_at(s->world, world_now_ns(s->world), SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots));
+    s->world->ops->wake_at(s->world, n->wake_ns, SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots));
 }
 
 static int nemesis_spawn(lua_State *L) {
-    running_nemesis(L, "spawn");
+    uint32_t listed = running_nemesis(L, "spawn")->listed;
     if (!lua_isfunction(L, 1)) script_fail(L, "spawn: expected a function(cluster), not %s", describe_value(L, 1));
     lua_settop(L, 1);
-    start_nemesis(L);
+    start_nemesis(L, listed);
     return 0;
 }
 
@@ -103,7 +105,7 @@ static void start_leader_keeper(lua_State *L) {
     modules_push_field(L, cluster_module, "keep_leader");
     nodes_to_lua(L, script_of(L)->scenario.leader_nodes);
     lua_call(L, 1, 1);
-    start_nemesis(L);
+    start_nemesis(L, UINT32_MAX);
 }
 
 static int start_nemeses_protected(lua_State *L) {
@@ -111,7 +113,7 @@ static int start_nemeses_protected(lua_State *L) {
     lua_rawgeti(L, LUA_REGISTRYINDEX, s->nemeses.functions_ref);
     for (uint32_t i = 1; i <= s->scenario.nemeses; i++) {
         lua_rawgeti(L, -1, i);
-        start_nemesis(L);
+        start_nemesis(L, i - 1);
     }
     if (s->scenario.leader_nodes) start_leader_keeper(L);
     return 0;
@@ -169,25 +171,18 @@ void script_stop(struct script *s) {
     s->nemeses.stopped = true;
 }
 
-enum expect_argument { TEXT = 1, CONDITION, WITHIN, BEGAN }; /* stack indexes; the last two hold nanoseconds */
+enum expect_argument { TEXT = 1, CONDITION, WITHIN, PLACE, BEGAN }; /* stack indexes; times are nanoseconds */
 
 static int record_expectation(lua_State *L, bool holds) {
     struct script *s = script_of(L);
-    struct script_expectations *x = &s->nemeses.expectations;
-    uint64_t began_ns = (uint64_t)lua_tointeger(L, BEGAN), now_ns = world_now_ns(s->world);
-    x->held += holds;
-    if (!holds && x->failed++ == 0) {
-        struct script_place at = script_place(s, L);
-        char within[32] = "";
-        if (now_ns > began_ns)
-            snprintf(within, sizeof within, " within %.14g s", ns_to_seconds((uint64_t)lua_tointeger(L, WITHIN)));
-        snprintf(x->failure, sizeof x->failure, "%s:%d: expected at %.3f s%s, but not true: %s",
-                 at.required ? at.file : s->short_name, at.line, ns_to_seconds(began_ns), within,
-                 lua_tostring(L, TEXT));
-        x->began_ns = began_ns;
-        x->failed_ns = now_ns;
-        script_log(s, bytes_str(x->failure));
-    }
+    uint32_t place = (uint32_t)lua_tointeger(L, PLACE);
+    if (s->nemeses.rehearsal)
+        holds = true;
+    else if (holds)
+        s->log.all.expectations[place].held++;
+    else
+        nemesis_log_failure(s, (struct failed_expectation){place, lua_tostring(L, TEXT), (uint64_t)lua_tointeger(L, BEGAN),
+                                                           world_now_ns(s->world), (uint64_t)lua_tointeger(L, WITHIN)});
     lua_pushboolean(L, holds);
     return 1;
 }
@@ -206,6 +201,7 @@ static int on_condition_result(lua_State *L, int status, lua_KContext context) {
 
 static int evaluate_condition(lua_State *L, int status, lua_KContext context) {
     lua_settop(L, BEGAN);
+    if (script_of(L)->nemeses.rehearsal) return record_expectation(L, true);
     lua_pushvalue(L, CONDITION);
     if (lua_isfunction(L, -1)) lua_callk(L, 0, 1, 0, on_condition_result);
     return on_condition_result(L, LUA_OK, 0);
@@ -224,13 +220,9 @@ static int start_expectation(lua_State *L) {
     int64_t within_ns = waits ? seconds_argument(L, WITHIN, "expect", 0) : 0;
     lua_settop(L, CONDITION);
     lua_pushinteger(L, within_ns);
+    lua_pushinteger(L, nemesis_log_expectation(L));
     lua_pushinteger(L, (lua_Integer)world_now_ns(s->world));
-    s->nemeses.expectations.stated++;
     return evaluate_condition(L, LUA_OK, 0);
-}
-
-const struct script_expectations *script_expectations(const struct script *s) {
-    return &s->nemeses.expectations;
 }
 
 /* sometimes(text, condition): records in the history whether the named situation occurred. The default is true. */
@@ -269,49 +261,17 @@ static int core_await(lua_State *L) {
     return lua_yieldk(L, 0, 0, finish_await);
 }
 
-/* need(kind, message, moment): adds a fault kind, and what it is aimed at, to what the world must support. */
-static int core_need(lua_State *L) {
-    int kind = fault_kind_find(luaL_optstring(L, 1, ""));
-    script_of(L)->load.needs.certain |= (kind < 0 ? 0 : 1u << kind) | (lua_toboolean(L, 2) ? FAULT_AIMED : 0) |
-                                        (lua_toboolean(L, 3) ? FAULT_MOMENTS : 0);
+/* step(name, done, is_procedure): announces an event of a timeline or an operator's procedure, or marks it as done. */
+static int core_step(lua_State *L) {
+    nemesis_log_step(script_of(L), (struct nemesis_step){luaL_checkstring(L, 1), .done = lua_toboolean(L, 2),
+                                                         .is_procedure = lua_toboolean(L, 3)});
     return 0;
-}
-
-/* expect(name, begun): registers an event of a timeline as pending, or removes it once it has begun.
- * expect(name, ended, true) does the same for an operator's procedure. */
-static int core_expect(lua_State *L) {
-    struct script *s = script_of(L);
-    if (!s->nemeses.pending_events) s->nemeses.pending_events = json_object();
-    if (lua_toboolean(L, 2))
-        json_object_del(s->nemeses.pending_events, luaL_checkstring(L, 1));
-    else
-        json_object_set_new_nocheck(s->nemeses.pending_events, luaL_checkstring(L, 1),
-                                    json_boolean(lua_toboolean(L, 3)));
-    return 0;
-}
-
-static const char *first_pending(json_t *all, bool procedure) {
-    void *at = json_object_iter(all);
-    while (at && json_is_true(json_object_iter_value(at)) != procedure) at = json_object_iter_next(all, at);
-    return json_object_iter_key(at);
-}
-
-const char *script_missed_event(const struct script *s) {
-    return first_pending(s->nemeses.pending_events, false);
-}
-
-const char *script_unfinished(const struct script *s) {
-    return first_pending(s->nemeses.pending_events, true);
 }
 
 /* parts_waiting(change): adds to the number of parts of staggered faults that have not begun. */
 static int core_parts_waiting(lua_State *L) {
     script_of(L)->nemeses.parts_waiting += luaL_checkinteger(L, 1);
     return 0;
-}
-
-uint64_t script_parts_waiting(const struct script *s) {
-    return (uint64_t)s->nemeses.parts_waiting;
 }
 
 /* foresee(settings): while the scenario is loaded, says that nodes will get these settings, so that an image which they
@@ -332,9 +292,8 @@ static int core_jitter(lua_State *L) {
 }
 
 const luaL_Reg nemesis_core[] = {{"await", core_await},
-                                 {"need", core_need},
-                                 {"expect", core_expect},
-                                 {"jitter", core_jitter},
+                                 {"step", core_step},
+{"jitter", core_jitter},
                                  {"foresee", core_foresee},
                                  {"parts_waiting", core_parts_waiting},
                                  {NULL, NULL}};

@@ -15,3 +15,19 @@ void generators_start(struct script *s); /* sets scenario.workload and scenario.
 /* Pops the recipes (or nil) and then a Lua generator, and initializes g with both. */
 void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream stream);
 void operations_read(struct fields *scenario); /* reads the field `operations`; call it after reading the workload */
+
+/* needs.c */
+extern const luaL_Reg needs_core[];
+uint32_t needs_declared(lua_State *L, int at); /* of a fault or a nemesis */
+void needs_read(lua_State *L);                 /* sets the scenario's needs; call it after nemesis_log_start */
+/* Returns the spare places and disks that a rehearsal of a loaded script asks for, and that its scenario lacks. */
+uint32_t needs_unprepared(struct script *s, bool prepares_disks);
+
+/* nemesis_log.c; each records an action of the running nemesis */
+void nemesis_log_start(lua_State *L); /* for the list of nemeses on top */
+void nemesis_log_fault(struct script *s, uint32_t fault);
+void nemesis_log_transfer(struct script *s);
+void nemesis_log_step(struct script *s, struct nemesis_step step);
+uint32_t nemesis_log_expectation(lua_State *L); /* counts a call of expect(), and returns the index of its place */
+void nemesis_log_failure(struct script *s, struct failed_expectation failure);
+void nemesis_log_free(struct script_log *log);

@@ -148,6 +148,21 @@ void allocator_save(struct script *s) {
     buffer_append(&a->snapshot, a->base, a->usage.high_water);
 }
 
+struct buffer allocator_copy(const struct script *s) {
+    const struct allocator *a = s->limits.allocator;
+    struct buffer copy = {0};
+    buffer_append(&copy, &a->usage, sizeof a->usage);
+    buffer_append(&copy, a->base, a->usage.high_water);
+    return copy;
+}
+
+void allocator_restore(struct script *s, struct buffer *copy) {
+    struct allocator *a = s->limits.allocator;
+    memcpy(&a->usage, copy->data, sizeof a->usage);
+    memcpy(a->base, copy->data + sizeof a->usage, a->usage.high_water);
+    buffer_free(copy);
+}
+
 void allocator_close(struct script *s) {
     struct allocator *a = s->limits.allocator;
     s->limits.allocator = NULL;

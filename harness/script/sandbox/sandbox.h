@@ -53,6 +53,8 @@ void script_restrict_fields(lua_State *L, const struct record_type *type);
 /* Returns the saved state and sets s->limits.restored, or else an empty state. Returns NULL if memory is short. */
 lua_State *allocator_open(struct script *s);
 void allocator_save(struct script *s);  /* takes the snapshot that allocator_open restores */
+struct buffer allocator_copy(const struct script *s); /* of the whole Lua state, while no Lua code runs */
+void allocator_restore(struct script *s, struct buffer *copy); /* returns to that state, and frees the copy */
 void allocator_close(struct script *s); /* discards the state without lua_close: no object has a finalizer */
 
 /* Adds Lua's standard libraries, made deterministic and limited, to the top table, which is the base library. */
@@ -62,8 +64,8 @@ int pattern_call(lua_State *L);                       /* the wrapper of string.f
 
 /* Returns -1 with e set if the text uses something that scenarios may not use, else 0. */
 int source_check(const char *name, struct bytes text, struct error *e);
-bool source_calls_expect(struct bytes text);  /* harrow's expect(), and not a function that the text defines */
-struct needs source_needs(struct bytes text); /* from the names in the text */
+void source_add_hints(struct source_hints *hints, struct bytes text);
+bool source_has_change(struct source_hints hints, struct bytes bytecode); /* whether it has one of the hinted names */
 
 /* Pushes and returns the value as a string that contains no address. Uses __tostring. */
 const char *text_of(lua_State *L, int at);

@@ -45,8 +45,7 @@ end
 -- Returns a function that draws a fault of this kind, for `every`.
 function maelstrom.fault(name)
   local kind = kind_named(name)
-  core.need(kind[1])
-  return kind[2]
+  return core.declare(kind[2], kind[1])
 end
 
 -- Declares the parameters of a workload, with these further defaults, and returns their values.

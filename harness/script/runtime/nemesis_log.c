@@ -1,0 +1,117 @@
+/* Writes the log of the nemeses. A rehearsal after the run adds only which faults and expectations were still to come,
+ * and one before the run adds nothing. */
+#include "harness/script/runtime/runtime.h"
+
+#define CALLERS_MAX 4u /* lines in the place of an expectation; a recursion would give ever new places */
+
+void nemesis_log_start(lua_State *L) {
+    struct script *s = script_of(L);
+    struct nemesis_log *all = &s->log.all;
+    all->nemeses_count = s->scenario.nemeses;
+    all->nemeses = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *all->nemeses);
+    s->log.needs = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *s->log.needs);
+    for (uint32_t i = 0; i < all->nemeses_count; i++, lua_pop(L, 1)) {
+        lua_rawgeti(L, -1, i + 1);
+        s->log.needs[i] = needs_declared(L, -1);
+        s->load.needs.listed |= s->log.needs[i];
+        all->nemeses[i] = (struct nemesis_record){.has_faults = s->log.needs[i] & ~NEEDS_OWN_CODE};
+    }
+}
+
+void nemesis_log_free(struct script_log *log) {
+    free(log->all.faults);
+    free(log->all.steps);
+    free(log->all.expectations);
+    free(log->all.failures);
+    free(log->first_callers);
+}
+
+/* Returns the record of the running nemesis, or NULL: a generator can use a cluster object, too. */
+static struct nemesis_record *running_record(struct script *s) {
+    const struct nemesis *n = s->nemeses.running;
+    bool recorded = n && n->listed < s->scenario.nemeses && s->nemeses.rehearsal != REHEARSAL_BEFORE_RUN;
+    return recorded ? &s->log.all.nemeses[n->listed] : NULL;
+}
+
+void nemesis_log_fault(struct script *s, uint32_t fault) {
+    struct nemesis_log *all = &s->log.all;
+    struct nemesis_record *record = running_record(s);
+    if (record) record->has_faults = true;
+    if (!record || s->nemeses.rehearsal) return;
+    ARRAY_ROOM(all->faults, all->faults_count, s->log.faults_capacity);
+    all->faults[all->faults_count++] = (struct started_fault){fault, s->nemeses.running->listed};
+}
+
+void nemesis_log_transfer(struct script *s) {
+    struct nemesis_record *record = running_record(s);
+    if (!record) return;
+    record->has_faults = true;
+    record->transfers += !s->nemeses.rehearsal;
+}
+
+void nemesis_log_step(struct script *s, struct nemesis_step step) {
+    struct nemesis_log *all = &s->log.all;
+    if (!running_record(s) || s->nemeses.rehearsal) return;
+    step.nemesis = s->nemeses.running->listed;
+    for (size_t i = 0; i < all->steps_count; i++) {
+        if (all->steps[i].nemesis != step.nemesis || strcmp(all->steps[i].name, step.name) != 0) continue;
+        all->steps[i].done = step.done;
+        return;
+    }
+    step.name = script_keep(s, step.name);
+    ARRAY_ROOM(all->steps, all->steps_count, s->log.steps_capacity);
+    all->steps[all->steps_count++] = step;
+}
+
+static void describe_place(lua_State *L, struct buffer *out) {
+    const struct script *s = script_of(L);
+    lua_Debug frame;
+    uint32_t lines = 0;
+    for (int level = 0; lines < CALLERS_MAX && lua_getstack(L, level, &frame); level++) {
+        lua_getinfo(L, "Sl", &frame);
+        if (frame.currentline <= 0 || !script_owns_source(s, frame.source)) continue;
+        buffer_printf(out, "%s%s:%d", lines++ ? ", called from " : "",
+                      *frame.source == '=' ? frame.source + 1 : s->short_name, frame.currentline);
+    }
+    if (!lines) buffer_printf(out, "%s", s->short_name);
+}
+
+uint32_t nemesis_log_expectation(lua_State *L) {
+    struct script *s = script_of(L);
+    struct nemesis_log *all = &s->log.all;
+    struct buffer place = {0};
+    uint32_t i = 0;
+    if (s->nemeses.rehearsal == REHEARSAL_BEFORE_RUN) return 0;
+    describe_place(L, &place);
+    while (i < all->expectations_count && strcmp(all->expectations[i].place, (char *)place.data) != 0) i++;
+    if (i == all->expectations_count) {
+        ARRAY_ROOM(all->expectations, i, s->log.expectations_capacity);
+        ARRAY_ROOM(s->log.first_callers, i, s->log.callers_capacity);
+        all->expectations[all->expectations_count++] = (struct expectation_record){script_keep(s, (char *)place.data)};
+        s->log.first_callers[i] = s->nemeses.running->number;
+    }
+    buffer_free(&place);
+    all->expectations[i].stated += !s->nemeses.rehearsal;
+    return i;
+}
+
+void nemesis_log_failure(struct script *s, struct failed_expectation failure) {
+    struct nemesis_log *all = &s->log.all;
+    all->expectations[failure.expectation].failed++;
+    for (size_t i = all->failures_count; i-- > 0 && all->failures[i].failed_ns + NS_PER_S > failure.failed_ns;)
+        if (all->failures[i].expectation == failure.expectation) return;
+    failure.text = script_keep(s, failure.text);
+    ARRAY_ROOM(all->failures, all->failures_count, s->log.failures_capacity);
+    all->failures[all->failures_count++] = failure;
+    if (all->failures_count > 1) return;
+    char *line = nemesis_log_describe(all, &failure);
+    script_log(s, bytes_str(line));
+    free(line);
+}
+
+char *nemesis_log_describe(const struct nemesis_log *log, const struct failed_expectation *x) {
+    char within[32] = "";
+    if (x->failed_ns > x->began_ns) snprintf(within, sizeof within, " within %.14g s", ns_to_seconds(x->within_ns));
+    return xformat("%s: expected at %.3f s%s, but not true: %.300s", log->expectations[x->expectation].place,
+                   ns_to_seconds(x->began_ns), within, x->text);
+}
