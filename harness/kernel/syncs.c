@@ -25,13 +25,20 @@ static struct filesystem *disk_of(const struct thread *t) {
 static void wait_for_disk(struct thread *t, int64_t result) {
     struct kernel *k = t->k;
     uint64_t duration_ns = k->events->on_sync(k->events->ctx, t->program->host);
-    trace(k, "%s syncs for %llu us", host_name(k, t->program->host).text,
+    bool hangs = duration_ns >= DISK_HANG_NS;
+    if (hangs) trace(k, "a sync of %s hangs", host_name(k, t->program->host).text);
+    else trace(k, "%s syncs for %llu us", host_name(k, t->program->host).text,
           (unsigned long long)(duration_ns / NS_PER_US));
     kernel_hash_add(k, hash_mix(k->now_ns, t->program->host));
     t->sync.running = true;
     t->sync.result = result;
-    t->deadline = (struct deadline){TIME_SIMULATED, k->now_ns + duration_ns};
+    t->deadline = hangs ? (struct deadline){0} : (struct deadline){TIME_SIMULATED, k->now_ns + duration_ns};
+    t->key = hangs;
     thread_wait(t, WAIT_DISK);
+}
+
+void kernel_end_hanging_syncs(struct kernel *k, uint8_t host) {
+    threads_wake(k, host, WAIT_DISK, true);
 }
 
 void sync_finish(struct thread *t) {

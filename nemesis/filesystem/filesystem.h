@@ -30,6 +30,7 @@ struct filesystem_settings {
 };
 void filesystem_configure(struct filesystem *f, struct filesystem_settings s); /* call it before any program runs */
 void filesystem_condition(struct filesystem *f, const struct disk_condition *c);
+struct disk_condition filesystem_condition_now(struct filesystem *f);
 /* Drops what programs have read from the page cache, so that read faults reach their next reads. */
 void filesystem_expire_reads(struct filesystem *f);
 

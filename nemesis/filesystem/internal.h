@@ -162,7 +162,6 @@ bool filesystem_fault_occurs(struct filesystem *f, uint32_t ppm, uint64_t *count
 static inline bool reads_are_faulty(const struct disk_condition *c) {
     return c->read_error_ppm || c->read_rot_ppm || c->io_delay_ns;
 }
-struct disk_condition filesystem_condition_now(struct filesystem *f);
 void filesystem_count(struct filesystem *f, uint64_t *counter, uint64_t by);
 /* Saves `error` for filesystem_host_error if it means that the real disk is full or broken. Returns `error`. */
 int filesystem_record_error(struct filesystem *f, int error);

@@ -44,14 +44,16 @@ static bool is_killed(pid_t thread) {
     return killed;
 }
 
-/* Waits until due_ns. Returns false if the process is killed or the power is cut first. */
-static bool wait_until(struct filesystem *f, fuse_req_t request, uint64_t due_ns) {
-    bool aborted = false;
+/* Waits for duration_ns from start_ns on. If the disk hangs, waits until `delay_ns`, a member of f->condition, no longer
+ * says so. Returns false if the process is killed or the power is cut first. */
+static bool wait_for(struct filesystem *f, fuse_req_t request, uint64_t start_ns, uint64_t duration_ns, const uint64_t *delay_ns) {
+    bool aborted = false, hangs = duration_ns >= DISK_HANG_NS;
+    uint64_t due_ns = hangs ? UINT64_MAX : start_ns + duration_ns;
     pthread_mutex_lock(&f->state);
     for (;;) {
         uint64_t now = monotonic_ns(), until = now + KILL_POLL_NS < due_ns ? now + KILL_POLL_NS : due_ns;
         aborted = f->stopping;
-        if (aborted || now >= due_ns) break;
+        if (aborted || now >= due_ns || (hangs && *delay_ns < DISK_HANG_NS)) break;
         if (fuse_req_interrupted(request)) {
             pthread_mutex_unlock(&f->state);
             aborted = is_killed(fuse_req_ctx(request)->pid);
@@ -66,7 +68,7 @@ static bool wait_until(struct filesystem *f, fuse_req_t request, uint64_t due_ns
 }
 
 static bool wait_io_delay(struct filesystem *f, fuse_req_t request, const struct disk_condition *c) {
-    return c->io_delay_ns == 0 || wait_until(f, request, monotonic_ns() + c->io_delay_ns);
+    return c->io_delay_ns == 0 || wait_for(f, request, monotonic_ns(), c->io_delay_ns, &f->condition.io_delay_ns);
 }
 
 static void on_init(void *ctx, struct fuse_conn_info *c) {
@@ -361,7 +363,8 @@ static void on_fsync(fuse_req_t request, fuse_ino_t number, int data_only, struc
     int error = 0;
     if (!sync_begin_file(f, n, fuse_req_ctx(request)->pid, &s)) {
         error = sync_backing(f, n);
-        if (!error) error = wait_until(f, request, start_ns + s.duration_ns) ? filesystem_end_sync(f, &s) : EIO;
+        if (!error && !wait_for(f, request, start_ns, s.duration_ns, &f->condition.sync_stall_ns)) error = EIO;
+        if (!error) error = filesystem_end_sync(f, &s);
     }
     fuse_reply_err(request, error);
 }

@@ -32,6 +32,8 @@
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/internal.h"
 
+#define HANG_POLL_NS (10 * NS_PER_MS) /* how often a sync that hangs checks whether its fault has ended */
+
 static struct sock_filter code[2][BPF_MAXINSNS];
 static struct sock_fprog programs[2] = {{.filter = code[0]}, {.filter = code[1]}}; /* without and with a file system */
 
@@ -191,6 +193,19 @@ static bool is_exec(const struct seccomp_data *call) {
     return call->arch == seccomp_arch_native() && (call->nr == SYS_execve || call->nr == SYS_execveat);
 }
 
+static void delay_call(struct syncs *s, struct call *c) {
+    uint64_t wait_ns = c->sync.duration_ns < DISK_HANG_NS ? c->sync.duration_ns : HANG_POLL_NS;
+    heap_push(&s->due, (struct heap_item){monotonic_ns() + wait_ns, s->sequence++, (uintptr_t)c});
+}
+
+static bool disk_hangs(struct syncs *s) {
+    if (s->filesystem) return filesystem_condition_now(s->filesystem).sync_stall_ns >= DISK_HANG_NS;
+    pthread_mutex_lock(&s->lock);
+    bool hangs = s->condition.sync_stall_ns >= DISK_HANG_NS;
+    pthread_mutex_unlock(&s->lock);
+    return hangs;
+}
+
 static void receive_sync_call(struct syncs *s) {
     struct seccomp_notif *request; /* allocated each time, because the kernel requires it zeroed */
     if (seccomp_notify_alloc(&request, NULL)) return;
@@ -205,7 +220,7 @@ static void receive_sync_call(struct syncs *s) {
         c->id = request->id;
         c->can_fail = request->data.nr != seccomp_syscall_resolve_name_arch(request->data.arch, "sync");
         c->answer = s->filesystem ? sync_filesystem(s, request, c) : choose_answer(s, &c->sync.duration_ns);
-        heap_push(&s->due, (struct heap_item){monotonic_ns() + c->sync.duration_ns, s->sequence++, (uintptr_t)c});
+        delay_call(s, c);
     }
     seccomp_notify_free(request, NULL);
 }
@@ -216,7 +231,13 @@ static struct call *pop_call(struct syncs *s) {
 
 static void answer_due_calls(struct syncs *s) {
     uint64_t now = monotonic_ns();
-    while (heap_top(&s->due) && heap_top(&s->due)->time_ns <= now) send_answer(s, pop_call(s));
+    while (heap_top(&s->due) && heap_top(&s->due)->time_ns <= now) {
+        struct call *c = pop_call(s);
+        if (c->sync.duration_ns >= DISK_HANG_NS && disk_hangs(s))
+            delay_call(s, c);
+        else
+            send_answer(s, c);
+    }
 }
 
 static void *serve_sync_calls(void *ctx) {

@@ -57,7 +57,7 @@ static void observe_drift(struct sim *s) {
 static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
     struct sim *s = world;
     struct sim_node *n = &s->node[node];
-    if (kind == FAULT_DISK) n->disk.condition = c->disk;
+    if (kind == FAULT_DISK) node_set_disk(n, c->disk);
     if (kind == FAULT_SLOW) n->slow_percent = c->slow_percent;
     if (kind == FAULT_CLOCK &&
         (c->clock.drift_ppm != n->clock.drift_ppm || c->clock.wall_offset_ns != n->clock.wall_offset_ns))

@@ -172,11 +172,29 @@ static void env_before_step(void *ctx, const void *state, const struct event *ev
         stops->on_step(stops->ctx, &(struct replica_step){n->id, s->now_ns, (uintptr_t)s->protocol->step, state, ev});
 }
 
+static void schedule_sync(struct sim_node *n, struct sync_request *r, uint64_t from_ns, uint64_t to_ns) {
+    r->hangs = false;
+    r->wait = path_add_wait(n->sim, (struct wait){from_ns, to_ns, r->cause, PART_DISK, n->id});
+    sim_schedule(n->sim, to_ns, r->payload);
+}
+
+static bool disk_hangs(const struct sim_node *n) {
+    return n->disk.condition.sync_stall_ns + n->disk.condition.io_delay_ns >= DISK_HANG_NS;
+}
+
 void node_start_sync(struct sim_node *n, uint64_t duration_ns, uint64_t payload) {
-    struct sim *s = n->sim;
+    uint64_t now_ns = n->sim->now_ns;
     struct sync_request *r = &n->syncs[payload >> 16 & 0xff];
-    r->wait = path_add_wait(s, (struct wait){s->now_ns, s->now_ns + duration_ns, r->cause, PART_DISK, n->id});
-    sim_schedule(s, s->now_ns + duration_ns, payload);
+    r->payload = payload;
+    r->hangs_from_ns = now_ns;
+    r->hangs = duration_ns >= DISK_HANG_NS && disk_hangs(n); /* the fault may have ended while the CPU was busy */
+    if (!r->hangs) schedule_sync(n, r, now_ns, now_ns + (duration_ns < DISK_HANG_NS ? duration_ns : 0));
+}
+
+void node_set_disk(struct sim_node *n, struct disk_condition c) {
+    n->disk.condition = c;
+    for (struct sync_request *r = n->syncs; r < n->syncs + SYNCS_MAX && !disk_hangs(n); r++)
+        if (r->hangs) schedule_sync(n, r, r->hangs_from_ns, n->sim->now_ns);
 }
 
 static void on_disk_sync(void *ctx, uint32_t file, uint64_t cookie) {

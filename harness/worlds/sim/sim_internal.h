@@ -75,7 +75,8 @@ struct sync_request {
     uint32_t file;
     uint64_t cookie, began_ns;
     uint64_t cause, wait;
-    bool open;
+    uint64_t hangs_from_ns, payload; /* the payload is that of the event that ends it */
+    bool open, hangs;
 };
 
 struct sim_clock { /* runs at (1 + drift) times the speed of true time */
@@ -260,6 +261,7 @@ static inline const struct members *node_members(const struct sim_node *n) {
     return replica_members(n->replica, &index, &committed);
 }
 void node_after_step(struct sim_node *n);
+void node_set_disk(struct sim_node *n, struct disk_condition c); /* also ends the syncs that no longer hang */
 void node_start_sync(struct sim_node *n, uint64_t duration_ns, uint64_t payload); /* the disk begins its work */
 void node_on_timer(struct sim_node *n, uint8_t id, uint64_t sequence);
 void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation);

@@ -97,8 +97,8 @@ int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct
     if (h->node[0].filesystem || (spec->kind != FAULT_POWER && !fails)) return 0;
     if (h->user.world->no_fuse) return error_set(e, "this fault needs FUSE: %s", h->user.world->no_fuse);
     return error_set(
-        e, "the nodes have plain disks, because the text of the scenario names no disk fault; call one by its "
-           "full name, such as disk.power_loss or disk.error");
+        e, "the nodes have plain disks, because harrow could not foresee this fault; build a disk fault outside of "
+ "the nemesis, as in local fault = disk.power_loss(1)");
 }
 
 static void pause_or_resume(struct simulated *s, uint8_t node) {
@@ -154,6 +154,7 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
         struct disk_condition errors = c->disk;
         errors.sync_stall_ns = errors.io_delay_ns = 0; /* cleared, or the file system would wait in real time */
         n->stall_ns = c->disk.sync_stall_ns + c->disk.io_delay_ns;
+        if (n->stall_ns < DISK_HANG_NS) kernel_end_hanging_syncs(s->kernel, node);
         if (h->node[node].filesystem) filesystem_condition(h->node[node].filesystem, &errors);
         if (!n->expires_reads) expire_reads(s, node);
     }
