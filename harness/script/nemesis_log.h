@@ -47,3 +47,5 @@ struct nemesis_log {
 
 /* Returns a line that describes the failure. The caller frees it. */
 char *nemesis_log_describe(const struct nemesis_log *log, const struct failed_expectation *x);
+/* Whether a log that was read from a file has all its texts, and no index that is out of range. */
+bool nemesis_log_is_sound(const struct nemesis_log *log, uint32_t history_faults);

@@ -1,5 +1,6 @@
 /* Collects facts: what each nemesis did. */
 #include "harness/run/facts/collect.h"
+#include "harness/run/facts/store.h"
 
 void collect_nemeses(const struct runner *r, struct facts *f) {
     const struct target *t = r->target;
@@ -20,3 +21,64 @@ void collect_nemeses(const struct runner *r, struct facts *f) {
                                         .target = t->title,
                                         .idle_remark = r->seen.no_effect};
 }
+
+static const struct field nemesis_fields[] = {
+    {FIELD(nemesis_record, has_faults, AS_FLAG)},
+    {FIELD(nemesis_record, transfers, AS_INTEGER)},
+    {FIELD(nemesis_record, awaits, AS_STRING)},
+    {0},
+};
+static const struct field started_fields[] = {
+    {FIELD(started_fault, fault, AS_FAULT)},
+    {FIELD(started_fault, nemesis, AS_INTEGER)},
+    {0},
+};
+static const struct field step_fields[] = {
+    {FIELD(nemesis_step, name, AS_STRING)},
+    {FIELD(nemesis_step, nemesis, AS_INTEGER)},
+    {FIELD(nemesis_step, is_procedure, AS_FLAG)},
+    {FIELD(nemesis_step, done, AS_FLAG)},
+    {0},
+};
+static const struct field expectation_fields[] = {
+    {FIELD(expectation_record, place, AS_STRING)},
+    {FIELD(expectation_record, stated, AS_INTEGER)},
+    {FIELD(expectation_record, held, AS_INTEGER)},
+    {FIELD(expectation_record, failed, AS_INTEGER)},
+    {FIELD(expectation_record, nemesis_returns, AS_FLAG)},
+    {0},
+};
+static const struct field failure_fields[] = {
+    {FIELD(failed_expectation, expectation, AS_INTEGER)},
+    {FIELD(failed_expectation, text, AS_STRING)},
+    {FIELD(failed_expectation, began_ns, AS_INTEGER)},
+    {FIELD(failed_expectation, failed_ns, AS_INTEGER)},
+    {FIELD(failed_expectation, within_ns, AS_INTEGER)},
+    {0},
+};
+static const struct field log_fields[] = {
+    {FIELD_LIST(nemesis_log, nemeses, nemeses_count, AS_OBJECT), nemesis_fields},
+    {FIELD_LIST(nemesis_log, faults, faults_count, AS_OBJECT), started_fields},
+    {FIELD_LIST(nemesis_log, steps, steps_count, AS_OBJECT), step_fields},
+    {FIELD_LIST(nemesis_log, expectations, expectations_count, AS_OBJECT), expectation_fields},
+    {FIELD_LIST(nemesis_log, failures, failures_count, AS_OBJECT), failure_fields},
+    {FIELD(nemesis_log, parts_waiting, AS_INTEGER)},
+    {0},
+};
+const struct field nemesis_facts_fields[] = {
+    {FIELD(nemesis_facts, log, AS_OBJECT), log_fields},
+    {FIELD_LIST(nemesis_facts, skipped, skipped_count, AS_FLAG)},
+    {FIELD(nemesis_facts, dead, AS_NODES)},
+    {FIELD(nemesis_facts, drawn, AS_FLAG)},
+    {FIELD(nemesis_facts, lists_operations, AS_FLAG)},
+    {FIELD(nemesis_facts, invariants, AS_FLAG)},
+    {FIELD(nemesis_facts, node_programs, AS_FLAG)},
+    {FIELD(nemesis_facts, idle_links_ok, AS_FLAG)},
+    {FIELD(nemesis_facts, crashes_spared, AS_INTEGER)},
+    {FIELD(nemesis_facts, crash_too_wide, AS_FLAG)},
+    {FIELD(nemesis_facts, workload_ended, AS_FLAG)},
+    {FIELD(nemesis_facts, names_no_leader, AS_FLAG)},
+    {FIELD(nemesis_facts, target, AS_STRING)},
+    {FIELD(nemesis_facts, idle_remark, AS_STRING)},
+    {0},
+};

@@ -167,7 +167,7 @@ static uint32_t judge_kinds(struct judgement *j) {
     for (const struct kind *k = kinds; k < kinds + count; k++) {
         add_part(j, "the fault", history_text(h, k->name), k->seen.effective);
         if (!k->seen.effective)
-            buffer_printf(&idle, "%s%s (started %u time%s)", idle.size ? ", " : "", show_text(h, k->name).text,
+            buffer_printf(&idle, "%s%s (started %u time%s)", idle.size ? ", " : "", history_text(h, k->name),
                           k->seen.started, plural(k->seen.started));
     }
     if (idle.size && is_first_miss(j, "a fault had no effect"))
