@@ -26,9 +26,11 @@ static void wait_for_disk(struct thread *t, int64_t result) {
     struct kernel *k = t->k;
     uint64_t duration_ns = k->events->on_sync(k->events->ctx, t->program->host);
     bool hangs = duration_ns >= DISK_HANG_NS;
-    if (hangs) trace(k, "a sync of %s hangs", host_name(k, t->program->host).text);
-    else trace(k, "%s syncs for %llu us", host_name(k, t->program->host).text,
-          (unsigned long long)(duration_ns / NS_PER_US));
+    if (hangs)
+        trace(k, "a sync of %s hangs", host_name(k, t->program->host).text);
+    else
+        trace(k, "%s syncs for %llu us", host_name(k, t->program->host).text,
+              (unsigned long long)(duration_ns / NS_PER_US));
     kernel_hash_add(k, hash_mix(k->now_ns, t->program->host));
     t->sync.running = true;
     t->sync.result = result;

@@ -67,6 +67,8 @@ static uint32_t add_to_history(struct injector *in, const struct fault_request *
     struct script_cluster *c = &in->base;
     uint32_t record = history_fault_start(c->history, world_now_ns(c->world), r->name, r->detail, r->colour);
     ARRAY_ROOM(c->scopes, record, in->scopes_capacity);
+    ARRAY_ROOM(in->skipped, record, in->skipped_capacity);
+    in->skipped[record] = false;
     c->scopes[record] = has_scope ? fault_scope_of(&r->spec) : (struct fault_scope){0};
     if (has_scope && c->history->keeps_tries) describe_fault(&c->history->faults[record], &r->spec, &c->scopes[record]);
     return record;
@@ -225,6 +227,7 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     struct node_names hit = node_names_of(spared ? r.spec.nodes : 0);
     if (spared) r.detail = r.spec.nodes ? hit.text : "no node";
     *record = fault.record = add_to_history(in, &r, !left_out);
+    in->skipped[*record] = skipped;
     if (left_out) strcpy(c->history->faults[*record].parameters, FAULT_LEFT_OUT);
     if (!left_out) track_effects(in, &r, &fault);
     ARRAY_ROOM(in->active, in->active_count, in->active_capacity);
@@ -271,6 +274,11 @@ void injector_start(struct injector *in, const struct run_options *o, const stru
 void injector_heal(struct injector *in) {
     in->healed = true;
     while (in->active_count) end_fault(&in->base, in->active[in->active_count - 1].record, &(uint64_t){0});
+    /* A destroyed node stays down even if its fault was lifted. After this point, it is no longer a part of the system. */
+    for (uint32_t i = 0; i < in->base.history->faults_count; i++) {
+        struct fault_scope *scope = &in->base.scopes[i];
+        if (scope->destroys) scope->lingers_ns = world_now_ns(in->base.world) - in->base.history->faults[i].end_ns;
+    }
     if (in->base.membership) membership_heal(in->base.membership);
 }
 
@@ -297,6 +305,7 @@ bool injector_has_failed_writes(const struct injector *in, uint32_t node, uint64
 void injector_free(struct injector *in) {
     membership_free(in->base.membership);
     free(in->base.scopes);
+    free(in->skipped);
     free(in->active);
     free(in->exit_causes);
     *in = (struct injector){0};

@@ -178,6 +178,8 @@ struct injector {
     bool has_cuts; /* a partition is active */
     struct injected_fault *active;
     size_t active_count, active_capacity, scopes_capacity;
+    bool *skipped; /* for each fault of the history, whether the options skip it */
+    size_t skipped_capacity;
     struct exit_cause *exit_causes; /* the faults so far that can explain an exit */
     size_t exit_causes_count, exit_causes_capacity;
     uint64_t longest_delay_ns; /* the longest delay of a link or disk among the faults so far */

@@ -230,6 +230,7 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
                                 .given_target = target,
                                 .moments = moments,
                                 .moments_count = moments_count,
+                                .prepares_disks = !target->runs_in_process && !world_is_real_time(o->world),
                                 .messages = messages,
                                 .messages_count = messages ? MESSAGE_KINDS_MAX : 0};
     return script_load(o->scenario_name, o->scenario_text, &so, e);

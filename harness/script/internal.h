@@ -114,14 +114,14 @@ struct script_nemeses {
     struct nemesis *running; /* or NULL */
     bool stopped, reseeded;
     enum { REHEARSAL_NONE, REHEARSAL_BEFORE_RUN, REHEARSAL_AFTER_RUN } rehearsal;
-    uint32_t asked; /* in a rehearsal: the capabilities that the nemeses have asked for */
-    json_t *warnings;       /* for script_warning */
-    int64_t parts_waiting;  /* how many parts of staggered faults wait for their turn */
+    uint32_t asked;        /* in a rehearsal: the capabilities that the nemeses have asked for */
+    json_t *warnings;      /* for script_warning */
+    int64_t parts_waiting; /* how many parts of staggered faults wait for their turn */
 };
 
 struct script_log {
     struct nemesis_log all;
-    uint32_t *needs; /* for each listed nemesis, what it has declared */
+    uint32_t *needs;         /* for each listed nemesis, what it has declared */
     uint32_t *first_callers; /* for each expectation, the number of the coroutine that reached it first */
     size_t faults_capacity, steps_capacity, expectations_capacity, callers_capacity, failures_capacity;
     bool complete;

@@ -41,20 +41,14 @@ static const struct field step_fields[] = {
     {0},
 };
 static const struct field expectation_fields[] = {
-    {FIELD(expectation_record, place, AS_STRING)},
-    {FIELD(expectation_record, stated, AS_INTEGER)},
-    {FIELD(expectation_record, held, AS_INTEGER)},
-    {FIELD(expectation_record, failed, AS_INTEGER)},
-    {FIELD(expectation_record, nemesis_returns, AS_FLAG)},
-    {0},
+    {FIELD(expectation_record, place, AS_STRING)},         {FIELD(expectation_record, stated, AS_INTEGER)},
+    {FIELD(expectation_record, held, AS_INTEGER)},         {FIELD(expectation_record, failed, AS_INTEGER)},
+    {FIELD(expectation_record, nemesis_returns, AS_FLAG)}, {0},
 };
 static const struct field failure_fields[] = {
-    {FIELD(failed_expectation, expectation, AS_INTEGER)},
-    {FIELD(failed_expectation, text, AS_STRING)},
-    {FIELD(failed_expectation, began_ns, AS_INTEGER)},
-    {FIELD(failed_expectation, failed_ns, AS_INTEGER)},
-    {FIELD(failed_expectation, within_ns, AS_INTEGER)},
-    {0},
+    {FIELD(failed_expectation, expectation, AS_INTEGER)}, {FIELD(failed_expectation, text, AS_STRING)},
+    {FIELD(failed_expectation, began_ns, AS_INTEGER)},    {FIELD(failed_expectation, failed_ns, AS_INTEGER)},
+    {FIELD(failed_expectation, within_ns, AS_INTEGER)},   {0},
 };
 static const struct field log_fields[] = {
     {FIELD_LIST(nemesis_log, nemeses, nemeses_count, AS_OBJECT), nemesis_fields},

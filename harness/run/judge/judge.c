@@ -1,6 +1,7 @@
 /* Runs all checks on the finished history and merges their verdicts: invalid beats unknown, and unknown beats valid.
  * The first check with the worst verdict becomes the reason of the run, so causes are listed before their effects. */
 #include "harness/run/judge/judge.h"
+#include "harness/run/facts/collect.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -40,7 +41,8 @@ static void add_scenario_check(const struct runner *r, const struct scenario_che
     c->items[c->count - 1].source = k;
 }
 
-static void run_checks(const struct runner *r, const struct lateness *late, struct check_list *c) {
+static void run_checks(const struct runner *r, const struct facts *f, struct check_list *c) {
+    const struct lateness *late = &f->late;
     add_check(c, invariants_check(r), TRAIT_INVARIANTS | TRAIT_EXCUSABLE);
     add_check(c, assertions_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
     add_check(c, terms_check(r), 0);
@@ -50,7 +52,7 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
         first_timed += first_timed == c->count && !is_timed_check(k);
         add_scenario_check(r, k, late, c);
     }
-    add_check(c, expectations_check(r, late), TRAIT_EXCUSABLE | TRAIT_NEEDS_WHOLE_RUN);
+    add_check(c, expectations_check(f), TRAIT_EXCUSABLE | TRAIT_NEEDS_WHOLE_RUN);
     /* A node that stays down or has exited explains why timed checks fail, so its check is listed before them. */
     checks_insert(c, r->recovery.dead ? first_timed : c->count, recovers_check(r, late),
                   TRAIT_RECOVERS | TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED |
@@ -63,8 +65,8 @@ static void run_checks(const struct runner *r, const struct lateness *late, stru
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
     add_check(c, logs_check(r), TRAIT_EXCUSABLE);
     add_check(c, load_check(r, late), TRAIT_LOAD | TRAIT_JUDGES_TEST);
-    add_check(c, crashes_check(r), TRAIT_IN_SUMMARY);
-    add_check(c, faults_check(r), TRAIT_JUDGES_TEST);
+    add_check(c, crashes_check(f), TRAIT_IN_SUMMARY);
+    add_check(c, faults_check(f), TRAIT_JUDGES_TEST);
     if (r->world->real_time) add_check(c, lateness_check(r->world), 0);
     struct check_result settings = settings_check(r);
     checks_insert(c, settings.verdict == VERDICT_VALID ? c->count : 0, settings, TRAIT_IN_SUMMARY);
@@ -172,14 +174,15 @@ static void classify_failure(const struct check_list *list, struct run_result *o
 
 void judge_run(struct runner *r, struct run_result *out) {
     struct check_list c = {0};
-    struct lateness late = find_late_windows(r);
+    struct facts f;
+    facts_collect(r, &f);
     if (r->world->activity.mistake.text)
-        run_checks_after_mistake(r, &late, &c);
+        run_checks_after_mistake(r, &f.late, &c);
     else
-        run_checks(r, &late, &c);
+        run_checks(r, &f, &c);
     for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
-    check_outside_causes(r, &late, &c);
-    free(late.start_ns);
+    check_outside_causes(r, &f.late, &c);
+    facts_free(&f);
     result_summarize(r, out);
     out->checks = xmalloc(c.count * sizeof *out->checks);
     out->checks_count = c.count;

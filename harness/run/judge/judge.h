@@ -11,7 +11,7 @@
 #pragma once
 
 #include "harness/run/internal.h"
-#include "harness/run/judge/range.h"
+#include "harness/run/judge/facts.h"
 
 void judge_run(struct runner *r, struct run_result *out);
 void judge_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
@@ -51,12 +51,13 @@ void detail_append(struct check_result *c, const char *format, ...) PRINTF_LIKE(
 /* The built-in checks. Each returns NOTHING_TO_REPORT if it does not apply to the run. */
 struct check_result invariants_check(const struct runner *r);
 struct check_result recovers_check(const struct runner *r, const struct lateness *late);
-struct check_result expectations_check(const struct runner *r, const struct lateness *late);
+struct check_result expectations_check(const struct facts *f);
 struct check_result members_check(const struct runner *r, const struct lateness *late);
 bool members_conflict(const struct runner *r); /* whether two nodes committed different members */
 struct check_result load_check(const struct runner *r, const struct lateness *late);
-struct check_result faults_check(const struct runner *r);
-struct check_result crashes_check(const struct runner *r);
+struct check_result faults_check(const struct facts *f);
+const char *cure_of_short_run(const struct facts *f); /* such as "set a longer --time" */
+struct check_result crashes_check(const struct facts *f);
 struct check_result lateness_check(const struct world *w);
 struct check_result settings_check(const struct runner *r);
 struct check_result exits_check(const struct runner *r);

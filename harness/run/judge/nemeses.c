@@ -57,7 +57,8 @@ static bool served_after(const struct facts *f, uint32_t nodes, uint64_t time_ns
 static enum fault_test test_of(const struct facts *f, uint32_t fault) {
     const struct nemesis_facts *n = &f->nemeses;
     if (fault < n->skipped_count && n->skipped[fault]) return SKIPPED;
-    if (hits_idle_links(f, fault)) return f->service.messages.servers && !n->idle_links_ok ? NO_MESSAGES : BY_OPERATIONS;
+    if (hits_idle_links(f, fault))
+        return f->service.messages.servers && !n->idle_links_ok ? NO_MESSAGES : BY_OPERATIONS;
     if (!f->history->faults[fault].affected) return NO_EFFECT;
     uint32_t hit = are_independent(f) ? f->scopes[fault].nodes & ~n->dead : 0;
     if (served_after(f, hit, f->history->faults[fault].start_ns)) return BY_OPERATIONS;
@@ -122,7 +123,8 @@ static void explain_wait(struct judgement *j, const struct nemesis_record *nemes
     if (nemesis->awaits)
         detail_append(&j->out, "; the moment \"%s\" never came", nemesis->awaits);
     else if (j->facts->nemeses.names_no_leader)
-        detail_append(&j->out, "; the target file has no `leader` or `status`, so a nemesis waits for a leader in vain");
+        detail_append(&j->out,
+                      "; the target file has no `leader` or `status`, so a nemesis waits for a leader in vain");
 }
 
 /* result_require_evidence reports faults that have started, and of which none is tested. */
@@ -219,7 +221,8 @@ static void describe_effects(struct judgement *j, uint32_t kinds) {
     if (idle && !f->service.messages.servers)
         detail_append(&j->out, "; the nodes sent each other no messages, so no fault of a link could affect them");
     else if (idle && f->nemeses.idle_links_ok)
-        result_caveat(&j->out, "faults between nodes cut nothing: the nodes sent messages only to clients and services");
+        result_caveat(&j->out,
+                      "faults between nodes cut nothing: the nodes sent messages only to clients and services");
 }
 
 static void name_faults(struct judgement *j, enum fault_test test) {

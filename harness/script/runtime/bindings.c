@@ -464,7 +464,7 @@ void core_open(lua_State *L) {
                                          {"of_service", core_mark_of_service},
                                          {"fail", core_fail},
                                          {"warn", core_warn},
-{"warn_of_nil", core_warn_of_nil},
+                                         {"warn_of_nil", core_warn_of_nil},
                                          {"import", core_import},
                                          {"nearest", core_nearest_name},
                                          {"parameters", core_parameter_names},

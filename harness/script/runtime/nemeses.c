@@ -181,8 +181,9 @@ static int record_expectation(lua_State *L, bool holds) {
     else if (holds)
         s->log.all.expectations[place].held++;
     else
-        nemesis_log_failure(s, (struct failed_expectation){place, lua_tostring(L, TEXT), (uint64_t)lua_tointeger(L, BEGAN),
-                                                           world_now_ns(s->world), (uint64_t)lua_tointeger(L, WITHIN)});
+        nemesis_log_failure(s,
+                            (struct failed_expectation){place, lua_tostring(L, TEXT), (uint64_t)lua_tointeger(L, BEGAN),
+                                                        world_now_ns(s->world), (uint64_t)lua_tointeger(L, WITHIN)});
     lua_pushboolean(L, holds);
     return 1;
 }
@@ -293,7 +294,7 @@ static int core_jitter(lua_State *L) {
 
 const luaL_Reg nemesis_core[] = {{"await", core_await},
                                  {"step", core_step},
-{"jitter", core_jitter},
+                                 {"jitter", core_jitter},
                                  {"foresee", core_foresee},
                                  {"parts_waiting", core_parts_waiting},
                                  {NULL, NULL}};

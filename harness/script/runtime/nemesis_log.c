@@ -120,7 +120,8 @@ bool nemesis_log_is_sound(const struct nemesis_log *log, uint32_t history_faults
     bool sound = true;
     for (size_t i = 0; i < log->faults_count; i++)
         sound &= log->faults[i].fault < history_faults && log->faults[i].nemesis < log->nemeses_count;
-    for (size_t i = 0; i < log->steps_count; i++) sound &= log->steps[i].name && log->steps[i].nemesis < log->nemeses_count;
+    for (size_t i = 0; i < log->steps_count; i++)
+        sound &= log->steps[i].name && log->steps[i].nemesis < log->nemeses_count;
     for (size_t i = 0; i < log->expectations_count; i++) sound &= log->expectations[i].place != NULL;
     for (size_t i = 0; i < log->failures_count; i++)
         sound &= log->failures[i].text && log->failures[i].expectation < log->expectations_count;

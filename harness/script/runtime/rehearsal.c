@@ -129,8 +129,8 @@ static uint32_t rehearse(struct script *s) {
     *saved = *s;
 
     struct rehearsal r = {{.ops = &ops, .membership = &changeable, .capabilities = UINT32_MAX}, .script = s};
-    r.cluster = (struct script_cluster){&r.world,         history_new(),       .skips_changes = true, .begin = begin_fault,
-                                        .end = end_fault, .transfer = transfer};
+    r.cluster = (struct script_cluster){
+        &r.world, history_new(), .skips_changes = true, .begin = begin_fault, .end = end_fault, .transfer = transfer};
     s->nemeses.rehearsal = after_run ? REHEARSAL_AFTER_RUN : REHEARSAL_BEFORE_RUN;
     s->nemeses.warnings = NULL;
     s->nemeses.stopped = false;

@@ -52,8 +52,8 @@ void script_restrict_fields(lua_State *L, const struct record_type *type);
 
 /* Returns the saved state and sets s->limits.restored, or else an empty state. Returns NULL if memory is short. */
 lua_State *allocator_open(struct script *s);
-void allocator_save(struct script *s);  /* takes the snapshot that allocator_open restores */
-struct buffer allocator_copy(const struct script *s); /* of the whole Lua state, while no Lua code runs */
+void allocator_save(struct script *s);                         /* takes the snapshot that allocator_open restores */
+struct buffer allocator_copy(const struct script *s);          /* of the whole Lua state, while no Lua code runs */
 void allocator_restore(struct script *s, struct buffer *copy); /* returns to that state, and frees the copy */
 void allocator_close(struct script *s); /* discards the state without lua_close: no object has a finalizer */
 

@@ -28,8 +28,16 @@ int source_check(const char *name, struct bytes text, struct error *e) {
 
 static const struct {
     const char *written, *name; /* in the text, and among the constants of the compiled function */
-} changes[] = {{":add", "add"}, {":promote", "promote"}, {":remove", "remove"}, {":replace", "replace"}, {":resize", "resize"},
-               {":change", "change"}, {"churn", "churn"}, {"operator.replace", "replace"}, {"operator.reconcile", "reconcile"}, {"operator.evacuate", "evacuate"}};
+} changes[] = {{":add", "add"},
+               {":promote", "promote"},
+               {":remove", "remove"},
+               {":replace", "replace"},
+               {":resize", "resize"},
+               {":change", "change"},
+               {"churn", "churn"},
+               {"operator.replace", "replace"},
+               {"operator.reconcile", "reconcile"},
+               {"operator.evacuate", "evacuate"}};
 #define CHANGES (sizeof changes / sizeof *changes)
 
 /* Whether the word occurs, other than as the key of a field. */
@@ -55,6 +63,7 @@ void source_add_hints(struct source_hints *hints, struct bytes text) {
 
 bool source_has_change(struct source_hints hints, struct bytes bytecode) {
     for (size_t i = 0; i < CHANGES; i++)
-        if (hints.changes >> i & 1 && memmem(bytecode.data, bytecode.size, changes[i].name, strlen(changes[i].name))) return true;
+        if (hints.changes >> i & 1 && memmem(bytecode.data, bytecode.size, changes[i].name, strlen(changes[i].name)))
+            return true;
     return false;
 }

@@ -98,7 +98,7 @@ int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct
     if (h->user.world->no_fuse) return error_set(e, "this fault needs FUSE: %s", h->user.world->no_fuse);
     return error_set(
         e, "the nodes have plain disks, because harrow could not foresee this fault; build a disk fault outside of "
- "the nemesis, as in local fault = disk.power_loss(1)");
+           "the nemesis, as in local fault = disk.power_loss(1)");
 }
 
 static void pause_or_resume(struct simulated *s, uint8_t node) {
