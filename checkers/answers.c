@@ -143,38 +143,64 @@ static bool is_blind(const struct history *h, const uint8_t *blind, uint32_t op)
     return blind[h->f[op]] || (h->f[op] == OP_TXN && only_writes(h, h->argument[op]));
 }
 
-/* Counts the acknowledged changes that began after all reads of their key had ended. An operation without a key, such
- * as a transaction, may concern every key. */
-static uint64_t count_unread(const struct history *h, const uint8_t *blind, bool *any_read) {
+struct read_coverage {
+    uint64_t changes, unread; /* acknowledged changes; those that began after all reads of their key had ended */
+    uint32_t unread_keys;     /* keys that were changed, and of which no change was read */
+    bool any_read;
+};
+
+/* An operation without a key, such as a transaction, may concern every key. */
+static struct read_coverage find_coverage(const struct history *h, const uint8_t *blind) {
     uint64_t *read_ns = xcalloc((size_t)h->strings.count + 1, sizeof *read_ns); /* by key: just after its last read */
-    uint64_t keyless_ns = 0, last_ns = 0, count = 0;
+    uint64_t keyless_ns = 0, last_ns = 0;
     for (uint32_t op = 0; op < h->count; op++) {
         if (!history_answered(h, op) || is_blind(h, blind, op)) continue;
         uint64_t *of_key = h->key[op] == NO_STRING ? &keyless_ns : &read_ns[h->key[op]], ns = h->complete_ns[op] + 1;
         if (ns > *of_key) *of_key = ns;
         if (ns > last_ns) last_ns = ns;
     }
+
+    struct read_coverage c = {.any_read = last_ns > 0};
+    bool *changed = xcalloc((size_t)h->strings.count + 1, sizeof *changed); /* by key */
     for (uint32_t op = 0; op < h->count; op++) {
-        if (h->status[op] != OP_OK || h->invoke_ns[op] < keyless_ns) continue;
-        count +=
-            h->invoke_ns[op] >= (h->key[op] == NO_STRING ? last_ns : read_ns[h->key[op]]) && is_blind(h, blind, op);
+        if (h->status[op] != OP_OK || !is_blind(h, blind, op)) continue;
+        uint32_t key = h->key[op];
+        bool unread = h->invoke_ns[op] >= keyless_ns && h->invoke_ns[op] >= (key == NO_STRING ? last_ns : read_ns[key]);
+        c.changes++;
+        c.unread += unread;
+        if (key == NO_STRING) continue;
+        c.unread_keys += unread && !changed[key];
+        changed[key] = true;
     }
+    free(changed);
     free(read_ns);
-    *any_read = last_ns > 0;
-    return count;
+    return c;
+}
+
+/* Whether an operation both read and changed the state, as a cas does. The next one then tests that change. */
+static bool has_updates(const struct history *h, const uint8_t *blind) {
+    for (uint32_t op = 0; op < h->count; op++)
+        if (h->status[op] == OP_OK && h->f[op] != OP_READ && !is_blind(h, blind, op)) return true;
+    return false;
 }
 
 void result_require_reads(const struct history *h, const struct check_options *o, struct check_result *out) {
     if (out->verdict != VERDICT_VALID || !out->judged || strcmp(out->judged_what, ALL_SUCCESSES) != 0) return;
     uint8_t blind[FUNCTIONS_MAX];
     roles_find(h, "write delete add append enqueue push insert", blind);
-    bool any_read;
-    uint64_t unread = count_unread(h, blind, &any_read);
-    result_left_out_quietly(out, unread, "changes", NEVER_READ);
-    if (any_read) {
-        if (unread < out->judged) out->judged -= unread;
+    struct read_coverage c = find_coverage(h, blind);
+    result_left_out_quietly(out, c.unread, "changes", NEVER_READ);
+    bool needs_reads = o && o->needs_reads;
+    if (!c.any_read) {
+        result_judged(out, 0, needs_reads ? "successful reads" : optional_reads);
+        result_caveat(out, "nothing was read, so nothing shows whether the changes took effect");
         return;
     }
-    result_judged(out, 0, o && o->needs_reads ? "successful reads" : optional_reads);
-    result_caveat(out, "nothing was read, so nothing shows whether the changes took effect");
+
+    if (c.unread < out->judged) out->judged -= c.unread;
+    if (needs_reads && c.changes && c.unread == c.changes && !has_updates(h, blind))
+        result_judged(out, 0, "reads of a changed key");
+    if (c.unread_keys)
+        result_caveat(out, "%u key%s changed, but never read afterwards", c.unread_keys,
+                      c.unread_keys == 1 ? " was" : "s were");
 }

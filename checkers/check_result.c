@@ -136,6 +136,11 @@ void result_explain(struct check_result *out, struct buffer *text) {
     *text = (struct buffer){0};
 }
 
+void result_set_untested(struct check_result *out, const char *why) {
+    result_set(out, VERDICT_UNKNOWN, "%s", why);
+    out->not_exercised = true;
+}
+
 void result_set_read(struct check_result *out, const struct check_options *o, const char *unread, const char *format,
                      ...) {
     va_list args;
@@ -147,7 +152,7 @@ void result_set_read(struct check_result *out, const struct check_options *o, co
     else if (o && o->unread_is_valid)
         result_set(out, VERDICT_VALID, "%s; %s", account, unread);
     else
-        result_set(out, VERDICT_UNKNOWN, "%s", unread);
+        result_set_untested(out, unread);
     free(account);
 }
 

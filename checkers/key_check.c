@@ -89,6 +89,16 @@ void key_unknown(struct key_check *k, const char *format, ...) {
     free(why);
 }
 
+void key_untested(struct key_check *k, const char *format, ...) {
+    if (*k->untested.text) return;
+    va_list args;
+    va_start(args, format);
+    char *why = xvformat(format, args);
+    va_end(args);
+    k->untested = show("%s: %s", show_key(k->h, k->key).text, why);
+    free(why);
+}
+
 void key_unfit(struct key_check *k, uint32_t op, const char *does) {
     if (k->unknown.size) return;
     k->unfit_op = op;
@@ -108,37 +118,68 @@ bool key_check_start(struct key_check *k, const char *name, const char *names, c
     if (names) roles_find(h, names, k->roles);
     k->h = h;
     k->unfit_op = NONE;
+    k->verdict_only = o && o->verdict_only;
     k->budget = budget_of(o);
     k->memory.budget = &k->budget;
     return history_trusted(h, out) && (!names || roles_cover(h, k->roles, out));
 }
 
-bool key_check_all(struct key_check *k, void (*judge)(struct key_check *k, const uint32_t *ops, uint32_t count),
-                   struct check_result *out) {
-    struct groups groups;
-    (void)groups_make(&groups, k->h, &k->budget); /* else there is no group, and the budget is spent */
-    for (uint32_t g = 0; g < groups.count && !k->finding.line.size && !budget_spent_now(&k->budget); g++) {
-        uint64_t claimed = k->budget.memory_bytes;
-        k->key = groups.key[g];
-        judge(k, groups.ops + groups.first[g], groups.first[g + 1] - groups.first[g]);
-        if (k->finding.line.size) finding_name_key(&k->finding, k->h, k->key, k->key_noun);
-        memory_free(&k->memory);
-        budget_release(&k->budget, k->budget.memory_bytes - claimed);
+typedef void key_judge(struct key_check *k, const uint32_t *ops, uint32_t count);
+
+static void judge_group(struct key_check *k, key_judge *judge, const struct groups *groups, uint32_t g) {
+    uint64_t claimed = k->budget.memory_bytes;
+    k->key = groups->key[g];
+    judge(k, groups->ops + groups->first[g], groups->first[g + 1] - groups->first[g]);
+    memory_free(&k->memory);
+    budget_release(&k->budget, k->budget.memory_bytes - claimed);
+}
+
+/* Judges the keys from group g on, to tell how much the whole history has lost. A key that is unknown, or has another
+ * violation, may have lost more. */
+static void add_other_losses(struct key_check *k, key_judge *judge, const struct groups *groups, uint32_t g) {
+    struct finding first = k->finding;
+    uint64_t lost = first.lost;
+    uint32_t keys = 1;
+    bool exact = true;
+    k->finding = (struct finding){0};
+    for (; g < groups->count && !budget_spent_now(&k->budget); g++) {
+        judge_group(k, judge, groups, g);
+        lost += k->finding.lost;
+        keys += k->finding.lost > 0;
+        exact &= k->finding.lost || !k->finding.line.size;
+        finding_free(&k->finding);
     }
+
+    exact &= k->budget.state == BUDGET_LEFT && !k->unknown.size && !*k->untested.text;
+    k->finding = first;
+    buffer_printf(&k->finding.line, "; %s%" PRIu64 " lost in all, in %u of %u keys", exact ? "" : "at least ", lost,
+                  keys, groups->count);
+}
+
+bool key_check_all(struct key_check *k, key_judge *judge, struct check_result *out) {
+    struct groups groups;
+    uint32_t g = 0;
+    (void)groups_make(&groups, k->h, &k->budget); /* else there is no group, and the budget is spent */
     k->keys = groups.count;
+    while (g < groups.count && !k->finding.line.size && !budget_spent_now(&k->budget))
+        judge_group(k, judge, &groups, g++);
+    if (k->finding.line.size) finding_name_key(&k->finding, k->h, k->key, k->key_noun);
+    if (k->finding.lost && groups.count > 1 && !k->verdict_only) add_other_losses(k, judge, &groups, g);
     memory_free(&groups.memory);
     return key_check_end(k, out);
 }
 
 bool key_check_end(struct key_check *k, struct check_result *out) {
     memory_free(&k->memory);
-    bool valid = !k->finding.line.size && k->budget.state == BUDGET_LEFT && !k->unknown.size;
+    bool valid = !k->finding.line.size && k->budget.state == BUDGET_LEFT && !k->unknown.size && !*k->untested.text;
     if (k->finding.line.size)
         finding_report(&k->finding, k->h, out);
     else if (k->budget.state != BUDGET_LEFT)
         result_set_budget_spent(&k->budget, out);
     else if (k->unknown.size)
         result_blame(out, k->unfit_op, "%s", buffer_text(&k->unknown));
+    else if (*k->untested.text)
+        result_set_untested(out, k->untested.text);
     else
         result_judged_successes(out, k->h);
     finding_free(&k->finding);

@@ -20,6 +20,7 @@ struct finding { /* a violation and its evidence; zero-initialise */
     size_t noun_end;     /* in the line: where finding_name makes its noun plural */
     uint32_t violations; /* as in check_result */
     const char *anomaly; /* a constant for result_anomaly; may be NULL */
+    uint64_t lost;       /* how many lost elements the line counts; key_check_all adds those of the other keys */
 };
 /* Replaces the finding. Returns its line, for the caller to write. */
 struct buffer *finding_start(struct finding *f, uint32_t violations, const char *anomaly, const uint32_t *ops,
@@ -40,6 +41,8 @@ struct key_check { /* a check with more state embeds this as its first member */
     struct memory memory;   /* freed after each key */
     struct finding finding; /* of the first invalid key */
     struct buffer unknown;  /* why the verdict is unknown; empty if it is not */
+    struct phrase untested; /* why a key was not tested; empty if all were */
+    bool verdict_only;      /* as in check_options */
     uint32_t unfit_op;      /* the operation that `unknown` blames, or NONE */
     const char *key_noun;   /* what a finding calls a key, such as "lease"; may be NULL */
     uint32_t key, keys;     /* the key that is being judged, and the number of keys */
@@ -51,6 +54,8 @@ struct key_check { /* a check with more state embeds this as its first member */
  * completes the sentence "operation 5 ...", as in "returned no list". */
 void key_unknown(struct key_check *k, const char *format, ...) PRINTF_LIKE(2, 3);
 void key_unfit(struct key_check *k, uint32_t op, const char *does);
+/* Like key_unknown, if the history just did not test the key. Any other unknown reason takes precedence. */
+void key_untested(struct key_check *k, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Records that no read followed some changes (`what`: "adds", ...) of the current key. */
 void key_unread(struct key_check *k, uint64_t count, const char *what);
 /* Returns false once a violation is found or the budget is spent. */

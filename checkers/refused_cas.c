@@ -1,6 +1,6 @@
 /* A cas that the system refused without the value that it found. A failed operation did not happen, so no model
- * objects to it, and a store that refuses every cas would pass. A single false refusal is no violation: a client may
- * build its cas from a read and a conditional write, which can fail for other reasons. */
+ * objects to it, and a store that refuses every cas would pass. A false refusal is no proof of a violation, since a
+ * client may report other failures as mismatches. So it makes the verdict unknown. */
 #include "checkers/explanations/explanations.h"
 
 static bool is_refusal(const struct history *h, uint32_t op) {
@@ -39,7 +39,8 @@ static uint32_t find_false_refusal(const struct history *h, const uint32_t *ops,
     return refusal;
 }
 
-void result_review_refusals(const struct history *h, const struct check_options *o, struct check_result *out) {
+void result_review_refusals(const struct history *h, bool may_be_stale, const struct check_options *o,
+                            struct check_result *out) {
     uint32_t refusals = 0, refusal = NONE, witness = NONE;
     bool succeeded = false;
     for (uint32_t op = 0; op < h->count; op++) {
@@ -48,7 +49,7 @@ void result_review_refusals(const struct history *h, const struct check_options 
         succeeded |= h->status[op] == OP_OK;
     }
     result_left_out(out, refusals, "refusals of a cas", "the value was not reported");
-    if (succeeded || refusals == 0) return;
+    if (refusals == 0 || (succeeded && (may_be_stale || (o && o->stale_refusals)))) return;
     struct budget b = budget_of(o);
     struct groups keys;
     if (!groups_make(&keys, h, &b)) result_set_budget_spent(&b, out);
@@ -56,9 +57,10 @@ void result_review_refusals(const struct history *h, const struct check_options 
         refusal = find_false_refusal(h, keys.ops + keys.first[g], keys.first[g + 1] - keys.first[g], &witness);
     memory_free(&keys.memory);
     if (refusal == NONE) return;
-    result_set(out, VERDICT_UNKNOWN,
-               "no cas succeeded, not even operation %u, although its key held the expected value %s (operation %u)",
-               refusal, show_value(h, h->pool[h->argument[refusal].first]).text, witness);
+    struct phrase what = succeeded ? show("operation %u, a cas, was refused as a mismatch", refusal)
+                                   : show("no cas succeeded, not even operation %u", refusal);
+    result_set(out, VERDICT_UNKNOWN, "%s, although its key held the expected value %s (operation %u)", what.text,
+               show_value(h, h->pool[h->argument[refusal].first]).text, witness);
     result_show_ops(out, h, (uint32_t[]){witness, refusal}, 2);
-    out->reason = "every cas was refused";
+    out->reason = succeeded ? "a cas was refused although it matched" : "every cas was refused";
 }

@@ -364,7 +364,10 @@ local function final_sets(history)
 end
 
 local function check_restore(history)
-  if not times then return nil, "the run ended before operator.restore had restored the cluster" end
+  if not times then
+    history:judged(0)
+    return nil, "the run ended before operator.restore had restored the cluster"
+  end
   for op in history:ops() do
     if op.f ~= "add" and (op.f ~= "read" or op.result and type(op.result) ~= "table") then
       return nil, "this check needs the workload set"

@@ -40,7 +40,10 @@ end
 local function owners(history)
   local fault, ring, views, texts = history:faults()[1], successors(), {}, {}
   local keys, most, total, before, last, latest = 0, 0, 0, 0, 0, nil
-  if not (fault and fault.ended) then return nil, "the partition did not end" end
+  if not (fault and fault.ended) then
+    history:judged(0)
+    return nil, "the partition did not end"
+  end
   for op in history:ops { f = "members", status = "ok", final = false } do
     if keys > 0 and op.invoked > fault.started then total, last = total + op.invoked - before, op.invoked end
     local node, text = op.result[1], table.concat(op.result[2], " ")
@@ -56,7 +59,10 @@ local function owners(history)
   local text = ("up to %d of %d keys had two owners, for %.1f s in all, and until %.1f s after healing")
     :format(most, KEYS, total, after)
   if after > within then return false, text, { latest } end
-  if before < fault.ended + within then return nil, "the answers end too early; so far " .. text end
+  if before < fault.ended + within then
+    history:judged(0)
+    return nil, "the answers end too early; so far " .. text
+  end
   return true, text
 end
 

@@ -14,7 +14,10 @@ end
 
 local function views(history)
   local cut, kill = table.unpack(history:faults())
-  if not kill then return nil, "the run is too short for all three events" end
+  if not kill then
+    history:judged(0)
+    return nil, "the run is too short for all three events"
+  end
   local events = { { at = cut.started, gone = cut_off }, { at = cut.ended }, { at = kill.started, gone = killed } }
   local judged, slowest = {}, 0
   for op in history:ops { f = "members", status = "ok", final = false } do
@@ -30,7 +33,10 @@ local function views(history)
       judged[last] = age > within
     end
   end
-  if not (judged[1] and judged[2] and judged[3]) then return nil, "too few answers to judge all three events" end
+  if not (judged[1] and judged[2] and judged[3]) then
+    history:judged(0)
+    return nil, "too few answers to judge all three events"
+  end
   return true, ("all views were right at most %.1f s after each change"):format(slowest)
 end
 

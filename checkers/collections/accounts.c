@@ -61,6 +61,12 @@ static bool book_operation(struct queue *q, uint32_t op) {
     return true;
 }
 
+/* Jepsen's clients record an empty queue as a failure, often without an error. Other errors say nothing about it. */
+static bool found_nothing(const struct history *h, uint32_t op) {
+    if (h->status[op] == OP_FAIL) return h->error[op] == NO_STRING || h->error_kind[op] == ERROR_EMPTY;
+    return h->status[op] == OP_OK && h->result[op].kind == VALUE_NIL;
+}
+
 /* Did somebody, after all that was acknowledged, find nothing more? */
 static bool seen_empty(const struct key_check *k, const uint32_t *ops, uint32_t count) {
     const struct history *h = k->h;
@@ -73,7 +79,7 @@ static bool seen_empty(const struct key_check *k, const uint32_t *ops, uint32_t 
     for (uint32_t i = 0; i < count; i++) {
         uint32_t op = ops[i];
         uint8_t role = k->roles[h->f[op]];
-        bool nothing = h->status[op] == OP_FAIL || (h->status[op] == OP_OK && h->result[op].kind == VALUE_NIL);
+        bool nothing = found_nothing(h, op);
         bool all = role == TOTAL_DRAIN && h->status[op] == OP_OK;
         if (role != TOTAL_PUT && role < TOTAL_ACK && (nothing || all) && h->invoke_ns[op] >= last_ns) return true;
     }
@@ -88,7 +94,7 @@ static void name_element(const struct queue *q, uint32_t e, uint64_t nth, const 
 }
 
 /* Computes the totals, and names the first elements of each kind. */
-static void balance(struct queue *q, struct finding *f) {
+static void balance(struct queue *q, bool drained, struct finding *f) {
     for (uint32_t e = 0; e < q->elements.count; e++) {
         const struct account *a = &q->accounts[e];
         if (a->taken && !a->tried) name_element(q, e, ++q->unexpected, "never enqueued, but dequeued", f);
@@ -97,7 +103,7 @@ static void balance(struct queue *q, struct finding *f) {
         const struct account *a = &q->accounts[e];
         uint32_t least = a->taken < a->tried ? a->taken : a->tried;
         if (a->sure > a->taken) {
-            name_element(q, e, ++q->lost, "lost", f);
+            name_element(q, e, ++q->lost, drained ? "lost" : "not dequeued", f);
             q->missing += a->sure - a->taken;
         }
         if (a->tried && a->taken > a->tried) q->duplicated += a->taken - a->tried;
@@ -110,17 +116,21 @@ static void balance(struct queue *q, struct finding *f) {
 
 static void judge_accounts(struct queue *q, bool drained) {
     struct finding *f = &q->all->k.finding;
-    balance(q, f);
+    balance(q, drained, f);
     if (q->unexpected || (drained && q->missing > q->unknown_takes)) {
         f->anomaly = q->unexpected ? "an element came out without being added" : "an acknowledged element was lost";
+        f->lost = drained ? q->lost : 0;
         buffer_printf(&f->line,
                       " (%" PRIu64 " lost, %" PRIu64 " unexpected, %" PRIu64 " duplicated, %" PRIu64 " recovered)",
-                      q->lost, q->unexpected, q->duplicated, q->recovered);
+                      f->lost, q->unexpected, q->duplicated, q->recovered);
     } else if (q->lost) {
         finding_free(f);
-        key_unknown(&q->all->k, "%" PRIu64 " missing, but %s", q->missing,
-                    drained ? "dequeues with an unknown outcome may have taken them"
-                            : "the queue was not drained after the last enqueue");
+        if (drained)
+            key_unknown(&q->all->k, "%" PRIu64 " missing, but dequeues with an unknown outcome may have taken them",
+                        q->missing);
+        else
+            key_untested(&q->all->k, "%" PRIu64 " missing, but the queue was not drained after the last enqueue",
+                         q->missing);
     }
 }
 

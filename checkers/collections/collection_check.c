@@ -16,6 +16,7 @@ static const struct discipline disciplines[] = {
 };
 
 enum { ROLE_PUT = 1 };
+enum { FABRICATED = 1 }; /* a bit of check_result.violations */
 
 struct judgement {
     struct key_check k;
@@ -156,6 +157,7 @@ static bool is_fabricated(const struct collection *c, uint32_t element, struct f
     bool early = item->puts == 1 && item->take_returned < item->put_invoked;
     if (!never && !often && !early) return false;
     if (!f) return true;
+    f->violations = FABRICATED;
     f->anomaly = often && !never ? "an element came out twice" : "an element came out without being added";
     buffer_printf(&f->line, "%s was %s", show_element(c, element).text, c->d->taken);
     if (never)
@@ -341,6 +343,6 @@ void check_collection(const char *name, const struct history *h, const struct ch
                       struct check_result *out) {
     const struct discipline *d = disciplines;
     while (strcmp(d->name, name) != 0) d++;
-    const struct evidence e = {.check = judge_history, .what = d, .object = name};
+    const struct evidence e = {.check = judge_history, .what = d, .object = name, .counting = FABRICATED};
     check_answered(h, &e, o, out);
 }

@@ -33,6 +33,7 @@ struct set_history {
     uint32_t *stamps; /* by element: scratch, all zero at first */
     uint32_t *events; /* by position: the element of a first add, a read with SET_READ, or NONE */
     uint32_t positions;
+    bool ignores_results; /* a read returned elements but counts as failed, for example because it may be stale */
 };
 #define SET_READ 0x80000000u
 
@@ -101,7 +102,10 @@ static bool set_read_all(struct set_history *s, struct key_check *k, const uint3
     struct timeline t;
     uint32_t *kept = memory_take(&k->memory, count, sizeof *kept), n = 0;
     for (uint32_t i = 0; i < count && !budget_spent(b); i++) {
-        if (says_nothing(s->h, ops[i])) continue;
+        if (says_nothing(s->h, ops[i])) {
+            s->ignores_results |= list_size(s->h->result[ops[i]]) > 0;
+            continue;
+        }
         kept[n++] = ops[i];
         number_elements(s, ops[i], b);
     }
@@ -194,6 +198,7 @@ static void judge_set(struct set_history *s, struct budget *b, struct set_verdic
     }
     if (lost) {
         buffer_printf(&v->k.finding.line, " (%" PRIu64 " lost)", lost);
+        v->k.finding.lost = lost;
         v->k.finding.violations |= SET_LOST;
         finding_op(&v->k.finding, last->op);
     } else if (later) {
@@ -243,12 +248,13 @@ static void report_lost(const struct set_history *s, uint32_t element, const str
     uint64_t begin_ns = s->h->invoke_ns[absent->op];
     finding_name(f, s->h, s->table.values[element], 1, "lost");
     if (sight->present == NONE) {
-        buffer_printf(&f->line, ", acknowledged %s before the start of a read that lacks it; no read ever returned it",
-                      show_span(s->h, begin_ns - sight->known_ns).text);
+        buffer_printf(&f->line, ", acknowledged %s before the start of a read that lacks it%s",
+                      show_span(s->h, begin_ns - sight->known_ns).text,
+                      s->ignores_results ? "" : "; no read ever returned it");
     } else {
         const struct set_read *present = &s->reads[sight->present];
-        buffer_printf(&f->line, ", last seen in a read that began %s before one that lacks it",
-                      show_span(s->h, begin_ns - s->h->invoke_ns[present->op]).text);
+        buffer_printf(&f->line, ", %sseen in a read that began %s before one that lacks it",
+                      s->ignores_results ? "" : "last ", show_span(s->h, begin_ns - s->h->invoke_ns[present->op]).text);
         finding_op(f, present->op);
     }
     finding_op(f, s->members[element].witness);
@@ -290,9 +296,12 @@ static void judge_set_full(struct set_history *s, struct budget *b, struct set_v
     if (see_absent(s, sights, always, b)) {
         v->stable = false;
         for (uint32_t e = 0; e < s->table.count; e++) judge_element(s, e, &sights[e], v, &lost);
-        if (lost > 1) buffer_printf(&v->k.finding.line, " (%" PRIu64 " lost elements in all)", lost);
+        if (lost > 1)
+            buffer_printf(&v->k.finding.line, " (%" PRIu64 " lost elements %s)", lost,
+                          v->k.keys > 1 ? "in this key" : "in all");
+        v->k.finding.lost = lost;
         if (lost) v->k.finding.violations |= SET_LOST;
-        if (!lost && !v->stable) key_unknown(&v->k, "no element was seen to persist");
+        if (!lost && !v->stable) key_untested(&v->k, "no element was seen to persist");
     }
 }
 
@@ -312,7 +321,7 @@ static void judge_final_sets(struct set_history *s, struct budget *b, struct set
                 set_name(s, e, ++missing, what, &v->k.finding);
         if (!missing) continue;
         finding_op(&v->k.finding, read->op);
-        if (missing > 1) buffer_printf(&v->k.finding.line, " (%" PRIu64 " in all)", missing);
+        if (missing > 1) buffer_printf(&v->k.finding.line, " (%" PRIu64 " in this read)", missing);
         v->k.finding.violations |= SET_LOST;
     }
 }
@@ -488,7 +497,7 @@ static void judge_key(struct key_check *k, const uint32_t *ops, uint32_t count) 
         if (s.reads_count || v->judge == judge_order || v->judge == judge_final_sets)
             v->judge(&s, &k->budget, v);
         else
-            key_unknown(k, "the set was never read");
+            key_untested(k, "the set was never read");
         for (uint32_t e = 0; e < s.table.count; e++) v->adds += s.members[e].add != NONE;
         v->reads += s.reads_count;
     }

@@ -367,8 +367,8 @@ static void judge_renewals(struct key_check *k, const uint32_t *ops, uint32_t co
     if (end != NONE && !revoked && end_ns <= s.due_ns)
         report_lost_lease(k, &s, end);
     else if (outcome_is_unknown(k, &s, ops, count))
-        key_unknown(k,
-                    "its holder asked in vain for longer than the TTL, and nothing shows whether the lease survived");
+        key_untested(k,
+                     "its holder asked in vain for longer than the TTL, and nothing shows whether the lease survived");
 }
 
 void check_kept_alive(const struct history *h, const struct check_options *o, struct check_result *out) {

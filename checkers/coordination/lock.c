@@ -292,8 +292,10 @@ void check_lock(const char *name, const struct history *h, const struct check_op
     struct lock_kind kind = *row;
     kind.permits = permits_of(row, h, o);
     kind.amounts = kind.shared && values_are_amounts(h, o);
-    const struct evidence e = {
-        .check = judge_locks, .what = &kind, .object = kind.decide == check_ownership ? NULL : name};
+    const struct evidence e = {.check = judge_locks,
+                               .what = &kind,
+                               .object = kind.decide == check_ownership ? NULL : name,
+                               .words = KEEP_DETAIL};
     struct history answered = with_own_statuses(h);
     uint32_t failed = !kind.tokens && lock_answers_one_or_zero(h) ? fail_zero_answers(h, answered.status) : 0;
     check_answered(&answered, &e, o, out);

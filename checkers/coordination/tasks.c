@@ -93,7 +93,7 @@ static enum op_status status_of(const struct history *h, uint32_t op) {
 
 /* Returns whether `op` found its queue empty. Jepsen's clients record that as a failure with the error "empty". */
 static bool found_queue_empty(const struct history *h, uint32_t op) {
-    if (h->status[op] == OP_FAIL) return strstr(history_text(h, h->error[op]), "empty");
+    if (h->status[op] == OP_FAIL) return h->error_kind[op] == ERROR_EMPTY;
     return h->status[op] == OP_OK && (h->result[op].kind == VALUE_NIL || history_value_is(h, h->result[op], "false"));
 }
 
@@ -590,15 +590,18 @@ static void check_missing_messages(const struct task_queue *q, struct key_check 
     }
     if (lost > q->unknown_takes) {
         buffer_printf(&f.line, " (%" PRIu64 " of %u messages)", lost, q->names.count);
+        f.lost = lost;
         k->finding = f;
         return;
     }
     finding_free(&f);
     if (!missing) return;
-    key_unknown(k, "%" PRIu64 " message%s missing, but %s", missing, missing == 1 ? " is" : "s are",
-                lost     ? "operations with an unknown outcome may have removed that many"
-                : hidden ? "no client found the queue empty late enough to prove a loss"
-                         : "no client found the dead-letter queue empty at the end");
+    struct phrase what = show("%" PRIu64 " message%s missing", missing, missing == 1 ? " is" : "s are");
+    if (lost)
+        key_unknown(k, "%s, but operations with an unknown outcome may have removed that many", what.text);
+    else
+        key_untested(k, "%s, but no client found the %s", what.text,
+                     hidden ? "queue empty late enough to prove a loss" : "dead-letter queue empty at the end");
 }
 
 static void note_repeated_enqueue(const struct task_queue *q, struct key_check *k) {

@@ -191,7 +191,7 @@ void add_evidence(const struct history *h, const struct evidence *e, const struc
     out->maybe_fewer |= partial;
     if (describe) {
         describe(judge->context, &shown, b);
-    } else if (cut == CUT_OTHERS && complete && e->words != KEEP_ALL) {
+    } else if (cut == CUT_OTHERS && complete && e->words != KEEP_ALL && !(out->violations & e->counting)) {
         describe_subset(h, e, judge->context, out, b);
     }
     if (out->explanation) buffer_printf(&text, "%s", out->explanation);

@@ -37,6 +37,7 @@ struct evidence {
     const struct model *model; /* the model for object_make; may be NULL */
     /* Which texts of the first result stay when the counterexample shrinks. */
     enum { REWRITE_ALL, KEEP_DETAIL, KEEP_ALL } words;
+    uint32_t counting; /* violations whose texts count operations of the whole history, and so always stay */
 };
 /* Runs the check, and adds a counterexample to an invalid result unless verdict_only is set. */
 void check_with_evidence(const struct history *h, const struct evidence *e, const struct check_options *o,

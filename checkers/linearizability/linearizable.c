@@ -178,7 +178,7 @@ void check_linearizable(const struct history *h, const struct model *m, const st
     l.model = m;
     if (decide_all(&l, h)) conclude(&l);
     linearizability_free(&l);
-    if (out->verdict == VERDICT_VALID) result_review_refusals(h, o, out);
+    if (out->verdict == VERDICT_VALID) result_review_refusals(h, false, o, out);
 }
 
 struct model model_with_initial(const char *name, struct value initial) {

@@ -69,7 +69,7 @@ static void judge(struct watchers *w) {
     if (!w->count_after) return;
     for (uint32_t op = 0; op < h->count && !k->unknown.size && key_continues(k); op++) {
         if (k->roles[h->f[op]] == WRITE) continue;
-        if (strstr(history_text(h, h->error[op]), "nonmonotonic-watch")) /* the name of Jepsen's error */
+        if (h->error_kind[op] == ERROR_OLD_EVENT)
             buffer_printf(violate(w, op, NONE), "got an event that was not newer than the one before");
         else if (h->status[op] == OP_OK)
             judge_watch(w, op);

@@ -235,7 +235,7 @@ static void judge_monotonic(struct key_check *k, const uint32_t *ops, uint32_t c
         final = i;
     }
     if (final == NONE) {
-        key_unknown(k, "the elements were never read");
+        key_untested(k, "the elements were never read");
         return;
     }
     struct timeline t;

@@ -299,15 +299,17 @@ void check_transactions(const struct history *h, enum transactions_workload work
     struct question question = {workload, consistency ? consistency : "strict-serializable"};
     const struct evidence e = {.check = judge_transactions, .what = &question, .words = KEEP_DETAIL};
     check_transactions_answered(h, &e, o, out);
-    if (out->verdict == VERDICT_VALID) result_review_refusals(h, o, out);
-    if (out->reason != values_repeat) return;
+    if (out->verdict != VERDICT_VALID && out->reason != values_repeat) return;
     uint32_t model = consistency_find(consistency_canonical(question.consistency));
+    bool is_linearizable = model == consistency_find("strict-serializable") && !has_function(h, OP_TXN);
+    if (out->verdict == VERDICT_VALID) result_review_refusals(h, !is_linearizable, o, out);
+    if (out->reason != values_repeat) return;
     if (model == consistency_find("sequential")) {
         question.search = true;
         check_result_free(out);
         check_transactions_answered(h, &e, o, out);
-        if (out->verdict == VERDICT_VALID) result_review_refusals(h, o, out);
-    } else if (model == consistency_find("strict-serializable") && !has_function(h, OP_TXN)) {
+        if (out->verdict == VERDICT_VALID) result_review_refusals(h, true, o, out);
+    } else if (is_linearizable) {
         check_result_free(out);
         check_plain_registers(h, o, out);
     } else {

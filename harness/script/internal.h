@@ -155,10 +155,11 @@ struct script {
     struct world *world;
     struct history *history;
 
-    int checks_ref;                        /* registry reference of the list of check functions and models */
-    const struct history *checked_history; /* set while a Lua check runs */
-    uint32_t *checked_ops, checked_count;  /* those of its operations that the check sees: all but the extra reads */
-    struct check_result *check_result;     /* of that check */
+    int checks_ref;                         /* registry reference of the list of check functions and models */
+    const struct history *checked_history;  /* set while a Lua check runs */
+    uint32_t *checked_ops, checked_count;   /* those of its operations that the check sees: all but the extra reads */
+    struct check_result *check_result;      /* of that check */
+    bool check_saw_op, check_named_nothing; /* it got an operation; a filter named a function or key that none has */
     struct prng check_prng;
 };
 

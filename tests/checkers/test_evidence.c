@@ -121,7 +121,8 @@ static void expect_refusals(enum verdict verdict, const struct step *steps) {
         uint64_t count = 0;
         harrow_result *r = harrow_check(handle, checks[i], NULL);
         if ((int)harrow_result_verdict(r) != (int)verdict) fail_msg("%s: %s", checks[i], harrow_result_detail(r));
-        if (verdict == VERDICT_UNKNOWN) assert_non_null(strstr(harrow_result_detail(r), "no cas succeeded"));
+        if (verdict == VERDICT_UNKNOWN)
+            assert_non_null(strstr(harrow_result_detail(r), "although its key held the expected value"));
         assert_string_equal(harrow_result_left_out(r, 0, &count, NULL), "refusals of a cas");
         assert_int_equal(count, 1);
         assert_null(harrow_result_left_out(r, 1, NULL, NULL));
@@ -131,9 +132,10 @@ static void expect_refusals(enum verdict verdict, const struct step *steps) {
 }
 #define EXPECT(verdict, ...) expect_refusals(verdict, (const struct step[]){__VA_ARGS__, {0}})
 
-static void a_store_that_refuses_every_cas_is_not_valid(void **state) {
+static void a_store_that_refuses_a_matching_cas_is_not_valid(void **state) {
     const struct step write = {0, 1, 2, OP_WRITE, 1, OP_OK}, refused = {1, 10, 20, OP_CAS, 1, OP_FAIL};
     EXPECT(VERDICT_UNKNOWN, write, refused);
+    EXPECT(VERDICT_UNKNOWN, write, refused, {0, 21, 22, OP_CAS, 1, OP_OK});
     EXPECT(VERDICT_UNKNOWN, write, refused, {0, 21, 22, OP_WRITE, 2, OP_OK});
     EXPECT(VERDICT_UNKNOWN, write, {0, 2, 3, OP_CAS, 1, OP_FAIL}, {0, 3, 4, OP_WRITE, 2, OP_OK});
     EXPECT(VERDICT_UNKNOWN, write, {2, 1, 3, OP_WRITE, 2, OP_OK}, {0, 4, 5, OP_READ, 1, OP_OK}, refused);
@@ -146,7 +148,7 @@ static void a_refusal_that_may_be_right_is_only_left_out(void **state) {
     EXPECT(VERDICT_VALID, write, refused, {0, 19, 22, OP_WRITE, 2, OP_OK});
     EXPECT(VERDICT_VALID, {2, 0, 3, OP_WRITE, 2, OP_OK}, write, refused);
     EXPECT(VERDICT_VALID, write, {2, 3, 4, OP_WRITE, 2, OP_INFO}, {0, 5, 6, OP_READ, 1, OP_OK}, refused);
-    EXPECT(VERDICT_VALID, write, refused, {0, 21, 22, OP_CAS, 1, OP_OK});
+    EXPECT(VERDICT_VALID, write, refused, {0, 19, 22, OP_CAS, 1, OP_OK});
 }
 
 int main(void) {
@@ -154,7 +156,7 @@ int main(void) {
         cmocka_unit_test(every_check_counts_and_needs_evidence),
         cmocka_unit_test(operations_that_cannot_be_wrong_are_no_evidence),
         cmocka_unit_test(the_rule_changes_only_a_valid_result_that_judged_nothing),
-        cmocka_unit_test(a_store_that_refuses_every_cas_is_not_valid),
+        cmocka_unit_test(a_store_that_refuses_a_matching_cas_is_not_valid),
         cmocka_unit_test(a_refusal_that_may_be_right_is_only_left_out),
     };
     checks_use_work_clock(true);

@@ -39,6 +39,7 @@ void operation_push(lua_State *L, const struct history *h, uint32_t op, enum op_
 
 static void push_op(lua_State *L, const struct history *h, uint32_t index) {
     uint32_t op = script_of(L)->checked_ops[index];
+    script_of(L)->check_saw_op = true;
     operation_push(L, h, op, h->status[op]);
     set_integer(L, "index", (lua_Integer)index + 1);
     if (h->node[op] != NODE_NONE) set_integer(L, "node", h->node[op] + 1);
@@ -97,17 +98,34 @@ static int next_matching_op(lua_State *L) {
     return 1;
 }
 
+/* A name that no operation has may be misspelled, and the check would then pass without looking at anything. */
+static void note_absent_names(lua_State *L, const char *function, const char *key) {
+    struct script *s = script_of(L);
+    const struct history *h = s->checked_history;
+    if (s->check_named_nothing) return;
+    for (uint32_t op = 0; op < h->count && (function || key); op++) {
+        if (function && strcmp(function, history_function_name(h, h->f[op])) == 0) function = NULL;
+        if (key && strcmp(key, history_text(h, h->key[op])) == 0) key = NULL;
+    }
+    if (!function && !key) return;
+    s->check_named_nothing = true;
+    result_caveat(s->check_result, "no operation has %s = \"%.60s\"", function ? "f" : "key",
+                  function ? function : key);
+}
+
 /* Validates the filter at stack index 2. */
 static void validate_op_filter(lua_State *L) {
     if (!lua_istable(L, 2)) script_fail(L, "history:ops: the filter must be a table such as { f = \"read\" }");
     struct fields f = fields_of(L, 2, "history:ops: the filter");
-    const char *text;
+    const char *function = NULL, *key = NULL;
+    size_t status;
     bool final;
-    fields_string(&f, "f", &text);
-    fields_string(&f, "key", &text);
-    fields_string(&f, "status", &text);
+    fields_string(&f, "f", &function);
+    fields_string(&f, "key", &key);
+    fields_choice(&f, "status", history_status_names, 4, &status);
     fields_boolean(&f, "final", &final);
     fields_end(&f);
+    note_absent_names(L, function, key);
 }
 
 static int view_ops(lua_State *L) {
@@ -332,9 +350,13 @@ static void set_verdict(struct check_result *out, enum verdict verdict, const ch
 }
 
 /* A function that did not count has judged the operations that the system answered, unless it left something out. */
-static void count_answers(const struct history *h, struct check_result *out) {
+static void count_answers(const struct script *s, const struct history *h, struct check_result *out) {
     if (out->left_out_count) {
         set_verdict(out, VERDICT_UNKNOWN, "the check did not say what remains; call history:judged(count), too");
+        return;
+    }
+    if (s->check_named_nothing && !s->check_saw_op) {
+        result_judged(out, 0, "matching operations");
         return;
     }
     uint32_t answered = 0;
@@ -359,6 +381,7 @@ static int run_check_protected(lua_State *L) {
             reason_or_default(L, verdict + 1,
                               returned ? "the check returned neither true nor false"
                                        : "the check returned nothing; it must return true, or false and the reason"));
+        out->not_exercised = returned && out->judged_what && out->judged == 0;
     } else if (lua_isboolean(L, verdict)) {
         bool valid = lua_toboolean(L, verdict);
         const char *text = reason_or_default(L, verdict + 1, valid ? "" : "the check returned false without a reason");
@@ -385,11 +408,12 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
     for (uint32_t op = 0; op < h->count; op++)
         if (!h->extra[op]) s->checked_ops[s->checked_count++] = op;
     s->check_result = out;
+    s->check_named_nothing = s->check_saw_op = false;
     prng_seed(&s->check_prng, s->seed, STREAM_CHECK);
     if (script_protect(s, &s->check_prng, run_check_protected, &lua_index, &e))
         set_verdict(out, VERDICT_UNKNOWN, e.text);
     s->checked_history = NULL;
     free(s->checked_ops);
-    if (out->verdict == VERDICT_VALID && !out->judged_what) count_answers(h, out);
+    if (out->verdict == VERDICT_VALID && !out->judged_what) count_answers(s, h, out);
     result_require_evidence(out);
 }

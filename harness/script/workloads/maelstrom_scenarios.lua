@@ -76,7 +76,10 @@ end
 local function availability(share)
   if share < 0 or share > 1 then core.fail("--set availability=" .. share .. ": expected a share from 0 to 1") end
   return core.of_service(check("availability", function(history)
-    if #history == 0 then return nil, "there were no operations" end
+    if #history == 0 then
+      history:judged(0)
+      return nil, "there were no operations"
+    end
     local ok = 0
     for _ in history:ops { status = "ok" } do ok = ok + 1 end
     return ok / #history >= share, ("%d of %d operations succeeded; %g %% must"):format(ok, #history, 100 * share)

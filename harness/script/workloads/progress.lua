@@ -34,7 +34,10 @@ local function judge(history, o)
     end
     waits[who], wait.last, longest = wait, op, math.max(longest, wait.seconds)
   end
-  if count == 0 then return nil, "no " .. o.f .. " made progress, but the run is too short to tell" end
+  if count == 0 then
+    history:judged(0)
+    return nil, "no " .. o.f .. " made progress, but the run is too short to tell"
+  end
   return true, ("%s made progress %d time%s; the longest wait without faults was %.1f s"):format(o.f, count,
     count == 1 and "" or "s", longest)
 end
