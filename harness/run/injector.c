@@ -1,28 +1,17 @@
 /* Injects the faults that the nemeses ask for. It leaves out those that the options skip and those that no correct
  * system could survive, records the others in the history and the journal, and keeps track of what follows from them:
- * dead nodes, the sides of a partition, and exits that a fault explains. */
+ * dead nodes, the sides of a partition, and what they can deliver to nodes. */
 #include "harness/run/internal.h"
 
 #include "reports/reports.h"
 
 #define TRANSFER_TIMEOUT_NS (2 * NS_PER_S) /* a transfer must take effect within this time plus an election timeout */
-#define EXIT_GRACE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
 
 struct injected_fault {
     uint32_t world_id; /* 0 if the fault is only recorded */
     uint32_t record;   /* index in the history's faults */
     size_t event;      /* index in the journal */
     uint32_t crashed;  /* the nodes that it may crash */
-};
-
-struct exit_cause {
-    uint32_t record; /* index in the history's faults */
-    /* Each mask holds the nodes whose exit the fault explains in one period: */
-    uint32_t during;   /* during the fault and for EXIT_GRACE_NS after it */
-    uint32_t starting; /* while the node restarts at any later time, because its files may be damaged */
-    uint32_t always;   /* at any later time, because the node may read bad data */
-
-    uint32_t failing; /* the nodes whose writes or syncs it makes fail */
 };
 
 static bool fails_writes(const struct fault_spec *spec) {
@@ -72,22 +61,6 @@ static uint32_t add_to_history(struct injector *in, const struct fault_request *
     c->scopes[record] = has_scope ? fault_scope_of(&r->spec) : (struct fault_scope){0};
     if (has_scope && c->history->keeps_tries) describe_fault(&c->history->faults[record], &r->spec, &c->scopes[record]);
     return record;
-}
-
-/* A correct node may stop rather than work with a bad disk, a wrong clock or corrupted data. It must survive
- * partitions, lost messages, pauses and the crashes of other nodes. */
-static void add_exit_cause(struct injector *in, const struct fault_spec *spec, uint32_t record) {
-    struct exit_cause cause = {.record = record};
-    if (spec->kind == FAULT_DISK) cause.during = spec->nodes;
-    if (spec->kind == FAULT_CLOCK) cause.during = UINT32_MAX; /* any node may conclude that its own clock is wrong */
-    if (spec->kind == FAULT_DISK || spec->kind == FAULT_KILL || spec->kind == FAULT_POWER) cause.starting = spec->nodes;
-    if (spec->crash.flip || spec->crash.restore || spec->disk.read_rot_ppm || spec->disk.sync_lie_ppm)
-        cause.always = spec->nodes;
-    if (spec->corrupt_regardless) cause.always = UINT32_MAX;
-    if (fails_writes(spec)) cause.failing = spec->nodes;
-    if (!(cause.during | cause.starting | cause.always)) return;
-    ARRAY_ROOM(in->exit_causes, in->exit_causes_count, in->exit_causes_capacity);
-    in->exit_causes[in->exit_causes_count++] = cause;
 }
 
 static void update_partition_sides(struct injector *in) {
@@ -211,7 +184,7 @@ static void track_effects(struct injector *in, const struct fault_request *r, st
     uint64_t delay_ns = spec->link.delay_ns + spec->disk.sync_stall_ns + spec->disk.io_delay_ns;
     fault->event = add_to_journal(in, spec, r->moment);
     fault->crashed = may_crash(spec) ? spec->nodes : 0;
-    add_exit_cause(in, spec, fault->record);
+    deliveries_on_fault(in, spec, fault->record);
     if (delay_ns > in->longest_delay_ns) in->longest_delay_ns = delay_ns;
     if (spec->kind == FAULT_KILL && spec->kill.forever) w->roster.dead |= spec->nodes & ~w->activity.vacant;
     if (spec->crash.restore_from) w->roster.restores++;
@@ -282,31 +255,11 @@ void injector_heal(struct injector *in) {
     if (in->base.membership) membership_heal(in->base.membership);
 }
 
-const char *injector_explain_exit(const struct injector *in, const struct node_exit *x) {
-    for (size_t i = in->exit_causes_count; i-- > 0;) {
-        const struct exit_cause *cause = &in->exit_causes[i];
-        const struct fault_record *f = &in->base.history->faults[cause->record];
-        if (x->time_ns < f->start_ns) continue;
-        bool during = x->time_ns <= f->end_ns || x->time_ns - f->end_ns <= EXIT_GRACE_NS;
-        uint32_t nodes = cause->always | (during ? cause->during : 0) | (x->phase.starting ? cause->starting : 0);
-        if (nodes >> x->node & 1) return history_text(in->base.history, f->name);
-    }
-    return NULL;
-}
-
-bool injector_has_failed_writes(const struct injector *in, uint32_t node, uint64_t since_ns) {
-    for (size_t i = 0; i < in->exit_causes_count; i++) {
-        const struct fault_record *f = &in->base.history->faults[in->exit_causes[i].record];
-        if (in->exit_causes[i].failing >> node & 1 && f->affected && f->end_ns > since_ns) return true;
-    }
-    return false;
-}
-
 void injector_free(struct injector *in) {
     membership_free(in->base.membership);
     free(in->base.scopes);
     free(in->skipped);
     free(in->active);
-    free(in->exit_causes);
+    free(in->armed);
     *in = (struct injector){0};
 }

@@ -90,11 +90,9 @@ struct requests {
     uint32_t serving[REQUEST_OTHER + 1]; /* for each class, the mask of nodes that served before the first fault */
 };
 
-struct terms {            /* the leaders that third-party nodes reported */
-    struct map64 leaders; /* the node for each term */
-    uint64_t count;
-    char conflict[128]; /* describes the first term with two leaders, or "" */
-    uint64_t conflict_ns;
+struct terms { /* the leaders that third-party nodes reported */
+    struct term_claim *claims;
+    size_t count, capacity;
 };
 
 struct observed { /* what the checks need besides the history */
@@ -180,8 +178,8 @@ struct injector {
     size_t active_count, active_capacity, scopes_capacity;
     bool *skipped; /* for each fault of the history, whether the options skip it */
     size_t skipped_capacity;
-    struct exit_cause *exit_causes; /* the faults so far that can explain an exit */
-    size_t exit_causes_count, exit_causes_capacity;
+    struct armed_fault *armed; /* the faults so far that can deliver something to a node */
+    size_t armed_count, armed_capacity;
     uint64_t longest_delay_ns; /* the longest delay of a link or disk among the faults so far */
     struct spared_nodes {      /* of a target that forgets its state, and tolerates crashes of only a minority */
         uint32_t faults;       /* the crashes that left out some of their nodes */
@@ -279,9 +277,7 @@ void injector_start(struct injector *in, const struct run_options *o, const stru
 /* Records a requested transfer of leadership as a fault once the new leader is in place. Must be called regularly. */
 void injector_watch_transfer(struct injector *in);
 void injector_heal(struct injector *in); /* ends all active faults; may be called more than once */
-/* Returns the name of a fault that explains the exit of a node, or NULL. */
-const char *injector_explain_exit(const struct injector *in, const struct node_exit *x);
-bool injector_has_failed_writes(const struct injector *in, uint32_t node, uint64_t since_ns);
+void deliveries_on_fault(struct injector *in, const struct fault_spec *spec, uint32_t record); /* it has begun */
 void injector_free(struct injector *in);
 
 #define CUT_OFF_TAG (UINT64_C(1) << 60)               /* a wake-up for cut_off_send */

@@ -107,8 +107,7 @@ void observed_reset(struct observed *o, uint32_t clients) {
     memset(q->serving, 0, sizeof q->serving);
     memset(o->answers, 0, sizeof o->answers);
     polled_roles_free(&o->roles);
-    map64_free(&o->terms.leaders);
-    o->terms = (struct terms){0};
+    o->terms.count = 0;
     o->busiest = (struct busiest){0};
     free(o->no_effect);
     o->no_effect = NULL;
@@ -119,7 +118,7 @@ void observed_free(struct observed *o) {
     free(o->requests.log);
     free(o->requests.kinds);
     polled_roles_free(&o->roles);
-    map64_free(&o->terms.leaders);
+    free(o->terms.claims);
     free(o->exits);
     free(o->error_kinds);
     free(o->no_effect);
@@ -171,15 +170,12 @@ static bool needs_applied_indices(const struct runner *r) {
 /* The node has led this term, unless it is 0. */
 static void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
     struct terms *t = &r->seen.terms;
-    bool is_new;
-    if (!term || t->conflict[0]) return;
-    uint64_t *leader = map64_put(&t->leaders, term ^ (uint64_t)r->world->roster.restores << 48, &is_new);
-    t->count += is_new;
-    if (is_new) *leader = node;
-    if (*leader == node) return;
-    t->conflict_ns = now_ns(r);
-    snprintf(t->conflict, sizeof t->conflict, "n%lu and n%u both led term %lu (n%u at %.1f s)", *leader + 1, node + 1u,
-             term, node + 1u, ns_to_seconds(now_ns(r)));
+    struct term_claim claim = {now_ns(r), term, r->world->roster.restores, node};
+    if (!term) return;
+    for (size_t i = t->count; i-- > 0;)
+        if (t->claims[i].node == node && t->claims[i].term == term && t->claims[i].restores == claim.restores) return;
+    ARRAY_ROOM(t->claims, t->count, t->capacity);
+    t->claims[t->count++] = claim;
 }
 
 void sample_nodes(struct runner *r) {

@@ -1,5 +1,6 @@
 /* Waits after the faults until the cluster is healthy, its members have settled and its digests are equal, and records
  * what is wrong if that does not happen. */
+#include "harness/run/facts/collect.h"
 #include "harness/run/judge/judge.h"
 
 #include <stdarg.h>
@@ -81,7 +82,11 @@ static bool report_node_down(struct recovery *v, const struct history *h, uint32
 /* Some systems stop serving after a failed write, where others exit. They then wait for an operator to restart them. */
 static bool may_need_restart(const struct runner *r, uint32_t node) {
     const struct sample *start = previous_start_or_exit(r->history, node, &(size_t){r->history->samples_count});
-    return injector_has_failed_writes(&r->injector, node, start ? start->time_ns : 0);
+    struct facts f = {0};
+    collect_exits(r, &f);
+    bool failed = was_delivered(&f, DELIVERY_WRITE_ERROR, (uint8_t)node, start ? start->time_ns : 0);
+    facts_free(&f);
+    return failed;
 }
 
 /* Returns true if all nodes run. Otherwise sets v->problem, preferring a dead node, which may block the others. */

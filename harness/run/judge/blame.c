@@ -217,20 +217,20 @@ static void insert_simulator_check(struct check_list *c, const json_t *finding, 
 }
 
 /* Returns the first exit that no fault explains, if harrow was delaying a thread then. A watchdog may do that. */
-static const struct node_exit *exit_during_delay(const struct runner *r, const struct lateness *late) {
-    for (const struct node_exit *x = r->seen.exits; x && x < r->seen.exits + r->seen.exits_count; x++)
-        if (!injector_explain_exit(&r->injector, x))
-            return lateness_between(late, x->time_ns, x->time_ns + 1) ? x : NULL;
+static const struct node_exit *exit_during_delay(const struct facts *f) {
+    for (const struct node_exit *x = f->exits.exits; x && x < f->exits.exits + f->exits.exits_count; x++)
+        if (!exit_excuse(f, x))
+            return x->subject != SUBJECT_MEMORY && lateness_between(&f->late, x->time_ns, x->time_ns + 1) ? x : NULL;
     return NULL;
 }
 
 /* Makes the verdict unknown after a wrong answer, such an exit or a standstill. Only earlier violations count. */
-static void check_findings(const struct runner *r, const struct lateness *late, struct check_list *c) {
+static void check_findings(const struct runner *r, const struct facts *f, struct check_list *c) {
     json_t *findings = findings_json(r->history);
     const json_t *wrong = findings_first(findings, FINDING_WRONG_ANSWER);
     const json_t *standstill = findings_first(findings, FINDING_STANDSTILL);
     const json_t *delay = findings_first(findings, FINDING_DELAYED);
-    const struct node_exit *x = delay && !wrong && !r->target->may_exit ? exit_during_delay(r, late) : NULL;
+    const struct node_exit *x = delay && !wrong ? exit_during_delay(f) : NULL;
     uint64_t wrong_ns = x ? x->time_ns : (uint64_t)(json_number_at(wrong, "time") * 1e9);
     for (size_t i = 0; (wrong || x) && i < c->count; i++) {
         struct listed_check *k = &c->items[i];
@@ -244,7 +244,7 @@ static void check_findings(const struct runner *r, const struct lateness *late, 
     json_decref(findings);
 }
 
-void check_outside_causes(const struct runner *r, const struct lateness *late, struct check_list *c) {
+void check_outside_causes(const struct runner *r, const struct facts *f, struct check_list *c) {
     const char *fault = r->world->caveats.machine_fault;
     enum verdict least = r->world->caveats.lost_output ? VERDICT_UNKNOWN : VERDICT_VALID;
     const struct recovery *v = &r->recovery;
@@ -262,5 +262,5 @@ void check_outside_causes(const struct runner *r, const struct lateness *late, s
     blame_pinning(r, c);
     if (r->world->caveats.hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
     if (r->world->caveats.host_problem) blame_host(r->world, c);
-    check_findings(r, late, c);
+    check_findings(r, f, c);
 }

@@ -1,24 +1,38 @@
 /* The checks of what nodes do and say: invariants, exits, logs, assertions and terms. */
 #include "harness/run/judge/judge.h"
 
-#include <fnmatch.h>
+#include <signal.h>
 
 #include "history/logs.h"
 
 #define EXITS_NAMED_MAX 3u
 #define LOG_LINE_KINDS (1u << FAILURE_LINE | 1u << FAILURE_PANIC)
 
-struct check_result invariants_check(const struct runner *r) {
-    if (!r->options->invariants || !r->target->transparent) return NOTHING_TO_REPORT;
-    const char *name = "invariant", *text = r->world->ops->violation(r->world, &name);
-    if (text) return check_result_new("invariants", VERDICT_INVALID, "%s: %s", name, text);
-    if (in_simulator(r) && r->world->roster.restores)
-        return check_result_new("invariants", VERDICT_VALID, "checked only until the restore, which undoes commits");
-    if (in_simulator(r))
-        return check_result_new("invariants", VERDICT_VALID, "%lu events checked", r->world->activity.events);
-    return check_result_new(
-        "invariants", VERDICT_VALID,
-        "no node crashed or failed an assertion; with real processes, harrow checks no invariants between nodes");
+static void locate(struct check_result *out, uint8_t node, uint64_t time_ns) {
+    out->nodes |= 1u << node;
+    result_period(out, time_ns, time_ns);
+}
+
+struct check_result invariants_check(const struct facts *f) {
+    static const char name[] = "invariants";
+    const struct exit_facts *x = &f->exits;
+    if (!x->looks_inside || !x->bundled) return NOTHING_TO_REPORT;
+    if (x->invariant && x->violation) {
+        struct check_result out = check_result_new(name, VERDICT_INVALID, "%s: %s", x->invariant, x->violation);
+        snprintf(out.rule, sizeof out.rule, "%s", x->invariant);
+        anomaly_append(&out, x->invariant, strlen(x->invariant));
+        if (!x->names_cause) return out;
+        anomaly_append(&out, ": ", 2);
+        anomaly_append(&out, x->violation, node_message_summary_size(x->violation));
+        return out;
+    }
+    if (!x->has_oracle)
+        return check_result_new(
+            name, VERDICT_VALID,
+            "no node crashed or failed an assertion; with real processes, harrow checks no invariants between nodes");
+    if (x->restored)
+        return check_result_new(name, VERDICT_VALID, "checked only until the restore, which undoes commits");
+    return check_result_new(name, VERDICT_VALID, "%lu events checked", x->events);
 }
 
 void name_log_line(struct check_result *out, const char *event, const char *line) {
@@ -34,146 +48,154 @@ void name_log_line(struct check_result *out, const char *event, const char *line
 
 /* Names an exit after the first failure that the node has logged since its previous exit, such as a panic, because the
  * last line is then a part of the stack trace. */
-void name_crash(const struct runner *r, const struct node_exit *x, const char *event, struct check_result *out) {
-    const char *line = *x->last_line ? x->last_line : history_text(r->history, x->text);
+void name_exit(const struct facts *f, const struct node_exit *x, const char *event, struct check_result *out) {
+    const char *line = *x->last_line ? x->last_line : history_text(f->history, x->text);
     uint64_t since_ns = 0;
-    for (const struct node_exit *earlier = r->seen.exits; earlier < x; earlier++)
+    for (const struct node_exit *earlier = f->exits.exits; earlier < x; earlier++)
         if (earlier->node == x->node) since_ns = earlier->time_ns;
-    for (size_t i = r->world->activity.failures_count; i-- > 0;) {
-        const struct node_failure *f = &r->world->activity.failures[i];
-        if (LOG_LINE_KINDS >> f->kind & 1 && f->node == x->node && f->time_ns > since_ns && f->time_ns <= x->time_ns)
-            line = history_text(r->history, f->text);
+    for (size_t i = f->exits.failures_count; i-- > 0;) {
+        const struct node_failure *logged = &f->exits.failures[i];
+        if (LOG_LINE_KINDS >> logged->kind & 1 && logged->node == x->node && logged->time_ns > since_ns &&
+            logged->time_ns <= x->time_ns)
+            line = history_text(f->history, logged->text);
     }
     name_log_line(out, event, line);
 }
 
-/* Returns the reason that excuses the exit, or NULL if the exit counts as a failure. */
-static const char *explain_exit(const struct runner *r, const struct node_exit *x) {
-    if (x->signal == SIGKILL) return "killed from outside";
-    if (x->failed_assertion) return "failed assertion"; /* the check "invariants" reports these */
-    const char *fault = injector_explain_exit(&r->injector, x);
-    if (fault) return fault;
-    if (!r->target->transparent && members_were_removing(r, x->node, x->time_ns)) return "removed";
-    return r->target->may_exit ? "may_exit" : NULL;
+/* Appends the exits that are not routine, with their excuses. */
+static void append_exits(const struct facts *f, struct check_result *out) {
+    size_t count = 0;
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *x = &f->exits.exits[i];
+        if (exit_is_routine(f, x) || count++ >= EXITS_NAMED_MAX) continue;
+        const char *excuse = exit_excuse(f, x);
+        detail_append(out, "%sn%u at %.1f s", count > 1 ? ", " : "", x->node + 1u, ns_to_seconds(x->time_ns));
+        if (excuse) detail_append(out, " (%s)", excuse);
+    }
+    if (count > EXITS_NAMED_MAX) detail_append(out, " and %zu more", count - EXITS_NAMED_MAX);
 }
 
-/* The world restarts a process that ended by itself, so other checks may miss that. An exit that no fault explains is a
- * failure of the system, unless its target file says that nodes may exit. */
-struct check_result exits_check(const struct runner *r) {
-    if (r->seen.exits_count == 0) return NOTHING_TO_REPORT;
-    const struct node_exit *first_failure = NULL;
-    struct buffer all = {0};
-    size_t failures = 0;
-    for (const struct node_exit *x = r->seen.exits; x < r->seen.exits + r->seen.exits_count; x++) {
-        const char *why = explain_exit(r, x);
-        if (!why && failures++ == 0) first_failure = x;
-        if (x >= r->seen.exits + EXITS_NAMED_MAX) continue;
-        buffer_printf(&all, "%sn%u at %.1f s", all.size ? ", " : "", x->node + 1u, ns_to_seconds(x->time_ns));
-        if (why) buffer_printf(&all, " (%s)", why);
+static enum verdict exit_verdict(const struct facts *f, const struct node_exit *x) {
+    return exit_excuse(f, x) ? VERDICT_VALID : x->signal == SIGKILL ? VERDICT_UNKNOWN : VERDICT_INVALID;
+}
+
+/* The world restarts a process that ended by itself, so other checks may miss that. */
+struct check_result exits_check(const struct facts *f) {
+    const struct node_exit *worst = NULL;
+    struct range unexcused = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *x = &f->exits.exits[i];
+        if (exit_is_routine(f, x)) continue;
+        enum verdict verdict = exit_verdict(f, x);
+        if (!worst || verdict > exit_verdict(f, worst)) worst = x;
+        unexcused.least += verdict == VERDICT_INVALID;
+        unexcused.greatest += verdict != VERDICT_VALID;
+        count++;
     }
-    if (r->seen.exits_count > EXITS_NAMED_MAX)
-        buffer_printf(&all, " and %zu more", r->seen.exits_count - EXITS_NAMED_MAX);
-    struct check_result out;
-    if (first_failure)
-        out = check_result_new("exits", VERDICT_INVALID, "no fault explains %zu exit%s", failures, plural(failures));
-    else
-        out = check_result_new("exits", VERDICT_VALID, "%zu exit%s: %s", r->seen.exits_count,
-                               plural(r->seen.exits_count), (const char *)all.data);
-    const struct node_exit *shown = first_failure ? first_failure : r->seen.exits;
-    detail_append(&out, "; n%u at %.1f s: %s", shown->node + 1u, ns_to_seconds(shown->time_ns),
-                  history_text(r->history, shown->text));
-    result_period(&out, shown->time_ns, shown->time_ns);
-    if (first_failure) name_crash(r, first_failure, "a node crashed", &out);
-    if (first_failure && r->seen.exits_count > 1) detail_append(&out, "; all exits: %s", (const char *)all.data);
-    if (first_failure && r->target->text.size)
+    if (!worst) return NOTHING_TO_REPORT;
+
+    struct check_result out = unexcused.greatest
+                                  ? check_result_new("exits", VERDICT_VALID, "no fault explains %lu exit%s",
+                                                     unexcused.greatest, plural(unexcused.greatest))
+                                  : check_result_new("exits", VERDICT_VALID, "%zu exit%s: ", count, plural(count));
+    out.measured = count_measurement(unexcused, 0, "exits without an excuse");
+    out.verdict = measurement_verdict(out.measured);
+    if (out.verdict == VERDICT_VALID) append_exits(f, &out);
+    detail_append(&out, "; n%u at %.1f s: %s", worst->node + 1u, ns_to_seconds(worst->time_ns),
+                  history_text(f->history, worst->text));
+    locate(&out, worst->node, worst->time_ns);
+    if (out.verdict != VERDICT_VALID && count > 1) {
+        detail_append(&out, "; all exits: ");
+        append_exits(f, &out);
+    }
+    if (out.verdict == VERDICT_UNKNOWN) out.reason = "harrow cannot tell who sent a SIGKILL";
+    if (out.verdict != VERDICT_INVALID) return out;
+
+    name_exit(f, worst, "a node crashed", &out);
+    if (worst->subject == SUBJECT_MEMORY)
+        out.explanation = xstrdup("Nothing excuses a memory fault: no program has one on purpose.\n");
+    else if (f->exits.has_target_file)
         out.explanation = xstrdup("If these nodes exit by design, write may_exit = true in the target file.\n");
-    buffer_free(&all);
     return out;
 }
 
-static struct check_result describe_failure(const struct runner *r, const char *name, enum verdict verdict,
-                                            const struct node_failure *f) {
-    const char *text = history_text(r->history, f->text);
-    int summary = f->summary_size ? (int)f->summary_size : (int)strlen(text);
-    struct check_result out = check_result_new(name, verdict, "%.*s (n%u at %.1f s)%s", summary, text, f->node + 1u,
-                                               ns_to_seconds(f->time_ns), text + summary);
-    result_period(&out, f->time_ns, f->time_ns);
-    if (LOG_LINE_KINDS >> f->kind & 1) name_log_line(&out, "a node logged a failure", text);
+static struct check_result describe_failure(const struct facts *f, const char *name, struct range unexcused,
+                                            const struct node_failure *failure) {
+    const char *text = history_text(f->history, failure->text);
+    int summary = (int)(failure->summary_size ? strnlen(text, failure->summary_size) : strlen(text));
+    struct measurement measured = count_measurement(unexcused, 0, "failures without an excuse");
+    struct check_result out =
+        check_result_new(name, measurement_verdict(measured), "%.*s (n%u at %.1f s)%s", summary, text,
+                         failure->node + 1u, ns_to_seconds(failure->time_ns), text + summary);
+    out.measured = measured;
+    locate(&out, failure->node, failure->time_ns);
+    if (LOG_LINE_KINDS >> failure->kind & 1) name_log_line(&out, "a node logged a failure", text);
+    if (failure->kind == FAILURE_ASSERTION) anomaly_append(&out, text, (size_t)summary);
     return out;
 }
 
-static bool is_sanitizer_report(const char *line) {
-    static const char *const patterns[] = {"WARNING: DATA RACE*", "WARNING: ThreadSanitizer: *", "==*==*Sanitizer*",
-                                           "*:[0-9]*:[0-9]*: runtime error:*"};
-    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
-        if (fnmatch(patterns[i], line, 0) == 0) return true;
-    return false;
-}
-
-/* A failure in the log is excused whenever an exit at that time would be. A node may give up on purpose, but it never
- * races or corrupts its memory on purpose. */
-static const char *explain_line(const struct runner *r, const struct node_failure *f) {
-    if (is_sanitizer_report(history_text(r->history, f->text))) return NULL;
-    struct node_exit x = {.time_ns = f->time_ns, .node = f->node, .phase = f->phase};
-    const char *fault = injector_explain_exit(&r->injector, &x);
-    if (fault || f->kind != FAILURE_PANIC) return fault;
-    if (members_were_removing(r, f->node, f->time_ns)) return "its removal";
-    return f->phase.stopping ? "SIGTERM" : r->target->may_exit ? "may_exit" : NULL;
-}
-
-/* Some systems assert that their disk never fails. Such an assertion quotes the error, and is excused whenever an exit
- * would be. Any other assertion is about the system's own state, which must survive a bad disk. */
-static const char *explain_assertion(const struct runner *r, const struct node_failure *f) {
-    const char *text = history_text(r->history, f->text);
-    if (!strcasestr(text, "input/output error") && !strcasestr(text, "no space left on device")) return NULL;
-    return injector_explain_exit(&r->injector, &(struct node_exit){.time_ns = f->time_ns, .node = f->node});
-}
-
-/* Judges the failures whose kind is in the mask `kinds`. One of the kind `wrong` is a mistake of the target file. */
-static struct check_result judge_failures(const struct runner *r, const char *name, uint32_t kinds,
-                                          enum failure_kind wrong,
-                                          const char *(*explain)(const struct runner *, const struct node_failure *)) {
-    const struct node_failure *excused = NULL, *mistake = NULL;
-    size_t excused_count = 0;
-    for (size_t i = 0; i < r->world->activity.failures_count && r->options->invariants; i++) {
-        const struct node_failure *f = &r->world->activity.failures[i];
-        if (f->kind == wrong && !mistake) mistake = f;
-        if (!(kinds >> f->kind & 1)) continue;
-        if (!explain(r, f)) return describe_failure(r, name, VERDICT_INVALID, f);
-        if (excused_count++ == 0) excused = f;
+/* Judges the failures whose kind is in the mask `kinds`. One of the kind `wrong` may hide any number of them. */
+static struct check_result judge_failures(const struct facts *f, const char *name, uint32_t kinds,
+                                          enum failure_kind wrong) {
+    const struct node_failure *unexcused = NULL, *excused = NULL, *unread = NULL;
+    uint64_t unexcused_count = 0, excused_count = 0;
+    for (size_t i = 0; i < f->exits.failures_count && f->exits.looks_inside; i++) {
+        const struct node_failure *failure = &f->exits.failures[i];
+        if (failure->kind == wrong && !unread) unread = failure;
+        if (!(kinds >> failure->kind & 1)) continue;
+        bool has_excuse = failure_excuse(f, failure);
+        if (has_excuse && excused_count++ == 0) excused = failure;
+        if (!has_excuse && unexcused_count++ == 0) unexcused = failure;
     }
-    if (mistake) return describe_failure(r, name, VERDICT_UNKNOWN, mistake);
+    struct range count = {unexcused_count, unread ? UNBOUNDED : unexcused_count};
+    if (unexcused || unread) return describe_failure(f, name, count, unexcused ? unexcused : unread);
     if (!excused) return NOTHING_TO_REPORT;
-    struct check_result out = describe_failure(r, name, VERDICT_VALID, excused);
-    detail_append(&out, ", which %s explains", explain(r, excused));
+
+    struct check_result out = describe_failure(f, name, count, excused);
+    detail_append(&out, ", which %s explains", failure_excuse(f, excused));
     result_left_out(&out, excused_count - 1, "failures after that", "also explained");
     return out;
 }
 
-struct check_result logs_check(const struct runner *r) {
-    return judge_failures(r, "logs", LOG_LINE_KINDS, FAILURE_WRONG_PATTERN, explain_line);
+struct check_result logs_check(const struct facts *f) {
+    return judge_failures(f, "logs", LOG_LINE_KINDS, FAILURE_WRONG_PATTERN);
 }
 
-struct check_result assertions_check(const struct runner *r) {
-    struct check_result out =
-        judge_failures(r, "assertions", 1u << FAILURE_ASSERTION, FAILURE_WRONG_ASSERTION, explain_assertion);
-    if (out.name || !r->options->invariants || !r->world->activity.has_assertions) return out;
+struct check_result assertions_check(const struct facts *f) {
+    struct check_result out = judge_failures(f, "assertions", 1u << FAILURE_ASSERTION, FAILURE_WRONG_ASSERTION);
+    if (out.name || !f->exits.looks_inside || !f->exits.has_assertions) return out;
     return check_result_new("assertions", VERDICT_VALID, "the nodes evaluated assertions, and none was broken");
 }
 
-struct check_result terms_check(const struct runner *r) {
-    const struct terms *t = &r->seen.terms;
-    if (!r->options->invariants || !r->target->promises.exact_terms) return NOTHING_TO_REPORT;
-    if (t->conflict[0]) {
-        struct check_result out = check_result_new("terms", VERDICT_INVALID, "%s", t->conflict);
+struct check_result terms_check(const struct facts *f) {
+    const struct exit_facts *x = &f->exits;
+    if (!x->looks_inside || !x->exact_terms) return NOTHING_TO_REPORT;
+    struct check_result out = NOTHING_TO_REPORT;
+    struct map64 leaders = {0};
+    uint64_t terms = 0, rivals = 0;
+    for (size_t i = 0; i < x->claims_count; i++) {
+        const struct term_claim *c = &x->claims[i];
+        bool is_new;
+        uint64_t *leader = map64_put(&leaders, hash_mix(c->restores, c->term), &is_new);
+        terms += is_new;
+        if (is_new) *leader = c->node;
+        if (*leader == c->node || rivals++) continue;
+        out = check_result_new("terms", VERDICT_INVALID, "n%lu and n%u both led term %lu (n%u at %.1f s)", *leader + 1,
+                               c->node + 1u, c->term, c->node + 1u, ns_to_seconds(c->time_ns));
         result_anomaly(&out, "a term had two leaders");
-        result_period(&out, t->conflict_ns, t->conflict_ns);
-        return out;
+        out.nodes = 1u << *leader;
+        locate(&out, c->node, c->time_ns);
     }
-    if (t->count == 0)
-        return check_result_new("terms", VERDICT_UNKNOWN, "`status` never reported a leader with a term above 0");
-    struct check_result out =
-        check_result_new("terms", VERDICT_VALID, "%lu term%s with one leader", t->count, plural(t->count));
-    result_judged(&out, t->count, "terms");
+    map64_free(&leaders);
+
+    if (terms == 0) {
+        out = check_result_new("terms", VERDICT_UNKNOWN, "`status` never reported a leader with a term above 0");
+        out.not_exercised = true;
+    } else if (rivals == 0) {
+        out = check_result_new("terms", VERDICT_VALID, "%lu term%s with one leader", terms, plural(terms));
+        result_judged(&out, terms, "terms");
+    }
+    out.measured = count_measurement((struct range){rivals, rivals}, 0, "further leaders of a term");
     return out;
 }

@@ -43,9 +43,9 @@ static void add_scenario_check(const struct runner *r, const struct scenario_che
 
 static void run_checks(const struct runner *r, const struct facts *f, struct check_list *c) {
     const struct lateness *late = &f->late;
-    add_check(c, invariants_check(r), TRAIT_INVARIANTS | TRAIT_EXCUSABLE);
-    add_check(c, assertions_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
-    add_check(c, terms_check(r), 0);
+    add_check(c, invariants_check(f), TRAIT_INVARIANTS | TRAIT_EXCUSABLE);
+    add_check(c, assertions_check(f), TRAIT_EXCUSABLE);
+    add_check(c, terms_check(f), 0);
     size_t first_timed = c->count;
     for (size_t i = 0; i < r->scenario->checks_count; i++) {
         const struct scenario_check *k = &r->scenario->checks[i];
@@ -54,16 +54,16 @@ static void run_checks(const struct runner *r, const struct facts *f, struct che
     }
     add_check(c, expectations_check(f), TRAIT_EXCUSABLE | TRAIT_NEEDS_WHOLE_RUN);
     /* A node that stays down or has exited explains why timed checks fail, so its check is listed before them. */
-    checks_insert(c, r->recovery.dead ? first_timed : c->count, recovers_check(r, late),
+    checks_insert(c, r->recovery.dead ? first_timed : c->count, recovers_check(r, f),
                   TRAIT_RECOVERS | TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED |
                       (r->recovery.diverged ? 0 : TRAIT_NEEDS_WHOLE_RUN));
     add_check(c, members_check(r, late),
               TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED | TRAIT_DETAIL_IS_CAUSE | TRAIT_IN_SUMMARY |
                   (members_conflict(r) ? 0 : TRAIT_NEEDS_WHOLE_RUN));
-    struct check_result exits = exits_check(r);
+    struct check_result exits = exits_check(f);
     checks_insert(c, exits.verdict == VERDICT_INVALID && !r->recovery.dead ? first_timed : c->count, exits,
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
-    add_check(c, logs_check(r), TRAIT_EXCUSABLE);
+    add_check(c, logs_check(f), TRAIT_EXCUSABLE);
     add_check(c, load_check(r, late), TRAIT_LOAD | TRAIT_JUDGES_TEST);
     add_check(c, crashes_check(f), TRAIT_IN_SUMMARY);
     add_check(c, faults_check(f), TRAIT_JUDGES_TEST);
@@ -81,13 +81,14 @@ static struct check_result protocol_check(const struct node_mistake *m) {
 }
 
 /* The mistake of a node program has cut the run short, so only the checks of safety have something to say. */
-static void run_checks_after_mistake(const struct runner *r, const struct lateness *late, struct check_list *c) {
+static void run_checks_after_mistake(const struct runner *r, const struct facts *f, const struct lateness *late,
+                                     struct check_list *c) {
     add_check(c, protocol_check(&r->world->activity.mistake), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
-    add_check(c, assertions_check(r), TRAIT_EXCUSABLE | TRAIT_DETAIL_IS_CAUSE);
+    add_check(c, assertions_check(f), TRAIT_EXCUSABLE);
     for (size_t i = 0; i < r->scenario->checks_count && r->history->count; i++)
         if (!(scenario_check_traits(&r->scenario->checks[i]) & TRAIT_NEEDS_WHOLE_RUN))
             add_scenario_check(r, &r->scenario->checks[i], late, c);
-    add_check(c, logs_check(r), TRAIT_EXCUSABLE);
+    add_check(c, logs_check(f), TRAIT_EXCUSABLE);
 }
 
 static bool lacks_evidence(const struct check_result *c) {
@@ -115,35 +116,25 @@ void mark_if_cut(char *text, size_t size) {
     strcpy(end ? end : text + size - sizeof mark, mark);
 }
 
-/* Appends text to out->cause with "a node" for each node and N for each number, which differ between similar runs. */
-static void cause_append(struct run_result *out, const char *text, size_t size) {
+void anomaly_append(struct check_result *c, const char *text, size_t size) {
     for (const char *at = text; at < text + size;) {
         size_t digits = strspn(at + (*at == 'n'), "0123456789");
         bool node = *at == 'n' && digits && (at == text || at[-1] == ' '), number = isdigit((unsigned char)*at);
-        string_append(out->cause, sizeof out->cause, "%s", node ? "a node" : number ? "N" : (char[]){*at, 0});
+        string_append(c->anomaly, sizeof c->anomaly, "%s", node ? "a node" : number ? "N" : (char[]){*at, 0});
         at += node ? 1 + digits : number ? digits : 1;
     }
+    mark_if_cut(c->anomaly, sizeof c->anomaly);
 }
 
 static void set_cause(const struct runner *r, const struct listed_check *c, struct run_result *out) {
-    const char *name = c->result.name;
-    if (*c->result.anomaly && c->result.verdict == VERDICT_INVALID) {
-        snprintf(out->cause, sizeof out->cause, "%s: %s", name, c->result.anomaly);
-        return;
-    }
-    bool not_recovered = c->traits & TRAIT_RECOVERS && c->result.verdict == VERDICT_INVALID;
-    bool invariant_failed = c->traits & TRAIT_INVARIANTS;
-    bool by_detail = c->traits & TRAIT_DETAIL_IS_CAUSE && c->result.verdict == VERDICT_INVALID;
-    snprintf(out->cause, sizeof out->cause, "%s%s", name, not_recovered || invariant_failed || by_detail ? ": " : "");
-    if (by_detail) cause_append(out, c->result.detail, node_message_summary_size(c->result.detail));
-    if (not_recovered) cause_append(out, r->recovery.problem, r->recovery.problem_summary_size);
-    if (!invariant_failed) return;
-    const char *invariant = "invariant", *text = r->world->ops->violation(r->world, &invariant);
-    snprintf(out->invariant, sizeof out->invariant, "%s", invariant);
-    cause_append(out, invariant, strlen(invariant));
-    if (!r->world->real_time && strcmp(invariant, "assertion") != 0) return; /* real nodes have only assertions */
-    cause_append(out, ": ", 2);
-    cause_append(out, text, node_message_summary_size(text));
+    struct check_result k = c->result;
+    if (!*k.anomaly && c->traits & TRAIT_DETAIL_IS_CAUSE)
+        anomaly_append(&k, k.detail, node_message_summary_size(k.detail));
+    if (!*k.anomaly && c->traits & TRAIT_RECOVERS)
+        anomaly_append(&k, r->recovery.problem, r->recovery.problem_summary_size);
+    snprintf(out->cause, sizeof out->cause, "%s", k.name);
+    if (*k.anomaly && k.verdict == VERDICT_INVALID) string_append(out->cause, sizeof out->cause, ": %s", k.anomaly);
+    string_append(out->invariant, sizeof out->invariant, "%s", k.rule);
 }
 
 /* Returns the summary line of a valid run, with the details of TRAIT_IN_SUMMARY checks. A hunt shows only this line. */
@@ -177,11 +168,11 @@ void judge_run(struct runner *r, struct run_result *out) {
     struct facts f;
     facts_collect(r, &f);
     if (r->world->activity.mistake.text)
-        run_checks_after_mistake(r, &f.late, &c);
+        run_checks_after_mistake(r, &f, &f.late, &c);
     else
         run_checks(r, &f, &c);
     for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
-    check_outside_causes(r, &f.late, &c);
+    check_outside_causes(r, &f, &c);
     facts_free(&f);
     result_summarize(r, out);
     out->checks = xmalloc(c.count * sizeof *out->checks);

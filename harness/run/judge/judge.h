@@ -46,11 +46,13 @@ struct check_list {
 
 void checks_insert(struct check_list *c, size_t at, struct check_result result, uint32_t traits);
 struct check_result check_result_new(const char *name, enum verdict verdict, const char *format, ...) PRINTF_LIKE(3, 4);
+/* Appends text to the anomaly with "a node" for each node and N for each number, which differ between similar runs. */
+void anomaly_append(struct check_result *c, const char *text, size_t size);
 void detail_append(struct check_result *c, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* The built-in checks. Each returns NOTHING_TO_REPORT if it does not apply to the run. */
-struct check_result invariants_check(const struct runner *r);
-struct check_result recovers_check(const struct runner *r, const struct lateness *late);
+struct check_result invariants_check(const struct facts *f);
+struct check_result recovers_check(const struct runner *r, const struct facts *f);
 struct check_result expectations_check(const struct facts *f);
 struct check_result members_check(const struct runner *r, const struct lateness *late);
 bool members_conflict(const struct runner *r); /* whether two nodes committed different members */
@@ -60,12 +62,11 @@ const char *cure_of_short_run(const struct facts *f); /* such as "set a longer -
 struct check_result crashes_check(const struct facts *f);
 struct check_result lateness_check(const struct world *w);
 struct check_result settings_check(const struct runner *r);
-struct check_result exits_check(const struct runner *r);
-struct check_result logs_check(const struct runner *r);
-struct check_result assertions_check(const struct runner *r);
-struct check_result terms_check(const struct runner *r);
+struct check_result exits_check(const struct facts *f);
+struct check_result logs_check(const struct facts *f);
+struct check_result assertions_check(const struct facts *f);
+struct check_result terms_check(const struct facts *f);
 void name_log_line(struct check_result *out, const char *event, const char *line);
-void name_crash(const struct runner *r, const struct node_exit *x, const char *event, struct check_result *out);
 
 /* Runs the check. A violation that the system under test did not cause gets the verdict unknown. */
 struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,
@@ -76,7 +77,7 @@ uint32_t scenario_check_traits(const struct scenario_check *k);
 bool is_timed_check(const struct scenario_check *k); /* whether a slow machine can make the check fail */
 
 bool is_set_by_name(const struct run_options *o, enum setting_id id); /* with --set */
-void check_outside_causes(const struct runner *r, const struct lateness *late, struct check_list *c);
+void check_outside_causes(const struct runner *r, const struct facts *f, struct check_list *c);
 void downgrade_to_unknown(struct check_result *c, const char *reason, ...) PRINTF_LIKE(2, 3); /* from invalid */
 /* Adds notes on the busiest simulated processor, and on requests that never got a client. */
 void overload_note(const struct runner *r, struct check_result *load);

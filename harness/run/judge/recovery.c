@@ -3,9 +3,10 @@
 
 #include "history/member_samples.h"
 
-#define CHANGE_START_NS NS_PER_S           /* a change that has timed out may have spent this long on its start */
+#define CHANGE_START_NS NS_PER_S /* a change that has timed out may have spent this long on its start */
 
-static struct check_result describe_no_recovery(const struct runner *r, double took_s, const char *since) {
+static struct check_result describe_no_recovery(const struct runner *r, const struct facts *f, double took_s,
+                                                const char *since) {
     const struct recovery *v = &r->recovery;
     struct check_result out =
         check_result_new("recovers", VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
@@ -14,12 +15,13 @@ static struct check_result describe_no_recovery(const struct runner *r, double t
     /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
     name_log_line(&out, "a node stays down", history_text(r->history, v->dead_text));
     for (const struct node_exit *x = r->seen.exits; x < r->seen.exits + r->seen.exits_count; x++)
-        if (x->node == v->dead_node && *x->last_line) name_crash(r, x, "a node stays down", &out);
+        if (x->node == v->dead_node && *x->last_line) name_exit(f, x, "a node stays down", &out);
     return out;
 }
 
-static struct check_result judge_recovery(const struct runner *r, const struct lateness *late) {
+static struct check_result judge_recovery(const struct runner *r, const struct facts *f) {
     static const char name[] = "recovers";
+    const struct lateness *late = &f->late;
     const struct recovery *v = &r->recovery;
     uint64_t took_ns = v->until_ns - v->from_ns, late_ns = lateness_between(late, v->from_ns, v->until_ns);
     double took_s = ns_to_seconds(v->until_ns - v->healed_ns);
@@ -47,20 +49,20 @@ static struct check_result judge_recovery(const struct runner *r, const struct l
         return out;
     }
     if (v->needs_restart && !v->dead) {
-        struct check_result out = describe_no_recovery(r, took_s, since);
+        struct check_result out = describe_no_recovery(r, f, took_s, since);
         downgrade_to_unknown(&out, "a node whose writes failed may be waiting for a restart; kill it after that fault");
         out.reason = "a node may need a restart after failed writes";
         return out;
     }
-    if (v->dead || took_ns - late_ns >= v->allowed_ns) return describe_no_recovery(r, took_s, since);
+    if (v->dead || took_ns - late_ns >= v->allowed_ns) return describe_no_recovery(r, f, took_s, since);
     return check_result_new(name, VERDICT_UNKNOWN, "%s (%.1f s after %s; %s for %.1f s of that time); %s", v->problem,
                             took_s, since, late->cause, ns_to_seconds(late_ns), late->cure);
 }
 
-struct check_result recovers_check(const struct runner *r, const struct lateness *late) {
+struct check_result recovers_check(const struct runner *r, const struct facts *f) {
     static const char what[] = "reads of final values through other nodes";
     const struct final_gaps *gaps = &r->recovery.final;
-    struct check_result out = judge_recovery(r, late);
+    struct check_result out = judge_recovery(r, f);
     if (out.verdict != VERDICT_VALID) return out;
     result_left_out(&out, gaps->over_limit, what, "too many keys for so short a run; use fewer, or a longer --time");
     if (!gaps->unanswered) return out;
@@ -127,4 +129,3 @@ struct check_result members_check(const struct runner *r, const struct lateness 
     return describe_standstill(s->progress == MEMBERS_STUCK ? VERDICT_INVALID : VERDICT_UNKNOWN, s->problem, from_ns,
                                until_ns, late);
 }
-

@@ -285,7 +285,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         machine_on_exit(&c->machine, node, status);
         c->host->ops->check_machine(c->host);
     }
-    if (!ordered && !expected) world_exit(&c->world, x, n->ended);
+    world_exit(&c->world, x, n->ended);
     if (crash) cluster_violate(c, "assertion of a node", "n%u %s", node + 1u, n->ended);
     p->stays_down = !x.phase.stopping && (c->target->stays_down || node_is_removed(c, node));
     if (!p->stays_down) restart_later(c, node, program);

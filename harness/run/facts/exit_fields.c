@@ -1,0 +1,68 @@
+/* How the facts that exits.c collects are stored. */
+#include "harness/run/facts/store.h"
+
+static const struct field phase_fields[] = {
+    {FIELD(node_phase, starting, AS_FLAG)},
+    {FIELD(node_phase, stopping, AS_FLAG)},
+    {FIELD(node_phase, joining, AS_FLAG)},
+    {FIELD(node_phase, leaving, AS_FLAG)},
+    {0},
+};
+static const struct field exit_fields[] = {
+    {FIELD(node_exit, time_ns, AS_INTEGER)},
+    {FIELD(node_exit, node, AS_NODE), .below = NODES_MAX},
+    {FIELD(node_exit, signal, AS_INTEGER)},
+    {FIELD(node_exit, status, AS_INTEGER)},
+    {FIELD(node_exit, failed_assertion, AS_FLAG)},
+    {FIELD(node_exit, subject, AS_INTEGER), .below = SUBJECT_MEMORY + 1},
+    {FIELD(node_exit, phase, AS_OBJECT), phase_fields},
+    {FIELD(node_exit, text, AS_INTERNED)},
+    {FIELD(node_exit, last_line, AS_TEXT)},
+    {0},
+};
+static const struct field failure_fields[] = {
+    {FIELD(node_failure, time_ns, AS_INTEGER)},
+    {FIELD(node_failure, node, AS_NODE), .below = NODES_MAX},
+    {FIELD(node_failure, kind, AS_INTEGER), .below = FAILURE_WRONG_ASSERTION + 1},
+    {FIELD(node_failure, subject, AS_INTEGER), .below = SUBJECT_MEMORY + 1},
+    {FIELD(node_failure, phase, AS_OBJECT), phase_fields},
+    {FIELD(node_failure, text, AS_INTERNED)},
+    {FIELD(node_failure, summary_size, AS_INTEGER)},
+    {0},
+};
+static const struct field delivery_fields[] = {
+    {FIELD(delivery, first_ns, AS_INTEGER)},
+    {FIELD(delivery, last_ns, AS_INTEGER)},
+    {FIELD(delivery, amount_ns, AS_INTEGER)},
+    {FIELD(delivery, fault, AS_FAULT), .below = UINT32_MAX},
+    {FIELD(delivery, node, AS_NODE)},
+    {FIELD(delivery, kind, AS_INTEGER), .below = DELIVERY_KINDS},
+    {0},
+};
+static const struct field claim_fields[] = {
+    {FIELD(term_claim, time_ns, AS_INTEGER)},
+    {FIELD(term_claim, term, AS_INTEGER)},
+    {FIELD(term_claim, restores, AS_INTEGER)},
+    {FIELD(term_claim, node, AS_NODE), .below = NODES_MAX},
+    {0},
+};
+const struct field exit_facts_fields[] = {
+    {FIELD_LIST(exit_facts, exits, exits_count, AS_OBJECT), exit_fields},
+    {FIELD_LIST(exit_facts, failures, failures_count, AS_OBJECT), failure_fields},
+    {FIELD_LIST(exit_facts, deliveries, deliveries_count, AS_OBJECT), delivery_fields},
+    {FIELD_LIST(exit_facts, claims, claims_count, AS_OBJECT), claim_fields},
+    {FIELD(exit_facts, may_exit, AS_FLAG)},
+    {FIELD(exit_facts, may_exit_joining, AS_FLAG)},
+    {FIELD(exit_facts, exact_terms, AS_FLAG)},
+    {FIELD(exit_facts, has_target_file, AS_FLAG)},
+    {FIELD(exit_facts, looks_inside, AS_FLAG)},
+    {FIELD(exit_facts, has_assertions, AS_FLAG)},
+    {FIELD(exit_facts, bundled, AS_FLAG)},
+    {FIELD(exit_facts, has_oracle, AS_FLAG)},
+    {FIELD(exit_facts, restored, AS_FLAG)},
+    {FIELD(exit_facts, events, AS_INTEGER)},
+    {FIELD(exit_facts, invariant, AS_STRING)},
+    {FIELD(exit_facts, violation, AS_STRING)},
+    {FIELD(exit_facts, names_cause, AS_FLAG)},
+    {0},
+};
