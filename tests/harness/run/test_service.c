@@ -14,7 +14,7 @@
 #define MS NS_PER_MS
 
 static struct history *h;
-static struct fault_scope scopes[8];
+static struct fault_scope scopes[16];
 static struct request requests[64];
 static struct role_span roles[64];
 static struct facts record;
@@ -45,17 +45,39 @@ static struct fault_scope *fault(uint64_t from_ns, uint64_t to_ns, uint32_t node
 static void cut_off(uint64_t from_ns, uint64_t to_ns, uint32_t side) {
     struct fault_scope *scope = fault(from_ns, to_ns, 0);
     scope->cuts = true;
+    scope->severity = SEVERITY_STOPS;
     for (uint32_t node = 0; node < record.nodes; node++) scope->links[node] = 31 & (side >> node & 1 ? ~side : side);
 }
 
 static void request(uint8_t class, uint8_t node, uint64_t sent_ns, uint64_t ended_ns, bool served) {
     requests[record.service.requests_count++] =
-        (struct request){sent_ns, ended_ns, 0, class, node, node, served, served};
+        (struct request){sent_ns, ended_ns, 0, class, node, node, served, served, 5};
+}
+
+/* The node has this role until its next one. */
+static struct role_span *role(uint64_t time_ns, uint8_t node, uint8_t role, uint64_t term) {
+    for (size_t i = 0; i < record.service.roles_count; i++)
+        if (roles[i].node == node && roles[i].to_ns > time_ns) roles[i].to_ns = time_ns;
+    roles[record.service.roles_count] = (struct role_span){time_ns, UINT64_MAX, term, node, role};
+    return &roles[record.service.roles_count++];
+}
+
+static void elect_first_leader(void) {
+    for (uint8_t node = 0; node < 5; node++) role(S, node, node ? ROLE_FOLLOWER : ROLE_LEADER, 1);
+}
+
+static void expect_range(struct service_check k, double least, double greatest) {
+    struct check_result out;
+    service_judge(&record, &k, &out);
+    assert_float_equal(out.measured.least, least, 1e-4);
+    assert_float_equal(out.measured.greatest, greatest, 1e-4);
+    check_result_free(&out);
 }
 
 static enum verdict verdict_of(enum service_kind kind, uint64_t limit_ns) {
     struct check_result out;
-    struct service_check k = {kind, .limit_ns = limit_ns, .percentiles = {{99, limit_ns}}, .percentiles_count = 1};
+    struct service_check k = {kind, .limit_ns = limit_ns, .percentiles = {{99, limit_ns}}, .percentiles_count = 1,
+                              .most = kind == SERVICE_LAG ? 3 : 0};
     service_judge(&record, &k, &out);
     enum verdict verdict = out.verdict;
     check_result_free(&out);
@@ -71,16 +93,17 @@ static void writes_that_keep_failing_are_an_outage(void **state) {
     assert_int_equal(available_for_writes(), VERDICT_INVALID);
 }
 
-static void a_rare_write_that_is_lost_is_no_outage(void **state) {
+static void a_rare_write_that_is_lost_proves_no_outage(void **state) {
     request(REQUEST_WRITE, 0, 0, 5 * S, false);
+    request(REQUEST_READ, 0, S, S + MS, true);
     request(REQUEST_WRITE, 0, 8 * S, 8 * S + MS, true);
-    assert_int_equal(available_for_writes(), VERDICT_VALID);
+    assert_int_equal(available_for_writes(), VERDICT_UNKNOWN);
 }
 
-static void time_in_which_nobody_wrote_is_no_outage(void **state) {
+static void time_in_which_nobody_wrote_proves_no_outage(void **state) {
     for (uint64_t t = 0; t < 3; t++) request(REQUEST_WRITE, 0, t * MS, t * MS + MS, false);
     request(REQUEST_WRITE, 0, 8 * S, 8 * S + MS, true);
-    assert_int_equal(available_for_writes(), VERDICT_VALID);
+    assert_int_equal(available_for_writes(), VERDICT_UNKNOWN);
 }
 
 static void answers_of_the_minority_do_not_speak_for_the_majority(void **state) {
@@ -118,9 +141,9 @@ static void a_write_that_never_arrived_is_no_refusal(void **state) {
     scopes[0].links[5] = 1; /* from the clients to n1 */
     assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_UNKNOWN);
     scopes[0].links[5] = 0;
-    history_sample(h, (struct sample){11 * S, SAMPLE_NODE_DOWN, 0, .text = NO_STRING});
+    role(11 * S, 0, ROLE_DOWN, 0);
     assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_UNKNOWN);
-    history_sample(h, (struct sample){12 * S, SAMPLE_NODE_UP, 0, .text = NO_STRING});
+    role(12 * S, 0, ROLE_FOLLOWER, 0);
     assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_VALID);
     fault(13 * S, 19 * S, 1)->pauses = true;
     assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_UNKNOWN);
@@ -171,11 +194,11 @@ static void a_majority_is_one_of_the_voters_of_that_time(void **state) {
 }
 
 static void the_terms_of_a_removed_node_are_no_elections(void **state) {
-    history_sample(h, (struct sample){S, SAMPLE_ROLE, 0, ROLE_LEADER, 1, NO_STRING});
+    role(S, 0, ROLE_LEADER, 1);
     members(2 * S, 07);
-    history_sample(h, (struct sample){3 * S, SAMPLE_ROLE, 4, ROLE_CANDIDATE, 2, NO_STRING});
+    role(3 * S, 4, ROLE_CANDIDATE, 2);
     assert_int_equal(verdict_of(SERVICE_STABLE_LEADER, 0), VERDICT_VALID);
-    history_sample(h, (struct sample){4 * S, SAMPLE_ROLE, 1, ROLE_CANDIDATE, 2, NO_STRING});
+    role(4 * S, 1, ROLE_CANDIDATE, 2);
     assert_int_equal(verdict_of(SERVICE_STABLE_LEADER, 0), VERDICT_INVALID);
 }
 
@@ -238,13 +261,9 @@ static void nodes_that_a_third_one_connects_are_one_side(void **state) {
     assert_int_equal(sides[1], 6);
 }
 
-static void role(uint64_t time_ns, uint8_t node, uint8_t role, uint64_t term) {
-    history_sample(h, (struct sample){time_ns, SAMPLE_ROLE, node, role, term, NO_STRING});
-}
-
 static void a_leader_in_the_minority_does_not_count(void **state) {
     assert_int_equal(verdict_of(SERVICE_NEW_LEADER, S), VERDICT_UNKNOWN); /* no roles */
-    role(S, 0, ROLE_LEADER, 1);
+    elect_first_leader();
     cut_off(10 * S, 20 * S, 3);
     assert_int_equal(verdict_of(SERVICE_NEW_LEADER, 5 * S), VERDICT_INVALID);
     role(14 * S, 4, ROLE_LEADER, 2);
@@ -264,14 +283,15 @@ static void without_terms_a_change_of_the_leader_is_an_election(void **state) {
 static void a_follower_has_time_to_catch_up_only_from_the_end_of_its_fault(void **state) {
     fault(0, 10 * S, 1);
     for (uint64_t t = 0; t < 20; t++) history_add_applied(h, t * S, (uint64_t[]){t < 14 ? 0 : t, t, t, t, t}, 5);
-    assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 3 * S), VERDICT_VALID);
-    assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 2 * S), VERDICT_INVALID);
+    expect_range((struct service_check){SERVICE_CATCHES_UP}, 3, 4);
 }
 
 static void a_stuck_node_is_not_hidden_by_frequent_faults_or_a_high_limit(void **state) {
     for (uint64_t t = 0; t < 20; t++) history_add_applied(h, t * S, (uint64_t[]){1, t, t, t, t}, 5);
     assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 30 * S), VERDICT_UNKNOWN);
     for (uint64_t t = 0; t < 20; t += 4) fault(t * S, (t + 2) * S, 16);
+    assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 3 * S), VERDICT_INVALID);
+    for (uint32_t i = 0; i < h->faults_count; i++) scopes[i].severity = SEVERITY_STOPS;
     assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 3 * S), VERDICT_UNKNOWN);
 }
 
@@ -291,10 +311,80 @@ static void a_node_that_reports_no_index_may_be_stuck(void **state) {
 }
 
 static void a_node_may_be_silent_while_it_starts_or_has_a_fault(void **state) {
-    expect_after_silence(0, 10, VERDICT_VALID);
     fault(4 * S, 10 * S, 16);
+    expect_after_silence(5, 10, VERDICT_VALID);
+    expect_after_silence(5, 18, VERDICT_UNKNOWN);
+    role(4 * S, 4, ROLE_DOWN, 0)->to_ns = 18 * S;
     expect_after_silence(5, 18, VERDICT_VALID);
-    expect_after_silence(5, 20, VERDICT_UNKNOWN);
+}
+
+static void only_new_work_restarts_the_wait_for_a_leader(void **state) {
+    const struct service_check k = {SERVICE_NEW_LEADER};
+    elect_first_leader();
+    cut_off(10 * S, 30 * S, 1);
+    role(11 * S, 1, ROLE_CANDIDATE, 2);
+    role(15 * S, 1, ROLE_LEADER, 2);
+    struct fault_scope *second = fault(12 * S, 13 * S, 16);
+    expect_range(k, 5, 5);
+    second->severity = SEVERITY_STOPS;
+    expect_range(k, 3, 3);
+    *second = (struct fault_scope){.nodes = 2}; /* the candidate */
+    expect_range(k, 3, 3);
+    second->severity = SEVERITY_WALL_CLOCK;
+    expect_range(k, 5, 5);
+    *second = (struct fault_scope){.nodes = 31, .severity = SEVERITY_SLIGHT};
+    expect_range(k, 5, 5);
+}
+
+static void a_silent_node_may_be_the_leader(void **state) {
+    elect_first_leader();
+    cut_off(10 * S, 30 * S, 1);
+    roles[1].to_ns = 11 * S;
+    role(15 * S, 1, ROLE_LEADER, 2);
+    expect_range((struct service_check){SERVICE_NEW_LEADER}, 1, 5);
+}
+
+static void a_leader_with_a_hanging_disk_works_until_its_last_write(void **state) {
+    elect_first_leader();
+    fault(10 * S, 30 * S, 1);
+    request(REQUEST_WRITE, 0, 10 * S, 11 * S, true);
+    role(15 * S, 1, ROLE_LEADER, 2);
+    expect_range((struct service_check){SERVICE_NEW_LEADER}, 0, 4);
+}
+
+static void tries_at_healthy_nodes_prove_an_outage(void **state) {
+    struct request_try tries[8];
+    cut_off(10 * S, 30 * S, 1);
+    request(REQUEST_WRITE, 0, 10 * S, 14 * S, true);
+    requests[0].last_node = 1;
+    expect_range((struct service_check){SERVICE_MAJORITY_SERVES}, 0, 4);
+    for (uint64_t i = 0; i < 8; i++) tries[i] = (struct request_try){(20 + i) * S / 2, (21 + i) * S / 2, 0, i % 2};
+    record.service.tries = tries;
+    record.service.tries_count = 8;
+    expect_range((struct service_check){SERVICE_MAJORITY_SERVES}, 3, 4);
+}
+
+static void service_is_owed_whenever_no_fault_is_active(void **state) {
+    fault(10 * S, 30 * S, 1);
+    request(REQUEST_READ, 0, 0, MS, true);
+    request(REQUEST_READ, 0, 21 * S, 22 * S, false);
+    request(REQUEST_READ, 0, 31 * S, 32 * S, false);
+    request(REQUEST_READ, 0, 33 * S, 38 * S, true);
+    expect_range((struct service_check){SERVICE_AVAILABLE}, 6, 7);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .during = true}, 16, 17);
+    request(REQUEST_READ, 0, 40 * S, 49 * S, true);
+    expect_range((struct service_check){SERVICE_AVAILABLE}, 9, 9);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 6, 7);
+    record.late = (struct lateness){(uint64_t[]){41 * S, 42 * S}, 2, "late", "wait"};
+    expect_range((struct service_check){SERVICE_AVAILABLE}, 8.8, 9);
+}
+
+static void an_outage_that_never_ends_is_no_allowed_miss(void **state) {
+    request(REQUEST_READ, 0, 0, MS, true);
+    request(REQUEST_READ, 0, 50 * S, 60 * S, false);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 0.001, 10);
+    request(REQUEST_READ, 0, 61 * S, 62 * S, true);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 0.001, 0.001);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -302,8 +392,8 @@ static void a_node_may_be_silent_while_it_starts_or_has_a_fault(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(writes_that_keep_failing_are_an_outage),
-        TEST(a_rare_write_that_is_lost_is_no_outage),
-        TEST(time_in_which_nobody_wrote_is_no_outage),
+        TEST(a_rare_write_that_is_lost_proves_no_outage),
+        TEST(time_in_which_nobody_wrote_proves_no_outage),
         TEST(answers_of_the_minority_do_not_speak_for_the_majority),
         TEST(a_majority_that_nobody_asked_is_unknown),
         TEST(a_minority_may_acknowledge_only_what_could_reach_a_majority),
@@ -322,6 +412,12 @@ int main(void) {
         TEST(a_stuck_node_is_not_hidden_by_frequent_faults_or_a_high_limit),
         TEST(a_node_that_reports_no_index_may_be_stuck),
         TEST(a_node_may_be_silent_while_it_starts_or_has_a_fault),
+        TEST(only_new_work_restarts_the_wait_for_a_leader),
+        TEST(a_silent_node_may_be_the_leader),
+        TEST(a_leader_with_a_hanging_disk_works_until_its_last_write),
+        TEST(tries_at_healthy_nodes_prove_an_outage),
+        TEST(service_is_owed_whenever_no_fault_is_active),
+        TEST(an_outage_that_never_ends_is_no_allowed_miss),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
