@@ -274,8 +274,5 @@ void check_append(const struct history *h, const struct check_options *o, struct
  * so no add was applied twice. This is necessary, but not sufficient, for linearizability. */
 void check_counter(const struct history *h, const struct check_options *o, struct check_result *out);
 
-/* Unknown unless at least min_ok operations succeeded. */
-void check_load(const struct history *h, uint32_t min_ok, struct check_result *out);
-
 /* Prints operations in order as aligned lines (time, process, node, f, key, argument, result, status). */
 void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out);

@@ -100,8 +100,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     look_at(d.h, &r);
     check_counter(d.h, &o, &r);
     look_at(d.h, &r);
-    check_load(d.h, 10, &r);
-    look_at(d.h, &r);
     history_free(d.h);
     return 0;
 }

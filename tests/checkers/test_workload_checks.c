@@ -1,5 +1,5 @@
 /* The checks without a search: append and counter against the oracle, against valid histories and against one planted
- * violation of each kind; and the checks about the run as such, by hand. */
+ * violation of each kind. */
 /* Tier: check HARROW_TEST_QUICK=1 */
 /* Tier: ci */
 #include "checkers/collections/collections.h"
@@ -359,25 +359,6 @@ static void changes_that_nobody_read_are_a_remark_if_the_options_say_so(void **s
     }
 }
 
-static void load_is_unknown_when_too_low(void **state) {
-    struct history *h = history_new();
-    add_op(h, 1, 0, 1, OP_READ, "x", NIL, OP_OK, NIL);
-    add_op(h, 1, 2, 3, OP_READ, "x", NIL, OP_FAIL, NIL);
-    struct check_result r;
-    check_load(h, 1, &r);
-    assert_int_equal(r.verdict, VERDICT_VALID);
-    check_result_free(&r);
-    check_load(h, 2, &r);
-    assert_int_equal(r.verdict, VERDICT_UNKNOWN);
-    assert_string_equal(r.detail, "only 1 of 2 operations succeeded; at least 2 are needed for a meaningful result");
-    check_result_free(&r);
-    h->status[1] = OP_OK;
-    check_load(h, 3, &r);
-    assert_string_equal(r.detail, "the history has 2 operations; a meaningful result needs at least 3");
-    check_result_free(&r);
-    history_free(h);
-}
-
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(append_is_exact),
@@ -397,7 +378,6 @@ int main(void) {
         cmocka_unit_test(counter_reads_never_lose_an_add),
         cmocka_unit_test(counter_is_unknown_where_it_cannot_judge),
         cmocka_unit_test(changes_that_nobody_read_are_a_remark_if_the_options_say_so),
-        cmocka_unit_test(load_is_unknown_when_too_low),
     };
     checks_use_work_clock(true);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -34,6 +34,7 @@ const struct field facts_fields[] = {
     {FIELD(facts, end_ns, AS_INTEGER)},
     {FIELD(facts, late, AS_OBJECT), lateness_fields},
     {FIELD(facts, service, AS_OBJECT), service_facts_fields},
+    {FIELD(facts, load, AS_OBJECT), load_facts_fields},
     {FIELD(facts, exits, AS_OBJECT), exit_facts_fields},
     {0},
 };

@@ -65,13 +65,3 @@ uint8_t overloaded_after_faults(const struct runner *r) {
     uint8_t node = busiest_node(&main_end, &now, &busy_ns);
     return busy_ns > (world_now_ns(r->world) - r->main_end_ns) / 2 ? node : NODE_NONE;
 }
-
-void overload_note(const struct runner *r, struct check_result *load) {
-    uint64_t busy_ns, from_ns = r->options->warmup_ns;
-    uint8_t node = busiest_node(&(struct world_counters){0}, &r->seen.counters, &busy_ns);
-    if (busy_ns && r->main_end_ns > from_ns)
-        detail_append(load, "; n%u had the busiest processor, at %.0f %%", node + 1u,
-                      100.0 * (double)busy_ns / (double)(r->main_end_ns - from_ns));
-    uint64_t unsent = latency_unsent(r->history, r->main_end_ns);
-    if (unsent) detail_append(load, "; the clients were too busy to start %lu more", unsent);
-}

@@ -64,7 +64,7 @@ static void run_checks(const struct runner *r, const struct facts *f, struct che
     checks_insert(c, exits.verdict == VERDICT_INVALID && !r->recovery.dead ? first_timed : c->count, exits,
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
     add_check(c, logs_check(f), TRAIT_EXCUSABLE);
-    add_check(c, load_check(r, late), TRAIT_LOAD | TRAIT_JUDGES_TEST);
+    add_check(c, load_check(f), TRAIT_LOAD | TRAIT_JUDGES_TEST);
     add_check(c, crashes_check(f), TRAIT_IN_SUMMARY);
     add_check(c, faults_check(f), TRAIT_JUDGES_TEST);
     if (r->world->real_time) add_check(c, lateness_check(r->world), 0);

@@ -56,7 +56,7 @@ struct check_result recovers_check(const struct runner *r, const struct facts *f
 struct check_result expectations_check(const struct facts *f);
 struct check_result members_check(const struct runner *r, const struct lateness *late);
 bool members_conflict(const struct runner *r); /* whether two nodes committed different members */
-struct check_result load_check(const struct runner *r, const struct lateness *late);
+struct check_result load_check(const struct facts *f);
 struct check_result faults_check(const struct facts *f);
 const char *cure_of_short_run(const struct facts *f); /* such as "set a longer --time" */
 struct check_result crashes_check(const struct facts *f);
@@ -79,8 +79,6 @@ bool is_timed_check(const struct scenario_check *k); /* whether a slow machine c
 bool is_set_by_name(const struct run_options *o, enum setting_id id); /* with --set */
 void check_outside_causes(const struct runner *r, const struct facts *f, struct check_list *c);
 void downgrade_to_unknown(struct check_result *c, const char *reason, ...) PRINTF_LIKE(2, 3); /* from invalid */
-/* Adds notes on the busiest simulated processor, and on requests that never got a client. */
-void overload_note(const struct runner *r, struct check_result *load);
 /* Returns a node whose simulated processor worked for most of the time since the main phase, or NODE_NONE. */
 uint8_t overloaded_after_faults(const struct runner *r);
 

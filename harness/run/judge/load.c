@@ -1,58 +1,143 @@
-/* The load check: whether the workload has tested enough. */
+/* The load check: whether the workload has tested enough. Checkers skip failed operations, so a run in which every
+ * append failed would otherwise look as if appends work. */
 #include "harness/run/judge/judge.h"
 
-/* Describes each kind of operation or transaction step that was never served. Checkers skip failed operations, so a run
- * in which every append failed would otherwise look as if appends work. */
-static void describe_unanswered(const struct runner *r, struct buffer *text) {
-    const struct history *h = r->history;
-    const struct requests *q = &r->seen.requests;
-    uint32_t tried[OP_CUSTOM + 256] = {0};
-    bool answered[OP_CUSTOM + 256] = {false};
+#include "history/failures.h"
+#include "history/figures/figures.h"
+
+struct load_counts {
+    uint32_t all, ok;
+    uint32_t tried[OP_CUSTOM + 256]; /* by function */
+    bool served[OP_CUSTOM + 256];
+    uint32_t undecodable, first_undecodable; /* only these include the extra reads */
+};
+
+static void count_operations(const struct history *h, struct load_counts *c) {
     for (uint32_t op = 0; op < h->count; op++) {
+        if (h->error_kind[op] == ERROR_UNDECODABLE && c->undecodable++ == 0) c->first_undecodable = op;
         if (h->extra[op]) continue;
-        tried[h->f[op]]++;
-        answered[h->f[op]] |= operation_was_served(r, op);
+        c->all++;
+        c->ok += h->status[op] == OP_OK;
+        c->tried[h->f[op]]++;
+        if (!c->served[h->f[op]]) c->served[h->f[op]] = history_answered(h, op);
     }
-    for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
-        if (tried[f] == 0 || answered[f]) continue;
-        struct failures why;
-        failures_find(h, f, &why);
-        buffer_printf(text, "%sno %s operation succeeded in %u attempt%s: %s (%u)", text->size ? "; " : "",
-                      history_function_name(h, f), tried[f], plural(tried[f]), why.items[0].reason, why.items[0].count);
-        failures_free(&why);
-    }
-    for (size_t i = 0; i < q->kinds_count && answered[OP_TXN]; i++) {
-        const struct request_kind *k = &q->kinds[i];
-        if (!k->served && k->step != NO_STRING && k->first_txn != UINT32_MAX)
-            buffer_printf(text, "%sno transaction with the step %s succeeded: %s", text->size ? "; " : "",
-                          history_text(h, k->step), history_text(h, h->error[k->first_txn]));
-    }
-    for (const struct request_kind *k = q->kinds; k < q->kinds + q->kinds_count && !text->size; k++)
-        if (k->served && !k->certain)
-            buffer_printf(text,
-                          "no %s succeeded, and \"%s\" may be a refusal; if it means that a comparison did not "
-                          "match, return exactly \"mismatch\"",
-                          k->step == NO_STRING ? history_function_name(h, k->f) : history_text(h, k->step),
-                          history_text(h, k->guess));
-    if (h->count == 0) buffer_printf(text, "the workload generated no operations");
 }
 
-struct check_result load_check(const struct runner *r, const struct lateness *late) {
-    struct check_result out = {0};
-    struct buffer unanswered = {0};
-    check_load(r->history, r->scenario->min_ops, &out);
-    overload_note(r, &out);
-    if (out.verdict == VERDICT_UNKNOWN && 2 * lateness_between(late, 0, r->main_end_ns) > r->main_end_ns)
-        detail_append(&out, "; %s most of the time", late->cause);
-    if (out.verdict == VERDICT_UNKNOWN && r->scenario->world.clients_pinned)
-        detail_append(&out, "; pinned clients do not follow the leader, so raise the rate or --time");
-    describe_unanswered(r, &unanswered);
-    if (unanswered.size == 0) return out;
-    free(out.detail);
-    out.detail = (char *)unanswered.data;
-    out.verdict = VERDICT_UNKNOWN;
-    /* These words are keys of `unknown_reasons` in the JSON of a hunt. */
-    out.reason = r->history->count ? "one kind of operation was never answered" : "there were no operations";
+/* Such an answer may hide a wrong value, so other seeds cannot make up for it. */
+static struct check_result report_undecodable(const struct history *h, const struct load_counts *c) {
+    uint32_t op = c->first_undecodable;
+    struct check_result out = check_result_new(
+        "load", VERDICT_UNKNOWN,
+        "%u answer%s could not be decoded, so the system may have returned damaged values; the first was to a %s at "
+        "%.1f s: %s",
+        c->undecodable, plural(c->undecodable), history_function_name(h, h->f[op]), ns_to_seconds(h->complete_ns[op]),
+        history_text(h, h->error[op]));
+    out.reason = "an answer could not be decoded";
+    if (h->node[op] != NODE_NONE) out.nodes = 1u << h->node[op];
+    result_period(&out, h->invoke_ns[op], h->complete_ns[op]);
     return out;
 }
 
+/* Describes each kind of operation or transaction step that was never served. */
+static void describe_unserved(const struct facts *f, const struct load_counts *c, struct buffer *text) {
+    const struct history *h = f->history;
+    for (uint16_t function = 0; function < OP_CUSTOM + h->custom_count; function++) {
+        if (c->tried[function] == 0 || c->served[function]) continue;
+        struct failures why;
+        failures_find(h, function, &why);
+        buffer_printf(text, "%sno %s operation succeeded in %u attempt%s: %s (%u)", text->size ? "; " : "",
+                      history_function_name(h, function), c->tried[function], plural(c->tried[function]),
+                      why.items[0].reason, why.items[0].count);
+        failures_free(&why);
+    }
+
+    for (size_t i = 0; i < f->load.kinds_count && c->served[OP_TXN]; i++) {
+        const struct sent_kind *k = &f->load.kinds[i];
+        if (!k->served && k->guess == NO_STRING && k->first_txn < h->count)
+            buffer_printf(text, "%sno transaction with the step %s succeeded: %s", text->size ? "; " : "",
+                          history_text(h, k->name), history_text(h, h->error[k->first_txn]));
+    }
+
+    for (size_t i = 0; i < f->load.kinds_count && !text->size; i++) {
+        const struct sent_kind *k = &f->load.kinds[i];
+        if (!k->served && k->guess != NO_STRING)
+            buffer_printf(text,
+                          "no %s succeeded, and \"%s\" may be a refusal; if it means that a comparison did not "
+                          "match, return exactly \"mismatch\"",
+                          history_text(h, k->name), history_text(h, k->guess));
+    }
+}
+
+static void note_overload(const struct facts *f, struct check_result *out) {
+    if (f->load.busy_ns && f->load.elapsed_ns)
+        detail_append(out, "; n%u had the busiest processor, at %.0f %%", f->load.busiest_node + 1u,
+                      100.0 * (double)f->load.busy_ns / (double)f->load.elapsed_ns);
+    uint64_t unsent = latency_unsent(f->history, f->end_ns);
+    if (unsent) detail_append(out, "; the clients were too busy to start %lu more", unsent);
+}
+
+/* An unknown node may be any node. */
+static uint32_t possible_nodes(uint8_t node) {
+    return node == NODE_NONE ? UINT32_MAX : 1u << node;
+}
+
+static void note_idle_nodes(const struct facts *f, struct check_result *out) {
+    uint32_t idle = f->load.client_nodes;
+    for (size_t i = 0; i < f->service.requests_count && idle; i++) {
+        const struct request *request = &f->service.requests[i];
+        idle &= ~(possible_nodes(request->first_node) | possible_nodes(request->last_node));
+    }
+    for (uint32_t rest = idle; rest; rest &= rest - 1)
+        detail_append(out, "%s n%d", rest == idle ? "; no load went to" : ",", __builtin_ctz(rest) + 1);
+    out->nodes = idle;
+}
+
+static struct check_result report_too_few(const struct facts *f, const struct load_counts *c) {
+    struct check_result out =
+        c->ok == c->all
+            ? check_result_new("load", VERDICT_UNKNOWN,
+                               "the history has %u operation%s; a meaningful result needs at least %u", c->ok,
+                               plural(c->ok), f->load.min_ops)
+            : check_result_new("load", VERDICT_UNKNOWN,
+                               "only %u of %u operations succeeded; at least %u are needed for a meaningful result",
+                               c->ok, c->all, f->load.min_ops);
+    out.reason = "too few operations succeeded";
+    note_overload(f, &out);
+    if (2 * lateness_between(&f->late, 0, f->end_ns) > f->end_ns)
+        detail_append(&out, "; %s most of the time", f->late.cause);
+    if (f->load.pinned_to_node)
+        detail_append(&out, "; pinned clients do not follow the leader, so raise the rate or --time");
+    return out;
+}
+
+/* The texts of `reason` are keys of `unknown_reasons` in the JSON of a hunt. */
+struct check_result load_check(const struct facts *f) {
+    struct load_counts c = {0};
+    struct buffer unserved = {0};
+    struct check_result out;
+    count_operations(f->history, &c);
+    describe_unserved(f, &c, &unserved);
+
+    if (c.undecodable) {
+        out = report_undecodable(f->history, &c);
+    } else if (c.all == 0) {
+        out = check_result_new("load", VERDICT_UNKNOWN, "the workload generated no operations");
+        out.reason = "there were no operations";
+    } else if (unserved.size) {
+        out = check_result_new("load", VERDICT_UNKNOWN, "%s", (const char *)unserved.data);
+        out.reason = "one kind of operation was never answered";
+    } else if (c.ok < f->load.min_ops) {
+        out = report_too_few(f, &c);
+    } else {
+        out = check_result_new("load", VERDICT_VALID, "%u of %u operations succeeded", c.ok, c.all);
+        note_overload(f, &out);
+        note_idle_nodes(f, &out);
+        if (!f->load.checks_values)
+            result_caveat(&out, "no check looked at the values; add one such as linearizable() to `checks`");
+    }
+
+    result_judged(&out, c.all, "operations");
+    out.not_exercised = out.verdict == VERDICT_UNKNOWN && !c.undecodable;
+    buffer_free(&unserved);
+    return out;
+}
