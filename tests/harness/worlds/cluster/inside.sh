@@ -134,12 +134,12 @@ check_assertions_about_the_disk() {
     fault=$(at 0.5 'disk.full(1)')
     for error in 'write log: input/output error' 'No space left on device (os error 28)'; do
         quoting=$(assertion reachability false true true 'cannot append' "{\"err\": \"$error\"}")
-        try "sleep 0.55; $quoting >$sdk" '' "$fault"
+        try "sleep 0.55; echo a >data/log; $quoting >$sdk" '' "$fault"
         expect_run "a disk fault explains an assertion with \"$error\"" '[02]' 'assertions +valid .*disk full explains'
     done
     try "$quoting >$sdk" '' "$fault"
     expect_run "but not one before the fault" 1 'why +assertions: "cannot append"'
-    try "sleep 0.55; { $quoting; $broken; } >$sdk" '' "$fault"
+    try "sleep 0.55; echo a >data/log; { $quoting; $broken; } >$sdk" '' "$fault"
     expect_run "nor an assertion about anything else" 1 'why +assertions: "indices grow"'
 }
 
