@@ -1,6 +1,7 @@
 /* Reads the table that a scenario returns into struct scenario: its simple fields, nemeses and expected failures. */
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"
+#include "targets/target.h"
 
 #define TIME_MAX_S 86400.0
 #define SPARES_DEFAULT 4u
@@ -123,7 +124,8 @@ void scenario_read(lua_State *L) {
                        describe_value(L, -1));
     }
     out->time_ns = 60 * NS_PER_S;
-    out->settle_ns = 10 * NS_PER_S;
+    const struct target *target = s->load.options->given_target;
+    out->settle_ns = target && target->recovery_ns ? target->recovery_ns : 10 * NS_PER_S;
     out->min_ops = 500;
     out->doc = "";
     out->world = *script_default_world();
