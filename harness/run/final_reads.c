@@ -1,10 +1,11 @@
 /* Runs the workload's final operations after the cluster has recovered, and repeats the reads that fail. */
 #include "harness/run/internal.h"
 
+#include "harness/run/judge/recovery.h"
+
 #define FINAL_PHASE_MAX_NS (120 * NS_PER_S) /* without progress */
-#define FINAL_READ_TRIES 5u                 /* a final read gets these tries even if they outlast `settle`, */
-#define FINAL_RETRY_NS (30 * NS_PER_S)      /* but only within this time */
-#define FINAL_READ_PAUSES 20u               /* the pause between later tries is `settle` divided by this */
+#define FINAL_RETRY_NS (30 * NS_PER_S) /* within this time, a read gets its free tries even if they outlast `settle` */
+#define FINAL_READ_PAUSES 20u          /* the pause between later tries is `settle` divided by this */
 
 struct read_retries { /* a generator that repeats the failed final reads, with their recipes */
     struct generator base;
@@ -72,8 +73,8 @@ static bool reads_worked_earlier(const struct history *h) {
 /* The first tries follow each other at once. But Maelstrom's protocol does not report recovery, so for node programs
  * they are spread over the time for that. */
 static uint64_t retry_pause_ns(const struct runner *r, uint32_t tries) {
-    if (r->target->maelstrom_workloads) return r->recovery.allowed_ns / (FINAL_READ_TRIES - 1);
-    return tries < FINAL_READ_TRIES ? 0 : r->recovery.allowed_ns / FINAL_READ_PAUSES;
+    if (r->target->maelstrom_workloads) return r->scenario->settle_ns / (FREE_TRIES - 1);
+    return tries < FREE_TRIES ? 0 : r->scenario->settle_ns / FINAL_READ_PAUSES;
 }
 
 /* Whether an operation from `first` on has succeeded. A generator in Lua may be endless, so there only the first
@@ -101,18 +102,30 @@ static void run_round(struct runner *r, struct generator *g, uint64_t from_ns) {
     for (; goes_on; from_ns = now_ns(r)) {
         uint32_t first = h->count;
         loop_run(r, g, from_ns + FINAL_PHASE_MAX_NS, true);
-        goes_on = r->halt == HALT_NONE && r->recovery.recovered && made_progress(h, first, is_finite, keys, &seen);
+        goes_on = r->halt == HALT_NONE && !r->recovery.gave_up && made_progress(h, first, is_finite, keys, &seen);
     }
     r->loop.reserved = 0;
     map64_free(&seen);
 
     if (r->halt != HALT_NONE || r->loop.generator_done) return;
     if (is_finite)
-        snprintf(r->recovery.undecided, sizeof r->recovery.undecided,
-                 "no final read succeeded for %.0f s, so harrow did not read the remaining keys",
-                 ns_to_seconds(FINAL_PHASE_MAX_NS));
+        r->recovery.facts.final_reads.stalled_ns = FINAL_PHASE_MAX_NS;
     else
-        r->recovery.final.cut_short = true;
+        r->recovery.final_cut_short = true;
+}
+
+static void record_wait(struct runner *r, const struct read_retries *a, struct request_wait wait) {
+    const struct history *h = r->history;
+    wait.served = a->count == 0;
+    if (!wait.served) {
+        uint32_t op = a->ops[0];
+        if (is_for_one_node(r, h->key[op])) wait.node = h->node[op];
+        wait.key = history_text(h, h->key[op]);
+        wait.error = history_text(h, h->error[op]);
+        r->recovery.gave_up = true;
+    }
+    r->recovery.facts.final_reads.wait = wait;
+    r->recovery.facts.final_reads.failed = a->count;
 }
 
 /* Failed reads are repeated for the time `settle`, since a system may be ready before it can answer them. */
@@ -120,31 +133,23 @@ void final_reads_run(struct runner *r) {
     struct generator *g = r->scenario->final_reads;
     if (!g) return;
     struct read_retries a = {.base = {&retry_ops}, .runner = r};
-    uint32_t tries = 0;
+    struct request_wait wait = {.node = NODE_NONE};
     const struct history *h = r->history;
-    uint64_t from_ns = now_ns(r), until_ns = 0;
-    bool must_succeed = r->recovery.recovered && (r->target->maelstrom_workloads || reads_worked_earlier(h));
+    uint64_t from_ns = now_ns(r);
+    bool must_succeed = !r->recovery.gave_up && (r->target->maelstrom_workloads || reads_worked_earlier(h));
     r->loop.final_phase = true;
     a.due_ns = from_ns;
     while (g && !runner_stopped(r)) {
         uint32_t first = h->count;
         run_round(r, g, a.due_ns);
         collect_failed_reads(&a, first);
-        if (++tries == 1 && must_succeed) until_ns = now_ns(r) + r->recovery.allowed_ns;
-        bool again = now_ns(r) < until_ns || (tries < FINAL_READ_TRIES && now_ns(r) <= from_ns + FINAL_RETRY_NS);
-        a.due_ns = now_ns(r) + retry_pause_ns(r, tries);
+        if (++wait.tries == 1) wait.from_ns = now_ns(r);
+        if (a.count) wait.failed_ns = now_ns(r);
+        bool again = (must_succeed && !wait_is_over(r, wait.from_ns, now_ns(r), r->scenario->settle_ns)) ||
+                     (wait.tries < FREE_TRIES && now_ns(r) <= from_ns + FINAL_RETRY_NS);
+        a.due_ns = now_ns(r) + retry_pause_ns(r, wait.tries);
         g = a.count && again ? &a.base : NULL;
     }
-    if (a.count && must_succeed && !runner_stopped(r)) {
-        recovery_set_problem(&r->recovery, "%u final read%s failed after %u tr%s", a.count, plural(a.count), tries,
-                             tries == 1 ? "y" : "ies");
-        uint32_t op = a.ops[0];
-        if (is_for_one_node(r, h->key[op]))
-            recovery_add_detail(&r->recovery, "; the first one, on n%u", h->node[op] + 1u);
-        else
-            recovery_add_detail(&r->recovery, "; the first one, of key %s", history_text(h, h->key[op]));
-        recovery_add_detail(&r->recovery, ": %s", history_text(h, h->error[op]));
-        recovery_fail(r, from_ns);
-    }
+    if (must_succeed && !runner_stopped(r)) record_wait(r, &a, wait);
     free(a.ops);
 }

@@ -24,42 +24,35 @@ struct world_maker { /* creates worlds; tests substitute their own */
     int (*reset)(struct world *w, const struct world_config *c, struct error *e);
 };
 
-struct recovery { /* how the cluster recovered after the faults */
-    bool tried, recovered;
-    bool dead;          /* recovery failed because a node exited by itself and stays down */
-    uint8_t dead_node;  /* that node */
-    uint32_t dead_text; /* the id of the last message about it, which `problem` cites */
-    bool needs_restart; /* perhaps: a node is not ready, and its writes have failed since it started */
-    bool diverged;      /* two nodes applied the same entries and have different states; waiting does not help */
-    bool catching_up;   /* the problem is that nodes are behind, and each of them is still making progress */
-    uint64_t healed_ns; /* when every fault had ended */
-    uint64_t from_ns, until_ns;  /* from healing (or a failed request) until success or giving up */
-    uint64_t allowed_ns;         /* the limit for until_ns - from_ns, excluding time in which harrow was late */
-    char problem[640];           /* why the cluster does not count as recovered */
-    size_t problem_summary_size; /* how many bytes of `problem` are copied to run_result.cause */
-    char undecided[400];         /* why the probes could not decide, or "" */
-    bool probe_failed;           /* a probe failed; loop.probe holds its last attempt */
-    bool history_checked;        /* end_wait_if_invalid has run the checks */
-    uint32_t probed;             /* how many kinds of request were served again */
-    uint32_t digests;            /* how many nodes had the same digest */
-    bool some_nodes;             /* some kinds of request were not tried through every node */
-    char not_probed[128];        /* the names of the kinds of request that were not probed */
-    struct final_gaps {          /* what the final reads have left out */
-        bool cut_short;          /* the workload's `final` had not ended when harrow stopped it */
-        uint32_t over_limit;     /* extra reads that were not sent, to limit the cost */
-        uint32_t unanswered;     /* extra reads that a node neither answered nor refused */
-        uint32_t example;        /* the first such operation */
-        uint8_t node;            /* to which that went */
-    } final;
-    struct backlog {
-        uint64_t least;          /* the fewest entries of the leader's log that the node had still to apply */
-        uint64_t snapshot_bytes; /* the most that it has received of a snapshot since then */
-        uint64_t shrank_ns;      /* when either number last improved, or 0 */
-    } backlog[NODES_MAX];
-    struct {
-        struct membership_state state; /* after harrow has waited for the changes to settle */
-        uint64_t from_ns, until_ns;    /* how long it waited without progress */
-    } members;
+struct served_key {   /* a third-party system has served a kind of request on a key */
+    size_t kind;      /* its index in requests.kinds */
+    struct value key; /* nil unless the kind is a known operation on one key */
+    uint32_t nodes;   /* the mask of those that served it */
+    /* The other fields are about the latest such request. */
+    struct value argument; /* as in struct request_kind */
+    uint8_t last_node;
+    bool in_final_phase;
+};
+
+struct served_keys {
+    struct served_key *keys;
+    size_t count, capacity;
+    struct map64 index; /* by a hash of the kind and the key */
+    struct service_pattern {
+        uint32_t serving; /* mask of nodes */
+        bool took_turns;  /* a node served a key again after another had served it */
+        bool turned_away; /* a request was not served by the node to which it went first */
+    } before_faults[REQUEST_OTHER + 1];
+};
+
+struct recovery { /* the waits after the faults */
+    struct recovery_facts facts;
+    size_t probes_capacity;
+    struct arena texts; /* those of the facts that the history does not have */
+    struct served_keys served;
+    bool gave_up;         /* a wait has failed, so harrow skips the later ones */
+    bool history_checked; /* end_wait_if_invalid has run the checks */
+    bool final_cut_short; /* the workload's `final` had not ended when harrow stopped it */
 };
 
 struct request_kind {
@@ -86,8 +79,7 @@ struct requests {
     } * open;         /* each client's request in progress */
     struct request_kind *kinds;
     size_t kinds_count, kinds_capacity;
-    uint32_t functions;                  /* mask of the known operations that were sent */
-    uint32_t serving[REQUEST_OTHER + 1]; /* for each class, the mask of nodes that served before the first fault */
+    uint32_t functions; /* mask of the known operations that were sent */
 };
 
 struct terms { /* the leaders that third-party nodes reported */
@@ -243,6 +235,12 @@ static inline uint32_t absent_nodes(const struct runner *r) {
     return r->world->roster.dead | r->world->roster.non_members;
 }
 
+/* Returns the mask of the live voters that clients may ask. */
+static inline uint32_t serving_nodes(const struct runner *r) {
+    uint32_t others = absent_nodes(r) | r->world->roster.non_voters | r->world->not_serving;
+    return first_nodes(r->scenario->world.nodes) & ~others;
+}
+
 /* Returns the length of a node's message without its trailing details, such as values or the end of the log. */
 static inline size_t node_message_summary_size(const char *message) {
     return strcspn(message, "(;");
@@ -306,20 +304,27 @@ void sample_nodes(struct runner *r);
 void busiest_watch_leader(struct runner *r);
 void busiest_add_up(struct runner *r); /* for each new leader, and at the end of the main phase */
 
-void members_settle(struct runner *r);
-uint64_t members_limit_ns(const struct runner *r); /* how long the members may make no progress after the faults */
-/* Whether the node had been removed at that time, or its removal was under way. */
-bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_ns);
+/* The steps after the faults. Each records what it sees in r->recovery.facts. */
+void recovery_begin(struct runner *r);
 void recovery_await(struct runner *r);
+void members_settle(struct runner *r);
+void probes_run(struct runner *r);
+void replicas_await(struct runner *r);
+void digests_await(struct runner *r);
+/* Whether the limit has passed between the two times. It is extended if harrow was late. */
+bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns);
 /* For the waits after the final reads, when the history and the trace hash are final. With skips_useless_waits, halts
  * the run if the wait since from_ns is long, and a check that is listed before `recovers` has failed. */
 void end_wait_if_invalid(struct runner *r, uint64_t from_ns);
-void digests_compare(struct runner *r); /* waits for equal digests, and records the outcome in r->recovery */
-/* The first function sets v->problem. The second appends details that run_result.cause omits. Both return false. */
-bool recovery_set_problem(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
-bool recovery_add_detail(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
-/* Records that a seemingly healthy cluster has not served since from_ns. If a node is dead, reports that instead. */
-void recovery_fail(struct runner *r, uint64_t from_ns);
+const char *recovery_keep_text(struct runner *r, const char *text); /* returns a copy for the facts, or NULL for "" */
+void recovery_clear(struct recovery *v);
+
+/* Call it for each request or step that has ended, after `k` has been updated. */
+void served_keys_record(struct runner *r, const struct request_kind *k, const struct completion *c);
+const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key); /* or NULL */
+/* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
+bool any_node_serves(const struct runner *r, enum request_class class);
+uint16_t request_kind_function(const struct history *h, const struct request_kind *k); /* also that of a step */
 
 void observed_reset(struct observed *o, uint32_t clients);
 void observed_free(struct observed *o);
@@ -328,8 +333,6 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
 void requests_ended(struct runner *r, const struct completion *c);
 /* Returns true if the request succeeded, or the system answered that a comparison did not match. */
 bool request_was_served(const struct completion *c);
-/* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
-bool majority_has_served(const struct runner *r, enum request_class class);
 bool operation_was_served(const struct runner *r, uint32_t op);
 bool operation_is_read(const struct history *h, uint32_t op); /* true for a read or a transaction of only reads */
 

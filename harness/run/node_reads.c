@@ -117,8 +117,8 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
                      uint64_t patience_ns) {
     static const struct generator_ops ops = {.peek = peek_read, .take = take_read};
     struct node_reads n = {.base = {&ops}, .runner = r, .clients = 1, .patience_ns = patience_ns};
-    struct final_gaps *gaps = &r->recovery.final;
-    bool should_serve = !r->target->known_store && majority_has_served(r, REQUEST_READ);
+    struct final_read_facts *gaps = &r->recovery.facts.final_reads;
+    bool should_serve = any_node_serves(r, REQUEST_READ);
     uint32_t over_limit = choose_reads(r->history, all, node, limit, &n.reads);
     should_serve &= n.reads.count + over_limit == all->count; /* otherwise it has answered a final read already */
     r->loop.node_reads = &n;
@@ -139,8 +139,8 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
 
     if (!n.serves_nothing) gaps->over_limit += over_limit;
     if (n.reads.count && !gaps->unanswered) {
-        gaps->example = n.last_failure;
-        gaps->node = node;
+        gaps->unanswered_error = history_text(r->history, r->history->error[n.last_failure]);
+        gaps->unanswered_node = node;
     }
     if (!runner_stopped(r)) gaps->unanswered += n.reads.count;
     free(n.reads.ops);
@@ -149,7 +149,7 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
 
 void final_reads_ask_every_node(struct runner *r) {
     const struct history *h = r->history;
-    if (!extra_reads_are_checked(r) || !r->recovery.recovered || r->loop.clients_free < r->loop.clients) return;
+    if (!extra_reads_are_checked(r) || r->recovery.gave_up || r->loop.clients_free < r->loop.clients) return;
     struct read_list all = {0};
     uint32_t first = h->count;
     while (first > 0 && h->final_phase[first - 1]) first--;
@@ -158,11 +158,10 @@ void final_reads_ask_every_node(struct runner *r) {
             !(h->f[op] == OP_READ && is_for_one_node(r, h->key[op])))
             list_add(&all, op);
 
-    uint32_t nodes = first_nodes(r->scenario->world.nodes) &
-                     ~(absent_nodes(r) | r->world->roster.non_voters | r->world->not_serving);
+    uint32_t nodes = serving_nodes(r);
     uint32_t share = nodes ? h->count / mask_count(nodes) : 0,
              limit = share > READS_PER_NODE_MIN ? share : READS_PER_NODE_MIN;
-    uint64_t patience_ns = now_ns(r) + r->recovery.allowed_ns;
+    uint64_t patience_ns = now_ns(r) + r->scenario->settle_ns;
     EACH_PLACE(node, nodes) ask_node(r, &all, (uint8_t)node, limit, patience_ns);
     free(all.ops);
 }

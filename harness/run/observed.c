@@ -62,6 +62,7 @@ static enum request_class save_example(struct runner *r, const struct world_op *
         k->served = served;
         k->ended_ns = now_ns(r);
     }
+    served_keys_record(r, k, c);
     return k->class;
 }
 
@@ -82,11 +83,6 @@ bool request_was_served(const struct completion *c) {
     return c->result.kind != VALUE_NIL || c->error_kind == ERROR_MISMATCH;
 }
 
-bool majority_has_served(const struct runner *r, enum request_class class) {
-    const struct world_config *w = &r->scenario->world;
-    return 2 * mask_count(r->seen.requests.serving[class]) > w->nodes - w->spares && !r->scenario->leader_nodes;
-}
-
 bool operation_was_served(const struct runner *r, uint32_t op) {
     const struct history *h = r->history;
     return request_was_served(
@@ -104,7 +100,6 @@ void observed_reset(struct observed *o, uint32_t clients) {
     o->exits_count = o->next_sample_ns = q->count = q->kinds_count = q->functions = 0;
     ARRAY_ROOM(q->log, q->count, q->capacity); /* allocates now, so that loops never start at NULL */
     ARRAY_ROOM(q->kinds, q->kinds_count, q->kinds_capacity);
-    memset(q->serving, 0, sizeof q->serving);
     memset(o->answers, 0, sizeof o->answers);
     polled_roles_free(&o->roles);
     o->terms.count = 0;
@@ -147,7 +142,6 @@ void requests_ended(struct runner *r, const struct completion *c) {
     logged->ok = c->status == OP_OK;
     logged->served = request_was_served(c);
     logged->class = (uint8_t)save_examples(r, &q->open[c->client].op, c);
-    if (logged->served && r->history->faults_count == 0) q->serving[logged->class] |= 1u << c->node;
 }
 
 /* An answer stands for the node until the next one is overdue, not for as long as a question hangs. */

@@ -47,6 +47,7 @@ void runner_free(struct runner *r) {
     history_free(r->history);
     loop_free(&r->loop);
     observed_free(&r->seen);
+    recovery_clear(&r->recovery);
     free(r->folder);
     free(r);
 }
@@ -262,7 +263,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     if (has_folder && make_folder(r, e)) return -1;
     if (prepare_world(r, e) || check_workload(r, e)) return -1;
     loop_locate_clients(r);
-    r->recovery = (struct recovery){0};
+    recovery_clear(&r->recovery);
     r->main_end_ns = r->interrupted_ns = 0;
     injector_start(&r->injector, o, r->scenario, r->world, r->history);
     r->injector.forgets = r->target->forgets;
@@ -360,7 +361,7 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     if (r->halt == HALT_CERTAIN)
         run_result_warn(out, "the history was invalid, so the hunt did not wait until the nodes serve and agree again; "
                              "`harrow run` waits");
-    if (r->recovery.final.cut_short)
+    if (r->recovery.final_cut_short)
         run_result_warn(out, "harrow stopped the workload's final operations after two minutes in which they reached "
                              "no further key; the rest of them did not run");
     warn_of_unasked_minority(r, out);

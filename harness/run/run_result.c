@@ -33,8 +33,7 @@ static bool node_fails(const struct runner *r, uint8_t node, uint64_t from_ns, u
         const struct node_failure *f = &r->world->activity.failures[i];
         if (f->node == node && f->time_ns >= from_ns && f->time_ns < until_ns) return true;
     }
-    return until_ns == UINT64_MAX && r->recovery.tried && !r->recovery.recovered &&
-           !r->world->ops->node_status(r->world, node).up;
+    return until_ns == UINT64_MAX && r->recovery.gave_up && !r->world->ops->node_status(r->world, node).up;
 }
 
 /* Moves a file to the front if its node failed before it lost files again. */

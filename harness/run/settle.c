@@ -1,373 +1,278 @@
-/* Waits after the faults until the cluster is healthy, its members have settled and its digests are equal, and records
- * what is wrong if that does not happen. */
+/* Waits after the faults for healthy nodes, settled members, replicas that have caught up, and equal digests. It records
+ * what it sees in r->recovery.facts, for judge/recovery.c and judge/members.c. */
 #include "harness/run/facts/collect.h"
 #include "harness/run/judge/judge.h"
-
-#include <stdarg.h>
-
-#include "history/member_samples.h"
+#include "harness/run/judge/recovery.h"
 
 #define SETTLE_POLL_NS (100 * NS_PER_MS)
-/* If harrow itself is late, the time to recover is extended, up to this factor. */
+/* If harrow itself is late, a wait is extended, up to this factor. */
 #define SETTLE_LATE_FACTOR 2u
-/* Every operation times out eventually, so a longer wait means that the world is broken. */
+/* Every operation and every question of the observer times out eventually, so a longer wait means that the world is
+ * broken. */
 #define DRAIN_MAX_NS (120 * NS_PER_S)
-/* A node makes steady progress if its backlog has shrunk in the last of this many parts of the time to recover. */
-#define PROGRESS_PARTS 4u
-#define LONG_WAIT_NS (2 * NS_PER_S)      /* most waits are shorter, so most runs are checked only once */
-#define RESTART_WITHIN_NS (2 * NS_PER_S) /* a node that exited is restarted within this time */
+#define LONG_WAIT_NS (2 * NS_PER_S) /* most waits are shorter, so most runs are checked only once */
 
-bool recovery_set_problem(struct recovery *v, const char *format, ...) {
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(v->problem, sizeof v->problem, format, arguments);
-    va_end(arguments);
-    v->problem_summary_size = strlen(v->problem);
-    return false;
+struct backlog {
+    bool known;
+    uint64_t least;          /* the fewest entries that the node had still to apply */
+    uint64_t snapshot_bytes; /* the most that it has received of a snapshot since then */
+    uint64_t shrank_ns;      /* when either number last improved, or 0 */
+};
+
+void recovery_clear(struct recovery *v) {
+    free(v->facts.probes);
+    free(v->served.keys);
+    map64_free(&v->served.index);
+    arena_free(&v->texts);
+    *v = (struct recovery){0};
 }
 
-bool recovery_add_detail(struct recovery *v, const char *format, ...) {
-    size_t used = strlen(v->problem);
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(v->problem + used, sizeof v->problem - used, format, arguments);
-    va_end(arguments);
-    return false;
+const char *recovery_keep_text(struct runner *r, const char *text) {
+    return *text ? arena_copy(&r->recovery.texts, text, strlen(text) + 1) : NULL;
 }
 
-/* Returns the id of the last logged message about a node, such as how it exited, or NO_STRING. */
-static uint32_t last_message(const struct history *h, uint32_t node) {
-    for (size_t i = h->samples_count; i-- > 0;)
-        if (h->samples[i].kind == SAMPLE_LOG && h->samples[i].node == node) return h->samples[i].text;
-    return NO_STRING;
-}
-
-/* Returns the node's latest start or exit before sample *before, and moves *before to it. Returns NULL if none. */
-static const struct sample *previous_start_or_exit(const struct history *h, uint32_t node, size_t *before) {
-    while (*before > 0) {
-        const struct sample *s = &h->samples[--*before];
-        if (s->node == node && (s->kind == SAMPLE_NODE_DOWN || s->kind == SAMPLE_NODE_UP)) return s;
-    }
-    return NULL;
-}
-
-static bool has_exited(const struct history *h, uint32_t node) {
-    size_t latest = h->samples_count;
-    const struct sample *s = previous_start_or_exit(h, node, &latest);
-    return s && s->kind == SAMPLE_NODE_DOWN;
-}
-
-/* Returns true if the node exited and stayed down, or exited twice after healed_ns, when no fault was active. */
-static bool is_dead(const struct history *h, uint32_t node, uint64_t healed_ns, uint64_t now_ns) {
-    uint32_t exits = 0;
-    bool latest = true;
-    size_t at = h->samples_count;
-    for (const struct sample *s; exits < 2 && (s = previous_start_or_exit(h, node, &at));) {
-        if (s->kind == SAMPLE_NODE_DOWN && latest && now_ns >= s->time_ns + RESTART_WITHIN_NS) return true;
-        latest = false;
-        if (s->time_ns <= healed_ns) break;
-        exits += s->kind == SAMPLE_NODE_DOWN;
-    }
-    return exits == 2;
-}
-
-static bool report_node_down(struct recovery *v, const struct history *h, uint32_t node) {
-    v->dead_text = last_message(h, node);
-    const char *why = history_text(h, v->dead_text);
-    size_t summary_size = node_message_summary_size(why);
-    recovery_set_problem(v, "n%u is down%s%.*s", node + 1, *why ? ": " : "", (int)summary_size, why);
-    return recovery_add_detail(v, "%s", why + summary_size);
-}
-
-/* Some systems stop serving after a failed write, where others exit. They then wait for an operator to restart them. */
-static bool may_need_restart(const struct runner *r, uint32_t node) {
-    const struct sample *start = previous_start_or_exit(r->history, node, &(size_t){r->history->samples_count});
-    struct facts f = {0};
-    collect_exits(r, &f);
-    bool failed = was_delivered(&f, DELIVERY_WRITE_ERROR, (uint8_t)node, start ? start->time_ns : 0);
-    facts_free(&f);
-    return failed;
-}
-
-/* Returns true if all nodes run. Otherwise sets v->problem, preferring a dead node, which may block the others. */
-static bool all_nodes_running(const struct runner *r, struct recovery *v, struct node_status status[NODES_MAX]) {
-    uint32_t nodes = r->scenario->world.nodes;
-    v->dead = v->needs_restart = false;
-    for (uint32_t i = 0; i < nodes; i++) {
-        if (absent_nodes(r) >> i & 1) continue;
-        status[i] = r->world->ops->node_status(r->world, (uint8_t)i);
-        v->dead = !status[i].up && is_dead(r->history, i, v->healed_ns, now_ns(r));
-        v->dead_node = (uint8_t)i;
-        v->needs_restart |= !status[i].up && status[i].opaque && !has_exited(r->history, i) && may_need_restart(r, i);
-        if (v->dead) return report_node_down(v, r->history, i);
-    }
-    for (uint32_t i = 0; i < nodes; i++) {
-        if (absent_nodes(r) >> i & 1 || (status[i].up && !status[i].paused)) continue;
-        if (status[i].up) return recovery_set_problem(v, "n%u is paused", i + 1);
-        if (!status[i].opaque || has_exited(r->history, i)) return report_node_down(v, r->history, i);
-        recovery_set_problem(v, "n%u runs, but is not ready to serve requests", i + 1);
-        return recovery_add_detail(v, "; see n%u/log", i + 1);
-    }
-    return true;
-}
-
-/* Updates v->backlog. Returns the nodes that are behind, and sets *steady to those that make steady progress. */
-static uint32_t track_backlogs(const struct runner *r, struct recovery *v, const struct node_status *status,
-                               uint64_t last_index, uint32_t *steady) {
-    uint32_t behind = *steady = 0;
-    EACH_PLACE(node, first_nodes(r->scenario->world.nodes) & ~absent_nodes(r)) {
-        struct backlog *b = &v->backlog[node];
-        uint64_t entries = last_index > status[node].applied_index ? last_index - status[node].applied_index : 0;
-        if (entries < b->least || status[node].snapshot_bytes > b->snapshot_bytes)
-            *b = (struct backlog){entries < b->least ? entries : b->least, status[node].snapshot_bytes,
-                                  b->least == UINT64_MAX ? 0 : now_ns(r)};
-        if (!entries) continue;
-        behind |= 1u << node;
-        if (b->shrank_ns && now_ns(r) - b->shrank_ns <= v->allowed_ns / PROGRESS_PARTS) *steady |= 1u << node;
-    }
-    return behind;
-}
-
-/* In some protocols, a node must fetch the latest state before it can lead. */
-static bool report_no_leader(const struct runner *r, struct recovery *v, const struct node_status *status,
-                             bool compare_states) {
-    uint64_t last_index = 0;
-    uint32_t steady = 0;
-    EACH_PLACE(node, first_nodes(r->scenario->world.nodes) & ~absent_nodes(r)) {
-        if (status[node].last_index > last_index) last_index = status[node].last_index;
-    }
-    if (compare_states) track_backlogs(r, v, status, last_index, &steady);
-    v->catching_up = steady;
-    return recovery_set_problem(v, "there is no leader");
-}
-
-/* Whether all nodes run, follow one leader and, with compare_states, have the same log and state. Sets v->problem if
- * not. A third-party system has no comparable indices, and may not report a leader either. */
-static bool is_healthy(const struct runner *r, struct recovery *v, bool compare_states) {
-    struct node_status status[NODES_MAX];
-    v->catching_up = false;
-    if (!all_nodes_running(r, v, status)) return false;
-    bool reported = false, leaderless = true;
-    uint32_t nodes = r->scenario->world.nodes, leaders = 0;
-    uint32_t absent = absent_nodes(r), leader = (uint32_t)__builtin_ctz(~absent);
-    if (leader >= nodes) return recovery_set_problem(v, "no member is alive");
-    for (uint32_t i = 0; i < nodes; i++) {
-        if (absent >> i & 1) continue;
-        compare_states &= !status[i].opaque;
-        reported |= !status[i].opaque || status[i].leader != NODE_NONE;
-        leaderless &= status[i].role == ROLE_PEER;
-        if (status[i].role != ROLE_LEADER) continue;
-        leaders++;
-        leader = i;
-    }
-    if (r->target->several_leaders) return leaders > 0 || recovery_set_problem(v, "there is no leader");
-    if (!reported) return true;
-    if (!leaderless && leaders == 0) return report_no_leader(r, v, status, compare_states);
-    if (!leaderless && leaders > 1) return recovery_set_problem(v, "%u nodes claim to be the leader", leaders);
-    const struct node_status *l = &status[leader];
-    uint32_t moving = 0, behind = compare_states ? track_backlogs(r, v, status, l->last_index, &moving) : 0;
-    bool steady = behind && behind == moving;
-    for (uint32_t i = 0; i < nodes; i++) {
-        const struct node_status *n = &status[i];
-        if (absent >> i & 1) continue;
-        if (n->kind && n->leader == NODE_NONE && n->kind != l->kind) continue; /* its kind has no part in it */
-        if (!leaderless && n->leader != leader)
-            return recovery_set_problem(v, "n%u does not follow the leader n%u", i + 1, leader + 1);
-        if (!compare_states) continue;
-        v->catching_up = steady && (n->applied_index != l->last_index || n->last_index != l->last_index);
-        if (i == leader && n->applied_index != n->last_index)
-            return recovery_set_problem(v, "n%u has %lu log entries and applied only %lu", i + 1, n->last_index,
-                                        n->applied_index);
-        if (n->last_index != l->last_index || n->applied_index != l->applied_index ||
-            n->applied_index != n->last_index) {
-            recovery_set_problem(v, "n%u has %lu log entries and applied %lu", i + 1, n->last_index, n->applied_index);
-            return recovery_add_detail(v, "; %sn%u has %lu and applied %lu", leaderless ? "" : "the leader ",
-                                       leader + 1, l->last_index, l->applied_index);
-        }
-        if (n->state_hash != l->state_hash) {
-            v->diverged = true;
-            return recovery_set_problem(v, "n%u and n%u applied the same %lu entries, but their states differ", i + 1,
-                                        leader + 1, n->applied_index);
-        }
-    }
-    return true;
-}
-
-/* Returns the time from from_ns to to_ns, minus the windows in which harrow was late. */
-static uint64_t elapsed_on_time_ns(const struct runner *r, uint64_t from_ns, uint64_t to_ns) {
-    if (!r->world->real_time) return to_ns - from_ns;
+bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns) {
+    if (until_ns - from_ns < limit_ns) return false;
     struct lateness late = find_late_windows(r);
-    uint64_t late_ns = lateness_between(&late, from_ns, to_ns);
+    struct range waited = time_between(&late, from_ns, until_ns);
     free(late.start_ns);
-    return to_ns - from_ns - late_ns;
-}
-
-/* Whether the time to recover has passed. */
-static bool recovery_timed_out(const struct runner *r, uint64_t from_ns) {
-    uint64_t now = now_ns(r), after_ns = now - from_ns, allowed_ns = r->recovery.allowed_ns;
-    return after_ns >= allowed_ns &&
-           (after_ns >= SETTLE_LATE_FACTOR * allowed_ns || elapsed_on_time_ns(r, from_ns, now) >= allowed_ns);
-}
-
-static void await_health(struct runner *r) {
-    struct recovery *v = &r->recovery;
-    v->recovered = false;
-    v->from_ns = now_ns(r);
-    for (size_t i = 0; i < NODES_MAX; i++) v->backlog[i] = (struct backlog){UINT64_MAX};
-    for (;;) {
-        if (runner_membership(r)) membership_step(runner_membership(r));
-        uint64_t now = now_ns(r), after_ns = now - v->from_ns;
-        bool idle = r->loop.clients_free == r->loop.clients, healthy = is_healthy(r, v, true);
-        if (!v->recovered) v->until_ns = now;
-        /* --no-invariants does not require equal states, but harrow still waits for them to keep the same schedule. */
-        bool client_view_only = !r->options->invariants;
-        v->recovered = v->recovered || healthy || (client_view_only && is_healthy(r, v, false));
-        /* Operations that are still open may make a recovered cluster apply more entries. */
-        if (healthy && idle) return;
-        if (recovery_timed_out(r, v->from_ns) && (!v->recovered || (client_view_only && idle))) return;
-        if (after_ns >= SETTLE_LATE_FACTOR * v->allowed_ns + DRAIN_MAX_NS) {
-            if (idle) return;
-            error_set(&r->failure, "some operations never ended (%u)", r->loop.clients - r->loop.clients_free);
-            r->halt = HALT_BROKEN;
-            return;
-        }
-        loop_run(r, NULL, now + SETTLE_POLL_NS, false);
-        if (runner_stopped(r)) return;
-    }
-}
-
-void recovery_await(struct runner *r) {
-    struct recovery *v = &r->recovery;
-    v->tried = true;
-    v->healed_ns = now_ns(r);
-    v->allowed_ns = r->scenario->settle_ns;
-    await_health(r);
-}
-
-void recovery_fail(struct runner *r, uint64_t from_ns) {
-    struct recovery *v = &r->recovery;
-    v->recovered = v->catching_up = false;
-    v->from_ns = from_ns;
-    v->until_ns = now_ns(r);
-    v->allowed_ns = (v->until_ns - from_ns) / 2; /* excused if harrow fell behind for half of this interval */
-    struct recovery now = *v;
-    if (!is_healthy(r, &now, false) && now.dead) *v = now;
-}
-
-uint64_t members_limit_ns(const struct runner *r) {
-    return r->recovery.allowed_ns > CHANGE_TIMEOUT_NS ? r->recovery.allowed_ns : CHANGE_TIMEOUT_NS;
-}
-
-/* Waits until the members have settled, or have made no progress within the limit. */
-static void await_settled(struct runner *r, struct membership *m) {
-    uint64_t start_ns = now_ns(r), limit_ns = members_limit_ns(r);
-    while (!runner_stopped(r)) {
-        membership_step(m);
-        struct membership_state state = membership_state(m);
-        r->recovery.members.from_ns = state.progress_ns > start_ns ? state.progress_ns : start_ns;
-        r->recovery.members.until_ns = now_ns(r);
-        if (state.progress == MEMBERS_SETTLED || now_ns(r) - r->recovery.members.from_ns >= limit_ns) return;
-        if (now_ns(r) - start_ns >= MEMBERS_MAX * limit_ns) return; /* the members never stop changing */
-        loop_run(r, NULL, now_ns(r) + SETTLE_POLL_NS, false);
-    }
-}
-
-void members_settle(struct runner *r) {
-    struct membership *m = runner_membership(r);
-    if (!m) return;
-    if (membership_state(m).changes && r->recovery.recovered) {
-        uint64_t healthy_ns = now_ns(r);
-        await_settled(r, m);
-        if (now_ns(r) > healthy_ns && !runner_stopped(r)) await_health(r);
-        if (!runner_stopped(r)) membership_step(m);
-    }
-    r->recovery.members.state = membership_state(m);
-    membership_stop(m);
-}
-
-static bool lists_node(const json_t *change, const char *field, uint8_t node) {
-    const json_t *list = json_object_get(change, field);
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (json_integer_value(json_array_get(list, i)) == node + 1) return true;
-    return false;
-}
-
-bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_ns) {
-    const struct history *h = r->history;
-    json_t *changes = runner_membership(r) ? history_changes(h) : NULL;
-    bool removing = false;
-    for (size_t i = 0; i < json_array_size(changes); i++) {
-        const json_t *change = json_array_get(changes, i);
-        const struct fault_record *f = &h->faults[json_integer_at(change, "fault")];
-        if (f->start_ns > time_ns) break;
-        if (lists_node(change, "remove", node) && (f->affected || time_ns <= f->end_ns)) removing = true;
-        if (f->affected && (lists_node(change, "add", node) || lists_node(change, "learners", node))) removing = false;
-    }
-    json_decref(changes);
-    return removing;
+    return waited.least >= limit_ns || waited.greatest >= SETTLE_LATE_FACTOR * limit_ns;
 }
 
 void end_wait_if_invalid(struct runner *r, uint64_t from_ns) {
     struct recovery *v = &r->recovery;
     if (!r->options->skips_useless_waits || v->history_checked || now_ns(r) - from_ns < LONG_WAIT_NS) return;
     v->history_checked = true;
-    if (runner_stopped(r) || !history_is_invalid(r)) return;
-    r->halt = HALT_CERTAIN;
-    snprintf(v->undecided, sizeof v->undecided, "the run ended early, because it is invalid anyway");
+    if (!runner_stopped(r) && history_is_invalid(r)) r->halt = HALT_CERTAIN;
 }
 
-static const char *kind_of(const struct runner *r, uint8_t node) {
-    return r->world->ops->node_status(r->world, node).kind;
+/* Returns false if the run has stopped. */
+static bool await_next_poll(struct runner *r) {
+    if (!runner_stopped(r)) loop_run(r, NULL, now_ns(r) + SETTLE_POLL_NS, false);
+    return !runner_stopped(r);
 }
 
-/* Returns whether the nodes of each kind have the same digest.
- * If not, says why in `problem` (they differ) or in `undecided`. */
-static bool digests_agree(const struct runner *r, struct recovery *v) {
-    struct node_digest all[NODES_MAX];
-    uint32_t compared = 0;
-    v->undecided[0] = 0;
-    for (uint8_t i = 0; i < r->scenario->world.nodes; i++) {
-        if (absent_nodes(r) >> i & 1) continue;
-        const struct node_digest *d = &all[i];
-        r->world->ops->digest(r->world, i, &all[i]);
-        if (d->state == DIGEST_MISSING)
-            snprintf(v->undecided, sizeof v->undecided, "n%u gave no digest of its state: %.300s", i + 1u, d->why.text);
-        if (d->state != DIGEST_KNOWN) continue;
-        for (uint8_t j = 0; j < i; j++) {
-            if (!(compared >> j & 1) || kind_of(r, j) != kind_of(r, i)) continue;
-            if (strcmp(all[j].version, d->version) != 0) {
-                snprintf(v->undecided, sizeof v->undecided,
-                         "the digests cannot be compared: n%u is at version %s, and n%u at %s", j + 1u, all[j].version,
-                         i + 1u, d->version);
-            } else if (all[j].hash != d->hash) {
-                v->undecided[0] = 0;
-                recovery_set_problem(v, "the states of n%u and n%u differ", j + 1u, i + 1u);
-                return recovery_add_detail(v, "%s%s; their digests are %s and %s", *d->version ? " at version " : "",
-                                           d->version, all[j].text, d->text);
-            }
-        }
-        compared |= 1u << i;
+static bool has_timed_out(const struct runner *r, const struct wait *w) {
+    return wait_is_over(r, w->from_ns, w->until_ns, r->scenario->settle_ns);
+}
+
+static uint32_t live_members(const struct runner *r) {
+    return first_nodes(r->scenario->world.nodes) & ~absent_nodes(r);
+}
+
+static struct node_status status_of(const struct runner *r, uint32_t node) {
+    return r->world->ops->node_status(r->world, (uint8_t)node);
+}
+
+static struct node_view view_of(const struct node_status *s, uint32_t members) {
+    return (struct node_view){.up = s->up,
+                              .paused = s->paused,
+                              .third_party = s->opaque,
+                              .silent = s->opaque && s->seen.has_answered && !s->seen.answers,
+                              .role = s->role,
+                              .leader = s->leader,
+                              .group = s->opaque ? s->seen.group : members,
+                              .has_index = !s->opaque || s->seen.has_index,
+                              .applied_index = s->applied_index,
+                              .last_index = s->last_index,
+                              .state_hash = s->state_hash};
+}
+
+/* Updates `h`, which is a part of `v`. Returns whether the nodes are healthy. */
+static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v, struct health_facts *h,
+                          struct backlog backlogs[NODES_MAX]) {
+    uint64_t snapshot_bytes[NODES_MAX] = {0};
+    h->members = live_members(r);
+    h->wait.until_ns = now_ns(r);
+    EACH_PLACE(node, h->members) {
+        struct node_status status = status_of(r, node);
+        h->nodes[node] = view_of(&status, h->members);
+        snapshot_bytes[node] = status.snapshot_bytes;
     }
-    v->digests = v->undecided[0] ? 0 : (uint32_t)__builtin_popcount(compared);
-    return !v->undecided[0];
+    enum health_kind problem = health_problem(v, h).kind;
+    if (problem == HEALTH_GOOD) return true;
+
+    h->wait.missing_ns = h->wait.until_ns;
+    /* While a node is away or two lead, a backlog may seem smaller than it is. */
+    if (problem == HEALTH_DOWN || problem == HEALTH_SILENT || problem == HEALTH_SEVERAL_LEADERS) return false;
+    EACH_PLACE(node, h->members) {
+        struct backlog *b = &backlogs[node];
+        uint64_t entries = health_backlog(v, h, node);
+        if (!b->known || !b->least)
+            *b = (struct backlog){true, entries, snapshot_bytes[node]};
+        else if (entries < b->least || snapshot_bytes[node] > b->snapshot_bytes)
+            *b =
+                (struct backlog){true, entries < b->least ? entries : b->least, snapshot_bytes[node], h->wait.until_ns};
+        h->nodes[node].gained_ns = b->shrank_ns;
+    }
+    return false;
 }
 
-void digests_compare(struct runner *r) {
+/* Adds what the history says about the processes. Only a wait that has failed needs that. */
+static void add_process_events(struct runner *r, struct health_facts *h) {
+    for (size_t i = 0; i < r->history->samples_count; i++) {
+        const struct sample *s = &r->history->samples[i];
+        if (s->node >= NODES_MAX || !(h->members >> s->node & 1)) continue;
+        struct node_view *n = &h->nodes[s->node];
+        if (s->kind == SAMPLE_LOG) n->message = history_text(r->history, s->text);
+        if (s->kind != SAMPLE_NODE_UP && s->kind != SAMPLE_NODE_DOWN) continue;
+        n->exited = s->kind == SAMPLE_NODE_DOWN;
+        n->exits += n->exited && s->time_ns > r->recovery.facts.healed_ns;
+        *(n->exited ? &n->exited_ns : &n->started_ns) = s->time_ns;
+    }
+}
+
+/* Operations that are still open may make a recovered cluster apply more entries. --no-invariants does not require
+ * equal states, but harrow still waits for them, to keep the same schedule. */
+static void await_rest(struct runner *r) {
+    struct recovery_facts now = r->recovery.facts;
+    struct backlog backlogs[NODES_MAX] = {0};
+    now.compares_states = true;
+    do {
+        bool idle = r->loop.clients_free == r->loop.clients, healthy = look_at_nodes(r, &now, &now.health, backlogs);
+        if (idle && (healthy || (!r->options->invariants && has_timed_out(r, &now.health.wait)))) return;
+        if (now_ns(r) - now.health.wait.from_ns >= SETTLE_LATE_FACTOR * now.limit_ns + DRAIN_MAX_NS) {
+            if (idle) return;
+            error_set(&r->failure, "some operations never ended (%u)", r->loop.clients - r->loop.clients_free);
+            r->halt = HALT_BROKEN;
+        }
+        if (await_next_poll(r) && runner_membership(r)) membership_step(runner_membership(r));
+    } while (!runner_stopped(r));
+}
+
+/* After an earlier wait has failed, this looks only once. */
+static void await_health(struct runner *r, struct health_facts *h) {
     struct recovery *v = &r->recovery;
-    if (!r->target->has_digest || !r->options->invariants || !v->recovered || v->undecided[0]) return;
-    uint64_t from_ns = now_ns(r);
-    while (!digests_agree(r, v) && !runner_stopped(r)) {
-        if (!recovery_timed_out(r, from_ns)) {
-            end_wait_if_invalid(r, from_ns);
-            loop_run(r, NULL, now_ns(r) + SETTLE_POLL_NS, false);
-            continue;
-        }
-        if (v->undecided[0]) return;
-        v->recovered = v->catching_up = false;
-        v->diverged = true;
-        v->from_ns = from_ns;
-        v->until_ns = now_ns(r);
-        return;
+    struct backlog backlogs[NODES_MAX] = {0};
+    *h = (struct health_facts){{true, now_ns(r)}};
+    do {
+        if (runner_membership(r)) membership_step(runner_membership(r));
+        if (look_at_nodes(r, &v->facts, h, backlogs)) return;
+        if (h == &v->facts.replicas) end_wait_if_invalid(r, h->wait.from_ns);
+    } while (!v->gave_up && !has_timed_out(r, &h->wait) && await_next_poll(r));
+    v->gave_up = true;
+    add_process_events(r, h);
+}
+
+void recovery_await(struct runner *r) {
+    await_health(r, &r->recovery.facts.health);
+    if (!r->recovery.gave_up) await_rest(r);
+}
+
+void recovery_begin(struct runner *r) {
+    r->recovery.facts = (struct recovery_facts){.healed_ns = now_ns(r),
+                                                .limit_ns = r->scenario->settle_ns,
+                                                .several_leaders = r->target->several_leaders,
+                                                .compares_states = r->options->invariants};
+}
+
+/* Whether a node's latest answer is from before the faults ended. It may have hung since then. */
+static bool has_old_answer(const struct runner *r) {
+    EACH_PLACE(node, live_members(r)) {
+        struct node_status s = status_of(r, node);
+        if (s.opaque && s.up && s.seen.answers && s.seen.asked_ns < r->recovery.facts.healed_ns) return true;
     }
-    if (runner_stopped(r)) snprintf(v->undecided, sizeof v->undecided, "the run ended before the digests were equal");
+    return false;
+}
+
+void replicas_await(struct runner *r) {
+    struct recovery *v = &r->recovery;
+    if (health_problem(&v->facts, &v->facts.health).kind || (r->target->transparent && !v->gave_up)) return;
+    for (uint64_t until_ns = now_ns(r) + DRAIN_MAX_NS; !v->gave_up && has_old_answer(r) && now_ns(r) < until_ns;)
+        if (!await_next_poll(r)) return;
+    await_health(r, &v->facts.replicas);
+}
+
+/* Waits until the members have settled, or have made no progress within the limit. */
+static void await_settled(struct runner *r, struct membership *m) {
+    struct member_facts *out = &r->recovery.facts.members;
+    uint64_t start_ns = now_ns(r), limit_ns = members_limit_ns(&r->recovery.facts);
+    do {
+        membership_step(m);
+        struct membership_state state = membership_state(m);
+        out->from_ns = state.progress_ns > start_ns ? state.progress_ns : start_ns;
+        out->until_ns = now_ns(r);
+        if (state.progress == MEMBERS_SETTLED || wait_is_over(r, out->from_ns, out->until_ns, limit_ns)) return;
+        if (now_ns(r) - start_ns >= MEMBERS_MAX * limit_ns) return; /* the members never stop changing */
+    } while (await_next_poll(r));
+}
+
+static void record_members(struct runner *r, const struct membership *m) {
+    struct member_facts *out = &r->recovery.facts.members;
+    struct membership_state s = membership_state(m);
+    struct places places = membership_places(m);
+    *out = (struct member_facts){.changes = (uint32_t)s.changes,
+                                 .voters = places.voters,
+                                 .learners = places.learners,
+                                 .dead = places.dead,
+                                 .quorum_lost = s.quorum_lost,
+                                 .has_conflict =
+                                     s.changes && *s.conflict && r->target->transparent && r->options->invariants,
+                                 .conflict_text = recovery_keep_text(r, s.conflict),
+                                 .ignored = (uint32_t)s.ignored.count,
+                                 .ignored_from_ns = s.ignored.from_ns,
+                                 .ignored_until_ns = s.ignored.until_ns,
+                                 .ignored_text = recovery_keep_text(r, s.ignored.problem),
+                                 .from_ns = out->from_ns,
+                                 .until_ns = out->until_ns,
+                                 .differing = s.differing,
+                                 .unlisted = s.unlisted,
+                                 .joint = places.outgoing != 0,
+                                 .open = s.open,
+                                 .asking = s.asking,
+                                 .state_text = recovery_keep_text(r, s.problem)};
+}
+
+void members_settle(struct runner *r) {
+    struct membership *m = runner_membership(r);
+    if (!m) return;
+    if (membership_state(m).changes && !r->recovery.gave_up && !runner_stopped(r)) {
+        uint64_t healthy_ns = now_ns(r);
+        await_settled(r, m);
+        if (now_ns(r) > healthy_ns && !runner_stopped(r)) recovery_await(r);
+        if (!runner_stopped(r)) membership_step(m);
+    }
+    record_members(r, m);
+    membership_stop(m);
+}
+
+/* With several leaders and no `group`, the indices of the nodes cannot be compared, but their digests can. */
+static uint32_t nodes_with_same_data(const struct runner *r, uint32_t node) {
+    struct node_status own = status_of(r, node);
+    uint32_t of_kind = 0;
+    bool all_alone = r->target->several_leaders;
+    EACH_PLACE(other, live_members(r)) {
+        struct node_status s = status_of(r, other);
+        of_kind |= (uint32_t)(s.kind == own.kind) << other;
+        all_alone &= s.seen.group == 1u << other;
+    }
+    return all_alone ? of_kind : own.seen.group;
+}
+
+static void look_at_digests(struct runner *r) {
+    EACH_PLACE(node, live_members(r)) {
+        struct node_digest d;
+        r->world->ops->digest(r->world, (uint8_t)node, &d);
+        r->recovery.facts.digests[node] =
+            (struct digest_view){.known = d.state == DIGEST_KNOWN,
+                                 .missing = d.state == DIGEST_MISSING,
+                                 .group = nodes_with_same_data(r, node),
+                                 .hash = d.hash,
+                                 .version = recovery_keep_text(r, d.version),
+                                 .text = recovery_keep_text(r, d.state == DIGEST_KNOWN ? d.text : d.why.text)};
+    }
+}
+
+void digests_await(struct runner *r) {
+    struct wait *w = &r->recovery.facts.digest_wait;
+    if (!r->target->has_digest || !r->options->invariants || r->recovery.gave_up) return;
+    *w = (struct wait){true, now_ns(r)};
+    do {
+        look_at_digests(r);
+        w->until_ns = now_ns(r);
+        struct digest_problem p = digest_problem(&r->recovery.facts);
+        if (p.kind == DIGESTS_EQUAL) return;
+        if (p.kind == DIGESTS_DIFFER) w->missing_ns = w->until_ns;
+        end_wait_if_invalid(r, w->from_ns);
+    } while (!has_timed_out(r, w) && await_next_poll(r));
 }

@@ -36,6 +36,7 @@ const struct field facts_fields[] = {
     {FIELD(facts, service, AS_OBJECT), service_facts_fields},
     {FIELD(facts, load, AS_OBJECT), load_facts_fields},
     {FIELD(facts, exits, AS_OBJECT), exit_facts_fields},
+    {FIELD(facts, recovery, AS_OBJECT), recovery_facts_fields},
     {0},
 };
 

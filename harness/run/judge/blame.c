@@ -3,6 +3,8 @@
  * other checks, and the violations that it can explain become unknown. */
 #include "harness/run/judge/judge.h"
 
+#include "harness/run/judge/recovery.h"
+
 #include "targets/kv/kv.h"
 
 void downgrade_to_unknown(struct check_result *c, const char *format, ...) {
@@ -91,30 +93,29 @@ static void blame_slowness(const struct runner *r, struct check_list *c) {
 }
 
 /* Returns the first error that the target file itself caused, in an operation or in the last probe, or NULL. */
-static const char *target_file_error(const struct runner *r) {
+static const char *target_file_error(const struct runner *r, const struct facts *f) {
     const struct history *h = r->history;
     for (uint32_t op = 0; op < h->count; op++)
         if (r->seen.error_kinds[op] == ERROR_TARGET_FILE) return history_text(h, h->error[op]);
-    return r->recovery.probe_failed && r->loop.probe.error_kind == ERROR_TARGET_FILE
-               ? history_text(h, r->loop.probe.error)
-               : NULL;
+    return recovery_target_file_error(f);
 }
 
 /* Returns true if a third-party system served no operation and no node died. The system may then be set up wrongly, for
  * example without its password. */
-static bool never_answered(const struct runner *r) {
+static bool never_answered(const struct runner *r, const struct facts *f) {
     for (uint32_t op = 0; op < r->history->count; op++)
         if (operation_was_served(r, op)) return false;
-    return !r->target->known_store && !r->recovery.dead && r->history->count > 0 && !world_is_interrupted(r->world);
+    return !r->target->known_store && !recovery_has_dead_node(f) && r->history->count > 0 &&
+           !world_is_interrupted(r->world);
 }
 
-static void blame_target_file(const struct runner *r, struct check_list *c) {
-    const char *error = target_file_error(r);
+static void blame_target_file(const struct runner *r, const struct facts *f, struct check_list *c) {
+    const char *error = target_file_error(r, f);
     struct check_result cause;
     if (error) {
         cause = check_result_new("target", VERDICT_UNKNOWN, "the target file has an error: %s",
                                  error + strlen(TARGET_FILE_ERROR));
-    } else if (never_answered(r)) {
+    } else if (never_answered(r, f)) {
         struct failures why;
         failures_find(r->history, FUNCTION_NONE, &why);
         cause = check_result_new("target", VERDICT_UNKNOWN, "no operation succeeded%s: %s (%u)",
@@ -247,17 +248,17 @@ static void check_findings(const struct runner *r, const struct facts *f, struct
 void check_outside_causes(const struct runner *r, const struct facts *f, struct check_list *c) {
     const char *fault = r->world->caveats.machine_fault;
     enum verdict least = r->world->caveats.lost_output ? VERDICT_UNKNOWN : VERDICT_VALID;
-    const struct recovery *v = &r->recovery;
     if (r->interrupted_ns)
         add_cause(
             c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", ns_to_seconds(r->interrupted_ns)),
             TRAIT_NEEDS_WHOLE_RUN);
-    if (v->tried && !v->recovered && !v->dead && !v->diverged && !runner_stopped(r)) blame_slowness(r, c);
-    if (v->members.state.quorum_lost && !v->recovered)
+    if (recovery_has_failed(f) && !recovery_has_dead_node(f) && !recovery_has_diverged(f) && !runner_stopped(r))
+        blame_slowness(r, c);
+    if (f->recovery.members.quorum_lost && recovery_has_failed(f))
         BLAME_SETTING(c, "a change with force = true left no majority of the voters alive");
     if (fault && !r->world->caveats.host_problem)
         add_cause(c, check_result_new("machine", least, "%s", fault), TRAIT_EXCUSABLE);
-    if (!r->world->activity.mistake.text) blame_target_file(r, c);
+    if (!r->world->activity.mistake.text) blame_target_file(r, f, c);
     blame_full_lists(r, c);
     blame_pinning(r, c);
     if (r->world->caveats.hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);

@@ -1,7 +1,9 @@
 /* Runs all checks on the finished history and merges their verdicts: invalid beats unknown, and unknown beats valid.
  * The first check with the worst verdict becomes the reason of the run, so causes are listed before their effects. */
 #include "harness/run/judge/judge.h"
+
 #include "harness/run/facts/collect.h"
+#include "harness/run/judge/recovery.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -54,14 +56,13 @@ static void run_checks(const struct runner *r, const struct facts *f, struct che
     }
     add_check(c, expectations_check(f), TRAIT_EXCUSABLE | TRAIT_NEEDS_WHOLE_RUN);
     /* A node that stays down or has exited explains why timed checks fail, so its check is listed before them. */
-    checks_insert(c, r->recovery.dead ? first_timed : c->count, recovers_check(r, f),
-                  TRAIT_RECOVERS | TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED |
-                      (r->recovery.diverged ? 0 : TRAIT_NEEDS_WHOLE_RUN));
-    add_check(c, members_check(r, late),
-              TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED | TRAIT_DETAIL_IS_CAUSE | TRAIT_IN_SUMMARY |
-                  (members_conflict(r) ? 0 : TRAIT_NEEDS_WHOLE_RUN));
+    checks_insert(c, recovery_has_dead_node(f) ? first_timed : c->count, recovers_check(f),
+                  TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED | (recovery_has_diverged(f) ? 0 : TRAIT_NEEDS_WHOLE_RUN));
+    add_check(c, members_check(f),
+              TRAIT_EXCUSABLE | TRAIT_NEEDS_SPEED | TRAIT_IN_SUMMARY |
+                  (f->recovery.members.has_conflict ? 0 : TRAIT_NEEDS_WHOLE_RUN));
     struct check_result exits = exits_check(f);
-    checks_insert(c, exits.verdict == VERDICT_INVALID && !r->recovery.dead ? first_timed : c->count, exits,
+    checks_insert(c, exits.verdict == VERDICT_INVALID && !recovery_has_dead_node(f) ? first_timed : c->count, exits,
                   TRAIT_EXCUSABLE | TRAIT_IN_SUMMARY);
     add_check(c, logs_check(f), TRAIT_EXCUSABLE);
     add_check(c, load_check(f), TRAIT_LOAD | TRAIT_JUDGES_TEST);
@@ -130,8 +131,6 @@ static void set_cause(const struct runner *r, const struct listed_check *c, stru
     struct check_result k = c->result;
     if (!*k.anomaly && c->traits & TRAIT_DETAIL_IS_CAUSE)
         anomaly_append(&k, k.detail, node_message_summary_size(k.detail));
-    if (!*k.anomaly && c->traits & TRAIT_RECOVERS)
-        anomaly_append(&k, r->recovery.problem, r->recovery.problem_summary_size);
     snprintf(out->cause, sizeof out->cause, "%s", k.name);
     if (*k.anomaly && k.verdict == VERDICT_INVALID) string_append(out->cause, sizeof out->cause, ": %s", k.anomaly);
     string_append(out->invariant, sizeof out->invariant, "%s", k.rule);

@@ -26,7 +26,6 @@ enum check_trait {
     TRAIT_NEEDS_SPEED = 2, /* the check fails if the cluster is too slow */
     TRAIT_IN_SUMMARY = 4,  /* the summary of a valid run includes the check's detail */
     TRAIT_INVARIANTS = 8,
-    TRAIT_RECOVERS = 16,
     TRAIT_DETAIL_IS_CAUSE = 32, /* the beginning of the check's detail tells its failures apart */
     TRAIT_LOAD = 64,
     /* The check may be about progress or about totals, so it can fail only because the run was cut short. All other
@@ -52,10 +51,7 @@ void detail_append(struct check_result *c, const char *format, ...) PRINTF_LIKE(
 
 /* The built-in checks. Each returns NOTHING_TO_REPORT if it does not apply to the run. */
 struct check_result invariants_check(const struct facts *f);
-struct check_result recovers_check(const struct runner *r, const struct facts *f);
 struct check_result expectations_check(const struct facts *f);
-struct check_result members_check(const struct runner *r, const struct lateness *late);
-bool members_conflict(const struct runner *r); /* whether two nodes committed different members */
 struct check_result load_check(const struct facts *f);
 struct check_result faults_check(const struct facts *f);
 const char *cure_of_short_run(const struct facts *f); /* such as "set a longer --time" */

@@ -1,131 +1,360 @@
-/* The checks recovers and members. */
+/* The check `recovers`. Each wait after the faults gives a range and a result of its own. The check has the longest of
+ * the ranges, and the words of the first wait with the worst verdict, since later ones may only be its effects. */
+#include "harness/run/judge/recovery.h"
+
 #include "harness/run/judge/judge.h"
 
-#include "history/member_samples.h"
+#define PROGRESS_PARTS 4u                /* a node is catching up if it gained in the last such part of the limit */
+#define RESTART_WITHIN_NS (2 * NS_PER_S) /* a node that exited is restarted within this time */
 
-#define CHANGE_START_NS NS_PER_S /* a change that has timed out may have spent this long on its start */
+static const struct range unproven = {0, UNBOUNDED};
 
-static struct check_result describe_no_recovery(const struct runner *r, const struct facts *f, double took_s,
-                                                const char *since) {
-    const struct recovery *v = &r->recovery;
-    struct check_result out =
-        check_result_new("recovers", VERDICT_INVALID, "%s (%.1f s after %s)", v->problem, took_s, since);
-    result_period(&out, v->from_ns, v->until_ns);
-    if (!v->dead) return out;
-    /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
-    name_log_line(&out, "a node stays down", history_text(r->history, v->dead_text));
-    for (const struct node_exit *x = r->seen.exits; x < r->seen.exits + r->seen.exits_count; x++)
-        if (x->node == v->dead_node && *x->last_line) name_exit(f, x, "a node stays down", &out);
-    return out;
+struct judgement {
+    const struct facts *f;
+    struct range longest;
+    struct check_result worst; /* without a name while every wait has got what it waited for */
+};
+
+static const char *or_empty(const char *text) {
+    return text ? text : "";
 }
 
-static struct check_result judge_recovery(const struct runner *r, const struct facts *f) {
-    static const char name[] = "recovers";
-    const struct lateness *late = &f->late;
-    const struct recovery *v = &r->recovery;
-    uint64_t took_ns = v->until_ns - v->from_ns, late_ns = lateness_between(late, v->from_ns, v->until_ns);
-    double took_s = ns_to_seconds(v->until_ns - v->healed_ns);
+static struct check_result blank_result(void) {
+    return check_result_new("recovers", VERDICT_UNKNOWN, "%s", "");
+}
+
+static struct phrase show_moment(const struct facts *f, uint64_t time_ns) {
     const char *since = "the workload ended";
-    for (uint32_t i = 0; i < r->history->faults_count; i++)
-        if (r->history->faults[i].end_ns >= r->main_end_ns) since = "the last fault ended";
-    const char *serving = !v->probed ? "" : v->some_nodes ? "; some node serves" : "; every node serves";
-    if (!v->tried || (!v->recovered && runner_stopped(r)))
-        return check_result_new(name, VERDICT_UNKNOWN, "the run ended before the cluster could recover");
-    if (v->recovered && v->undecided[0]) return check_result_new(name, VERDICT_UNKNOWN, "%s", v->undecided);
-    if (v->recovered && took_ns <= v->allowed_ns)
-        return check_result_new(name, VERDICT_VALID, "%s %.1f s after %s%s%s%s%s",
-                                r->history->faults_count ? "recovered" : "healthy", took_s, since, serving,
-                                v->digests > 1 ? "; the digests are equal" : "",
-                                v->not_probed[0] ? "; not tried again: " : "", v->not_probed);
-    if (v->recovered)
-        return check_result_new(
-            name, VERDICT_UNKNOWN, "recovered %.1f s after %s; the limit is %.1f s, but %s for %.1f s of that time; %s",
-            took_s, since, ns_to_seconds(v->allowed_ns), late->cause, ns_to_seconds(late_ns), late->cure);
-    if (v->catching_up) {
-        struct check_result out = check_result_new(
-            name, VERDICT_UNKNOWN, "%s (%.1f s after %s), but the nodes were still catching up; set a longer `settle`",
-            v->problem, took_s, since);
-        out.reason = "a node was still catching up";
-        return out;
-    }
-    if (v->needs_restart && !v->dead) {
-        struct check_result out = describe_no_recovery(r, f, took_s, since);
-        downgrade_to_unknown(&out, "a node whose writes failed may be waiting for a restart; kill it after that fault");
-        out.reason = "a node may need a restart after failed writes";
-        return out;
-    }
-    if (v->dead || took_ns - late_ns >= v->allowed_ns) return describe_no_recovery(r, f, took_s, since);
-    return check_result_new(name, VERDICT_UNKNOWN, "%s (%.1f s after %s; %s for %.1f s of that time); %s", v->problem,
-                            took_s, since, late->cause, ns_to_seconds(late_ns), late->cure);
+    for (uint32_t i = 0; i < f->history->faults_count; i++)
+        if (f->history->faults[i].end_ns >= f->end_ns) since = "the last fault ended";
+    return show("%.1f s after %s", ns_to_seconds(time_ns - f->recovery.healed_ns), since);
 }
 
-struct check_result recovers_check(const struct runner *r, const struct facts *f) {
+/* What was still missing at one moment came at least a nanosecond later. */
+static struct range wait_range(const struct facts *f, struct wait w, bool delivered) {
+    uint64_t least =
+        w.missing_ns >= w.from_ns && w.missing_ns ? time_between(&f->late, w.from_ns, w.missing_ns).least + 1 : 0;
+    uint64_t greatest = delivered ? w.until_ns - w.from_ns : UNBOUNDED;
+    return (struct range){least < greatest ? least : greatest, greatest};
+}
+
+static void add_result(struct judgement *j, struct range ns, struct check_result result) {
+    j->longest = range_max(j->longest, ns);
+    result.verdict = measurement_verdict(time_measurement(ns, j->f->recovery.limit_ns));
+    if (j->worst.name && result.verdict <= j->worst.verdict) {
+        check_result_free(&result);
+        return;
+    }
+    check_result_free(&j->worst);
+    j->worst = result;
+}
+
+static void append_times(const struct facts *f, struct wait w, struct check_result *out) {
+    detail_append(out, " (%s)", show_moment(f, w.until_ns).text);
+    result_period(out, w.from_ns, w.until_ns);
+}
+
+static void append_lateness(const struct facts *f, uint64_t from_ns, uint64_t to_ns, struct check_result *out) {
+    uint64_t late_ns = lateness_between(&f->late, from_ns, to_ns);
+    if (late_ns)
+        detail_append(out, ", but %s for %.1f s of that time; %s", f->late.cause, ns_to_seconds(late_ns), f->late.cure);
+}
+
+/* Adds a wait that harrow has given up. `result` says what was missing. */
+static void add_failure(struct judgement *j, struct wait w, struct check_result result) {
+    struct range ns = wait_range(j->f, w, false);
+    append_times(j->f, w, &result);
+    if (ns.least <= j->f->recovery.limit_ns) append_lateness(j->f, w.from_ns, w.until_ns, &result);
+    add_result(j, ns, result);
+}
+
+static uint32_t dead_nodes(const struct health_facts *h) {
+    uint32_t dead = 0;
+    EACH_PLACE(node, h->wait.began ? h->members : 0) {
+        const struct node_view *n = &h->nodes[node];
+        bool stays_down = n->exited && h->wait.until_ns >= n->exited_ns + RESTART_WITHIN_NS;
+        if (!n->up && (stays_down || n->exits >= 2)) dead |= 1u << node;
+    }
+    return dead;
+}
+
+static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) {
+    const struct facts *f = j->f;
+    uint32_t dead = dead_nodes(h);
+    if (!dead) return;
+    uint32_t node = (uint32_t)__builtin_ctz(dead);
+    const char *message = or_empty(h->nodes[node].message);
+    struct check_result out = blank_result();
+    out.nodes = dead;
+    detail_append(&out, "n%u is down%s%s", node + 1, *message ? ": " : "", message);
+    append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = h->wait.until_ns}, &out);
+
+    /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
+    name_log_line(&out, "a node stays down", message);
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *x = &f->exits.exits[i];
+        if (x->node == node && *x->last_line) name_exit(f, x, "a node stays down", &out);
+    }
+    add_result(j, (struct range){h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED}, out);
+}
+
+/* Some systems stop working after a failed write, where others exit, and wait for an operator to restart them. Returns
+ * such nodes, and those that may depend on them. A working node shows that its group does not. */
+static uint32_t nodes_awaiting_restart(const struct facts *f, const struct health_facts *h) {
+    uint32_t working = 0, idle = 0, failed = 0, dependent = 0;
+    EACH_PLACE(node, h->members) {
+        const struct node_view *n = &h->nodes[node];
+        if (!node_problem(&f->recovery, h, 1u << node).kind)
+            working |= 1u << node;
+        else if (n->third_party && !n->exited && !n->paused)
+            idle |= 1u << node;
+    }
+    EACH_PLACE(node, idle) {
+        if (was_delivered(f, DELIVERY_WRITE_ERROR, (uint8_t)node, h->nodes[node].started_ns)) failed |= 1u << node;
+        if (!(h->nodes[node].group & working)) dependent |= 1u << node;
+    }
+    return failed ? failed | dependent : 0;
+}
+
+static uint32_t gaining_nodes(const struct recovery_facts *v, const struct health_facts *h, uint32_t *behind) {
+    uint32_t gaining = *behind = 0;
+    EACH_PLACE(node, h->members) {
+        uint64_t gained_ns = h->nodes[node].gained_ns;
+        if (health_backlog(v, h, node)) *behind |= 1u << node;
+        if (gained_ns && h->wait.until_ns - gained_ns <= v->limit_ns / PROGRESS_PARTS) gaining |= 1u << node;
+    }
+    return gaining & *behind;
+}
+
+static void judge_health(struct judgement *j, const struct health_facts *h) {
+    const struct recovery_facts *v = &j->f->recovery;
+    struct health_problem p = health_problem(v, h);
+    if (!p.kind) {
+        j->longest = range_max(j->longest, wait_range(j->f, h->wait, true));
+        return;
+    }
+
+    uint32_t excused = nodes_awaiting_restart(j->f, h), behind, gaining = gaining_nodes(v, h, &behind);
+    struct health_problem other = node_problem(v, h, h->members & ~excused);
+    if (excused && other.kind) p = other;
+    /* In some protocols, a node must fetch the latest state before it can lead. */
+    bool catches_up =
+        gaining && (p.kind == HEALTH_NO_LEADER || (p.kind == HEALTH_BEHIND && !(behind & ~excused & ~gaining)));
+    struct check_result out = blank_result();
+    health_describe(v, h, p, &out);
+    if (!catches_up && (!excused || other.kind)) {
+        add_failure(j, h->wait, out);
+        return;
+    }
+
+    append_times(j->f, h->wait, &out);
+    detail_append(
+        &out, catches_up ? ", but the nodes were still catching up; set a longer `settle`"
+                         : ", but a node whose writes failed may be waiting for a restart; kill it after that fault");
+    out.reason = catches_up ? "a node was still catching up" : "a node may need a restart after failed writes";
+    add_result(j, unproven, out);
+}
+
+static bool has_waited(const struct request_wait *q, uint32_t nodes) {
+    return q->served ? q->tries > FREE_TRIES && q->tries > nodes : q->tries > 0;
+}
+
+static bool is_unserved(const struct request_wait *q) {
+    return q->tries && !q->served && !q->may_fail;
+}
+
+static struct wait wait_of(const struct request_wait *q) {
+    return (struct wait){true, q->from_ns, q->failed_ns, q->failed_ns};
+}
+
+static void judge_served_request(struct judgement *j, const struct request_wait *q) {
+    if (q->served && has_waited(q, j->f->nodes))
+        j->longest = range_max(j->longest, time_between(&j->f->late, q->from_ns, q->failed_ns));
+}
+
+static void judge_final_reads(struct judgement *j) {
+    const struct final_read_facts *reads = &j->f->recovery.final_reads;
+    const struct request_wait *q = &reads->wait;
+    judge_served_request(j, q);
+    if (is_unserved(q)) {
+        struct check_result out = blank_result();
+        out.nodes = q->node == NODE_NONE ? 0 : 1u << q->node;
+        result_anomaly(&out, "final reads fail");
+        detail_append(&out, "%u final read%s failed after %u tr%s; the first one, %s: %s", reads->failed,
+                      plural(reads->failed), q->tries, q->tries == 1 ? "y" : "ies",
+                      (out.nodes ? show("on n%u", q->node + 1u) : show("of key %s", or_empty(q->key))).text,
+                      or_empty(q->error));
+        add_failure(j, wait_of(q), out);
+    }
+    if (!reads->stalled_ns) return;
+    struct check_result out = blank_result();
+    detail_append(&out, "no final read succeeded for %.0f s, so harrow did not read the remaining keys",
+                  ns_to_seconds(reads->stalled_ns));
+    add_result(j, unproven, out);
+}
+
+static bool is_left_out(const struct history *h, const struct request_wait *q) {
+    if (q->served || is_unserved(q)) return false;
+    return !q->tries || !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
+}
+
+static void judge_probe(struct judgement *j, const struct request_wait *q) {
+    judge_served_request(j, q);
+    if (q->served || is_left_out(j->f->history, q)) return;
+    const char *name = or_empty(q->name);
+    struct check_result out = blank_result();
+    if (q->may_fail) {
+        detail_append(&out,
+                      "no %s has succeeded since the last fault began, and repeating one that had succeeded gives: %s",
+                      name, or_empty(q->error));
+        add_result(j, unproven, out);
+        return;
+    }
+    out.nodes = q->node == NODE_NONE ? 0 : 1u << q->node;
+    result_anomaly(&out, "no %s succeeds through %s node", name, out.nodes ? "a" : "any");
+    detail_append(&out, "no %s%s%s succeeds through %s; the last try: %s", name, q->key ? " of key " : "",
+                  or_empty(q->key), out.nodes ? node_names_of(out.nodes).text : "any node", or_empty(q->error));
+    add_failure(j, wait_of(q), out);
+}
+
+struct digest_problem digest_problem(const struct recovery_facts *v) {
+    struct digest_problem p = {DIGESTS_EQUAL};
+    for (uint32_t node = 0; node < NODES_MAX && v->digest_wait.began; node++) {
+        const struct digest_view *d = &v->digests[node];
+        if (d->missing) p = (struct digest_problem){DIGESTS_INCOMPLETE, node, node};
+        EACH_PLACE(other, d->known ? d->group & mask_of_first(node) : 0) {
+            if (!v->digests[other].known) continue;
+            if (strcmp(or_empty(v->digests[other].version), or_empty(d->version)) != 0)
+                p = (struct digest_problem){DIGESTS_OF_TWO_VERSIONS, other, node};
+            else if (v->digests[other].hash != d->hash)
+                return (struct digest_problem){DIGESTS_DIFFER, other, node};
+        }
+    }
+    return p;
+}
+
+static void judge_digests(struct judgement *j) {
+    const struct recovery_facts *v = &j->f->recovery;
+    struct digest_problem p = digest_problem(v);
+    if (p.kind == DIGESTS_EQUAL) {
+        j->longest = range_max(j->longest, wait_range(j->f, v->digest_wait, true));
+        return;
+    }
+
+    const struct digest_view *a = &v->digests[p.first], *b = &v->digests[p.second];
+    const char *version = or_empty(a->version);
+    struct check_result out = blank_result();
+    out.nodes = 1u << p.first | 1u << p.second;
+    if (p.kind == DIGESTS_DIFFER) {
+        result_anomaly(&out, "the states of two nodes differ");
+        detail_append(&out, "the states of n%u and n%u differ%s%s; their digests are %s and %s", p.first + 1,
+                      p.second + 1, *version ? " at version " : "", version, or_empty(a->text), or_empty(b->text));
+        add_failure(j, v->digest_wait, out);
+        return;
+    }
+    if (p.kind == DIGESTS_INCOMPLETE)
+        detail_append(&out, "n%u gave no digest of its state: %.300s", p.first + 1, or_empty(a->text));
+    else
+        detail_append(&out, "the digests cannot be compared: n%u is at version %s, and n%u at %s", p.first + 1, version,
+                      p.second + 1, or_empty(b->version));
+    add_result(j, unproven, out);
+}
+
+static bool has_compared_digests(const struct recovery_facts *v) {
+    uint32_t known = 0;
+    for (uint32_t node = 0; node < NODES_MAX; node++) {
+        if (v->digests[node].known && v->digests[node].group & known) return true;
+        known |= (uint32_t)v->digests[node].known << node;
+    }
+    return false;
+}
+
+static void append_evidence(const struct facts *f, struct check_result *out) {
     static const char what[] = "reads of final values through other nodes";
-    const struct final_gaps *gaps = &r->recovery.final;
-    struct check_result out = judge_recovery(r, f);
-    if (out.verdict != VERDICT_VALID) return out;
-    result_left_out(&out, gaps->over_limit, what, "too many keys for so short a run; use fewer, or a longer --time");
-    if (!gaps->unanswered) return out;
-    char *why = xformat("n%u: %s", gaps->node + 1u, history_text(r->history, r->history->error[gaps->example]));
-    result_left_out(&out, gaps->unanswered, what, why);
-    free(why);
-    return out;
+    const struct recovery_facts *v = &f->recovery;
+    const struct final_read_facts *reads = &v->final_reads;
+    if (v->kinds_served) detail_append(out, "; %s node serves", v->some_nodes ? "some" : "every");
+    if (has_compared_digests(v)) detail_append(out, "; the digests are equal");
+    for (size_t i = 0, named = 0; i < v->probes_count; i++)
+        if (is_left_out(f->history, &v->probes[i]))
+            detail_append(out, "%s%s", named++ ? ", " : "; not tried again: ", or_empty(v->probes[i].name));
+
+    result_left_out(out, reads->over_limit, what, "too many keys for so short a run; use fewer, or a longer --time");
+    result_left_out(out, reads->unanswered, what,
+                    show("n%u: %s", reads->unanswered_node + 1u, or_empty(reads->unanswered_error)).text);
+    result_left_out(out, v->keys_left_out, "probes of further keys", "too many keys");
 }
 
-static void append_outcomes(const struct runner *r, struct check_result *out) {
-    json_t *changes = history_changes(r->history);
-    const char *separator = "";
-    for (enum change_outcome outcome = OUTCOME_DONE; outcome < OUTCOMES; outcome++) {
-        size_t count = 0;
-        for (size_t i = 0; i < json_array_size(changes); i++)
-            count += strcmp(json_string_at(json_array_get(changes, i), "outcome"), change_outcome_names[outcome]) == 0;
-        if (!count) continue;
-        detail_append(out, "%s%zu %s", separator, count, change_outcome_names[outcome]);
-        separator = ", ";
-    }
-    json_decref(changes);
-}
-
-bool members_conflict(const struct runner *r) {
-    const struct membership_state *s = &r->recovery.members.state;
-    return s->changes && *s->conflict && r->target->transparent && r->options->invariants;
-}
-
-/* Reports that the members made no progress between two times. */
-static struct check_result describe_standstill(enum verdict verdict, const char *problem, uint64_t from_ns,
-                                               uint64_t until_ns, const struct lateness *late) {
-    struct check_result out = check_result_new("members", verdict, "%s, after %.1f s in a healthy cluster", problem,
-                                               ns_to_seconds(until_ns - from_ns));
-    result_period(&out, from_ns, until_ns);
-    if (verdict == VERDICT_INVALID && 2 * lateness_between(late, from_ns, until_ns) > until_ns - from_ns)
-        downgrade_to_unknown(&out, "%s; %s", late->cause, late->cure);
-    return out;
-}
-
-struct check_result members_check(const struct runner *r, const struct lateness *late) {
-    static const char name[] = "members";
-    const struct membership_state *s = &r->recovery.members.state;
-    uint64_t from_ns = r->recovery.members.from_ns, until_ns = r->recovery.members.until_ns;
-    char text[MEMBERS_TEXT_MAX];
-    if (!s->changes) return NOTHING_TO_REPORT;
-    if (members_conflict(r)) return check_result_new(name, VERDICT_INVALID, "%s", s->conflict);
-    if (s->ignored.until_ns - s->ignored.from_ns + CHANGE_START_NS >= members_limit_ns(r))
-        return describe_standstill(VERDICT_INVALID, s->ignored.problem, s->ignored.from_ns, s->ignored.until_ns, late);
-    if (s->progress == MEMBERS_SETTLED) {
-        struct places p = membership_places(runner_membership(r));
-        struct members last = {.voters = (uint16_t)p.voters, .learners = (uint16_t)p.learners};
-        struct check_result out =
-            check_result_new(name, VERDICT_VALID, "%zu change%s: ", s->changes, plural(s->changes));
-        append_outcomes(r, &out);
-        detail_append(&out, "; the members are %s", members_text(&last, text));
-        EACH_PLACE(node, p.dead & members_all(&last)) detail_append(&out, "; n%u is dead", node + 1);
-        result_judged(&out, s->changes - s->ignored.count, "changes");
-        result_left_out(&out, s->ignored.count, "changes",
-                        "accepted and not made, but harrow did not wait long enough in a healthy cluster");
+/* Describes a run in which every wait got what it waited for, though perhaps too late. */
+static struct check_result describe_recovery(const struct facts *f, enum verdict verdict) {
+    const struct recovery_facts *v = &f->recovery;
+    uint64_t end_ns = recovery_end_ns(v, f->nodes);
+    struct check_result out = check_result_new(
+        "recovers", verdict, "%s %s", f->history->faults_count ? "recovered" : "healthy", show_moment(f, end_ns).text);
+    if (verdict == VERDICT_VALID) {
+        append_evidence(f, &out);
         return out;
     }
-    if (until_ns - from_ns < members_limit_ns(r))
-        return check_result_new(name, VERDICT_UNKNOWN, "the run ended before the members could settle");
-    return describe_standstill(s->progress == MEMBERS_STUCK ? VERDICT_INVALID : VERDICT_UNKNOWN, s->problem, from_ns,
-                               until_ns, late);
+    detail_append(&out, "; the limit is %.1f s", ns_to_seconds(v->limit_ns));
+    if (verdict == VERDICT_UNKNOWN) append_lateness(f, v->healed_ns, end_ns, &out);
+    result_anomaly(&out, "the recovery takes too long");
+    result_period(&out, v->healed_ns, end_ns);
+    return out;
+}
+
+struct check_result recovers_check(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    struct judgement j = {f};
+    if (v->stopped || !v->health.wait.began) {
+        struct check_result out = blank_result();
+        detail_append(&out, v->certain ? "the run ended early, because it is invalid anyway"
+                                       : "the run ended before the cluster could recover");
+        add_result(&j, unproven, out);
+    }
+    judge_dead_nodes(&j, &v->health);
+    judge_dead_nodes(&j, &v->replicas);
+    judge_health(&j, &v->health);
+    judge_final_reads(&j);
+    for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);
+    judge_health(&j, &v->replicas);
+    judge_digests(&j);
+
+    struct measurement measured = time_measurement(j.longest, v->limit_ns);
+    struct check_result out = j.worst.name ? j.worst : describe_recovery(f, measurement_verdict(measured));
+    out.verdict = measurement_verdict(measured);
+    out.measured = measured;
+    return out;
+}
+
+uint64_t recovery_end_ns(const struct recovery_facts *v, uint32_t nodes) {
+    uint64_t end_ns = v->health.wait.until_ns;
+    if (has_waited(&v->final_reads.wait, nodes)) end_ns = v->final_reads.wait.failed_ns;
+    for (size_t i = 0; i < v->probes_count; i++)
+        if (has_waited(&v->probes[i], nodes) && !v->probes[i].may_fail) end_ns = v->probes[i].failed_ns;
+    if (v->replicas.wait.missing_ns) end_ns = v->replicas.wait.until_ns;
+    return v->digest_wait.missing_ns ? v->digest_wait.until_ns : end_ns;
+}
+
+bool recovery_has_failed(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    for (size_t i = 0; i < v->probes_count; i++)
+        if (is_unserved(&v->probes[i])) return true;
+    return health_problem(v, &v->health).kind || is_unserved(&v->final_reads.wait) ||
+           health_problem(v, &v->replicas).kind || recovery_has_diverged(f);
+}
+
+bool recovery_has_dead_node(const struct facts *f) {
+    return dead_nodes(&f->recovery.health) || dead_nodes(&f->recovery.replicas);
+}
+
+bool recovery_has_diverged(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    return health_problem(v, &v->health).kind == HEALTH_DIVERGED || digest_problem(v).kind == DIGESTS_DIFFER;
+}
+
+const char *recovery_target_file_error(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    for (size_t i = 0; i < v->probes_count; i++)
+        if (is_unserved(&v->probes[i]) && v->probes[i].target_file_error) return v->probes[i].error;
+    return NULL;
 }

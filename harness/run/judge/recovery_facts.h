@@ -1,5 +1,5 @@
 /* Facts: what the cluster did after the faults. harrow waits for one thing after another, in the order of the fields of
- * struct recovery_facts. Texts are ids of the history's strings, or NO_STRING, and appear only in messages. */
+ * struct recovery_facts. Each text may be NULL. */
 #pragma once
 
 #include "harness/worlds/world.h"
@@ -24,11 +24,11 @@ struct node_view { /* a node at the end of a wait */
     uint64_t last_index, state_hash; /* count only for a bundled node */
     uint64_t gained_ns; /* when it last came closer than before to the index that it owes, in this wait; or 0 */
 
-    bool exited; /* its process has ended at exited_ns, and has not been started again */
-    uint64_t exited_ns;
-    uint32_t exits;     /* how often its process has ended since healed_ns */
-    bool failed_writes; /* a fault has made writes or syncs of its present process fail */
-    uint32_t message;   /* harrow's last message about it */
+    /* These are recorded only if harrow gave up. */
+    bool exited;                    /* its process has ended, and has not been started again */
+    uint64_t started_ns, exited_ns; /* the latest start and end of its process */
+    uint32_t exits;                 /* how often its process has ended since healed_ns */
+    const char *message;            /* harrow's last message about it */
 };
 
 struct health_facts {
@@ -40,12 +40,12 @@ struct health_facts {
 struct request_wait { /* a request that harrow repeated until it was served, or gave up */
     uint32_t tries;   /* including one that was served; 0 if it was not sent */
     bool served;
-    uint64_t from_ns, failed_ns; /* when the wait began, and when the last try that failed ended */
-    uint8_t node;                /* the node that had to serve it, or NODE_NONE for any */
-    uint32_t name, key, error;   /* texts; the error is that of the last try that failed */
-    bool target_file_error;      /* that error is a bug in the target file */
-    bool may_fail;               /* a healthy system may refuse to repeat it */
-    uint64_t last_served_ns;     /* with may_fail: when the workload's last request of this kind was served */
+    uint64_t from_ns, failed_ns;    /* when the wait began, and when the last try that failed ended */
+    uint8_t node;                   /* the node that had to serve it, or NODE_NONE for any */
+    const char *name, *key, *error; /* the error is that of the last try that failed */
+    bool target_file_error;         /* that error is a bug in the target file */
+    bool may_fail;                  /* a healthy system may refuse to repeat it */
+    uint64_t last_served_ns;        /* with may_fail: when the workload's last request of this kind was served */
 };
 
 struct final_read_facts {
@@ -55,15 +55,15 @@ struct final_read_facts {
     uint32_t over_limit;      /* extra reads that were not sent, to limit the cost */
     uint32_t unanswered;      /* extra reads that a node neither answered nor refused */
     uint8_t unanswered_node;  /* the first such node */
-    uint32_t unanswered_error;
+    const char *unanswered_error;
 };
 
 struct digest_view { /* with neither flag, the node keeps no data */
     bool known, missing;
     uint32_t group; /* the nodes that should have the same digest, itself included */
     uint64_t hash;
-    uint32_t version; /* equal versions have equal ids */
-    uint32_t text;    /* the digest, or why it is missing */
+    const char *version; /* only digests of one version can be compared */
+    const char *text;    /* the digest, or why it is missing */
 };
 
 struct member_facts {
@@ -71,13 +71,13 @@ struct member_facts {
     uint32_t voters, learners, dead;
     bool quorum_lost;  /* a forced change may have left no majority of the voters alive */
     bool has_conflict; /* two bundled nodes committed different members at one index */
-    uint32_t conflict_text;
+    const char *conflict_text;
 
     /* The changes that the cluster had accepted, but not made, when their time was up, and the longest time for which
      * one of them had then waited without progress and without another fault. */
     uint32_t ignored;
     uint64_t ignored_from_ns, ignored_until_ns;
-    uint32_t ignored_text;
+    const char *ignored_text;
 
     /* The time without progress at the end of the wait for the members, and their state then. */
     uint64_t from_ns, until_ns;
@@ -86,7 +86,7 @@ struct member_facts {
     bool joint;         /* the configuration is joint */
     bool open;          /* a change may still take effect */
     bool asking;        /* harrow is still asking for such a change */
-    uint32_t state_text;
+    const char *state_text;
 };
 
 struct recovery_facts {

@@ -295,6 +295,7 @@ void membership_answered(struct membership *m, uint64_t tag, enum change_answer 
     c->uncertain |= answer != ANSWER_TRY_AGAIN && answer != ANSWER_REFUSED;
     if (c->outcome != OUTCOME_PENDING) return;
     set_reason(c, "%s", answer != ANSWER_ACCEPTED && text && *text ? text : defaults[answer]);
+    if (c->accepted && text && *text) string_append(c->reason, sizeof c->reason, "; %s", text);
     /* The next step acts on it: a world may answer in the middle of a node's work, when no node can be retired. */
     if (answer == ANSWER_REFUSED || answer == ANSWER_GIVEN_UP)
         c->verdict = answer == ANSWER_REFUSED ? OUTCOME_REFUSED : OUTCOME_GIVEN_UP;

@@ -55,7 +55,9 @@ struct membership_state {
         MEMBERS_UNDECIDED, /* harrow lacks a view, or must still wait */
         MEMBERS_STUCK,     /* the cluster has not finished a change, or its members disagree */
     } progress;
-    char problem[512]; /* unless settled; details follow after " (" */
+    uint32_t differing, unlisted; /* the live members that show another configuration; that show none */
+    bool open, asking;            /* a change may still take effect; harrow is still asking for one */
+    char problem[512];            /* unless settled; details follow after " (" */
     /* Describes two committed views of one version that differ, or is "". It shows a bug only if the target has a
      * version for each configuration. */
     const char *conflict;

@@ -149,6 +149,8 @@ static bool describe_disagreement(const struct membership *m, struct membership_
     char shown[MEMBERS_TEXT_MAX], current[MEMBERS_TEXT_MAX];
     uint32_t others = live_members(m) & ~m->agreeing;
     if (!others) return false;
+    out->differing = others & m->viewed;
+    out->unlisted = others & ~m->viewed;
     out->progress = others & m->viewed ? MEMBERS_STUCK : MEMBERS_UNDECIDED;
     uint32_t node = (uint32_t)__builtin_ctz(others & m->viewed ? others & m->viewed : others);
     if (out->progress == MEMBERS_UNDECIDED)
@@ -184,7 +186,9 @@ struct membership_state membership_state(const struct membership *m) {
                  members_text(&m->current, text));
     }
     EACH_OPEN(c, m) {
-        bool hangs = c->outcome == OUTCOME_PENDING && !c->blocked && !shown;
+        bool asking = c->outcome == OUTCOME_PENDING && !c->blocked, hangs = asking && !shown;
+        out.open = true;
+        out.asking |= asking;
         if (out.progress == MEMBERS_STUCK || (out.progress == MEMBERS_UNDECIDED && !hangs)) continue;
         out.progress = hangs ? MEMBERS_STUCK : MEMBERS_UNDECIDED;
         snprintf(out.problem, sizeof out.problem, "a change %s (%s: %s)", hangs ? "hangs" : "is still open",

@@ -109,7 +109,9 @@ void members_on_answer(struct sim *s, const struct frame *f) {
         snprintf(text, sizeof text, "%.*s", (int)f->size, (const char *)f->data);
     else
         snprintf(text, sizeof text, "%s",
-                 f->status == STATUS_UNKNOWN ? "the leader stepped down" : replica_status_names[f->status]);
+                 f->status == STATUS_OK        ? ""
+                 : f->status == STATUS_UNKNOWN ? "the leader stepped down"
+                                               : replica_status_names[f->status]);
     end_request(s, r, answers[f->status], text);
 }
 

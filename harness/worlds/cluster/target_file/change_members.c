@@ -203,7 +203,7 @@ void target_file_members_on_done(struct cluster *c, uint8_t via, enum third_part
         node_admit(c, step.member);
         if (*c->node[step.member].ended) { /* the system may wait for the node, so say why that does not come */
             wait_for_node(c, &r, step.member);
-            r.answer = ANSWER_UNKNOWN;
+            r.answer = ANSWER_ACCEPTED;
         }
     }
     send_answer(c, &r);

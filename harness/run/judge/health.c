@@ -1,0 +1,182 @@
+/* Decides whether the nodes are healthy at one moment: they work, agree on their leaders, and have caught up. */
+#include "harness/run/judge/judge.h"
+#include "harness/run/judge/recovery.h"
+
+static const struct health_problem no_problem = {HEALTH_GOOD};
+
+static uint8_t first_of(uint32_t nodes) {
+    assert(nodes);
+    return (uint8_t)__builtin_ctz(nodes);
+}
+
+static uint32_t nodes_with_role(const struct health_facts *h, enum role role) {
+    uint32_t nodes = 0;
+    EACH_PLACE(node, h->members) nodes |= (uint32_t)(h->nodes[node].role == role) << node;
+    return nodes;
+}
+
+/* Returns the bundled node whose log the others must have. While there is no leader, that is the longest log. */
+static uint8_t model_node(const struct health_facts *h) {
+    uint32_t leaders = nodes_with_role(h, ROLE_LEADER), best = first_of(leaders ? leaders : h->members);
+    if (leaders || nodes_with_role(h, ROLE_PEER) == h->members) return (uint8_t)best;
+    EACH_PLACE(node, h->members)
+        if (h->nodes[node].last_index > h->nodes[best].last_index) best = node;
+    return (uint8_t)best;
+}
+
+static uint64_t highest_index(const struct health_facts *h, uint32_t group) {
+    uint64_t highest = 0;
+    EACH_PLACE(node, group & h->members)
+        if (h->nodes[node].has_index && h->nodes[node].applied_index > highest) highest = h->nodes[node].applied_index;
+    return highest;
+}
+
+/* A third-party replica may learn of a commit only with the next write, so it owes its index after the probes. */
+static bool owes_index(const struct recovery_facts *v, const struct health_facts *h, uint32_t node) {
+    return v->compares_states && h->nodes[node].has_index && h->nodes[node].third_party == (h == &v->replicas);
+}
+
+static uint64_t index_owed(const struct recovery_facts *v, const struct health_facts *h, uint32_t node) {
+    if (!h->nodes[node].third_party) return h->nodes[model_node(h)].last_index;
+
+    /* With asynchronous replication, a former primary drops what only it had. Nobody can reach that index then. */
+    uint64_t then = highest_index(&v->health, h->nodes[node].group), now = highest_index(h, h->nodes[node].group);
+    return then < now ? then : now;
+}
+
+uint64_t health_backlog(const struct recovery_facts *v, const struct health_facts *h, uint32_t node) {
+    uint64_t owed = owes_index(v, h, node) ? index_owed(v, h, node) : 0, applied = h->nodes[node].applied_index;
+    return owed > applied ? owed - applied : 0;
+}
+
+static struct health_problem process_problem(const struct health_facts *h, uint32_t among) {
+    EACH_PLACE(node, among) {
+        const struct node_view *n = &h->nodes[node];
+        if (!n->up) return (struct health_problem){HEALTH_DOWN, 1u << node};
+        if (n->paused) return (struct health_problem){HEALTH_PAUSED, 1u << node};
+        if (n->silent) return (struct health_problem){HEALTH_SILENT, 1u << node};
+    }
+    return no_problem;
+}
+
+static struct health_problem state_problem(const struct recovery_facts *v, const struct health_facts *h,
+                                           uint32_t among) {
+    EACH_PLACE(node, among) {
+        uint8_t model = model_node(h);
+        const struct node_view *n = &h->nodes[node], *m = &h->nodes[model];
+        bool must_equal = owes_index(v, h, node) && !n->third_party;
+        bool log_differs =
+            n->last_index != m->last_index || n->applied_index != m->applied_index || n->applied_index != n->last_index;
+        if (must_equal ? log_differs : health_backlog(v, h, node) > 0)
+            return (struct health_problem){HEALTH_BEHIND, 1u << node, model};
+        if (must_equal && n->state_hash != m->state_hash)
+            return (struct health_problem){HEALTH_DIVERGED, 1u << node, model};
+    }
+    return no_problem;
+}
+
+/* A third-party replica may name the node that it copies from, which in turn names the leader. */
+static bool follows_leader(const struct health_facts *h, uint32_t node, uint32_t leaders) {
+    bool third_party = h->nodes[node].third_party;
+    if (third_party && leaders >> node & 1 && h->nodes[node].leader == NODE_NONE) return true;
+    for (uint32_t hops = third_party ? NODES_MAX : 1; hops > 0; hops--) {
+        node = h->nodes[node].leader;
+        if (node >= NODES_MAX || !(h->members >> node & 1)) return false;
+        if (leaders >> node & 1) return true;
+    }
+    return false;
+}
+
+static struct health_problem leader_problem(const struct recovery_facts *v, const struct health_facts *h) {
+    uint32_t leaders = nodes_with_role(h, ROLE_LEADER), naming = 0;
+    if (nodes_with_role(h, ROLE_PEER) == h->members && !v->several_leaders) return no_problem;
+    EACH_PLACE(node, h->members)
+        if (!h->nodes[node].third_party || h->nodes[node].leader != NODE_NONE) naming |= 1u << node;
+    if (!leaders && (naming || v->several_leaders)) return (struct health_problem){HEALTH_NO_LEADER, h->members};
+    if (v->several_leaders) return no_problem;
+
+    EACH_PLACE(node, h->members) {
+        uint32_t group = h->nodes[node].group & h->members, own = group & leaders;
+        if (mask_count(own) > 1) return (struct health_problem){HEALTH_SEVERAL_LEADERS, own};
+        if (group & naming && !follows_leader(h, node, leaders))
+            return (struct health_problem){HEALTH_NOT_FOLLOWING, 1u << node, own ? first_of(own) : NODE_NONE};
+    }
+    return no_problem;
+}
+
+struct health_problem node_problem(const struct recovery_facts *v, const struct health_facts *h, uint32_t among) {
+    struct health_problem p = process_problem(h, among);
+    return p.kind ? p : state_problem(v, h, among);
+}
+
+struct health_problem health_problem(const struct recovery_facts *v, const struct health_facts *h) {
+    if (!h->wait.began) return no_problem;
+    if (!h->members) return (struct health_problem){HEALTH_NO_MEMBER};
+    struct health_problem p = process_problem(h, h->members);
+    if (!p.kind) p = leader_problem(v, h);
+    return p.kind ? p : state_problem(v, h, h->members);
+}
+
+static void describe_node(struct check_result *out, uint32_t node, const char *state) {
+    detail_append(out, "n%u %s", node + 1, state);
+    result_anomaly(out, "a node %s", state);
+}
+
+static void describe_down(const struct node_view *n, uint32_t node, struct check_result *out) {
+    bool runs = n->third_party && !n->exited;
+    describe_node(out, node, runs ? "runs, but is not ready to serve requests" : "is down");
+    if (runs) detail_append(out, "; see n%u/log", node + 1);
+    if (!runs && n->message) detail_append(out, ": %s", n->message);
+}
+
+static void describe_behind(const struct recovery_facts *v, const struct health_facts *h, struct health_problem p,
+                            struct check_result *out) {
+    uint32_t node = first_of(p.nodes);
+    const struct node_view *n = &h->nodes[node], *m = &h->nodes[p.other];
+    if (n->third_party) {
+        describe_node(out, node, "has not caught up");
+        detail_append(out, ": it reports index %lu, and its group had reached %lu", n->applied_index,
+                      index_owed(v, h, node));
+        return;
+    }
+    const char *only = n == m ? "only " : "";
+    detail_append(out, "n%u has %lu log entries and applied %s%lu", node + 1, n->last_index, only, n->applied_index);
+    result_anomaly(out, "a node has N log entries and applied %sN", only);
+    if (n != m)
+        detail_append(out, "; %sn%u has %lu and applied %lu", m->role == ROLE_LEADER ? "the leader " : "", p.other + 1u,
+                      m->last_index, m->applied_index);
+}
+
+void health_describe(const struct recovery_facts *v, const struct health_facts *h, struct health_problem p,
+                     struct check_result *out) {
+    uint32_t node = p.nodes ? first_of(p.nodes) : 0;
+    const struct node_view *n = &h->nodes[node];
+    out->nodes = p.nodes;
+    switch (p.kind) {
+    case HEALTH_GOOD: break;
+    case HEALTH_NO_MEMBER:
+    case HEALTH_NO_LEADER:
+        result_anomaly(out, p.nodes ? "there is no leader" : "no member is alive");
+        detail_append(out, "%s", out->anomaly);
+        break;
+    case HEALTH_DOWN: describe_down(n, node, out); break;
+    case HEALTH_PAUSED: describe_node(out, node, "is paused"); break;
+    case HEALTH_SILENT: describe_node(out, node, "runs, but no longer reports its status"); break;
+    case HEALTH_SEVERAL_LEADERS:
+        result_anomaly(out, "N nodes claim to be the leader");
+        detail_append(out, "%u nodes claim to be the leader: %s", mask_count(p.nodes), node_names_of(p.nodes).text);
+        if (n->third_party) detail_append(out, "; if they lead different shards, let `status` return their `group`");
+        break;
+    case HEALTH_NOT_FOLLOWING:
+        describe_node(out, node, p.other == NODE_NONE ? "follows no leader" : "does not follow the leader");
+        if (p.other != NODE_NONE) detail_append(out, " n%u", p.other + 1u);
+        break;
+    case HEALTH_BEHIND: describe_behind(v, h, p, out); break;
+    case HEALTH_DIVERGED:
+        out->nodes |= 1u << p.other;
+        result_anomaly(out, "two nodes applied the same entries, but their states differ");
+        detail_append(out, "n%u and n%u applied the same %lu entries, but their states differ", node + 1, p.other + 1u,
+                      n->applied_index);
+        break;
+    }
+}

@@ -1,0 +1,49 @@
+/* The checks `recovers` and `members`. A run uses the same conditions to know when it can stop waiting. */
+#pragma once
+
+#include "harness/run/judge/facts.h"
+
+#define FREE_TRIES 5u /* a request that is served within so many tries has not waited */
+
+struct health_problem {
+    enum health_kind {
+        HEALTH_GOOD,
+        HEALTH_NO_MEMBER,
+        HEALTH_DOWN,
+        HEALTH_PAUSED,
+        HEALTH_SILENT,
+        HEALTH_NO_LEADER,
+        HEALTH_SEVERAL_LEADERS,
+        HEALTH_NOT_FOLLOWING,
+        HEALTH_BEHIND,
+        HEALTH_DIVERGED,
+    } kind;
+    uint32_t nodes; /* the mask of those that have it */
+    uint8_t other;  /* the node that they should follow or equal */
+};
+
+/* In the following functions, `h` is v->health or v->replicas. */
+struct health_problem health_problem(const struct recovery_facts *v, const struct health_facts *h);
+/* Looks only for a node among these that is down, paused, silent or behind. */
+struct health_problem node_problem(const struct recovery_facts *v, const struct health_facts *h, uint32_t among);
+/* Returns how far the node is from the index that it owes. */
+uint64_t health_backlog(const struct recovery_facts *v, const struct health_facts *h, uint32_t node);
+void health_describe(const struct recovery_facts *v, const struct health_facts *h, struct health_problem p,
+                     struct check_result *out);
+
+struct digest_problem {
+    enum { DIGESTS_EQUAL, DIGESTS_INCOMPLETE, DIGESTS_OF_TWO_VERSIONS, DIGESTS_DIFFER } kind;
+    uint32_t first, second; /* nodes */
+};
+struct digest_problem digest_problem(const struct recovery_facts *v);
+
+struct check_result recovers_check(const struct facts *f);
+/* Returns the time that the result names: when the last wait of some length ended. */
+uint64_t recovery_end_ns(const struct recovery_facts *v, uint32_t nodes);
+bool recovery_has_failed(const struct facts *f); /* harrow gave up waiting for something that the system owed */
+bool recovery_has_dead_node(const struct facts *f);
+bool recovery_has_diverged(const struct facts *f);             /* two replicas have different states */
+const char *recovery_target_file_error(const struct facts *f); /* of a probe that was never served, or NULL */
+
+struct check_result members_check(const struct facts *f);
+uint64_t members_limit_ns(const struct recovery_facts *v); /* how long the members may make no progress */

@@ -1,0 +1,302 @@
+/* Probes: each kind of request that the workload made must be served again, on its keys and through the nodes that
+ * served it. Probes are not recorded, so no check but `recovers` sees them or what they change.
+ * docs/reference/checks.md has the rules. */
+#include "harness/run/internal.h"
+
+#include "history/lists.h"
+
+#define PROBE_RETRY_NS (100 * NS_PER_MS)
+#define REQUEST_ROUND_TRIPS 3 /* one round trip from the client, and two between the nodes */
+#define LEASE_MS 60000
+#define PROBE_VALUE_BASE 2000000000 /* above the workloads' numbers, and fits into 32 bits */
+#define PROBED_KEYS_MAX 64u         /* of each kind of request */
+
+struct prober {
+    struct runner *r;
+    uint32_t made; /* counts requests, to make names and numbers unique */
+    bool leases_tried;
+    const struct request_kind *kind; /* the one that is being probed */
+    struct served_key *keys;         /* on which it was served; none for the bundled store */
+    size_t keys_count;
+};
+
+struct probe_plan {
+    const char *name;
+    uint8_t node;         /* the first to ask */
+    bool any_node;        /* each try begins at the next node; otherwise each takes the next key */
+    bool answer_suffices; /* the node may refuse the request */
+    bool may_fail;
+    size_t key;                /* the first to use, as an index of prober.keys */
+    const struct world_op *op; /* if not NULL, the request to send */
+    struct value *lease;       /* if not NULL, each try grants a new lease, and stores its name here */
+};
+
+static struct value text_value(struct history *h, const char *text) {
+    return (struct value){.kind = VALUE_STRING, .string = history_intern(h, text)};
+}
+
+static struct value fresh_name(struct prober *p) {
+    char name[32];
+    snprintf(name, sizeof name, "harrow-probe-%u", ++p->made);
+    return text_value(p->r->history, name);
+}
+
+static struct value make_step(struct history *h, const char *name, struct value key, struct value argument) {
+    return history_list(h, (struct value[]){text_value(h, name), key, argument}, 3);
+}
+
+static struct world_op make_transaction(struct history *h, const struct value *steps, uint32_t count) {
+    return (struct world_op){.f = OP_TXN, .key = NO_STRING, .argument = history_list(h, steps, count)};
+}
+
+static struct world_op one_step_txn(struct history *h, const char *name, struct value key, struct value argument) {
+    struct value only = make_step(h, name, key, argument);
+    return make_transaction(h, &only, 1);
+}
+
+/* Changes a request so that a healthy system must serve it. For the bundled store it uses a new key, since the
+ * workload's keys may be full or of another type. A target file may support only the workload's keys and values. */
+static void make_certain_to_succeed(struct prober *p, uint16_t f, struct value *key, struct value *argument) {
+    const struct operation *o = &known_operations[f];
+    struct value number = VALUE_OF_INT(PROBE_VALUE_BASE + ++p->made);
+    if (o->effect & EFFECT_ON_LIST) *argument = number; /* elements are unique */
+    if (!p->r->target->known_store) return;
+    *key = fresh_name(p);
+    if (o->argument != ARGUMENT_NONE) *argument = number;
+    if (o->argument == ARGUMENT_PAIR) *argument = history_pair(p->r->history, VALUE_OF_NIL, number);
+}
+
+static const char *name_of(const struct history *h, const struct request_kind *k) {
+    return k->step == NO_STRING ? history_function_name(h, k->f) : history_text(h, k->step);
+}
+
+/* Repeats the request on that key, or if it is NULL, the latest request of the kind. */
+static struct world_op make_request(struct prober *p, const struct request_kind *k, const struct served_key *served) {
+    struct history *h = p->r->history;
+    uint16_t f = request_kind_function(h, k);
+    struct value key = {.kind = VALUE_STRING, .string = k->key}, argument = served ? served->argument : k->argument;
+    if (k->step != NO_STRING) {
+        key = list_size(argument) > 1 ? list_element(h, argument, 1) : text_value(h, "");
+        argument = list_size(argument) > 2 ? list_element(h, argument, 2) : VALUE_OF_NIL;
+    }
+    if (f < OP_TXN && served) key = served->key;
+    if (f < OP_TXN) make_certain_to_succeed(p, f, &key, &argument);
+    if (k->step == NO_STRING) return (struct world_op){.f = f, .key = key.string, .argument = argument};
+    if (f < OP_TXN) return one_step_txn(h, name_of(h, k), key, argument);
+    return one_step_txn(h, "range", fresh_name(p), VALUE_OF_NIL); /* an empty one; a large answer may exceed a limit */
+}
+
+/* Returns the first serving node from this one on. */
+static uint8_t serving_node_from(const struct runner *r, uint32_t node) {
+    uint32_t nodes = serving_nodes(r), later = nodes & ~mask_of_first(node);
+    return (uint8_t)__builtin_ctz(later ? later : nodes);
+}
+
+static bool try_request(struct runner *r, struct world_op op, const struct probe_plan *plan) {
+    op.anywhere = plan->any_node;
+    op.only = plan->answer_suffices;
+    op.through = (uint8_t)(plan->node + 1);
+    if (!runner_stopped(r)) loop_probe(r, op);
+    if (runner_stopped(r)) return false;
+    return request_was_served(&r->loop.probe) || (plan->answer_suffices && r->loop.probe.status == OP_FAIL);
+}
+
+/* Returns a served request that creates the key, if the workload may have deleted it. Sets *may_be_gone. */
+static const struct served_key *find_creation(const struct runner *r, const struct served_key *key, bool *may_be_gone) {
+    const struct served_key *creation = NULL;
+    *may_be_gone = false;
+    for (size_t i = 0; key && i < r->seen.requests.kinds_count; i++) {
+        uint16_t f = request_kind_function(r->history, &r->seen.requests.kinds[i]);
+        *may_be_gone |= f == OP_DELETE; /* even one without an answer */
+        if (f < OP_TXN && f != OP_READ && f != OP_CAS && f != OP_DELETE && (!creation || i == key->kind))
+            creation = served_key_find(r, i, key->key);
+    }
+    return *may_be_gone ? creation : NULL;
+}
+
+/* A system may rightly refuse to read, compare or delete a key that does not exist. */
+static bool try_on_key(struct prober *p, struct probe_plan *plan, const struct served_key *key) {
+    struct runner *r = p->r;
+    if (try_request(r, make_request(p, p->kind, key), plan)) return true;
+    if (r->loop.probe.status != OP_FAIL || !key || key->key.kind == VALUE_NIL) return false;
+
+    bool may_be_gone;
+    const struct served_key *creation = find_creation(r, key, &may_be_gone);
+    plan->may_fail = may_be_gone && !creation && (plan->may_fail || key == &p->keys[plan->key]);
+    if (!creation || creation->kind == key->kind) return false;
+    try_request(r, make_request(p, &r->seen.requests.kinds[creation->kind], creation),
+                &(struct probe_plan){.node = plan->node, .any_node = true});
+    return try_request(r, make_request(p, p->kind, key), plan);
+}
+
+static bool try_plan(struct prober *p, struct probe_plan *plan, uint32_t failures) {
+    if (plan->op) return try_request(p->r, *plan->op, plan);
+    if (plan->lease) {
+        *plan->lease = fresh_name(p);
+        return try_request(p->r, one_step_txn(p->r->history, "grant", *plan->lease, VALUE_OF_INT(LEASE_MS)), plan);
+    }
+
+    /* A node's shards may have moved, so any key will do. But two of three tries take the one that it has served. */
+    size_t key = plan->key + (plan->any_node || failures % 3 < 2 ? 0 : failures / 3 + 1);
+    return try_on_key(p, plan, p->keys_count ? &p->keys[key % p->keys_count] : NULL);
+}
+
+static void record_probe(struct runner *r, struct request_wait q) {
+    struct recovery *v = &r->recovery;
+    ARRAY_ROOM(v->facts.probes, v->facts.probes_count, v->probes_capacity);
+    v->facts.probes[v->facts.probes_count++] = q;
+    v->gave_up |= q.tries && !q.served && !q.may_fail;
+}
+
+static const char *key_text(struct runner *r, struct value key) {
+    if (key.kind == VALUE_INT) return recovery_keep_text(r, show("%ld", key.integer).text);
+    return key.kind == VALUE_STRING ? recovery_keep_text(r, history_text(r->history, key.string)) : NULL;
+}
+
+/* Repeats a request until it is served or its time is up. Returns whether it was served. */
+static bool probe(struct prober *p, struct probe_plan plan) {
+    struct runner *r = p->r;
+    uint32_t nodes = mask_count(serving_nodes(r)), tries_min = plan.any_node && nodes > 2 ? nodes : 2;
+    struct request_wait q = {.from_ns = now_ns(r),
+                             .node = plan.any_node ? NODE_NONE : plan.node,
+                             .name = plan.name,
+                             .last_served_ns = p->kind->ended_ns};
+    while (!(q.served = try_plan(p, &plan, q.tries++))) {
+        end_wait_if_invalid(r, q.from_ns);
+        if (runner_stopped(r)) return false;
+        q.failed_ns = now_ns(r);
+        q.error = history_text(r->history, r->loop.probe.error);
+        q.target_file_error = r->loop.probe.error_kind == ERROR_TARGET_FILE;
+        q.may_fail = plan.may_fail;
+        if (q.tries >= tries_min && (q.may_fail || wait_is_over(r, q.from_ns, q.failed_ns, r->scenario->settle_ns)))
+            break;
+        if (plan.any_node) plan.node = serving_node_from(r, plan.node + 1u);
+        loop_run(r, NULL, now_ns(r) + PROBE_RETRY_NS, false);
+    }
+    if (q.tries == 1) return true;
+    if (plan.any_node && p->keys_count) q.key = key_text(r, p->keys[plan.key].key);
+    record_probe(r, q);
+    return q.served;
+}
+
+static bool name_is_in(const char *name, const char *const *names, size_t count) {
+    return history_name_index(bytes_str(name), names, count) >= 0;
+}
+
+static bool is_lease_step(const char *name) {
+    static const char *const steps[] = {"grant", "keepalive", "revoke", "attach"};
+    return name_is_in(name, steps, sizeof steps / sizeof *steps);
+}
+
+static bool probe_lease(struct prober *p, struct probe_plan plan) {
+    static const char *const names[] = {"attach", "keepalive", "revoke"};
+    struct history *h = p->r->history;
+    struct value lease = VALUE_OF_NIL;
+    plan.name = "grant";
+    plan.lease = &lease;
+    bool served = probe(p, plan);
+
+    struct value steps[] = {make_step(h, "write", lease, VALUE_OF_INT(1)), make_step(h, "attach", lease, lease)};
+    for (size_t i = 0; i < sizeof names / sizeof *names && served; i++) {
+        struct world_op op = i == 0 ? make_transaction(h, steps, 2) : one_step_txn(h, names[i], lease, VALUE_OF_NIL);
+        plan.name = names[i];
+        plan.op = &op;
+        served = probe(p, plan);
+    }
+    return served;
+}
+
+/* Whether two regions are so far apart that a client may give up on a healthy node. */
+static bool has_distant_nodes(const struct runner *r) {
+    const struct world_config *w = &r->scenario->world;
+    for (uint32_t from = 0; from < w->regions.count; from++)
+        for (uint32_t to = 0; to < w->regions.count; to++)
+            if (2 * REQUEST_ROUND_TRIPS * w->regions.one_way_ns[from][to] > client_try_timeout_ns(r)) return true;
+    return false;
+}
+
+static bool probe_each_node(struct prober *p, const char *name, bool lease) {
+    EACH_PLACE(node, serving_nodes(p->r)) {
+        struct probe_plan plan = {name, (uint8_t)node, .answer_suffices = p->keys_count > 0};
+        for (size_t i = 0; i < p->keys_count; i++)
+            if (p->keys[i].nodes >> node & 1) plan = (struct probe_plan){name, (uint8_t)node, .key = i};
+        if (!(lease ? probe_lease(p, plan) : probe(p, plan))) return false;
+        p->r->recovery.facts.some_nodes |= !request_was_served(&p->r->loop.probe);
+    }
+    return true;
+}
+
+/* Probes the keys that the final operations have not covered. If there are too many, it spreads its choice. */
+static bool probe_each_key(struct prober *p, const char *name) {
+    size_t count = 0;
+    for (size_t i = 0; i < p->keys_count; i++)
+        if (!p->keys[i].in_final_phase) p->keys[count++] = p->keys[i];
+    p->keys_count = count;
+
+    size_t taken = count < PROBED_KEYS_MAX ? count : PROBED_KEYS_MAX;
+    p->r->recovery.facts.keys_left_out += (uint32_t)(count - taken);
+    for (size_t i = 0; i < taken; i++) {
+        size_t key = i * count / taken;
+        if (!probe(p, (struct probe_plan){name, serving_node_from(p->r, p->keys[key].last_node), true, .key = key}))
+            return false;
+    }
+    return true;
+}
+
+/* Returns whether all probes of p->kind were served. */
+static bool probe_kind(struct prober *p, const char *name) {
+    struct runner *r = p->r;
+    const struct request_kind *k = p->kind;
+    bool lease = k->step != NO_STRING && is_lease_step(name), custom = k->f >= OP_CUSTOM;
+    if (lease && p->leases_tried) return true;
+    p->leases_tried |= lease;
+
+    bool each_node = !custom && !has_distant_nodes(r) && (r->target->known_store || any_node_serves(r, k->class));
+    r->recovery.facts.some_nodes |= !each_node;
+    if (each_node && !probe_each_node(p, name, lease)) return false;
+    if (p->keys_count && request_kind_function(r->history, k) < OP_TXN) return probe_each_key(p, name);
+    struct probe_plan plan = {name, serving_node_from(r, 0), true, .may_fail = custom};
+    return each_node || (lease ? probe_lease(p, plan) : probe(p, plan));
+}
+
+/* A kind of request is owed if it was served before, or the bundled store must support it. Any other may be a mistake
+ * in the scenario or the target file, which the check `load` reports. */
+static bool is_owed(const struct runner *r, const struct request_kind *k, const char *name) {
+    if (k->served) return true;
+    if (!r->target->known_store || k->f >= OP_CUSTOM) return false;
+    return !r->world->partial_order || operation_named(name) != OP_CUSTOM;
+}
+
+/* Not so for a transaction without steps, or a step whose success depends on the state. */
+static bool can_repeat(const struct request_kind *k, const char *name) {
+    if (k->step == NO_STRING) return k->f != OP_TXN;
+    return operation_named(name) < OP_TXN || strcmp(name, "range") == 0 || is_lease_step(name);
+}
+
+static void probe_or_skip(struct prober *p, size_t kind) {
+    static const char *const parts[] = {"compare", "else", "revision"}; /* steps that do nothing by themselves */
+    struct runner *r = p->r;
+    const struct served_keys *served = &r->recovery.served;
+    p->kind = &r->seen.requests.kinds[kind];
+    const char *name = name_of(r->history, p->kind);
+    if (name_is_in(name, parts, sizeof parts / sizeof *parts)) return;
+
+    p->keys_count = 0;
+    for (size_t i = 0; i < served->count; i++)
+        if (served->keys[i].kind == kind) p->keys[p->keys_count++] = served->keys[i];
+    if (is_owed(r, p->kind, name) && can_repeat(p->kind, name) && serving_nodes(r))
+        r->recovery.facts.kinds_served += probe_kind(p, name);
+    else
+        record_probe(r, (struct request_wait){.node = NODE_NONE, .name = name});
+}
+
+/* Reads come first, since a write may repair a key that cannot be read. */
+void probes_run(struct runner *r) {
+    const struct requests *q = &r->seen.requests;
+    if (r->loop.clients_free < r->loop.clients) return;
+    struct prober p = {.r = r, .keys = xcalloc(r->recovery.served.count + 1, sizeof *p.keys)};
+    for (enum request_class class = REQUEST_READ; class <= REQUEST_OTHER; class ++)
+        for (size_t i = 0; i < q->kinds_count && !r->recovery.gave_up && !runner_stopped(r); i++)
+            if (q->kinds[i].class == class) probe_or_skip(&p, i);
+    free(p.keys);
+}
