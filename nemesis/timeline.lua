@@ -76,7 +76,7 @@ local function timeline(events)
     end
   end
   for _, event in ipairs(events) do core.declare(nemesis, event[1], event) end
-  return core.declare(nemesis, nil, { timeline = true })
+  return nemesis
 end
 
 return { timeline = timeline }

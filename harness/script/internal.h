@@ -51,15 +51,15 @@ struct lua_generator {
 };
 
 /* A mask of needs has the capabilities of nemesis/fault.h, and these bits. */
-#define NEEDS_OWN_CODE (UINT32_C(1) << 31)        /* it runs a function of the scenario, which may need anything */
-#define NEEDS_SOME_FAULT (UINT32_C(1) << 30)      /* it is meant to start faults, even if their kinds are unknown */
-#define NEEDS_NUMBERED_PLACES (UINT32_C(1) << 29) /* it is a timeline */
-#define NEEDS_CAPABILITIES (NEEDS_NUMBERED_PLACES - 1)
+#define NEEDS_OWN_CODE (UINT32_C(1) << 31)   /* it runs a function of the scenario, which may need anything */
+#define NEEDS_SOME_FAULT (UINT32_C(1) << 30) /* it is meant to start faults, even if their kinds are unknown */
+#define NEEDS_CAPABILITIES (NEEDS_SOME_FAULT - 1)
 #define NEEDS_DISKS (UINT32_C(1) << FAULT_POWER | UINT32_C(1) << FAULT_DISK)
 
 struct source_hints {            /* from the words in the scenario's files; see source_text.c */
     uint32_t changes;            /* a bit for each way to change the members that the code names */
     bool disks;                  /* the code names a disk fault */
+    bool is_shrunk;              /* shrinking has written the file, with the original scenario in it */
     bool may_change, may_expect; /* without these, a rehearsal for changes or expectations would be wasted */
 };
 

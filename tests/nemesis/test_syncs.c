@@ -265,6 +265,26 @@ static void a_stalled_sync_holds_up_no_other_and_a_kill_ends_it(void **state) {
     remove_place(&p);
 }
 
+static void a_hanging_sync_ends_with_its_fault(void **state) {
+    struct place p;
+    char line[64];
+    make_place(&p);
+    start_shell(&p, "sync f && echo synced");
+    condition(&p, (struct disk_condition){.sync_stall_ns = DISK_HANG_NS});
+    begin(&p);
+    for (uint32_t ms = 0; counters(&p).syncs_stalled < 1; ms++) {
+        assert_true(ms < PATIENCE_MS);
+        sleep_ms(1);
+    }
+    struct pollfd f = {.fd = p.hear, .events = POLLIN};
+    assert_int_equal(poll(&f, 1, 100), 0);
+    condition(&p, (struct disk_condition){0});
+    assert_int_equal(poll(&f, 1, PATIENCE_MS), 1);
+    read_line(p.hear, line, sizeof line);
+    assert_string_equal(line, "synced");
+    remove_place(&p);
+}
+
 static void a_lying_sync_succeeds_without_reaching_the_kernel(void **state) {
     struct place p;
     make_place(&p);
@@ -345,6 +365,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(etcd_does_not_outlive_a_failed_sync),
         cmocka_unit_test(a_stalled_sync_takes_its_time_by_the_programs_own_clock),
         cmocka_unit_test(a_stalled_sync_holds_up_no_other_and_a_kill_ends_it),
+        cmocka_unit_test(a_hanging_sync_ends_with_its_fault),
         cmocka_unit_test(a_lying_sync_succeeds_without_reaching_the_kernel),
         cmocka_unit_test(a_power_loss_loses_what_a_lying_sync_acknowledged),
     };

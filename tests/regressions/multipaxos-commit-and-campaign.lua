@@ -1,7 +1,7 @@
 -- n3 hands over to n1 while a configuration is open, and then learns that it is chosen. Its next ballot is above n1's.
 -- harrow: --target multipaxos --seed 1
 return {
-  nodes = 5, time = 5, min_ops = 1, cluster = { reads = "lease" },
+  nodes = 5, spares = 0, time = 5, min_ops = 1, cluster = { reads = "lease" },
   workload = register { keys = 1, clients = 1, rate = 2 },
   nemesis = function(cluster)
     sleep(1.5)

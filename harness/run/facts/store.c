@@ -11,15 +11,11 @@
 #define FACTS_FORMAT 1
 
 static const struct field scope_fields[] = {
-    {FIELD(fault_scope, nodes, AS_NODES)},
-    {FIELD_ARRAY(fault_scope, links, AS_NODES), .by_node = true},
-    {FIELD(fault_scope, lingers_ns, AS_INTEGER)},
-    {FIELD(fault_scope, queues, AS_FLAG)},
-    {FIELD(fault_scope, pauses, AS_FLAG)},
-    {FIELD(fault_scope, cuts, AS_FLAG)},
-    {FIELD(fault_scope, changes_members, AS_FLAG)},
-    {FIELD(fault_scope, severity, AS_INTEGER)},
-    {0},
+    {FIELD(fault_scope, nodes, AS_NODES)},        {FIELD_ARRAY(fault_scope, links, AS_NODES), .by_node = true},
+    {FIELD(fault_scope, lingers_ns, AS_INTEGER)}, {FIELD(fault_scope, queues, AS_FLAG)},
+    {FIELD(fault_scope, pauses, AS_FLAG)},        {FIELD(fault_scope, destroys, AS_FLAG)},
+    {FIELD(fault_scope, cuts, AS_FLAG)},          {FIELD(fault_scope, changes_members, AS_FLAG)},
+    {FIELD(fault_scope, severity, AS_INTEGER)},   {0},
 };
 static const struct field lateness_fields[] = {
     {FIELD_LIST(lateness, start_ns, count, AS_INTEGER)},
@@ -34,6 +30,7 @@ const struct field facts_fields[] = {
     {FIELD(facts, end_ns, AS_INTEGER)},
     {FIELD(facts, late, AS_OBJECT), lateness_fields},
     {FIELD(facts, service, AS_OBJECT), service_facts_fields},
+    {FIELD(facts, nemeses, AS_OBJECT), nemesis_facts_fields},
     {FIELD(facts, load, AS_OBJECT), load_facts_fields},
     {FIELD(facts, exits, AS_OBJECT), exit_facts_fields},
     {FIELD(facts, recovery, AS_OBJECT), recovery_facts_fields},
@@ -74,6 +71,7 @@ static const char *wrong_reference(const struct facts *f) {
         if (s->tries[i].request >= s->requests_count) return "tries";
     for (size_t i = 0; i < s->roles_count; i++)
         if (s->roles[i].node >= f->nodes) return "roles";
+    if (!nemesis_log_is_sound(&f->nemeses.log, f->history->faults_count)) return "nemeses";
     return f->nodes == 0 || f->endpoints < f->nodes ? "nodes" : NULL;
 }
 

@@ -5,6 +5,8 @@
  * what it asks for in a rehearsal, and what its code hints at, since a rehearsal takes only one path through that code. */
 #include "harness/script/runtime/runtime.h"
 
+#include "targets/target.h"
+
 #define NEEDS_MEMBERS (UINT32_C(1) << FAULT_MEMBERS)
 
 /* Maps faults and nemeses to their needs. It is filled only during loading, so that it keeps no garbage alive. */
@@ -35,7 +37,6 @@ static int add_needs(lua_State *L, uint32_t needs) {
 
 static uint32_t needs_of_field(const char *name) {
     if (strcmp(name, "when") == 0) return FAULT_MOMENTS;
-    if (strcmp(name, "timeline") == 0) return NEEDS_NUMBERED_PLACES;
     if (strcmp(name, "corrupt") == 0 || strcmp(name, "damage") == 0) return FAULT_CORRUPTION;
     EACH_FAULT_FIELD(row)
         if (row->needs && strcmp(row->name, name) == 0) return row->needs;
@@ -66,9 +67,13 @@ static int core_inherit(lua_State *L) {
     return add_needs(L, needs);
 }
 
-/* changes_members(): tells a rehearsal of a change, before that fails for lack of a spare place. */
+/* changes_members(): announces a change. A rehearsal thus sees it before it fails for lack of a spare place. */
 static int core_changes_members(lua_State *L) {
-    script_of(L)->nemeses.asked |= NEEDS_MEMBERS;
+    struct script *s = script_of(L);
+    const struct target *t = s->scenario.target;
+    s->nemeses.asked |= NEEDS_MEMBERS;
+    if (t && !t->changes_members && s->cluster && !s->cluster->skips_changes)
+        script_fail(L, "this nemesis changes the members, but %s has a fixed membership: %s", t->name, t->why_fixed);
     return 0;
 }
 
@@ -130,9 +135,9 @@ void needs_read(lua_State *L) {
     const struct needs *n = &s->load.needs;
     uint32_t prepared = n->listed | n->rehearsed | (n->built & NEEDS_DISKS);
     if (n->hints.disks) prepared |= NEEDS_DISKS;
-    /* Shrinking replaces the nemeses with a timeline, whose numbers count the spare places of the original. */
+    /* The shrunk files of earlier releases do not state `spares`, and rely on those of the nemeses that they replace. */
     if (!(prepared & NEEDS_MEMBERS) && (n->hints.changes || n->built & NEEDS_MEMBERS) &&
-        (n->listed & NEEDS_NUMBERED_PLACES || (n->listed & NEEDS_OWN_CODE && can_reach_change(L))))
+        (n->hints.is_shrunk || (n->listed & NEEDS_OWN_CODE && can_reach_change(L))))
         prepared |= NEEDS_MEMBERS;
     s->scenario.needs = prepared & NEEDS_CAPABILITIES;
     s->scenario.certain_needs = n->listed & NEEDS_CAPABILITIES;

@@ -48,7 +48,7 @@ static bool mentions(struct bytes text, const char *word) {
 }
 
 void source_add_hints(struct source_hints *hints, struct bytes text) {
-    static const char *const disks[] = {"disk.", ":power_loss", "operator.restore"};
+    static const char *const disks[] = {"disk.", ":power_loss", ".power_loss", "operator.restore"};
     struct bytes code = lua_text_code(text);
     for (size_t i = 0; i < sizeof disks / sizeof *disks; i++) hints->disks |= mentions(code, disks[i]);
     for (size_t i = 0; i < CHANGES; i++) {
@@ -57,6 +57,7 @@ void source_add_hints(struct source_hints *hints, struct bytes text) {
         if (mentions(code, changes[i].written)) hints->changes |= 1u << i;
     }
     hints->may_change |= mentions(text, "members");
+    hints->is_shrunk |= mentions(code, "for field, value in pairs(changes) do scenario[field] = value end");
     hints->may_expect |= mentions(code, "expect");
     free((void *)(uintptr_t)code.data);
 }

@@ -326,6 +326,7 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     }
     buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
                   p->world.stable ? ", stable = true" : "");
+    if (!standalone) buffer_printf(out, "  spares = %u,\n", p->world.spares); /* the default depends on the nemeses */
     put_switch(out, p, SETTING_EXTRA_READS, p->world.extra_reads);
     put_switch(out, p, SETTING_PRECONNECT, p->world.preconnect);
     if (p->settings.count || (p->settings.given && !standalone)) put_target_settings(out, &p->settings);

@@ -89,29 +89,31 @@ static void test_free(struct test *t) {
 }
 
 /* Returns what the scenario needs and the test's target or world lacks, or NULL. The caller frees it. */
-static char *unmet_need(const struct test *t, const struct scenario *scenario) {
+static char *unmet_need(const struct test *t, struct script *script) {
+    const struct scenario *scenario = script_scenario(script);
+    uint32_t needs = script_rehearse_needs(script), kinds = needs & ((1u << FAULT_KINDS) - 1);
     const struct target *target = target_of(t->options.target);
     if (scenario_needs_program(scenario) && !target->maelstrom_workloads) return xstrdup("a node program");
     if (scenario->operation && !target_has_operation(target, scenario->operation))
         return xformat("a target file with the operation `%s`", scenario->operation);
-    if (scenario->needs & FAULT_CORRUPTION && target->routed) return xstrdup("messages that can be corrupted");
-    if (scenario->needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
+    if (kinds && !(kinds & ~t->options.without)) return xstrdup("the faults that --without skips");
+    if (needs & FAULT_CORRUPTION && target->routed) return xstrdup("messages that can be corrupted");
+    if (needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
         return xstrdup(fault_capability(FAULT_SETTINGS));
-    if (scenario->needs & FAULT_NEW_CLUSTER && !target->restores) return xstrdup(fault_capability(FAULT_NEW_CLUSTER));
-    if (scenario->needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return xstrdup("all nodes on one machine");
-    if ((scenario->needs >> FAULT_MEMBERS & 1 || scenario->world.spares) && !target->changes_members)
+    if (needs & FAULT_NEW_CLUSTER && !target->restores) return xstrdup(fault_capability(FAULT_NEW_CLUSTER));
+    if (needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return xstrdup("all nodes on one machine");
+    if ((needs >> FAULT_MEMBERS & 1 || scenario->world.spares) && !target->changes_members)
         return xstrdup("a target whose members can change");
-    if (scenario->needs >> FAULT_UPKEEP & 1 && !target_task(target, 0))
-        return xstrdup(fault_capability(1u << FAULT_UPKEEP));
+    if (needs >> FAULT_UPKEEP & 1 && !target_task(target, 0)) return xstrdup(fault_capability(1u << FAULT_UPKEEP));
     bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
-    return scenario->needs >> FAULT_PREEMPT & 1 && !can_preempt ? xstrdup(fault_capability(1u << FAULT_PREEMPT)) : NULL;
+    return needs >> FAULT_PREEMPT & 1 && !can_preempt ? xstrdup(fault_capability(1u << FAULT_PREEMPT)) : NULL;
 }
 
 /* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail. */
 static void add_file(struct suite *s, const char *file, bool is_named) {
     struct script *script = NULL;
     struct test *t = load_test(s, file, &s->batch.request, &script);
-    char *need = is_named || t->error ? NULL : unmet_need(t, script_scenario(script));
+    char *need = is_named || t->error ? NULL : unmet_need(t, script);
     if (need) {
         fprintf(stderr, "left out %s: it needs %s\n", file, need);
         free(need);

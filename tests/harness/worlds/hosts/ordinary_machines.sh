@@ -31,7 +31,8 @@ scenario() { # FILE, CODE BEFORE THE TABLE, NEMESIS
       workload = register { clients = param('clients', 1), rate = 20, mix = { read = 1 } } }" >"$1"
 }
 scenario idle.lua '' nil
-scenario certain.lua '' 'function(c) c:during(disk.power_loss(1), 0.1) end'
+scenario certain.lua '' 'every { fault = all_of(disk.power_loss(1), process.pause(1)), max = 0.1, duration = 0.1,
+  times = 1 }'
 scenario chosen.lua 'local chosen = param("fault", "none")' 'chosen ~= "none" and function(c)
   if chosen == "power" then c:during(disk.power_loss(1), 0.1) end
   if chosen == "members" then c:add() end

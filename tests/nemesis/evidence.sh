@@ -1,0 +1,108 @@
+#!/usr/bin/env bash
+# Each nemesis, kind of fault and expectation needs its own evidence, and what a scenario needs does not depend on its
+# spelling.
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+
+try() { # CODE BEFORE THE TABLE, NEMESIS AND FURTHER FIELDS, OPTIONS...
+    mkdir -p suite
+    echo "local kills = every { fault = process.kill(1), min = 1, max = 1, duration = 0.5 } $1
+      return { nodes = 3, time = 4, min_ops = 1, workload = register { rate = 20 }, nemesis = $2 }" >suite/s.lua
+    run run suite/s.lua --seed 1 --no-report "${@:3}"
+}
+hash_of() { try "$@" --json && field trace_hash <<<"$out"; }
+
+check_nemeses() {
+    try '' '{ kills, every { when = "a snapshot was being written", max = 1, fault = process.kill("there") } }'
+    expect_run "a nemesis whose moment never came is named" 2 'nemesis 2 of 2 started no fault.*"a snapshot'
+    try '' '{ function() sleep(9) spawn(function(c) c:pause(2) end) end, kills }'
+    expect_run "so is a function that had a fault still to start" 2 'nemesis 1 of 2 started no fault'
+    try '' '{ kills, every { fault = process.pause(2), before = 1, min = 2, max = 2 } }'
+    expect_run "and a schedule that has returned" 2 'nemesis 2 of 2'
+    try '' '{ kills, function(c) sleep(1.1) c:during(process.kill(1), 0.1) end }'
+    expect_run "the effects of another nemesis do not count" 2 'nemesis 2 of 2 started 1 fault without'
+    try '' '{ kills, function(c) while true do sleep(1) print(c:leader()) end end, function() end }'
+    expect_status "a nemesis that only watches owes nothing" 0
+
+    try '' kills --without kill
+    expect_run "a run is not valid if all its faults are skipped" 2 'without skipped all faults'
+    run test suite --without kill --seeds 1
+    expect_says "a suite leaves it out" "$err" 'left out suite/s.lua: .*--without'
+    try '' '{ kills, every { fault = disk.power_loss(2), max = 1 } }' --without power
+    expect_run "skipped faults beside others are left out" 0 'left out: .*skipped by --without'
+    try '' '{ kills, every { fault = network.loss { p = 0 }, max = 0.1, duration = 0.5, times = 3 } }' --without kill
+    expect_run "and the other kinds are checked" 2 'without any measurable effect: packet loss \(started 3 times\)'
+}
+
+check_expectations() {
+    try 'local must = expect' 'function(c) must("first", true) c:during(process.kill(1), 9)
+      must("second", false) end'
+    expect_run "an expectation that was cut off is named" 2 's.lua:3: the run ended before this expect\(\) was reached'
+    try 'local function must(x) expect("x", x) end' 'function(c) must(true) local old = c:await_leader()
+      while c:leader() == old do sleep(0.1) end must(false) end'
+    expect_run "also behind a wait, and in a helper" 2 's.lua:1, called from suite/s.lua:3: '
+    try '' 'function() expect("first", true)
+      expect("second", function() return false end, 9) end'
+    expect_run "one that still waits is not decided" 2 's.lua:3: .* was decided'
+    try '' 'function() while true do sleep(1) expect("again", true) end end'
+    expect_run "an endless loop has done its part" 0 '[34] held'
+    try 'local strict = false' '{ kills, function() sleep(9) if strict then expect("off", false) end end,
+      strict and function() expect("unused", false) end or nil }'
+    expect_status "one that is switched off is not missed" 0
+    try 'local rounds = 0' '{ kills, function() while true do sleep(3) rounds = rounds + 1 print("round", rounds) end end },
+      checks = { check("rounds", function() return true, rounds .. " round" end) }'
+    expect_run "a rehearsal leaves no trace" 0 'rounds +valid +1 round'
+    try '' '{ kills, function() sleep(9) while true do end end }'
+    expect_status "and ends" 0
+}
+
+check_needs() {
+    local grown own='function(c) sleep(1) c:kill(1) end'
+    local unused='local all = { churn {}, process.preempt(1), network.loss { filter = "udp" } }
+      local function unused(cluster) cluster:resize(5) end'
+    grown=$(hash_of '' 'function(cluster) sleep(1) cluster:resize(4) end')
+    expect_same "the name of a parameter does not matter" "$grown" "$(hash_of '' 'function(c) sleep(1) c:resize(4) end')"
+    expect_same "nor how a method is called" "$grown" \
+        "$(hash_of 'local how = "resize"' 'function(c) sleep(1) c[how](c, 4) end')"
+    expect_same "nor a branch that a rehearsal does not take" "$grown" \
+        "$(hash_of '' 'function(c) sleep(1) if c:status(1).last_index < 500 then c:resize(4) end end')"
+    run run suite/s.lua --target epaxos
+    expect_run "a function's fault is refused when it starts" 254 's.lua:2: .*epaxos has a fixed membership'
+    try '' 'function(c) sleep(1) c:add() end'
+    run test suite --target epaxos --seeds 1
+    expect_says "a suite foresees that" "$err" 'left out suite/s.lua: .*members'
+
+    expect_same "unused code gets no spare places" "$(hash_of '' "$own")" "$(hash_of "$unused" "$own")"
+    run test suite --target epaxos --seeds 1
+    expect "and is neither refused nor left out" [ "$status $(grep -c 'left out suite' err.txt)" = "0 0" ]
+    try 'local p = process' 'every { fault = all_of(p.kill(1), p.preempt(1)), after = 99 }'
+    expect_run "a declared fault is refused at the start" 254 's.lua needs preempt faults'
+}
+
+check_partitions() {
+    local sides='checks = { check("sides", function(h) return true, #h:sides(2) .. " sides" end) }'
+    try '' "function(c) sleep(1) c:during(partition.groups { { 1 }, { 2 } }, 2) end, $sides"
+    expect_run "a node that no group names is cut off, with a note" 0 '3 sides.*no group names n3'
+    try '' "function(c) sleep(1) c:during(partition.link(1, 2), 2) end, $sides"
+    expect_run "one link separates no nodes" '[02]' '1 sides'
+    expect_same "it is cut in both directions" \
+        "$(hash_of '' 'function(c) c:start(partition.link(1, { 2, 3 })) end')" \
+        "$(hash_of '' 'function(c) c:start(partition.isolate(1)) end')"
+}
+
+check_lingering() {
+    local serves='checks = { available { within = 1 } }'
+    try '' "function(c) sleep(1) c:during(disk.stall('all', { by = 2 }), 0.5) end, $serves" --time 8
+    expect_status "no service is owed while a sync is still stalled" 0
+    try '' "timeline { { 'kill', at = 1, lasts = 0.1, nodes = 1, forever = true }, { 'pause', at = 2, lasts = 4, nodes = 2 } },
+      checks = { majority_serves { within = 2 } }" --time 9
+    expect_status "a destroyed node is part of no healthy majority" 0
+}
+
+check_nemeses
+check_expectations
+check_needs
+check_partitions
+check_lingering
+finish
