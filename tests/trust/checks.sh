@@ -8,7 +8,7 @@
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 here=$tree/tests/trust
-mapfile -t sources < <(find "$tree"/{harness,nemesis,targets,checkers/run_checks.c} -name '*.c')
+mapfile -t sources < <(find "$tree"/{harness,nemesis,targets} -name '*.c')
 mapfile -t scripts < <(find "$tree"/{base,harness,nemesis,reports,scenarios,targets} -name '*.lua')
 
 rows() { grep -Ev '^(#|$)' "$here/checks.txt" | sed -z 's/\n  */ /g'; }
