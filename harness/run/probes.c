@@ -101,30 +101,41 @@ static bool try_request(struct runner *r, struct world_op op, const struct probe
     return request_was_served(&r->loop.probe) || (plan->answer_suffices && r->loop.probe.status == OP_FAIL);
 }
 
-/* Returns a served request that creates the key, if the workload may have deleted it. Sets *may_be_gone. */
-static const struct served_key *find_creation(const struct runner *r, const struct served_key *key, bool *may_be_gone) {
-    const struct served_key *creation = NULL;
-    *may_be_gone = false;
-    for (size_t i = 0; key && i < r->seen.requests.kinds_count; i++) {
-        uint16_t f = request_kind_function(r->history, &r->seen.requests.kinds[i]);
-        *may_be_gone |= f == OP_DELETE; /* even one without an answer */
-        if (f < OP_TXN && f != OP_READ && f != OP_CAS && f != OP_DELETE && (!creation || i == key->kind))
-            creation = served_key_find(r, i, key->key);
+static bool creates_key(uint16_t f) {
+    return f < OP_TXN && f != OP_READ && f != OP_CAS && f != OP_DELETE;
+}
+
+static bool workload_deletes(const struct runner *r) {
+    for (size_t i = 0; i < r->seen.requests.kinds_count; i++)
+        if (request_kind_function(r->history, &r->seen.requests.kinds[i]) == OP_DELETE) return true;
+    return false;
+}
+
+/* Finds a request that creates the key: one that was served on it, or else on another key. */
+static bool find_creation(const struct runner *r, struct value key, struct served_key *out) {
+    bool found = false;
+    for (size_t i = 0; i < r->seen.requests.kinds_count; i++) {
+        const struct request_kind *k = &r->seen.requests.kinds[i];
+        if (!k->served || !creates_key(request_kind_function(r->history, k))) continue;
+        const struct served_key *own = served_key_find(r, i, key);
+        *out = own ? *own : (struct served_key){i, key, .argument = k->argument};
+        found = true;
+        if (own) break;
     }
-    return *may_be_gone ? creation : NULL;
+    return found;
 }
 
 /* A system may rightly refuse to read, compare or delete a key that does not exist. */
 static bool try_on_key(struct prober *p, struct probe_plan *plan, const struct served_key *key) {
     struct runner *r = p->r;
     if (try_request(r, make_request(p, p->kind, key), plan)) return true;
-    if (r->loop.probe.status != OP_FAIL || !key || key->key.kind == VALUE_NIL) return false;
+    bool needs_key = key && key->key.kind != VALUE_NIL && !creates_key(request_kind_function(r->history, p->kind));
+    if (r->loop.probe.status != OP_FAIL || !needs_key || !workload_deletes(r)) return false;
 
-    bool may_be_gone;
-    const struct served_key *creation = find_creation(r, key, &may_be_gone);
-    plan->may_fail = may_be_gone && !creation && (plan->may_fail || key == &p->keys[plan->key]);
-    if (!creation || creation->kind == key->kind) return false;
-    try_request(r, make_request(p, &r->seen.requests.kinds[creation->kind], creation),
+    struct served_key creation;
+    plan->may_fail = !find_creation(r, key->key, &creation);
+    if (plan->may_fail) return false;
+    try_request(r, make_request(p, &r->seen.requests.kinds[creation.kind], &creation),
                 &(struct probe_plan){.node = plan->node, .any_node = true});
     return try_request(r, make_request(p, p->kind, key), plan);
 }

@@ -54,7 +54,7 @@ static const struct step operations[] = {
      "`txn` must run all steps atomically, and return ok with { name, key, answer } for each step."},
 };
 static const struct step restart = {
-    "restart", NULL, "a killed node serves again, and no write is lost",
+    "restart", NULL, "a killed node is ready again, and no write is lost",
     "`node` is called again with the old folder, so its command must also work there. Keep all data in\n"
     "node.folder. A write without an answer must return info. If all that holds, the system may have a bug."};
 static const struct step leader = {
