@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # No correct system is ever invalid. Each round runs every shipped scenario once, on a bundled protocol or the correct
 # toy, with changes that must not matter. A case's seed is its round and scenario, so a new scenario changes no other.
+# It also runs the scenario `shapes` on a sharded store, a leaderless one, a primary with replicas, and two tiers.
 #
 #     tests/trust/correct.sh FIRST [LAST [PATTERN]]    these rounds, of the scenarios whose names match
 #     tests/trust/correct.sh sample                    half of one round
@@ -176,6 +177,20 @@ run scenarios --json
 mapfile -t scenarios < <(jq -r --arg only "${3:-}" '.[] | select(.name | test($only)) | "\(.name) \(.time)"' out.txt)
 declare -A count=([valid]=0)
 cases=0 wrong=''
+
+count_case() { # SCENARIO
+    judge_case "$1"
+    case $outcome in
+    expected) echo "# expected failure, because $cause: $command" ;;
+    unfinished) echo "# unfinished: $command" ;;
+    refused) echo "# refused: $command: ${why##*$'\n'}" ;;
+    invalid | broken) wrong+="$command"$'\n'"    status $status: $why"$'\n' ;;
+    esac
+    [ -z "${CASES:-}" ] ||
+        printf '%s\t%s\t%s\t%s\n' $outcome "$(tail -n 1 time.txt)" "$command" "${why//$'\n'/ }" >>"$CASES"
+    count[$outcome]=$((${count[$outcome]:-0} + 1)) cases=$((cases + 1))
+}
+
 for round in $(seq "$1" "${2:-$1}"); do
     for line in "${scenarios[@]}"; do
         read -r name seconds <<<"$line"
@@ -183,16 +198,12 @@ for round in $(seq "$1" "${2:-$1}"); do
         entropy=$(sha256sum <<<"$round $name")
         [[ -z $sample || ${entropy:61:1} == [89a-f] ]] || continue
         draw_case "$round" "$name" "$seconds"
-        judge_case "$name"
-        case $outcome in
-        expected) echo "# expected failure, because $cause: $command" ;;
-        unfinished) echo "# unfinished: $command" ;;
-        refused) echo "# refused: $command: ${why##*$'\n'}" ;;
-        invalid | broken) wrong+="$command"$'\n'"    status $status: $why"$'\n' ;;
-        esac
-        [ -z "${CASES:-}" ] ||
-            printf '%s\t%s\t%s\t%s\n' $outcome "$(tail -n 1 time.txt)" "$command" "${why//$'\n'/ }" >>"$CASES"
-        count[$outcome]=$((${count[$outcome]:-0} + 1)) cases=$((cases + 1))
+        count_case "$name"
+    done
+    [[ $toy && shapes =~ ${3:-} ]] || continue
+    for target in shapes.lua:shape={shards,leaderless,primary} tiers.lua; do
+        arguments=(--target "tests/trust/toy/$target" --seed "$round") wrapped='' folder=. stop=''
+        count_case tests/trust/shapes.lua
     done
 done
 for outcome in "${!count[@]}"; do echo "# ${count[$outcome]} of $cases $outcome"; done | sort -k 5

@@ -1,0 +1,101 @@
+#!/usr/bin/env bash
+# The checks `recovers` and `members` on third-party systems of several shapes.
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+can "recovery of a target file" 'local|programs' || finish
+
+# Writes the target file of a store that lives inside its only client. The argument is Lua that changes the target `t`,
+# or sets `defect`, whose result replaces an answer. late() is true once the fault of `try` has ended.
+store() {
+    cat >store.lua <<END
+local values, defect = {}, function() end
+local function late() return os.clock() > 4 end
+local t = {
+  doc = "a store",
+  node = function() return { argv = { "sleep", "10000" } } end,
+  ready = function() return true end,
+  open = function(_, node) return node.id end,
+  operations = {
+    read = function(n, key) return defect(n, "read", key) or ok(values[key]) end,
+  },
+}
+for _, f in ipairs { "write", "delete" } do
+  t.operations[f] = function(n, key, value)
+    local answer = defect(n, f, key)
+    if not answer then values[key] = value end
+    return answer or ok(value)
+  end
+end
+local function status(f) t.status = function(_, node) return f(node.id) end end
+local function shard(n, key) return key:sub(2) % 3 + 1 ~= n and retry("another shard") end
+$1
+return t
+END
+}
+
+try() { # WHAT STATUS PATTERN LUA [NEMESIS [OPTION...]]
+    store "$4"
+    echo "return { nodes = 3, time = 6, settle = 4, min_ops = 1, client = { timeout = 0.5 },
+      workload = register { clients = 1, keys = 4, rate = 40, mix = { read = 2, write = 2, delete = 1 } },
+      nemesis = function(c) sleep(2) ${5:-c:during(process.kill(1), 1)} end }" >s.lua
+    run run s.lua --target ./store.lua --seed 1 --no-report "${@:6}"
+    expect_said "$1" "$2" "$3"
+}
+valid='recovers +valid'
+
+try "a node need not serve the keys of another shard" 0 "$valid" 'defect = function(n, _, key) return shard(n, key) end'
+try "a key that is gone need not be deleted again" 0 "$valid.*serves$" \
+    'defect = function(_, f, key) return f == "delete" and not values[key] and fail("no such key") end'
+try "but deletes must work" 1 '^why +recovers: no delete .*succeeds' \
+    'defect = function(_, f) return f == "delete" and late() and fail("no such key") end'
+for key in k0 k3; do
+    try "$key must take writes again" 1 "^why +recovers: no write of key $key succeeds through any node" \
+        "defect = function(n, f, key) return shard(n, key) or late() and f .. key == 'write$key' and fail('full') end"
+done
+length=$(sed -nE 's/.*ran for ([0-9.]+) simulated.*/\1/p' out.txt)
+waited=$(sed -nE 's/^why .*\(([0-9.]+) s after the workload ended.*/\1/p' out.txt)
+expect "the length of the run includes that wait" awk "BEGIN { exit !($waited >= 4 && $length + 0.1 >= 6 + $waited) }"
+try "a key must be readable again" 1 '^why +recovers: 1 final read failed .* of key k2: bad checksum' \
+    'defect = function(_, f, key) return late() and f .. key == "readk2" and fail("bad checksum") end'
+
+try "two leaders are found by their roles" 1 '^why +recovers: 2 nodes claim to be the leader: n1 n2' \
+    'status(function(n) return { role = n < 3 and "leader" or "follower" } end)'
+try "each group may have a leader and an index of its own" 0 "$valid" \
+    'status(function(n) return { role = n < 3 and "leader" or "follower", group = n % 2, applied = 9 + n % 2 } end)'
+try "a primary need not name itself, and a replica may follow another" 0 "$valid" \
+    'status(function(n) return n == 1 and { role = "Primary" } or { role = "follower", leader = n - 1 } end)'
+try "but replicas must not follow each other" 1 '^why +recovers: n2 does not follow the leader n1' \
+    'status(function(n) return n == 1 and { role = "primary" } or { role = "follower", leader = 5 - n } end)'
+
+index() { echo "status(function(n) local now = os.clock() return { applied = math.floor($1) } end)"; }
+try "a replica that stands still has not recovered" 1 '^why +recovers: n3 has not caught up: .*index 10, .* 500' \
+    "$(index 'n == 3 and 10 or 500')"
+try "one that is gaining may need more time" 2 '^why +recovers: .*still catching up' \
+    "$(index 'n == 3 and 10 * now or 500')"
+try "one that follows at a distance has recovered" 0 "$valid +recovered [12]\.. s" \
+    "$(index '100 * now + (n == 3 and 0 or 150)')"
+try "nobody owes what a former primary has dropped" 0 "$valid" "$(index 'n == 3 and now < 8 and 900 or 500')"
+
+try "a node that no client uses must answer again" 1 '^why +recovers: n3 runs, but no longer reports its status' \
+    'status(function(n) if n == 3 and late() then os.sleep(1000) end return { applied = 1 } end)'
+try "even if it hangs just before the end" 1 '^why +recovers: n3 runs, but is not ready' \
+    't.ready = function(_, node) if node.id == 3 and os.clock() > 5.9 then os.sleep(1000) end return true end'
+try "a node that never had a status needs none" 0 "$valid" 'status(function(n) return n < 3 and { applied = 1 } or nil end)'
+
+stuck() { # the condition for the nodes that are never ready again
+    echo 't.node = function() return { argv = { "sh", "-c", "while :; do echo >>data/f; sleep 0.5; done" } } end'
+    echo "t.ready = function(_, node) return not (late() and $1) end"
+}
+failed_writes='c:during(disk.error(2, { write = 1 }), 1)'
+try "failed writes of one node do not excuse another" 1 '^why +recovers: n3 runs, but is not ready' \
+    "$(stuck 'node.id > 1')" "$failed_writes"
+try "unless the whole group may depend on it" 2 '^why +recovers: .*waiting for a restart' "$(stuck true)" "$failed_writes"
+
+try "a member that is acknowledged must be added, even if its node exits" 1 \
+    '^why +members: a change was accepted, but not made \(add n4\)' '
+    t.node = function(_, node) return { argv = node.joins and { "false" } or { "sleep", "10000" } } end
+    t.list_members = function() return { { node = 1 }, { node = 2 }, { node = 3 } } end
+    t.add_member = function() return ok() end
+    t.remove_member, t.may_exit_joining = t.add_member, true' 'c:add()' --time 25 --set spares=1
+finish

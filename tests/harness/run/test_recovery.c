@@ -1,0 +1,52 @@
+/* The check `recovers`: which nodes must serve again, and what it measures. */
+/* Tier: check */
+#include "tests/harness/run/run_bench.h"
+#include "tests/support.h"
+
+/* A third-party system whose third node refuses probes, after so many clients have written through their own nodes. */
+static void expect_recovery(uint32_t clients, enum verdict verdict, const char *part) {
+    struct bench b = bench_new(clients);
+    struct steady g = closed_loop(12);
+    b.r->target = target_of("redis");
+    b.fake->refuses_probes = 4;
+    bench_run(&b, &g, NULL);
+    assert_int_equal(check_named(&b, "recovers")->verdict, verdict);
+    assert_contains(check_named(&b, "recovers")->detail, part);
+    assert_int_equal(b.r->history->count, 12);
+    bench_free(&b);
+}
+
+static void only_a_system_that_served_everywhere_must_do_so_again(void **state) {
+    expect_recovery(1, VERDICT_VALID, "some node serves");
+    expect_recovery(3, VERDICT_INVALID, "no write succeeds through n3; the last try: refused");
+}
+
+static void a_node_that_never_served_may_refuse(void **state) {
+    expect_recovery(2, VERDICT_VALID, "some node serves");
+}
+
+static void the_measured_range_contains_the_true_time(void **state) {
+    for (uint64_t took_ms = 50; took_ms <= 2200; took_ms += 50) {
+        struct bench b = bench_new(2);
+        struct steady g = closed_loop(UINT32_MAX);
+        b.fake->recovers_at_ns = NS_PER_S + took_ms * NS_PER_MS;
+        bench_run(&b, &g, NULL);
+
+        const struct check_result *c = check_named(&b, "recovers");
+        double took_s = ns_to_seconds(took_ms * NS_PER_MS);
+        assert_true(c->measured.least <= took_s && took_s <= c->measured.greatest);
+        assert_true(c->measured.least > took_s - 0.25);
+        assert_int_equal(c->verdict, took_ms <= 2000 ? VERDICT_VALID : VERDICT_INVALID);
+        assert_int_equal(c->nodes, took_ms <= 2000 ? 0 : 4);
+        bench_free(&b);
+    }
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_system_that_served_everywhere_must_do_so_again),
+        cmocka_unit_test(a_node_that_never_served_may_refuse),
+        cmocka_unit_test(the_measured_range_contains_the_true_time),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
