@@ -16,6 +16,7 @@
 #include "base/file.h"
 #include "checkers/harrow-check.h"
 #include "checkers/synonyms.h"
+#include "harness/run/recheck.h"
 
 #define SEARCH_DEPTH_MAX 3 /* deep enough for Jepsen's layout, store/TEST/RUN */
 
@@ -127,6 +128,10 @@ struct check_state {
     struct run_info info; /* info.run is NULL for a file */
     struct found_order order;
     bool ordered;
+    bool wants_own_checks; /* those of a stored run */
+    struct recheck own;
+    json_t *own_json; /* their results, or NULL if a model was applied instead */
+    struct rundb *rundb;
 };
 
 static void check_state_free(struct check_state *k) {
@@ -134,17 +139,26 @@ static void check_state_free(struct check_state *k) {
     harrow_history_free(k->history);
     run_info_free(&k->info);
     free(k->name);
+    recheck_free(&k->own);
+    json_decref(k->own_json);
+    rundb_close(k->rundb);
 }
 
 static int load_stored_run(struct cli *c, struct check_state *k, struct error *e) {
     struct error inner = {{0}};
-    struct rundb *s = cli_open_rundb(c, true, &inner);
+    struct rundb *s = k->rundb = cli_open_rundb(c, true, &inner);
     if (!s) return error_set(e, "%s is neither a file nor a stored run (%.400s)", c->arguments[0], inner.text);
     int failed =
         rundb_find(s, c->arguments[0], &k->info, e) || rundb_load(s, k->info.run, library_history(k->history), e);
     if (!failed) k->name = xstrdup(k->info.run);
-    rundb_close(s);
     return failed;
+}
+
+static int load_run_folder(struct cli *c, struct check_state *k, struct error *e) {
+    k->rundb = store_find_run(cli_rundb_path(c), c->arguments[0], true, &k->info, e);
+    if (!k->rundb) return -1;
+    k->name = xstrdup(k->info.run);
+    return rundb_load(k->rundb, k->info.run, library_history(k->history), e);
 }
 
 /* Loads what the first argument names: standard input, a file, the history in a folder, or else a stored run. */
@@ -154,6 +168,7 @@ static int load_input(struct cli *c, struct check_state *k, struct error *e) {
     progress_show("reading the history");
     k->history = harrow_history_new();
     if (!standard_input && access(path, F_OK)) return load_stored_run(c, k, e);
+    if (k->wants_own_checks && folder_has(path, RUNDB_RUN_FILE)) return load_run_folder(c, k, e);
     k->name = standard_input || !is_folder(path) ? xstrdup(path) : find_history(path);
     if (!k->name)
         return error_set(
@@ -256,8 +271,30 @@ static harrow_result *retry_with_history_txt(struct cli *c, struct check_state *
     return decided ? other : r;
 }
 
+/* These options change the history, or are about one model. */
+static bool asks_for_model(const struct cli *c) {
+    return c->given[OPTION_MODEL] || c->given[OPTION_CONSISTENCY] || c->given[OPTION_INITIAL] ||
+           c->given[OPTION_ORDER] || c->given[OPTION_MAP] || c->renamings_count;
+}
+
+/* Returns the result that decides, or NULL if no check of the run could be repeated. */
+static harrow_result *repeat_own_checks(const struct cli *c, struct check_state *k) {
+    const struct check_options limits = {.deadline_ms = deadline_ms(c),
+                                         .memory_bytes_max = c->number[OPTION_MEMORY],
+                                         .verdict_only = c->given[OPTION_NO_EXPLAIN]};
+    k->own = run_recheck(k->rundb, &k->info, library_history(k->history), limits);
+    if (k->own.checks_count == 0) return NULL;
+    k->model = k->own.model;
+    k->own_json = run_checks_json(k->own.checks, k->own.checks_count);
+    harrow_result *r = library_result(&k->own.checks[k->own.deciding]);
+    k->own.checks[k->own.deciding] = (struct check_result){0};
+    return r;
+}
+
 static harrow_result *check_history(struct cli *c, struct check_state *k, struct error *e) {
     progress_show("checking %u operations", harrow_history_count(k->history));
+    harrow_result *own = k->info.run && k->wants_own_checks ? repeat_own_checks(c, k) : NULL;
+    if (own || adapt_history(c, k, e)) return own;
     if (is_lua_file(c->given[OPTION_MODEL])) return check_with_lua_model(c, k, e);
     harrow_result *r = check_with_builtin_model(c, k, e);
     bool undecided_log = r && harrow_result_verdict(r) == HARROW_UNKNOWN && strcmp(harrow_result_check(r), "log") == 0;
@@ -285,6 +322,8 @@ static void print_check_json(const struct cli *c, const struct check_state *k, c
                   (json_int_t)harrow_history_count(k->history), "cut_short", harrow_history_cut_short(k->history),
                   "ops", integers_json(ops, ops_count), "format", format_name(k));
     json_add_evidence(root, library_result_inside(r));
+    if (k->own_json) json_object_set(root, "checks", k->own_json);
+    if (k->own.note) json_object_set_new(root, "not_repeated", json_text(k->own.note));
     if (c->given[OPTION_ORDER])
         json_object_set_new(root, "order", k->ordered ? integers_json(k->order.ops, k->order.count) : json_null());
     cli_print_json(c, root);
@@ -303,6 +342,20 @@ static void print_detected_model(const struct check_state *k, FILE *out) {
     fprintf(out, "\n");
 }
 
+/* Lists the names of the run's checks by verdict. */
+static void print_own_checks(const json_t *checks, FILE *out) {
+    for (enum verdict v = VERDICT_VALID; v <= VERDICT_INVALID; v++) {
+        struct buffer names = {0};
+        for (size_t i = 0; i < json_array_size(checks); i++) {
+            const json_t *check = json_array_get(checks, i);
+            if (cli_parse_verdict(json_text_at(check, "verdict")) == v)
+                buffer_printf(&names, "%s%s", names.size ? ", " : "", json_text_at(check, "name"));
+        }
+        if (names.size) fprintf(out, "%-8s %s\n", verdict_name(v), (const char *)names.data);
+        buffer_free(&names);
+    }
+}
+
 static void print_order(const struct check_state *k, FILE *out) {
     struct buffer text = {0};
     buffer_printf(&text, "A valid order of the operations (model %s):\n", k->model);
@@ -318,7 +371,8 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
         fprintf(out, "%s: %u operation%s%s\n", k->name, harrow_history_count(k->history),
                 plural(harrow_history_count(k->history)),
                 harrow_history_cut_short(k->history) ? "; the last line is incomplete and was ignored" : "");
-        if (!c->given[OPTION_MODEL]) print_detected_model(k, out);
+        print_own_checks(k->own_json, out);
+        if (!c->given[OPTION_MODEL] && !k->own_json) print_detected_model(k, out);
         if (order_lost)
             fprintf(out,
                     "note: events with the same time as the event before them: %lu; harrow treats them as concurrent\n",
@@ -326,11 +380,12 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
         if (k->info.run && strcmp(k->info.state, "done") != 0)
             fprintf(out, "the run is %s; harrow checks the part that was recorded\n", k->info.state);
         if (*harrow_result_explanation(r)) {
-            print_counterexample(c, library_result_inside(r), "", SCREEN_LINES - 6);
+            print_counterexample(c, library_result_inside(r), "", SCREEN_LINES - (k->own_json ? 9 : 6));
             fputc('\n', out);
         }
     }
     if (k->ordered && !c->json && !c->quiet) print_order(k, out);
+    if (k->own.note) fprintf(out, "note     %s\n", k->own.note);
     enum verdict verdict = (enum verdict)harrow_result_verdict(r);
     fprintf(out, "verdict  %s\nwhy      %s: %s\n", cli_verdict_text(verdict, out), harrow_result_check(r),
             harrow_result_detail(r));
@@ -338,12 +393,12 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
 
 int command_check(struct cli *c) {
     struct error e = {{0}};
-    struct check_state k = {0};
+    struct check_state k = {.wants_own_checks = !asks_for_model(c)};
     harrow_result *r = NULL;
     const char *html = c->given[OPTION_HTML];
     int status = EXIT_USAGE;
     if (html && result_check_writable(html, &e)) return cli_fail(status, c, &e);
-    if (load_input(c, &k, &e) || adapt_history(c, &k, &e) || !(r = check_history(c, &k, &e))) {
+    if (load_input(c, &k, &e) || !(r = check_history(c, &k, &e))) {
         cli_fail(status, c, &e);
     } else {
         status = verdict_status((enum verdict)harrow_result_verdict(r));

@@ -181,11 +181,9 @@ static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affec
 static void track_effects(struct injector *in, const struct fault_request *r, struct injected_fault *fault) {
     const struct fault_spec *spec = &r->spec;
     struct world *w = in->base.world;
-    uint64_t delay_ns = spec->link.delay_ns + spec->disk.sync_stall_ns + spec->disk.io_delay_ns;
     fault->event = add_to_journal(in, spec, r->moment);
     fault->crashed = may_crash(spec) ? spec->nodes : 0;
     deliveries_on_fault(in, spec, fault->record);
-    if (delay_ns > in->longest_delay_ns) in->longest_delay_ns = delay_ns;
     if (spec->kind == FAULT_KILL && spec->kill.forever) w->roster.dead |= spec->nodes & ~w->activity.vacant;
     if (spec->crash.restore_from) w->roster.restores++;
 }

@@ -5,6 +5,7 @@
 #include "harness/run/polled_roles.h"
 #include "harness/run/run.h"
 #include "harness/worlds/members/membership.h"
+#include "history/reads.h"
 
 #define CLIENTS_MAX 4096u
 
@@ -172,10 +173,9 @@ struct injector {
     size_t skipped_capacity;
     struct armed_fault *armed; /* the faults so far that can deliver something to a node */
     size_t armed_count, armed_capacity;
-    uint64_t longest_delay_ns; /* the longest delay of a link or disk among the faults so far */
-    struct spared_nodes {      /* of a target that forgets its state, and tolerates crashes of only a minority */
-        uint32_t faults;       /* the crashes that left out some of their nodes */
-        bool too_wide;         /* one of them alone asked for more than a minority */
+    struct spared_nodes { /* of a target that forgets its state, and tolerates crashes of only a minority */
+        uint32_t faults;  /* the crashes that left out some of their nodes */
+        bool too_wide;    /* one of them alone asked for more than a minority */
     } spared;
     struct transfer {
         uint8_t from, to;
@@ -239,11 +239,6 @@ static inline uint32_t absent_nodes(const struct runner *r) {
 static inline uint32_t serving_nodes(const struct runner *r) {
     uint32_t others = absent_nodes(r) | r->world->roster.non_voters | r->world->not_serving;
     return first_nodes(r->scenario->world.nodes) & ~others;
-}
-
-/* Returns the length of a node's message without its trailing details, such as values or the end of the log. */
-static inline size_t node_message_summary_size(const char *message) {
-    return strcspn(message, "(;");
 }
 
 struct runner *runner_new_with_maker(const struct world_maker *maker);
@@ -334,12 +329,16 @@ void requests_ended(struct runner *r, const struct completion *c);
 /* Returns true if the request succeeded, or the system answered that a comparison did not match. */
 bool request_was_served(const struct completion *c);
 bool operation_was_served(const struct runner *r, uint32_t op);
-bool operation_is_read(const struct history *h, uint32_t op); /* true for a read or a transaction of only reads */
 
+struct lateness find_late_windows(const struct runner *r); /* the caller frees start_ns */
+bool history_is_invalid(const struct runner *r);           /* see safety_is_violated */
+void judge_run(struct runner *r, struct run_result *out);
+void judge_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
 void result_summarize(const struct runner *r, struct run_result *out); /* fills in the counts and times */
 
 /* The record_* functions never abort the run; r->record.failure says what could not be stored. */
 void record_begin(struct runner *r); /* does nothing if called again */
 void record_progress(struct runner *r);
+void record_facts(const struct runner *r, const struct facts *f, struct run_result *out);
 void record_finish(struct runner *r, struct run_result *out);
 void record_failed(struct runner *r, const char *detail); /* stores a run that an error ended without a verdict */

@@ -24,20 +24,6 @@ static enum request_class class_of_step(struct bytes name) {
     return class_of_operation(operation_named((const char *)name.data));
 }
 
-/* Returns the name of a step [name, key, argument], or NO_STRING if the value is not a step. */
-static uint32_t step_name(const struct history *h, struct value step) {
-    bool named = step.kind == VALUE_LIST && step.size && h->pool[step.first].kind == VALUE_STRING;
-    return named ? h->pool[step.first].string : NO_STRING;
-}
-
-bool operation_is_read(const struct history *h, uint32_t op) {
-    struct value steps = h->argument[op];
-    if (h->f[op] != OP_TXN || steps.kind != VALUE_LIST) return h->f[op] == OP_READ;
-    for (uint32_t i = 0; i < steps.size; i++)
-        if (operation_named(history_text(h, step_name(h, h->pool[steps.first + i]))) != OP_READ) return false;
-    return true;
-}
-
 static struct request_kind *find_or_add_kind(struct requests *q, const struct history *h, uint16_t f, uint32_t step) {
     for (struct request_kind *k = q->kinds; k < q->kinds + q->kinds_count; k++)
         if (k->f == f && k->step == step) return k;
@@ -72,7 +58,7 @@ static enum request_class save_examples(struct runner *r, const struct world_op 
     uint32_t classes = 0;
     for (uint32_t i = 0; i < op->argument.size; i++) {
         struct value step = h->pool[op->argument.first + i];
-        uint32_t name = step_name(h, step);
+        uint32_t name = name_of_step(h, step);
         if (name != NO_STRING) classes |= 1u << save_example(r, op, name, step, c);
     }
     return classes >> REQUEST_OTHER & 1 ? REQUEST_OTHER : classes >> REQUEST_WRITE & 1 ? REQUEST_WRITE : REQUEST_READ;

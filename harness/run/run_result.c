@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "harness/run/recheck.h"
 #include "history/member_samples.h"
 #include "reports/console.h"
 
@@ -155,10 +156,10 @@ static void add_result_fields(json_t *check, const struct check_result *c) {
     json_object_set_new(check, "exercises", exercises);
 }
 
-static json_t *checks_json(const struct run_result *r) {
+json_t *run_checks_json(const struct check_result *checks, size_t count) {
     json_t *array = json_array();
-    for (size_t i = 0; i < r->checks_count; i++) {
-        const struct check_result *c = &r->checks[i];
+    for (size_t i = 0; i < count; i++) {
+        const struct check_result *c = &checks[i];
         json_t *ops = json_array();
         for (uint32_t n = 0; n < c->ops_count; n++) json_array_append_new(ops, json_integer(c->ops[n]));
         json_t *check = json_pack("{s:o, s:s, s:o, s:o}", "name", json_text(c->name), "verdict",
@@ -227,7 +228,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "verdict", json_text(verdict_name(r->verdict)));
     json_object_set_new(root, "why", json_text(r->why));
     json_object_set_new(root, "cause", json_text_or_null(r->verdict == VERDICT_INVALID ? r->cause : NULL));
-    json_object_set_new(root, "checks", checks_json(r));
+    json_object_set_new(root, "checks", run_checks_json(r->checks, r->checks_count));
     json_object_set_new(root, "ops",
                         json_pack("{s:I, s:I, s:I}", "ok", (json_int_t)r->ops_ok, "fail", (json_int_t)r->ops_fail,
                                   "info", (json_int_t)r->ops_info));

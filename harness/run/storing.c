@@ -1,12 +1,13 @@
 /* Stores a run in the run database, and reads it back. A run's row is stored at the start, its operations periodically,
  * and its checks and report at the end. A failure to store does not end the run, but makes its verdict unknown. */
-#include "harness/run/judge/judge.h"
+#include "harness/run/internal.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <sys/random.h>
 
 #include "base/clock.h"
+#include "harness/run/facts/store.h"
 #include "history/import.h"
 #include "reports/reports.h"
 
@@ -199,6 +200,18 @@ static int store_interrupt(const struct runner *r, struct error *e) {
     int failed = store_json(r, "interrupt.json", interrupt, e);
     json_decref(interrupt);
     return failed;
+}
+
+/* The verdict does not rest on this file, so a failure is only a note. */
+void record_facts(const struct runner *r, const struct facts *f, struct run_result *out) {
+    char folder[4096];
+    struct error e = {{0}};
+    if (rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, &e) == 0) {
+        char *path = xformat("%s/" FACTS_FILE, folder);
+        facts_store(f, path, &e);
+        free(path);
+    }
+    run_result_warn(out, e.text);
 }
 
 void record_finish(struct runner *r, struct run_result *out) {

@@ -132,6 +132,13 @@ simulated_clocks() {
         }'
 }
 
+# The judge reads only facts. Since includes point down, it could reach the runner only through harness/run/.
+judge_reach() {
+    awk '$1 ~ /^harness\/run\/judge\// && $3 !~ /^harness\/run\/judge\// && $3 ~ /^(harness\/run|targets)\// {
+        print $1 ":" $2 ": the judge reads only facts and may not include " $3
+    }'
+}
+
 includes=$(quoted_includes .)
 expect_none "layers: quoted includes name files of the tree" "$(unknown_files <<<"$includes")"
 expect_none "layers: includes point to lower layers" "$(upward_includes <<<"$includes")"
@@ -140,6 +147,7 @@ expect_none "layers: private headers stay in their directory" "$(private_include
 expect_none "layers: no includes in circles" "$(circles <<<"$includes")"
 expect_none "layers: protocols see base/ and what is common to all of them" "$(protocol_reach . <<<"$includes")"
 expect_none "layers: simulated code reads no clock" "$(simulated_clocks <<<"$includes")"
+expect_none "layers: the judge sees neither the runner nor the target" "$(judge_reach <<<"$includes")"
 
 plant() { # file, text
     mkdir -p "$temporary/$(dirname "$1")"
@@ -165,6 +173,7 @@ plant harness/run/run.h '#include "harness/script/script.h"'
 plant harness/script/script.h '#include "base/base.h"'
 plant harness/kernel/tcp.c '#include "harness/run/run.h"'
 plant harness/attic/old.c '#include "base/base.h"'
+plant harness/run/judge/judge.h '#include "harness/run/run.h"'
 plant attic/old.c '#include "base/base.h"'
 
 includes=$(quoted_includes "$temporary")
@@ -181,6 +190,7 @@ expect_found "layers finds a circle of files" 'circle: nemesis/[ab].h' "$(circle
 expect_found "layers finds a circle of folders" 'circle: targets/(kv|wal)/' "$(circles <<<"$includes")"
 expect_found "layers finds a clock in the simulator" '^nemesis/disk.c:1: ' "$(simulated_clocks <<<"$includes")"
 expect_none "layers allows the clock where time is real" "$(simulated_clocks <<<"$includes" | grep switch || true)"
+expect_found "layers finds a judge that sees the runner" '^harness/run/judge/judge.h:1: ' "$(judge_reach <<<"$includes")"
 findings=$(protocol_reach "$temporary" <<<"$includes")
 expect_found "layers finds a protocol that reads the time" '^targets/protocols/raft/raft.c:2: .*<time.h>' "$findings"
 expect_found "layers finds a protocol that includes the store" '^targets/protocols/paxos/paxos.c:1: ' "$findings"

@@ -1,6 +1,96 @@
-/* Collects facts: the target, the settings and the machine. */
+/* Collects facts: the scenario's checks, the target and the machine. */
 #include "harness/run/facts/collect.h"
 
+#include "targets/kv/kv.h"
+
+/* Moves a text into the facts. */
+static const char *keep_text(struct facts *f, struct buffer *text) {
+    buffer_append(text, "", 1);
+    const char *kept = arena_copy(&f->arena, text->data, text->size);
+    buffer_free(text);
+    return kept;
+}
+
+void collect_scenario(const struct scenario *s, const struct target *t, struct facts *f) {
+    uint32_t size = s->world.nodes - s->world.spares;
+    const struct third_party_promises *p = target_promises(t, size);
+    const struct third_party_promises *usual =
+        t->file ? target_promises(target_of(t->name), size) : &t->default_promises;
+    f->setup.checks = s->checks;
+    f->setup.checks_count = s->checks_count;
+    f->setup.lists_operations = s->lists_operations;
+    f->setup.target = (struct target_facts){
+        .name = t->name,
+        .title = t->title,
+        .settings = t->settings,
+        .bundled = t->takes_settings,
+        .takes_timeouts = t->takes_timeouts,
+        .known_store = t->known_store,
+        .has_file = t->text.size > 0,
+        .stale_reads = p->stale_reads,
+        .session_order = p->session_order,
+        .transactions = *p->transactions ? p->transactions : NULL,
+        .reads_weakened = p->stale_reads && !usual->stale_reads,
+        .transactions_weakened = strcmp(p->transactions, usual->transactions) != 0,
+    };
+}
+
+static const char *describe_hosts(const struct world_caveats *c, struct facts *f) {
+    struct buffer text = {0};
+    for (size_t i = 0; i < json_array_size(c->hosts); i++) {
+        const json_t *host = json_array_get(c->hosts, i), *nodes = json_object_get(host, "nodes");
+        const char *name = json_string_at(host, "name");
+        for (size_t n = 0; n < json_array_size(nodes); n++)
+            buffer_printf(&text, "%s ", json_string_value(json_array_get(nodes, n)));
+        buffer_printf(&text, "on %s (clock %+.1f ms)%s", name ? name : "?", json_number_at(host, "clock_offset") * 1e3,
+                      i + 1 < json_array_size(c->hosts) ? ", " : "");
+    }
+    const char *links = json_string_at(c->links, "summary");
+    if (links) buffer_printf(&text, "; links: %s", links);
+    return keep_text(f, &text);
+}
+
+static void collect_findings(struct facts *f) {
+    json_t *findings = findings_json(f->history);
+    for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++) {
+        const json_t *first = findings_first(findings, kind);
+        struct buffer text = {0};
+        if (!first) continue;
+        finding_describe(first, &text);
+        f->setup.findings[kind] =
+            (struct first_finding){keep_text(f, &text), (uint64_t)(json_number_at(first, "time") * 1e9)};
+    }
+    json_decref(findings);
+}
+
+static void collect_processors(const struct runner *r, struct setup_facts *s) {
+    struct world_counters now;
+    if (r->world->real_time || !r->target->runs_in_process || !world_has_costs(&r->scenario->world)) return;
+    r->world->ops->counters(r->world, &now);
+    s->after_main_ns = now_ns(r) - r->main_end_ns;
+    for (size_t i = 0; i < NODES_MAX; i++)
+        s->busy_after_main_ns[i] =
+            now.node[i].busy_ns - r->seen.counters.node[i].busy_ns - r->seen.counted_before.node[i].busy_ns;
+}
+
 void collect_setup(const struct runner *r, struct facts *f) {
-    f->setup.recorded = true;
+    const struct world_caveats *c = &r->world->caveats;
+    const struct node_mistake *m = &r->world->activity.mistake;
+    f->setup = (struct setup_facts){
+        .time_ns = r->time_ns,
+        .interrupted_ns = r->interrupted_ns,
+        .list_elements_max = KV_VALUE_BYTES_MAX / 8,
+        .machine = {.real_time = r->world->real_time,
+                    .late_windows = c->late_windows,
+                    .late_worst_ns = c->late_worst_ns,
+                    .starved_windows = c->starved_windows,
+                    .problem = c->machine_fault,
+                    .lost_output = c->lost_output,
+                    .hosts = c->hosts ? describe_hosts(c, f) : NULL,
+                    .host_problem = c->host_problem},
+        .mistake = {m->text, m->last_lines, m->certain},
+    };
+    collect_scenario(r->scenario, r->target, f);
+    collect_findings(f);
+    collect_processors(r, &f->setup);
 }

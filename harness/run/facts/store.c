@@ -29,6 +29,7 @@ const struct field facts_fields[] = {
     {FIELD(facts, endpoints, AS_INTEGER), .below = ENDPOINTS_MAX + 1},
     {FIELD(facts, end_ns, AS_INTEGER)},
     {FIELD(facts, late, AS_OBJECT), lateness_fields},
+    {FIELD(facts, setup, AS_OBJECT), setup_facts_fields},
     {FIELD(facts, service, AS_OBJECT), service_facts_fields},
     {FIELD(facts, nemeses, AS_OBJECT), nemesis_facts_fields},
     {FIELD(facts, load, AS_OBJECT), load_facts_fields},
@@ -72,6 +73,12 @@ static const char *wrong_reference(const struct facts *f) {
     for (size_t i = 0; i < s->roles_count; i++)
         if (s->roles[i].node >= f->nodes) return "roles";
     if (!nemesis_log_is_sound(&f->nemeses.log, f->history->faults_count)) return "nemeses";
+    for (size_t i = 0; i < f->setup.checks_count; i++) {
+        const struct scenario_check *k = &f->setup.checks[i];
+        if (!k->name || (k->kind == CHECK_NAMED && !(k->model && checker_find(k->model)))) return "checks";
+    }
+    for (size_t i = 0; i < f->setup.settings.unapplied_count; i++)
+        if (!f->setup.settings.unapplied[i].why) return "unapplied";
     return f->nodes == 0 || f->endpoints < f->nodes ? "nodes" : NULL;
 }
 

@@ -1,184 +1,176 @@
-/* Finds causes of a failure outside the system under test: an interrupt, absurd settings, a problem of the machine, a
- * bug in the target file, or a limit of the bundled store or the simulated kernel. Each cause is listed before all
- * other checks, and the violations that it can explain become unknown. */
+/* Finds causes of a failure outside the system under test; docs/reference/checks.md defines each of them. A cause is
+ * listed before all other checks, and the violations that it can explain become unknown. */
 #include "harness/run/judge/judge.h"
 
 #include "harness/run/judge/recovery.h"
+#include "history/failures.h"
 
-#include "targets/kv/kv.h"
-
-void downgrade_to_unknown(struct check_result *c, const char *format, ...) {
-    va_list arguments;
-    va_start(arguments, format);
-    char *reason = xvformat(format, arguments);
-    va_end(arguments);
-    detail_append(c, " (unknown instead of invalid: %s)", reason);
-    free(reason);
-    c->verdict = VERDICT_UNKNOWN;
-    c->reason = "harrow, the machine or a setting may be to blame";
+/* Whether the violation was complete before this time. With `misses`, its period is only one of several outages. */
+static bool ended_before(const struct listed_check *k, uint64_t time_ns) {
+    return k->result.has_period && k->result.to_ns < time_ns && !(k->source && k->source->service.misses);
 }
 
-/* Inserts `cause` at the front of the list, and changes the invalid checks that have `trait` to unknown. If any check
- * is not valid, the verdict of `cause` is unknown too. */
-static void add_cause(struct check_list *c, struct check_result cause, enum check_trait trait) {
+/* Inserts a cause that began at since_ns, and changes the invalid checks that have `trait` to unknown. If any check is
+ * not valid, the verdict of the cause is unknown too. */
+static void add_cause(struct check_list *c, struct check_result cause, enum check_trait trait, uint64_t since_ns) {
     for (struct listed_check *k = c->items; k < c->items + c->count; k++) {
         if (k->result.verdict != VERDICT_VALID) cause.verdict = VERDICT_UNKNOWN;
-        if (k->result.verdict == VERDICT_INVALID && k->traits & trait)
+        if (k->result.verdict == VERDICT_INVALID && k->traits & trait && !ended_before(k, since_ns))
             downgrade_to_unknown(&k->result, "see %s", cause.name);
     }
     checks_insert(c, 0, cause, 0);
 }
 
-#define BLAME_SETTING(c, ...)                                                                                          \
-    add_cause(c, check_result_new("settings", VERDICT_UNKNOWN, __VA_ARGS__), TRAIT_NEEDS_SPEED)
+#define BLAME_SETTING(c, since_ns, ...)                                                                                \
+    add_cause(c, check_result_new("settings", VERDICT_UNKNOWN, __VA_ARGS__), TRAIT_NEEDS_SPEED, since_ns)
 
 struct duration_setting {
-    const char *name;
-    uint64_t ns, limit_ns;
+    const char *name; /* NULL if there is none */
+    uint64_t ns, limit_ns, since_ns;
 };
 
-/* Finds a duration that is too long for any cluster to recover. The name is NULL if there is none. */
-static struct duration_setting find_overlong_setting(const struct runner *r) {
-    const struct scenario *s = r->scenario;
-    const struct world_config *w = &s->world;
+/* Finds a fault that delays for longer than a recovery may take, and still held something back when that began. */
+static struct duration_setting find_overlong_delay(const struct facts *f) {
+    for (uint32_t i = 0; i < f->history->faults_count; i++) {
+        const struct fault_record *fault = &f->history->faults[i];
+        uint64_t ns = f->scopes[i].lingers_ns, healed_ns = f->recovery.healed_ns;
+        if (ns > f->recovery.limit_ns && (fault->end_ns >= healed_ns || ns > healed_ns - fault->end_ns))
+            return (struct duration_setting){"a delay", ns, .since_ns = fault->start_ns};
+    }
+    return (struct duration_setting){0};
+}
+
+/* Finds a duration that is too long for any cluster to recover. */
+static struct duration_setting find_overlong_setting(const struct facts *f) {
+    const struct settings_facts *s = &f->setup.settings;
+    const struct target_facts *t = &f->setup.target;
+    const struct regions *regions = &f->service.regions;
+    uint64_t rtt_ns = 0;
+    for (uint32_t from = 0; from < regions->count; from++)
+        for (uint32_t to = 0; to < regions->count; to++)
+            if (2 * regions->one_way_ns[from][to] > rtt_ns) rtt_ns = 2 * regions->one_way_ns[from][to];
     const struct duration_setting settings[] = {
-        {"an election_timeout", r->target->takes_settings || r->target->takes_timeouts ? w->election_timeout_ns : 0,
-         s->settle_ns},
-        {w->regions.count ? "an rtt" : "a latency",
-         w->regions.count ? 2 * w->regions.one_way_ns[0][w->regions.count - 1] : w->latency_ns, w->election_timeout_ns},
-        {"a jitter", w->jitter_ns, w->election_timeout_ns},
-        {"a sync", w->sync_min_ns, w->election_timeout_ns},
+        {"an election_timeout", t->bundled || t->takes_timeouts ? s->election_timeout_ns : 0, f->recovery.limit_ns},
+        {"an rtt", rtt_ns, s->election_timeout_ns},
+        {"a latency", regions->count ? 0 : s->latency_ns, s->election_timeout_ns},
+        {"a jitter", s->jitter_ns, s->election_timeout_ns},
+        {"a sync", s->sync_ns, s->election_timeout_ns},
     };
+
     bool worked = false; /* if any operation succeeded, these settings are not to blame */
-    for (uint32_t op = 0; op < r->history->count; op++) worked |= r->history->status[op] == OP_OK;
+    for (uint32_t op = 0; op < f->history->count; op++) worked |= f->history->status[op] == OP_OK;
     for (size_t i = 0; i < sizeof settings / sizeof *settings && !worked; i++)
         if (settings[i].ns >= NS_PER_S && settings[i].ns > settings[i].limit_ns) return settings[i];
-    uint64_t delay_ns = r->injector.longest_delay_ns;
-    return (struct duration_setting){delay_ns > s->settle_ns ? "a delay" : NULL, delay_ns};
+    return find_overlong_delay(f);
 }
 
 /* An election needs a round trip, and a request two: to the leader, and from there to the followers. */
-static void blame_round_trips(const struct runner *r, struct check_list *c) {
-    const struct world_config *w = &r->scenario->world;
-    uint64_t trip_ns = w->regions.count ? 0 : 2 * w->latency_ns;
-    uint64_t request_ns = client_try_timeout_ns(r) < w->op_timeout_ns ? client_try_timeout_ns(r) : w->op_timeout_ns;
+static void blame_round_trips(const struct facts *f, struct check_list *c) {
+    const struct settings_facts *s = &f->setup.settings;
+    uint64_t trip_ns = f->service.regions.count ? 0 : 2 * s->latency_ns;
+    bool retries = f->service.retry_ns < f->service.timeout_ns;
+    uint64_t request_ns = retries ? f->service.retry_ns : f->service.timeout_ns;
     if (trip_ns == 0) return;
-    if (r->target->takes_settings && trip_ns >= w->election_timeout_ns)
-        BLAME_SETTING(c, "a round trip of %g s leaves no time for an election; set a longer election_timeout than %g s",
-                      ns_to_seconds(trip_ns), ns_to_seconds(w->election_timeout_ns));
+    if (f->setup.target.bundled && trip_ns >= s->election_timeout_ns)
+        BLAME_SETTING(c, 0,
+                      "a round trip of %g s leaves no time for an election; set a longer election_timeout than %g s",
+                      ns_to_seconds(trip_ns), ns_to_seconds(s->election_timeout_ns));
     else if (2 * trip_ns >= request_ns)
-        BLAME_SETTING(c, "a request needs two round trips of %g s, but clients wait only %g s; set a longer %s",
-                      ns_to_seconds(trip_ns), ns_to_seconds(request_ns),
-                      request_ns < w->op_timeout_ns ? "try_timeout" : "timeout");
+        BLAME_SETTING(c, 0, "a request needs two round trips of %g s, but clients wait only %g s; set a longer %s",
+                      ns_to_seconds(trip_ns), ns_to_seconds(request_ns), retries ? "try_timeout" : "timeout");
 }
 
 /* A cluster may fail to recover only because a setting makes its work or its messages take too long. */
-static void blame_slowness(const struct runner *r, struct check_list *c) {
-    const struct world_config *w = &r->scenario->world;
-    struct duration_setting s = find_overlong_setting(r);
-    uint8_t node = overloaded_after_faults(r);
-    if (s.name)
-        BLAME_SETTING(c, "the cluster cannot recover in time with %s of %g seconds; write %g if you meant milliseconds",
-                      s.name, ns_to_seconds(s.ns), (double)s.ns / 1e12);
+static void blame_slowness(const struct facts *f, struct check_list *c) {
+    struct duration_setting d = find_overlong_setting(f);
+    if (d.name)
+        BLAME_SETTING(c, d.since_ns,
+                      "the cluster cannot recover in time with %s of %g seconds; write %g if you meant milliseconds",
+                      d.name, ns_to_seconds(d.ns), (double)d.ns / 1e12);
     else
-        blame_round_trips(r, c);
-    if (node != NODE_NONE)
-        BLAME_SETTING(c,
+        blame_round_trips(f, c);
+
+    const struct settings_facts *s = &f->setup.settings;
+    const uint64_t *busy_ns = f->setup.busy_after_main_ns;
+    uint32_t busiest = 0;
+    for (uint32_t node = 1; node < f->nodes; node++)
+        if (busy_ns[node] > busy_ns[busiest]) busiest = node;
+    if (busy_ns[busiest] > f->setup.after_main_ns / 2)
+        BLAME_SETTING(c, 0,
                       "the processor of n%u was still busy after the main phase; use lower costs, longer timeouts or a "
                       "longer settle",
-                      node + 1u);
-    else if (w->bandwidth && (double)w->bandwidth * ns_to_seconds(w->heartbeat_ns) < w->message_bytes)
-        BLAME_SETTING(c, "with a bandwidth of %lu bytes per second, one message can take longer than a heartbeat",
-                      w->bandwidth);
+                      busiest + 1);
+    else if (s->bandwidth && (double)s->bandwidth * ns_to_seconds(s->heartbeat_ns) < (double)s->message_bytes)
+        BLAME_SETTING(c, 0, "with a bandwidth of %lu bytes per second, one message can take longer than a heartbeat",
+                      s->bandwidth);
 }
 
-/* Returns the first error that the target file itself caused, in an operation or in the last probe, or NULL. */
-static const char *target_file_error(const struct runner *r, const struct facts *f) {
-    const struct history *h = r->history;
-    for (uint32_t op = 0; op < h->count; op++)
-        if (r->seen.error_kinds[op] == ERROR_TARGET_FILE) return history_text(h, h->error[op]);
-    return recovery_target_file_error(f);
+/* Counts the operations with this kind of error, and finds the first of them. */
+static uint32_t count_errors(const struct history *h, enum error_kind kind, uint32_t *first) {
+    const uint8_t *found = h->count ? memchr(h->error_kind, (int)kind, h->count) : NULL;
+    uint32_t count = 0;
+    *first = found ? (uint32_t)(found - h->error_kind) : h->count;
+    for (uint32_t op = *first; op < h->count; op++) count += h->error_kind[op] == kind;
+    return count;
 }
 
 /* Returns true if a third-party system served no operation and no node died. The system may then be set up wrongly, for
  * example without its password. */
-static bool never_answered(const struct runner *r, const struct facts *f) {
-    for (uint32_t op = 0; op < r->history->count; op++)
-        if (operation_was_served(r, op)) return false;
-    return !r->target->known_store && !recovery_has_dead_node(f) && r->history->count > 0 &&
-           !world_is_interrupted(r->world);
+static bool never_answered(const struct facts *f) {
+    for (uint32_t op = 0; op < f->history->count; op++)
+        if (history_answered(f->history, op)) return false;
+    return !f->setup.target.known_store && !recovery_has_dead_node(f) && f->history->count > 0 &&
+           !f->setup.interrupted_ns;
 }
 
-static void blame_target_file(const struct runner *r, const struct facts *f, struct check_list *c) {
-    const char *error = target_file_error(r, f);
-    struct check_result cause;
+static void blame_target_file(const struct facts *f, struct check_list *c) {
+    const struct history *h = f->history;
+    uint32_t op;
+    bool in_operation = count_errors(h, ERROR_TARGET_FILE, &op);
+    const char *error = in_operation ? history_text(h, h->error[op]) : recovery_target_file_error(f);
+    enum check_trait explains = never_answered(f) ? TRAIT_NEEDS_MACHINE : TRAIT_NEEDS_ANSWERS;
     if (error) {
-        cause = check_result_new("target", VERDICT_UNKNOWN, "the target file has an error: %s",
-                                 error + strlen(TARGET_FILE_ERROR));
-    } else if (never_answered(r, f)) {
+        if (text_begins_with(bytes_str(error), bytes_str(TARGET_FILE_ERROR))) error += strlen(TARGET_FILE_ERROR);
+        add_cause(c, check_result_new("target", VERDICT_UNKNOWN, "the target file has an error: %s", error), explains,
+                  in_operation ? h->intended_ns[op] : f->end_ns);
+    } else if (never_answered(f)) {
+        const char *guess = f->setup.target.has_file ? ", so the system or its target file may be set up wrongly" : "";
+        struct check_result cause = check_result_new("target", VERDICT_UNKNOWN, "no operation succeeded%s", guess);
         struct failures why;
-        failures_find(r->history, FUNCTION_NONE, &why);
-        cause = check_result_new("target", VERDICT_UNKNOWN, "no operation succeeded%s: %s (%u)",
-                                 r->target->text.size ? ", so the system or its target file may be set up wrongly" : "",
-                                 why.items[0].reason, why.items[0].count);
+        failures_find(h, FUNCTION_NONE, &why);
+        if (why.count) detail_append(&cause, ": %s (%u)", why.items[0].reason, why.items[0].count);
         failures_free(&why);
-    } else {
-        return;
+        add_cause(c, cause, explains, 0);
     }
-    add_cause(c, cause, TRAIT_EXCUSABLE);
 }
 
-static void blame_full_lists(const struct runner *r, struct check_list *c) {
-    uint32_t refused = 0;
-    for (uint32_t op = 0; op < r->history->count; op++) refused += r->seen.error_kinds[op] == ERROR_LIST_FULL;
+static void blame_full_lists(const struct facts *f, struct check_list *c) {
+    uint32_t first, refused = count_errors(f->history, ERROR_LIST_FULL, &first);
     if (refused == 0) return;
     struct check_result cause = check_result_new(
         "limit", VERDICT_UNKNOWN,
-        "%u operation%s failed because a list or set of the bundled store has room for only %d elements; let the "
+        "%u operation%s failed because a list or set of the bundled store has room for only %u elements; let the "
         "workload move on to a new key, or set a shorter --time",
-        refused, plural(refused), KV_VALUE_BYTES_MAX / 8);
+        refused, plural(refused), f->setup.list_elements_max);
     cause.reason = "a list reached the limit of the store";
-    add_cause(c, cause, TRAIT_EXCUSABLE);
+    add_cause(c, cause, TRAIT_NEEDS_ANSWERS, f->history->intended_ns[first]);
 }
 
 /* Followers refuse pinned clients, which the limits of a scenario allow for only if it pins them itself. */
-static void blame_pinning(const struct runner *r, struct check_list *c) {
-    const struct world_config *w = &r->scenario->world;
-    if (!is_set_by_name(r->options, SETTING_PINNED) || r->scenario->drawn) return;
-    if (!w->clients_pinned && !w->clients_stay_on_side) return;
-    bool blamed = false;
-    for (struct listed_check *k = c->items; k < c->items + c->count; k++) {
-        if (!k->source || !(k->traits & TRAIT_NEEDS_WHOLE_RUN) || k->result.verdict != VERDICT_INVALID) continue;
-        if (k->source->kind == CHECK_LUA && !k->source->of_service) continue;
-        downgrade_to_unknown(&k->result, "see settings");
-        blamed = true;
-    }
-    if (!blamed) return;
+static void blame_pinning(struct check_list *c) {
     const char *why = "with --set pinned, clients do not follow the leader, so the scenario's limits on service prove "
                       "nothing; the checks of safety still count";
-    checks_insert(c, 0, check_result_new("settings", VERDICT_UNKNOWN, "%s", why), 0);
-}
-
-static struct check_result describe_hosts(const struct world *w) {
-    struct check_result out = check_result_new("hosts", VERDICT_VALID, "%s", "");
-    for (size_t i = 0; i < json_array_size(w->caveats.hosts); i++) {
-        const json_t *host = json_array_get(w->caveats.hosts, i), *nodes = json_object_get(host, "nodes");
-        const char *name = json_string_at(host, "name");
-        for (size_t n = 0; n < json_array_size(nodes); n++)
-            detail_append(&out, "%s ", json_string_value(json_array_get(nodes, n)));
-        detail_append(&out, "on %s (clock %+.1f ms)%s", name ? name : "?", json_number_at(host, "clock_offset") * 1e3,
-                      i + 1 < json_array_size(w->caveats.hosts) ? ", " : "");
-    }
-    const char *links = json_string_at(w->caveats.links, "summary");
-    if (links) detail_append(&out, "; links: %s", links);
-    return out;
+    bool missed = false;
+    for (const struct listed_check *k = c->items; k < c->items + c->count; k++)
+        missed |= k->traits & TRAIT_OF_SERVICE && k->result.verdict != VERDICT_VALID && !k->result.not_exercised;
+    if (missed) add_cause(c, check_result_new("settings", VERDICT_UNKNOWN, "%s", why), TRAIT_OF_SERVICE, 0);
 }
 
 /* Faults may have begun or ended at other times than the scenario meant, so no violation can be trusted. */
-static void blame_host(const struct world *w, struct check_list *c) {
+static void blame_host(const char *problem, struct check_list *c) {
     for (struct listed_check *k = c->items; k < c->items + c->count; k++)
         if (k->result.verdict == VERDICT_INVALID) downgrade_to_unknown(&k->result, "see host");
-    checks_insert(c, 0, check_result_new("host", VERDICT_UNKNOWN, "%s", w->caveats.host_problem), 0);
+    checks_insert(c, 0, check_result_new("host", VERDICT_UNKNOWN, "%s", problem), 0);
 }
 
 /* Returns a copy of the history as it was at a time: operations that were open then have an unknown outcome. */
@@ -195,26 +187,25 @@ static struct history history_before(const struct history *h, uint64_t time_ns, 
 }
 
 /* Whether the operations before a time already violate the check. Only checks that ignore time can say that. */
-static bool failed_before(const struct runner *r, const struct scenario_check *k, uint64_t time_ns) {
-    if (!k || scenario_check_traits(k) || r->history->count == 0) return false;
+static bool failed_before(struct judge j, const struct listed_check *k, uint64_t time_ns) {
+    if (!k->source || k->traits || j.facts->history->count == 0) return false;
+    if (k->source->kind == CHECK_SERVICE) return ended_before(k, time_ns);
     struct arena a = {0};
-    struct history early = history_before(r->history, time_ns, &a);
-    struct runner then = *r;
+    struct history early = history_before(j.facts->history, time_ns, &a);
+    struct facts then = *j.facts;
     then.history = &early;
-    struct check_result result = scenario_check_judge(&then, k, &(struct lateness){0});
+    j.facts = &then;
+    struct check_result result = scenario_check_judge(&j, k->source);
     bool failed = result.verdict == VERDICT_INVALID;
     check_result_free(&result);
     arena_free(&a);
     return failed;
 }
 
-static void insert_simulator_check(struct check_list *c, const json_t *finding, const char *reason) {
-    struct buffer text = {0};
-    finding_describe(finding, &text);
-    struct check_result result = check_result_new("simulator", VERDICT_UNKNOWN, "%s: %s", reason, (char *)text.data);
+static void insert_simulator_check(struct check_list *c, const char *finding, const char *reason) {
+    struct check_result result = check_result_new("simulator", VERDICT_UNKNOWN, "%s: %s", reason, finding);
     result.reason = reason;
     checks_insert(c, 0, result, 0);
-    buffer_free(&text);
 }
 
 /* Returns the first exit that no fault explains, if harrow was delaying a thread then. A watchdog may do that. */
@@ -226,42 +217,40 @@ static const struct node_exit *exit_during_delay(const struct facts *f) {
 }
 
 /* Makes the verdict unknown after a wrong answer, such an exit or a standstill. Only earlier violations count. */
-static void check_findings(const struct runner *r, const struct facts *f, struct check_list *c) {
-    json_t *findings = findings_json(r->history);
-    const json_t *wrong = findings_first(findings, FINDING_WRONG_ANSWER);
-    const json_t *standstill = findings_first(findings, FINDING_STANDSTILL);
-    const json_t *delay = findings_first(findings, FINDING_DELAYED);
-    const struct node_exit *x = delay && !wrong ? exit_during_delay(f) : NULL;
-    uint64_t wrong_ns = x ? x->time_ns : (uint64_t)(json_number_at(wrong, "time") * 1e9);
-    for (size_t i = 0; (wrong || x) && i < c->count; i++) {
-        struct listed_check *k = &c->items[i];
-        if (k->result.verdict == VERDICT_INVALID && !failed_before(r, k->source, wrong_ns))
+static void blame_simulator(const struct judge *j, struct check_list *c) {
+    const struct setup_facts *s = &j->facts->setup;
+    const char *wrong = s->findings[FINDING_WRONG_ANSWER].text, *delay = s->findings[FINDING_DELAYED].text;
+    const char *standstill = s->findings[FINDING_STANDSTILL].text;
+    const struct node_exit *x = delay && !wrong ? exit_during_delay(j->facts) : NULL;
+    uint64_t wrong_ns = x ? x->time_ns : s->findings[FINDING_WRONG_ANSWER].time_ns;
+    for (struct listed_check *k = c->items; (wrong || x) && k < c->items + c->count; k++)
+        if (k->result.verdict == VERDICT_INVALID && !failed_before(*j, k, wrong_ns))
             downgrade_to_unknown(&k->result, "see simulator");
-    }
+
     if (wrong) insert_simulator_check(c, wrong, "a program may have got an answer that Linux never gives");
     if (x) insert_simulator_check(c, delay, "a node exited while harrow delayed a thread");
-    if (standstill && !wrong && !r->world->activity.mistake.text)
-        insert_simulator_check(c, standstill, "simulated time stood still");
-    json_decref(findings);
+    if (standstill && !wrong && !s->mistake.text) insert_simulator_check(c, standstill, "simulated time stood still");
 }
 
-void check_outside_causes(const struct runner *r, const struct facts *f, struct check_list *c) {
-    const char *fault = r->world->caveats.machine_fault;
-    enum verdict least = r->world->caveats.lost_output ? VERDICT_UNKNOWN : VERDICT_VALID;
-    if (r->interrupted_ns)
+void check_outside_causes(const struct judge *j, struct check_list *c) {
+    const struct facts *f = j->facts;
+    const struct setup_facts *s = &f->setup;
+    const struct machine_facts *m = &s->machine;
+    if (s->interrupted_ns)
         add_cause(
-            c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", ns_to_seconds(r->interrupted_ns)),
-            TRAIT_NEEDS_WHOLE_RUN);
-    if (recovery_has_failed(f) && !recovery_has_dead_node(f) && !recovery_has_diverged(f) && !runner_stopped(r))
-        blame_slowness(r, c);
+            c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", ns_to_seconds(s->interrupted_ns)),
+            TRAIT_NEEDS_WHOLE_RUN, 0);
+    if (recovery_has_failed(f) && !recovery_has_dead_node(f) && !recovery_has_diverged(f) && !f->recovery.stopped)
+        blame_slowness(f, c);
     if (f->recovery.members.quorum_lost && recovery_has_failed(f))
-        BLAME_SETTING(c, "a change with force = true left no majority of the voters alive");
-    if (fault && !r->world->caveats.host_problem)
-        add_cause(c, check_result_new("machine", least, "%s", fault), TRAIT_EXCUSABLE);
-    if (!r->world->activity.mistake.text) blame_target_file(r, f, c);
-    blame_full_lists(r, c);
-    blame_pinning(r, c);
-    if (r->world->caveats.hosts) checks_insert(c, c->count, describe_hosts(r->world), 0);
-    if (r->world->caveats.host_problem) blame_host(r->world, c);
-    check_findings(r, f, c);
+        BLAME_SETTING(c, 0, "a change with force = true left no majority of the voters alive");
+    if (m->problem && !m->host_problem)
+        add_cause(c, check_result_new("machine", m->lost_output ? VERDICT_UNKNOWN : VERDICT_VALID, "%s", m->problem),
+                  TRAIT_NEEDS_MACHINE, 0);
+    if (!s->mistake.text) blame_target_file(f, c);
+    blame_full_lists(f, c);
+    if (s->settings.pinned_by_set) blame_pinning(c);
+    if (m->hosts) checks_insert(c, c->count, check_result_new("hosts", VERDICT_VALID, "%s", m->hosts), 0);
+    if (m->host_problem) blame_host(m->host_problem, c);
+    blame_simulator(j, c);
 }

@@ -1,9 +1,58 @@
 /* Makes and changes the results of checks. */
 #include "harness/run/judge/results.h"
 
+#include <ctype.h>
 #include <math.h>
+#include <stdarg.h>
 
 #include "checkers/explanations/explanations.h"
+
+struct check_result check_result_new(const char *name, enum verdict verdict, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    char *detail = xvformat(format, arguments);
+    va_end(arguments);
+    return (struct check_result){.name = xstrdup(name), .verdict = verdict, .detail = detail};
+}
+
+void detail_append(struct check_result *c, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    char *old = c->detail, *more = xvformat(format, arguments);
+    va_end(arguments);
+    c->detail = xformat("%s%s", old, more);
+    free(old);
+    free(more);
+}
+
+void mark_if_cut(char *text, size_t size) {
+    static const char mark[] = " ...";
+    if (strlen(text) < size - 1) return;
+    char *end = memrchr(text, ' ', size - sizeof mark);
+    strcpy(end ? end : text + size - sizeof mark, mark);
+}
+
+void anomaly_append(struct check_result *c, const char *text, size_t size) {
+    for (const char *at = text; at < text + size;) {
+        size_t digits = strspn(at + (*at == 'n'), "0123456789");
+        bool node = *at == 'n' && digits && (at == text || at[-1] == ' '), number = isdigit((unsigned char)*at);
+        string_append(c->anomaly, sizeof c->anomaly, "%s", node ? "a node" : number ? "N" : (char[]){*at, 0});
+        at += node ? 1 + digits : number ? digits : 1;
+    }
+    mark_if_cut(c->anomaly, sizeof c->anomaly);
+}
+
+void downgrade_to_unknown(struct check_result *c, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    char *reason = xvformat(format, arguments);
+    va_end(arguments);
+    detail_append(c, " (unknown instead of invalid: %s)", reason);
+    free(reason);
+    c->verdict = VERDICT_UNKNOWN;
+    c->not_exercised = false;
+    c->reason = "harrow, the machine or a setting may be to blame";
+}
 
 /* A result does not own its constant texts. There are few different ones, so their copies are never freed. */
 static const char *lasting_copy(const char *text) {

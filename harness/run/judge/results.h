@@ -3,5 +3,18 @@
 
 #include "checkers/checkers.h"
 
+#define NOTHING_TO_REPORT ((struct check_result){0}) /* an empty result, which is not listed */
+
+struct check_result check_result_new(const char *name, enum verdict verdict, const char *format, ...) PRINTF_LIKE(3, 4);
+/* Appends text to the anomaly with "a node" for each node and N for each number, which differ between similar runs. */
+void anomaly_append(struct check_result *c, const char *text, size_t size);
+void detail_append(struct check_result *c, const char *format, ...) PRINTF_LIKE(2, 3);
+void downgrade_to_unknown(struct check_result *c, const char *reason, ...) PRINTF_LIKE(2, 3); /* from invalid */
+void mark_if_cut(char *text, size_t size); /* ends a text that fills its buffer with a whole word and "..." */
 /* Returns a copy that owns its memory, of a result that fields_from_json has read. */
 struct check_result check_result_restore(const struct check_result *stored);
+
+/* Returns the length of a node's message without its trailing details, such as values or the end of the log. */
+static inline size_t node_message_summary_size(const char *message) {
+    return strcspn(message, "(;");
+}

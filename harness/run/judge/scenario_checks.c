@@ -4,8 +4,8 @@
 
 #include "base/clock.h"
 #include "checkers/work_clock.h"
-#include "harness/run/facts/collect.h"
-#include "reports/reports.h"
+#include "harness/run/judge/service/service.h"
+#include "history/reads.h"
 
 /* A final read may be stale by at most this time. Without a limit, a lost write could never be detected. */
 #define FINAL_READ_AGE_NS NS_PER_S
@@ -13,6 +13,10 @@
 bool is_timed_check(const struct scenario_check *k) {
     return k->kind == CHECK_SERVICE && k->service.kind != SERVICE_MINORITY_REFUSES &&
            k->service.kind != SERVICE_MESSAGES;
+}
+
+bool is_lua_check(const struct scenario_check *k) {
+    return k->kind == CHECK_LUA || k->kind == CHECK_MODEL;
 }
 
 static bool is_latency_check(const struct scenario_check *k) {
@@ -37,25 +41,21 @@ static struct check_result linearizable_check(const struct history *h, const cha
 }
 
 /* Runs the check on `h`, which may be a modified copy of the run's history. Timed checks always use the original. */
-static void scenario_check_run(const struct runner *r, const struct history *h, const struct scenario_check *k,
+static void scenario_check_run(const struct judge *j, const struct history *h, const struct scenario_check *k,
                                struct check_result *out) {
     *out = (struct check_result){.verdict = VERDICT_UNKNOWN};
+    struct check_options o = j->limits;
     /* Only reads show that writes survived a fault. But shrinking removes them if another check shows the failure. */
-    struct check_options o = {.needs_reads = h->faults_count && !r->scenario->lists_operations};
-    checks_watch_interrupts(r->options->observers.interrupts);
+    o.needs_reads = h->faults_count && !j->facts->setup.lists_operations;
+    checks_watch_interrupts(j->interrupts);
     switch (k->kind) {
     case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model, &o); break;
-    case CHECK_SERVICE: {
-        struct facts f;
-        facts_collect(r, &f);
-        service_judge(&f, &k->service, out);
-        facts_free(&f);
-        break;
-    }
-    case CHECK_LUA: script_check(r->script, k->lua_index, h, out); break;
-    case CHECK_MODEL: script_check_model(r->script, k->lua_index, h, &o, out); break;
+    case CHECK_SERVICE: service_judge(j->facts, &k->service, out); break;
+    case CHECK_LUA: script_check(j->script, k->lua_index, h, out); break;
+    case CHECK_MODEL: script_check_model(j->script, k->lua_index, h, &o, out); break;
     case CHECK_NAMED:
-        model_options_parse(checker_find(k->model), k->model, r->history, &o, NULL); /* the loader has checked them */
+        /* The loader has checked the options. Parsing only interns their values in the history. */
+        model_options_parse(checker_find(k->model), k->model, (struct history *)j->facts->history, &o, NULL);
         if (k->consistency) o.consistency = k->consistency;
         checker_check(checker_find(k->model), h, &o, out);
         break;
@@ -63,6 +63,7 @@ static void scenario_check_run(const struct runner *r, const struct history *h, 
     if (checks_end_watch() && out->verdict == VERDICT_UNKNOWN) {
         free(out->detail);
         out->detail = xstrdup("interrupted before it reached a verdict");
+        out->not_exercised = false;
     }
     if (k->kind == CHECK_LUA && out->ops_count && !out->explanation) {
         struct buffer table = {0};
@@ -129,6 +130,7 @@ static struct history with_early_reads(const struct history *h, uint32_t *order,
     REORDER(invoke_ns);
     REORDER(complete_ns);
     REORDER(error);
+    REORDER(error_kind);
     REORDER(final_phase);
     REORDER(extra);
 #undef REORDER
@@ -152,37 +154,38 @@ static void restore_operations(const struct history *h, const uint32_t *order, s
     c->detail = xstrdup("a read returned a state that the system never had, not even earlier");
     c->explanation = (char *)text.data;
     c->picture = NULL;
+    c->table_line = 0;
     result_anomaly(c, "a read returned a state that never existed");
 }
 
-static void check_with_early_reads(const struct runner *r, const struct history *h, const struct scenario_check *k,
+static void check_with_early_reads(const struct judge *j, const struct history *h, const struct scenario_check *k,
                                    struct check_result *out) {
     struct arena a = {0};
     uint32_t *order = arena_alloc(&a, h->count * sizeof *order);
     struct history early = with_early_reads(h, order, &a);
-    scenario_check_run(r, &early, k, out);
-    if (out->verdict == VERDICT_INVALID) restore_operations(r->history, order, out);
+    scenario_check_run(j, &early, k, out);
+    if (out->verdict == VERDICT_INVALID) restore_operations(j->facts->history, order, out);
     arena_free(&a);
 }
 
 /* Runs the check up to three times, since fewer reads give a better explanation: first without stale reads, which finds
  * lost and conflicting writes; then with the reads of `found`; then with all reads. Returns true if `found` is a
  * violation even when reads may be stale. */
-static bool check_with_stale_reads(const struct runner *r, const struct scenario_check *k,
+static bool check_with_stale_reads(const struct judge *j, const struct scenario_check *k,
                                    const struct check_result *found, struct check_result *out) {
     struct arena a = {0};
-    struct history all = with_recent_writes_open(r->history, &a), some = without_stale_reads(&all, &a);
+    struct history all = with_recent_writes_open(j->facts->history, &a), some = without_stale_reads(&all, &a);
     bool confirmed = false;
-    scenario_check_run(r, &some, k, out);
+    scenario_check_run(j, &some, k, out);
     if (out->verdict != VERDICT_INVALID) {
         for (uint32_t i = 0; i < found->ops_count; i++) some.status[found->ops[i]] = all.status[found->ops[i]];
         check_result_free(out);
-        check_with_early_reads(r, &some, k, out);
+        check_with_early_reads(j, &some, k, out);
         confirmed = out->verdict == VERDICT_INVALID;
     }
     if (out->verdict != VERDICT_INVALID) {
         check_result_free(out);
-        check_with_early_reads(r, &all, k, out);
+        check_with_early_reads(j, &all, k, out);
     }
     arena_free(&a);
     return confirmed;
@@ -190,14 +193,12 @@ static bool check_with_stale_reads(const struct runner *r, const struct scenario
 
 /* Notes that the system does not promise what was violated, and makes the verdict unknown. The verdict stays invalid if
  * a setting weakened the promise, because a user who chooses that setting wants to see what breaks. */
-static void note_unpromised(const struct target *t, const char *model, const struct check_result *promised,
+static void note_unpromised(const struct target_facts *t, const char *model, const struct check_result *promised,
                             struct check_result *out) {
-    const struct third_party_promises *p = &t->promises;
-    bool weakened = (p->stale_reads && !t->default_promises.stale_reads) ||
-                    (model && strcmp(model, t->default_promises.transactions) != 0);
+    bool weakened = t->reads_weakened || (model && t->transactions_weakened);
     detail_append(out, " (%sthe check asks for more than %s promises%s: ",
                   weakened ? "" : "unknown instead of invalid: ", t->title, weakened ? " with these settings" : "");
-    if (p->stale_reads) detail_append(out, "its reads may be stale%s", model ? " and " : "");
+    if (t->stale_reads) detail_append(out, "its reads may be stale%s", model ? " and " : "");
     if (model) detail_append(out, "its transactions are %s", model);
     if (promised->verdict == VERDICT_VALID)
         detail_append(out, "; it kept that promise)");
@@ -210,12 +211,12 @@ static void note_unpromised(const struct target *t, const char *model, const str
 
 /* Replaces a violation of real time with the verdict on sequential consistency. Returns false if no checker for that
  * knows the operations. */
-static bool check_sequential(const struct runner *r, const struct scenario_check *k, struct check_result *out) {
+static bool check_sequential(const struct judge *j, const struct scenario_check *k, struct check_result *out) {
     struct scenario_check sequential = {.kind = CHECK_NAMED, .model = k->model, .consistency = "sequential"};
     if (k->kind == CHECK_LINEARIZABLE || (k->kind == CHECK_NAMED && checker_find(k->model) == checker_find("append"))) {
         uint32_t functions = 0;
-        for (uint32_t op = 0; op < r->history->count; op++)
-            functions |= 1u << (r->history->f[op] < OP_CUSTOM ? r->history->f[op] : OP_CUSTOM);
+        for (uint32_t op = 0; op < j->facts->history->count; op++)
+            functions |= 1u << (j->facts->history->f[op] < OP_CUSTOM ? j->facts->history->f[op] : OP_CUSTOM);
         bool registers = !(functions & ~(1u << OP_READ | 1u << OP_WRITE | 1u << OP_CAS | 1u << OP_DELETE));
         if (!registers && functions & ~(1u << OP_READ | 1u << OP_APPEND)) return false;
         sequential.model = registers ? "rw-register" : "list-append";
@@ -223,32 +224,32 @@ static bool check_sequential(const struct runner *r, const struct scenario_check
         return false;
     }
     check_result_free(out);
-    scenario_check_run(r, r->history, &sequential, out);
+    scenario_check_run(j, j->facts->history, &sequential, out);
     free(out->name);
     out->name = xstrdup("sequential");
-    detail_append(out, " (checked as sequential, which is what %s promises)", r->target->title);
+    detail_append(out, " (checked as sequential, which is what %s promises)", j->facts->setup.target.title);
     return true;
 }
 
 /* Corrects the result of a check that asks for more than the target promises. */
-static void promises_review(const struct runner *r, const struct scenario_check *k, struct check_result *out) {
-    const struct third_party_promises *p = &r->target->promises;
+static void promises_review(const struct judge *j, const struct scenario_check *k, struct check_result *out) {
+    const struct target_facts *t = &j->facts->setup.target;
     if (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_MODEL && k->kind != CHECK_NAMED) return;
     bool of_transactions = k->kind == CHECK_NAMED && checker_find(k->model)->takes_consistency;
-    const char *model = of_transactions && *p->transactions ? p->transactions : NULL;
-    if (out->verdict == VERDICT_VALID && p->session_order)
-        detail_append(out, " (%s promises only sequential consistency)", r->target->title);
-    if (out->verdict != VERDICT_INVALID || (!p->stale_reads && !model)) return;
+    const char *model = of_transactions ? t->transactions : NULL;
+    if (out->verdict == VERDICT_VALID && t->session_order)
+        detail_append(out, " (%s promises only sequential consistency)", j->facts->setup.target.title);
+    if (out->verdict != VERDICT_INVALID || (!t->stale_reads && !model)) return;
     struct scenario_check weaker = *k;
     struct check_result promised;
     if (model) weaker.consistency = model;
     bool confirmed = false;
-    if (p->stale_reads)
-        confirmed = check_with_stale_reads(r, &weaker, out, &promised);
+    if (t->stale_reads)
+        confirmed = check_with_stale_reads(j, &weaker, out, &promised);
     else
-        scenario_check_run(r, r->history, &weaker, &promised);
+        scenario_check_run(j, j->facts->history, &weaker, &promised);
     if (promised.verdict != VERDICT_INVALID) {
-        if (!p->session_order || !check_sequential(r, k, out)) note_unpromised(r->target, model, &promised, out);
+        if (!t->session_order || !check_sequential(j, k, out)) note_unpromised(t, model, &promised, out);
     } else if (!confirmed) {
         struct check_result found = *out;
         *out = promised;
@@ -269,51 +270,70 @@ static void name_anomaly(const struct history *h, const struct scenario_check *k
     }
 }
 
-static void note_unreachable_limit(const struct runner *r, uint64_t limit_ns, struct check_result *out) {
-    if (!limit_ns || limit_ns < r->time_ns || out->verdict == VERDICT_INVALID) return;
+static void note_unreachable_limit(const struct judge *j, uint64_t limit_ns, struct check_result *out) {
+    if (!limit_ns || limit_ns < j->facts->setup.time_ns || out->verdict == VERDICT_INVALID) return;
     result_caveat(out, "a run of %g s cannot exceed a limit of %g seconds; write %g if you meant milliseconds",
-                  ns_to_seconds(r->time_ns), ns_to_seconds(limit_ns), (double)limit_ns / 1e12);
+                  ns_to_seconds(j->facts->setup.time_ns), ns_to_seconds(limit_ns), (double)limit_ns / 1e12);
 }
 
-static void note_closed_loop(const struct runner *r, const struct scenario_check *k, struct check_result *out) {
-    if (!is_latency_check(k) || !(r->history->loops & LOOP_CLOSED)) return;
-    for (const struct scenario_check *before = r->scenario->checks; before < k; before++)
+static void note_closed_loop(const struct judge *j, const struct scenario_check *k, struct check_result *out) {
+    if (!is_latency_check(k) || !(j->facts->history->loops & LOOP_CLOSED)) return;
+    for (const struct scenario_check *before = j->facts->setup.checks; before < k; before++)
         if (is_latency_check(before)) return;
-    if (r->history->loops & LOOP_OPEN)
+    if (j->facts->history->loops & LOOP_OPEN)
         result_caveat(out, "a part of the load is a closed loop, and the latencies of that part hide stalls");
     else
         result_caveat(out, "the load is a closed loop, so its latencies hide stalls; give it a `rate` or use gen.rate");
 }
 
-struct check_result scenario_check_judge(const struct runner *r, const struct scenario_check *k,
-                                         const struct lateness *late) {
+static struct check_result stored_result(const struct setup_facts *s, const struct scenario_check *k) {
+    size_t i = (size_t)(k - s->checks);
+    if (i < s->lua_results_count && s->lua_results[i].name && s->lua_results[i].detail)
+        return check_result_restore(&s->lua_results[i]);
+    return check_result_new(k->name, VERDICT_UNKNOWN, "its result was not stored");
+}
+
+struct check_result scenario_check_judge(const struct judge *j, const struct scenario_check *k) {
+    if (is_lua_check(k) && !j->script) return stored_result(&j->facts->setup, k);
     struct check_result out;
-    scenario_check_run(r, r->history, k, &out);
-    promises_review(r, k, &out);
-    note_unreachable_limit(r, k->service.limit_ns, &out);
-    note_closed_loop(r, k, &out);
-    if (out.verdict == VERDICT_INVALID && !*out.anomaly) name_anomaly(r->history, k, &out);
+    scenario_check_run(j, j->facts->history, k, &out);
+    promises_review(j, k, &out);
+    note_unreachable_limit(j, k->service.limit_ns, &out);
+    note_closed_loop(j, k, &out);
+    if (out.verdict == VERDICT_INVALID && !*out.anomaly) name_anomaly(j->facts->history, k, &out);
     return out;
 }
 
-uint32_t scenario_check_traits(const struct scenario_check *k) {
-    uint32_t of_time = TRAIT_EXCUSABLE | TRAIT_NEEDS_WHOLE_RUN;
-    if (is_timed_check(k))
-        return of_time | (is_latency_check(k) && k->service.when == WHEN_ALWAYS ? 0 : TRAIT_NEEDS_SPEED);
-    if (k->kind == CHECK_SERVICE && k->service.kind == SERVICE_MESSAGES) return TRAIT_NEEDS_WHOLE_RUN;
-    bool timed_checker = k->kind == CHECK_NAMED && checker_find(k->model)->depends_on_time;
-    return timed_checker || k->kind == CHECK_LUA ? of_time : 0; /* a check in Lua may depend on time */
+static uint32_t service_traits(const struct service_check *k) {
+    uint32_t timed = TRAIT_OF_SERVICE | TRAIT_NEEDS_MACHINE | TRAIT_NEEDS_ANSWERS;
+    switch (k->kind) {
+    case SERVICE_MINORITY_REFUSES: return 0;
+    case SERVICE_MESSAGES: return TRAIT_OF_SERVICE | TRAIT_NEEDS_WHOLE_RUN;
+    case SERVICE_LATENCY: return timed | TRAIT_NEEDS_WHOLE_RUN | (k->when == WHEN_ALWAYS ? 0 : TRAIT_NEEDS_SPEED);
+    case SERVICE_THROUGHPUT:
+    case SERVICE_SUCCESS: return timed | TRAIT_NEEDS_WHOLE_RUN | TRAIT_NEEDS_SPEED;
+    case SERVICE_STABLE_LEADER: /* later faults would have raised its limit */
+        return timed | TRAIT_NEEDS_SPEED | (k->per_fault ? TRAIT_NEEDS_WHOLE_RUN : 0);
+    default: return timed | TRAIT_NEEDS_SPEED; /* the rest of a run cannot lower the least value */
+    }
 }
 
-bool history_is_invalid(const struct runner *r) {
-    json_t *findings = findings_json(r->history);
-    bool invalid = false, trusted = !findings_first(findings, FINDING_WRONG_ANSWER);
-    json_decref(findings);
-    for (size_t i = 0; trusted && !invalid && i < r->scenario->checks_count; i++) {
-        const struct scenario_check *k = &r->scenario->checks[i];
+uint32_t scenario_check_traits(const struct scenario_check *k) {
+    uint32_t of_time = TRAIT_NEEDS_MACHINE | TRAIT_NEEDS_ANSWERS | TRAIT_NEEDS_WHOLE_RUN;
+    if (k->kind == CHECK_SERVICE) return service_traits(&k->service);
+    if (k->kind == CHECK_LUA) return of_time | (k->of_service ? TRAIT_OF_SERVICE : 0); /* it may depend on time */
+    return k->kind == CHECK_NAMED && checker_find(k->model)->depends_on_time ? of_time | TRAIT_OF_SERVICE : 0;
+}
+
+bool safety_is_violated(const struct judge *j) {
+    const struct setup_facts *s = &j->facts->setup;
+    bool invalid = false;
+    if (s->findings[FINDING_WRONG_ANSWER].text) return false;
+    for (size_t i = 0; !invalid && i < s->checks_count; i++) {
+        const struct scenario_check *k = &s->checks[i];
         if (is_timed_check(k)) break;
-        if (scenario_check_traits(k) || k->kind == CHECK_MODEL) continue; /* Lua code may notice a second call */
-        struct check_result result = scenario_check_judge(r, k, &(struct lateness){0});
+        if (scenario_check_traits(k) || is_lua_check(k)) continue; /* Lua code may notice a second call */
+        struct check_result result = scenario_check_judge(j, k);
         invalid = result.verdict == VERDICT_INVALID;
         check_result_free(&result);
     }

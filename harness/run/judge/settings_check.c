@@ -3,159 +3,36 @@
  * user wanted, and is unknown. */
 #include "harness/run/judge/judge.h"
 
-#include "targets/node/replica.h"
-
-/* A node process rounds times up to whole milliseconds. Above this time, the error is less than a tenth. */
-#define ROUNDING_HARMLESS_NS (10 * NS_PER_MS)
-
-static const char own_configuration[] = "a third-party system has its own configuration";
-
-static const char *why_time_rounded(const struct runner *r, uint64_t ns) {
-    bool rounded = !in_simulator(r) && ns < ROUNDING_HARMLESS_NS && ns % NS_PER_MS != 0;
-    return rounded ? "a node process rounds times up to whole milliseconds" : NULL;
-}
-
-static const char *why_timeout_changed(const struct runner *r, uint64_t ns, const char *reason_of_file) {
-    if (r->target->takes_settings) return why_time_rounded(r, ns);
-    if (!r->target->takes_timeouts) return own_configuration;
-    return *reason_of_file ? reason_of_file : NULL;
-}
-
-static const char *why_read_mode_ignored(const struct target *t, enum read_mode mode) {
-    if (t->promises.session_order) return mode == READ_LOCAL ? NULL : "the target's setting makes reads local";
-    return t->read_modes >> mode & 1 ? NULL : "the protocol has no such reads, and reads through its log";
-}
-
-static const char *why_snapshot_entries_capped(const struct world_config *w, bool simulator) {
-    static_assert(REPLICA_SNAPSHOT_ENTRIES_MAX == 16384, "the message names the limit");
-    if (simulator && w->log_entries && w->snapshot_entries > w->log_entries / 4)
-        return "it can be at most a quarter of log_entries";
-    return w->snapshot_entries > REPLICA_SNAPSHOT_ENTRIES_MAX ? "it can be at most 16384" : NULL;
-}
-
-static bool has_peers(const struct history *h) { /* the role of the nodes of a leaderless protocol */
-    for (uint32_t i = 0; i < h->samples_count; i++)
-        if (h->samples[i].kind == SAMPLE_ROLE && h->samples[i].role == ROLE_PEER) return true;
-    return false;
-}
-
-/* The next two functions return NULL if the setting is applied. */
-static const char *why_out_of_scope(const struct runner *r, enum setting_scope scope) {
-    bool simulator = in_simulator(r);
-    const char *only_simulator = simulator ? NULL : "only for bundled protocols in the simulator";
-    switch (scope) {
-    case SCOPE_BUNDLED: return r->target->takes_settings ? NULL : own_configuration;
-    case SCOPE_SIMULATOR: return only_simulator;
-    case SCOPE_COSTS: return world_has_costs(&r->scenario->world) ? only_simulator : NULL;
-    case SCOPE_FUSE:
-        if (simulator) return "the simulator of the bundled protocols has its own disks";
-        return r->world->capabilities & FAULT_WHOLE_DISKS ? NULL : "it needs FUSE; see `harrow doctor`";
-    case SCOPE_KERNEL: return simulator || r->world->real_time ? "only for real processes in simulated time" : NULL;
-    case SCOPE_NODE_PROGRAMS: return r->target->maelstrom_workloads ? NULL : "only for node programs";
-    case SCOPE_EVERYWHERE:
-    case SCOPE_VARIES: break;
-    }
-    return NULL;
-}
-
-static const char *why_not_applied(const struct runner *r, enum setting_id id,
-                                   const struct third_party_changed_timeouts *changed) {
-    const struct scenario *s = r->scenario;
-    const struct world_config *w = &s->world;
-    const struct target *t = r->target;
-    const char *out_of_scope = why_out_of_scope(r, script_settings[id].scope);
-    const char *no_latency = in_simulator(r) && w->latency_ns == 0 && w->regions.count == 0
-                                 ? "the simulator needs a latency above 0, and uses its default network"
-                                 : NULL;
-    if (out_of_scope) return out_of_scope;
-    switch (id) {
-    case SETTING_TIME: return r->time_ns == s->time_ns ? NULL : "--time replaces it";
-    case SETTING_READS: return why_read_mode_ignored(t, w->reads);
-    case SETTING_LEADER:
-        if (!s->leader_nodes || t->transfers) return NULL;
-        if (t->third_party) return "the target file has no transfer";
-        return has_peers(r->history) ? "the protocol has no leader" : "the protocol cannot transfer leadership";
-    case SETTING_SYNC: return r->world->real_time ? why_out_of_scope(r, SCOPE_FUSE) : NULL;
-    case SETTING_ELECTION_TIMEOUT: return why_timeout_changed(r, w->election_timeout_ns, changed->election_timeout);
-    case SETTING_HEARTBEAT: return why_timeout_changed(r, w->heartbeat_ns, changed->heartbeat);
-    case SETTING_SNAPSHOT_ENTRIES: return why_snapshot_entries_capped(w, in_simulator(r));
-    case SETTING_TRY_TIMEOUT:
-        return t->retries ? NULL : "a client of a third-party system waits for its node until the timeout";
-    case SETTING_TRACEPARENT:
-        return !t->third_party && w->traceparent ? "clients of the bundled protocols do not use HTTP" : NULL;
-    case SETTING_LATENCY: return w->regions.count ? "the regions have their own latencies" : no_latency;
-    case SETTING_JITTER: return w->jitter_ns ? no_latency : NULL;
-    default: assert(script_settings[id].scope != SCOPE_VARIES);
-    }
-    return NULL;
-}
-
-bool is_set_by_name(const struct run_options *o, enum setting_id id) {
-    for (size_t i = 0; i < o->sets_count; i++)
-        if (strcmp(o->sets[i].key, script_settings[id].name) == 0) return true;
-    return false;
-}
-
-/* Returns true if --set changes a setting that has a reason in `why`, by name or through a scenario parameter. To
- * detect the latter, it loads the scenario again without --set, unless the scenario is randomly drawn. */
-static bool command_line_sets_any(const struct runner *r, const char *const why[SETTINGS_COUNT]) {
-    struct run_options plain = *r->options;
-    plain.sets_count = 0;
-    struct script *other = r->options->sets_count && !r->scenario->drawn ? run_load_script(&plain, NULL) : NULL;
-    bool asked = false;
-    for (enum setting_id id = 0; id < SETTINGS_COUNT; id++) {
-        bool changed = other && script_scenario(other)->settings[id] != r->scenario->settings[id];
-        asked |= why[id] && (changed || is_set_by_name(r->options, id));
-    }
-    script_free(other);
-    return asked;
-}
-
 /* Lists the settings grouped by reason, as in "reads, heartbeat (REASON); leader (REASON)". */
-static void list_by_reason(const char *const why[SETTINGS_COUNT], struct buffer *text) {
-    bool listed[SETTINGS_COUNT] = {false};
-    for (enum setting_id first = 0; first < SETTINGS_COUNT; first++) {
-        if (!why[first] || listed[first]) continue;
-        const char *separator = text->size ? "; " : "";
-        for (enum setting_id id = first; id < SETTINGS_COUNT; id++) {
-            if (!why[id] || strcmp(why[id], why[first]) != 0) continue;
-            buffer_printf(text, "%s%s", separator, script_settings[id].name);
-            separator = ", ";
-            listed[id] = true;
-        }
-        buffer_printf(text, " (%s)", why[first]);
+static void list_by_reason(const struct unapplied_setting *all, size_t count, struct check_result *out) {
+    for (size_t first = 0; first < count; first++) {
+        bool listed = false;
+        for (size_t i = 0; i < first; i++) listed |= strcmp(all[i].why, all[first].why) == 0;
+        if (listed) continue;
+        detail_append(out, "%s%s", first ? "; " : "", all[first].name);
+        for (size_t i = first + 1; i < count; i++)
+            if (strcmp(all[i].why, all[first].why) == 0) detail_append(out, ", %s", all[i].name);
+        detail_append(out, " (%s)", all[first].why);
     }
 }
 
-struct check_result settings_check(const struct runner *r) {
-    const char *why[SETTINGS_COUNT] = {NULL};
-    const struct world_config *w = &r->scenario->world;
-    struct third_party_changed_timeouts changed = {0};
-    struct error e;
-    if (r->target->takes_timeouts && w->timeouts_given &&
-        third_party_changed_timeouts(r->target->file, r->target->spec, w->election_timeout_ns, w->heartbeat_ns,
-                                     &changed, &e))
-        return check_result_new("settings", VERDICT_UNKNOWN, "%s", e.text);
-    bool configures_target = false;
-    for (enum setting_id id = 0; id < SETTINGS_COUNT; id++) {
-        /* --time normally replaces the scenario's time, so that is reported only if --set time was also given. */
-        bool given = r->scenario->settings[id] && (id != SETTING_TIME || is_set_by_name(r->options, id));
-        if (given) why[id] = why_not_applied(r, id, &changed);
-        configures_target |= why[id] == own_configuration;
+struct check_result settings_check(const struct facts *f) {
+    const struct settings_facts *s = &f->setup.settings;
+    const struct target_facts *t = &f->setup.target;
+    if (s->error) return check_result_new("settings", VERDICT_UNKNOWN, "%s", s->error);
+    if (s->unapplied_count == 0) return NOTHING_TO_REPORT;
+    bool asked = false, of_target = false;
+    for (size_t i = 0; i < s->unapplied_count; i++) {
+        asked |= s->unapplied[i].asked;
+        of_target |= s->unapplied[i].of_target;
     }
-    struct buffer list = {0};
-    list_by_reason(why, &list);
-    bool asked = list.size && command_line_sets_any(r, why);
-    /* An unused rate does not change the verdict, since a shrunk scenario keeps the original run's --set rate. */
-    if (r->scenario->rate_unused)
-        buffer_printf(&list, "%srate (the scenario lists its operations)", list.size ? "; " : "");
-    if (list.size == 0) return NOTHING_TO_REPORT;
+
     struct check_result out =
-        check_result_new("settings", asked ? VERDICT_UNKNOWN : VERDICT_VALID, "not applied%s: %s",
-                         asked ? ", although the command line asks for it" : "", (const char *)list.data);
+        check_result_new("settings", asked ? VERDICT_UNKNOWN : VERDICT_VALID,
+                         "not applied%s: ", asked ? ", although the command line asks for it" : "");
     out.reason = "a setting was not applied";
-    if (asked && configures_target && *r->target->settings)
-        detail_append(&out, "; --target %s:NAME=VALUE can set %s", r->target->name, r->target->settings);
-    buffer_free(&list);
+    list_by_reason(s->unapplied, s->unapplied_count, &out);
+    if (asked && of_target && t->settings && *t->settings)
+        detail_append(&out, "; --target %s:NAME=VALUE can set %s", t->name, t->settings);
     return out;
 }

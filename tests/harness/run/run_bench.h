@@ -1,6 +1,7 @@
 /* A runner on the fake world, with a scenario made by hand and a generator that a test can follow. */
 #pragma once
 
+#include "harness/run/internal.h"
 #include "harness/run/judge/judge.h"
 #include "tests/harness/run/fake_world.h"
 

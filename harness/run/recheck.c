@@ -1,0 +1,107 @@
+/* Judges a stored run again. Its facts include its checks, so neither the scenario nor the target file is needed.
+ * Without facts, the stored scenario is loaded, and only its checks of the history run. */
+#include "harness/run/recheck.h"
+
+#include "base/file.h"
+#include "harness/run/facts/collect.h"
+#include "harness/run/facts/store.h"
+#include "harness/run/judge/judge.h"
+
+static char *model_of(const struct scenario_check *k, const struct history *h) {
+    if (!k || (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_NAMED)) return NULL;
+    if (k->model && *k->model) return xstrdup(k->model);
+    return model_for(h) ? xstrdup(model_name(model_for(h))) : NULL;
+}
+
+static void take_results(struct check_list *c, const struct history *h, struct recheck *out) {
+    for (size_t i = c->count; i-- > 0;)
+        if (c->items[i].source) out->deciding = i;
+    for (size_t i = 0; i < c->count && !out->model; i++) out->model = model_of(c->items[i].source, h);
+    out->checks = checks_results(c);
+    out->checks_count = c->count;
+    const struct check_result *worst = deciding_check(out->checks, out->checks_count);
+    if (worst) out->deciding = (size_t)(worst - out->checks);
+    free(c->items);
+}
+
+static void repeat_all_checks(const struct facts *f, struct check_options limits, struct recheck *out) {
+    struct check_list c = judge_facts(&(struct judge){.facts = f, .limits = limits});
+    struct buffer note = {0};
+    for (size_t i = 0; i < c.count; i++)
+        if (c.items[i].source && is_lua_check(c.items[i].source))
+            buffer_printf(&note, "%s%s", note.size ? ", " : "checks in Lua keep the result that they had in the run: ",
+                          c.items[i].result.name);
+    out->note = (char *)note.data;
+    take_results(&c, f->history, out);
+}
+
+static void repeat_history_checks(struct script *script, const struct target *target, const struct history *h,
+                                  struct check_options limits, struct buffer *note, struct recheck *out) {
+    const struct scenario *s = script_scenario(script);
+    struct facts f = {.history = h};
+    struct check_list c = {0};
+    const char *own_rule = NULL;
+    collect_scenario(s, s->target ? s->target : target, &f);
+    buffer_printf(note, "; not repeated: ");
+    for (size_t i = 0; i < s->checks_count; i++) {
+        const struct scenario_check *k = &s->checks[i];
+        if (is_lua_check(k) && !k->of_service) own_rule = k->name;
+        if (is_lua_check(k) || k->kind == CHECK_SERVICE)
+            buffer_printf(note, "%s, ", k->name);
+        else
+            add_scenario_check(&(struct judge){.facts = &f, .limits = limits}, k, &c);
+    }
+    buffer_printf(note, "the checks that harrow adds");
+
+    /* A guessed model could ask for more than the scenario's own rule does. */
+    if (c.count == 0 && own_rule)
+        checks_insert(&c, 0,
+                      check_result_new(own_rule, VERDICT_UNKNOWN,
+                                       "a check in Lua cannot be repeated; `harrow show` "
+                                       "prints its result, and --model applies a model"),
+                      0);
+    for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
+    take_results(&c, h, out);
+}
+
+static int load_facts(const struct rundb *s, const char *run, struct history *h, struct facts *f, struct error *e) {
+    char folder[4096];
+    if (rundb_run_folder(s, run, folder, sizeof folder, e) || !folder_has(folder, FACTS_FILE))
+        return error_set(e, "the run has no " FACTS_FILE);
+    char *path = xformat("%s/" FACTS_FILE, folder);
+    int failed = facts_load(path, h, f, e);
+    free(path);
+    return failed;
+}
+
+struct recheck run_recheck(const struct rundb *s, const struct run_info *info, struct history *h,
+                           struct check_options limits) {
+    struct recheck out = {0};
+    struct facts f = {0};
+    struct error e;
+    if (load_facts(s, info->run, h, &f, &e) == 0) {
+        repeat_all_checks(&f, limits, &out);
+        facts_free(&f);
+        return out;
+    }
+
+    struct buffer note = {0};
+    struct run_options o;
+    buffer_printf(&note, "%s", e.text);
+    struct stored_options *stored = run_options_of(info, &o, &e);
+    struct script *script = stored ? run_load_script(&o, &e) : NULL;
+    if (script)
+        repeat_history_checks(script, target_of(o.target), h, limits, &note, &out);
+    else
+        buffer_printf(&note, "; none of its checks was repeated, since its scenario does not load: %s", e.text);
+    out.note = (char *)note.data;
+    script_free(script);
+    stored_options_free(stored);
+    return out;
+}
+
+void recheck_free(struct recheck *r) {
+    run_checks_free(r->checks, r->checks_count);
+    free(r->model);
+    free(r->note);
+}

@@ -1,0 +1,86 @@
+/* Passes the facts of a finished run to the judge, and turns the results of the checks into the result of the run. */
+#include "harness/run/facts/collect.h"
+#include "harness/run/judge/judge.h"
+
+const struct check_result *run_deciding_check(const struct run_result *r) {
+    return deciding_check(r->checks, r->checks_count);
+}
+
+/* Returns the summary line of a valid run, with the details of TRAIT_IN_SUMMARY checks. A hunt shows only this line. */
+static char *summarize_valid_run(const struct run_result *out, const struct check_list *c) {
+    struct buffer text = {0};
+    buffer_printf(&text, "%lu operation%s ok, %lu fault%s, all %zu checks passed", out->ops_ok, plural(out->ops_ok),
+                  out->faults, plural(out->faults), c->count);
+    for (size_t i = 0; i < c->count; i++)
+        if (c->items[i].traits & TRAIT_IN_SUMMARY) buffer_printf(&text, "; %s", c->items[i].result.detail);
+    return (char *)text.data;
+}
+
+static void set_verdict_from(struct run_result *out, const struct check_result *decides) {
+    const char *anomaly = decides->verdict == VERDICT_INVALID ? decides->anomaly : "";
+    free(out->why);
+    out->why = xformat("%s: %s", decides->name, decides->detail);
+    out->verdict = decides->verdict;
+    out->only_untested = decides->verdict == VERDICT_UNKNOWN && decides->not_exercised; /* such checks decide last */
+    snprintf(out->invariant, sizeof out->invariant, "%s", decides->rule);
+    snprintf(out->cause, sizeof out->cause, "%s%s%s", decides->name, *anomaly ? ": " : "", anomaly);
+    mark_if_cut(out->cause, sizeof out->cause);
+}
+
+static bool fails_only_by_speed(const struct check_list *list) {
+    for (const struct listed_check *c = list->items; c < list->items + list->count; c++) {
+        bool of_speed = c->traits & TRAIT_LOAD || (c->source && is_timed_check(c->source));
+        if (c->result.verdict != VERDICT_VALID && !of_speed) return false;
+    }
+    return true;
+}
+
+static void keep_lua_results(const struct check_list *list, struct facts *f) {
+    struct setup_facts *s = &f->setup;
+    size_t size = (s->checks_count + 1) * sizeof *s->lua_results;
+    s->lua_results = memset(arena_alloc(&f->arena, size), 0, size);
+    s->lua_results_count = s->checks_count;
+    for (const struct listed_check *c = list->items; c < list->items + list->count; c++)
+        if (c->source && is_lua_check(c->source)) s->lua_results[c->source - s->checks] = c->result;
+}
+
+void judge_run(struct runner *r, struct run_result *out) {
+    struct facts f;
+    facts_collect(r, &f);
+    collect_settings(r, &f);
+    struct check_list c = judge_facts(&(struct judge){&f, r->script, r->options->observers.interrupts});
+
+    result_summarize(r, out);
+    out->checks = checks_results(&c);
+    out->checks_count = c.count;
+    const struct check_result *decides = run_deciding_check(out);
+    if (decides) {
+        set_verdict_from(out, decides);
+        out->only_speed = fails_only_by_speed(&c);
+    } else {
+        out->verdict = VERDICT_VALID;
+        out->why = summarize_valid_run(out, &c);
+    }
+
+    if (r->record.info.run) {
+        keep_lua_results(&c, &f);
+        record_facts(r, &f, out);
+    }
+    free(c.items);
+    facts_free(&f);
+}
+
+void judge_add_unknown(struct run_result *out, const char *name, const char *detail) {
+    out->checks = xrealloc(out->checks, (out->checks_count + 1) * sizeof *out->checks);
+    out->checks[out->checks_count++] = check_result_new(name, VERDICT_UNKNOWN, "%s", detail);
+    out->only_speed = false;
+    set_verdict_from(out, run_deciding_check(out));
+}
+
+bool history_is_invalid(const struct runner *r) {
+    struct facts f;
+    facts_collect(r, &f);
+    bool invalid = safety_is_violated(&(struct judge){.facts = &f, .interrupts = r->options->observers.interrupts});
+    facts_free(&f);
+    return invalid;
+}
