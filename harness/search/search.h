@@ -27,7 +27,8 @@ struct pool_report {
     uint64_t index;
     enum verdict verdict;
     bool interrupted, refused, crashed; /* `refused` means a bad scenario; `crashed` means that the worker died */
-    bool only_speed, only_untested;     /* as in run_result */
+    bool only_speed;                    /* as in run_result */
+    bool only_untested;                 /* the run is unknown, but only by checks that were not exercised */
     uint64_t ops, ops_ok, events, trace_hash, end_ns;
     double wall_seconds;
     char workload[32], check[64], invariant[64], cause[128], why[900];

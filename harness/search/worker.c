@@ -114,6 +114,7 @@ static void record_unknown_checks(const struct run_result *r, struct pool_report
         if (!first || (first->not_exercised && !c->not_exercised)) first = c;
         out->unknown_checks |= UINT64_C(1) << hash_bytes(bytes_str(c->name), 0) % 63;
     }
+    out->only_untested = r->verdict == VERDICT_UNKNOWN && first && first->not_exercised;
     if (first)
         snprintf(out->undecided, sizeof out->undecided, "%s%s%s", first->name, first->reason ? ": " : "",
                  first->reason ? first->reason : "");
@@ -157,7 +158,6 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     const struct check_result *deciding = run_deciding_check(r);
     out->verdict = r->verdict;
     out->only_speed = r->only_speed;
-    out->only_untested = r->only_untested;
     out->ops_ok = r->ops_ok;
     out->ops = r->ops_ok + r->ops_fail + r->ops_info;
     snprintf(out->cause, sizeof out->cause, "%s", r->cause);

@@ -22,15 +22,14 @@ local FAULT_COLOURS = { ["#111111"] = "ink", ["#d62728"] = "p99" }
 
 local lanes = {}
 
--- The bar inherits its `role`, `term` and `cause`, which keeps them out of the JSON for drawing.
+-- The `role`, `term` and `cause` of this bar are for the texts of the page, and are not drawn.
 local function role_bar(state, stop)
   local look = ROLE_LOOKS[state.role] or { "late", "quiet" }
   local has_term = state.term > 0 and state.role ~= "up" and state.role ~= "down"
   local why = state.why or {}
-  local about = { role = state.role, term = has_term and state.term, cause = why.text or why.logged }
-  return setmetatable({ start = state.since, stop = stop, colour = look[1], look = look[2], short = state.role,
-    tip = why.logged or why.text, text = has_term and ("%s, term %d"):format(state.role, state.term) or state.role },
-    { __index = about })
+  return { start = state.since, stop = stop, colour = look[1], look = look[2], short = state.role,
+    tip = why.logged or why.text, text = has_term and ("%s, term %d"):format(state.role, state.term) or state.role,
+    role = state.role, term = has_term and state.term, cause = why.text or why.logged }
 end
 
 local Cluster = {} -- follows the samples in the order of time
@@ -220,6 +219,13 @@ function lanes.late(data)
   return windows, bands, math.ceil(data.duration / LATE_WINDOW)
 end
 
+local function drawn_part(bar)
+  local copy = {}
+  for key, value in pairs(bar) do copy[key] = value end
+  copy.role, copy.term, copy.cause = nil, nil, nil
+  return copy
+end
+
 -- Returns lanes for common.json with the bars that lie in `span`, and a note if some did not fit. `place` may change
 -- a copy of each bar.
 function lanes.within(all, span, place)
@@ -232,7 +238,7 @@ function lanes.within(all, span, place)
         left_out = left_out + 1
         return
       end
-      local json = common.json(place and place(bar) or bar)
+      local json = common.json((place or drawn_part)(bar))
       room = room - #json
       return html.raw(json)
     end)

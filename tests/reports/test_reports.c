@@ -83,7 +83,7 @@ static void the_page_of_a_failing_run_says_what_happened(void **state) {
     assert_clean_utf8(f->page);
     static const char *const said[] = {"<h1>",
                                        "Broken promise: each operation sees what was acknowledged before it",
-                                       "a read went back in time",
+                                       "class=\"lead\">key k1: no order explains it",
                                        "harrow replay split-20261123-a1b2",
                                        "8675309",
                                        "raft/forgets-its-vote",
@@ -405,7 +405,8 @@ static void a_failure_of_transactions_names_the_key_the_clients_and_the_values(v
     next_op(f, OP_READ, "[1,2]");
     next_op(f, OP_READ, "[1,3,2]");
     check_page(f, "list-append");
-    assert_true(has(f->page, "Key k: T1 (client 3) read 2 as element 2 of the list, but T2 (client 4) read 3 there"));
+    assert_true(
+        has(f->page, "Key k: T1 read 2 as element 2 of the list, but T2 read 3 there (T1: client 3, T2: client 4)"));
     assert_true(has(f->page, "In technical terms: incompatible-order"));
 }
 

@@ -114,7 +114,7 @@ cd ..
 mv a a-longer-path
 cd a-longer-path
 run replay last
-expect_says "a replay that differs because the server has moved says so" "$err" 'the path of the target has changed'
+expect_said "a replay that differs because the server has moved says so" 0 'the path of the target has changed'
 cd ..
 [ "${1:-}" = check-all ] || finish
 
