@@ -93,8 +93,6 @@ struct observed { /* what the checks need besides the history */
     struct terms terms;
     struct node_exit *exits;
     size_t exits_count, exits_capacity;
-    uint8_t *error_kinds; /* the enum error_kind of each operation */
-    size_t error_kinds_capacity;
     char *no_effect; /* the first reason why a fault had no effect, or NULL */
     uint64_t next_sample_ns;
     struct latest_answer {
@@ -328,7 +326,6 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
 void requests_ended(struct runner *r, const struct completion *c);
 /* Returns true if the request succeeded, or the system answered that a comparison did not match. */
 bool request_was_served(const struct completion *c);
-bool operation_was_served(const struct runner *r, uint32_t op);
 
 struct lateness find_late_windows(const struct runner *r); /* the caller frees start_ns */
 bool history_is_invalid(const struct runner *r);           /* see safety_is_violated */

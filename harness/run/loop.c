@@ -125,8 +125,6 @@ static void trace_invocation(const struct runner *r, uint32_t op) {
 static void note_invocation(struct runner *r, uint32_t op, bool is_extra) {
     r->history->extra[op] = is_extra;
     if (world_is_traced(r->world)) trace_invocation(r, op);
-    ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
-    r->seen.error_kinds[op] = ERROR_OTHER;
 }
 
 static void stop_at_operation(const struct runner *r, uint32_t op, bool ends) {
@@ -271,7 +269,6 @@ static void record_outcome(struct runner *r, struct completion c) {
     history_complete(r->history, c.op, now_ns(r), c.status, c.result, c.error);
     r->history->error_kind[c.op] = (uint8_t)c.error_kind;
     stop_at_operation(r, c.op, true);
-    if (!r->history->extra[c.op]) r->seen.error_kinds[c.op] = (uint8_t)c.error_kind;
 }
 
 static void end_operation(struct runner *r, const struct completion *c) {

@@ -69,12 +69,6 @@ bool request_was_served(const struct completion *c) {
     return c->result.kind != VALUE_NIL || c->error_kind == ERROR_MISMATCH;
 }
 
-bool operation_was_served(const struct runner *r, uint32_t op) {
-    const struct history *h = r->history;
-    return request_was_served(
-        &(struct completion){.status = h->status[op], .result = h->result[op], .error_kind = r->seen.error_kinds[op]});
-}
-
 bool runner_has_sent(const struct runner *r, uint16_t f) {
     return r->seen.requests.functions >> f & 1;
 }
@@ -101,7 +95,6 @@ void observed_free(struct observed *o) {
     polled_roles_free(&o->roles);
     free(o->terms.claims);
     free(o->exits);
-    free(o->error_kinds);
     free(o->no_effect);
 }
 

@@ -25,7 +25,7 @@ const struct field load_facts_fields[] = {
 static bool checks_values(const struct scenario *s) {
     for (size_t i = 0; i < s->checks_count; i++)
         if (s->checks[i].kind != CHECK_SERVICE && !s->checks[i].of_service) return true;
-    return false;
+    return s->checks_count == 0; /* a scenario that lists none gets those of its workload */
 }
 
 static struct sent_kind sent_kind_of(struct history *h, const struct request_kind *k) {

@@ -54,7 +54,7 @@ static void run_checks(const struct judge *j, struct check_list *c) {
     checks_insert(c, exits.verdict == VERDICT_INVALID && !recovery_has_dead_node(f) ? first_timed : c->count, exits,
                   TRAIT_NEEDS_MACHINE | TRAIT_IN_SUMMARY);
     add_check(c, logs_check(f), TRAIT_NEEDS_MACHINE);
-    add_check(c, load_check(f), TRAIT_LOAD);
+    add_check(c, load_check(f), TRAIT_LOAD | (f->load.checks_values ? 0 : TRAIT_IN_SUMMARY));
     add_check(c, crashes_check(f), TRAIT_IN_SUMMARY);
     add_check(c, faults_check(f), 0);
     if (f->setup.machine.real_time) add_check(c, lateness_check(&f->setup.machine), 0);

@@ -47,6 +47,7 @@ static void scenario_check_run(const struct judge *j, const struct history *h, c
     struct check_options o = j->limits;
     /* Only reads show that writes survived a fault. But shrinking removes them if another check shows the failure. */
     o.needs_reads = h->faults_count && !j->facts->setup.lists_operations;
+    o.stale_refusals = j->facts->setup.target.stale_reads;
     checks_watch_interrupts(j->interrupts);
     switch (k->kind) {
     case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model, &o); break;
@@ -168,6 +169,17 @@ static void check_with_early_reads(const struct judge *j, const struct history *
     arena_free(&a);
 }
 
+/* The result describes `judged`, so it must say how that differs from the run's history. */
+static void note_excused_operations(const struct history *h, const struct history *judged, struct check_result *out) {
+    uint32_t reads = 0, writes = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        reads += h->status[op] == OP_OK && judged->status[op] == OP_FAIL;
+        writes += h->status[op] == OP_OK && judged->status[op] == OP_INFO;
+    }
+    result_left_out(out, reads, "reads", "allowed to be stale");
+    result_left_out(out, writes, "acknowledgements", "just before the final reads");
+}
+
 /* Runs the check up to three times, since fewer reads give a better explanation: first without stale reads, which finds
  * lost and conflicting writes; then with the reads of `found`; then with all reads. Returns true if `found` is a
  * violation even when reads may be stale. */
@@ -177,7 +189,9 @@ static bool check_with_stale_reads(const struct judge *j, const struct scenario_
     struct history all = with_recent_writes_open(j->facts->history, &a), some = without_stale_reads(&all, &a);
     bool confirmed = false;
     scenario_check_run(j, &some, k, out);
-    if (out->verdict != VERDICT_INVALID) {
+    if (out->verdict == VERDICT_INVALID) {
+        note_excused_operations(j->facts->history, &some, out);
+    } else {
         for (uint32_t i = 0; i < found->ops_count; i++) some.status[found->ops[i]] = all.status[found->ops[i]];
         check_result_free(out);
         check_with_early_reads(j, &some, k, out);

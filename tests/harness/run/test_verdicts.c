@@ -228,8 +228,7 @@ static void add_transaction(struct runner *r, const char *name, enum op_status s
     struct value list = history_list(h, step, 3), steps = history_list(h, &list, 1);
     uint32_t op = history_invoke(h, 0, 0, 100, 0, OP_TXN, NO_STRING, steps);
     history_complete(h, op, 1, status, VALUE_OF_NIL, reason ? history_intern(h, reason) : NO_STRING);
-    ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
-    r->seen.error_kinds[op] = (uint8_t)kind;
+    h->error_kind[op] = (uint8_t)kind;
     requests_sent(r, 0, &(struct world_op){.op = op, .f = OP_TXN, .key = NO_STRING, .argument = steps}, 0);
     requests_ended(r, &(struct completion){.op = op, .status = status, .error_kind = kind});
 }
