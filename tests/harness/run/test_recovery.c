@@ -1,7 +1,12 @@
 /* The check `recovers`: which nodes must serve again, and what it measures. */
 /* Tier: check */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
 #include "tests/harness/run/run_bench.h"
-#include "tests/support.h"
 
 /* A third-party system whose third node refuses probes, after so many clients have written through their own nodes. */
 static void expect_recovery(uint32_t clients, enum verdict verdict, const char *part) {
