@@ -69,7 +69,9 @@ static bool wait_for(struct filesystem *f, fuse_req_t request, uint64_t start_ns
 }
 
 static bool wait_io_delay(struct filesystem *f, fuse_req_t request, const struct disk_condition *c) {
-    return c->io_delay_ns == 0 || wait_for(f, request, monotonic_ns(), c->io_delay_ns, &f->condition.io_delay_ns);
+    if (c->io_delay_ns == 0) return true;
+    filesystem_count(f, &f->counters.syncs_stalled, 1); /* before the wait, which may outlast the fault */
+    return wait_for(f, request, monotonic_ns(), c->io_delay_ns, &f->condition.io_delay_ns);
 }
 
 static void on_init(void *ctx, struct fuse_conn_info *c) {

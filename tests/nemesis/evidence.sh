@@ -20,7 +20,7 @@ check_nemeses() {
     expect_run "so is a function that had a fault still to start" 2 'nemesis 1 of 2 started no fault'
     try '' '{ kills, every { fault = process.pause(2), before = 1, min = 2, max = 2 } }'
     expect_run "and a schedule that has returned" 2 'nemesis 2 of 2'
-    try '' '{ kills, function(c) sleep(1.1) c:during(process.kill(1), 0.1) end }'
+    try '' '{ function(c) c:during(network.loss {}, 2) end, function(c) c:during(network.loss { p = 0 }, 1) end }'
     expect_run "the effects of another nemesis do not count" 2 'nemesis 2 of 2 started 1 fault without'
     try '' '{ kills, function(c) while true do sleep(1) print(c:leader()) end end, function() end }'
     expect_status "a nemesis that only watches owes nothing" 0

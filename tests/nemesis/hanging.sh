@@ -25,7 +25,7 @@ stall='disk.stall("all", { by = math.huge })' slow='disk.slow("all", { by = 3600
 hangs "$stall"
 hangs "$slow" --set costs=measured
 hangs 'network.delay { by = math.huge }'
-if can "hanging disks of processes" 'namespaces|ptrace|simulat.*|fuse'; then
+if can "hanging disks of processes" 'local|programs|fuse'; then
     hangs "$stall" --target raft:process=true
     hangs "$stall" --world local
     hangs "$slow" --world local

@@ -32,7 +32,6 @@ void deliveries_on_fault(struct injector *in, const struct fault_spec *spec, uin
         a.drift_ppm = (uint32_t)abs(spec->clock.drift_ppm);
         break;
     case FAULT_DISK:
-        a.at_once = kind_if(d->io_delay_ns, DELIVERY_STALL); /* no disk counts a write while it waits */
         a.on_use = kind_if(d->write_error_ppm || d->sync_error_ppm || d->capacity_bytes, DELIVERY_WRITE_ERROR) |
                    kind_if(d->read_error_ppm, DELIVERY_READ_ERROR) | kind_if(d->read_rot_ppm, DELIVERY_BAD_DATA) |
                    kind_if(d->sync_lie_ppm, DELIVERY_FALSE_SYNC) |

@@ -679,6 +679,7 @@ static void every_fault_of_links_takes_a_filter(void **state) {
         "partition.majority_minority { leader = 'minority', filter = 'udp' }",
         "partition.ring { filter = 'udp' }",
         "partition.bridge(nil, { filter = 'udp' })",
+        "partition.link(1, nil, { filter = 'udp' })",
         "partition.one_way(1, nil, { filter = 'udp' })",
         "partition.groups({ { 1 } }, { filter = 'udp' })",
         "network.delay { filter = 'udp' }",
@@ -700,7 +701,7 @@ static void every_fault_of_links_takes_a_filter(void **state) {
         struct error e = {""};
         struct script *s = load_text(scenario, NULL, &e);
         assert_non_null(s);
-        assert_int_equal(script_scenario(s)->needs & ~FAULT_CORRUPTION, 1u << FAULT_LINK | FAULT_LINK_FILTERS);
+        assert_int_equal(script_rehearse_needs(s) & ~FAULT_CORRUPTION, 1u << FAULT_LINK | FAULT_LINK_FILTERS);
         script_free(s);
         free(scenario);
     }

@@ -70,7 +70,7 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
     case FAULT_DISK:
         d = local_count_disk(h, node);
         struct fault_evidence e = disk_evidence(&d);
-        if (spec->disk.io_delay_ns) e.affected += d.writes + d.reads;
+        if (e.offered < e.affected) e.offered = e.affected; /* a write counts only when it has ended */
         return e;
     default: return (struct fault_evidence){0};
     }
