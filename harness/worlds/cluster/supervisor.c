@@ -68,7 +68,8 @@ void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, 
 }
 
 /* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
-static void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered) {
+/* Sets the node's `ended`. Returns the same text without the end of the log, which the caller frees. */
+static char *describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered) {
     struct node *n = &c->node[node];
     const struct program_state p = n->program[program];
     const char *log_path = c->host->node[node].log[program].path;
@@ -82,8 +83,10 @@ static void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int 
                  ordered ? "" : ", which harrow did not send");
     if (!ordered && p.restarts == 1) snprintf(again, sizeof again, ", and again when it was restarted");
     if (!ordered && p.restarts > 1) snprintf(again, sizeof again, ", and again after each of %u restarts", p.restarts);
-    snprintf(n->ended, sizeof n->ended, "%s%s%s%s; %s n%u%s%s%s", p.name, program ? " " : "", how, again,
-             *tail ? "the end of" : "see", node + 1u, strrchr(log_path, '/'), *tail ? ": " : "", tail);
+    char *summary = xformat("%s%s%s%s", p.name, program ? " " : "", how, again);
+    snprintf(n->ended, sizeof n->ended, "%s; %s n%u%s%s%s", summary, *tail ? "the end of" : "see", node + 1u,
+             strrchr(log_path, '/'), *tail ? ": " : "", tail);
+    return summary;
 }
 
 static int node_erase(struct cluster *c, uint8_t node, struct error *e) {
@@ -118,8 +121,8 @@ void node_note_disk(struct cluster *c, uint8_t node, uint64_t time_ns) {
     world_note_disk(&c->world, node, &counters, time_ns);
 }
 
-static void record_node_state(const struct cluster *c, uint8_t node, enum sample_kind kind) {
-    world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, NULL);
+static void record_node_state(const struct cluster *c, uint8_t node, enum sample_kind kind, const char *cause) {
+    world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, cause);
 }
 
 int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e) {
@@ -174,7 +177,7 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
         return -1;
     }
     if (!(n->programs >> program & 1)) return 0; /* the node has named programs instead */
-    if (c->start_ns && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP);
+    if (c->start_ns && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP, NULL);
     if (n->target && !n->runs)
         world_log(&c->world, node, "starts with %s", n->target->spec + strlen(c->target->spec) + 1);
     n->runs |= 1u << program;
@@ -223,15 +226,15 @@ void node_on_start_timer(struct cluster *c, uint8_t node) {
     }
 }
 
-/* A node is down when none of its programs runs. */
-static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program) {
+/* A node is down when none of its programs runs. `cause` is for reports, and may be NULL. */
+static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program, const char *cause) {
     c->node[node].has_served |= c->driver->report(c, node).has_served;
     node_note_disk(c, node, world_now_ns(&c->world));
     c->node[node].runs &= ~(1u << program);
     c->node[node].program[program].kill_due_ns = 0;
     if (c->node[node].runs) return;
     if (c->driver->stopped) c->driver->stopped(c, node);
-    record_node_state(c, node, SAMPLE_NODE_DOWN);
+    record_node_state(c, node, SAMPLE_NODE_DOWN, cause);
 }
 
 /* Returns whether the status shows a bug in `harrow node`. Exit codes 0 to 2 (after SIGTERM, a disk error or unusable
@@ -269,17 +272,18 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
     if (status == 0 && (n->restoring || (n->preparing && !ordered))) {
         if (n->restoring) log_node_event(c, node, "has restored the backup");
         n->restoring = n->preparing = false;
-        mark_stopped(c, node, program);
+        mark_stopped(c, node, program, NULL);
         node_restart(c, node);
         return;
     }
     if (report.status.up) p->restarts = 0;
-    describe_exit(c, node, program, status, ordered);
+    char *summary = describe_exit(c, node, program, status, ordered);
     n->exited_with_0 = status == 0;
     if (n->restoring && WIFEXITED(status) && WEXITSTATUS(status) == SHELL_NOT_FOUND)
         machine_fail(&c->machine, "this machine lacks a program that n%u needs: %s", node + 1u, n->ended);
     log_node_event(c, node, n->ended);
-    mark_stopped(c, node, program);
+    mark_stopped(c, node, program, summary);
+    free(summary);
     bool expected = !x.signal && (x.phase.leaving || (x.phase.joining && c->target->may_exit_joining));
     if (!ordered && !expected) {
         machine_on_exit(&c->machine, node, status);
@@ -301,7 +305,7 @@ void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs) {
     EACH_PLACE(node, nodes)
         EACH_PLACE(i, c->node[node].runs & programs) {
             if (c->driver->report(c, (uint8_t)node).status.up) c->node[node].program[i].restarts = 0;
-            mark_stopped(c, (uint8_t)node, (uint8_t)i);
+            mark_stopped(c, (uint8_t)node, (uint8_t)i, NULL);
         }
 }
 
