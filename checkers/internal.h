@@ -141,8 +141,8 @@ void result_judged_returns(struct check_result *out, const struct history *h); /
 /* Returns whether an operation succeeded. If none did, sets a valid result that judged nothing. */
 bool history_has_success(const struct history *h, struct check_result *out);
 /* For a valid result on registers: leaves out each refused cas that did not report the value that it found. The result
- * becomes unknown if one of them must have found the value that it expected. If refusals may be stale, by the model or by
- * the options, that counts only if no cas succeeded. */
+ * becomes unknown if one of them must have found the value that it expected. If refusals may be stale, by the model or
+ * by the options, that counts only if no cas succeeded. */
 void result_review_refusals(const struct history *h, bool may_be_stale, const struct check_options *o,
                             struct check_result *out);
 /* Sets an unknown verdict that only means that the history did not test the check. */

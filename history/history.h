@@ -263,7 +263,7 @@ void history_add_applied(struct history *h, uint64_t time_ns, const uint64_t *ap
 uint32_t history_sample_applied(const struct history *h, const struct sample *s, uint64_t *applied, uint32_t capacity);
 void history_moment(struct history *h, const char *text, uint64_t count); /* count 0 only registers it */
 
-/* Returns the kind of an error whose text comes from a user: from a target file, a recipe or a history file. This is the
+/* Returns the kind of an error whose text comes from a user: a target file, a recipe or a history file. This is the
  * only place that knows the documented words, such as "mismatch". */
 enum error_kind history_error_kind(const struct history *h, uint16_t f, struct value argument, enum op_status status,
                                    const char *reason);

@@ -68,8 +68,8 @@ static int value_take(lua_State *L, int at, struct work *w, uint32_t depth, stru
     return 0;
 }
 
-/* Takes the top value as the result, or raises an error. An object or a fraction may be what the system has answered, so
- * the failed call then has its JSON text as the result. */
+/* Takes the top value as the result, or raises an error. An object or a fraction may be what the system has answered,
+ * so the failed call then has its JSON text as the result. */
 static void result_take(lua_State *L, struct work *w) {
     struct error e, unused;
     int at = lua_gettop(L);

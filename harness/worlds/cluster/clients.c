@@ -328,7 +328,7 @@ static struct value result_for_history(const struct cluster_client *c, const str
     return value.kind == VALUE_LIST ? history_list_share(h, c->op.key, value) : value;
 }
 
-/* A read may return data that cannot be a value, such as a JSON object. The call then fails, with the text of the data as
+/* A read may return data that cannot be a value, such as a JSON object. The call then fails, with its text as
  * its result. If the first read that found anything did so, the target file does not understand the system's answers.
  * Otherwise it does, and the system has returned something that nobody wrote. */
 static bool read_has_found_data(struct cluster_client *c, enum third_party_status status,

@@ -75,7 +75,8 @@ expect_status "unless reads may be stale" 0
 echo "local set = {}
   return { doc = 'forgets its first element', node = function() return { argv = { 'sleep', '1000' } } end,
     ready = function() return true end, leader = function() return 1 end, open = function() return {} end,
-    promises = { reads = 'stale' }, operations = { read = function() return ok { table.unpack(set, #set > 20 and 2 or 1) } end,
+    promises = { reads = 'stale' }, operations = {
+      read = function() return ok { table.unpack(set, #set > 20 and 2 or 1) } end,
       ['set-add'] = function(_, _, element) set[#set + 1] = element return ok() end } }" >toy.lua
 scenario 'workload = set { keys = 1, clients = 1, rate = 50 }, checks = { check("set-full") }' --target ./toy.lua
 expect_said "reads that may be stale have still seen an element" 1 \

@@ -1,6 +1,7 @@
 /* Tests of third-party targets: errors in a file name their line; outcomes and values; calls end on time, even if they
  * are abandoned or loop forever; polling; and a real etcd if one is installed. */
 /* Tier: check real-time */
+#include "history/history.h"
 #include "tests/targets/runtime/target_file.h"
 
 #include <arpa/inet.h>
@@ -232,6 +233,12 @@ static void changes_are_built_on_conditional_writes(void **state) {
     target_end(f);
 }
 
+/* The pool leaves a reason of the target file to history_error_kind, which knows the operation. */
+static enum error_kind kind_of_failed_cas(enum error_kind of_pool, const char *reason) {
+    assert_int_equal(of_pool, ERROR_OTHER);
+    return history_error_kind(NULL, OP_CAS, VALUE_OF_NIL, OP_FAIL, reason);
+}
+
 static void an_error_is_info_for_writes_and_fail_for_reads(void **state) {
     struct fixture f = target_start("read = function() error('broken') end, write = function() error('broken') end,\n"
                                     "add = function() return 5 end, cas = function() return fail('mismatch') end",
@@ -246,7 +253,7 @@ static void an_error_is_info_for_writes_and_fail_for_reads(void **state) {
     a = pool_call(f.pool, "cas", nothing, PATIENCE_NS);
     assert_int_equal(a.status, THIRD_PARTY_FAIL);
     assert_string_equal(a.text, "mismatch");
-    assert_int_equal(a.error_kind, ERROR_MISMATCH);
+    assert_int_equal(kind_of_failed_cas(a.error_kind, a.text), ERROR_MISMATCH);
     assert_int_equal(pool_call(f.pool, "delete", nothing, PATIENCE_NS).status, THIRD_PARTY_FAIL);
     target_end(f);
 }
@@ -494,7 +501,7 @@ static void etcd_serves_and_a_stopped_one_is_info(void **state) {
     if (a.status != THIRD_PARTY_OK) fail_msg("%s", a.text);
     a = pool_call(p, "cas", swap, PATIENCE_NS);
     assert_string_equal(a.text, "mismatch");
-    assert_int_equal(a.error_kind, ERROR_MISMATCH);
+    assert_int_equal(kind_of_failed_cas(a.error_kind, a.text), ERROR_MISMATCH);
     pair[0] = integer(1);
     pair[1] = integer(INT64_MAX);
     assert_int_equal(pool_call(p, "cas", swap, PATIENCE_NS).status, THIRD_PARTY_OK);
