@@ -20,6 +20,11 @@ static bool has_one_leader(const struct service_facts *s, const struct service_c
     return false;
 }
 
+/* A leader that was not seen for a while, as in a pause, only repeats its old claim. */
+static bool begins_to_lead(const struct role_span *before, const struct role_span *r) {
+    return r->role == ROLE_LEADER && !(before && before->role == ROLE_LEADER && before->term == r->term);
+}
+
 struct successions {
     uint64_t first_ns;       /* when the first leader appeared, or UINT64_MAX */
     uint64_t *start_ns;      /* when each new leader did, and then UINT64_MAX */
@@ -36,7 +41,7 @@ static struct successions find_successions(const struct timeline *t) {
     for (const struct role_span *r = s->roles; r < s->roles + s->roles_count && r->from_ns < t->facts->end_ns; r++) {
         const struct role_span *before = previous[r->node];
         previous[r->node] = r;
-        if (r->role != ROLE_LEADER || (before && before->role == ROLE_LEADER && before->term == r->term)) continue;
+        if (!begins_to_lead(before, r)) continue;
         const struct period *p = period_at(t, r->from_ns);
         all.first_ns = MIN(all.first_ns, r->from_ns);
         if (r->from_ns == all.first_ns || !p->healthy || !has_node(p->can_lead, r->node)) continue;
@@ -117,15 +122,17 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
     for (uint32_t i = 0; i < f->history->faults_count; i++)
         if (f->scopes[i].severity != SEVERITY_SLIGHT) allowed += k->per_fault;
     struct range elections = {0};
-    const struct role_span *leader = NULL, *excess = NULL;
+    const struct role_span *leader = NULL, *excess = NULL, *previous[NODES_MAX] = {NULL};
     for (const struct role_span *r = s->roles; r < s->roles + s->roles_count && r->from_ns < f->end_ns; r++) {
+        bool begins = begins_to_lead(previous[r->node], r);
+        previous[r->node] = r;
         if (r->role == ROLE_DOWN || !has_node(period_at(t, r->from_ns)->members, r->node)) continue;
-        if (leader && (r->term ? r->term > term : r->role == ROLE_LEADER && r->node != leader->node)) {
+        if (leader && (r->term ? r->term > term : begins && r->node != leader->node)) {
             if (elections.greatest++ == allowed) excess = r;
             elections.least += !follows_lateness(&f->late, r->from_ns);
         }
         term = MAX(term, r->term);
-        if (r->role == ROLE_LEADER) leader = r;
+        if (begins || (r->role == ROLE_LEADER && !leader)) leader = r;
     }
 
     service_decide(out, count_measurement(elections, allowed, "elections"));
