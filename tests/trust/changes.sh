@@ -91,6 +91,8 @@ try() { # changes...
     target=${targets[$(pick "form $*" $(fold -w 1 <<<"${forms,,}"))]}
     run run s.lua "${settings[@]}" --target "./toy/$target:bug=$defect" --seed 1 --no-report --json
     found=$(jq -r --arg c "$check" '[.verdict, (.checks[] | select(.name == $c).verdict)] | join(" ")' out.txt || true)
+    # Once a fault has begun, the exit of a node program is no longer a mistake in the protocol.
+    [ "$check" != protocol ] || found+=$(jq -r '.checks[] | select(.name == "exits") | " " + .verdict' out.txt || true)
     expect "$check catches $defect ($target, $workload, $fault) after changes: $*" [ "$found" = "invalid invalid" ]
 }
 

@@ -67,6 +67,7 @@ static void deliver(struct deliveries *all, const struct armed_fault *a, uint32_
     const struct fault_record *fault = &all->runner->history->faults[a->record];
     uint64_t end_ns = fault->end_ns == UINT64_MAX ? now_ns(all->runner) : fault->end_ns;
     uint64_t amount_ns = a->amount_ns + (end_ns - fault->start_ns) / PPM * a->drift_ppm;
+    if (kind == DELIVERY_STALL && amount_ns >= DISK_HANG_NS) amount_ns = end_ns - fault->start_ns;
     if (kind != DELIVERY_STALL && kind != DELIVERY_WRONG_CLOCK) amount_ns = 0;
     *at = all->count;
     ARRAY_ROOM(all->list, all->count, all->capacity);

@@ -32,7 +32,8 @@ struct incident { /* an exit or a failure */
 static bool is_cause(const struct facts *f, const struct delivery *d, struct incident x) {
     if (d->first_ns > x.time_ns || (d->node != x.node && d->kind != DELIVERY_WRONG_CLOCK)) return false;
     uint64_t end_ns = f->history->faults[d->fault].end_ns;
-    bool recent = x.time_ns <= end_ns || x.time_ns - end_ns <= NOTICE_NS, any = x.subject == SUBJECT_OTHER;
+    uint64_t after_ns = NOTICE_NS + (d->kind == DELIVERY_STALL ? d->amount_ns : 0);
+    bool recent = x.time_ns <= end_ns || x.time_ns - end_ns <= after_ns, any = x.subject == SUBJECT_OTHER;
     switch ((enum delivery_kind)d->kind) {
     case DELIVERY_WRITE_ERROR:
     case DELIVERY_READ_ERROR: return recent || x.phase.starting;
