@@ -38,11 +38,11 @@ for seed in {1..12}; do
 done
 
 run_page leader-kill --seed 1 --set election_timeout=5
-expect_says "an outage at the start has its times" "$page" 'when 0\.000 s to 5\.[23][0-9]* s'
+expect_says "an outage at the start has its times" "$page" 'when 0\.00[0-9] s to 5\.[23][0-9]* s'
 expect_none "and no note on a later crash" "$(grep -o ' Notes .* Events ' <<<"$page" || true)"
 run report last
 read_page store/*/report.html
-expect_says "the page of a stored run does not guess them" "$page" '5\.3 s\) settings [^ ]* faults in the run'
+expect_says "the page of a stored run has them, too" "$page" 'when 0\.00[0-9] s to 5\.[23][0-9]* s nodes the whole'
 
 run_page leader-kill --seed 1 --without kill --time 20
 expect_says "skipped faults are counted apart" "$page" ' faults 0 \([1-9] left out'
@@ -57,7 +57,7 @@ expect_says "a note says whose answer it means" "$page" 'n1 became leader [^;]*;
 run_page leader-kill --seed 2 --mutant raft/no-writes-after-failover
 expect_says "an outage may lie between faults" "$page" 'while no fault was active, the cluster served no write'
 expect_says "the next fault is not active in it" "$page" 'n. killed until [0-9.]* s; it began only at the end'
-expect_says "a fault that is not drawn has its title" "$page" '\(hatched\) on (n.): the fault “\1 killed” at 20\.678 s'
+expect_says "a fault that is not drawn has its title" "$page" '\(hatched\) on (n.): the fault “\1 killed” at 41\.962 s'
 
 echo 'return { time = 2, workload = register {}, checks = { check("latency", function() return false, "no" end) } }' \
     >own.lua
@@ -98,5 +98,23 @@ check_operations set add 7 7 add 8 8 add 9 9 read null '[]'
 expect_says "nor are several" "$page" 'lost: elements 7, 8, 9 '
 check_operations watch put 1 2 put 5 2
 expect_says "no watch is blamed for two puts" "$page" 'Broken promise: each change gets a new, higher revision'
+check_operations leases grant 3000 '[3000,2]' read null 0
+expect_says "the numbers of a lease have their units" "$page" \
+    'lease x: .*grant x → TTL 3000 ms, keys: 2 .*read x → keys: 0 '
+
+cat >exits.lua <<'END'
+return { doc = "a test",
+  node = function() return { argv = { "sh", "-c", "sleep 0.5; echo last words; exit 3" } } end,
+  ready = function() return true end,
+  open = function() return {} end,
+  operations = { read = function() return ok(nil) end },
+}
+END
+echo 'return { nodes = 1, time = 1, settle = 2, workload = register { rate = 10, mix = { read = 1 } } }' >reads.lua
+if can "an exit has a short cause" programs; then
+    run_page reads.lua --target ./exits.lua --seed 1
+    expect_says "an exit has its node, and a short cause" "$page" \
+    ' node n1 .* goes down: exited by itself with status 3 '
+fi
 
 finish

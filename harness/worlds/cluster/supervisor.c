@@ -67,8 +67,8 @@ void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, 
     }
 }
 
-/* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
-/* Sets the node's `ended`. Returns the same text without the end of the log, which the caller frees. */
+/* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM.
+ * Returns the same text without the end of the log, which the caller frees. */
 static char *describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered) {
     struct node *n = &c->node[node];
     const struct program_state p = n->program[program];
