@@ -53,7 +53,8 @@ const char *latency_worthless(const struct history *h, uint64_t main_ns);
 
 enum case_result { CASE_PASSED, CASE_FAILED, CASE_ERROR, CASE_SKIPPED, CASE_RESULTS };
 /* Returns a test case for the arrays below. `detail` says what happened and how to reproduce it, and may be NULL. The
- * caller may append the paths of reports to the member "reports". The summary shows a passed case if "notable" is true. */
+ * caller may append the paths of reports to the member "reports". The summary shows a passed case only if its
+ * member "notable" is true. */
 json_t *test_case_json(const char *file, const char *name, double seconds, enum case_result result, const char *detail);
 int report_junit(const char *path, const json_t *cases, struct error *e);
 int report_summary(const char *path, const json_t *cases, struct error *e); /* appends */

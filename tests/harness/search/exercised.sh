@@ -71,7 +71,8 @@ expect_said "an undecided run fails a suite, even if it also lacks evidence" 2 "
 
 scenario both.lua 'checks = { exercised_if("rare", false), check("vague", function() return heads or nil, "?" end) }'
 run hunt both.lua --seeds 1..8 --out results --json
-expect_run "a hunt tells the two kinds apart" 2 "$tails seeds are undecided.* vague.*$heads seeds are not exercised.* rare"
+expect_run "a hunt tells the two kinds apart" 2 \
+    "$tails seeds are undecided.* vague.*$heads seeds are not exercised.* rare"
 expect_same "in JSON, too" "8 $heads $tails" \
     "$(jq '.seeds_unknown, .seeds_not_exercised, .undecided_reasons[].count' out.txt | xargs)"
 expect "and on its page" grep -zq 'Undecided seeds.*vague.*did not exercise.*rare' results/hunt.html
@@ -90,7 +91,9 @@ scenario idle.lua 'nemesis = every { min = 0.5, max = 0.6, duration = 0.2, fault
 run test idle.lua --seeds 1..8
 expect_said "a kind of fault that never has an effect is named" 2 'no seed exercised .faults: [a-z ]*read'
 
-many() { scenario many.lua "nemesis = function() for i = 1, 200 do sometimes(('%$1d'):format(random(1e15)), true) end end"; }
+many() { # the length of each name
+    scenario many.lua "nemesis = function() for i = 1, 200 do sometimes(('%$1d'):format(random(1e15)), true) end end"
+}
 many 1
 run hunt many.lua --seeds 1..8 --json
 expect_same "a hunt counts over a thousand moments" "$(jq '[.moments | keys[] | tonumber?] | length' out.txt)" 1600
