@@ -98,7 +98,7 @@ check_operations set add 7 7 add 8 8 add 9 9 read null '[]'
 expect_says "nor are several" "$page" 'lost: elements 7, 8, 9 '
 check_operations watch put 1 2 put 5 2
 expect_says "no watch is blamed for two puts" "$page" 'Broken promise: each change gets a new, higher revision'
-check_operations leases:time-unit=ms grant 3000 '[3000,2]' read null 0
+check_operations leases:time-unit=ms grant 3000 '[3000,2]' read null 2 read null 0
 expect_says "the numbers of a lease have their units" "$page" \
     'lease x: .*grant x → TTL 3000 ms, keys: 2 .*read x → keys: 0 '
 
