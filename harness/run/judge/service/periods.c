@@ -147,7 +147,8 @@ static void find_stretch(struct sweep *s, struct period *p, uint32_t first_new) 
         for (uint32_t peer = 0; peer < s->facts->endpoints; peer++)
             if (p->damage.links[node] >> peer & 1) s->link_damaged_ns[node][peer] = p->to_ns;
 
-    bool begins = p->from_ns == 0 || !p[-1].healthy || !p->healthy || p[-1].voters != p->voters;
+    bool begins =
+        p->from_ns == 0 || !p[-1].healthy || !p->healthy || p[-1].voters != p->voters || p[-1].changing != p->changing;
     if (!begins) roles_advance(&s->roles, s->facts, p->from_ns - 1);
     for (uint32_t fault = first_new; fault < s->next_fault && !begins; fault++)
         begins = is_new_work(s, p - 1, p, fault);
