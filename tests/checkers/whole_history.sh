@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # What a result says is true of the whole history, errors decide only by their kind, and a map loses no value.
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
