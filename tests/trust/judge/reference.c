@@ -1,0 +1,441 @@
+/* The service-level checks of docs/reference/checks.md, in the order of that page. */
+#include "tests/trust/judge/reference.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "base/members.h"
+
+enum { ALL_REQUESTS = REQUEST_OTHER, VIEWS }; /* harrow looks at the reads, at the writes, and at all requests */
+
+struct interval {
+    int from, to;
+};
+
+static int within(const struct table *t, const struct service_check *k) {
+    if (k->limit_ns) return (int)(k->limit_ns / t->tick_ns);
+    int five_seconds = (int)(5 * NS_PER_S / t->tick_ns);
+    if (k->kind == SERVICE_AVAILABLE) return five_seconds;
+    return (t->failover ? t->failover : five_seconds) + (k->kind == SERVICE_MAJORITY_SERVES ? t->retry : 0);
+}
+
+static void raise_to(int *value, int at_least) {
+    *value = MAX(*value, at_least);
+}
+
+static int punctual_ticks(const struct ticks *x, int from, int to) {
+    int count = 0;
+    for (int tick = from; tick < to; tick++) count += !x->at[tick].late;
+    return count;
+}
+
+static uint8_t last_node(const struct table_request *q) {
+    return q->tries[q->tries_count - 1].node;
+}
+
+static bool in_view(const struct table_request *q, int view) {
+    return view == ALL_REQUESTS || q->class == view;
+}
+
+enum answers { ANY_ANSWER, MAYBE_OF_MAJORITY, SURELY_OF_MAJORITY };
+
+static bool is_answer(const struct ticks *x, const struct table_request *q, enum answers which) {
+    const struct tick_state *s = &x->at[q->to];
+    if (!q->served) return false;
+    if (which == ANY_ANSWER || !s->healthy) return true;
+    if (last_node(q) == NODE_NONE) return which == MAYBE_OF_MAJORITY;
+    return s->side[last_node(q)] & s->healthy;
+}
+
+struct outages {
+    size_t count;
+    struct outage {
+        int from, to;
+        bool answered;
+    } at[TABLE_ROWS];
+};
+
+static void find_outages(const struct ticks *x, int view, enum answers which, struct outages *out) {
+    bool sent[TABLE_TICKS] = {0}, answered[TABLE_TICKS] = {0};
+    EACH_ROW(q, x->table->requests)
+        if (in_view(q, view)) sent[q->from] = true, answered[q->to] |= is_answer(x, q, which);
+
+    struct outage *open = NULL;
+    out->count = 0;
+    for (int tick = 0; tick < TABLE_TICKS; tick++) {
+        if (open && answered[tick]) {
+            *open = (struct outage){open->from, tick, true};
+            open = NULL;
+        }
+        if (!open && sent[tick]) {
+            open = &out->at[out->count++];
+            *open = (struct outage){tick, tick, false};
+        }
+    }
+    EACH_ROW(q, x->table->requests)
+        if (open && in_view(q, view)) raise_to(&open->to, q->to);
+}
+
+struct attempts {
+    size_t count;
+    struct attempt {
+        int from, to;
+        bool served;
+    } at[TABLE_ROWS * TABLE_TRIES];
+};
+
+static int least_length(const struct ticks *x, struct interval outage, const struct attempts *attempts, int needed) {
+    int count = 0, first = TABLE_TICKS, length = 0;
+    EACH_ROW(a, *attempts)
+        if (outage.from <= a->from && a->from < outage.to) count++, first = MIN(first, a->from);
+    if (count < needed) return 0;
+
+    for (int tick = first; tick < outage.to; tick++) {
+        bool proven = false;
+        EACH_ROW(a, *attempts)
+            if (outage.from <= a->from && a->from < outage.to) proven |= tick < a->from ? !a->served : tick < a->to;
+        length += proven && !x->at[tick].late;
+    }
+    return length;
+}
+
+static struct interval part_of(const struct outage *o, struct interval owed) {
+    return (struct interval){MAX(o->from, owed.from), MIN(o->to, owed.to)};
+}
+
+static int longest_but(int *lengths, size_t count, uint32_t misses) {
+    qsort(lengths, count, sizeof *lengths, order_u32);
+    return count > misses ? lengths[count - 1 - misses] : 0;
+}
+
+struct intervals {
+    size_t count;
+    struct interval at[TABLE_TICKS];
+};
+
+/* Finds the intervals of the main phase in which the check is owed service, and that are not part of a longer one. */
+static void find_owed(const struct ticks *x, const struct service_check *k, struct intervals *out) {
+    out->count = 0;
+    for (int from = 0, to = 0; from < x->table->end; from++) {
+        int covered = MAX(from, to);
+        for (to = covered; to < x->table->end; to++) {
+            const struct active_faults *a = &x->at[to].faults;
+            if (k->kind == SERVICE_AVAILABLE ? !k->during && a->any_but_slight
+                                             : !a->any || to >= x->at[from].stretch_end)
+                break;
+        }
+        if (to > covered) out->at[out->count++] = (struct interval){from, to};
+    }
+}
+
+static int first_sent_from(const struct table *t, int view, int tick) {
+    EACH_ROW(q, t->requests)
+        if (in_view(q, view) && q->from >= tick) return q->from;
+    return TABLE_TICKS;
+}
+
+static struct judgement available(const struct ticks *x, const struct service_check *k) {
+    const struct table *t = x->table;
+    struct intervals owed;
+    find_owed(x, k, &owed);
+
+    int least = 0, greatest = 0;
+    for (int view = 0; view < VIEWS; view++) {
+        struct outages outages;
+        find_outages(x, view, ANY_ANSWER, &outages);
+        struct attempts attempts = {0};
+        EACH_ROW(q, t->requests)
+            if (in_view(q, view)) attempts.at[attempts.count++] = (struct attempt){q->from, q->to, q->served};
+
+        int leasts[TABLE_TICKS], greatests[TABLE_TICKS];
+        size_t count = 0;
+        EACH_ROW(interval, owed)
+            EACH_ROW(o, outages) {
+                struct interval part = part_of(o, *interval);
+                part.from = first_sent_from(t, view, part.from);
+                int length = part.to - part.from;
+                if (length <= 0) continue;
+                leasts[count] = least_length(x, part, &attempts, view == ALL_REQUESTS ? 1 : 3);
+                greatests[count++] = length;
+                if (view == ALL_REQUESTS && !o->answered && length > within(t, k)) raise_to(&greatest, length);
+            }
+        raise_to(&least, longest_but(leasts, count, k->misses));
+        raise_to(&greatest, longest_but(greatests, count, k->misses));
+    }
+
+    bool exercised = false;
+    EACH_ROW(interval, owed)
+        EACH_ROW(q, t->requests) exercised |= q->served && interval->from <= q->from && q->to < interval->to;
+    return judgement_of_range(least, greatest, within(t, k), exercised);
+}
+
+static void add_attempts_at_majority(const struct ticks *x, const struct table_request *q, struct attempts *out) {
+    bool in_series = false;
+    for (size_t i = 0; i < q->tries_count; i++) {
+        const struct table_try *y = &q->tries[i];
+        const struct tick_state *s = &x->at[y->from];
+        bool counts = in_mask(s->healthy, y->node) && !either_way(s->faults.links, y->node, q->endpoint);
+        if (counts && !in_series) out->at[out->count++].from = y->from;
+        if (counts) {
+            out->at[out->count - 1].to = y->to;
+            out->at[out->count - 1].served = q->served && i + 1 == q->tries_count;
+        }
+        in_series = counts;
+    }
+}
+
+static int next_possible_answer(const struct ticks *x, int view, int after) {
+    int next = TABLE_TICKS;
+    EACH_ROW(q, x->table->requests)
+        if (in_view(q, view) && q->to > after && is_answer(x, q, MAYBE_OF_MAJORITY)) next = MIN(next, q->to);
+    return next;
+}
+
+static struct judgement majority_serves(const struct ticks *x, const struct service_check *k) {
+    const struct table *t = x->table;
+    struct intervals owed;
+    find_owed(x, k, &owed);
+
+    int least = 0, greatest = 0;
+    for (int view = 0; view < VIEWS; view++) {
+        struct outages outages;
+        find_outages(x, view, SURELY_OF_MAJORITY, &outages);
+        struct attempts attempts = {0};
+        EACH_ROW(q, t->requests)
+            if (in_view(q, view)) add_attempts_at_majority(x, q, &attempts);
+
+        EACH_ROW(stretch, owed)
+            EACH_ROW(o, outages) {
+                struct interval part = part_of(o, *stretch);
+                raise_to(&greatest, part.to - part.from);
+                while (part.from < part.to) {
+                    struct interval certain = {part.from, MIN(part.to, next_possible_answer(x, view, part.from))};
+                    raise_to(&least, least_length(x, certain, &attempts, 3));
+                    part.from = certain.to;
+                }
+            }
+    }
+
+    int evidence = ALL_REQUESTS;
+    EACH_ROW(q, t->requests)
+        if (q->class == REQUEST_WRITE) evidence = REQUEST_WRITE;
+    bool exercised = false;
+    EACH_ROW(stretch, owed)
+        EACH_ROW(q, t->requests)
+            exercised |= in_view(q, evidence) && is_answer(x, q, SURELY_OF_MAJORITY) && stretch->from <= q->from &&
+                         q->to < stretch->to;
+    return judgement_of_range(least, greatest, within(t, k), exercised);
+}
+
+static bool stays_in_minority(const struct ticks *x, uint8_t node, const struct table_request *q) {
+    for (int tick = q->from; tick <= q->to; tick++)
+        if (!in_mask(x->at[tick].in_minority, node) || x->at[tick].side[node] != x->at[q->from].side[node])
+            return false;
+    return true;
+}
+
+static struct judgement minority_refuses(const struct ticks *x) {
+    int least = 0, greatest = 0;
+    bool exercised = false;
+    EACH_ROW(q, x->table->requests) {
+        if (q->class != REQUEST_WRITE) continue;
+        const struct tick_state *s = &x->at[q->from];
+        uint8_t first = q->tries[0].node;
+        exercised |= in_mask(s->in_minority & ~s->faults.paused, first) && s->role[first] != ROLE_DOWN &&
+                     !either_way(s->faults.cuts, first, q->endpoint);
+
+        bool possible = false;
+        EACH_NODE(n, x->table)
+            possible |= q->ok && (last_node(q) == n || last_node(q) == NODE_NONE) && stays_in_minority(x, n, q);
+        greatest += possible;
+        least += possible && last_node(q) != NODE_NONE;
+    }
+    return judgement_of_range(least, greatest, 0, exercised);
+}
+
+static bool has_role(const struct table *t, uint8_t role) {
+    EACH_ROW(s, t->roles)
+        if (s->role == role) return true;
+    return false;
+}
+
+static bool reports_roles(const struct table *t) {
+    return has_role(t, ROLE_FOLLOWER) || has_role(t, ROLE_CANDIDATE) || has_role(t, ROLE_LEADER);
+}
+
+static int first_leader_tick(const struct ticks *x, bool of_members) {
+    for (int tick = 0; tick < TABLE_TICKS; tick++)
+        EACH_PLACE(n, of_members ? x->at[tick].faults.members : first_nodes(x->table->nodes))
+            if (x->at[tick].role[n] == ROLE_LEADER) return tick;
+    return TABLE_TICKS;
+}
+
+static int last_seen_before(const struct ticks *x, uint32_t node, int tick) { /* -1 if never */
+    do tick--;
+    while (tick >= 0 && x->at[tick].role[node] == ROLE_NOT_SEEN);
+    return tick;
+}
+
+static bool begins_to_lead(const struct ticks *x, uint32_t node, int tick) {
+    if (x->at[tick].role[node] != ROLE_LEADER) return false;
+    int seen = last_seen_before(x, node, tick);
+    return seen < 0 || x->at[seen].role[node] != ROLE_LEADER || x->at[seen].term[node] != x->at[tick].term[node];
+}
+
+static int last_write_before(const struct table *t, int tick) {
+    int last = 0;
+    EACH_ROW(q, t->requests)
+        if (q->class == REQUEST_WRITE && q->served && q->to < tick) raise_to(&last, q->to);
+    return last;
+}
+
+static struct judgement new_leader(const struct ticks *x, const struct service_check *k) {
+    const struct table *t = x->table;
+    int first = first_leader_tick(x, false);
+    bool exercised = false, doubts_claims[TABLE_TICKS] = {0};
+    for (int tick = first + 1, previous = first; tick < t->end; tick++) {
+        int since = previous;
+        EACH_PLACE(n, x->at[tick].can_lead) {
+            if (!begins_to_lead(x, n, tick) || !x->at[tick].healthy) continue;
+            int last_write = last_write_before(t, last_seen_before(x, n, tick) + 1);
+            for (int i = MAX(since, last_write); i < tick; i++) doubts_claims[i] = true;
+            previous = tick;
+            exercised = true;
+        }
+    }
+
+    bool surely_led[TABLE_TICKS] = {0}, maybe_led[TABLE_TICKS] = {0};
+    for (int tick = first; tick < t->end; tick++) {
+        const struct tick_state *s = &x->at[tick];
+        EACH_PLACE(n, s->can_lead) {
+            surely_led[tick] |= s->role[n] == ROLE_LEADER && (in_mask(s->healthy, n) || !doubts_claims[tick]);
+            maybe_led[tick] |= s->role[n] == ROLE_LEADER || s->role[n] == ROLE_NOT_SEEN;
+        }
+    }
+
+    int least = 0, greatest = 0;
+    for (int from = first; from < t->end; from++) {
+        int end = MIN(t->end, x->at[from].stretch_end), to = from;
+        while (to < end && !maybe_led[to]) to++;
+        raise_to(&least, punctual_ticks(x, from, to));
+        while (to < end && !surely_led[to]) to++;
+        raise_to(&greatest, to - from);
+    }
+    return judgement_of_range(least, greatest, within(t, k), exercised);
+}
+
+static struct judgement stable_leader(const struct ticks *x, const struct service_check *k) {
+    const struct table *t = x->table;
+    int first = first_leader_tick(x, true), least = 0, greatest = 0;
+    uint32_t highest = 0, leaders = 0, limit = k->most;
+    for (int tick = 0; tick < t->end; tick++) {
+        const struct tick_state *s = &x->at[tick];
+        uint32_t term = highest, new_leaders = 0;
+        EACH_PLACE(n, s->faults.members) {
+            term = MAX(term, s->term[n]);
+            if (begins_to_lead(x, n, tick)) new_leaders |= 1u << n;
+        }
+        if (tick > first && (term ? term > highest : (new_leaders & ~leaders) != 0))
+            greatest++, least += !s->after_late;
+        highest = term;
+        if (new_leaders) leaders = new_leaders;
+    }
+    EACH_ROW(f, t->faults)
+        if (f->severity != SEVERITY_SLIGHT) limit += k->per_fault;
+    return judgement_of_range(least, greatest, limit, first < t->end);
+}
+
+static int last_index(const struct table *t, const struct table_sample *sample, uint32_t node) {
+    int index = 0;
+    for (const struct table_sample *s = t->samples.at; s <= sample; s++)
+        if (s->index[node] != NO_INDEX) index = s->index[node];
+    return index;
+}
+
+static int highest_index(const struct table_sample *sample, uint32_t nodes) {
+    int highest = NO_INDEX;
+    EACH_PLACE(n, nodes) raise_to(&highest, sample->index[n]);
+    return highest;
+}
+
+static struct judgement lag(const struct ticks *x, const struct service_check *k) {
+    const struct table *t = x->table;
+    int least = 0, greatest = 0;
+    bool exercised = false;
+    EACH_ROW(sample, t->samples) {
+        const struct tick_state *s = &x->at[sample->from];
+        uint32_t voters = s->faults.voters & ~s->faults.changing;
+        EACH_PLACE(n, voters) {
+            int highest = highest_index(sample, t->groups[n] & ~s->faults.changing & ~(1u << n));
+            bool reports = sample->index[n] != NO_INDEX;
+            if (highest == NO_INDEX || s->role[n] == ROLE_DOWN) continue;
+            exercised |= reports;
+            if (reports && !s->after_late) raise_to(&least, highest - sample->index[n]);
+            if (reports || in_mask(s->healthy, n)) raise_to(&greatest, highest - last_index(t, sample, n));
+        }
+    }
+    return judgement_of_range(least, greatest, k->most, exercised);
+}
+
+static bool owes_progress(const struct tick_state *s, uint32_t node) {
+    EACH_PLACE(n, s->can_lead)
+        if (either_way(s->faults.links, node, n)) return false;
+    return in_mask(s->healthy, node) && s->role[node] != ROLE_DOWN;
+}
+
+static struct judgement catches_up(const struct ticks *x, const struct service_check *k) {
+    const struct table *t = x->table;
+    const struct table_sample *samples_end = t->samples.at + t->samples.count;
+    int least = 0, greatest = 0;
+    uint32_t behind = 0, advanced = 0;
+    EACH_ROW(shown, t->samples)
+        EACH_NODE(n, t) {
+            const struct tick_state *s = &x->at[shown->from];
+            int goal = highest_index(shown, t->groups[n] & s->healthy & ~(1u << n));
+            if (goal == NO_INDEX || !owes_progress(s, n)) continue;
+            if (shown->index[n] >= goal && shown > t->samples.at && last_index(t, shown - 1, n) < goal)
+                advanced |= 1u << n;
+            if (last_index(t, shown, n) >= goal) continue;
+
+            behind |= 1u << n;
+            int end = shown->from;
+            while (end < s->stretch_end && owes_progress(&x->at[end], n)) end++;
+            for (const struct table_sample *later = shown; later < samples_end && later->from < end; later++) {
+                raise_to(&greatest, later->from - shown->from);
+                if (later->index[n] >= goal) {
+                    advanced |= 1u << n;
+                    break;
+                }
+                if (later->index[n] != NO_INDEX) raise_to(&least, punctual_ticks(x, shown->from, later->from));
+            }
+        }
+    return judgement_of_range(least, greatest, within(t, k), advanced && !(behind & ~advanced));
+}
+
+static struct judgement messages(const struct table *t, const struct service_check *k) {
+    if (!t->messages.clients) return JUDGED(IS_UNDECIDED);
+    if (!t->requests.count) return JUDGED(IS_NOT_EXERCISED);
+    double per_op = (double)t->messages.servers / (double)t->requests.count;
+    return judgement_of_range(per_op, per_op, k->per_op, true);
+}
+
+struct judgement reference_judge(const struct ticks *ticks, const struct service_check *k) {
+    const struct table *t = ticks->table;
+    if (k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_STABLE_LEADER) {
+        if (has_role(t, ROLE_PEER)) return JUDGED(IS_VALID);
+        if (t->several_leaders || !reports_roles(t)) return JUDGED(IS_UNDECIDED);
+    }
+    if ((k->kind == SERVICE_LAG || k->kind == SERVICE_CATCHES_UP) && !t->samples.count) return JUDGED(IS_UNDECIDED);
+
+    switch (k->kind) {
+    case SERVICE_AVAILABLE: return available(ticks, k);
+    case SERVICE_MAJORITY_SERVES: return majority_serves(ticks, k);
+    case SERVICE_MINORITY_REFUSES: return minority_refuses(ticks);
+    case SERVICE_NEW_LEADER: return new_leader(ticks, k);
+    case SERVICE_STABLE_LEADER: return stable_leader(ticks, k);
+    case SERVICE_LAG: return lag(ticks, k);
+    case SERVICE_CATCHES_UP: return catches_up(ticks, k);
+    case SERVICE_MESSAGES: return messages(t, k);
+    default: abort(); /* tests/trust/load/ has the reference for latency, throughput and success */
+    }
+}

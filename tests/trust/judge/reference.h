@@ -1,0 +1,37 @@
+/* The reference for the service-level checks. It steps through a table tick by tick, and tries all sets of nodes. */
+#pragma once
+
+#include "harness/script/script.h"
+#include "tests/trust/judge/table.h"
+
+enum { ROLE_NOT_SEEN = ROLE_DOWN + 1 };
+
+struct tick_state { /* the terms of "When a system owes service", during one tick */
+
+    struct active_faults {
+        bool any, any_but_slight;
+        uint32_t nodes, wall_clocks, paused; /* `nodes` have another fault than a wrong wall clock */
+        uint32_t links[TABLE_ENDPOINTS], cuts[TABLE_ENDPOINTS];
+        uint32_t voters, members, changing;
+    } faults;
+    uint32_t healthy, healthy_but_for_clocks, can_lead, in_minority, side[TABLE_NODES];
+    uint32_t regions[TABLE_NODES]; /* the endpoints of the clients to which a node has links without a fault */
+    uint64_t majorities;           /* bit s: the set s is a healthy majority, apart from wrong wall clocks */
+
+    uint8_t role[TABLE_NODES];
+    uint32_t term[TABLE_NODES];
+    bool new_work;   /* at the start of the tick */
+    int stretch_end; /* of the longest stretch that begins with this tick */
+    bool late, after_late;
+};
+struct ticks {
+    const struct table *table;
+    struct tick_state at[TABLE_TICKS];
+};
+void ticks_of_table(const struct table *t, struct ticks *out);
+
+static inline bool either_way(const uint32_t *links, uint32_t a, uint32_t b) {
+    return in_mask(links[a], b) || in_mask(links[b], a);
+}
+
+struct judgement reference_judge(const struct ticks *ticks, const struct service_check *k);

@@ -1,0 +1,150 @@
+/* The section "When a system owes service" of docs/reference/checks.md, for each tick of a table. */
+#include "base/members.h"
+#include "tests/trust/judge/reference.h"
+
+static void add_fault(struct active_faults *a, const struct table_fault *f) {
+    a->any = true;
+    if (f->severity == SEVERITY_SLIGHT) return;
+
+    a->any_but_slight = true;
+    if (f->severity == SEVERITY_WALL_CLOCK)
+        a->wall_clocks |= f->nodes;
+    else
+        a->nodes |= f->nodes;
+    if (f->pauses) a->paused |= f->nodes;
+    if (f->changes_members) a->changing |= f->nodes, a->members |= f->nodes;
+    for (int e = 0; e < TABLE_ENDPOINTS; e++) {
+        a->links[e] |= f->links[e];
+        if (f->cuts) a->cuts[e] |= f->links[e];
+    }
+}
+
+static bool is_active(const struct table_fault *f, int tick) {
+    return f->from <= tick && tick < f->to + f->lingers;
+}
+
+static bool begins_or_ends(const struct table *t, int tick) {
+    EACH_ROW(f, t->faults)
+        if (is_active(f, tick) != is_active(f, tick - 1)) return true;
+    EACH_ROW(m, t->members)
+        if (m->from == tick) return true;
+    return tick == 0;
+}
+
+static struct active_faults faults_at(const struct table *t, int tick) {
+    struct active_faults a = {.voters = first_nodes(t->nodes), .members = first_nodes(t->nodes)};
+    EACH_ROW(m, t->members)
+        if (m->from <= tick) a.voters = m->voters, a.members = m->voters | m->learners;
+    EACH_ROW(f, t->faults)
+        if (is_active(f, tick)) add_fault(&a, f);
+    return a;
+}
+
+/* Whether the answer to "is this set a majority?" is the given one, whichever nodes of an open change have a vote. */
+static bool majority_is_always(bool answer, const struct active_faults *a, uint32_t set) {
+    for (uint32_t voting = 0; voting <= a->changing; voting++) {
+        uint32_t voters = (a->voters & ~a->changing) | (voting & a->changing);
+        if ((2 * mask_count(set & voters) > mask_count(voters)) != answer) return false;
+    }
+    return true;
+}
+
+static bool is_healthy_but_for_clocks(const struct active_faults *a, const uint32_t *regions, uint32_t set) {
+    if ((set & ~a->voters) || (set & a->nodes)) return false;
+    EACH_PLACE(n, set)
+        if (!regions[n] || (a->links[n] & set)) return false;
+    return majority_is_always(true, a, set);
+}
+
+static bool reaches(const struct table *t, const struct active_faults *a, uint32_t from, uint32_t to) {
+    uint32_t reached = 1u << from;
+    EACH_NODE(round, t)
+        EACH_PLACE(n, reached) reached |= a->members & ~a->cuts[n];
+    return in_mask(reached, to);
+}
+
+static struct tick_state state_of(const struct table *t, struct active_faults a) {
+    struct tick_state s = {.faults = a};
+    EACH_NODE(n, t)
+        for (uint32_t e = t->nodes; e < t->endpoints; e++)
+            if (!either_way(a.links, n, e)) s.regions[n] |= 1u << e;
+
+    for (uint32_t set = 1; set <= first_nodes(t->nodes); set++) {
+        if (!is_healthy_but_for_clocks(&a, s.regions, set)) continue;
+        s.healthy_but_for_clocks |= set;
+        s.majorities |= UINT64_C(1) << set;
+        if (!(set & a.wall_clocks)) s.healthy |= set;
+    }
+
+    EACH_PLACE(n, a.members) {
+        uint32_t neighbours = 0;
+        EACH_PLACE(m, a.members) {
+            if (!either_way(a.cuts, n, m)) neighbours |= 1u << m;
+            if (in_mask(neighbours, m) || (reaches(t, &a, n, m) && reaches(t, &a, m, n))) s.side[n] |= 1u << m;
+        }
+        if (majority_is_always(false, &a, s.side[n])) s.in_minority |= 1u << n;
+        if (!in_mask(a.paused, n) && !majority_is_always(false, &a, neighbours)) s.can_lead |= 1u << n;
+    }
+    return s;
+}
+
+static bool gives_new_work(const struct table_fault *f, const struct tick_state *before,
+                           const struct tick_state *after) {
+    if (f->severity == SEVERITY_SLIGHT || f->severity == SEVERITY_WALL_CLOCK) return false;
+    if (f->severity == SEVERITY_STOPS && (f->nodes & before->healthy)) return true;
+    EACH_PLACE(n, before->healthy)
+        if (f->cuts && (f->links[n] & before->healthy)) return true;
+
+    EACH_PLACE(n, before->healthy & ~after->healthy_but_for_clocks)
+        if (before->role[n] == ROLE_LEADER || before->role[n] == ROLE_CANDIDATE) return true;
+    return false;
+}
+
+static int stretch_end(const struct ticks *ticks, int from) {
+    uint64_t majorities = UINT64_MAX;
+    uint32_t regions[TABLE_NODES];
+    memset(regions, 0xff, sizeof regions);
+
+    for (int tick = from; tick < TABLE_TICKS; tick++) {
+        const struct tick_state *s = &ticks->at[tick];
+        if (!s->healthy || (tick > from && s->new_work)) return tick;
+        majorities &= s->majorities;
+        EACH_NODE(n, ticks->table) {
+            regions[n] &= s->regions[n];
+            for (uint32_t set = 0; !regions[n] && set < 64; set++)
+                if (in_mask(set, n)) majorities &= ~(UINT64_C(1) << set);
+        }
+        if (!majorities) return tick;
+    }
+    return TABLE_TICKS;
+}
+
+void ticks_of_table(const struct table *t, struct ticks *out) {
+    struct tick_state *at = out->at;
+    out->table = t;
+    for (int tick = 0; tick < TABLE_TICKS; tick++) {
+        at[tick] = begins_or_ends(t, tick) ? state_of(t, faults_at(t, tick)) : at[tick - 1];
+        memset(at[tick].role, ROLE_NOT_SEEN, sizeof at[tick].role);
+    }
+    EACH_ROW(s, t->roles)
+        for (int tick = s->from; tick < s->to; tick++)
+            at[tick].role[s->node] = s->role, at[tick].term[s->node] = s->term;
+
+    int ten_seconds = (int)(10 * NS_PER_S / t->tick_ns);
+    EACH_ROW(w, t->late)
+        for (int tick = w->from; tick < w->to + ten_seconds && tick < TABLE_TICKS; tick++) {
+            at[tick].late |= tick < w->to;
+            at[tick].after_late = true;
+        }
+
+    for (int tick = 1; tick < TABLE_TICKS; tick++) {
+        at[tick].new_work = at[tick].faults.voters != at[tick - 1].faults.voters ||
+                            at[tick].faults.changing != at[tick - 1].faults.changing;
+        EACH_ROW(f, t->faults)
+            if (f->from == tick && gives_new_work(f, &at[tick - 1], &at[tick])) at[tick].new_work = true;
+    }
+    for (int tick = 0; tick < TABLE_TICKS; tick++) {
+        bool is_same = !begins_or_ends(t, tick) && at[tick - 1].stretch_end > tick;
+        at[tick].stretch_end = is_same ? at[tick - 1].stretch_end : stretch_end(out, tick);
+    }
+}

@@ -1,0 +1,167 @@
+/* Converts a table into facts, and reduces and prints one on which a test fails. */
+#include "tests/trust/judge/table.h"
+
+#include <stdio.h>
+
+#include "history/member_samples.h"
+
+static uint64_t ns(const struct table *t, int ticks) {
+    return (uint64_t)ticks * t->tick_ns;
+}
+
+static void add_faults(const struct table *t, struct history *h, struct facts *out) {
+    out->scopes = arena_alloc(&out->arena, (t->faults.count + 1) * sizeof *out->scopes);
+    EACH_ROW(f, t->faults) {
+        uint32_t i = history_fault_start(h, ns(t, f->from), "fault", "", "#000000");
+        history_fault_end(h, i, ns(t, f->to), 1, 1);
+        out->scopes[i] = (struct fault_scope){.nodes = f->nodes,
+                                              .lingers_ns = ns(t, f->lingers),
+                                              .pauses = f->pauses,
+                                              .cuts = f->cuts,
+                                              .changes_members = f->changes_members,
+                                              .severity = f->severity};
+        memcpy(out->scopes[i].links, f->links, sizeof f->links);
+    }
+}
+
+static void add_requests(const struct table *t, struct history *h, struct facts *out) {
+    struct service_facts *s = &out->service;
+    s->requests = arena_alloc(&out->arena, (t->requests.count + 1) * sizeof *s->requests);
+    s->tries = arena_alloc(&out->arena, (t->requests.count + 1) * TABLE_TRIES * sizeof *s->tries);
+    const uint16_t functions[] = {
+        [REQUEST_READ] = OP_READ, [REQUEST_WRITE] = OP_CAS, [REQUEST_OTHER] = history_function(h, "other")};
+
+    EACH_ROW(q, t->requests) {
+        uint8_t last = q->tries[q->tries_count - 1].node;
+        struct value argument =
+            q->class == REQUEST_WRITE ? history_pair(h, VALUE_OF_INT(0), VALUE_OF_INT(1)) : VALUE_OF_NIL;
+        uint32_t op = history_invoke(h, ns(t, q->from), ns(t, q->from), h->count, last, functions[q->class],
+                                     history_intern(h, "x"), argument);
+        history_complete(h, op, ns(t, q->to), q->ok ? OP_OK : OP_FAIL, VALUE_OF_NIL,
+                         q->ok ? NO_STRING : history_intern(h, q->served ? "mismatch" : "refused"));
+        s->requests[s->requests_count++] = (struct request){.sent_ns = ns(t, q->from),
+                                                            .ended_ns = ns(t, q->to),
+                                                            .op = op,
+                                                            .class = q->class,
+                                                            .first_node = q->tries[0].node,
+                                                            .last_node = last,
+                                                            .served = q->served,
+                                                            .ok = q->ok,
+                                                            .endpoint = q->endpoint};
+
+        if (q->tries_count == 1 && q->from % 4 == 0) continue; /* the facts may omit a single try */
+        for (const struct table_try *y = q->tries; y < q->tries + q->tries_count; y++)
+            s->tries[s->tries_count++] = (struct request_try){
+                .start_ns = ns(t, y->from), .end_ns = ns(t, y->to), .request = op, .node = y->node};
+    }
+}
+
+static void add_samples(const struct table *t, struct history *h) {
+    const struct table_members *m = t->members.at;
+    const struct table_sample *s = t->samples.at;
+    for (int tick = 0; tick < TABLE_TICKS; tick++) {
+        for (; m < t->members.at + t->members.count && m->from == tick; m++)
+            history_add_members(h, ns(t, tick),
+                                &(struct members){.voters = (uint16_t)m->voters, .learners = (uint16_t)m->learners});
+        for (; s < t->samples.at + t->samples.count && s->from == tick; s++) {
+            uint64_t applied[TABLE_NODES];
+            EACH_NODE(n, t) applied[n] = s->index[n] == NO_INDEX ? APPLIED_UNKNOWN : (uint64_t)s->index[n];
+            history_add_applied(h, ns(t, tick), applied, t->nodes);
+        }
+    }
+}
+
+void table_to_facts(const struct table *t, struct history *h, struct facts *out) {
+    *out = (struct facts){.history = h, .nodes = t->nodes, .endpoints = t->endpoints, .end_ns = ns(t, t->end)};
+    struct service_facts *s = &out->service;
+    *s = (struct service_facts){.several_leaders = t->several_leaders,
+                                .failover_ns = ns(t, t->failover),
+                                .retry_ns = ns(t, t->retry),
+                                .timeout_ns = ns(t, TABLE_TICKS),
+                                .messages = t->messages,
+                                .clients = TABLE_ROWS};
+    memcpy(s->groups, t->groups, sizeof t->groups);
+    add_faults(t, h, out);
+    add_requests(t, h, out);
+    add_samples(t, h);
+
+    s->roles = arena_alloc(&out->arena, (t->roles.count + 1) * sizeof *s->roles);
+    EACH_ROW(x, t->roles)
+        s->roles[s->roles_count++] = (struct role_span){
+            .from_ns = ns(t, x->from), .to_ns = ns(t, x->to), .term = x->term, .node = x->node, .role = x->role};
+
+    out->late = (struct lateness){.cause = "harrow was late", .cure = "use an idle machine"};
+    out->late.start_ns = arena_alloc(&out->arena, (t->late.count + 1) * sizeof *out->late.start_ns);
+    EACH_ROW(w, t->late) out->late.start_ns[out->late.count++] = ns(t, w->from);
+}
+
+static void print_fault(const struct table *t, const struct table_fault *f) {
+    static const char *const severities[] = {[SEVERITY_HINDERS] = "hinders",
+                                             [SEVERITY_STOPS] = "kills",
+                                             [SEVERITY_WALL_CLOCK] = "wall clock",
+                                             [SEVERITY_SLIGHT] = "slight"};
+    const char *kind = f->cuts              ? "cuts"
+                       : f->pauses          ? "pauses"
+                       : f->changes_members ? "changes"
+                                            : severities[f->severity];
+    printf("  %d-%d+%d fault: %s %s", f->from, f->to, f->lingers, kind,
+           f->nodes ? node_names_of(f->nodes).text : "links");
+    for (uint32_t e = 0; e < t->endpoints; e++)
+        if (f->links[e]) printf(", n%u > %s", e + 1, node_names_of(f->links[e]).text);
+    printf("\n");
+}
+
+static void print_request(const struct table_request *q) {
+    static const char *const classes[] = {"read", "write", "other"};
+    printf("  %d-%d %s from n%d, %s", q->from, q->to, classes[q->class], q->endpoint + 1,
+           q->ok       ? "ok"
+           : q->served ? "mismatch"
+                       : "failed");
+    for (const struct table_try *y = q->tries; y < q->tries + q->tries_count; y++)
+        printf(", %d-%d at %s", y->from, y->to, y->node == NODE_NONE ? "?" : node_names_of(1u << y->node).text);
+    printf("\n");
+}
+
+void table_print(const struct table *t) {
+    printf("  %u nodes, clients up to n%u, ticks of %g s, end %d, failover %d, retry %d, n1's group %s%s\n", t->nodes,
+           t->endpoints, ns_to_seconds(t->tick_ns), t->end, t->failover, t->retry, node_names_of(t->groups[0]).text,
+           t->several_leaders ? ", several leaders" : "");
+    EACH_ROW(f, t->faults) print_fault(t, f);
+    EACH_ROW(m, t->members)
+        printf("  %d voters %s, learners %s\n", m->from, node_names_of(m->voters).text,
+               node_names_of(m->learners).text);
+    EACH_ROW(s, t->roles)
+        printf("  %d-%d n%d %s, term %u\n", s->from, s->to, s->node + 1,
+               s->role == ROLE_DOWN ? "down" : history_role_names[s->role], s->term);
+    EACH_ROW(q, t->requests) print_request(q);
+    EACH_ROW(s, t->samples) {
+        printf("  %d indices", s->from);
+        EACH_NODE(n, t) printf(" %d", s->index[n]);
+        printf("\n");
+    }
+    EACH_ROW(w, t->late) printf("  %d-%d late\n", w->from, w->to);
+}
+
+void table_shrink(struct table *t, bool (*fails)(const struct table *, const void *), const void *context) {
+#define LIST(rows)                                                                                                     \
+    { &(rows).count, (char *)(rows).at, sizeof(rows).at[0] }
+    const struct {
+        size_t *count;
+        char *rows;
+        size_t row_size;
+    } lists[] = {LIST(t->late), LIST(t->samples), LIST(t->requests), LIST(t->roles), LIST(t->members), LIST(t->faults)};
+
+    for (bool shrunk = true; shrunk;) {
+        shrunk = false;
+        for (size_t l = 0; l < sizeof lists / sizeof *lists; l++)
+            for (size_t i = *lists[l].count; i-- > 0;) {
+                struct table before = *t;
+                char *row = lists[l].rows + i * lists[l].row_size;
+                memmove(row, row + lists[l].row_size, (--*lists[l].count - i) * lists[l].row_size);
+                if (fails(t, context))
+                    shrunk = true;
+                else
+                    *t = before;
+            }
+    }
+}

@@ -1,0 +1,83 @@
+/* A table is a small run that never took place: faults, members, roles, requests and indices, generated from a seed.
+ * The reference judge reads the table, and harrow's judge reads the same as `struct facts`.
+ *
+ * Times are ticks, and an interval includes its start but not its end. */
+#pragma once
+
+#include "tests/trust/judge/judgement.h"
+
+enum {
+    TABLE_NODES = 6, /* so that a set of sets of nodes fits into 64 bits */
+    TABLE_ENDPOINTS = TABLE_NODES + 3,
+    TABLE_TICKS = 400, /* everything has ended by then */
+    TABLE_TRIES = 3,
+    TABLE_ROWS = 256,
+    NO_INDEX = -1
+};
+
+struct table_fault {
+    int from, to, lingers;
+    uint32_t nodes, links[TABLE_ENDPOINTS];
+    enum fault_severity severity;
+    bool pauses, cuts, changes_members;
+};
+struct table_members {
+    int from;
+    uint32_t voters, learners;
+};
+struct table_role {
+    int from, to;
+    uint8_t node, role;
+    uint32_t term;
+};
+struct table_request {
+    int from, to;
+    uint8_t class, endpoint;
+    bool served, ok;
+    size_t tries_count;
+    struct table_try {
+        int from, to;
+        uint8_t node;
+    } tries[TABLE_TRIES];
+};
+struct table_sample {
+    int from;
+    int index[TABLE_NODES];
+};
+struct table_late {
+    int from, to;
+};
+
+#define ROWS_OF(type)                                                                                                  \
+    struct {                                                                                                           \
+        size_t count;                                                                                                  \
+        struct type at[TABLE_ROWS];                                                                                    \
+    }
+#define EACH_ROW(row, rows) for (__typeof__(&(rows).at[0]) row = (rows).at; row < (rows).at + (rows).count; row++)
+#define EACH_NODE(node, table) for (uint8_t node = 0; node < (table)->nodes; node++)
+
+struct table {        /* all rows are sorted by `from` */
+    uint64_t tick_ns; /* 1 ms, or more so that a table can outlast the effect of a late window */
+    uint32_t nodes, endpoints;
+    int end; /* of the main phase */
+    int failover, retry;
+    bool several_leaders;
+    uint32_t groups[TABLE_NODES];
+    struct message_counts messages;
+    ROWS_OF(table_fault) faults;
+    ROWS_OF(table_members) members; /* without any, all nodes vote */
+    ROWS_OF(table_role) roles;
+    ROWS_OF(table_request) requests;
+    ROWS_OF(table_sample) samples;
+    ROWS_OF(table_late) late;
+};
+
+void table_draw(struct table *t, struct prng *r);
+void table_add_slight_fault(struct table *t, struct prng *r);
+void table_renumber(struct table *t, struct prng *r); /* shuffles the nodes, and the regions */
+
+/* Fills an empty history, too. The caller frees out->arena. */
+void table_to_facts(const struct table *t, struct history *h, struct facts *out);
+void table_print(const struct table *t);
+/* Removes rows for as long as `fails` holds. */
+void table_shrink(struct table *t, bool (*fails)(const struct table *, const void *), const void *context);

@@ -1,0 +1,298 @@
+/* Generates tables. The system in them is often wrong, but the facts are possible: for example, a killed node is down
+ * and answers nothing. In most tables all times lie on a coarse grid, so that many events coincide. */
+#include <stdlib.h>
+
+#include "tests/trust/judge/table.h"
+
+#define ADD_ROW(rows, ...) (assert((rows).count < TABLE_ROWS), (rows).at[(rows).count++] = (__VA_ARGS__))
+#define SORT_ROWS(rows) qsort((rows).at, (rows).count, sizeof(rows).at[0], order_u32)
+
+enum { SETTLE_TICKS = 40 }; /* nodes are observed for this long after the main phase */
+
+struct drawing {
+    struct table *t;
+    struct prng *r;
+    int grid;
+};
+
+static int draw_time(const struct drawing *d, int low, int high) {
+    int first = (low + d->grid - 1) / d->grid, last = high / d->grid;
+    return d->grid * draw_between(d->r, first, last > first ? last : first);
+}
+
+static uint8_t draw_node(const struct drawing *d) {
+    return (uint8_t)prng_below(d->r, d->t->nodes);
+}
+
+static uint32_t draw_nodes(const struct drawing *d) {
+    uint32_t nodes = 1u << draw_node(d);
+    while (one_in(d->r, 3)) nodes |= 1u << draw_node(d);
+    return nodes;
+}
+
+static void draw_links(const struct drawing *d, struct table_fault *f) {
+    uint32_t clients = first_nodes(d->t->endpoints) & ~first_nodes(d->t->nodes);
+    uint32_t some = draw_nodes(d), others = one_in(d->r, 3) ? draw_nodes(d) : first_nodes(d->t->nodes);
+    if (one_in(d->r, 3) || !(others & ~some)) {
+        if (others & ~some) some |= clients & (uint32_t)prng_next(d->r);
+        others |= clients;
+    }
+    others &= ~some;
+
+    int direction = draw_between(d->r, 0, 7);
+    for (uint32_t e = 0; e < d->t->endpoints; e++) {
+        if (in_mask(some, e) && direction != 0) f->links[e] = others;
+        if (in_mask(others, e) && direction != 1) f->links[e] = some;
+    }
+}
+
+static struct table_fault draw_fault(const struct drawing *d, enum fault_severity severity) {
+    struct table_fault f = {.from = draw_time(d, 0, d->t->end - 1), .severity = severity};
+    f.to = draw_time(d, f.from, d->t->end);
+    bool on_links = severity != SEVERITY_WALL_CLOCK && one_in(d->r, 2);
+    if (on_links)
+        draw_links(d, &f);
+    else
+        f.nodes = draw_nodes(d);
+
+    f.cuts = severity == SEVERITY_STOPS && on_links;
+    f.pauses = severity == SEVERITY_STOPS && !on_links && one_in(d->r, 2);
+    if ((severity == SEVERITY_HINDERS || (severity == SEVERITY_SLIGHT && on_links)) && one_in(d->r, 2))
+        f.lingers = draw_time(d, 1, 10);
+    return f;
+}
+
+/* One change follows the other. Each takes effect while it is open, or is refused. */
+static void draw_members(const struct drawing *d) {
+    struct table *t = d->t;
+    struct table_members m = {.voters = (first_nodes(t->nodes) & ~draw_nodes(d)) | 1u << draw_node(d)};
+    ADD_ROW(t->members, m);
+
+    for (int from = draw_time(d, 1, t->end); from < t->end && t->faults.count < 8;) {
+        int to = draw_time(d, from + 1, (from + t->end) / 2);
+        uint32_t named = draw_nodes(d);
+        if (m.voters & ~named) {
+            ADD_ROW(t->faults,
+                    (struct table_fault){
+                        .from = from, .to = to, .nodes = named, .severity = SEVERITY_STOPS, .changes_members = true});
+            if (!one_in(d->r, 4)) {
+                m.from = draw_time(d, from + 1, to);
+                m.learners = one_in(d->r, 4) ? m.learners | named : m.learners & ~named;
+                m.voters = (m.voters ^ named) & ~m.learners;
+                ADD_ROW(t->members, m);
+            }
+        }
+        from = draw_time(d, to, to + t->end);
+    }
+}
+
+static bool is_stopped(const struct table *t, uint8_t node, int tick, bool by_pause) {
+    EACH_ROW(f, t->faults)
+        if (f->severity == SEVERITY_STOPS && !f->changes_members && f->pauses == by_pause && in_mask(f->nodes, node) &&
+            f->from <= tick && tick < f->to)
+            return true;
+    return false;
+}
+
+static bool is_member(const struct table *t, uint8_t node, int tick) {
+    uint32_t members = first_nodes(t->nodes);
+    EACH_ROW(m, t->members)
+        if (m->from <= tick) members = m->voters | m->learners;
+    EACH_ROW(f, t->faults)
+        if (f->changes_members && f->from <= tick && tick < f->to) members |= f->nodes;
+    return in_mask(members, node);
+}
+
+static void record_role(struct table *t, struct table_role role) {
+    EACH_ROW(s, t->roles)
+        if (s->to == role.from && s->node == role.node && s->role == role.role && s->term == role.term) {
+            s->to = role.to;
+            return;
+        }
+    if (t->roles.count < TABLE_ROWS) ADD_ROW(t->roles, role);
+}
+
+static void draw_roles(const struct drawing *d) {
+    struct table *t = d->t;
+    bool has_terms = !one_in(d->r, 4), is_polled = one_in(d->r, 2),
+         is_leaderless = !t->several_leaders && one_in(d->r, 30);
+    int steps_per_event = draw_between(d->r, 20, 80) / d->grid;
+    uint8_t role[TABLE_NODES] = {0};
+    uint32_t term[TABLE_NODES] = {0}, highest = 0, silent = 0;
+
+    for (int tick = 0; tick < t->end + SETTLE_TICKS; tick += d->grid) {
+        if (one_in(d->r, highest ? steps_per_event : 2)) {
+            uint8_t chosen = draw_node(d);
+            if (role[chosen] != ROLE_CANDIDATE) term[chosen] = ++highest;
+            role[chosen] = one_in(d->r, 3) ? ROLE_CANDIDATE : ROLE_LEADER;
+            EACH_NODE(n, t)
+                if (n != chosen && !one_in(d->r, 4)) role[n] = ROLE_FOLLOWER, term[n] = highest;
+        }
+        if (one_in(d->r, steps_per_event)) role[draw_node(d)] = ROLE_FOLLOWER;
+        if (is_polled && one_in(d->r, steps_per_event)) silent = one_in(d->r, 2) ? draw_nodes(d) : 0;
+
+        EACH_NODE(n, t) {
+            bool joins = t->members.count && is_member(t, n, tick) && !is_member(t, n, tick - d->grid);
+            if (joins) role[n] = ROLE_FOLLOWER, term[n] = 0; /* it starts with an empty disk */
+            struct table_role seen = {tick, tick + d->grid, n, role[n], has_terms ? term[n] : 0};
+            if (is_leaderless) seen.role = ROLE_PEER, seen.term = 0;
+            if (is_stopped(t, n, tick, false))
+                seen.role = ROLE_DOWN, seen.term = 0, role[n] = ROLE_FOLLOWER;
+            else if (in_mask(silent, n) || (is_polled && is_stopped(t, n, tick, true)))
+                continue;
+            record_role(t, seen);
+        }
+    }
+}
+
+static void draw_requests(const struct drawing *d) {
+    struct table *t = d->t;
+    int classes = draw_between(d->r, 1, 7), longest_try = draw_between(d->r, 1, 30);
+    int failing_classes = draw_between(d->r, 0, 7), failure_odds = draw_between(d->r, 2, 12);
+    int fails_from = draw_time(d, 0, t->end), fails_to = fails_from + draw_time(d, 0, t->end);
+    bool hides_nodes = one_in(d->r, 4);
+
+    for (int left = draw_between(d->r, 0, 50); left > 0; left--) {
+        struct table_request q = {.from = draw_time(d, 0, t->end - 1)};
+        do q.class = (uint8_t)draw_between(d->r, REQUEST_READ, REQUEST_OTHER);
+        while (!(classes >> q.class & 1));
+        q.endpoint = (uint8_t)draw_between(d->r, (int)t->nodes, (int)t->endpoints - 1);
+
+        uint8_t node;
+        q.to = q.from;
+        do {
+            int from = q.to + (q.tries_count && one_in(d->r, 3) ? d->grid : 0);
+            q.to = from + draw_time(d, 1, longest_try);
+            node = draw_node(d);
+            q.tries[q.tries_count++] =
+                (struct table_try){from, q.to, hides_nodes && one_in(d->r, 2) ? NODE_NONE : node};
+        } while (q.tries_count < TABLE_TRIES && one_in(d->r, 4));
+
+        bool fails = (failing_classes >> q.class & 1) && fails_from <= q.to && q.to < fails_to;
+        q.served = !fails && !one_in(d->r, failure_odds) && !is_stopped(t, node, q.to - 1, false) &&
+                   !is_stopped(t, node, q.to - 1, true);
+        q.ok = q.served && !(q.class == REQUEST_WRITE && one_in(d->r, 6));
+        ADD_ROW(t->requests, q);
+    }
+    SORT_ROWS(t->requests);
+}
+
+static void draw_samples(const struct drawing *d) {
+    struct table *t = d->t;
+    uint32_t shard = one_in(d->r, 4) ? draw_nodes(d) : 0, stuck = 0, silent = 0;
+    EACH_NODE(n, t) t->groups[n] = in_mask(shard, n) ? shard : first_nodes(t->nodes) & ~shard;
+
+    bool is_polled = one_in(d->r, 2);
+    int period = draw_time(d, 8, 30), written[2] = {0}, index[TABLE_NODES] = {0};
+    for (int tick = draw_time(d, 0, period); tick < t->end + SETTLE_TICKS; tick += period) {
+        written[0] += draw_between(d->r, 0, 3);
+        written[1] += draw_between(d->r, 0, 6);
+        if (one_in(d->r, 4)) stuck = one_in(d->r, 2) ? draw_nodes(d) : 0;
+        if (is_polled && one_in(d->r, 4)) silent = one_in(d->r, 2) ? draw_nodes(d) : 0;
+
+        struct table_sample s = {.from = tick};
+        EACH_NODE(n, t) {
+            int latest = written[in_mask(shard, n)];
+            bool is_down = is_stopped(t, n, tick, false), is_paused = is_stopped(t, n, tick, true);
+            if (is_down)
+                index[n] = draw_between(d->r, index[n] / 2, index[n]);
+            else if (!is_paused && !in_mask(stuck, n))
+                index[n] = one_in(d->r, 4) ? draw_between(d->r, index[n], latest) : latest;
+            s.index[n] = is_down || (is_paused && is_polled) || in_mask(silent, n) ? NO_INDEX : index[n];
+        }
+        ADD_ROW(t->samples, s);
+    }
+}
+
+static void draw_late_windows(const struct drawing *d) {
+    int length = (int)(LATE_WINDOW_NS / d->t->tick_ns);
+    for (int from = draw_time(d, 0, d->t->end / 2); from < d->t->end;) {
+        ADD_ROW(d->t->late, (struct table_late){from, from + length});
+        from += length * (one_in(d->r, 2) ? 1 : draw_between(d->r, 2, 200));
+    }
+}
+
+void table_draw(struct table *t, struct prng *r) {
+    static const int grids[] = {1, 5, 10, 10};
+    static const uint32_t sizes[] = {1, 2, 3, 3, 3, 4, 5, 5, 5, 6};
+    static const enum fault_severity severities[] = {SEVERITY_STOPS,      SEVERITY_STOPS,   SEVERITY_STOPS,
+                                                     SEVERITY_STOPS,      SEVERITY_HINDERS, SEVERITY_HINDERS,
+                                                     SEVERITY_WALL_CLOCK, SEVERITY_SLIGHT};
+    struct drawing d = {t, r, grids[prng_below(r, 4)]};
+
+    *t = (struct table){.nodes = sizes[prng_below(r, 10)]};
+    t->tick_ns = one_in(r, 4) ? LATE_WINDOW_NS : NS_PER_MS;
+    t->endpoints = t->nodes + (uint32_t)draw_between(r, 1, TABLE_ENDPOINTS - TABLE_NODES);
+    t->end = draw_time(&d, 100, 280);
+    t->failover = one_in(r, 4) ? 0 : draw_time(&d, 1, 40);
+    t->retry = draw_time(&d, 1, 20);
+    t->several_leaders = one_in(r, 30);
+    if (!one_in(r, 4)) {
+        t->messages.clients = (uint64_t)draw_between(r, 1, 100);
+        t->messages.servers = (uint64_t)draw_between(r, 0, 200);
+        t->messages.peers = t->messages.servers / 2;
+    }
+
+    for (int left = draw_between(r, 0, 5); left > 0; left--)
+        ADD_ROW(t->faults, draw_fault(&d, severities[prng_below(r, 8)]));
+    if (one_in(r, 4)) draw_members(&d);
+    SORT_ROWS(t->faults);
+    if (!one_in(r, 30)) draw_roles(&d);
+    draw_requests(&d);
+    if (!one_in(r, 30)) draw_samples(&d);
+    if (one_in(r, 4)) draw_late_windows(&d);
+}
+
+void table_add_slight_fault(struct table *t, struct prng *r) {
+    struct drawing d = {t, r, 1};
+    ADD_ROW(t->faults, draw_fault(&d, SEVERITY_SLIGHT));
+    SORT_ROWS(t->faults);
+}
+
+static uint32_t renumbered(uint32_t mask, const uint8_t *number) {
+    uint32_t result = 0;
+    for (uint32_t e = 0; e < TABLE_ENDPOINTS; e++)
+        if (in_mask(mask, e)) result |= 1u << number[e];
+    return result;
+}
+
+static void renumber_masks(uint32_t *masks, size_t count, const uint8_t *number) {
+    uint32_t old[TABLE_ENDPOINTS];
+    memcpy(old, masks, count * sizeof *masks);
+    for (size_t e = 0; e < count; e++) masks[number[e]] = renumbered(old[e], number);
+}
+
+static int order_roles(const void *a, const void *b) {
+    const struct table_role *x = a, *y = b;
+    return x->from != y->from ? x->from - y->from : x->node - y->node;
+}
+
+void table_renumber(struct table *t, struct prng *r) {
+    uint8_t number[TABLE_ENDPOINTS] = {0};
+    for (uint32_t e = 0; e < t->endpoints; e++) {
+        int other = draw_between(r, e < t->nodes ? 0 : (int)t->nodes, (int)e);
+        number[e] = number[other];
+        number[other] = (uint8_t)e;
+    }
+
+    renumber_masks(t->groups, t->nodes, number);
+    EACH_ROW(f, t->faults) {
+        f->nodes = renumbered(f->nodes, number);
+        renumber_masks(f->links, t->endpoints, number);
+    }
+    EACH_ROW(m, t->members) {
+        m->voters = renumbered(m->voters, number);
+        m->learners = renumbered(m->learners, number);
+    }
+    EACH_ROW(s, t->roles) s->node = number[s->node];
+    qsort(t->roles.at, t->roles.count, sizeof t->roles.at[0], order_roles);
+    EACH_ROW(q, t->requests) {
+        q->endpoint = number[q->endpoint];
+        for (size_t i = 0; i < q->tries_count; i++)
+            if (q->tries[i].node != NODE_NONE) q->tries[i].node = number[q->tries[i].node];
+    }
+    EACH_ROW(s, t->samples) {
+        struct table_sample old = *s;
+        EACH_NODE(n, t) s->index[number[n]] = old.index[n];
+    }
+}

@@ -1,0 +1,205 @@
+/* The checks exits, logs, assertions and terms agree with their definitions on generated facts. */
+/* Tier: ci */
+/* Tier: nightly 1 100000 */
+#include <math.h>
+#include <setjmp.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "harness/run/judge/judge.h"
+#include "tests/trust/judge/judgement.h"
+
+static struct node_phase draw_phase(struct prng *r) {
+    struct node_phase phase = {.starting = one_in(r, 3)};
+    phase.joining = phase.starting && one_in(r, 2);
+    phase.stopping = one_in(r, 10);
+    phase.leaving = one_in(r, 10);
+    return phase;
+}
+
+static void draw_deliveries(const struct drawn_facts *d, struct exit_facts *e) {
+    static const uint64_t amounts_ms[] = {10, 11, 999, 1000, 3000};
+    DRAWN_ARRAY(d, e->deliveries);
+    e->deliveries_count = prng_below(d->r, 6);
+    uint64_t start_ns = 0;
+    for (struct delivery *x = e->deliveries; x < e->deliveries + e->deliveries_count; x++) {
+        start_ns += drawn_ns(d, 4);
+        x->fault = history_fault_start(d->history, start_ns, "fault", "", "#000000");
+        x->node = drawn_node(d);
+        x->kind = (uint8_t)prng_below(d->r, DELIVERY_KINDS);
+        x->first_ns = start_ns + drawn_ns(d, 2);
+        x->last_ns = x->first_ns + (x->kind == DELIVERY_KILL || x->kind == DELIVERY_POWER_LOSS ? 0 : drawn_ns(d, 2));
+        if (x->kind == DELIVERY_STALL || x->kind == DELIVERY_WRONG_CLOCK)
+            x->amount_ns = amounts_ms[prng_below(d->r, 5)] * NS_PER_MS;
+        d->facts->scopes[x->fault].nodes = 1u << x->node;
+        if (!one_in(d->r, 10)) history_fault_end(d->history, x->fault, x->last_ns + drawn_ns(d, 2), 1, 1);
+    }
+}
+
+static void draw_exits(const struct drawn_facts *d, struct exit_facts *e) {
+    static const struct node_exit kinds[] = {{.status = 0},
+                                             {.status = 1},
+                                             {.status = 1, .subject = SUBJECT_IO},
+                                             {.status = 66, .subject = SUBJECT_MEMORY},
+                                             {.signal = SIGABRT},
+                                             {.signal = SIGKILL},
+                                             {.signal = SIGBUS, .subject = SUBJECT_IO},
+                                             {.signal = SIGSEGV, .subject = SUBJECT_MEMORY}};
+    DRAWN_ARRAY(d, e->exits);
+    e->exits_count = prng_below(d->r, 4);
+    uint64_t now_ns = 0;
+    for (struct node_exit *x = e->exits; x < e->exits + e->exits_count; x++) {
+        *x = kinds[prng_below(d->r, sizeof kinds / sizeof *kinds)];
+        x->time_ns = now_ns += drawn_ns(d, 10);
+        x->node = drawn_node(d);
+        x->phase = draw_phase(d->r);
+        x->failed_assertion = e->bundled && x->signal == SIGABRT;
+        x->text = history_intern(d->history, "ended");
+    }
+}
+
+static void draw_failures(const struct drawn_facts *d, struct exit_facts *e) {
+    DRAWN_ARRAY(d, e->failures);
+    e->failures_count = e->has_target_file ? prng_below(d->r, 5) : 0;
+    uint64_t now_ns = 0;
+    for (struct node_failure *x = e->failures; x < e->failures + e->failures_count; x++) {
+        x->time_ns = now_ns += drawn_ns(d, 8);
+        x->node = drawn_node(d);
+        x->kind =
+            (enum failure_kind)draw_between(d->r, 0, one_in(d->r, 3) ? FAILURE_WRONG_ASSERTION : FAILURE_ASSERTION);
+        x->subject = (uint8_t)draw_between(d->r, SUBJECT_OTHER, SUBJECT_MEMORY);
+        x->phase = draw_phase(d->r);
+        x->text = history_intern(d->history, "failed");
+        e->has_assertions |= x->kind == FAILURE_ASSERTION;
+    }
+}
+
+static void draw_claims(const struct drawn_facts *d, struct exit_facts *e) {
+    DRAWN_ARRAY(d, e->claims);
+    struct term_claim claim = {0};
+    for (int left = draw_between(d->r, 0, 6); left > 0; left--) {
+        claim.time_ns += drawn_ns(d, 4);
+        claim.restores += one_in(d->r, 5);
+        claim.term = prng_between(d->r, 1, 4);
+        claim.node = drawn_node(d);
+        bool is_new = true;
+        EACH_FACT(c, e->claims)
+            is_new &= c->node != claim.node || c->term != claim.term || c->restores != claim.restores;
+        if (is_new) e->claims[e->claims_count++] = claim;
+    }
+    e->restored = claim.restores > 0;
+}
+
+static void draw(const struct drawn_facts *d) {
+    struct exit_facts *e = &d->facts->exits;
+    e->bundled = one_in(d->r, 6);
+    e->has_target_file = !e->bundled;
+    e->may_exit = e->has_target_file && one_in(d->r, 8);
+    e->may_exit_joining = e->has_target_file && one_in(d->r, 2);
+    e->exact_terms = e->has_target_file && !one_in(d->r, 4);
+    e->looks_inside = !one_in(d->r, 10);
+    draw_deliveries(d, e);
+    draw_exits(d, e);
+    draw_failures(d, e);
+    draw_claims(d, e);
+}
+
+static bool loses_unsynced_data(const struct exit_facts *e, const struct delivery *x) {
+    EACH_FACT(lie, e->deliveries)
+        if (x->kind == DELIVERY_POWER_LOSS && lie->kind == DELIVERY_FALSE_SYNC && lie->node == x->node &&
+            lie->first_ns <= x->first_ns)
+            return true;
+    return false;
+}
+
+static bool has_cause(const struct facts *f, uint8_t node, uint64_t time_ns, uint8_t subject, struct node_phase phase) {
+    bool io_error_or_bad_data = false, other = false;
+    EACH_FACT(x, f->exits.deliveries) {
+        if (x->first_ns > time_ns) continue;
+        uint64_t end_ns = f->history->faults[x->fault].end_ns;
+        bool is_recent = time_ns <= end_ns || time_ns - end_ns <= 5 * NS_PER_S;
+        other |= x->kind == DELIVERY_WRONG_CLOCK && x->amount_ns > 10 * NS_PER_MS && is_recent;
+        if (x->node != node) continue;
+
+        io_error_or_bad_data |=
+            (x->kind == DELIVERY_WRITE_ERROR || x->kind == DELIVERY_READ_ERROR) && (is_recent || phase.starting);
+        io_error_or_bad_data |= x->kind == DELIVERY_BAD_DATA || loses_unsynced_data(&f->exits, x);
+        other |= x->kind == DELIVERY_STALL && x->amount_ns >= NS_PER_S && is_recent;
+        other |= (x->kind == DELIVERY_KILL || x->kind == DELIVERY_POWER_LOSS) && phase.starting;
+    }
+    return subject != SUBJECT_MEMORY && (io_error_or_bad_data || (other && subject == SUBJECT_OTHER));
+}
+
+static bool is_allowed(const struct exit_facts *e, uint8_t subject, struct node_phase phase) {
+    return subject != SUBJECT_MEMORY && (e->may_exit || phase.stopping || phase.leaving);
+}
+
+static struct judgement exits(const struct facts *f) {
+    const struct exit_facts *e = &f->exits;
+    int least = 0, greatest = 0;
+    EACH_FACT(x, e->exits) {
+        if (x->failed_assertion || is_allowed(e, x->subject, x->phase) ||
+            has_cause(f, x->node, x->time_ns, x->subject, x->phase))
+            continue;
+        if (e->may_exit_joining && x->phase.joining && !x->signal && x->subject != SUBJECT_MEMORY) continue;
+        least += x->signal != SIGKILL;
+        greatest++;
+    }
+    return judgement_of_range(least, greatest, 0, true);
+}
+
+static struct judgement logs(const struct facts *f) {
+    if (!f->exits.looks_inside) return JUDGED(IS_VALID);
+    double count = 0, missed = 0;
+    EACH_FACT(x, f->exits.failures) {
+        if (x->kind == FAILURE_WRONG_PATTERN) missed = INFINITY;
+        if (x->kind == FAILURE_LINE || (x->kind == FAILURE_PANIC && !is_allowed(&f->exits, x->subject, x->phase)))
+            count += !has_cause(f, x->node, x->time_ns, x->subject, x->phase);
+    }
+    return judgement_of_range(count, count + missed, 0, true);
+}
+
+static struct judgement assertions(const struct facts *f) {
+    if (!f->exits.looks_inside) return JUDGED(IS_VALID);
+    double count = 0, missed = 0;
+    EACH_FACT(x, f->exits.failures) {
+        if (x->kind == FAILURE_WRONG_ASSERTION) missed = INFINITY;
+        if (x->kind == FAILURE_ASSERTION)
+            count += x->subject != SUBJECT_IO || !has_cause(f, x->node, x->time_ns, x->subject, x->phase);
+    }
+    return judgement_of_range(count, count + missed, 0, true);
+}
+
+static struct judgement terms(const struct facts *f) {
+    const struct exit_facts *e = &f->exits;
+    if (!e->looks_inside || !e->exact_terms) return JUDGED(IS_VALID);
+    int count = 0;
+    EACH_FACT(c, e->claims) {
+        bool was_led = false;
+        EACH_FACT(earlier, e->claims)
+            was_led |= earlier < c && earlier->term == c->term && earlier->restores == c->restores;
+        count += was_led;
+    }
+    return judgement_of_range(count, count, 0, e->claims_count > 0);
+}
+
+static struct drawn_check checks[] = {
+    {exits_check, exits, {.check = "exits", .impossible = 1 << IS_NOT_EXERCISED}},
+    {logs_check, logs, {.check = "logs", .impossible = 1 << IS_NOT_EXERCISED}},
+    {assertions_check, assertions, {.check = "assertions", .impossible = 1 << IS_NOT_EXERCISED}},
+    {terms_check, terms, {.check = "terms", .impossible = 1 << IS_UNDECIDED}},
+};
+
+static void the_judge_agrees_with_the_reference(void **state) {
+    (void)state;
+    assert_true(drawn_checks_pass(draw, checks, sizeof checks / sizeof *checks));
+}
+
+int main(int argc, char **argv) {
+    drawn_options_parse(argc, argv, 10000);
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

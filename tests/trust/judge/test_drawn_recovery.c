@@ -1,0 +1,392 @@
+/* The checks recovers and members agree with their definitions on generated facts. */
+/* Tier: ci */
+/* Tier: nightly 1 100000 */
+#include <math.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <sys/param.h>
+
+#include <cmocka.h>
+
+#include "harness/run/judge/recovery.h"
+#include "tests/trust/judge/judgement.h"
+
+/* The reference comes first, because a run, and so the generator, goes on only after a wait that has succeeded. */
+
+#define NO_WAIT ((struct range){0, 0})
+
+static struct range elapsed(const struct facts *f, uint64_t from_ns, uint64_t to_ns) {
+    struct range r = NO_WAIT;
+    for (uint64_t now_ns = from_ns; now_ns < to_ns; now_ns += LATE_WINDOW_NS) {
+        bool is_late = false;
+        for (size_t i = 0; i < f->late.count; i++) is_late |= f->late.start_ns[i] == now_ns;
+        r.least += is_late ? 0 : LATE_WINDOW_NS;
+        r.greatest += LATE_WINDOW_NS;
+    }
+    return r;
+}
+
+static struct range wait_length(const struct facts *f, struct wait w, bool gave_up) {
+    return (struct range){w.missing_ns ? elapsed(f, w.from_ns, w.missing_ns).least + 1 : 0,
+                          gave_up ? UNBOUNDED : w.until_ns - w.from_ns};
+}
+
+static struct judgement judgement_of_time(struct range ns, uint64_t limit_ns) {
+    return judgement_of_range((double)ns.least / 1e6, ns.greatest == UNBOUNDED ? HUGE_VAL : (double)ns.greatest / 1e6,
+                              (double)limit_ns / 1e6, true);
+}
+
+static uint32_t leaders_among(const struct health_facts *h, uint32_t nodes) {
+    uint32_t leaders = 0;
+    EACH_PLACE(n, nodes & h->members)
+        if (h->nodes[n].role == ROLE_LEADER) leaders |= 1u << n;
+    return leaders;
+}
+
+static bool follows_a_leader(const struct health_facts *h, uint32_t node) {
+    for (int steps = h->nodes[node].third_party ? NODES_MAX : 1; steps >= 0 && in_mask(h->members, node); steps--) {
+        if (h->nodes[node].role == ROLE_LEADER) return true;
+        node = h->nodes[node].leader;
+    }
+    return false;
+}
+
+static bool leaders_are_in_order(const struct recovery_facts *v, const struct health_facts *h) {
+    if (v->several_leaders) return leaders_among(h, h->members);
+    EACH_PLACE(n, h->members) {
+        const struct node_view *node = &h->nodes[n];
+        uint32_t leaders = mask_count(leaders_among(h, node->group));
+        if (leaders > 1 || (!leaders && !node->third_party && node->role != ROLE_PEER)) return false;
+        EACH_PLACE(other, node->group & h->members)
+            if (node->leader != NODE_NONE && !follows_a_leader(h, other)) return false;
+    }
+    return true;
+}
+
+static uint64_t highest_applied(const struct health_facts *h, uint32_t nodes) {
+    uint64_t highest = 0;
+    EACH_PLACE(n, nodes & h->members)
+        if (h->nodes[n].has_index) highest = MAX(highest, h->nodes[n].applied_index);
+    return highest;
+}
+
+static bool is_behind(const struct recovery_facts *v, const struct health_facts *h, uint32_t n) {
+    const struct node_view *node = &h->nodes[n];
+    if (!node->has_index || !v->compares_states) return false;
+    if (node->third_party)
+        return h == &v->replicas &&
+               node->applied_index < MIN(highest_applied(&v->health, node->group), highest_applied(h, node->group));
+
+    uint32_t leaders = leaders_among(h, h->members);
+    EACH_PLACE(other, leaders ? leaders : h->members)
+        if (node->applied_index != h->nodes[other].last_index || node->last_index != h->nodes[other].last_index)
+            return true;
+    return false;
+}
+
+struct survey { /* masks of nodes */
+    uint32_t absent, behind, gaining, running, may_await_restart, dead;
+    bool in_order, differ, is_healthy;
+};
+
+static struct survey survey_of(const struct facts *f, const struct health_facts *h) {
+    const struct recovery_facts *v = &f->recovery;
+    struct survey s = {.in_order = leaders_are_in_order(v, h)};
+    EACH_PLACE(n, h->members) {
+        const struct node_view *node = &h->nodes[n];
+        if (!node->up || node->paused || node->silent) s.absent |= 1u << n;
+        if (is_behind(v, h, n)) s.behind |= 1u << n;
+        if (node->gained_ns && node->gained_ns + v->limit_ns / 4 >= h->wait.until_ns) s.gaining |= 1u << n;
+        if (node->exited && (node->exits >= 2 || node->exited_ns + 2 * NS_PER_S <= h->wait.until_ns)) s.dead |= 1u << n;
+        if (!node->exited && !node->paused) s.running |= 1u << n;
+        EACH_FACT(x, f->exits.deliveries)
+            if (x->node == n && x->kind == DELIVERY_WRITE_ERROR && x->last_ns > node->started_ns && node->third_party &&
+                in_mask(s.running, n))
+                s.may_await_restart |= 1u << n;
+        EACH_PLACE(other, h->members)
+            s.differ |= v->compares_states && !node->third_party && !is_behind(v, h, n) && !is_behind(v, h, other) &&
+                        node->state_hash != h->nodes[other].state_hash;
+    }
+    s.is_healthy = !s.absent && !s.behind && s.in_order && !s.differ;
+    return s;
+}
+
+static bool may_not_be_stuck(const struct health_facts *h, struct survey s) {
+    uint32_t failing = s.absent | s.behind, gaining = s.behind & s.gaining & ~s.absent;
+    uint32_t waiting = failing & s.may_await_restart;
+    EACH_PLACE(n, waiting ? failing : 0)
+        if (!(h->nodes[n].group & h->members & ~(failing & s.running))) waiting |= 1u << n;
+
+    if (s.differ) return false;
+    if (!s.in_order && !waiting) return !s.absent && gaining && !leaders_among(h, h->members);
+    return failing && !(failing & ~waiting & ~gaining);
+}
+
+static struct range wait_for_nodes(const struct facts *f, const struct health_facts *h) {
+    if (!h->wait.began) return NO_WAIT;
+    struct survey s = survey_of(f, h);
+    struct range length = wait_length(f, h->wait, !s.is_healthy);
+    if (may_not_be_stuck(h, s)) length.least = 0;
+    if (s.dead) length.least = h->wait.until_ns - f->recovery.healed_ns + 1;
+    return length;
+}
+
+static struct range wait_for_request(const struct facts *f, const struct request_wait *q) {
+    const struct history *h = f->history;
+    if (!q->tries || (q->served && q->tries <= MAX(5, f->nodes))) return NO_WAIT;
+    if (!q->served && q->may_fail) {
+        bool is_left_out = !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
+        return is_left_out ? NO_WAIT : (struct range){0, UNBOUNDED};
+    }
+    struct range length = elapsed(f, q->from_ns, q->failed_ns);
+    return q->served ? length : (struct range){length.least + 1, UNBOUNDED};
+}
+
+static bool digests_differ(const struct facts *f, bool *incomparable) {
+    const struct digest_view *digests = f->recovery.digests;
+    bool differ = false;
+    for (uint32_t a = 0; a < f->nodes; a++) {
+        *incomparable |= digests[a].missing;
+        EACH_PLACE(b, digests[a].group) {
+            if (!digests[a].known || !digests[b].known) continue;
+            if (strcmp(digests[a].version, digests[b].version) != 0)
+                *incomparable = true;
+            else
+                differ |= digests[a].hash != digests[b].hash;
+        }
+    }
+    return differ;
+}
+
+static struct range wait_for_digests(const struct facts *f) {
+    bool incomparable = false, differ = digests_differ(f, &incomparable);
+    return incomparable && !differ ? (struct range){0, UNBOUNDED} : wait_length(f, f->recovery.digest_wait, differ);
+}
+
+static struct judgement recovers(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    struct range longest = wait_for_nodes(f, &v->health);
+    longest = range_max(longest, wait_for_request(f, &v->final_reads.wait));
+    EACH_FACT(probe, v->probes) longest = range_max(longest, wait_for_request(f, probe));
+    longest = range_max(longest, wait_for_nodes(f, &v->replicas));
+    longest = range_max(longest, wait_for_digests(f));
+    if (v->stopped || v->final_reads.stalled_ns) longest.greatest = UNBOUNDED;
+    return judgement_of_time(longest, v->limit_ns);
+}
+
+static struct judgement members(const struct facts *f) {
+    const struct member_facts *m = &f->recovery.members;
+    if (m->has_conflict) return JUDGED(IS_INVALID);
+    if (!m->changes) return JUDGED(IS_VALID);
+
+    uint64_t limit_ns = MAX(20 * NS_PER_S, f->recovery.limit_ns);
+    struct range longest = NO_WAIT;
+    if (m->differing || m->unlisted || m->joint || m->open) {
+        bool is_stuck = m->differing || (!m->unlisted && (m->joint || m->asking));
+        longest = (struct range){is_stuck ? elapsed(f, m->from_ns, m->until_ns).least + 1 : 0, UNBOUNDED};
+    }
+
+    struct range ignored = elapsed(f, m->ignored_from_ns, m->ignored_until_ns);
+    if (m->ignored) longest = range_max(longest, (struct range){ignored.least + NS_PER_S, ignored.greatest + NS_PER_S});
+    return judgement_of_time(longest, limit_ns);
+}
+
+struct shape { /* of the generated system */
+    bool third_party, has_leader, has_indices;
+    uint32_t members, shard;
+};
+
+static uint32_t group_of(const struct shape *s, uint32_t node) {
+    return s->members & (in_mask(s->shard, node) ? s->shard : ~s->shard);
+}
+
+static struct wait draw_wait(const struct drawn_facts *d, uint64_t *now_ns, bool gives_up) {
+    struct wait w = {.began = true, .from_ns = *now_ns};
+    int limit_s = (int)(d->facts->recovery.limit_ns / NS_PER_S);
+    if (gives_up) {
+        w.missing_ns = *now_ns += d->facts->recovery.limit_ns + drawn_ns(d, 1);
+    } else if (one_in(d->r, 2)) {
+        w.missing_ns = *now_ns + drawn_ns(d, limit_s - 1);
+        *now_ns = w.missing_ns + NS_PER_S / 2 + drawn_ns(d, 1);
+    }
+    w.until_ns = *now_ns;
+    return w;
+}
+
+static void draw_defect(const struct drawn_facts *d, const struct shape *s, struct node_view *node, uint8_t number,
+                        uint64_t now_ns) {
+    enum { NOT_READY, EXITED, PAUSED, SILENT, LEADS, FOLLOWS_OTHER, OTHER_STATE, BEHIND };
+    int defect = draw_between(d->r, NOT_READY, BEHIND + 3), limit_s = (int)(d->facts->recovery.limit_ns / NS_PER_S);
+    if (!node->up || node->silent) return;
+
+    if (defect == NOT_READY || defect == EXITED || (defect == SILENT && s->third_party))
+        *node = (struct node_view){.up = defect == SILENT,
+                                   .silent = defect == SILENT,
+                                   .third_party = s->third_party,
+                                   .leader = NODE_NONE,
+                                   .group = node->group,
+                                   .started_ns = node->started_ns};
+    if (defect == EXITED) {
+        node->exited = true;
+        node->exited_ns = now_ns + drawn_ns(d, limit_s);
+        node->exits = (uint32_t)draw_between(d->r, 1, 2);
+    }
+    if (defect == PAUSED) node->paused = true;
+    if (defect == LEADS && s->has_leader) node->role = ROLE_LEADER, node->leader = number;
+    if (defect == FOLLOWS_OTHER && s->has_leader)
+        node->role = ROLE_FOLLOWER, node->leader = one_in(d->r, 3) ? NODE_NONE : drawn_node(d);
+    if (defect == OTHER_STATE) node->state_hash++;
+    if (defect >= BEHIND && node->has_index) {
+        node->applied_index -= prng_between(d->r, 1, 2);
+        node->state_hash += node->applied_index;
+        node->gained_ns = one_in(d->r, 3) ? 0 : now_ns + d->facts->recovery.limit_ns - drawn_ns(d, 1);
+    }
+}
+
+static bool draw_health(const struct drawn_facts *d, const struct shape *s, struct health_facts *h, uint64_t *now_ns) {
+    uint8_t leaders[2] = {NODE_NONE, NODE_NONE};
+    uint64_t index = prng_between(d->r, 10, 12);
+    h->members = s->members;
+    for (const uint8_t *n = d->number; n < d->number + d->facts->nodes; n++) {
+        if (!in_mask(s->members, *n)) continue;
+        size_t group = in_mask(s->shard, *n);
+        if (s->has_leader && leaders[group] == NODE_NONE) leaders[group] = *n;
+        h->nodes[*n] = (struct node_view){.up = true,
+                                          .third_party = s->third_party,
+                                          .leader = leaders[group],
+                                          .group = group_of(s, *n),
+                                          .role = leaders[group] == *n              ? ROLE_LEADER
+                                                  : s->has_leader || s->third_party ? ROLE_FOLLOWER
+                                                                                    : ROLE_PEER,
+                                          .has_index = s->has_indices,
+                                          .applied_index = index + 10 * group,
+                                          .last_index = index,
+                                          .started_ns = drawn_ns(d, 10)};
+    }
+    for (int left = draw_between(d->r, h == &d->facts->recovery.health ? -2 : 0, 3); left > 0; left--) {
+        uint8_t n = drawn_node(d);
+        draw_defect(d, s, &h->nodes[n], n, *now_ns);
+    }
+
+    bool is_healthy = survey_of(d->facts, h).is_healthy;
+    h->wait = draw_wait(d, now_ns, !is_healthy);
+    return is_healthy;
+}
+
+static bool draw_request(const struct drawn_facts *d, struct request_wait *q, uint64_t *now_ns) {
+    *q = (struct request_wait){
+        .served = !one_in(d->r, 8), .node = NODE_NONE, .name = "read", .key = "x", .error = "refused"};
+    q->tries = (uint32_t)draw_between(d->r, q->served ? 2 : 5, 7);
+    struct wait w = draw_wait(d, now_ns, !q->served);
+    q->from_ns = w.from_ns;
+    q->failed_ns = w.until_ns;
+    return q->served;
+}
+
+static bool draw_requests(const struct drawn_facts *d, struct recovery_facts *v, uint64_t *now_ns) {
+    if (one_in(d->r, 30)) {
+        v->final_reads.stalled_ns = 120 * NS_PER_S;
+        return false;
+    }
+    v->final_reads.failed = !draw_request(d, &v->final_reads.wait, now_ns);
+    if (v->final_reads.failed) return false;
+
+    for (int left = draw_between(d->r, 0, 2); left > 0; left--) {
+        struct request_wait *q = &v->probes[v->probes_count++];
+        bool served = draw_request(d, q, now_ns);
+        q->may_fail = one_in(d->r, 2);
+        q->last_served_ns = drawn_ns(d, 10);
+        if (!served && !q->may_fail) return false;
+    }
+    return true;
+}
+
+static void draw_digests(const struct drawn_facts *d, const struct shape *s, uint64_t *now_ns) {
+    struct recovery_facts *v = &d->facts->recovery;
+    uint32_t missing = drawn_nodes(d, 10), without_data = drawn_nodes(d, 10), upgraded = drawn_nodes(d, 10),
+             wrong = drawn_nodes(d, 6);
+    EACH_PLACE(n, s->members & ~without_data)
+        v->digests[n] = (struct digest_view){.known = !in_mask(missing, n),
+                                             .missing = in_mask(missing, n),
+                                             .group = group_of(s, n),
+                                             .hash = in_mask(wrong, n) ? 0 : group_of(s, n),
+                                             .version = in_mask(upgraded, n) ? "2" : "1",
+                                             .text = "digest"};
+
+    bool incomparable = false, differ = digests_differ(d->facts, &incomparable);
+    v->digest_wait = draw_wait(d, now_ns, differ || incomparable);
+    if (incomparable && !differ) v->digest_wait.missing_ns = 0;
+}
+
+static void draw_members(const struct drawn_facts *d, const struct shape *s, struct member_facts *m) {
+    *m = (struct member_facts){.changes = 1,
+                               .voters = s->members,
+                               .conflict_text = "conflict",
+                               .ignored_text = "add n1",
+                               .state_text = "state"};
+    m->has_conflict = !s->third_party && one_in(d->r, 10);
+    m->ignored = one_in(d->r, 4);
+    if (m->ignored) {
+        m->ignored_from_ns = drawn_ns(d, 5);
+        m->ignored_until_ns = m->ignored_from_ns + 17 * NS_PER_S + drawn_ns(d, 8);
+    }
+
+    m->differing = drawn_nodes(d, 15) & s->members;
+    m->unlisted = drawn_nodes(d, 15) & s->members & ~m->differing;
+    m->joint = one_in(d->r, 8);
+    m->open = one_in(d->r, 5);
+    m->asking = m->open && one_in(d->r, 2);
+    bool gives_up = m->differing || m->unlisted || m->joint || m->open;
+    m->from_ns = d->facts->end_ns;
+    m->until_ns =
+        m->from_ns + (gives_up ? MAX(20 * NS_PER_S, d->facts->recovery.limit_ns) + drawn_ns(d, 1) : drawn_ns(d, 19));
+}
+
+static void draw_disk_fault(const struct drawn_facts *d, struct exit_facts *e) {
+    uint64_t start_ns = drawn_ns(d, 10), end_ns = start_ns + drawn_ns(d, 10);
+    history_fault_end(d->history, history_fault_start(d->history, start_ns, "disk error", "", "#000000"), end_ns, 1, 1);
+    uint8_t kind = one_in(d->r, 4) ? DELIVERY_READ_ERROR : DELIVERY_WRITE_ERROR;
+    EACH_PLACE(n, drawn_nodes(d, 3))
+        e->deliveries[e->deliveries_count++] =
+            (struct delivery){.first_ns = start_ns, .last_ns = end_ns, .node = (uint8_t)n, .kind = kind};
+}
+
+static void draw(const struct drawn_facts *d) {
+    struct recovery_facts *v = &d->facts->recovery;
+    struct shape s = {.third_party = !one_in(d->r, 3)};
+    s.has_leader = !one_in(d->r, 4);
+    s.has_indices = !s.third_party || !one_in(d->r, 4);
+    s.members = (first_nodes(d->facts->nodes) & ~drawn_nodes(d, 10)) | 1u << d->number[0];
+    s.shard = s.third_party && one_in(d->r, 3) ? drawn_nodes(d, 2) : 0;
+
+    uint64_t now_ns = v->healed_ns = d->facts->end_ns;
+    v->limit_ns = (one_in(d->r, 4) ? 22 : 4) * NS_PER_S;
+    v->several_leaders = s.third_party && s.has_leader && one_in(d->r, 6);
+    v->compares_states = !one_in(d->r, 6);
+    DRAWN_ARRAY(d, v->probes);
+    DRAWN_ARRAY(d, d->facts->exits.deliveries);
+    if (!one_in(d->r, 4)) draw_disk_fault(d, &d->facts->exits);
+    if (one_in(d->r, 2)) draw_members(d, &s, &v->members);
+
+    if (!draw_health(d, &s, &v->health, &now_ns)) return;
+    v->stopped = one_in(d->r, 20);
+    if (v->stopped || !draw_requests(d, v, &now_ns) || !s.third_party) return;
+    if (draw_health(d, &s, &v->replicas, &now_ns) && v->compares_states) draw_digests(d, &s, &now_ns);
+}
+
+static struct drawn_check checks[] = {
+    {recovers_check, recovers, {.check = "recovers", .impossible = 1 << IS_NOT_EXERCISED}},
+    {members_check, members, {.check = "members", .impossible = 1 << IS_NOT_EXERCISED}},
+};
+
+static void the_judge_agrees_with_the_reference(void **state) {
+    (void)state;
+    assert_true(drawn_checks_pass(draw, checks, sizeof checks / sizeof *checks));
+}
+
+int main(int argc, char **argv) {
+    drawn_options_parse(argc, argv, 10000);
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
