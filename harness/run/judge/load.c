@@ -4,6 +4,10 @@
 
 #include "history/failures.h"
 #include "history/figures/figures.h"
+#include "history/lists.h"
+
+/* One or two requests can be lost with their connection. After this many, the system may refuse their kind. */
+#define ATTEMPTS_TO_DOUBT 3u
 
 struct load_counts {
     uint32_t all, ok;
@@ -36,6 +40,28 @@ static struct check_result report_undecodable(const struct history *h, const str
     if (h->node[op] != NODE_NONE) out.nodes = 1u << h->node[op];
     result_period(&out, h->invoke_ns[op], h->complete_ns[op]);
     return out;
+}
+
+static bool is_of_kind(const struct history *h, uint32_t op, const struct sent_kind *k) {
+    const char *name = history_text(h, k->name);
+    if (k->first_txn == UINT32_MAX) return strcmp(history_function_name(h, h->f[op]), name) == 0;
+    for (uint32_t i = 0; h->f[op] == OP_TXN && i < list_size(h->argument[op]); i++)
+        if (strcmp(step_name(h, h->pool[h->argument[op].first + i]), name) == 0) return true;
+    return false;
+}
+
+static bool some_kind_keeps_failing(const struct facts *f, const struct load_counts *c) {
+    const struct history *h = f->history;
+    for (uint16_t function = 0; function < OP_CUSTOM + h->custom_count; function++)
+        if (c->tried[function] >= ATTEMPTS_TO_DOUBT && !c->served[function]) return true;
+    for (size_t i = 0; i < f->load.kinds_count; i++) {
+        const struct sent_kind *k = &f->load.kinds[i];
+        if (k->served || (k->first_txn == UINT32_MAX && k->guess == NO_STRING)) continue;
+        uint32_t attempts = 0;
+        for (uint32_t op = 0; op < h->count; op++) attempts += !h->extra[op] && is_of_kind(h, op, k);
+        if (attempts >= ATTEMPTS_TO_DOUBT) return true;
+    }
+    return false;
 }
 
 /* Describes each kind of operation or transaction step that was never served. */
@@ -137,7 +163,7 @@ struct check_result load_check(const struct facts *f) {
     }
 
     result_judged(&out, c.all, "operations");
-    out.not_exercised = out.verdict == VERDICT_UNKNOWN && !c.undecodable;
+    out.not_exercised = out.verdict == VERDICT_UNKNOWN && !c.undecodable && !some_kind_keeps_failing(f, &c);
     buffer_free(&unserved);
     return out;
 }

@@ -50,6 +50,24 @@ static void the_kind_of_an_error_decides_and_not_its_text(void **state) {
     history_free(h);
 }
 
+static void a_kind_that_fails_three_times_is_undecided(void **state) {
+    for (int as_step = 0; as_step < 2; as_step++) {
+        struct history *h = history_new();
+        struct sent_kind kind = {history_intern(h, "write"), as_step ? 1 : UINT32_MAX, .guess = NO_STRING};
+        struct value step = history_pair(h, (struct value){.kind = VALUE_STRING, .string = kind.name}, NIL);
+        struct facts f = {.history = h, .load = {.kinds = &kind, .kinds_count = 1}};
+        add_op(h, 1, 0, 1, OP_TXN, "x", history_list(h, NULL, 0), OP_OK, NIL);
+        for (uint32_t failed = 1; failed <= 3; failed++) {
+            add_op(h, 1, failed, failed, as_step ? OP_TXN : OP_WRITE, "x", history_list(h, &step, 1), OP_FAIL, NIL);
+            struct check_result r = load_check(&f);
+            assert_int_equal(r.verdict, VERDICT_UNKNOWN);
+            assert_int_equal(r.not_exercised, failed < 3);
+            check_result_free(&r);
+        }
+        history_free(h);
+    }
+}
+
 static struct check_result checked(const struct history *h, const char *model) {
     struct check_result r;
     checker_check(checker_find(model), h, &(struct check_options){0}, &r);
@@ -71,6 +89,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(too_little_load_is_not_exercised),
         cmocka_unit_test(the_kind_of_an_error_decides_and_not_its_text),
+        cmocka_unit_test(a_kind_that_fails_three_times_is_undecided),
         cmocka_unit_test(an_untested_key_does_not_hide_an_undecided_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
