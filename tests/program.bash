@@ -44,6 +44,14 @@ expect_refused() {
     run "${@:3}"
     if [ "$status" -eq 254 ] && says "$err" "$2"; then ok "$1"; else not_ok "$1" "$(evidence)"; fi
 }
+# expect_same_again WHAT: after `run run ... --json`, harrow check gives the same results. It prints only nine digits.
+expect_same_again() {
+    cp out.txt first.json
+    run check last --json
+    expect_same "$1" '[]' "$(jq -cs 'map(.checks) as [$a, $b] | [($a, $b) | paths(type != "object" and type != "array")] |
+        unique | map(. as $p | [$p, ($a, $b | getpath($p))] |
+            select(.[1] != .[2] and (try (.[1] - .[2] | fabs > 1e-4) catch true)))' first.json out.txt)"
+}
 # expect_valid WHAT: of the last run, in real time. If harrow or the nodes were late, the checks that depend on time are
 # unknown, and the case counts as skipped. All other checks must be valid even then.
 expect_valid() {

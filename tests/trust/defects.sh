@@ -33,6 +33,7 @@ check_row() {
     absent) expect "$check is absent without evidence ($what)" [ "$found" = valid ] ;;
     *) not_ok "the row of $defect has a result" ;;
     esac
+    expect_same_again "the stored facts of $defect give the same results ($what)"
     # Rows that differ only in a check that the scenario need not ask for have the same correct run.
     ! says "$(sed -n '/^local checks/,/^}/p' "$here/defects.lua") expectations" "\<$check\>" || what+=", $check"
     [ "$part" = all ] && [ "$defect" != none ] && [ -z "${controlled[$what]:-}" ] || return 0

@@ -34,6 +34,7 @@ static struct duration_setting find_overlong_delay(const struct facts *f) {
     for (uint32_t i = 0; i < f->history->faults_count; i++) {
         const struct fault_record *fault = &f->history->faults[i];
         uint64_t ns = f->scopes[i].lingers_ns, healed_ns = f->recovery.healed_ns;
+        if (f->scopes[i].destroys) continue;
         if (ns > f->recovery.limit_ns && (fault->end_ns >= healed_ns || ns > healed_ns - fault->end_ns))
             return (struct duration_setting){"a delay", ns, .since_ns = fault->start_ns};
     }

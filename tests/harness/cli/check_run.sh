@@ -13,10 +13,10 @@ return { nodes = 3, time = 5, min_ops = 1, cluster = { reads = "local" }, client
 END
 run run stale.lua --seed 1 --json
 expect_status "stale reads are serializable" 0
-checks=$(jq .checks out.txt) id=$(jq -r .run out.txt)
+id=$(jq -r .run out.txt)
 rm stale.lua
-run check last --json
-expect_same "the results are those of the run" "$status $(jq .checks out.txt)" "0 $checks"
+expect_same_again "the results are those of the run"
+expect_status "and so is the status" 0
 expect_same "the JSON names the scenario's check" "$(jq -c '[.model, .check, .format, .not_repeated]' out.txt)" \
     '["list-append","list-append","store",null]'
 expect_same "a result has its measurement" \
