@@ -89,6 +89,8 @@ check_disks() {
     expect_run "or after a long stall" 0 'exits +valid .*\(disk stall\)'
     try "sleep 1; $write; exit 1" 'disk.stall(1, { by = 0.1 })'
     expect_run "but not after a short one" 1 'why +exits'
+    time=9 try "sleep 1; $write; sleep 7; exit 1" 'disk.stall(1, { by = math.huge })'
+    expect_run "nor long after its disk hung" 1 'why +exits'
     try "sleep 1; $write; exit 1" 'disk.lie(1)'
     expect_run "nor after a sync that lied, as long as it has power" 1 'why +exits'
 }

@@ -79,6 +79,12 @@ expect "the disks of a failed run come back" [ "$(cat "$folder/n2/disk/file")" =
 try 'printf "{\"antithesis_assert\": {\"assert_type\": \"always\", \"must_hit\": true, " >$ANTITHESIS_SDK_LOCAL_OUTPUT
     sleep 0.2; echo "\"hit\": true, \"condition\": false, \"message\": \"planted\"}}" >>$ANTITHESIS_SDK_LOCAL_OUTPUT'
 expect_run "so is a broken assertion" '[12]' 'assertions .*"planted" is false'
+quoting='{"assert_type": "always", "hit": true, "condition": false, "message": "input/output error"}'
+try "while echo a >file && sync file; do sleep 0.05; done
+    echo '{\"antithesis_assert\": $quoting}' >\$ANTITHESIS_SDK_LOCAL_OUTPUT; exit 1" '' \
+    'function(c) sleep(0.2) c:during(disk.error(2, { sync = 1 }), 0.5) end'
+expect_run "a failed sync excuses an assertion and an exit, each reported once" '[02]' \
+    'assertions +valid [^;]*explains  .* exits +valid'
 try '' 'node = function() return { programs = { { name = "a", argv = { "sleep", "1000" } },
       { name = "b", argv = { "sh", "-c", "echo last words; exit 3" } } } } end'
 expect_run "an exit comes with the end of the program's log" '(1|2|254)' 'b exited .*status 3.*/b.log: last words'
