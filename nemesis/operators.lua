@@ -287,7 +287,7 @@ end
 function operator.evacuate(given)
   local options = options_of("operator.evacuate", given, { limit = 0.2, notice = 3, times = math.huge })
   if options.limit == 0 then core.fail("operator.evacuate: limit must be above 0") end
-  return declare(options, { "members" }, function(cluster)
+  return declare(options, { "members", reacts = true }, function(cluster)
     if core.fixed() then core.fail("operator.evacuate: this target has a fixed membership") end
     if #cluster.regions < 2 then core.fail("operator.evacuate: the scenario needs at least two regions") end
     sleep(math.max(0, options.after - now()))

@@ -388,6 +388,7 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     phases_run(r);
     if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN) {
         status = r->halt == HALT_SCRIPT ? EXIT_USAGE : EXIT_INTERNAL;
+        out->refused_needs = script_refused_needs(r->script);
         error_set(e, "%s", r->failure.text);
         goto out;
     }

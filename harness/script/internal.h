@@ -51,9 +51,10 @@ struct lua_generator {
 };
 
 /* A mask of needs has the capabilities of nemesis/fault.h, and these bits. */
-#define NEEDS_OWN_CODE (UINT32_C(1) << 31)   /* it runs a function of the scenario, which may need anything */
-#define NEEDS_SOME_FAULT (UINT32_C(1) << 30) /* it is meant to start faults, even if their kinds are unknown */
-#define NEEDS_CAPABILITIES (NEEDS_SOME_FAULT - 1)
+#define NEEDS_OWN_CODE (UINT32_C(1) << 31)    /* it runs a function of the scenario, which may need anything */
+#define NEEDS_SOME_FAULT (UINT32_C(1) << 30)  /* it is meant to start faults, even if their kinds are unknown */
+#define NEEDS_NO_EVIDENCE (UINT32_C(1) << 29) /* it only reacts to the cluster, and may rightly do nothing */
+#define NEEDS_CAPABILITIES (NEEDS_NO_EVIDENCE - 1)
 #define NEEDS_DISKS (UINT32_C(1) << FAULT_POWER | UINT32_C(1) << FAULT_DISK)
 
 struct source_hints {            /* from the words in the scenario's files; see source_text.c */
@@ -114,7 +115,8 @@ struct script_nemeses {
     struct nemesis *running; /* or NULL */
     bool stopped, reseeded;
     enum { REHEARSAL_NONE, REHEARSAL_BEFORE_RUN, REHEARSAL_AFTER_RUN } rehearsal;
-    uint32_t asked;        /* in a rehearsal: the capabilities that the nemeses have asked for */
+    uint32_t asked;        /* the capabilities that the nemeses have asked for */
+    uint32_t refused;      /* for script_refused_needs */
     json_t *warnings;      /* for script_warning */
     int64_t parts_waiting; /* how many parts of staggered faults wait for their turn */
 };

@@ -49,3 +49,6 @@ struct nemesis_log {
 char *nemesis_log_describe(const struct nemesis_log *log, const struct failed_expectation *x);
 /* Whether a log that was read from a file has all its texts, and no index that is out of range. */
 bool nemesis_log_is_sound(const struct nemesis_log *log, uint32_t history_faults);
+
+struct script;
+uint32_t script_refused_needs(const struct script *s); /* the capabilities that the last refused fault needed, or 0 */

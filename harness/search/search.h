@@ -27,6 +27,7 @@ struct pool_report {
     uint64_t index;
     enum verdict verdict;
     bool interrupted, refused, crashed; /* `refused` means a bad scenario; `crashed` means that the worker died */
+    uint32_t refused_needs;             /* as in struct run_result */
     bool only_speed;                    /* as in run_result */
     bool only_untested;                 /* the run is unknown, but only by checks that were not exercised */
     uint64_t ops, ops_ok, events, trace_hash, end_ns;

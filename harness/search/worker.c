@@ -149,6 +149,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     out->interrupted = interrupted && *interrupted && (status || r->verdict == VERDICT_UNKNOWN);
     if (status) {
         out->refused = status == EXIT_USAGE;
+        out->refused_needs = r->refused_needs;
         out->crashed = !out->refused;
         out->verdict = VERDICT_UNKNOWN;
         snprintf(out->check, sizeof out->check, "%s", out->refused ? "scenario" : "internal-error");

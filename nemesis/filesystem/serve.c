@@ -44,8 +44,8 @@ static bool is_killed(pid_t thread) {
     return killed;
 }
 
-/* Waits for duration_ns from start_ns on. If the disk hangs, waits until `delay_ns`, a member of f->condition, no longer
- * says so. Returns false if the process is killed or the power is cut first. */
+/* Waits for duration_ns from start_ns on. If the disk hangs, waits until `delay_ns`, a member of f->condition, no
+ * longer says so. Returns false if the process is killed or the power is cut first. */
 static bool wait_for(struct filesystem *f, fuse_req_t request, uint64_t start_ns, uint64_t duration_ns,
                      const uint64_t *delay_ns) {
     bool aborted = false, hangs = duration_ns >= DISK_HANG_NS;

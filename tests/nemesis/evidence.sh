@@ -50,7 +50,7 @@ check_expectations() {
     try 'local strict = false' '{ kills, function() sleep(9) if strict then expect("off", false) end end,
       strict and function() expect("unused", false) end or nil }'
     expect_status "one that is switched off is not missed" 0
-    try 'local rounds = 0' '{ kills, function() while true do sleep(3) rounds = rounds + 1 print("round", rounds) end end },
+    try 'local rounds = 0' '{ kills, function() while true do sleep(3) rounds = rounds + 1 end end },
       checks = { check("rounds", function() return true, rounds .. " round" end) }'
     expect_run "a rehearsal leaves no trace" 0 'rounds +valid +1 round'
     try '' '{ kills, function() sleep(9) while true do end end }'
@@ -62,7 +62,8 @@ check_needs() {
     local unused='local all = { churn {}, process.preempt(1), network.loss { filter = "udp" } }
       local function unused(cluster) cluster:resize(5) end'
     grown=$(hash_of '' 'function(cluster) sleep(1) cluster:resize(4) end')
-    expect_same "the name of a parameter does not matter" "$grown" "$(hash_of '' 'function(c) sleep(1) c:resize(4) end')"
+    expect_same "the name of a parameter does not matter" "$grown" \
+        "$(hash_of '' 'function(c) sleep(1) c:resize(4) end')"
     expect_same "nor how a method is called" "$grown" \
         "$(hash_of 'local how = "resize"' 'function(c) sleep(1) c[how](c, 4) end')"
     expect_same "nor a branch that a rehearsal does not take" "$grown" \
@@ -72,6 +73,12 @@ check_needs() {
     try '' 'function(c) sleep(1) c:add() end'
     run test suite --target epaxos --seeds 1
     expect_says "a suite foresees that" "$err" 'left out suite/s.lua: .*members'
+    try '' kills && mv suite/s.lua suite/t.lua
+    try '' 'function(c) sleep(1) if c:status(1).last_index < 500 then c:start(process.preempt(1)) end end'
+    run test suite --seeds 1..2
+    expect_run "or else learns it from a run" 0 'left out suite/s.lua: it needs preempt'
+    run test suite/s.lua suite/t.lua --seeds 1
+    expect "but not for a scenario that is named" [ "$status" -ne 0 ]
 
     expect_same "unused code gets no spare places" "$(hash_of '' "$own")" "$(hash_of "$unused" "$own")"
     run test suite --target epaxos --seeds 1
@@ -95,7 +102,8 @@ check_lingering() {
     local serves='checks = { available { within = 1 } }'
     try '' "function(c) sleep(1) c:during(disk.stall('all', { by = 2 }), 0.5) end, $serves" --time 8
     expect_status "no service is owed while a sync is still stalled" 0
-    try '' "timeline { { 'kill', at = 1, lasts = 0.1, nodes = 1, forever = true }, { 'pause', at = 2, lasts = 4, nodes = 2 } },
+    try '' "timeline { { 'kill', at = 1, lasts = 0.1, nodes = 1, forever = true },
+      { 'pause', at = 2, lasts = 4, nodes = 2 } },
       checks = { majority_serves { within = 2 } }" --time 9
     expect_status "a destroyed node is part of no healthy majority" 0
 }

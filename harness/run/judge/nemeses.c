@@ -85,7 +85,7 @@ static void gather_evidence(struct judgement *j) {
     for (size_t i = 0; i < log->nemeses_count; i++) j->nemeses[i].effective |= log->nemeses[i].transfers > 0;
 }
 
-/* Makes the check not exercised. Returns true for the first such reason, for which the caller then writes the detail. */
+/* Makes the check not exercised. Returns true for the first such reason, whose detail the caller writes. */
 static bool is_first_miss(struct judgement *j, const char *reason) {
     if (j->out.not_exercised) return false;
     j->out.verdict = VERDICT_UNKNOWN;

@@ -328,7 +328,12 @@ static int core_begin_fault(lua_State *L) {
     if (unread) fields_end(&f);
     struct error e;
     uint32_t fault;
-    if (s->cluster->begin(s->cluster, r, &fault, &e)) script_fail(L, "%s: %s", r.name, e.text);
+    uint32_t needs = fault_needs(&r.spec) | (r.spec.link.corrupt_ppm || r.spec.link.damage_ppm ? FAULT_CORRUPTION : 0);
+    s->nemeses.asked |= needs;
+    if (s->cluster->begin(s->cluster, r, &fault, &e)) {
+        s->nemeses.refused = needs;
+        script_fail(L, "%s: %s", r.name, e.text);
+    }
     nemesis_log_fault(s, fault);
     lua_pushinteger(L, fault);
     return 1;

@@ -1,8 +1,8 @@
 /* Finds what the nemeses of a scenario need from the world.
  *
- * The library declares the needs of each fault when it builds one, and passes them on to what is built from faults. Only
- * the declarations of the listed nemeses refuse a run. A function of the scenario declares nothing. For it, harrow prepares
- * what it asks for in a rehearsal, and what its code hints at, since a rehearsal takes only one path through that code. */
+ * The library declares the needs of each fault when it builds one, and passes them on to what is built from faults.
+ * Only the declarations of the listed nemeses refuse a run. A function of the scenario declares nothing. For it, harrow
+ * prepares what it asks for in a rehearsal, and what its code hints at, since a rehearsal takes only one path. */
 #include "harness/script/runtime/runtime.h"
 
 #include "targets/target.h"
@@ -37,14 +37,15 @@ static int add_needs(lua_State *L, uint32_t needs) {
 
 static uint32_t needs_of_field(const char *name) {
     if (strcmp(name, "when") == 0) return FAULT_MOMENTS;
+    if (strcmp(name, "reacts") == 0) return NEEDS_NO_EVIDENCE;
     if (strcmp(name, "corrupt") == 0 || strcmp(name, "damage") == 0) return FAULT_CORRUPTION;
     EACH_FAULT_FIELD(row)
         if (row->needs && strcmp(row->name, name) == 0) return row->needs;
     return 0;
 }
 
-/* declare(owner, kind, fields): says that a fault or nemesis starts a fault of this kind with these fields, whose values
- * need not be drawn yet. Both may be nil. Returns the owner. */
+/* declare(owner, kind, fields): says that a fault or nemesis starts a fault of this kind with these fields. Their
+ * values need not be drawn yet, and kind and fields may be nil. Returns the owner. */
 static int core_declare(lua_State *L) {
     lua_settop(L, script_of(L)->loaded ? 1 : 3);
     if (script_of(L)->loaded) return 1;
@@ -72,15 +73,15 @@ static int core_changes_members(lua_State *L) {
     struct script *s = script_of(L);
     const struct target *t = s->scenario.target;
     s->nemeses.asked |= NEEDS_MEMBERS;
-    if (t && !t->changes_members && s->cluster && !s->cluster->skips_changes)
-        script_fail(L, "this nemesis changes the members, but %s has a fixed membership: %s", t->name, t->why_fixed);
-    return 0;
+    if (!t || t->changes_members || !s->cluster || s->cluster->skips_changes) return 0;
+    s->nemeses.refused = NEEDS_MEMBERS;
+    script_fail(L, "this nemesis changes the members, but %s has a fixed membership: %s", t->name, t->why_fixed);
 }
 
 const luaL_Reg needs_core[] = {
     {"declare", core_declare}, {"inherit", core_inherit}, {"changes_members", core_changes_members}, {NULL, NULL}};
 
-/* Pops a value. Appends it to the list at `queue` if it can refer to functions, and the set after that list lacks it. */
+/* Pops a value. Appends a table or function to the list at `queue`, unless it is in the set after that list. */
 static void enqueue(lua_State *L, int queue) {
     bool refers = lua_istable(L, -1) || lua_isfunction(L, -1);
     lua_pushvalue(L, -1);
@@ -135,7 +136,7 @@ void needs_read(lua_State *L) {
     const struct needs *n = &s->load.needs;
     uint32_t prepared = n->listed | n->rehearsed | (n->built & NEEDS_DISKS);
     if (n->hints.disks) prepared |= NEEDS_DISKS;
-    /* The shrunk files of earlier releases do not state `spares`, and rely on those of the nemeses that they replace. */
+    /* Shrunk files of earlier releases lack `spares`, and rely on those of the nemeses that they replace. */
     if (!(prepared & NEEDS_MEMBERS) && (n->hints.changes || n->built & NEEDS_MEMBERS) &&
         (n->hints.is_shrunk || (n->listed & NEEDS_OWN_CODE && can_reach_change(L))))
         prepared |= NEEDS_MEMBERS;
@@ -147,4 +148,8 @@ uint32_t needs_unprepared(struct script *s, bool prepares_disks) {
     uint32_t open = prepares_disks && !(s->scenario.needs & NEEDS_DISKS) ? NEEDS_DISKS : 0;
     if (s->load.needs.hints.may_change) open |= NEEDS_MEMBERS & ~s->scenario.needs;
     return open ? open & script_rehearse_needs(s) : 0;
+}
+
+uint32_t script_refused_needs(const struct script *s) {
+    return s->nemeses.refused;
 }

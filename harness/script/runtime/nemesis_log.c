@@ -14,7 +14,8 @@ void nemesis_log_start(lua_State *L) {
         lua_rawgeti(L, -1, i + 1);
         s->log.needs[i] = needs_declared(L, -1);
         s->load.needs.listed |= s->log.needs[i];
-        all->nemeses[i] = (struct nemesis_record){.has_faults = s->log.needs[i] & ~NEEDS_OWN_CODE};
+        bool has_faults = s->log.needs[i] & ~NEEDS_OWN_CODE && !(s->log.needs[i] & NEEDS_NO_EVIDENCE);
+        all->nemeses[i] = (struct nemesis_record){.has_faults = has_faults};
     }
 }
 

@@ -1,7 +1,7 @@
 /* A rehearsal shows what the scenario's own functions are going to do, by running them on a made-up cluster on which
  * nothing takes time and no fault has an effect. Before a run, that tells which faults to prepare for. After it, that
- * tells which faults and expectations the end of the run has cut off. Afterwards, the Lua state is restored from a copy,
- * so a rehearsal leaves no trace.
+ * tells which faults and expectations the end of the run has cut off. Afterwards, the Lua state is restored from a
+ * copy, so a rehearsal leaves no trace.
  *
  * Each round resumes each nemesis once, on a clock of its own. A nemesis often polls until something changes, so the
  * leader, the term and the indices change in each round. An error only ends its nemesis. */
@@ -57,8 +57,6 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
 static int begin_fault(struct script_cluster *c, struct fault_request request, uint32_t *fault, struct error *e) {
     struct rehearsal *r = (struct rehearsal *)c->world;
     const struct fault_spec *spec = &request.spec;
-    r->script->nemeses.asked |= fault_needs(spec);
-    if (spec->link.corrupt_ppm || spec->link.damage_ppm) r->script->nemeses.asked |= FAULT_CORRUPTION;
     if (spec->kind == FAULT_KILL || spec->kind == FAULT_POWER) r->down = spec->nodes;
     *fault = r->faults++;
     return 0;

@@ -147,10 +147,8 @@ void baseline_prepare(struct suite *s) {
         s->tests[i]->kinds = shared_calloc(FIGURE_VALUES_MAX * sizeof(struct kind_latencies));
 }
 
-void baseline_free(struct suite *s) {
-    for (size_t i = 0; i < s->count; i++)
-        if (s->tests[i]->kinds) munmap(s->tests[i]->kinds, FIGURE_VALUES_MAX * sizeof(struct kind_latencies));
-    json_decref(s->baseline);
+void baseline_free_test(struct test *t) {
+    if (t->kinds) munmap(t->kinds, FIGURE_VALUES_MAX * sizeof(struct kind_latencies));
 }
 
 void baseline_share_run(const struct test *t, uint32_t run, const struct measured *m) {

@@ -71,6 +71,7 @@ static void add_expectation(struct suite *s, struct test *t, const struct expect
         struct test *planted = load_test(s, t->file, &with_mutant, NULL);
         free(planted->name);
         planted->name = xformat("%s with %s", t->file, x->mutant);
+        planted->optional = t->optional;
         planted->expected = xstrdup(x->check);
     }
 }
@@ -82,10 +83,24 @@ static void test_free(struct test *t) {
         free(t->results[n].run);
     }
     scenario_source_free(&t->source);
+    baseline_free_test(t);
     json_decref(t->figures);
     json_decref(t->findings);
     void *const owned[] = {t->file, t->name, t->error, t->expected, t->results, t->compared.data, t};
     for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
+}
+
+static const char *missing_capability(const struct test *t, uint32_t needs) {
+    const struct target *target = target_of(t->options.target);
+    if (needs & FAULT_CORRUPTION && target->routed) return "messages that can be corrupted";
+    if (needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
+        return fault_capability(FAULT_SETTINGS);
+    if (needs & FAULT_NEW_CLUSTER && !target->restores) return fault_capability(FAULT_NEW_CLUSTER);
+    if (needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return "all nodes on one machine";
+    if (needs >> FAULT_MEMBERS & 1 && !target->changes_members) return "a target whose members can change";
+    if (needs >> FAULT_UPKEEP & 1 && !target_task(target, 0)) return fault_capability(1u << FAULT_UPKEEP);
+    bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
+    return needs >> FAULT_PREEMPT & 1 && !can_preempt ? fault_capability(1u << FAULT_PREEMPT) : NULL;
 }
 
 /* Returns what the scenario needs and the test's target or world lacks, or NULL. The caller frees it. */
@@ -97,16 +112,13 @@ static char *unmet_need(const struct test *t, struct script *script) {
     if (scenario->operation && !target_has_operation(target, scenario->operation))
         return xformat("a target file with the operation `%s`", scenario->operation);
     if (kinds && !(kinds & ~t->options.without)) return xstrdup("the faults that --without skips");
-    if (needs & FAULT_CORRUPTION && target->routed) return xstrdup("messages that can be corrupted");
-    if (needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
-        return xstrdup(fault_capability(FAULT_SETTINGS));
-    if (needs & FAULT_NEW_CLUSTER && !target->restores) return xstrdup(fault_capability(FAULT_NEW_CLUSTER));
-    if (needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return xstrdup("all nodes on one machine");
-    if ((needs >> FAULT_MEMBERS & 1 || scenario->world.spares) && !target->changes_members)
-        return xstrdup("a target whose members can change");
-    if (needs >> FAULT_UPKEEP & 1 && !target_task(target, 0)) return xstrdup(fault_capability(1u << FAULT_UPKEEP));
-    bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
-    return needs >> FAULT_PREEMPT & 1 && !can_preempt ? xstrdup(fault_capability(1u << FAULT_PREEMPT)) : NULL;
+    const char *lacks = missing_capability(t, needs | (scenario->world.spares ? 1u << FAULT_MEMBERS : 0));
+    return lacks ? xstrdup(lacks) : NULL;
+}
+
+static void leave_out(struct test *t, const char *need) {
+    fprintf(stderr, "left out %s: it needs %s\n", t->file, need);
+    test_free(t);
 }
 
 /* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail. */
@@ -115,12 +127,12 @@ static void add_file(struct suite *s, const char *file, bool is_named) {
     struct test *t = load_test(s, file, &s->batch.request, &script);
     char *need = is_named || t->error ? NULL : unmet_need(t, script);
     if (need) {
-        fprintf(stderr, "left out %s: it needs %s\n", file, need);
+        leave_out(s->tests[--s->count], need);
         free(need);
-        test_free(s->tests[--s->count]);
         script_free(script);
         return;
     }
+    t->optional = !is_named;
     if (!t->error) t->note = scenario_size_warning(script_scenario(script), t->options.target);
     for (size_t i = 0; !t->error && i < script_scenario(script)->expectations_count; i++)
         add_expectation(s, t, &script_scenario(script)->expectations[i]);
@@ -203,11 +215,11 @@ int suite_load(struct suite *s, const char *const *paths, size_t count) {
 }
 
 void suite_free(struct suite *s) {
-    baseline_free(s);
+    json_decref(s->baseline);
     for (size_t i = 0; i < s->count; i++) test_free(s->tests[i]);
     free(s->tests);
     tally_free(s->exercises);
-    if (s->progress) munmap(s->progress, (s->count + 1) * sizeof *s->progress);
+    if (s->progress) munmap(s->progress, (s->capacity + 1) * sizeof *s->progress);
 }
 
 /* Returns whether test a should get a worker before test b. Spreads the workers, so a hung test blocks no others. */
@@ -297,19 +309,37 @@ static void on_report(void *ctx, const struct pool_report *r) {
     memcpy(t->results[(uint32_t)r->index].figures, r->figures, sizeof r->figures);
     if (!t->done++ || r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
     findings_collect(&t->findings, r, t->options.seed + (uint32_t)r->index);
+    if (t->optional && !t->lacks && r->refused) t->lacks = missing_capability(t, r->refused_needs);
     t->counts[outcome]++;
     t->ops_ok += r->ops_ok;
     t->seconds += r->wall_seconds;
     if (outcome == OUTCOME_VALID && r->measured) baseline_add_run(t, r);
     if (s->batch.for_ns && (outcome == OUTCOME_EXPECTED || test_broken_runs(t) >= TIMED_BROKEN_RUNS_MAX))
         t->progress->closed = true;
-    if (t->done == t->due && (!s->baseline || t->counts[OUTCOME_INVALID])) announce(s, t);
+    if (t->done == t->due && !t->lacks && (!s->baseline || t->counts[OUTCOME_INVALID])) announce(s, t);
 }
 
 static void on_tick(void *ctx) {
     const struct suite *s = ctx;
     s->on_tick(s->ctx);
     progress_show("%lu runs", s->batch.totals.done);
+}
+
+/* A rehearsal misses a fault that depends on the state of the cluster. A test that has found a failure stays. */
+static void leave_out_refused(struct suite *s) {
+    size_t kept = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        struct test *t = s->tests[i];
+        bool is_last = kept == 0 && i + 1 == s->count; /* a suite without tests must not pass */
+        if (t->lacks && !t->counts[OUTCOME_INVALID] && !t->counts[OUTCOME_CRASHED] && !is_last) {
+            s->batch.totals.done -= t->done;
+            s->batch.totals.refused -= t->counts[OUTCOME_REFUSED];
+            leave_out(t, t->lacks);
+        } else {
+            s->tests[kept++] = t;
+        }
+    }
+    s->count = kept;
 }
 
 int suite_run(struct suite *s) {
@@ -321,13 +351,14 @@ int suite_run(struct suite *s) {
                      .restore = restore_seed,
                      .ctx = s};
     s->exercises = tally_new(EXERCISES_BYTES);
-    s->progress = shared_calloc((s->count + 1) * sizeof *s->progress);
+    s->progress = shared_calloc((s->capacity + 1) * sizeof *s->progress);
     for (size_t i = 0; i < s->count; i++) {
         s->tests[i]->progress = &s->progress[i];
         if (s->tests[i]->error) announce(s, s->tests[i]);
     }
     baseline_prepare(s);
     if (batch_run(&s->batch, p, &s->error)) return -1;
+    leave_out_refused(s);
     if (tally_is_full(s->exercises))
         return error_set(&s->error, "the checks, faults and expectations have too many different names to count; "
                                     "split the suite, or give them the same names in all seeds");

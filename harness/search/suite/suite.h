@@ -53,8 +53,10 @@ struct test { /* a scenario with its options */
     struct kind_latencies *kinds; /* by run, in shared memory, since they do not fit into a pool_report */
     struct buffer compared;       /* the result of the comparison with the baseline, as text */
     enum verdict baseline;
-    bool uncompared; /* nothing was compared with the baseline; `compared` says why */
-    bool announced;  /* suite.on_test has been called */
+    bool uncompared;   /* nothing was compared with the baseline; `compared` says why */
+    bool optional;     /* nobody has named its scenario, so it is left out if the target lacks what it needs */
+    const char *lacks; /* such a need that only a run has shown, or NULL */
+    bool announced;    /* suite.on_test has been called */
 };
 
 struct suite {
@@ -108,7 +110,7 @@ json_t *exercises_json(const struct suite *s, const struct test *t); /* `name` a
 void exercises_describe(const struct suite *s, const struct test *t, struct buffer *out);
 
 int baseline_load(struct suite *s, struct error *e);
-void baseline_free(struct suite *s);
+void baseline_free_test(struct test *t);
 void baseline_prepare(struct suite *s);                                                /* before the workers start */
 void baseline_share_run(const struct test *t, uint32_t run, const struct measured *m); /* in a worker */
 void baseline_add_run(struct test *t, const struct pool_report *r);
