@@ -246,7 +246,7 @@ void injector_heal(struct injector *in) {
     in->healed = true;
     while (in->active_count) end_fault(&in->base, in->active[in->active_count - 1].record, &(uint64_t){0});
     /* A destroyed node stays down even if its fault was lifted. From now on, no check expects it to run. */
-    for (uint32_t i = 0; i < in->base.history->faults_count; i++) {
+    for (uint32_t i = 0; in->base.scopes && i < in->base.history->faults_count; i++) {
         struct fault_scope *scope = &in->base.scopes[i];
         if (scope->destroys) scope->lingers_ns = world_now_ns(in->base.world) - in->base.history->faults[i].end_ns;
     }

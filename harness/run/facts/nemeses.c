@@ -5,9 +5,9 @@
 void collect_nemeses(const struct runner *r, struct facts *f) {
     const struct target *t = r->target;
     bool has_invariants = r->options->invariants && t->runs_in_process && !r->world->real_time;
-    f->nemeses = (struct nemesis_facts){.log = *script_nemesis_log(r->script),
+    f->nemeses = (struct nemesis_facts){.log = r->script ? *script_nemesis_log(r->script) : (struct nemesis_log){0},
                                         .skipped = r->injector.skipped,
-                                        .skipped_count = r->history->faults_count,
+                                        .skipped_count = r->injector.skipped ? r->history->faults_count : 0,
                                         .dead = r->world->roster.dead,
                                         .drawn = r->scenario->drawn != NULL,
                                         .lists_operations = r->scenario->lists_operations,
