@@ -1,5 +1,5 @@
-/* Waits after the faults for healthy nodes, settled members, replicas that have caught up, and equal digests. It records
- * what it sees in r->recovery.facts, for judge/recovery.c and judge/members.c. */
+/* Waits after the faults for healthy nodes, settled members, replicas that have caught up, and equal digests. It
+ * records what it sees in r->recovery.facts, for judge/recovery.c and judge/members.c. */
 #include "harness/run/facts/collect.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/judge/recovery.h"

@@ -15,10 +15,10 @@ static uint32_t nodes_with_role(const struct health_facts *h, enum role role) {
     return nodes;
 }
 
-/* Returns the bundled node whose log the others must have. While there is no leader, that is the longest log. */
+/* Returns the bundled node whose log the others must have. Without a leader, that is the longest log. */
 static uint8_t model_node(const struct health_facts *h) {
     uint32_t leaders = nodes_with_role(h, ROLE_LEADER), best = first_of(leaders ? leaders : h->members);
-    if (leaders || nodes_with_role(h, ROLE_PEER) == h->members) return (uint8_t)best;
+    if (leaders) return (uint8_t)best;
     EACH_PLACE(node, h->members)
         if (h->nodes[node].last_index > h->nodes[best].last_index) best = node;
     return (uint8_t)best;
@@ -59,20 +59,27 @@ static struct health_problem process_problem(const struct health_facts *h, uint3
     return no_problem;
 }
 
+/* Different states come first, since no waiting can help them. */
 static struct health_problem state_problem(const struct recovery_facts *v, const struct health_facts *h,
                                            uint32_t among) {
+    if (!among) return no_problem;
+    uint8_t model = model_node(h);
+    uint32_t behind = 0, complete = 0;
     EACH_PLACE(node, among) {
-        uint8_t model = model_node(h);
-        const struct node_view *n = &h->nodes[node], *m = &h->nodes[model];
+        const struct node_view *n = &h->nodes[node];
         bool must_equal = owes_index(v, h, node) && !n->third_party;
-        bool log_differs =
-            n->last_index != m->last_index || n->applied_index != m->applied_index || n->applied_index != n->last_index;
-        if (must_equal ? log_differs : health_backlog(v, h, node) > 0)
-            return (struct health_problem){HEALTH_BEHIND, 1u << node, model};
-        if (must_equal && n->state_hash != m->state_hash)
-            return (struct health_problem){HEALTH_DIVERGED, 1u << node, model};
+        if (must_equal && n->last_index == h->nodes[model].last_index && n->applied_index == n->last_index)
+            complete |= 1u << node;
+        else if (must_equal || health_backlog(v, h, node))
+            behind |= 1u << node;
     }
-    return no_problem;
+
+    EACH_PLACE(node, complete) {
+        uint8_t other = complete >> model & 1 ? model : first_of(complete);
+        if (h->nodes[node].state_hash != h->nodes[other].state_hash)
+            return (struct health_problem){HEALTH_DIVERGED, 1u << node, other};
+    }
+    return behind ? (struct health_problem){HEALTH_BEHIND, 1u << first_of(behind), model} : no_problem;
 }
 
 /* A third-party replica may name the node that it copies from, which in turn names the leader. */

@@ -81,7 +81,8 @@ try "a node that no client uses must answer again" 1 '^why +recovers: n3 runs, b
     'status(function(n) if n == 3 and late() then os.sleep(1000) end return { applied = 1 } end)'
 try "even if it hangs just before the end" 1 '^why +recovers: n3 runs, but is not ready' \
     't.ready = function(_, node) if node.id == 3 and os.clock() > 5.9 then os.sleep(1000) end return true end'
-try "a node that never had a status needs none" 0 "$valid" 'status(function(n) return n < 3 and { applied = 1 } or nil end)'
+try "a node that never had a status needs none" 0 "$valid" \
+    'status(function(n) return n < 3 and { applied = 1 } or nil end)'
 
 stuck() { # the condition for the nodes that are never ready again
     echo 't.node = function() return { argv = { "sh", "-c", "while :; do echo >>data/f; sleep 0.5; done" } } end'
@@ -90,7 +91,8 @@ stuck() { # the condition for the nodes that are never ready again
 failed_writes='c:during(disk.error(2, { write = 1 }), 1)'
 try "failed writes of one node do not excuse another" 1 '^why +recovers: n3 runs, but is not ready' \
     "$(stuck 'node.id > 1')" "$failed_writes"
-try "unless the whole group may depend on it" 2 '^why +recovers: .*waiting for a restart' "$(stuck true)" "$failed_writes"
+try "unless the whole group may depend on it" 2 '^why +recovers: .*waiting for a restart' \
+    "$(stuck true)" "$failed_writes"
 
 try "a member that is acknowledged must be added, even if its node exits" 1 \
     '^why +members: a change was accepted, but not made \(add n4\)' '

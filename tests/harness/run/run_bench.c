@@ -55,6 +55,7 @@ struct bench bench_new(uint32_t clients) {
     b.r = runner_new_with_maker(&fakes);
     b.r->world = fake_make(&b.scenario.world, loop_caller(b.r), &e);
     b.fake = fake_of(b.r->world);
+    b.r->injector.base.history = b.r->history;
     b.r->target = target_of("raft");
     b.r->time_ns = NS_PER_S;
     loop_reset(b.r, clients);

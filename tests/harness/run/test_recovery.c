@@ -47,11 +47,35 @@ static void the_measured_range_contains_the_true_time(void **state) {
     }
 }
 
+/* The node in f->test is far behind, and gaining. The other two have different states. */
+static struct node_status status_with_two_problems(const struct world *w, uint8_t node) {
+    const struct fake *f = (const struct fake *)w;
+    struct node_status s = f->nodes[node];
+    s.last_index = 1000;
+    s.applied_index = node == *(const uint8_t *)f->test ? f->now_ns / (100 * NS_PER_MS) : 1000;
+    s.state_hash = node;
+    return s;
+}
+
+static void a_node_that_catches_up_does_not_hide_different_states(void **state) {
+    for (uint8_t behind = 0; behind < 3; behind++) {
+        struct bench b = bench_new(2);
+        struct steady g = closed_loop(4);
+        b.fake->ops.node_status = status_with_two_problems;
+        b.fake->test = &behind;
+        bench_run(&b, &g, NULL);
+        assert_int_equal(check_named(&b, "recovers")->verdict, VERDICT_INVALID);
+        assert_int_equal(check_named(&b, "recovers")->nodes, 7u & ~(1u << behind));
+        bench_free(&b);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_system_that_served_everywhere_must_do_so_again),
         cmocka_unit_test(a_node_that_never_served_may_refuse),
         cmocka_unit_test(the_measured_range_contains_the_true_time),
+        cmocka_unit_test(a_node_that_catches_up_does_not_hide_different_states),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
