@@ -190,7 +190,8 @@ expect_found "layers finds a circle of files" 'circle: nemesis/[ab].h' "$(circle
 expect_found "layers finds a circle of folders" 'circle: targets/(kv|wal)/' "$(circles <<<"$includes")"
 expect_found "layers finds a clock in the simulator" '^nemesis/disk.c:1: ' "$(simulated_clocks <<<"$includes")"
 expect_none "layers allows the clock where time is real" "$(simulated_clocks <<<"$includes" | grep switch || true)"
-expect_found "layers finds a judge that sees the runner" '^harness/run/judge/judge.h:1: ' "$(judge_reach <<<"$includes")"
+expect_found "layers finds a judge that sees the runner" '^harness/run/judge/judge.h:1: ' \
+    "$(judge_reach <<<"$includes")"
 findings=$(protocol_reach "$temporary" <<<"$includes")
 expect_found "layers finds a protocol that reads the time" '^targets/protocols/raft/raft.c:2: .*<time.h>' "$findings"
 expect_found "layers finds a protocol that includes the store" '^targets/protocols/paxos/paxos.c:1: ' "$findings"
