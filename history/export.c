@@ -200,7 +200,7 @@ static void put_fault(struct exporter *x, uint32_t index, bool start) {
 static void put_sample(struct exporter *x, const struct sample *s) {
     begin_aside(x, history_sample_names[s->kind]);
     put_node(x, s->node);
-    put_word(x, "role", bytes_str(history_role_names[s->role]));
+    if (s->kind != SAMPLE_NO_ANSWER || s->role) put_word(x, "role", bytes_str(history_role_names[s->role]));
     put_u64(x, "term", s->term);
     if (s->text != NO_STRING) put_text(x, "value", history_text_bytes(x->h, s->text));
     put_u64(x, "time", s->time_ns);

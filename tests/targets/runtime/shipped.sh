@@ -50,11 +50,36 @@ END
     expect_answer "its settings and upkeep do no harm" 0 'every kind took effect' upkeep.lua "$@"
 }
 
-check_mariadb() { expect_upkeep mariadb; }
 check_nats() { expect_upkeep nats; }
-check_postgres() { expect_upkeep postgres; }
 check_redis() { expect_upkeep redis; }
-check_zookeeper() { expect_upkeep zookeeper; }
+
+# Writes short.lua, which has three nodes and a light load. The FIELDS replace others of the same name.
+write_scenario() { # SECONDS NEMESIS [FIELDS]
+    cat >short.lua <<END
+local scenario = { nodes = 3, time = $1, min_ops = 1, workload = register { keys = 1, clients = 3, rate = 10 },
+  nemesis = function(cluster) sleep(1) $2 end }
+for name, value in pairs { ${3:-} } do scenario[name] = value end
+return scenario
+END
+}
+
+check_mariadb() {
+    expect_upkeep mariadb
+    expect_answer "Galera does not promise serializability" 2 'list-append +unknown +G2-item.*promises' isolation \
+        mariadb:isolation=serializable --set nodes=3 --set latency=0.01 --time 4
+}
+
+check_postgres() {
+    expect_upkeep postgres
+    write_scenario 5 'cluster:kill(3) for _ = 1, 3 do cluster:during(upkeep("checkpoint", 1), 1) end'
+    expect_answer "a standby catches up after checkpoints that it missed" 0 'recovers +valid' short.lua postgres
+}
+
+check_zookeeper() {
+    expect_upkeep zookeeper
+    write_scenario 8 'cluster:during(process.pause("leader"), 4)' 'checks = { lag { entries = 1000 } }'
+    expect_answer "a new epoch is no lag" 0 'lag +valid' short.lua zookeeper
+}
 
 check_etcd() {
     expect_upkeep etcd
@@ -75,6 +100,11 @@ check_consul() {
     expect_answer "transactions are serializable" 0 \
         'list-append +valid' list-append consul "${short[@]}" --set min_ops=100
     expect_churn consul
+    write_scenario 30 'for node = 1, 3 do cluster:kill(node) sleep(12) end' 'nodes = 5, checks = { minority_refuses {} }'
+    expect_answer "dead servers stay members" 0 'minority_refuses +valid' short.lua consul
+    write_scenario 12 'cluster:remove("follower")' 'spares = 1, client = { pinned = true },
+        workload = lock { clients = 12, keys = 8, ttl = 40, hold = 10, pause = 0.5, fencing = false }'
+    expect_answer "a lock outlasts the server that granted it" 0 'fenced-mutex +valid' short.lua consul
 }
 
 check_hashicorp-raft() {
@@ -126,6 +156,9 @@ check_serf() {
 # tests/docs/real_bugs.sh has the same scenario with unseal=repeat.
 check_vault() {
     expect_upkeep vault
+    write_scenario 11 'cluster:during(process.pause("leader"), 8)' 'client = { pinned = true, timeout = 0.4 },
+        workload = register { keys = 1, clients = 12, rate = 30, mix = { read = 3, write = 1 } }'
+    expect_answer "a stale read after a pause breaks no promise" 2 'linearizable +unknown .*promises' short.lua vault
     expect_answer "a deposed node stops being active" 0 'linearizable +valid' deposed-leader vault
     expect_repeats leader-kill vault --set nodes=3 --time 10 --set rate=30 --set min_ops=50
 }
