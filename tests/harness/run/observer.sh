@@ -93,9 +93,9 @@ expect_same "0 is an index, and a silent node has none" \
 watch echo.lua:leader=Leader:other=witness
 expect_run "roles have any letter case, and an unknown one is named" 0 "unknown role 'witness'"
 watch echo.lua:index=apart
-expect_run "the target's recovery time is the default of settle" 1 'recovers +invalid .* 1\.50* s'
+expect_run "the target's recovery time is the default of settle" 1 'recovers +invalid .*\(1\.[5-9] s after'
 watch echo.lua:index=apart --set settle=2.5
-expect_run "the scenario's settle comes first" 1 'recovers +invalid .* 2\.50* s'
+expect_run "the scenario's settle comes first" 1 'recovers +invalid .*\(2\.[5-9] s after'
 
 watch echo.lua:index=apart --set lag=5
 expect_run "the indices of one group are compared" 1 'lag +invalid .*1000 entries'

@@ -100,7 +100,8 @@ check_consul() {
     expect_answer "transactions are serializable" 0 \
         'list-append +valid' list-append consul "${short[@]}" --set min_ops=100
     expect_churn consul
-    write_scenario 30 'for node = 1, 3 do cluster:kill(node) sleep(12) end' 'nodes = 5, checks = { minority_refuses {} }'
+    write_scenario 30 'local all = cluster:followers() for i = 1, 3 do cluster:isolate(all[i]) sleep(12) end' \
+        'nodes = 5, checks = { minority_refuses {} }'
     expect_answer "dead servers stay members" 0 'minority_refuses +valid' short.lua consul
     write_scenario 12 'cluster:remove("follower")' 'spares = 1, client = { pinned = true },
         workload = lock { clients = 12, keys = 8, ttl = 40, hold = 10, pause = 0.5, fencing = false }'

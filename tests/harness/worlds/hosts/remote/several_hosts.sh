@@ -41,6 +41,20 @@ leftovers_after_5_s() {
 run_folders() { for host in ${hosts//,/ }; do enter "$host" find /tmp -name 'run-*' -prune; done; }
 expect_nothing_left() { expect_none "$1" "$(leftovers_after_5_s; run_folders)"; }
 
+check_observer() {
+    cat >unplugged.lua <<'END'
+return { nodes = 3, time = 5, min_ops = 1, client = { timeout = 1 }, workload = register { clients = 1, rate = 5 },
+  nemesis = function(cluster)
+    sleep(0.5)
+    cluster:start(network.loss { p = 1, clients = "only" })
+    sleep(2.5)
+    expect("the leader is seen", function() return cluster:leader() ~= nil end, 1)
+  end }
+END
+    run_on_hosts unplugged.lua --target etcd
+    expect_says "$who: the observer sees etcd while its clients are cut off" "$out" 'expect[a-z]* +valid'
+}
+
 check_short_run() {
     run_on_hosts leader-kill --set min_ops=100 --time 9
     expect_valid "leader-kill is valid with five nodes on two hosts"
@@ -155,6 +169,7 @@ for part in "${@:-check}"; do
     raft) check_target raft deceived-leader.lua --mutant raft/leader-reads-locally --no-invariants ;;
     etcd)
         if command -v etcd >/dev/null; then
+            check_observer
             check_target etcd cut-off-follower.lua --target etcd:reads=serializable
         else
             skip "etcd on several hosts: it is not installed"
