@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The observer of third-party nodes: no fault of the network reaches it, it records silence as such, and it compares only
-# indices that can be compared.
+# The observer of third-party nodes: no fault of the network reaches it, it records silence as such, and it compares
+# only indices that can be compared.
 # Tier: ci real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -71,7 +71,8 @@ END
 watch() { run run watch.lua --target "./$1" --seed 1 --no-report "${@:2}"; }
 roles_of_n1() {
     "$harrow" convert last 2>/dev/null |
-        jq -rs 'map(select(.node == "n1" and (.f == "role" or .f == "no-answer")) | if .f == "role" then .role else .f end) | join(" ")'
+        jq -rs 'map(select(.node == "n1" and (.f == "role" or .f == "no-answer"))
+            | if .f == "role" then .role else .f end) | join(" ")'
 }
 
 for world in sim local; do
@@ -88,7 +89,8 @@ expect_same "a paused node is silent, although leader() names it" "$(roles_of_n1
 watch echo.lua --set fault=pause
 expect_same "a paused leader is silent, not a follower" "$(roles_of_n1)" "leader no-answer leader"
 expect_same "0 is an index, and a silent node has none" \
-    "$("$harrow" convert last 2>/dev/null | jq -c 'select(.f == "applied") | .value' | uniq | tr -d '\n" ')" '[0,0,0][null,0,0][0,0,0]'
+    "$("$harrow" convert last 2>/dev/null | jq -c 'select(.f == "applied") | .value' | uniq | tr -d '\n" ')" \
+    '[0,0,0][null,0,0][0,0,0]'
 
 watch echo.lua:leader=Leader:other=witness
 expect_run "roles have any letter case, and an unknown one is named" 0 "unknown role 'witness'"
