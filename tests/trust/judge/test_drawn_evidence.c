@@ -160,6 +160,12 @@ static struct judgement valid_if(bool exercised) {
 static struct judgement load(const struct facts *f) {
     for (uint32_t op = 0; op < f->history->count; op++)
         if (f->history->error_kind[op] == ERROR_UNDECODABLE) return JUDGED(IS_UNDECIDED);
+    EACH_FACT(q, f->service.requests) {
+        int sent = 0, served = 0;
+        EACH_FACT(other, f->service.requests)
+            if (f->history->f[other->op] == f->history->f[q->op]) sent++, served += other->served;
+        if (sent >= 3 && !served) return JUDGED(IS_UNDECIDED);
+    }
     EACH_FACT(kind, f->load.kinds)
         if (!kind->served) return JUDGED(IS_NOT_EXERCISED);
 

@@ -120,7 +120,8 @@ static bool has_cause(const struct facts *f, uint8_t node, uint64_t time_ns, uin
     EACH_FACT(x, f->exits.deliveries) {
         if (x->first_ns > time_ns) continue;
         uint64_t end_ns = f->history->faults[x->fault].end_ns;
-        bool is_recent = time_ns <= end_ns || time_ns - end_ns <= 5 * NS_PER_S;
+        bool is_recent =
+            time_ns <= end_ns || time_ns - end_ns <= 5 * NS_PER_S + (x->kind == DELIVERY_STALL ? x->amount_ns : 0);
         other |= x->kind == DELIVERY_WRONG_CLOCK && x->amount_ns > 10 * NS_PER_MS && is_recent;
         if (x->node != node) continue;
 

@@ -31,6 +31,7 @@ class Case:
                          for at in range(math.ceil(self.time) + 1)]
         self.outages = self.draw_outages(r)
         self.regions = self.draw_regions(r, typical)
+        self.window = round(r.uniform(0, 0.35) * self.time, 3), round(r.uniform(0.7, 1) * self.time, 3)
 
     def draw_outages(self, r):
         """The first may begin in the run's start, and the last may outlast the main phase."""
@@ -53,7 +54,7 @@ class Case:
         lines = [("service", *s) for s in self.services] + [o for o in self.outages if o.kind != "pause"]
         return "".join(" ".join(map(str, line)) + "\n" for line in lines)
 
-    def scenario(self):
+    def scenario(self, checks=()):
         def table(items):
             return "{ " + ", ".join(map(str, items)) + " }"
 
@@ -70,6 +71,7 @@ class Case:
   nodes = 1, time = {self.time}, min_ops = 1, clients = {sum(r.clients for r in self.regions)},
   workload = {workload},
   nemesis = {table(pauses) if pauses else "nil"},
+  checks = {table(checks) if checks else "nil"},
   client = {{ timeout = {self.timeout} }}, preconnect = {preconnect},
   network = {{ jitter = 0, regions = {{
     names = {table(repr(r.name) for r in self.regions)}, placement = {{ "a" }},

@@ -76,13 +76,17 @@ def wrong_shares(case, schedule):
             yield f"{count} requests are due in {region.name}, not about {mean:.0f}"
 
 
-def true_metrics(case, schedule):
-    """Yields the metrics of each play. The first has no noise."""
+def plays(case, schedule):
+    """Yields the requests of each play. The first has no noise."""
     r = random.Random(case.seed)
-    yield reference.metrics(case, reference.play(case, schedule))
+    yield reference.play(case, schedule)
     for _ in range(PLAYS):
         most = {region.name: r.choice([0, r.uniform(0, NOISE_S[WORLD])]) for region in case.regions}
-        yield reference.metrics(case, reference.play(case, schedule, lambda region: r.uniform(0, most[region])))
+        yield reference.play(case, schedule, lambda region: r.uniform(0, most[region]))
+
+
+def true_metrics(case, schedule):
+    return (reference.metrics(case, requests) for requests in plays(case, schedule))
 
 
 def measure(case):
@@ -118,6 +122,43 @@ def compare_simulated(case, schedule):
     return wrong, False
 
 
+def measure_ranges(case, checks):
+    """Returns {check: (least, greatest)}. This takes a run of its own, because a comparison does not list checks."""
+    pathlib.Path("plan.txt").write_text(case.plan())
+    pathlib.Path("checked.lua").write_text(case.scenario(checks))
+    with tempfile.TemporaryDirectory(dir=".") as store:
+        result, _ = harrow("run", "checked.lua", "--target", "./planned.lua", "--seed", case.seed, "--no-report",
+                           "--out", store)
+    names = {check.split()[0] for check in checks}
+    ranges = [c["measured"] for c in result["checks"] if c["name"] in names]
+    return {check: (m["least"], math.inf if m["greatest"] is None else m["greatest"])
+            for check, m in zip(checks, ranges, strict=True)}
+
+
+def range_differences(truth, ranges, is_exact):
+    for check, (least, greatest) in ranges.items():
+        low, high = truth[check] * (1 - TOLERANCE), truth[check] * (1 + TOLERANCE)
+        if least > high or greatest < low:
+            yield f"{check} measures {least:.4f} to {greatest:.4f}, which excludes {truth[check]:.4f}"
+        elif is_exact and not check.startswith("available") and (least < low or greatest > high):
+            yield f"{check} measures {least:.4f} to {greatest:.4f}, although the run shows {truth[check]:.4f}"
+
+
+def compare_ranges(case, schedule):
+    """Each range must contain the truth of one play, and be narrow if all requests were sent at once and answered."""
+    ranges, first_wrong = None, None
+    for requests in plays(case, schedule):
+        start = reference.end_of_start(case, requests)
+        truth = reference.checked_values(case, requests, start)
+        ranges = ranges or measure_ranges(case, list(truth))
+        is_exact = all(r.answered and r.sent == r.due for r in requests) and any(r.ended <= start for r in requests)
+        wrong = list(range_differences(truth, ranges, is_exact))
+        if not wrong:
+            return []
+        first_wrong = first_wrong or wrong
+    return first_wrong
+
+
 def compare_real(case, schedule):
     truths, was_late = list(true_metrics(case, schedule)), False
     for _ in range(ATTEMPTS):
@@ -135,6 +176,8 @@ def passes(case):
     wrong, was_late = list(wrong_shares(case, schedule)), False
     if not wrong:
         wrong, was_late = (compare_real if WORLD == "local" else compare_simulated)(case, schedule)
+    if not wrong and WORLD == "sim":
+        wrong = compare_ranges(case, schedule)
     if not wrong:
         print("ok", what)
         return True

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # harrow measures the true percentiles, availability and longest outage of a server that follows a drawn plan.
+# In simulated time, the ranges that service-level checks measure contain the true values.
 # `drawn.sh WORLD FIRST LAST` runs the cases of these seeds. reference.py computes the truth from the manual alone.
 # Tier: ci sim 1 25
 # Tier: nightly sim 1 500

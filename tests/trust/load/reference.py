@@ -1,7 +1,8 @@
 """The true metrics of a case, computed without harrow, as slowly and literally as the manual defines them.
 
 `play` follows "The schedule" in docs/reference/workloads.md, and `metrics` follows "Figures", "Latency" and "Outages
-and failover" in docs/reference/many-runs.md. Keep this file independent: change it from the manual, not from the code.
+and failover" in docs/reference/many-runs.md. `checked_values` follows docs/reference/checks.md. Keep this file
+independent: change it from the manual, not from the code.
 """
 import collections
 import dataclasses
@@ -102,8 +103,6 @@ def play(case, schedule, noise=lambda region: 0):
 
 
 def end_of_start(case, requests):
-    if case.warmup is not None:
-        return case.warmup
     sent = [r for r in requests if r.sent is not None]
     first_request = requests[0].due
     first_answer = min(r.ended for r in sent if r.answered)
@@ -169,7 +168,7 @@ def normal_duration(case, answers):
 
 def metrics(case, requests):
     """Returns {(metric, kind or None, region or None): value}, in the units of `harrow compare`."""
-    start = end_of_start(case, requests)
+    start = case.warmup or end_of_start(case, requests)
     answers = [r for r in requests if r.answered]
     counted = [r for r in requests if (r.ended if r.sent is None else r.sent) > start]
     latencies = [(r, latency(case, r, answers)) for r in counted]
@@ -199,3 +198,33 @@ def metrics(case, requests):
         if values := [x for r, x in group if kind in (None, r.kind)]:
             result.update({(name, kind, region): 1000 * percentile(values, p) for name, p in PERCENTILES.items()})
     return result
+
+
+def longest_outage(case, requests):
+    longest = 0
+    for kind in [None, *set(case.kinds)]:
+        sent = [r for r in requests if r.sent is not None and kind in (None, r.kind)]
+        answers, last = [r.ended for r in sent if r.answered], max(r.ended for r in sent)
+        for request in sent:
+            end = min((time for time in answers if time > request.sent), default=last)
+            longest = max(longest, min(end, case.time) - request.sent)
+    return longest
+
+
+def checked_values(case, requests, start):
+    """Returns {check in Lua: the true value of what it measures}."""
+    answers = [r for r in requests if r.answered]
+    values = {"available { during = true }": longest_outage(case, requests)}
+    for begin, end, window in [(0, case.time, ""), (*case.window, ", from = {}, to = {}".format(*case.window))]:
+        counted = [r for r in requests if begin <= r.due < end and (r.ended if r.sent is None else r.sent) > start]
+        latencies = [latency(case, r, answers) for r in counted]
+        for p in "50", "90", "99":
+            values[f"latency {{ p{p} = 1{window} }}"] = percentile(latencies, p)
+
+        ended = [r for r in counted if r.ended < math.inf]
+        values[f"success {{ at_least = 0.9{window} }}"] = sum(r.answered for r in ended) / len(ended)
+
+        begin = max(begin, start)
+        done = min(sum(begin < a.ended < end for a in answers), sum(begin <= r.due < end for r in requests))
+        values[f"throughput {{ at_least = 5{window} }}"] = done / (end - begin)
+    return values
