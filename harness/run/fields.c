@@ -27,7 +27,7 @@ char *field_items(const struct field *f, const void *object, const struct histor
     char *items = (char *)object + f->offset;
     *count = f->shape == SHAPE_SINGLE ? 1 : f->count;
     if (f->shape <= SHAPE_ARRAY) return items;
-    memcpy(&items, items, sizeof items);
+    memcpy(&items, (const char *)object + f->offset, sizeof(void *));
     if (items)
         *count = f->shape == SHAPE_LIST ? integer_at((const char *)object + f->count_offset, f->count_size)
                                         : count_in_history(f, h);
