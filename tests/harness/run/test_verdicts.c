@@ -237,6 +237,7 @@ static void add_transaction(struct runner *r, const char *name, enum op_status s
 static void successful_reads_do_not_hide_transactions_that_never_wrote(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
+    bench_connect(&b);
     add_transaction(b.r, "r", OP_OK, NULL, ERROR_OTHER);
     add_transaction(b.r, "append", OP_FAIL, "READONLY", ERROR_OTHER);
     add_transaction(b.r, "cas", OP_FAIL, "mismatch", ERROR_MISMATCH);
