@@ -3,7 +3,8 @@
 
 #include "nemesis/disk_faults.h"
 
-enum failure_subject { /* what went wrong, according to the signal or the message */
+/* What went wrong, according to the signal or the message. */
+enum failure_subject {
     SUBJECT_OTHER,
     SUBJECT_IO,     /* a read or write failed */
     SUBJECT_MEMORY, /* a memory fault, a race, or a sanitizer's report */

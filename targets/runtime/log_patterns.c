@@ -4,8 +4,8 @@
 #include <lualib.h>
 #include <stdlib.h>
 
-/* A report may begin in the middle of another thread's line, or after the prefix of a wrapper. So only the patterns that
- * could occur in a harmless sentence must begin the line. */
+/* A report may begin in the middle of another thread's line, or after the prefix of a wrapper. So only the patterns
+ * that could occur in a harmless sentence must begin the line. */
 static const char *const default_failures[] = {
     "^panic: ",                     /* Go */
     "^fatal error: ",               /* Go's runtime */

@@ -5,6 +5,7 @@
 #     changes.sh all [SEED [PATTERN]]    all rows that match, with each change alone and with all at once
 # Tier: ci sample
 # Tier: nightly all
+# shellcheck disable=SC2317 # `try` calls the changes by their names
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
@@ -16,7 +17,9 @@ as=(timeout 300)
 
 # Under another schedule, these checks rightly measure something else.
 timed='available|majority_serves|new_leader|stable_leader|lag|catches_up|latency|throughput|success|messages|progress'
-rows() { awk -v timed="^($timed)$" '!/^#/ && $6 == "invalid" && $5 !~ timed' "$here/defects.txt" | grep -E -- "$pattern"; }
+rows() {
+    awk -v timed="^($timed)$" '!/^#/ && $6 == "invalid" && $5 !~ timed' "$here/defects.txt" | grep -E -- "$pattern"
+}
 
 # Prints one of the choices. It depends only on the seed, the row and the purpose, so a pattern repeats a case.
 pick() { # purpose, choices...
@@ -32,7 +35,10 @@ edit() { # file, script of sed; it must change the file
 }
 
 # Appends Lua code that changes `scenario`, the table which the file returned so far.
-amend() { printf 'local scenario = (function()\n%s\nend)()\n%s\nreturn scenario\n' "$(<s.lua)" "$1" >new.lua && mv new.lua s.lua; }
+amend() {
+    printf 'local scenario = (function()\n%s\nend)()\n%s\nreturn scenario\n' "$(<s.lua)" "$1" >new.lua
+    mv new.lua s.lua
+}
 
 # The toy's first leader, its defective node and the nodes of the faults move together.
 change_order() {
@@ -71,12 +77,16 @@ change_names() {
 
 # The new words are those that harrow knows from other failures. The word "mismatch" is a part of the protocol.
 change_errors() {
-    local words
+    local words old='not now|no leader|out of space|the lock file exists|bad page|index out of range|the log has no gap'
     words=$(pick errors 'timeout' 'connection refused' 'input\/output error' 'n2 is late (see machine); clock skew')
-    edit toy/toy.py "s/not now|no leader|out of space|the lock file exists|bad page|index out of range|the log has no gap/$words/"
+    edit toy/toy.py "s/$old/$words/"
 }
 
-evidence() { jq -r '.checks[] | "\(.name) \(.verdict) \(.detail)"' out.txt; tail -n 5 err.txt; echo "changes.sh all $seed '^$defect '"; }
+evidence() {
+    jq -r '.checks[] | "\(.name) \(.verdict) \(.detail)"' out.txt
+    tail -n 5 err.txt
+    echo "changes.sh all $seed '^$defect '"
+}
 
 try() { # changes...
     local change found target scenario=defects.lua
@@ -96,7 +106,9 @@ try() { # changes...
     expect "$check catches $defect ($target, $workload, $fault) after changes: $*" [ "$found" = "invalid invalid" ]
 }
 
-sample() { rows | while read -r row; do echo "$(md5sum <<<"$seed $row")$row"; done | sort | sed -n "1,${sample_rows}s/^[^-]*-//p"; }
+sample() {
+    rows | while read -r row; do echo "$(md5sum <<<"$seed $row")$row"; done | sort | sed -n "1,${sample_rows}s/^[^-]*-//p"
+}
 
 [ -x /usr/bin/python3 ] || { skip "the defects of the toy: python3 is not installed"; finish; }
 can "the defects of the toy" 'local|programs' || finish

@@ -19,7 +19,8 @@ return { doc = "a test", ${3:-}
   operations = { read = function() return ok(value) end, write = function(_, _, v) value = v return ok(v) end },
 }
 END
-    echo "return { nodes = 2, time = ${time:-3}, min_ops = 1, ${2:+nemesis = function(c) sleep(0.5) c:during($2, 1) end,}
+    echo "return { nodes = 2, time = ${time:-3}, min_ops = 1,
+      ${2:+nemesis = function(c) sleep(0.5) c:during($2, 1) end,}
       workload = register { keys = 1, clients = 1, rate = 10, mix = { read = 1, write = 1 } } }" >s.lua
     run run s.lua --target ./store.lua --world "$world" --seed 1 --no-report
 }

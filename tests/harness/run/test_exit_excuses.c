@@ -1,7 +1,13 @@
 /* Which deliveries and states excuse an exit, on tables of facts. */
 /* Tier: check */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
 #include "harness/run/judge/facts.h"
-#include "tests/support.h"
 
 #define S NS_PER_S
 
