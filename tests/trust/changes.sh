@@ -107,7 +107,8 @@ try() { # changes...
 }
 
 sample() {
-    rows | while read -r row; do echo "$(md5sum <<<"$seed $row")$row"; done | sort | sed -n "1,${sample_rows}s/^[^-]*-//p"
+    rows | while read -r row; do echo "$(md5sum <<<"$seed $row")$row"; done |
+        sort | sed -n "1,${sample_rows}s/^[^-]*-//p"
 }
 
 [ -x /usr/bin/python3 ] || { skip "the defects of the toy: python3 is not installed"; finish; }
