@@ -98,12 +98,13 @@ check_exits() { # world
     go s.lua "${w[@]}"
     expect_run "but not an exit after the node has served again" 1 'why +exits'
 
-    echo 'sleep 1; exit 0' >node.sh
+    echo '[ ! -e second ] || exec sleep 1000; [ ! -e first ] || : >second; : >first; sleep 1' >node.sh
     write_scenario ''
     write_store 'may_exit = true,'
     go s.lua "${w[@]}" --time 4.5
     expect_run "a target can allow exits, and the summary lists each" 0 \
         'why .*passed; 2 exits: n1 at 1.0 s \(may_exit\), n1 at 3.0 s \(may_exit\)'
+    echo 'sleep 1; exit 0' >node.sh
     go s.lua "${w[@]}" --time 10.5
     expect_run "but of many exits only a few" 0 \
         'passed; [5-9] exits: (n1 at [0-9.]+ s \(may_exit\),? ){3}and [2-6] more;'
