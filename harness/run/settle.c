@@ -78,6 +78,14 @@ static struct node_view view_of(const struct node_status *s, uint32_t members) {
                               .state_hash = s->state_hash};
 }
 
+/* Nodes that have all only ever led are shards, or all take writes. None of them is the replica of another. */
+static bool have_only_led(const struct polled_roles *p, uint32_t nodes) {
+    for (size_t i = 0; i < p->count; i++)
+        if (nodes >> p->spans[i].node & 1 && p->spans[i].role != ROLE_LEADER && p->spans[i].role != ROLE_DOWN)
+            return false;
+    return p->tells_roles;
+}
+
 /* Updates `h`, which is a part of `v`. Returns whether the nodes are healthy. */
 static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v, struct health_facts *h,
                           struct backlog backlogs[NODES_MAX]) {
@@ -87,6 +95,8 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
     EACH_PLACE(node, h->members) {
         struct node_status status = status_of(r, node);
         h->nodes[node] = view_of(&status, h->members);
+        bool names_none = status.opaque && status.role == ROLE_LEADER && status.leader == NODE_NONE;
+        if (names_none && have_only_led(&r->seen.roles, status.seen.group)) h->nodes[node].group = 1u << node;
         snapshot_bytes[node] = status.snapshot_bytes;
     }
     enum health_kind problem = health_problem(v, h).kind;

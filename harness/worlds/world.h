@@ -107,8 +107,8 @@ struct world_caller { /* the caller of a world, and its callbacks */
     struct world_observers observers;
 };
 
-/* What the observer knows of a third-party node. It asks the file's `status`, or else its `ready`, all the time and from
- * outside all faults. A node program is not asked: it answers as long as it is up. */
+/* What the observer knows of a third-party node. It asks the file's `status`, or else its `ready`, all the time and
+ * from outside all faults. A node program is not asked: it answers as long as it is up. */
 struct observation {
     bool answers;      /* the latest question that has ended got an answer; if not, the status has no term or index */
     bool has_answered; /* at any time, also before a restart */

@@ -85,13 +85,13 @@ toy() { # bug, commands of the nodes, fields of the scenario
 }
 once() { echo "nemesis = function(c) sleep(0.5) c:during($1, $2) end"; } # fault, duration
 
-indices='time = 9, checks = { catches_up { within = 3 }, lag { entries = 100 } }'
+indices='time = 9, checks = { catches_up { within = 3 }, lag { entries = 3 } }'
 toy none '' "$indices"
 expect_status "nodes that report their indices are valid" 0
 for bug in silent all_silent no_index; do
     toy $bug '' "$indices"
     expect_said "$bug: a node without a fault reports no index" 2 \
-        'catches_up +unknown +n. had no fault, but reported no index' 'lag +unknown .*left out: [0-9]+ samples'
+        'catches_up +unknown +n. had no fault, .*no sample has its index' 'lag +unknown .*left out: [0-9]+ samples'
 done
 
 toy none '' 'time = 24, nemesis = function(c) sleep(1) c:remove(3) end'

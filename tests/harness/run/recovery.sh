@@ -63,6 +63,10 @@ try "two leaders are found by their roles" 1 '^why +recovers: 2 nodes claim to b
     'status(function(n) return { role = n < 3 and "leader" or "follower" } end)'
 try "each group may have a leader and an index of its own" 0 "$valid" \
     'status(function(n) return { role = n < 3 and "leader" or "follower", group = n % 2, applied = 9 + n % 2 } end)'
+try "nodes that all lead from the start are not replicas" 0 "$valid" \
+    'status(function(n) return { role = "primary", applied = n } end)'
+try "but all must not begin to lead later" 1 '^why +recovers: 3 nodes claim to be the leader' \
+    'status(function(n) return { role = (n == 1 or late()) and "leader" or "follower" } end)'
 try "a primary need not name itself, and a replica may follow another" 0 "$valid" \
     'status(function(n) return n == 1 and { role = "Primary" } or { role = "follower", leader = n - 1 } end)'
 try "but replicas must not follow each other" 1 '^why +recovers: n2 does not follow the leader n1' \

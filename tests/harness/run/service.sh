@@ -52,7 +52,7 @@ chaos_actions() { # target
     expect_check "$1: a delayed follower catches up" catches_up valid
     expect_check "$1: the others go on" majority_serves valid
 
-    judge "$1" "$(once 'process.kill("follower")'), network = { latency = 0.04 },
+    judge "$1" "$(once 'process.kill("follower")'), network = { latency = 0.08 },
         checks = { catches_up { within = 0.05 } }"
     expect_check "$1: a follower takes too long to catch up" catches_up invalid 'had no fault, but was still at index'
 }
@@ -123,7 +123,7 @@ expect "a failed expectation has a report" grep -qs 'there is a leader' store/s-
 judge raft "nemesis = function(cluster) cluster:kill(1) sleep(100) expect('late', true) end"
 expect_check "an expectation that was never reached is unknown" expectations unknown
 judge raft "nemesis = function(cluster) expect('early', true) sleep(100) cluster:kill(1) end"
-expect_check "an expectation does not excuse a fault that never came" faults unknown 'no fault started'
+expect_check "an expectation does not excuse a fault that never came" faults unknown 'started no fault'
 judge raft "nemesis = function() expect(true, 'text') end"
 expect_says "expect explains its arguments" "$err" 'write a text and a condition'
 judge raft "nemesis = function() assert(false) end"

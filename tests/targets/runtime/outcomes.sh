@@ -113,7 +113,7 @@ check_sides() { # TARGET
     expect_says "$1: harrow sees that the primary answered" "$(nodes_of write)" '^n1$'
     isolating 1
     judge "$1"
-    expect_check "$1: a primary that is cut off is no majority" majority_serves unknown 'cut off from it'
+    expect_check "$1: a primary that is cut off is no majority" majority_serves unknown 'turned to another node'
     expect_check "$1: and its writes are found" minority_refuses invalid 'n1 acknowledged'
 }
 if [ "${1:-}" = postgres ] && can "the node of PostgreSQL" postgres; then check_sides postgres; fi
@@ -126,5 +126,5 @@ scenario "client = { timeout = 0.5 }, workload = register { rate = 20 }, checks 
       nemesis = function(cluster) sleep(0.5) cluster:during(process.kill(1), 3) end"
 judge redis
 expect_check "clients that wait for a dead primary see an outage" majority_serves unknown \
-    'no request was served .* did not ask the healthy majority'
+    'served no request .* turned to another node'
 finish

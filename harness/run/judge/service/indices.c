@@ -8,7 +8,8 @@ struct index_sample {
     uint64_t time_ns;
     const struct period *period;
     uint32_t reporting, down;
-    uint64_t index[NODES_MAX]; /* of a node that does not report one: its last, or 0 */
+    uint64_t index[NODES_MAX];      /* of a node that does not report one: its last, or 0 */
+    uint64_t next_index[NODES_MAX]; /* the same, but its next, or 0 */
 };
 
 /* Returns all samples, which the caller frees. If there are none, sets the result and returns NULL. */
@@ -33,6 +34,11 @@ static struct index_sample *index_samples(const struct timeline *t, size_t *coun
                 next->index[node] = next > all ? next[-1].index[node] : 0;
         }
     }
+    for (size_t i = *count; i-- > 0;)
+        for (uint32_t node = 0; node < t->facts->nodes; node++)
+            all[i].next_index[node] = all[i].reporting >> node & 1 ? all[i].index[node]
+                                      : i + 1 < *count             ? all[i + 1].next_index[node]
+                                                                   : 0;
     if (!all) service_cannot_check(out, "no node reported an index; `status` in the target file must return `applied`");
     return all;
 }
@@ -67,9 +73,12 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
             bool reports = s->reporting >> node & 1;
             struct lag lag = {MAX(highest_index(s, others), s->index[node]) - s->index[node], s->time_ns, node};
             compares |= others && reports;
-            silent += others && !reports;
-            if (lag.entries > possible.entries) possible = lag;
+            silent += !reports && (others || s->next_index[node]);
             if (lag.entries > certain.entries && reports && !follows_lateness(&f->late, s->time_ns)) certain = lag;
+
+            EACH_PLACE(other, other_replicas(f, node) & p->healthy & ~s->down & ~p->changing)
+                lag.entries = MAX(lag.entries + s->index[node], s->next_index[other]) - s->index[node];
+            if (lag.entries > possible.entries) possible = lag;
         }
         compared += compares;
     }
@@ -153,12 +162,32 @@ static void follow_node(const struct timeline *t, const struct index_sample *all
     }
 }
 
+/* A node that reports no index may be behind, even if the others are silent, too. */
+static void add_silences(const struct timeline *t, const struct index_sample *all, size_t count, uint8_t node,
+                         struct longest_wait *longest) {
+    struct obligation obligation = {t->periods};
+    const struct index_sample *first = all; /* of the present silence */
+    for (const struct index_sample *s = all; s < all + count; s++) {
+        uint64_t since_ns = owed_since_ns(t->facts, node, s, &obligation);
+        while (first < s && first->time_ns < since_ns) first++;
+        longest_wait_add(longest,
+                         (struct owed_wait){{0, s->time_ns - first->time_ns}, first->time_ns, s->time_ns, 1u << node});
+        if (has_node(s->reporting, node)) first = s + 1;
+    }
+}
+
 void judge_catches_up(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     size_t count;
     struct index_sample *all = index_samples(t, &count, out);
     if (!all) return;
     struct catching_up c = {0};
-    for (uint8_t node = 0; node < t->facts->nodes; node++) follow_node(t, all, count, node, &c);
+    uint32_t reporting = 0;
+    for (size_t i = 0; i < count; i++) reporting |= all[i].reporting;
+    for (uint8_t node = 0; node < t->facts->nodes; node++) {
+        if (!(other_replicas(t->facts, node) & reporting)) continue;
+        follow_node(t, all, count, node, &c);
+        add_silences(t, all, count, node, &c.longest);
+    }
     free(all);
 
     const struct owed_wait *w = decide_wait(&c.longest, k->limit_ns, out);
@@ -176,7 +205,7 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
     else
         service_describe(out, "no node without a fault stayed behind for more than %.1f s; the limit is %.14g s",
                          ns_to_seconds(w->ns.greatest), limit);
-    explain_range(t->facts, w->from_ns, w->to_ns, "it reported no index for the rest of that time", out);
+    explain_range(t->facts, w->from_ns, w->to_ns, "no sample has its index for the rest of that time", out);
 
     if (c.behind & ~c.advanced)
         service_not_exercised(out,

@@ -113,38 +113,59 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
     result_judged(out, all.count, "new leaders");
 }
 
+struct elections {
+    struct range count;
+    const struct role_span *excess; /* it shows the first election beyond the limit */
+    bool led;
+};
+
+/* Reports of one instant have no order, so together they show at most one election. */
+static struct elections count_elections(const struct timeline *t, uint64_t allowed) {
+    const struct facts *f = t->facts;
+    const struct role_span *r = f->service.roles, *end = r + f->service.roles_count, *previous[NODES_MAX] = {NULL};
+    struct elections e = {0};
+    uint64_t term = 0;
+    uint32_t leaders = 0; /* the nodes that last began to lead */
+    while (r < end && r->from_ns < f->end_ns) {
+        const struct role_span *election = NULL;
+        uint32_t new_leaders = 0;
+        bool was_led = e.led;
+        for (uint64_t now_ns = r->from_ns; r < end && r->from_ns == now_ns; r++) {
+            bool begins = begins_to_lead(previous[r->node], r);
+            previous[r->node] = r;
+            if (r->role == ROLE_DOWN || !has_node(period_at(t, now_ns)->members, r->node)) continue;
+            if (r->term ? r->term > term : begins && !has_node(leaders, r->node)) election = r;
+            term = MAX(term, r->term);
+            new_leaders |= (uint32_t)begins << r->node;
+            e.led |= r->role == ROLE_LEADER;
+        }
+
+        if (new_leaders) leaders = new_leaders;
+        if (!election || !was_led) continue;
+        if (e.count.greatest++ == allowed) e.excess = election;
+        e.count.least += !follows_lateness(&f->late, election->from_ns);
+    }
+    return e;
+}
+
 void judge_stable_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     const struct facts *f = t->facts;
-    const struct service_facts *s = &f->service;
-    if (!has_one_leader(s, k, out)) return;
+    if (!has_one_leader(&f->service, k, out)) return;
 
-    uint64_t term = 0, allowed = k->most;
+    uint64_t allowed = k->most;
     for (uint32_t i = 0; i < f->history->faults_count; i++)
         if (f->scopes[i].severity != SEVERITY_SLIGHT) allowed += k->per_fault;
-    struct range elections = {0};
-    const struct role_span *leader = NULL, *excess = NULL, *previous[NODES_MAX] = {NULL};
-    for (const struct role_span *r = s->roles; r < s->roles + s->roles_count && r->from_ns < f->end_ns; r++) {
-        bool begins = begins_to_lead(previous[r->node], r);
-        previous[r->node] = r;
-        if (r->role == ROLE_DOWN || !has_node(period_at(t, r->from_ns)->members, r->node)) continue;
-        if (leader && (r->term ? r->term > term : begins && r->node != leader->node)) {
-            if (elections.greatest++ == allowed) excess = r;
-            elections.least += !follows_lateness(&f->late, r->from_ns);
-        }
-        term = MAX(term, r->term);
-        if (begins || (r->role == ROLE_LEADER && !leader)) leader = r;
-    }
-
-    service_decide(out, count_measurement(elections, allowed, "elections"));
-    if (excess) {
+    struct elections e = count_elections(t, allowed);
+    service_decide(out, count_measurement(e.count, allowed, "elections"));
+    if (e.excess) {
         service_describe(out, "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s",
-                         elections.greatest, plural(elections.greatest), allowed, ns_to_seconds(excess->from_ns));
-        result_period(out, excess->from_ns, excess->from_ns);
-        out->nodes = 1u << excess->node;
+                         e.count.greatest, plural(e.count.greatest), allowed, ns_to_seconds(e.excess->from_ns));
+        result_period(out, e.excess->from_ns, e.excess->from_ns);
+        out->nodes = 1u << e.excess->node;
     } else {
-        service_describe(out, "%lu election%s after the first leader; the limit is %lu", elections.greatest,
-                         plural(elections.greatest), allowed);
+        service_describe(out, "%lu election%s after the first leader; the limit is %lu", e.count.greatest,
+                         plural(e.count.greatest), allowed);
     }
     explain_range(f, 0, f->end_ns, NULL, out);
-    if (!leader) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
+    if (!e.led) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
 }

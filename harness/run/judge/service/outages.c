@@ -1,5 +1,5 @@
-/* The checks available and majority_serves. Both measure the outages within the intervals in which service is owed. They
- * differ in those intervals, and in which answers and attempts count.
+/* The checks available and majority_serves. Both measure the outages within the intervals in which service is owed.
+ * They differ in those intervals, and in which answers and attempts count.
  *
  * The answers divide time into gaps. An outage can last from the first request in a gap to its end, and the attempts in
  * it say how much of that is certain. */
