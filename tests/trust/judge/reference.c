@@ -246,7 +246,8 @@ static struct judgement minority_refuses(const struct ticks *x) {
 
         bool possible = false;
         EACH_NODE(n, x->table)
-            possible |= q->ok && (last_node(q) == n || last_node(q) == NODE_NONE) && stays_in_minority(x, n, q);
+            possible |= q->ok && q->to < x->table->end && (last_node(q) == n || last_node(q) == NODE_NONE) &&
+                        stays_in_minority(x, n, q);
         greatest += possible;
         least += possible && last_node(q) != NODE_NONE;
     }
@@ -352,6 +353,12 @@ static int last_index(const struct table *t, const struct table_sample *sample, 
     return index;
 }
 
+static int next_index(const struct table *t, const struct table_sample *sample, uint32_t node) {
+    EACH_ROW(s, t->samples)
+        if (s >= sample && s->index[node] != NO_INDEX) return s->index[node];
+    return NO_INDEX;
+}
+
 static int highest_index(const struct table_sample *sample, uint32_t nodes) {
     int highest = NO_INDEX;
     EACH_PLACE(n, nodes) raise_to(&highest, sample->index[n]);
@@ -366,12 +373,16 @@ static struct judgement lag(const struct ticks *x, const struct service_check *k
         const struct tick_state *s = &x->at[sample->from];
         uint32_t voters = s->faults.voters & ~s->faults.changing;
         EACH_PLACE(n, voters) {
-            int highest = highest_index(sample, t->groups[n] & ~s->faults.changing & ~(1u << n));
             bool reports = sample->index[n] != NO_INDEX;
-            if (highest == NO_INDEX || s->role[n] == ROLE_DOWN) continue;
-            exercised |= reports;
-            if (reports && !s->after_late) raise_to(&least, highest - sample->index[n]);
-            if (reports || in_mask(s->healthy, n)) raise_to(&greatest, highest - last_index(t, sample, n));
+            if (s->role[n] == ROLE_DOWN || (!reports && !in_mask(s->healthy, n))) continue;
+            EACH_PLACE(other, t->groups[n] & ~s->faults.changing & ~(1u << n)) {
+                bool other_reports = sample->index[other] != NO_INDEX;
+                if (other_reports || (in_mask(s->healthy, other) && s->role[other] != ROLE_DOWN))
+                    raise_to(&greatest, next_index(t, sample, other) - last_index(t, sample, n));
+                if (!reports || !other_reports) continue;
+                exercised = true;
+                if (!s->after_late) raise_to(&least, sample->index[other] - sample->index[n]);
+            }
         }
     }
     return judgement_of_range(least, greatest, k->most, exercised);
@@ -383,6 +394,24 @@ static bool owes_progress(const struct tick_state *s, uint32_t node) {
     return in_mask(s->healthy, node) && s->role[node] != ROLE_DOWN;
 }
 
+static int progress_owed_until(const struct ticks *x, uint32_t node, int from) {
+    int end = from;
+    while (end < x->at[from].stretch_end && owes_progress(&x->at[end], node)) end++;
+    return end;
+}
+
+static int silence_from(const struct ticks *x, const struct table_sample *first, uint32_t node) {
+    const struct table *t = x->table;
+    if (first->index[node] != NO_INDEX) return 0;
+    bool others_report = false;
+    EACH_PLACE(other, t->groups[node] & ~(1u << node)) others_report |= next_index(t, t->samples.at, other) != NO_INDEX;
+
+    int end = progress_owed_until(x, node, first->from);
+    const struct table_sample *s = first;
+    while (s->index[node] == NO_INDEX && s + 1 < t->samples.at + t->samples.count && s[1].from < end) s++;
+    return others_report ? s->from - first->from : 0;
+}
+
 static struct judgement catches_up(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     const struct table_sample *samples_end = t->samples.at + t->samples.count;
@@ -391,6 +420,7 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
     EACH_ROW(shown, t->samples)
         EACH_NODE(n, t) {
             const struct tick_state *s = &x->at[shown->from];
+            raise_to(&greatest, silence_from(x, shown, n));
             int goal = highest_index(shown, t->groups[n] & s->healthy & ~(1u << n));
             if (goal == NO_INDEX || !owes_progress(s, n)) continue;
             if (shown->index[n] >= goal && shown > t->samples.at && last_index(t, shown - 1, n) < goal)
@@ -398,8 +428,7 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
             if (last_index(t, shown, n) >= goal) continue;
 
             behind |= 1u << n;
-            int end = shown->from;
-            while (end < s->stretch_end && owes_progress(&x->at[end], n)) end++;
+            int end = progress_owed_until(x, n, shown->from);
             for (const struct table_sample *later = shown; later < samples_end && later->from < end; later++) {
                 raise_to(&greatest, later->from - shown->from);
                 if (later->index[n] >= goal) {

@@ -6,14 +6,14 @@
 #include "history/member_samples.h"
 
 static uint64_t ns(const struct table *t, int ticks) {
-    return (uint64_t)ticks * t->tick_ns;
+    return ticks == TABLE_NEVER ? UINT64_MAX : (uint64_t)ticks * t->tick_ns;
 }
 
 static void add_faults(const struct table *t, struct history *h, struct facts *out) {
     out->scopes = arena_alloc(&out->arena, (t->faults.count + 1) * sizeof *out->scopes);
     EACH_ROW(f, t->faults) {
         uint32_t i = history_fault_start(h, ns(t, f->from), "fault", "", "#000000");
-        history_fault_end(h, i, ns(t, f->to), 1, 1);
+        if (f->to != TABLE_NEVER) history_fault_end(h, i, ns(t, f->to), 1, 1);
         out->scopes[i] = (struct fault_scope){.nodes = f->nodes,
                                               .lingers_ns = ns(t, f->lingers),
                                               .pauses = f->pauses,
@@ -37,8 +37,9 @@ static void add_requests(const struct table *t, struct history *h, struct facts 
             q->class == REQUEST_WRITE ? history_pair(h, VALUE_OF_INT(0), VALUE_OF_INT(1)) : VALUE_OF_NIL;
         uint32_t op = history_invoke(h, ns(t, q->from), ns(t, q->from), h->count, last, functions[q->class],
                                      history_intern(h, "x"), argument);
-        history_complete(h, op, ns(t, q->to), q->ok ? OP_OK : OP_FAIL, VALUE_OF_NIL,
-                         q->ok ? NO_STRING : history_intern(h, q->served ? "mismatch" : "refused"));
+        if (q->to != TABLE_NEVER)
+            history_complete(h, op, ns(t, q->to), q->ok ? OP_OK : OP_FAIL, VALUE_OF_NIL,
+                             q->ok ? NO_STRING : history_intern(h, q->served ? "mismatch" : "refused"));
         s->requests[s->requests_count++] = (struct request){.sent_ns = ns(t, q->from),
                                                             .ended_ns = ns(t, q->to),
                                                             .op = op,
@@ -49,7 +50,8 @@ static void add_requests(const struct table *t, struct history *h, struct facts 
                                                             .ok = q->ok,
                                                             .endpoint = q->endpoint};
 
-        if (q->tries_count == 1 && q->from % 4 == 0) continue; /* the facts may omit a single try */
+        /* The facts may omit a single try. */
+        if (q->tries_count == 1 && (q->from % 4 == 0 || q->to == TABLE_NEVER)) continue;
         for (const struct table_try *y = q->tries; y < q->tries + q->tries_count; y++)
             s->tries[s->tries_count++] = (struct request_try){
                 .start_ns = ns(t, y->from), .end_ns = ns(t, y->to), .request = op, .node = y->node};
@@ -124,7 +126,7 @@ static void print_request(const struct table_request *q) {
 
 void table_print(const struct table *t) {
     printf("  %u nodes, clients up to n%u, ticks of %g s, end %d, failover %d, retry %d, n1's group %s%s\n", t->nodes,
-           t->endpoints, ns_to_seconds(t->tick_ns), t->end, t->failover, t->retry, node_names_of(t->groups[0]).text,
+           t->endpoints, ns_to_seconds(t->tick_ns), t->end, t->failover, t->retry, node_names_of(t->groups[0] | 1).text,
            t->several_leaders ? ", several leaders" : "");
     EACH_ROW(f, t->faults) print_fault(t, f);
     EACH_ROW(m, t->members)

@@ -9,7 +9,8 @@
 enum {
     TABLE_NODES = 6, /* so that a set of sets of nodes fits into 64 bits */
     TABLE_ENDPOINTS = TABLE_NODES + 3,
-    TABLE_TICKS = 400, /* everything has ended by then */
+    TABLE_TICKS = 400,
+    TABLE_NEVER = TABLE_TICKS - 1, /* the end of a fault or request that is still open; all else ends earlier */
     TABLE_TRIES = 3,
     TABLE_ROWS = 256,
     NO_INDEX = -1

@@ -48,7 +48,7 @@ static void draw_links(const struct drawing *d, struct table_fault *f) {
 
 static struct table_fault draw_fault(const struct drawing *d, enum fault_severity severity) {
     struct table_fault f = {.from = draw_time(d, 0, d->t->end - 1), .severity = severity};
-    f.to = draw_time(d, f.from, d->t->end);
+    f.to = one_in(d->r, 30) ? TABLE_NEVER : draw_time(d, f.from, d->t->end);
     bool on_links = severity != SEVERITY_WALL_CLOCK && one_in(d->r, 2);
     if (on_links)
         draw_links(d, &f);
@@ -172,6 +172,7 @@ static void draw_requests(const struct drawing *d) {
         q.served = !fails && !one_in(d->r, failure_odds) && !is_stopped(t, node, q.to - 1, false) &&
                    !is_stopped(t, node, q.to - 1, true);
         q.ok = q.served && !(q.class == REQUEST_WRITE && one_in(d->r, 6));
+        if (!q.served && q.tries_count == 1 && one_in(d->r, 40)) q.to = q.tries[0].to = TABLE_NEVER;
         ADD_ROW(t->requests, q);
     }
     SORT_ROWS(t->requests);
