@@ -25,7 +25,8 @@ run_case() { # TARGET ROUND
     options+=(--target "$target" --seed "$2" --set "fault=$fault" --set "who=$who" --set "seconds=$seconds")
     run run "$tree/tests/trust/shipped.lua" "${options[@]}" --no-report
     # A stale read leaves the run unknown if the system promises no more.
-    if [ "$status" = 2 ] && ! grep -E '^  [a-z_-]+ +unknown ' out.txt | grep -qv 'linearizable .*promises'; then
+    if [ "$status" = 2 ] &&
+        ! grep -E '^  [a-z_-]+ +unknown ' out.txt | grep -v 'linearizable .*promises' >/dev/null; then
         status=0
     fi
     expect_said "harrow run tests/trust/shipped.lua ${options[*]}" 0 'recovers +valid'

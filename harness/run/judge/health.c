@@ -120,8 +120,9 @@ struct health_problem health_problem(const struct recovery_facts *v, const struc
     if (!h->wait.began) return no_problem;
     if (!h->members) return (struct health_problem){HEALTH_NO_MEMBER};
     struct health_problem p = process_problem(h, h->members);
-    if (!p.kind) p = leader_problem(v, h);
-    return p.kind ? p : state_problem(v, h, h->members);
+    if (p.kind) return p;
+    struct health_problem of_leader = leader_problem(v, h), of_state = state_problem(v, h, h->members);
+    return of_leader.kind && of_state.kind != HEALTH_DIVERGED ? of_leader : of_state;
 }
 
 static void describe_node(struct check_result *out, uint32_t node, const char *state) {
