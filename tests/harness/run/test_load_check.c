@@ -1,4 +1,5 @@
 /* The load check on small tables, and which unknown verdicts of the history checkers only mean "not exercised". */
+/* Tier: check */
 #include "harness/run/judge/judge.h"
 #include "tests/checkers/check_histories.h"
 
