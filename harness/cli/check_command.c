@@ -301,6 +301,14 @@ static harrow_result *check_history(struct cli *c, struct check_state *k, struct
     return undecided_log && is_folder(c->arguments[0]) ? retry_with_history_txt(c, k, r) : r;
 }
 
+static harrow_result *apply_stored_doubt(struct check_state *k, harrow_result *r) {
+    if (!k->own.doubt.name || harrow_result_verdict(r) == HARROW_INVALID) return r;
+    harrow_result_free(r);
+    r = library_result(&k->own.doubt);
+    k->own.doubt = (struct check_result){0};
+    return r;
+}
+
 static const char *format_name(const struct check_state *k) {
     return k->info.run ? "store" : harrow_history_format(k->history);
 }
@@ -342,16 +350,34 @@ static void print_detected_model(const struct check_state *k, FILE *out) {
     fprintf(out, "\n");
 }
 
-/* Lists the names of the run's checks by verdict. */
-static void print_own_checks(const json_t *checks, FILE *out) {
+/* Checks of the same name get numbers, as in a suite. */
+static char *label_of(const json_t *checks, size_t index) {
+    const char *name = json_text_at(json_array_get(checks, index), "name");
+    size_t count = 0, number = 0;
+    for (size_t i = 0; i < json_array_size(checks); i++) {
+        count += strcmp(json_text_at(json_array_get(checks, i), "name"), name) == 0;
+        if (i == index) number = count;
+    }
+    return count > 1 ? xformat("%s #%zu", name, number) : xstrdup(name);
+}
+
+/* Lists the run's checks by verdict. The reason of the deciding check follows later. */
+static void print_own_checks(const struct check_state *k, bool with_reasons, FILE *out) {
+    const json_t *checks = k->own_json;
     for (enum verdict v = VERDICT_VALID; v <= VERDICT_INVALID; v++) {
-        struct buffer names = {0};
+        struct buffer names = {0}, reasons = {0};
         for (size_t i = 0; i < json_array_size(checks); i++) {
             const json_t *check = json_array_get(checks, i);
-            if (cli_parse_verdict(json_text_at(check, "verdict")) == v)
-                buffer_printf(&names, "%s%s", names.size ? ", " : "", json_text_at(check, "name"));
+            if (cli_parse_verdict(json_text_at(check, "verdict")) != v) continue;
+            char *label = label_of(checks, i);
+            buffer_printf(&names, "%s%s", names.size ? ", " : "", label);
+            if (with_reasons && v != VERDICT_VALID && i != k->own.deciding)
+                buffer_printf(&reasons, "%s: %s\n", label, json_text_at(check, "detail"));
+            free(label);
         }
         if (names.size) fprintf(out, "%-8s %s\n", verdict_name(v), (const char *)names.data);
+        print_indented(out, (char *)reasons.data, "    ");
+        buffer_free(&reasons);
         buffer_free(&names);
     }
 }
@@ -371,14 +397,15 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
         fprintf(out, "%s: %u operation%s%s\n", k->name, harrow_history_count(k->history),
                 plural(harrow_history_count(k->history)),
                 harrow_history_cut_short(k->history) ? "; the last line is incomplete and was ignored" : "");
-        print_own_checks(k->own_json, out);
+        print_own_checks(k, !cli_is_brief(c), out);
         if (!c->given[OPTION_MODEL] && !k->own_json) print_detected_model(k, out);
         if (order_lost)
             fprintf(out,
                     "note: events with the same time as the event before them: %lu; harrow treats them as concurrent\n",
                     order_lost);
         if (k->info.run && strcmp(k->info.state, "done") != 0)
-            fprintf(out, "the run is %s; harrow checks the part that was recorded\n", k->info.state);
+            fprintf(out, "the run %s %s; harrow checks the part that was recorded\n",
+                    strcmp(k->info.state, "failed") == 0 ? "has" : "is", k->info.state);
         if (*harrow_result_explanation(r)) {
             print_counterexample(c, library_result_inside(r), "", SCREEN_LINES - (k->own_json ? 9 : 6));
             fputc('\n', out);
@@ -401,6 +428,7 @@ int command_check(struct cli *c) {
     if (load_input(c, &k, &e) || !(r = check_history(c, &k, &e))) {
         cli_fail(status, c, &e);
     } else {
+        r = apply_stored_doubt(&k, r);
         status = verdict_status((enum verdict)harrow_result_verdict(r));
         print_check_text(c, &k, r);
         if (c->json) print_check_json(c, &k, r);

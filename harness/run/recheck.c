@@ -74,7 +74,37 @@ static int load_facts(const struct rundb *s, const char *run, struct history *h,
     return failed;
 }
 
-struct recheck run_recheck(const struct rundb *s, const struct run_info *info, struct history *h,
+/* Whether all stored checks of this name have a new result. A model in Lua can have the name of a built-in one. */
+static bool was_repeated(const char *name, const struct check_result *stored, size_t count, const struct recheck *r) {
+    size_t before = 0, now = 0;
+    for (size_t i = 0; i < count; i++) before += strcmp(stored[i].name, name) == 0;
+    for (size_t i = 0; i < r->checks_count; i++) now += strcmp(r->checks[i].name, name) == 0;
+    return now >= before;
+}
+
+/* Returns what speaks against a run without facts, apart from the checks that were repeated. */
+static struct check_result stored_doubt(struct rundb *s, const struct run_info *info, const struct recheck *r) {
+    static const char name[] = "stored";
+    struct check_row *rows;
+    size_t count;
+    struct error e;
+    if (strcmp(info->state, "failed") == 0)
+        return check_result_new(name, VERDICT_UNKNOWN, "an error ended the run: %s", info->detail);
+    if (rundb_checks(s, info->run, &rows, &count, &e)) return check_result_new(name, VERDICT_UNKNOWN, "%s", e.text);
+
+    struct check_result *stored = run_checks_of_rows(rows, count), out = NOTHING_TO_REPORT;
+    for (size_t i = 0; i < count; i++)
+        if (was_repeated(stored[i].name, stored, count, r)) stored[i].verdict = VERDICT_VALID;
+    const struct check_result *worst = deciding_check(stored, count);
+    if (worst)
+        out = check_result_new(name, VERDICT_UNKNOWN, "`%s` was %s in the run, and cannot be repeated: %s", worst->name,
+                               verdict_name(worst->verdict), worst->detail);
+    run_checks_free(stored, count);
+    check_rows_free(rows, count);
+    return out;
+}
+
+struct recheck run_recheck(struct rundb *s, const struct run_info *info, struct history *h,
                            struct check_options limits) {
     struct recheck out = {0};
     struct facts f = {0};
@@ -95,6 +125,7 @@ struct recheck run_recheck(const struct rundb *s, const struct run_info *info, s
     else
         buffer_printf(&note, "; none of its checks was repeated, since its scenario does not load: %s", e.text);
     out.note = (char *)note.data;
+    out.doubt = stored_doubt(s, info, &out);
     script_free(script);
     stored_options_free(stored);
     return out;
@@ -102,6 +133,7 @@ struct recheck run_recheck(const struct rundb *s, const struct run_info *info, s
 
 void recheck_free(struct recheck *r) {
     run_checks_free(r->checks, r->checks_count);
+    check_result_free(&r->doubt);
     free(r->model);
     free(r->note);
 }

@@ -6,13 +6,14 @@
 struct recheck {
     struct check_result *checks; /* none if the run's own checks are not known, or none of them reads the history */
     size_t checks_count;
-    size_t deciding; /* the check that gives the verdict; in a valid run, the first one of the scenario */
-    char *model;     /* that of the scenario's first check of the history, or NULL */
-    char *note;      /* what was not repeated, and why; or NULL */
+    size_t deciding;           /* the check that gives the verdict; in a valid run, the first one of the scenario */
+    char *model;               /* that of the scenario's first check of the history, or NULL */
+    char *note;                /* what was not repeated, and why; or NULL */
+    struct check_result doubt; /* if it has a name: an unknown result that takes the place of a valid verdict */
 };
 
 /* `h` is the run's history. Of `limits`, only the deadline, the memory and verdict_only count. */
-struct recheck run_recheck(const struct rundb *s, const struct run_info *info, struct history *h,
+struct recheck run_recheck(struct rundb *s, const struct run_info *info, struct history *h,
                            struct check_options limits);
 void recheck_free(struct recheck *r);
 json_t *run_checks_json(const struct check_result *checks, size_t count); /* as in run --json */

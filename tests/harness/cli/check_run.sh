@@ -42,6 +42,23 @@ rm restore/*/facts.json.gz
 run check last --out restore
 expect_said "no guessed model replaces it" 2 'restored: a check in Lua cannot be repeated'
 
+store() { # FIELDS
+    echo "return { nodes = 3, time = 3, min_ops = 1, workload = register { rate = 20 }, $1 }" >s.lua
+    rm -rf store
+    run run s.lua --seed 1 --no-report
+}
+for model in 'linearizable(),' ''; do
+    store "checks = { $model success { from = 40 }, success {}, throughput { at_least = 1 }, latency { max = 1e-6 } }"
+    run check last -v
+    expect_said "checks of one name have numbers and reasons" 1 '^valid .*success #2' '^ +success #1: .'
+    rm store/*/facts.json.gz
+    run check last
+    expect_said "a failure that cannot be repeated is not hidden" 2 '^why +stored: .latency. was invalid'
+done
+store 'nemesis = function() sleep(2.5) error("oops") end'
+run check last
+expect_said "nor is an error" 2 '^why +stored: an error ended the run: .*oops'
+
 mkdir old && tar -xzf "$samples/store-3.tar.gz" -C old
 run check stale-reads --out old/store
 expect_said "a run of an earlier release" 1 '^invalid +linearizable$' 'has no facts.json.gz; not repeated'
