@@ -160,6 +160,15 @@ void lua_bundle_embedded(const char *folder, struct buffer *text) {
     bundle(folder, true, text, NULL);
 }
 
+void lua_bundle_list(const char *path, struct bytes text, struct buffer *out) {
+    for (const uint8_t *at; (at = find(text, HEADING));) {
+        at += strlen(HEADING);
+        text = bytes_of(at, text.size - (size_t)(at - text.data));
+        const uint8_t *end = find(text, ":\n");
+        if (end) buffer_printf(out, "\n%.*s%.*s\n", folder_size(path), path, (int)(end - at), (const char *)at);
+    }
+}
+
 /* Pushes the lines of the copy that begins at `at`, without their margin. */
 static struct bytes push_copy(lua_State *L, const uint8_t *at, const uint8_t *end) {
     size_t margin = strlen(LUA_BUNDLE_MARGIN), size;

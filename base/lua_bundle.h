@@ -18,6 +18,8 @@ int lua_source(struct bytes *text, struct error *e);
 int lua_bundle(const char *path, struct buffer *text, struct error *e);
 /* The same for the embedded files in the subfolders of `folder`, which ends with a slash. */
 void lua_bundle_embedded(const char *folder, struct buffer *text);
+/* Appends the path of each file that lua_bundle has added to `text`, with a newline before and after it. */
+void lua_bundle_list(const char *path, struct bytes text, struct buffer *out);
 
 /* Implements require(name) for the file `path`. `compile` pushes the function of a required file, or raises an error.
  * `chunk` is the path of that file after a "=". */

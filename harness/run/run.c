@@ -383,7 +383,10 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     r->options = o;
     r->record.wall_start_ns = r->record.wall_stored_ns = monotonic_ns();
     int status = EXIT_USAGE;
-    if (prepare_run(r, e)) goto out;
+    if (prepare_run(r, e)) {
+        if (r->script) out->refused_needs = certain_needs(r) | (r->scenario->world.spares ? 1u << FAULT_MEMBERS : 0);
+        goto out;
+    }
     record_begin(r);
     phases_run(r);
     if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN) {

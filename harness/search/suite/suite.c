@@ -11,11 +11,13 @@
 #include "base/clock.h"
 #include "base/embedded.h"
 #include "base/file.h"
+#include "base/lua_bundle.h"
 #include "reports/progress.h"
 #include "targets/node/catalogue.h"
 
 #define SEEDS_MAX UINT64_C(1000000000)
 #define EXERCISES_BYTES (16u << 20) /* for about 250,000 checks and parts of all tests */
+#define SEEDS_REHEARSED_MAX 100u    /* before a scenario is left out; --for has endless seeds */
 #define TEST_WEIGHT_MAX 4u
 #define TIMED_REPORTS_MAX 10u     /* with --for, later failures of a test are listed, but get no report */
 #define TIMED_BROKEN_RUNS_MAX 10u /* with --for, a test stops after this many refused or crashed runs */
@@ -61,13 +63,18 @@ static void add_expectation(struct suite *s, struct test *t, const struct expect
     bool on_target = !*x->target || strcmp(x->target, t->options.target) == 0;
     if (*x->mutant && !m) {
         t->error = xformat("%s: expect: there is no mutant \"%s\"; `harrow mutants` lists them", t->file, x->mutant);
-    } else if (on_target && strcmp(x->mutant, t->options.mutant) == 0) {
+    } else if (!on_target) {
+        fprintf(stderr, "left out what %s expects of %s: the target is %s\n", t->file, x->target, t->options.target);
+    } else if (strcmp(x->mutant, t->options.mutant) == 0) {
         if (!t->expected) t->expected = xstrdup(x->check);
-    } else if (m && on_target && !s->batch.request.options.mutant) {
+    } else if (m && !s->batch.request.options.mutant) {
         struct run_request with_mutant = s->batch.request;
         const struct protocol *p;
         with_mutant.options.mutant = m->id;
-        if (with_mutant.options.target && target_find(t->options.target, m->id, &p, &m, NULL)) return;
+        if (with_mutant.options.target && target_find(t->options.target, m->id, &p, &m, NULL)) {
+            fprintf(stderr, "left out %s with %s: %s has no such mutant\n", t->file, x->mutant, t->options.target);
+            return;
+        }
         struct test *planted = load_test(s, t->file, &with_mutant, NULL);
         free(planted->name);
         planted->name = xformat("%s with %s", t->file, x->mutant);
@@ -116,22 +123,40 @@ static char *unmet_need(const struct test *t, struct script *script) {
     return lacks ? xstrdup(lacks) : NULL;
 }
 
+/* A scenario may draw its faults, so the first seed does not speak for the others. */
+static bool later_seed_can_run(const struct test *t) {
+    bool can_run = false;
+    for (uint64_t n = 1; n < t->seeds && n < SEEDS_REHEARSED_MAX && !can_run; n++) {
+        struct run_options o = t->options;
+        o.seed += n;
+        struct script *script = run_load_script(&o, &(struct error){""});
+        char *need = script ? unmet_need(t, script) : NULL;
+        can_run = script && !need;
+        free(need);
+        script_free(script);
+    }
+    return can_run;
+}
+
 static void leave_out(struct test *t, const char *need) {
     fprintf(stderr, "left out %s: it needs %s\n", t->file, need);
     test_free(t);
 }
 
-/* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail. */
-static void add_file(struct suite *s, const char *file, bool is_named) {
+/* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail.
+ * If the scenario loads, `required` gets its lua_bundle_list. It may be NULL. */
+static void add_file(struct suite *s, const char *file, bool is_named, struct buffer *required) {
     struct script *script = NULL;
     struct test *t = load_test(s, file, &s->batch.request, &script);
     char *need = is_named || t->error ? NULL : unmet_need(t, script);
-    if (need) {
+    if (required && !t->error) lua_bundle_list(file, t->source.text, required);
+    if (need && !later_seed_can_run(t)) {
         leave_out(s->tests[--s->count], need);
         free(need);
         script_free(script);
         return;
     }
+    free(need);
     t->optional = !is_named;
     if (!t->error) t->note = scenario_size_warning(script_scenario(script), t->options.target);
     for (size_t i = 0; !t->error && i < script_scenario(script)->expectations_count; i++)
@@ -143,7 +168,25 @@ static int compare_entry_names(const FTSENT **a, const FTSENT **b) {
     return strcmp((*a)->fts_name, (*b)->fts_name);
 }
 
+/* Removes the tests from `first` on that are not scenarios themselves, but parts of one. */
+static void leave_out_required(struct suite *s, size_t first, const char *required) {
+    size_t kept = first;
+    for (size_t i = first; i < s->count; i++) {
+        struct test *t = s->tests[i];
+        char *line = xformat("\n%s\n", t->file);
+        if (t->error && strstr(required, line)) {
+            fprintf(stderr, "left out %s: a scenario requires it, and it does not run alone\n", t->file);
+            test_free(t);
+        } else {
+            s->tests[kept++] = t;
+        }
+        free(line);
+    }
+    s->count = kept;
+}
+
 static void add_folder(struct suite *s, const char *path) {
+    struct buffer required = {0};
     struct error e;
     size_t before = s->count;
     FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, NULL}, FTS_LOGICAL | FTS_NOCHDIR, compare_entry_names);
@@ -157,17 +200,19 @@ static void add_folder(struct suite *s, const char *path) {
             error_set(&e, "cannot read the folder %s: %s", entry->fts_path, strerror(entry->fts_errno));
             add_test(s, entry->fts_path, e.text);
         } else if (entry->fts_info != FTS_DP && fnmatch("*.lua", entry->fts_name, FNM_PERIOD) == 0) {
-            add_file(s, entry->fts_path, false);
+            add_file(s, entry->fts_path, false, &required);
         }
     }
     if (tree) fts_close(tree);
+    if (required.size) leave_out_required(s, before, (const char *)required.data);
+    buffer_free(&required);
     error_set(&e, "the folder %s contains no scenario (*.lua)", path);
     if (s->count == before) add_test(s, path, e.text);
 }
 
 static void add_builtin_scenarios(struct suite *s) {
     for (size_t i = 0; i < embedded_files_count; i++)
-        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false);
+        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false, NULL);
 }
 
 static void add_argument(struct suite *s, const char *argument) {
@@ -178,7 +223,7 @@ static void add_argument(struct suite *s, const char *argument) {
     else if (!exists && (strcmp(argument, "scenarios") == 0 || strcmp(argument, "scenarios/") == 0))
         add_builtin_scenarios(s);
     else
-        add_file(s, argument, true);
+        add_file(s, argument, true, NULL);
 }
 
 /* Raises each test's weight, which is its share of the --for time, by one for each stored failure of its scenario. */
