@@ -98,7 +98,12 @@ end
 local function draw(what, value, cluster)
   if type(value) == "function" then value = value(cluster) end
   check_range(what, value)
-  return type(value) == "table" and uniform(value[1], value[2]) or value
+  if type(value) ~= "table" then return value end
+  local low, high = value[1], value[2]
+  if low == -math.huge or high == math.huge or low - high > 1e-9 then -- uniform rounds to nine digits
+    core.fail(what .. ": cannot draw from { " .. low .. ", " .. high .. " }; give two finite numbers, the lower first")
+  end
+  return uniform(low, high)
 end
 
 -- For integer fields: returns a function that draws an integer when the fault starts.

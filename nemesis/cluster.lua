@@ -13,6 +13,7 @@ Cluster.__index = Cluster
 local places -- how many nodes there can be; the numbers after them are the endpoints of the clients
 local founders -- how many nodes there are at the start
 local objects = {} -- the cluster object of each nemesis
+local orphans = {} -- those whose nemesis has ended with active faults, and whose slot was used again
 local changing = false -- whether the members can differ from the places
 
 local function all_places()
@@ -37,6 +38,7 @@ local function new(nodes, drift_ppm, regions, spares, slot)
   local self = changing and { clients = { nodes + 1 }, active = {} }
     or { nodes = all_places(), size = nodes, majority = nodes // 2 + 1, minority = (nodes - 1) // 2,
       clients = { nodes + 1 }, active = {} }
+  if objects[slot] and objects[slot].active[1] then orphans[#orphans + 1] = objects[slot] end
   objects[slot] = self
   self.clock_drift_ppm = drift_ppm
   self.region_nodes, self.region_clients, self.regions = {}, {}, {}
@@ -354,6 +356,7 @@ function Cluster:lift(handle)
   for i = #active, 1, -1 do
     if active[i] == handle then table.remove(active, i) end
   end
+  handle.lifted = true -- it may be in the list of another object
   return core.finish(handle.id)
 end
 
@@ -387,6 +390,10 @@ function Cluster:during(fault, seconds)
   args.check_fault(fault)
   if type(seconds) ~= "number" then
     core.fail("during: expected a fault and a number of seconds, as in cluster:during(partition.halves(), 5)")
+  end
+  if seconds < 0 or seconds == math.huge then
+    core.fail("during: a duration of " .. seconds .. " seconds is out of range; "
+      .. "cluster:start(fault) begins a fault that lasts until the end")
   end
   local handle = self:start(fault)
   sleep(seconds)
@@ -441,23 +448,42 @@ function Cluster:partition(groups, name, filter)
     links = place_non_members(self, links, parts[#parts]), filter = filter }
 end
 
-local function end_on_nodes(...)
-  local kinds = { ... }
+-- Whether one of these cluster objects has an active fault of these kinds on the node.
+local function holds(clusters, kinds, node)
+  for _, cluster in ipairs(clusters) do
+    for _, handle in ipairs(cluster.active) do
+      if not handle.lifted and contains(kinds, handle.kind) and contains(handle.nodes, node) then return true end
+    end
+  end
+  return false
+end
+
+-- Returns a method that ends this object's faults of these kinds on some nodes. A fault can only end as a whole.
+local function end_on_nodes(name, kinds)
   return function(self, who)
     local nodes = who and self:pick(who)
+    for _, node in ipairs(nodes or {}) do
+      if not holds({ self }, kinds, node) and (holds(objects, kinds, node) or holds(orphans, kinds, node)) then
+        core.warn(name .. " does nothing for a node that another nemesis has stopped",
+          "call it on the cluster object that began the fault")
+      end
+    end
     lift_where(self, function(handle)
       if not contains(kinds, handle.kind) then return false end
       if not nodes then return true end
-      for _, node in ipairs(handle.nodes) do
-        if contains(nodes, node) then return true end
+      local others = core.without(handle.nodes, nodes)
+      if #others == #handle.nodes then return false end
+      if #others > 0 then
+        core.warn(name .. " also brings back the other nodes that were stopped in the same call",
+          "stop each node with a call of its own")
       end
-      return false
+      return true
     end)
   end
 end
 
-Cluster.start_node = end_on_nodes("kill", "power") -- restarts nodes that this object killed; by default all
-Cluster.resume = end_on_nodes("pause")
+Cluster.start_node = end_on_nodes("cluster:start_node", { "kill", "power" })
+Cluster.resume = end_on_nodes("cluster:resume", { "pause" })
 
 local inject, lift = Cluster.inject, Cluster.lift -- the methods without the argument checks that are added below
 

@@ -53,6 +53,7 @@ struct check_result expectations_check(const struct facts *f) {
     } else if (missed < end) {
         out = check_result_new(name, VERDICT_UNKNOWN, "%s: the run ended before this expect() was %s; %s",
                                missed->place, missed->stated ? "decided" : "reached", cure_of_short_run(f));
+        if (!missed->stated) detail_append(&out, ", or if it is inside an `if`, move that condition into the expect()");
         out.reason = "an expectation was never decided";
         out.not_exercised = true;
     } else {

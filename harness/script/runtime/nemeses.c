@@ -195,6 +195,8 @@ static int on_condition_result(lua_State *L, int status, lua_KContext context) {
     struct script *s = script_of(L);
     uint64_t now_ns = world_now_ns(s->world);
     uint64_t deadline_ns = (uint64_t)lua_tointeger(L, BEGAN) + (uint64_t)lua_tointeger(L, WITHIN);
+    bool has_waited = status == LUA_YIELD; /* the condition itself, for example in await_leader */
+    if (has_waited && lua_tointeger(L, WITHIN) && now_ns > deadline_ns) return record_expectation(L, false);
     if (lua_toboolean(L, -1) || now_ns >= deadline_ns) return record_expectation(L, lua_toboolean(L, -1));
     nemesis_wake_at(L, "expect", now_ns + EXPECT_POLL_NS < deadline_ns ? now_ns + EXPECT_POLL_NS : deadline_ns);
     return lua_yieldk(L, 0, 0, evaluate_condition);

@@ -7,9 +7,10 @@
  * leader, the term and the indices change in each round. An error only ends its nemesis. */
 #include "harness/script/runtime/runtime.h"
 
-#define ROUNDS 1000u            /* ends the endless nemeses */
-#define ROUNDS_ON_TIME 100u     /* after these, each wait takes a second longer, which ends loops that poll the time */
-#define INSTRUCTIONS 2000000    /* for all rounds together, beyond which the rehearsal ends */
+#define ROUNDS 1000u         /* ends the endless nemeses */
+#define ROUNDS_ON_TIME 100u  /* after these, each wait takes a second longer, which ends loops that poll the time */
+#define ROUNDS_FOR_KINDS 30u /* to find a kind of fault that was cut off; few, as each endless nemesis uses them up */
+#define INSTRUCTIONS 2000000 /* for all rounds together, beyond which the rehearsal ends */
 #define ENTRIES_PER_ROUND 1000u /* by which the indices grow */
 
 struct rehearsal {
@@ -19,6 +20,9 @@ struct rehearsal {
     struct node_status first[NODES_MAX]; /* what the real nodes said last; zero before a run */
     uint64_t now_ns;
     uint32_t round, faults, down;
+    const struct history *run;          /* NULL before the run */
+    const char *new_kinds[NEMESES_MAX]; /* for each slot, its first fault of a kind that the run did not have */
+    const char *cut_off;                /* the first of these whose nemesis has then returned */
 };
 
 static const struct rehearsal *rehearsal_of(const struct world *w) {
@@ -54,10 +58,20 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
                                 .last_index = index};
 }
 
+static void note_kind(struct rehearsal *r, const char *name) {
+    struct script *s = r->script;
+    if (!r->run || !r->run->faults_count) return; /* the check `faults` reports a run without any */
+    for (uint32_t i = 0; i < r->run->faults_count; i++)
+        if (strcmp(history_text(r->run, r->run->faults[i].name), name) == 0) return;
+    const char **first = &r->new_kinds[s->nemeses.running - s->nemeses.slots];
+    if (!*first) *first = script_keep(s, name);
+}
+
 static int begin_fault(struct script_cluster *c, struct fault_request request, uint32_t *fault, struct error *e) {
     struct rehearsal *r = (struct rehearsal *)c->world;
     const struct fault_spec *spec = &request.spec;
     if (spec->kind == FAULT_KILL || spec->kind == FAULT_POWER) r->down = spec->nodes;
+    note_kind(r, request.name);
     *fault = r->faults++;
     return 0;
 }
@@ -76,12 +90,12 @@ static bool runs_own_code(const struct script *s, const struct nemesis *n) {
     return n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses && s->log.needs[n->listed] & NEEDS_OWN_CODE;
 }
 
-/* Whether a further round can show anything new. After a run, only first faults and expectations are of interest. */
-static bool can_learn(const struct script *s, bool after_run) {
+/* Whether a further round can show anything new. After a run, that is an expectation, the first fault of a
+ * nemesis, or a new kind of fault. */
+static bool can_learn(const struct script *s, bool after_run, uint32_t round) {
+    bool from_any = !after_run || s->load.needs.hints.may_expect || (round < ROUNDS_FOR_KINDS && !s->scenario.drawn);
     for (const struct nemesis *n = s->nemeses.slots; n < s->nemeses.slots + s->nemeses.count; n++)
-        if (runs_own_code(s, n) &&
-            (!after_run || s->load.needs.hints.may_expect || !s->log.all.nemeses[n->listed].has_faults))
-            return true;
+        if (runs_own_code(s, n) && (from_any || !s->log.all.nemeses[n->listed].has_faults)) return true;
     return false;
 }
 
@@ -97,7 +111,7 @@ static void run_rounds(struct rehearsal *r, bool after_run) {
     int64_t budget = INSTRUCTIONS;
     struct error ignored;
     s->limits.shipped = false; /* on this cluster, any loop may be endless */
-    for (; r->round < ROUNDS && budget > 0 && can_learn(s, after_run); r->round++) {
+    for (; r->round < ROUNDS && budget > 0 && can_learn(s, after_run, r->round); r->round++) {
         for (uint32_t slot = 0; slot < s->nemeses.count && budget > 0; slot++) {
             struct nemesis *n = &s->nemeses.slots[slot];
             if (!runs_own_code(s, n)) continue;
@@ -106,11 +120,23 @@ static void run_rounds(struct rehearsal *r, bool after_run) {
             s->limits.instructions_max = (uint64_t)budget;
             script_enter(s, &n->prng);
             lua_sethook(n->co, lua_gethook(s->L), LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);
-            script_wake(s, SCRIPT_TAG | slot, &ignored);
+            int failed = script_wake(s, SCRIPT_TAG | slot, &ignored);
             budget = s->limits.budget;
-            if (n->co_ref == LUA_NOREF && !s->limits.exhausted) note_return(s, n);
+            if (n->co_ref != LUA_NOREF) continue;
+            if (!s->limits.exhausted) note_return(s, n);
+            if (!failed && !r->cut_off) r->cut_off = r->new_kinds[slot];
+            r->new_kinds[slot] = NULL;
         }
     }
+}
+
+static void warn_of_cut_off(struct script *s, const char *kind) {
+    char *text =
+        xformat("%s: the run ended before the fault \"%s\" began; start it earlier, or let the run last longer",
+                s->short_name, kind);
+    if (!s->nemeses.warnings) s->nemeses.warnings = json_array();
+    json_array_append_new(s->nemeses.warnings, json_text(text));
+    free(text);
 }
 
 /* Returns the capabilities that the nemeses asked for. After a run, it also adds to the log. */
@@ -135,6 +161,7 @@ static uint32_t rehearse(struct script *s) {
     if (after_run) {
         r.now_ns = world_now_ns(s->world);
         for (uint8_t i = 0; i < s->scenario.world.nodes; i++) r.first[i] = s->world->ops->node_status(s->world, i);
+        r.run = s->history;
         s->cluster = &r.cluster;
         s->world = &r.world;
         s->history = r.cluster.history;
@@ -149,6 +176,7 @@ static uint32_t rehearse(struct script *s) {
     *s = *saved;
     free(saved);
     allocator_restore(s, &heap);
+    if (r.cut_off && !s->scenario.drawn) warn_of_cut_off(s, r.cut_off);
     return asked;
 }
 
@@ -163,6 +191,6 @@ const struct nemesis_log *script_nemesis_log(struct script *s) {
     s->log.all.parts_waiting = (uint64_t)s->nemeses.parts_waiting;
     for (const struct nemesis *n = s->nemeses.slots; n < s->nemeses.slots + s->nemeses.count; n++)
         if (n->co_ref != LUA_NOREF && n->moment.name) s->log.all.nemeses[n->listed].awaits = n->moment.name;
-    if (can_learn(s, true)) rehearse(s);
+    if (can_learn(s, true, 0)) rehearse(s);
     return &s->log.all;
 }

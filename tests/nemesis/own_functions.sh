@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# harrow says so if a nemesis function does not do what it seems to do.
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+
+try() { # the code of a nemesis
+    printf 'return { time = 6, min_ops = 1, workload = register { rate = 20 }, nemesis = function(c)\n%s\nend }\n' \
+        "sleep(1) $1" >s.lua
+    run run s.lua --seed 1 --no-report
+}
+is_fine() { # WHAT CODE
+    try "$2"
+    expect_same "$1" "$status $(grep -c 's\.lua:' <<<"$out$err")" '0 0'
+}
+
+try 'expect("soon", function() sleep(2) return true end, 1)'
+expect_run "a condition that waits beyond the limit fails" 1 'within 1 s, but not true: soon'
+is_fine "it may wait up to the limit" 'expect("soon", function() sleep(1) return true end, 1)'
+is_fine "or without a limit" 'expect("ever", function() sleep(2) return true end)'
+try 'local l = c:await_leader() while true do sleep(1) if c:leader() ~= l then expect("stays", false) end end'
+expect_run "an expectation inside an if gets advice" 2 'move that condition into the expect'
+
+for pair in kill:start_node pause:resume; do
+    stop=${pair%:*} start=${pair#*:}
+    try "c:$stop { 1, 2 } sleep(1) c:$start(1)"
+    expect_run "$start warns of further nodes" 0 "s.lua:2: cluster:$start also brings back"
+    for reuse in '' 'spawn(function() end)'; do
+        try "spawn(function(d) d:$stop(1) end) sleep(1) $reuse c:$start(1)"
+        expect_run "$start warns of another's fault" 0 "s.lua:2: cluster:$start does nothing"
+    done
+    is_fine "separate calls of $stop are fine" "c:$stop(1) c:$stop(2) sleep(1) c:$start(1) c:$start('all')"
+done
+
+pause='c:during(process.pause(1), 1)'
+try "$pause sleep(30) c:kill(1)"
+expect_run "a kind of fault after the end is named" 0 'ended before the fault "kill" began'
+is_fine "a repetition is not" "for _ = 1, 5 do $pause sleep(2) end"
+is_fine "nor is the rest of an endless nemesis" "while true do $pause sleep(30) c:kill(1) end"
+
+try 'c:during(process.kill(1), math.huge)'
+expect_run "an endless duration names during" 254 's.lua:2: during: .*cluster:start'
+for range in '1, math.huge' '2, 1'; do
+    try "c:start(disk.stall(1, { by = { $range } }))"
+    expect_run "the range $range names its fault" 254 's.lua:2: .*stall.*cannot draw'
+done
+finish
