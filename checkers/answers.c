@@ -147,6 +147,7 @@ struct read_coverage {
     uint64_t changes, unread; /* acknowledged changes; those that began after all reads of their key had ended */
     uint32_t unread_keys;     /* keys that were changed, and of which no change was read */
     bool any_read;
+    bool asked_again; /* a key that can be read was asked for after a change; refusing that may be right */
 };
 
 /* An operation without a key, such as a transaction, may concern every key. */
@@ -163,8 +164,9 @@ static struct read_coverage find_coverage(const struct history *h, const uint8_t
     struct read_coverage c = {.any_read = last_ns > 0};
     bool *changed = xcalloc((size_t)h->strings.count + 1, sizeof *changed); /* by key */
     for (uint32_t op = 0; op < h->count; op++) {
-        if (h->status[op] != OP_OK || !is_blind(h, blind, op)) continue;
         uint32_t key = h->key[op];
+        c.asked_again |= h->f[op] == OP_READ && key != NO_STRING && changed[key] && read_ns[key];
+        if (h->status[op] != OP_OK || !is_blind(h, blind, op)) continue;
         bool unread = h->invoke_ns[op] >= keyless_ns && h->invoke_ns[op] >= (key == NO_STRING ? last_ns : read_ns[key]);
         c.changes++;
         c.unread += unread;
@@ -198,7 +200,7 @@ void result_require_reads(const struct history *h, const struct check_options *o
     }
 
     if (c.unread < out->judged) out->judged -= c.unread;
-    if (needs_reads && c.changes && c.unread == c.changes && !has_updates(h, blind))
+    if (needs_reads && c.changes && c.unread == c.changes && !c.asked_again && !has_updates(h, blind))
         result_judged(out, 0, "reads of a changed key");
     if (c.unread_keys)
         result_caveat(out, "%u key%s changed, but never read afterwards", c.unread_keys,

@@ -71,8 +71,9 @@ check_table() {
     local checks planted model form statuses check verdict file text
     checks=$(all_checks | sort -u)
     expect_none "each of the $(wc -l <<<"$checks") checks has its rows" "$(claims | gaps "$checks")"
+    # k->name and own_rule are the names that a scenario gives to its checks in Lua.
     expect_none "each built-in check gets its name where all_checks looks" \
-        "$(matches '(?<!check_result )(check_result_new\(\s*(?!"|name,)\S+)' "${sources[@]}")"
+        "$(matches '(?<!check_result )(check_result_new\(\s*(?!"|name,|k->name,|own_rule,)\S+)' "${sources[@]}")"
     planted=$({ claims && echo "old invalid"; } | gaps "$checks"$'\n'new)
     for text in 'new is never caught failing' 'new is never tried without evidence' 'there is no check old'; do
         expect_found "a gap is reported: $text" "^$text$" "$planted"

@@ -47,7 +47,7 @@ static void a_check_sees_the_history(void **state) {
         "local f = history:faults()[1] assert(f.name == 'kill' and f.detail == 'n1' and f.affected == 1)\n"
         "assert(tostring(history) == 'history')\n"
         "return true, 'all seen'",
-        VERDICT_VALID, "all seen");
+        VERDICT_VALID, "all seen; no operation has f = \"cas\"");
     check_text("return true", VERDICT_VALID, "");
     check_text("return false, 'stale', { 2 }", VERDICT_INVALID, "stale");
     check_text("return nil, 'too few'", VERDICT_UNKNOWN, "too few");
