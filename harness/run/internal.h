@@ -30,7 +30,9 @@ struct served_key {   /* a third-party system has served a kind of request on a 
     struct value key; /* nil unless the kind is a known operation on one key */
     uint32_t nodes;   /* the mask of those that served it */
     /* The other fields are about the latest such request. */
-    struct value argument; /* as in struct request_kind */
+    struct value argument;   /* as in struct request_kind */
+    uint64_t sent_ns, order; /* the latter is unique, and grows with time */
+    uint32_t failures;       /* since then */
     uint8_t last_node;
     bool in_final_phase;
 };
@@ -39,18 +41,32 @@ struct served_keys {
     struct served_key *keys;
     size_t count, capacity;
     struct map64 index; /* by a hash of the kind and the key */
+    uint64_t last_order;
+    bool overwrites; /* a key has taken a second `write` */
     struct service_pattern {
-        uint32_t serving; /* mask of nodes */
-        bool took_turns;  /* a node served a key again after another had served it */
-        bool turned_away; /* a request was not served by the node to which it went first */
+        uint32_t serving;     /* mask of nodes */
+        bool took_turns;      /* a node served a key again after another had served it */
+        uint32_t turned_away; /* mask of the nodes that did not serve a request which went to them first */
     } before_faults[REQUEST_OTHER + 1];
 };
 
+struct group_evidence {                          /* what `status` has said at any time */
+    uint32_t reported, had_index, led, followed; /* masks of nodes; to name a leader counts as following */
+    uint64_t indices[NODES_MAX];                 /* the latest ones, or 0 */
+    int64_t agreement[NODES_MAX];                /* how much more often than not another node had the same index */
+};
+
+#define PROMPT_NS NS_PER_S /* within this time, a working node answers, or applies a write */
+
 struct recovery { /* the waits after the faults */
     struct recovery_facts facts;
-    size_t probes_capacity;
+    size_t probes_capacity, other_waits_capacity;
     struct arena texts; /* those of the facts that the history does not have */
     struct served_keys served;
+    struct group_evidence groups;
+    /* Waits in vain for something that may not have been owed. They count if a later step shows that it was. */
+    struct wait for_indices, for_reads[NODES_MAX];
+    uint32_t probes_made; /* to make names and numbers unique */
     bool gave_up;         /* a wait has failed, so harrow skips the later ones */
     bool history_checked; /* end_wait_if_invalid has run the checks */
     bool final_cut_short; /* the workload's `final` had not ended when harrow stopped it */
@@ -301,7 +317,9 @@ void busiest_add_up(struct runner *r); /* for each new leader, and at the end of
 void recovery_begin(struct runner *r);
 void recovery_await(struct runner *r);
 void members_settle(struct runner *r);
-void probes_run(struct runner *r);
+void stale_replicas_await(struct runner *r);
+enum probe_round { PROBE_READS, PROBE_ONE_WRITE, PROBE_REST };
+void probes_run(struct runner *r, enum probe_round round);
 void replicas_await(struct runner *r);
 void digests_await(struct runner *r);
 /* Whether the limit has passed between the two times. It is extended if harrow was late. */
@@ -310,13 +328,27 @@ bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, u
  * the run if the wait since from_ns is long, and a check that is listed before `recovers` has failed. */
 void end_wait_if_invalid(struct runner *r, uint64_t from_ns);
 const char *recovery_keep_text(struct runner *r, const char *text); /* returns a copy for the facts, or NULL for "" */
+void recovery_add_wait(struct runner *r, struct wait w);            /* to other_waits, unless it has no length */
 void recovery_clear(struct recovery *v);
+bool replicas_may_lag(const struct runner *r); /* a third-party system promises no fresh reads */
 
-/* Call it for each request or step that has ended, after `k` has been updated. */
-void served_keys_record(struct runner *r, const struct request_kind *k, const struct completion *c);
+void groups_observe(struct runner *r, uint8_t node, const struct node_status *s);
+/* These return the mask of the third-party nodes that are compared with this one, itself included. */
+uint32_t group_of_status(const struct runner *r, uint32_t node);
+uint32_t group_of_digest(const struct runner *r, uint32_t node);
+
+#define LASTING_FAILURES 3u /* fewer in a row can be lost connections */
+/* Call it for each request or step that has ended. */
+void served_keys_record(struct runner *r, const struct request_kind *k, struct value argument,
+                        const struct completion *c);
 const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key); /* or NULL */
 /* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
 bool any_node_serves(const struct runner *r, enum request_class class);
+bool nodes_divide_keys(const struct runner *r); /* several took writes, but each only for its own keys */
+uint64_t faults_end_ns(const struct runner *r); /* of the last one that is not slight, or 0 */
+/* Finds the workload's latest write of this function, if such writes used to succeed and now keep failing with a new
+ * error. Returns UINT32_MAX otherwise. */
+uint32_t find_failing_write(const struct runner *r, uint16_t f);
 uint16_t request_kind_function(const struct history *h, const struct request_kind *k); /* also that of a step */
 
 void observed_reset(struct observed *o, uint32_t clients);

@@ -50,8 +50,7 @@ static uint32_t usable_clients(const struct runner *r) {
     return r->loop.clients < FINAL_CLIENTS_MAX ? r->loop.clients : FINAL_CLIENTS_MAX;
 }
 
-/* A replica of such a system may rightly be behind, and harrow cannot see when it has caught up. */
-static bool may_lag(const struct runner *r) {
+bool replicas_may_lag(const struct runner *r) {
     const struct target *t = r->target;
     return !t->transparent && (t->promises.stale_reads || *t->promises.transactions);
 }
@@ -60,7 +59,7 @@ struct completion node_reads_ended(struct node_reads *n, struct completion c) {
     struct runner *r = n->runner;
     struct history *h = r->history;
     uint32_t original = n->original[c.client];
-    if (c.status == OP_OK && may_lag(r) && now_ns(r) < n->patience_ns &&
+    if (c.status == OP_OK && replicas_may_lag(r) && now_ns(r) < n->patience_ns &&
         !history_value_equal(h, c.result, h->result[original])) {
         c.status = OP_FAIL;
         c.result = VALUE_OF_NIL;
@@ -124,12 +123,16 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
     r->loop.node_reads = &n;
     r->loop.through = (uint8_t)(node + 1);
     uint64_t pause_ns = PASS_PAUSE_NS_MIN;
+    struct wait unserved = {0};
     for (uint32_t futile = 0; n.reads.count && !runner_stopped(r);) {
         uint32_t answers = n.answers;
         run_pass(&n);
+        if (should_serve && !n.answers && !n.is_behind)
+            unserved = (struct wait){true, unserved.began ? unserved.from_ns : now_ns(r), now_ns(r), now_ns(r)};
+        bool ignores_reads = n.timed_out && r->target->known_store;
         bool is_awaited = should_serve && !n.answers && now_ns(r) < patience_ns;
         if (is_awaited) choose_reads(r->history, all, node, limit, &n.reads);
-        if (!is_awaited && !n.is_behind && n.answers == answers && (n.timed_out || ++futile == FUTILE_PASSES_MAX))
+        if (!is_awaited && !n.is_behind && n.answers == answers && (ignores_reads || ++futile == FUTILE_PASSES_MAX))
             break;
         if (n.reads.count) loop_run(r, NULL, now_ns(r) + pause_ns, false);
         if (2 * pause_ns <= PASS_PAUSE_NS_MAX) pause_ns *= 2;
@@ -137,6 +140,10 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
     r->loop.node_reads = NULL;
     r->loop.through = 0;
 
+    if (n.answers || !r->world->ops->node_status(r->world, node).up)
+        recovery_add_wait(r, unserved);
+    else
+        r->recovery.for_reads[node] = unserved;
     if (!n.serves_nothing) gaps->over_limit += over_limit;
     if (n.reads.count && !gaps->unanswered) {
         gaps->unanswered_error = history_text(r->history, r->history->error[n.last_failure]);

@@ -48,7 +48,7 @@ static enum request_class save_example(struct runner *r, const struct world_op *
         k->served = served;
         k->ended_ns = now_ns(r);
     }
-    served_keys_record(r, k, c);
+    served_keys_record(r, k, argument, c);
     return k->class;
 }
 
@@ -159,7 +159,10 @@ void sample_nodes(struct runner *r) {
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct node_status status = r->world->ops->node_status(r->world, node);
         bool known = has_current_index(r, node, &status) && !(r->world->roster.non_members >> node & 1);
-        if (!r->target->transparent) polled_roles_update(&r->seen.roles, r->history, now, node, &status);
+        if (!r->target->transparent) {
+            polled_roles_update(&r->seen.roles, r->history, now, node, &status);
+            groups_observe(r, node, &status);
+        }
         if (r->target->promises.exact_terms && (status.up || !r->world->roster.restores))
             terms_observe(r, node, status.led_term);
         applied[node] = known ? status.applied_index : APPLIED_UNKNOWN;

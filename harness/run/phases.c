@@ -41,6 +41,7 @@ void phases_run(struct runner *r) {
     recovery_begin(r);
     if (!runner_stopped(r)) recovery_await(r);
     members_settle(r);
+    if (!runner_stopped(r)) stale_replicas_await(r);
     if (!runner_stopped(r)) final_reads_run(r);
     r->seen.final.messages = r->world->activity.messages;
     if (!runner_stopped(r)) final_reads_ask_every_node(r);
@@ -50,9 +51,13 @@ void phases_run(struct runner *r) {
     r->seen.final.events = r->world->activity.events;
     r->seen.final.trace_hash = r->world->activity.trace_hash;
 
-    if (!runner_stopped(r)) probes_run(r);
-    if (!runner_stopped(r)) replicas_await(r);
+    /* Writes may repair a key that cannot be read, or on which the replicas differ, so they come last. But a replica
+     * may learn of a commit only with the next write. */
+    probes_run(r, PROBE_READS);
+    if (r->target->has_digest) probes_run(r, PROBE_ONE_WRITE);
     if (!runner_stopped(r)) digests_await(r);
+    probes_run(r, PROBE_REST);
+    if (!runner_stopped(r)) replicas_await(r);
     /* These steps count in the length of the run if the system made harrow wait. */
     uint64_t end_ns = recovery_end_ns(&r->recovery.facts, r->scenario->world.nodes);
     if (end_ns > r->seen.final.time_ns) r->seen.final.time_ns = end_ns;

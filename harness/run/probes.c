@@ -13,11 +13,12 @@
 
 struct prober {
     struct runner *r;
-    uint32_t made; /* counts requests, to make names and numbers unique */
+    enum probe_round round;
     bool leases_tried;
     const struct request_kind *kind; /* the one that is being probed */
-    struct served_key *keys;         /* on which it was served; none for the bundled store */
+    struct served_key *keys;         /* on which it was served, the latest first; none for the bundled store */
     size_t keys_count;
+    bool kind_works; /* it has been served since the faults ended */
 };
 
 struct probe_plan {
@@ -25,6 +26,7 @@ struct probe_plan {
     uint8_t node;         /* the first to ask */
     bool any_node;        /* each try begins at the next node; otherwise each takes the next key */
     bool answer_suffices; /* the node may refuse the request */
+    uint32_t among;       /* if not 0, the mask of the nodes to try in turn, of which one must serve */
     bool may_fail;
     size_t key;                /* the first to use, as an index of prober.keys */
     const struct world_op *op; /* if not NULL, the request to send */
@@ -37,7 +39,7 @@ static struct value text_value(struct history *h, const char *text) {
 
 static struct value fresh_name(struct prober *p) {
     char name[32];
-    snprintf(name, sizeof name, "harrow-probe-%u", ++p->made);
+    snprintf(name, sizeof name, "harrow-probe-%u", ++p->r->recovery.probes_made);
     return text_value(p->r->history, name);
 }
 
@@ -58,7 +60,7 @@ static struct world_op one_step_txn(struct history *h, const char *name, struct 
  * workload's keys may be full or of another type. A target file may support only the workload's keys and values. */
 static void make_certain_to_succeed(struct prober *p, uint16_t f, struct value *key, struct value *argument) {
     const struct operation *o = &known_operations[f];
-    struct value number = VALUE_OF_INT(PROBE_VALUE_BASE + ++p->made);
+    struct value number = VALUE_OF_INT(PROBE_VALUE_BASE + ++p->r->recovery.probes_made);
     if (o->effect & EFFECT_ON_LIST) *argument = number; /* elements are unique */
     if (!p->r->target->known_store) return;
     *key = fresh_name(p);
@@ -86,10 +88,14 @@ static struct world_op make_request(struct prober *p, const struct request_kind 
     return one_step_txn(h, "range", fresh_name(p), VALUE_OF_NIL); /* an empty one; a large answer may exceed a limit */
 }
 
-/* Returns the first serving node from this one on. */
-static uint8_t serving_node_from(const struct runner *r, uint32_t node) {
-    uint32_t nodes = serving_nodes(r), later = nodes & ~mask_of_first(node);
+/* Returns the first of the nodes from this one on. */
+static uint8_t node_from(uint32_t nodes, uint32_t node) {
+    uint32_t later = nodes & ~mask_of_first(node);
     return (uint8_t)__builtin_ctz(later ? later : nodes);
+}
+
+static uint8_t serving_node_from(const struct runner *r, uint32_t node) {
+    return node_from(serving_nodes(r), node);
 }
 
 static bool try_request(struct runner *r, struct world_op op, const struct probe_plan *plan) {
@@ -164,28 +170,61 @@ static const char *key_text(struct runner *r, struct value key) {
     return key.kind == VALUE_STRING ? recovery_keep_text(r, history_text(r->history, key.string)) : NULL;
 }
 
-/* Repeats a request until it is served or its time is up. Returns whether it was served. */
-static bool probe(struct prober *p, struct probe_plan plan) {
+/* Whether the state of its key may be why the latest try failed: a list is full, a balance is 0, or a key is unique. */
+static bool key_may_refuse(struct prober *p, const struct probe_plan *plan) {
     struct runner *r = p->r;
-    uint32_t nodes = mask_count(serving_nodes(r)), tries_min = plan.any_node && nodes > 2 ? nodes : 2;
-    struct request_wait q = {.from_ns = now_ns(r),
-                             .node = plan.any_node ? NODE_NONE : plan.node,
-                             .name = plan.name,
-                             .last_served_ns = p->kind->ended_ns};
-    while (!(q.served = try_plan(p, &plan, q.tries++))) {
+    if (!p->keys_count || !p->kind_works || r->loop.probe.status != OP_FAIL) return false;
+    const struct served_key *key = &p->keys[plan->key];
+    const struct served_keys *s = &r->recovery.served;
+    uint16_t f = request_kind_function(r->history, p->kind);
+    if (p->kind->class != REQUEST_WRITE || !creates_key(f) || (f == OP_WRITE && s->overwrites)) return false;
+    if (key->failures >= LASTING_FAILURES) return false;
+    if (plan->any_node) return true;
+
+    struct probe_plan elsewhere = {.node = serving_node_from(r, plan->node + 1u), .any_node = true};
+    return !try_request(r, make_request(p, p->kind, key), &elsewhere);
+}
+
+/* Repeats a request until it is served or its time is up. Leaves the last node that it asked in the plan. */
+static struct request_wait repeat_request(struct prober *p, struct probe_plan *plan) {
+    struct runner *r = p->r;
+    uint32_t among = plan->any_node ? serving_nodes(r) : plan->among | 1u << plan->node;
+    uint32_t tries_min = mask_count(among) > 2 ? mask_count(among) : 2;
+    struct request_wait q = {
+        .from_ns = now_ns(r), .name = plan->name, .last_served_ns = p->kind ? p->kind->ended_ns : 0};
+    uint64_t first_failed_ns = 0;
+    for (uint64_t sent_ns = now_ns(r); !(q.served = try_plan(p, plan, q.tries++)); sent_ns = now_ns(r)) {
+        if (q.tries == 1) first_failed_ns = now_ns(r);
+        q.refused |= r->loop.probe.status == OP_FAIL && 2 * (now_ns(r) - sent_ns) > r->scenario->world.op_timeout_ns;
         end_wait_if_invalid(r, q.from_ns);
-        if (runner_stopped(r)) return false;
+        if (runner_stopped(r)) break;
         q.failed_ns = now_ns(r);
         q.error = history_text(r->history, r->loop.probe.error);
         q.target_file_error = r->loop.probe.error_kind == ERROR_TARGET_FILE;
-        q.may_fail = plan.may_fail;
+        q.may_fail = plan->may_fail;
+        if (q.tries == tries_min && key_may_refuse(p, plan)) {
+            q.may_fail = true;
+            q.last_served_ns = now_ns(r);
+        }
         if (q.tries >= tries_min && (q.may_fail || wait_is_over(r, q.from_ns, q.failed_ns, r->scenario->settle_ns)))
             break;
-        if (plan.any_node) plan.node = serving_node_from(r, plan.node + 1u);
+        plan->node = node_from(among, plan->node + 1u);
         loop_run(r, NULL, now_ns(r) + PROBE_RETRY_NS, false);
     }
+    if (q.served && !q.refused) q.from_ns = first_failed_ns;
+    q.node = plan->any_node ? NODE_NONE : plan->node;
+    return q;
+}
+
+/* Returns whether the request was served. */
+static bool probe(struct prober *p, struct probe_plan *plan) {
+    struct runner *r = p->r;
+    struct request_wait q = repeat_request(p, plan);
+    if (runner_stopped(r)) return false;
+    p->kind_works |= q.served && request_was_served(&r->loop.probe);
     if (q.tries == 1) return true;
-    if (plan.any_node && p->keys_count) q.key = key_text(r, p->keys[plan.key].key);
+
+    if (plan->any_node && p->keys_count) q.key = key_text(r, p->keys[plan->key].key);
     record_probe(r, q);
     return q.served;
 }
@@ -205,14 +244,14 @@ static bool probe_lease(struct prober *p, struct probe_plan plan) {
     struct value lease = VALUE_OF_NIL;
     plan.name = "grant";
     plan.lease = &lease;
-    bool served = probe(p, plan);
+    bool served = probe(p, &plan);
 
     struct value steps[] = {make_step(h, "write", lease, VALUE_OF_INT(1)), make_step(h, "attach", lease, lease)};
     for (size_t i = 0; i < sizeof names / sizeof *names && served; i++) {
         struct world_op op = i == 0 ? make_transaction(h, steps, 2) : one_step_txn(h, names[i], lease, VALUE_OF_NIL);
         plan.name = names[i];
         plan.op = &op;
-        served = probe(p, plan);
+        served = probe(p, &plan);
     }
     return served;
 }
@@ -226,15 +265,45 @@ static bool has_distant_nodes(const struct runner *r) {
     return false;
 }
 
+static struct probe_plan plan_for_node(const struct prober *p, const char *name, uint32_t node) {
+    struct probe_plan plan = {name, (uint8_t)node};
+    for (size_t i = p->keys_count; i-- > 0;)
+        if (p->keys[i].nodes >> node & 1) plan.key = i;
+    return plan;
+}
+
+/* A role in which a node serves nothing may pass to another node, so only the number of such nodes is fixed. */
 static bool probe_each_node(struct prober *p, const char *name, bool lease) {
-    EACH_PLACE(node, serving_nodes(p->r)) {
-        struct probe_plan plan = {name, (uint8_t)node, .answer_suffices = p->keys_count > 0};
-        for (size_t i = 0; i < p->keys_count; i++)
-            if (p->keys[i].nodes >> node & 1) plan = (struct probe_plan){name, (uint8_t)node, .key = i};
-        if (!(lease ? probe_lease(p, plan) : probe(p, plan))) return false;
-        p->r->recovery.facts.some_nodes |= !request_was_served(&p->r->loop.probe);
+    struct runner *r = p->r;
+    const struct service_pattern *before = &r->recovery.served.before_faults[p->kind->class];
+    uint32_t may_refuse = mask_count(before->turned_away & ~before->serving), refusing = 0;
+    EACH_PLACE(node, serving_nodes(r)) {
+        struct probe_plan plan = plan_for_node(p, name, node);
+        plan.answer_suffices = may_refuse > 0;
+        uint64_t from_ns = now_ns(r);
+        if (!(lease ? probe_lease(p, plan) : probe(p, &plan))) return false;
+        if (p->round == PROBE_READS && now_ns(r) - from_ns > PROMPT_NS) /* so it did not just redirect extra reads */
+            recovery_add_wait(r, r->recovery.for_reads[node]);
+        r->recovery.for_reads[node] = (struct wait){0};
+        if (!request_was_served(&r->loop.probe)) refusing |= 1u << node;
     }
+    while (!lease && mask_count(refusing) > may_refuse) {
+        struct probe_plan plan = plan_for_node(p, name, node_from(refusing, 0));
+        plan.among = refusing;
+        if (!probe(p, &plan)) return false;
+        refusing &= ~(1u << plan.node);
+    }
+    r->recovery.facts.some_nodes |= refusing != 0;
     return true;
+}
+
+static bool has_ended(const struct runner *r) {
+    return r->recovery.gave_up || runner_stopped(r);
+}
+
+static bool probe_key(struct prober *p, const char *name, size_t key) {
+    uint8_t node = serving_node_from(p->r, p->keys_count ? p->keys[key].last_node : 0);
+    return probe(p, &(struct probe_plan){name, node, true, .may_fail = p->kind->f >= OP_CUSTOM, .key = key});
 }
 
 /* Probes the keys that the final operations have not covered. If there are too many, it spreads its choice. */
@@ -246,12 +315,9 @@ static bool probe_each_key(struct prober *p, const char *name) {
 
     size_t taken = count < PROBED_KEYS_MAX ? count : PROBED_KEYS_MAX;
     p->r->recovery.facts.keys_left_out += (uint32_t)(count - taken);
-    for (size_t i = 0; i < taken; i++) {
-        size_t key = i * count / taken;
-        if (!probe(p, (struct probe_plan){name, serving_node_from(p->r, p->keys[key].last_node), true, .key = key}))
-            return false;
-    }
-    return true;
+    bool served = true;
+    for (size_t i = 0; i < taken && !has_ended(p->r); i++) served &= probe_key(p, name, i * count / taken);
+    return served;
 }
 
 /* Returns whether all probes of p->kind were served. */
@@ -267,7 +333,7 @@ static bool probe_kind(struct prober *p, const char *name) {
     if (each_node && !probe_each_node(p, name, lease)) return false;
     if (p->keys_count && request_kind_function(r->history, k) < OP_TXN) return probe_each_key(p, name);
     struct probe_plan plan = {name, serving_node_from(r, 0), true, .may_fail = custom};
-    return each_node || (lease ? probe_lease(p, plan) : probe(p, plan));
+    return each_node || (lease ? probe_lease(p, plan) : probe(p, &plan));
 }
 
 /* A kind of request is owed if it was served before, or the bundled store must support it. Any other may be a mistake
@@ -284,30 +350,69 @@ static bool can_repeat(const struct request_kind *k, const char *name) {
     return operation_named(name) < OP_TXN || strcmp(name, "range") == 0 || is_lease_step(name);
 }
 
-static void probe_or_skip(struct prober *p, size_t kind) {
+static int latest_first(const void *left, const void *right) {
+    const struct served_key *a = left, *b = right;
+    return (a->order < b->order) - (a->order > b->order);
+}
+
+/* Returns whether the round is complete. */
+static bool probe_or_skip(struct prober *p, size_t kind) {
     static const char *const parts[] = {"compare", "else", "revision"}; /* steps that do nothing by themselves */
     struct runner *r = p->r;
     const struct served_keys *served = &r->recovery.served;
     p->kind = &r->seen.requests.kinds[kind];
     const char *name = name_of(r->history, p->kind);
-    if (name_is_in(name, parts, sizeof parts / sizeof *parts)) return;
+    if (name_is_in(name, parts, sizeof parts / sizeof *parts)) return false;
 
     p->keys_count = 0;
     for (size_t i = 0; i < served->count; i++)
         if (served->keys[i].kind == kind) p->keys[p->keys_count++] = served->keys[i];
-    if (is_owed(r, p->kind, name) && can_repeat(p->kind, name) && serving_nodes(r))
+    qsort(p->keys, p->keys_count, sizeof *p->keys, latest_first);
+    p->kind_works = p->keys_count && p->keys[0].sent_ns >= faults_end_ns(r);
+
+    bool is_probed = is_owed(r, p->kind, name) && can_repeat(p->kind, name) && serving_nodes(r);
+    if (p->round == PROBE_ONE_WRITE)
+        return is_probed && !is_lease_step(name) && probe_key(p, name, 0) &&
+               creates_key(request_kind_function(r->history, p->kind));
+    if (is_probed)
         r->recovery.facts.kinds_served += probe_kind(p, name);
     else
         record_probe(r, (struct request_wait){.node = NODE_NONE, .name = name});
+    return false;
 }
 
-/* Reads come first, since a write may repair a key that cannot be read. */
-void probes_run(struct runner *r) {
+/* Earlier probes may have overwritten the key, and a comparison that does not match writes nothing. */
+static void restore_expected_value(struct runner *r, struct world_op cas, const struct probe_plan *plan) {
+    struct value expected = list_size(cas.argument) ? list_element(r->history, cas.argument, 0) : VALUE_OF_NIL;
+    if (runner_has_sent(r, OP_WRITE) && expected.kind != VALUE_NIL)
+        try_request(r, (struct world_op){.f = OP_WRITE, .key = cas.key, .argument = expected}, plan);
+}
+
+/* The other probes may ask for less than the workload did: they have one step, an old key or an old comparison. */
+static void probe_failing_writes(struct runner *r) {
+    const struct history *h = r->history;
+    for (uint16_t f = 0; f < OP_CUSTOM && !has_ended(r) && serving_nodes(r); f++) {
+        uint32_t failed = find_failing_write(r, f);
+        if (failed == UINT32_MAX) continue;
+        struct world_op op = {.f = f, .key = h->key[failed], .argument = h->argument[failed]};
+        const char *name = f == OP_TXN ? "txn that writes several keys" : history_function_name(h, f);
+        struct probe_plan plan = {name, serving_node_from(r, 0), true, .op = &op};
+        if (f == OP_CAS) restore_expected_value(r, op, &plan);
+        struct request_wait q = repeat_request(&(struct prober){r}, &plan);
+        q.may_fail = !q.served; /* the system has never served this very request */
+        if (q.tries > 1 && !runner_stopped(r)) record_probe(r, q);
+    }
+}
+
+void probes_run(struct runner *r, enum probe_round round) {
     const struct requests *q = &r->seen.requests;
     if (r->loop.clients_free < r->loop.clients) return;
-    struct prober p = {.r = r, .keys = xcalloc(r->recovery.served.count + 1, sizeof *p.keys)};
+    struct prober p = {r, round, .keys = xcalloc(r->recovery.served.count + 1, sizeof *p.keys)};
+    bool is_complete = false;
     for (enum request_class class = REQUEST_READ; class <= REQUEST_OTHER; class ++)
-        for (size_t i = 0; i < q->kinds_count && !r->recovery.gave_up && !runner_stopped(r); i++)
-            if (q->kinds[i].class == class) probe_or_skip(&p, i);
+        for (size_t i = 0; i < q->kinds_count && !is_complete && !has_ended(r); i++)
+            if (q->kinds[i].class == class && (class == REQUEST_READ) == (round == PROBE_READS))
+                is_complete = probe_or_skip(&p, i);
     free(p.keys);
+    if (round == PROBE_REST && !r->target->known_store) probe_failing_writes(r);
 }

@@ -2,6 +2,8 @@
  * owes after the faults, whatever its shape. */
 #include "harness/run/internal.h"
 
+#include <sys/param.h>
+
 #include "history/lists.h"
 
 static uint64_t hash_of(size_t kind, struct value key) {
@@ -14,10 +16,10 @@ uint16_t request_kind_function(const struct history *h, const struct request_kin
 }
 
 /* Returns nil unless the request is a known operation on one key. */
-static struct value key_of(const struct history *h, const struct request_kind *k) {
+static struct value key_of(const struct history *h, const struct request_kind *k, uint32_t key, struct value argument) {
     if (request_kind_function(h, k) >= OP_TXN) return VALUE_OF_NIL;
-    if (k->step == NO_STRING) return (struct value){.kind = VALUE_STRING, .string = k->key};
-    return list_size(k->argument) > 1 ? list_element(h, k->argument, 1) : VALUE_OF_NIL;
+    if (k->step == NO_STRING) return (struct value){.kind = VALUE_STRING, .string = key};
+    return list_size(argument) > 1 ? list_element(h, argument, 1) : VALUE_OF_NIL;
 }
 
 const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key) {
@@ -35,23 +37,53 @@ static struct served_key *find_or_add(struct served_keys *s, size_t kind, struct
     return &s->keys[*at];
 }
 
-void served_keys_record(struct runner *r, const struct request_kind *k, const struct completion *c) {
+static bool is_slight(const struct runner *r, uint32_t fault) {
+    return r->injector.base.scopes[fault].severity == SEVERITY_SLIGHT;
+}
+
+static bool is_before_faults(const struct runner *r) {
+    for (uint32_t i = 0; i < r->history->faults_count; i++)
+        if (!is_slight(r, i)) return false;
+    return true;
+}
+
+uint64_t faults_end_ns(const struct runner *r) {
+    uint64_t end_ns = 0;
+    for (uint32_t i = 0; i < r->history->faults_count; i++)
+        if (!is_slight(r, i)) end_ns = MAX(end_ns, r->history->faults[i].end_ns);
+    return MIN(end_ns, r->recovery.facts.healed_ns);
+}
+
+void served_keys_record(struct runner *r, const struct request_kind *k, struct value argument,
+                        const struct completion *c) {
     if (r->target->known_store) return;
     const struct requests *q = &r->seen.requests;
     const struct request *request = &q->log[q->open[c->client].index];
     struct served_keys *s = &r->recovery.served;
     struct service_pattern *pattern = &s->before_faults[k->class];
-    bool is_calm = r->history->faults_count == 0;
-    if (is_calm && (!request->served || request->first_node != c->node)) pattern->turned_away = true;
-    if (!request->served) return;
+    struct value name = key_of(r->history, k, q->open[c->client].op.key, argument);
+    size_t kind = (size_t)(k - q->kinds);
+    bool is_calm = is_before_faults(r);
+    /* A failure says nothing about its node while no other node serves either. */
+    bool turned_away = request->served ? request->first_node != c->node : pattern->serving != 0;
+    if (is_calm && turned_away && request->first_node < NODES_MAX) pattern->turned_away |= 1u << request->first_node;
+    if (!request->served) {
+        if (served_key_find(r, kind, name)) find_or_add(s, kind, name)->failures++;
+        return;
+    }
 
-    struct served_key *key = find_or_add(s, (size_t)(k - q->kinds), key_of(r->history, k));
+    struct served_key *key = find_or_add(s, kind, name);
+    s->overwrites |= key->nodes && request_kind_function(r->history, k) == OP_WRITE;
     if (is_calm) {
+        if (!(pattern->serving >> c->node & 1)) pattern->turned_away &= ~(1u << c->node); /* it was still starting */
         pattern->serving |= 1u << c->node;
         pattern->took_turns |= key->key.kind != VALUE_NIL && key->nodes >> c->node & 1 && key->last_node != c->node;
     }
-    key->argument = k->argument;
+    key->argument = argument;
     key->nodes |= 1u << c->node;
+    key->sent_ns = request->sent_ns;
+    key->order = ++s->last_order;
+    key->failures = 0;
     key->last_node = c->node;
     key->in_final_phase = r->loop.final_phase;
 }
@@ -62,4 +94,40 @@ bool any_node_serves(const struct runner *r, enum request_class class) {
     const struct service_pattern *p = &r->recovery.served.before_faults[class];
     uint32_t asked = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
     return 2 * mask_count(p->serving) > mask_count(asked) && (p->took_turns || !p->turned_away);
+}
+
+bool nodes_divide_keys(const struct runner *r) {
+    const struct service_pattern *p = &r->recovery.served.before_faults[REQUEST_WRITE];
+    return mask_count(p->serving & p->turned_away) > 1 && !p->took_turns;
+}
+
+/* A transaction with steps that are not operations may depend on a lease or a revision, and does not count. */
+static bool writes_several_keys(const struct history *h, struct value steps) {
+    struct value previous = VALUE_OF_NIL;
+    bool several = false;
+    for (uint32_t i = 0; i < list_size(steps); i++) {
+        struct value step = list_element(h, steps, i);
+        uint16_t f = operation_named(history_text(h, name_of_step(h, step)));
+        if (f >= OP_TXN || list_size(step) < 2) return false;
+        if (known_operations[f].effect == EFFECT_NONE) continue;
+        several |= previous.kind != VALUE_NIL && !history_value_equal(h, previous, list_element(h, step, 1));
+        previous = list_element(h, step, 1);
+    }
+    return several;
+}
+
+uint32_t find_failing_write(const struct runner *r, uint16_t f) {
+    const struct history *h = r->history;
+    if (!runner_has_sent(r, f) || f == OP_DELETE || (f != OP_TXN && known_operations[f].effect == EFFECT_NONE))
+        return UINT32_MAX;
+    uint32_t latest = UINT32_MAX, failures = 0;
+    bool succeeded = false;
+    for (uint32_t op = h->count; op-- > 0;) {
+        if (h->f[op] != f || !history_is_load(h, op) || (f == OP_TXN && !writes_several_keys(h, h->argument[op])))
+            continue;
+        succeeded |= h->status[op] == OP_OK;
+        if (succeeded && (failures < LASTING_FAILURES || h->error[op] == h->error[latest])) return UINT32_MAX;
+        if (h->status[op] == OP_FAIL && !history_answered(h, op) && failures++ == 0) latest = op;
+    }
+    return succeeded ? latest : UINT32_MAX;
 }

@@ -21,6 +21,7 @@ struct backlog {
 
 void recovery_clear(struct recovery *v) {
     free(v->facts.probes);
+    free(v->facts.other_waits);
     free(v->served.keys);
     map64_free(&v->served.index);
     arena_free(&v->texts);
@@ -29,6 +30,13 @@ void recovery_clear(struct recovery *v) {
 
 const char *recovery_keep_text(struct runner *r, const char *text) {
     return *text ? arena_copy(&r->recovery.texts, text, strlen(text) + 1) : NULL;
+}
+
+void recovery_add_wait(struct runner *r, struct wait w) {
+    struct recovery *v = &r->recovery;
+    if (w.until_ns == w.from_ns) return;
+    ARRAY_ROOM(v->facts.other_waits, v->facts.other_waits_count, v->other_waits_capacity);
+    v->facts.other_waits[v->facts.other_waits_count++] = w;
 }
 
 bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns) {
@@ -64,26 +72,18 @@ static struct node_status status_of(const struct runner *r, uint32_t node) {
     return r->world->ops->node_status(r->world, (uint8_t)node);
 }
 
-static struct node_view view_of(const struct node_status *s, uint32_t members) {
+static struct node_view view_of(const struct node_status *s, uint32_t group) {
     return (struct node_view){.up = s->up,
                               .paused = s->paused,
                               .third_party = s->opaque,
                               .silent = s->opaque && s->seen.has_answered && !s->seen.answers,
                               .role = s->role,
                               .leader = s->leader,
-                              .group = s->opaque ? s->seen.group : members,
+                              .group = group,
                               .has_index = !s->opaque || s->seen.has_index,
                               .applied_index = s->applied_index,
                               .last_index = s->last_index,
                               .state_hash = s->state_hash};
-}
-
-/* Nodes that have all only ever led are shards, or all take writes. None of them is the replica of another. */
-static bool have_only_led(const struct polled_roles *p, uint32_t nodes) {
-    for (size_t i = 0; i < p->count; i++)
-        if (nodes >> p->spans[i].node & 1 && p->spans[i].role != ROLE_LEADER && p->spans[i].role != ROLE_DOWN)
-            return false;
-    return p->tells_roles;
 }
 
 /* Updates `h`, which is a part of `v`. Returns whether the nodes are healthy. */
@@ -94,13 +94,15 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
     h->wait.until_ns = now_ns(r);
     EACH_PLACE(node, h->members) {
         struct node_status status = status_of(r, node);
-        h->nodes[node] = view_of(&status, h->members);
-        bool names_none = status.opaque && status.role == ROLE_LEADER && status.leader == NODE_NONE;
-        if (names_none && have_only_led(&r->seen.roles, status.seen.group)) h->nodes[node].group = 1u << node;
+        h->nodes[node] = view_of(&status, status.opaque ? group_of_status(r, node) : h->members);
+        h->nodes[node].had_index = r->recovery.groups.had_index >> node & 1;
         snapshot_bytes[node] = status.snapshot_bytes;
     }
     enum health_kind problem = health_problem(v, h).kind;
-    if (problem == HEALTH_GOOD) return true;
+    if (problem == HEALTH_GOOD) {
+        EACH_PLACE(node, h->members) h->nodes[node].gained_ns = backlogs[node].shrank_ns;
+        return true;
+    }
 
     h->wait.missing_ns = h->wait.until_ns;
     /* While a node is away or two lead, a backlog may seem smaller than it is. */
@@ -132,24 +134,6 @@ static void add_process_events(struct runner *r, struct health_facts *h) {
     }
 }
 
-/* Operations that are still open may make a recovered cluster apply more entries. --no-invariants does not require
- * equal states, but harrow still waits for them, to keep the same schedule. */
-static void await_rest(struct runner *r) {
-    struct recovery_facts now = r->recovery.facts;
-    struct backlog backlogs[NODES_MAX] = {0};
-    now.compares_states = true;
-    do {
-        bool idle = r->loop.clients_free == r->loop.clients, healthy = look_at_nodes(r, &now, &now.health, backlogs);
-        if (idle && (healthy || (!r->options->invariants && has_timed_out(r, &now.health.wait)))) return;
-        if (now_ns(r) - now.health.wait.from_ns >= SETTLE_LATE_FACTOR * now.limit_ns + DRAIN_MAX_NS) {
-            if (idle) return;
-            error_set(&r->failure, "some operations never ended (%u)", r->loop.clients - r->loop.clients_free);
-            r->halt = HALT_BROKEN;
-        }
-        if (await_next_poll(r) && runner_membership(r)) membership_step(runner_membership(r));
-    } while (!runner_stopped(r));
-}
-
 /* After an earlier wait has failed, this looks only once. */
 static void await_health(struct runner *r, struct health_facts *h) {
     struct recovery *v = &r->recovery;
@@ -164,6 +148,30 @@ static void await_health(struct runner *r, struct health_facts *h) {
     add_process_events(r, h);
 }
 
+/* Operations that are still open may make a recovered cluster apply more entries. --no-invariants does not require
+ * equal states, but harrow still waits for them, to keep the same schedule. */
+static void await_rest(struct runner *r) {
+    struct recovery_facts now = r->recovery.facts;
+    struct backlog backlogs[NODES_MAX] = {0};
+    now.compares_states = true;
+    do {
+        bool idle = r->loop.clients_free == r->loop.clients, healthy = look_at_nodes(r, &now, &now.health, backlogs);
+        if (!healthy && !r->target->transparent) { /* such nodes owe no index yet, so no operation explains this */
+            recovery_add_wait(r, r->recovery.facts.health.wait);
+            await_health(r, &r->recovery.facts.health);
+            if (r->recovery.gave_up) return;
+            healthy = true;
+        }
+        if (idle && (healthy || (!r->options->invariants && has_timed_out(r, &now.health.wait)))) return;
+        if (now_ns(r) - now.health.wait.from_ns >= SETTLE_LATE_FACTOR * now.limit_ns + DRAIN_MAX_NS) {
+            if (idle) return;
+            error_set(&r->failure, "some operations never ended (%u)", r->loop.clients - r->loop.clients_free);
+            r->halt = HALT_BROKEN;
+        }
+        if (await_next_poll(r) && runner_membership(r)) membership_step(runner_membership(r));
+    } while (!runner_stopped(r));
+}
+
 void recovery_await(struct runner *r) {
     await_health(r, &r->recovery.facts.health);
     if (!r->recovery.gave_up) await_rest(r);
@@ -174,6 +182,24 @@ void recovery_begin(struct runner *r) {
                                                 .limit_ns = r->scenario->settle_ns,
                                                 .several_leaders = r->target->several_leaders,
                                                 .compares_states = r->options->invariants};
+}
+
+/* A final read must not go to a replica that is rightly behind. One that does not catch up may need a further write. */
+void stale_replicas_await(struct runner *r) {
+    if (!replicas_may_lag(r) || r->recovery.gave_up || !r->scenario->final_reads) return;
+    struct recovery_facts now = r->recovery.facts;
+    struct backlog backlogs[NODES_MAX] = {0};
+    now.compares_states = true;
+    now.replicas.wait = (struct wait){true, now_ns(r)};
+    bool caught_up;
+    do caught_up = look_at_nodes(r, &now, &now.replicas, backlogs);
+    while (!caught_up && !has_timed_out(r, &now.replicas.wait) && await_next_poll(r));
+
+    now.replicas.wait.missing_ns = 0;
+    if (caught_up)
+        recovery_add_wait(r, now.replicas.wait);
+    else
+        r->recovery.for_indices = now.replicas.wait;
 }
 
 /* Whether a node's latest answer is from before the faults ended. It may have hung since then. */
@@ -191,6 +217,8 @@ void replicas_await(struct runner *r) {
     for (uint64_t until_ns = now_ns(r) + DRAIN_MAX_NS; !v->gave_up && has_old_answer(r) && now_ns(r) < until_ns;)
         if (!await_next_poll(r)) return;
     await_health(r, &v->facts.replicas);
+    const struct wait *w = &v->facts.replicas.wait;
+    if (w->missing_ns > w->from_ns + PROMPT_NS) recovery_add_wait(r, v->for_indices);
 }
 
 /* Waits until the members have settled, or have made no progress within the limit. */
@@ -246,19 +274,6 @@ void members_settle(struct runner *r) {
     membership_stop(m);
 }
 
-/* With several leaders and no `group`, the indices of the nodes cannot be compared, but their digests can. */
-static uint32_t nodes_with_same_data(const struct runner *r, uint32_t node) {
-    struct node_status own = status_of(r, node);
-    uint32_t of_kind = 0;
-    bool all_alone = r->target->several_leaders;
-    EACH_PLACE(other, live_members(r)) {
-        struct node_status s = status_of(r, other);
-        of_kind |= (uint32_t)(s.kind == own.kind) << other;
-        all_alone &= s.seen.group == 1u << other;
-    }
-    return all_alone ? of_kind : own.seen.group;
-}
-
 static void look_at_digests(struct runner *r) {
     EACH_PLACE(node, live_members(r)) {
         struct node_digest d;
@@ -266,7 +281,7 @@ static void look_at_digests(struct runner *r) {
         r->recovery.facts.digests[node] =
             (struct digest_view){.known = d.state == DIGEST_KNOWN,
                                  .missing = d.state == DIGEST_MISSING,
-                                 .group = nodes_with_same_data(r, node),
+                                 .group = group_of_digest(r, node),
                                  .hash = d.hash,
                                  .version = recovery_keep_text(r, d.version),
                                  .text = recovery_keep_text(r, d.state == DIGEST_KNOWN ? d.text : d.why.text)};

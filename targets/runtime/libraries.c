@@ -66,7 +66,9 @@ static int os_sleep(lua_State *L) {
     struct state *s = state_of(L);
     uint64_t until_ns = state_deadline(L, 1);
     if (state_wait(s, -1, 0, until_ns) == WAIT_CANCELLED) return luaL_error(L, "canceled");
-    return until_ns < s->deadline_ns ? 0 : luaL_error(L, "os.sleep: the time limit was exceeded");
+    if (until_ns < s->deadline_ns) return 0;
+    s->expired = true; /* a timeout, and not a bug in the target file */
+    return luaL_error(L, "os.sleep: the time limit was exceeded");
 }
 
 int module_open(lua_State *L, const char *type, const luaL_Reg *methods, const luaL_Reg *functions) {

@@ -25,6 +25,7 @@ static const struct field node_view_fields[] = {
     {FIELD(node_view, leader, AS_NODE)},
     {FIELD(node_view, group, AS_NODES)},
     {FIELD(node_view, has_index, AS_FLAG)},
+    {FIELD(node_view, had_index, AS_FLAG)},
     {FIELD(node_view, applied_index, AS_INTEGER)},
     {FIELD(node_view, last_index, AS_INTEGER)},
     {FIELD(node_view, state_hash, AS_INTEGER)},
@@ -47,6 +48,7 @@ static const struct field health_facts_fields[] = {
 static const struct field request_wait_fields[] = {
     {FIELD(request_wait, tries, AS_INTEGER)},
     {FIELD(request_wait, served, AS_FLAG)},
+    {FIELD(request_wait, refused, AS_FLAG)},
     {FIELD(request_wait, from_ns, AS_INTEGER)},
     {FIELD(request_wait, failed_ns, AS_INTEGER)},
     {FIELD(request_wait, node, AS_NODE)},
@@ -120,5 +122,6 @@ const struct field recovery_facts_fields[] = {
     {FIELD(recovery_facts, replicas, AS_OBJECT), health_facts_fields},
     {FIELD(recovery_facts, digest_wait, AS_OBJECT), wait_fields},
     {FIELD_ARRAY(recovery_facts, digests, AS_OBJECT), digest_view_fields, .by_node = true},
+    {FIELD_LIST(recovery_facts, other_waits, other_waits_count, AS_OBJECT), wait_fields},
     {0},
 };

@@ -100,13 +100,21 @@ static struct health_problem leader_problem(const struct recovery_facts *v, cons
     EACH_PLACE(node, h->members)
         if (!h->nodes[node].third_party || h->nodes[node].leader != NODE_NONE) naming |= 1u << node;
     if (!leaders && (naming || v->several_leaders)) return (struct health_problem){HEALTH_NO_LEADER, h->members};
-    if (v->several_leaders) return no_problem;
 
     EACH_PLACE(node, h->members) {
         uint32_t group = h->nodes[node].group & h->members, own = group & leaders;
         if (mask_count(own) > 1) return (struct health_problem){HEALTH_SEVERAL_LEADERS, own};
-        if (group & naming && !follows_leader(h, node, leaders))
+        if (!v->several_leaders && group & naming && !follows_leader(h, node, leaders))
             return (struct health_problem){HEALTH_NOT_FOLLOWING, 1u << node, own ? first_of(own) : NODE_NONE};
+    }
+    return no_problem;
+}
+
+static struct health_problem index_problem(const struct recovery_facts *v, const struct health_facts *h) {
+    EACH_PLACE(node, v->compares_states && h == &v->replicas ? h->members : 0) {
+        const struct node_view *n = &h->nodes[node];
+        if (n->had_index && !n->has_index && n->role != ROLE_LEADER && highest_index(h, n->group))
+            return (struct health_problem){HEALTH_NO_INDEX, 1u << node};
     }
     return no_problem;
 }
@@ -122,6 +130,7 @@ struct health_problem health_problem(const struct recovery_facts *v, const struc
     struct health_problem p = process_problem(h, h->members);
     if (p.kind) return p;
     struct health_problem of_leader = leader_problem(v, h), of_state = state_problem(v, h, h->members);
+    if (!of_leader.kind && !of_state.kind) return index_problem(v, h);
     return of_leader.kind && of_state.kind != HEALTH_DIVERGED ? of_leader : of_state;
 }
 
@@ -170,6 +179,7 @@ void health_describe(const struct recovery_facts *v, const struct health_facts *
     case HEALTH_DOWN: describe_down(n, node, out); break;
     case HEALTH_PAUSED: describe_node(out, node, "is paused"); break;
     case HEALTH_SILENT: describe_node(out, node, "runs, but no longer reports its status"); break;
+    case HEALTH_NO_INDEX: describe_node(out, node, "no longer reports an index, so it may be behind"); break;
     case HEALTH_SEVERAL_LEADERS:
         result_anomaly(out, "N nodes claim to be the leader");
         detail_append(out, "%u nodes claim to be the leader: %s", mask_count(p.nodes), node_names_of(p.nodes).text);

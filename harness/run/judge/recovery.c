@@ -1,6 +1,8 @@
-/* The check `recovers`. Each wait after the faults gives a range and a result of its own. The check has the longest of
+/* The check `recovers`. Each wait after the faults gives a range and a result of its own. The check has the sum of
  * the ranges, and the words of the first wait with the worst verdict, since later ones may only be its effects. */
 #include "harness/run/judge/recovery.h"
+
+#include <sys/param.h>
 
 #include "harness/run/judge/judge.h"
 
@@ -11,7 +13,8 @@ static const struct range unproven = {0, UNBOUNDED};
 
 struct judgement {
     const struct facts *f;
-    struct range longest;
+    struct range sum;
+    struct range floor;        /* from times that cannot be added to the others */
     struct check_result worst; /* without a name while every wait has got what it waited for */
 };
 
@@ -38,8 +41,12 @@ static struct range wait_range(const struct facts *f, struct wait w, bool delive
     return (struct range){least < greatest ? least : greatest, greatest};
 }
 
-static void add_result(struct judgement *j, struct range ns, struct check_result result) {
-    j->longest = range_max(j->longest, ns);
+static void add_time(struct judgement *j, struct range ns) {
+    j->sum.least += ns.least;
+    if (__builtin_add_overflow(j->sum.greatest, ns.greatest, &j->sum.greatest)) j->sum.greatest = UNBOUNDED;
+}
+
+static void keep_if_worst(struct judgement *j, struct range ns, struct check_result result) {
     result.verdict = measurement_verdict(time_measurement(ns, j->f->recovery.limit_ns));
     if (j->worst.name && result.verdict <= j->worst.verdict) {
         check_result_free(&result);
@@ -47,6 +54,11 @@ static void add_result(struct judgement *j, struct range ns, struct check_result
     }
     check_result_free(&j->worst);
     j->worst = result;
+}
+
+static void add_result(struct judgement *j, struct range ns, struct check_result result) {
+    add_time(j, ns);
+    keep_if_worst(j, ns, result);
 }
 
 static void append_times(const struct facts *f, struct wait w, struct check_result *out) {
@@ -95,7 +107,9 @@ static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) 
         const struct node_exit *x = &f->exits.exits[i];
         if (x->node == node && *x->last_line) name_exit(f, x, "a node stays down", &out);
     }
-    add_result(j, (struct range){h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED}, out);
+    struct range down = {h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED};
+    j->floor = range_max(j->floor, down);
+    keep_if_worst(j, down, out);
 }
 
 /* Some systems stop working after a failed write, where others exit, and wait for an operator to restart them. Returns
@@ -130,7 +144,10 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
     const struct recovery_facts *v = &j->f->recovery;
     struct health_problem p = health_problem(v, h);
     if (!p.kind) {
-        j->longest = range_max(j->longest, wait_range(j->f, h->wait, true));
+        struct range ns = wait_range(j->f, h->wait, true);
+        EACH_PLACE(node, h == &v->replicas ? h->members : 0)
+            if (h->nodes[node].gained_ns) ns.least = 0; /* or a slower replica would get a better verdict */
+        add_time(j, ns);
         return;
     }
 
@@ -142,6 +159,10 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
         gaining && (p.kind == HEALTH_NO_LEADER || (p.kind == HEALTH_BEHIND && !(behind & ~excused & ~gaining)));
     struct check_result out = blank_result();
     health_describe(v, h, p, &out);
+    if (p.kind == HEALTH_NO_INDEX) {
+        add_result(j, unproven, out);
+        return;
+    }
     if (!catches_up && (!excused || other.kind)) {
         add_failure(j, h->wait, out);
         return;
@@ -156,7 +177,7 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
 }
 
 static bool has_waited(const struct request_wait *q, uint32_t nodes) {
-    return q->served ? q->tries > FREE_TRIES && q->tries > nodes : q->tries > 0;
+    return q->served && !q->refused ? q->tries > FREE_TRIES && q->tries > nodes : q->tries > 0;
 }
 
 static bool is_unserved(const struct request_wait *q) {
@@ -168,8 +189,12 @@ static struct wait wait_of(const struct request_wait *q) {
 }
 
 static void judge_served_request(struct judgement *j, const struct request_wait *q) {
-    if (q->served && has_waited(q, j->f->nodes))
-        j->longest = range_max(j->longest, time_between(&j->f->late, q->from_ns, q->failed_ns));
+    if (!q->served || q->tries < 2) return;
+    struct range ns = time_between(&j->f->late, q->from_ns, q->failed_ns);
+    if (has_waited(q, j->f->nodes))
+        add_time(j, ns);
+    else
+        j->floor.greatest = MAX(j->floor.greatest, ns.greatest);
 }
 
 static void judge_final_reads(struct judgement *j) {
@@ -204,9 +229,7 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
     const char *name = or_empty(q->name);
     struct check_result out = blank_result();
     if (q->may_fail) {
-        detail_append(&out,
-                      "no %s has succeeded since the last fault began, and repeating one that had succeeded gives: %s",
-                      name, or_empty(q->error));
+        detail_append(&out, "no %s succeeds any more; repeating one gives: %s", name, or_empty(q->error));
         add_result(j, unproven, out);
         return;
     }
@@ -237,7 +260,7 @@ static void judge_digests(struct judgement *j) {
     const struct recovery_facts *v = &j->f->recovery;
     struct digest_problem p = digest_problem(v);
     if (p.kind == DIGESTS_EQUAL) {
-        j->longest = range_max(j->longest, wait_range(j->f, v->digest_wait, true));
+        add_time(j, wait_range(j->f, v->digest_wait, true));
         return;
     }
 
@@ -269,15 +292,29 @@ static bool has_compared_digests(const struct recovery_facts *v) {
     return false;
 }
 
+static bool has_uncompared_indices(const struct recovery_facts *v) {
+    uint32_t with_index = 0;
+    EACH_PLACE(node, v->replicas.members) {
+        if (mask_count(v->replicas.nodes[node].group) > 1) return false;
+        with_index += v->replicas.nodes[node].has_index;
+    }
+    return with_index > 1;
+}
+
 static void append_evidence(const struct facts *f, struct check_result *out) {
     static const char what[] = "reads of final values through other nodes";
     const struct recovery_facts *v = &f->recovery;
     const struct final_read_facts *reads = &v->final_reads;
     if (v->kinds_served) detail_append(out, "; %s node serves", v->some_nodes ? "some" : "every");
     if (has_compared_digests(v)) detail_append(out, "; the digests are equal");
-    for (size_t i = 0, named = 0; i < v->probes_count; i++)
-        if (is_left_out(f->history, &v->probes[i]))
-            detail_append(out, "%s%s", named++ ? ", " : "; not tried again: ", or_empty(v->probes[i].name));
+    if (has_uncompared_indices(v)) detail_append(out, "; no indices were compared, since `status` shows no replicas");
+    const char *previous = NULL;
+    for (size_t i = 0; i < v->probes_count; i++) {
+        const char *name = or_empty(v->probes[i].name);
+        if (!is_left_out(f->history, &v->probes[i]) || (previous && strcmp(previous, name) == 0)) continue;
+        detail_append(out, "%s%s", previous ? ", " : "; not tried again: ", name);
+        previous = name;
+    }
 
     result_left_out(out, reads->over_limit, what, "too many keys for so short a run; use fewer, or a longer --time");
     result_left_out(out, reads->unanswered, what,
@@ -285,17 +322,29 @@ static void append_evidence(const struct facts *f, struct check_result *out) {
     result_left_out(out, v->keys_left_out, "probes of further keys", "too many keys");
 }
 
+static uint64_t last_wait_end_ns(const struct recovery_facts *v, uint32_t nodes, bool any_failure) {
+    uint64_t end_ns = v->health.wait.until_ns;
+    if (any_failure || has_waited(&v->final_reads.wait, nodes)) end_ns = MAX(end_ns, v->final_reads.wait.failed_ns);
+    for (size_t i = 0; i < v->probes_count; i++)
+        if ((any_failure || has_waited(&v->probes[i], nodes)) && !v->probes[i].may_fail)
+            end_ns = MAX(end_ns, v->probes[i].failed_ns);
+    for (size_t i = 0; i < v->other_waits_count; i++) end_ns = MAX(end_ns, v->other_waits[i].until_ns);
+    if (v->replicas.wait.missing_ns) end_ns = MAX(end_ns, v->replicas.wait.until_ns);
+    return v->digest_wait.missing_ns ? MAX(end_ns, v->digest_wait.until_ns) : end_ns;
+}
+
 /* Describes a run in which every wait got what it waited for, though perhaps too late. */
-static struct check_result describe_recovery(const struct facts *f, enum verdict verdict) {
+static struct check_result describe_recovery(const struct facts *f, struct range ns, enum verdict verdict) {
     const struct recovery_facts *v = &f->recovery;
-    uint64_t end_ns = recovery_end_ns(v, f->nodes);
+    uint64_t end_ns = last_wait_end_ns(v, f->nodes, verdict != VERDICT_VALID);
     struct check_result out = check_result_new(
         "recovers", verdict, "%s %s", f->history->faults_count ? "recovered" : "healthy", show_moment(f, end_ns).text);
     if (verdict == VERDICT_VALID) {
         append_evidence(f, &out);
         return out;
     }
-    detail_append(&out, "; the limit is %.1f s", ns_to_seconds(v->limit_ns));
+    detail_append(&out, "; harrow waited for %s, and the limit is %.1f s", show_time_range(ns).text,
+                  ns_to_seconds(v->limit_ns));
     if (verdict == VERDICT_UNKNOWN) append_lateness(f, v->healed_ns, end_ns, &out);
     result_anomaly(&out, "the recovery takes too long");
     result_period(&out, v->healed_ns, end_ns);
@@ -318,21 +367,20 @@ struct check_result recovers_check(const struct facts *f) {
     for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);
     judge_health(&j, &v->replicas);
     judge_digests(&j);
+    for (size_t i = 0; i < v->other_waits_count; i++) add_time(&j, wait_range(f, v->other_waits[i], true));
 
-    struct measurement measured = time_measurement(j.longest, v->limit_ns);
-    struct check_result out = j.worst.name ? j.worst : describe_recovery(f, measurement_verdict(measured));
+    struct range ns = range_max(j.sum, j.floor);
+    struct measurement measured = time_measurement(ns, v->limit_ns);
+    struct check_result out = j.worst.name ? j.worst : describe_recovery(f, ns, measurement_verdict(measured));
+    if (out.verdict != measurement_verdict(measured))
+        detail_append(&out, "; in all, harrow waited for %s", show_time_range(ns).text);
     out.verdict = measurement_verdict(measured);
     out.measured = measured;
     return out;
 }
 
 uint64_t recovery_end_ns(const struct recovery_facts *v, uint32_t nodes) {
-    uint64_t end_ns = v->health.wait.until_ns;
-    if (has_waited(&v->final_reads.wait, nodes)) end_ns = v->final_reads.wait.failed_ns;
-    for (size_t i = 0; i < v->probes_count; i++)
-        if (has_waited(&v->probes[i], nodes) && !v->probes[i].may_fail) end_ns = v->probes[i].failed_ns;
-    if (v->replicas.wait.missing_ns) end_ns = v->replicas.wait.until_ns;
-    return v->digest_wait.missing_ns ? v->digest_wait.until_ns : end_ns;
+    return last_wait_end_ns(v, nodes, false);
 }
 
 bool recovery_has_failed(const struct facts *f) {

@@ -3,7 +3,7 @@
 
 #include "harness/run/judge/facts.h"
 
-#define FREE_TRIES 5u /* a request that is served within so many tries has not waited */
+#define FREE_TRIES 5u /* a request that is served within so many tries may only have lost its connections */
 
 struct health_problem {
     enum health_kind {
@@ -17,6 +17,7 @@ struct health_problem {
         HEALTH_NOT_FOLLOWING,
         HEALTH_BEHIND,
         HEALTH_DIVERGED,
+        HEALTH_NO_INDEX,
     } kind;
     uint32_t nodes; /* the mask of those that have it */
     uint8_t other;  /* the node that they should follow or equal */

@@ -1,5 +1,5 @@
-/* Facts: what the cluster did after the faults. harrow waits for one thing after another, in the order of the fields of
- * struct recovery_facts. Each text may be NULL. */
+/* Facts: what the cluster did after the faults. harrow waits for one thing after another, so no two waits overlap.
+ * Each text may be NULL. */
 #pragma once
 
 #include "harness/worlds/world.h"
@@ -15,11 +15,11 @@ struct node_view { /* a node at the end of a wait */
     bool up;       /* it runs and is ready */
     bool paused;
     bool third_party;
-    bool silent;    /* it has answered `status` or `ready` before, but not the latest question */
-    uint8_t role;   /* enum role */
-    uint8_t leader; /* the leader that it names, or NODE_NONE */
-    uint32_t group; /* the replicas of its data, itself included */
-    bool has_index;
+    bool silent;               /* it has answered `status` or `ready` before, but not the latest question */
+    uint8_t role;              /* enum role */
+    uint8_t leader;            /* the leader that it names, or NODE_NONE */
+    uint32_t group;            /* the replicas of its data, itself included */
+    bool has_index, had_index; /* in its latest answer; in any */
     uint64_t applied_index;
     uint64_t last_index, state_hash; /* count only for a bundled node */
     uint64_t gained_ns; /* when it last came closer than before to the index that it owes, in this wait; or 0 */
@@ -40,12 +40,13 @@ struct health_facts {
 struct request_wait { /* a request that harrow repeated until it was served, or gave up */
     uint32_t tries;   /* including one that was served; 0 if it was not sent */
     bool served;
+    bool refused; /* a try of a probe was refused for most of its timeout, which no lost connection explains */
     uint64_t from_ns, failed_ns;    /* when the wait began, and when the last try that failed ended */
     uint8_t node;                   /* the node that had to serve it, or NODE_NONE for any */
     const char *name, *key, *error; /* the error is that of the last try that failed */
     bool target_file_error;         /* that error is a bug in the target file */
     bool may_fail;                  /* a healthy system may refuse to repeat it */
-    uint64_t last_served_ns;        /* with may_fail: when the workload's last request of this kind was served */
+    uint64_t last_served_ns;        /* with may_fail: when such requests were last known to work, or 0 */
 };
 
 struct final_read_facts {
@@ -109,4 +110,7 @@ struct recovery_facts {
     struct health_facts replicas;
     struct wait digest_wait; /* here, missing_ns is when two digests last differed */
     struct digest_view digests[NODES_MAX];
+    /* Waits that decide nothing by themselves: earlier ones for the nodes or replicas, and those of extra reads. */
+    struct wait *other_waits;
+    size_t other_waits_count;
 };

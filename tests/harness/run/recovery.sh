@@ -34,11 +34,14 @@ return t
 END
 }
 
+# $workload, $clients, $timeout and $first, with which the nemesis begins, change the scenario.
 try() { # WHAT STATUS PATTERN LUA [NEMESIS [OPTION...]]
+    local register="register { clients = ${clients:-1}, keys = 4, rate = 40,
+      mix = { read = 2, write = 2, delete = 1 } }"
     store "$4"
-    echo "return { nodes = 3, time = 6, settle = 4, min_ops = 1, client = { timeout = 0.5 },
-      workload = register { clients = 1, keys = 4, rate = 40, mix = { read = 2, write = 2, delete = 1 } },
-      nemesis = function(c) sleep(2) ${5:-c:during(process.kill(1), 1)} end }" >s.lua
+    echo "return { nodes = 3, time = 6, settle = 4, min_ops = 1, client = { timeout = ${timeout:-0.5} },
+      workload = ${workload:-$register}, ${clients:+checks = { success { at_least = 0.1 \} \},}
+      nemesis = function(c) ${first:-} sleep(2) ${5:-c:during(process.kill(1), 1)} end }" >s.lua
     run run s.lua --target ./store.lua --seed 1 --no-report "${@:6}"
     expect_said "$1" "$2" "$3"
 }
@@ -87,6 +90,80 @@ try "even if it hangs just before the end" 1 '^why +recovers: n3 runs, but is no
     't.ready = function(_, node) if node.id == 3 and os.clock() > 5.9 then os.sleep(1000) end return true end'
 try "a node that never had a status needs none" 0 "$valid" \
     'status(function(n) return n < 3 and { applied = 1 } or nil end)'
+
+try "a shard that reports no role for a while is not a replica" 0 "$valid.*no indices were compared" \
+    'status(function(n)
+       return (n > 1 or math.abs(os.clock() - 4) > 0.5) and { role = "primary", applied = n } or nil end)'
+try "nor are nodes that only report different indices" 0 "$valid" "$(index n)"
+primaries='status(function() return { role = "primary" } end) t.digest = function(_, node) return node.id end'
+try "shards have their own digests" 0 "$valid" "$primaries defect = function(n, _, key) return shard(n, key) end"
+try "primaries that serve every key do not" 1 '^why +recovers: the states of n1 and n2 differ' "$primaries"
+try "a witness need not follow" 0 "$valid" \
+    'status(function(n) return n < 3 and { role = n == 1 and "leader" or "follower", leader = 1 } or nil end)'
+try "a group has one leader, even if the target has several" 1 '^why +recovers: 2 nodes claim to be the leader' '
+    t.leaders = function() return { 1, 3 } end
+    status(function(n) return { group = n // 3, role = (n ~= 2 or late()) and "leader" or "follower" } end)'
+try "a replica that no longer reports its index may be behind" 2 '^why +recovers: n3 no longer reports an index' \
+    'status(function(n) return { applied = not (n == 3 and late()) and 5 or nil } end)'
+
+workload='register { clients = 1, rate = 40, mix = { write = 1 } }' \
+    try "final reads wait for a replica that may be stale" 0 "$valid +recovered [12]" '
+    local function behind(n) return n < 3 and os.clock() > 5.5 and os.clock() < 8 end
+    t.promises = { reads = "stale" }
+    status(function(n) return { applied = behind(n) and 1 or 2 } end)
+    defect = function(n, f) return f == "read" and behind(n) and ok(-1) end'
+try "extra reads outlast a lost connection" 1 '^why +linearizable' 'local asked
+    defect = function(n) if n == 3 and not asked then asked = true os.sleep(9) end return n == 3 and ok(-1) end'
+
+fresh='generator { clients = 1, gen.stagger(0.1, (function(i) return function() i = i + 1
+  return { f = i % 2 == 0 and "write" or "read", key = "k" .. i // 2, value = i % 2 == 0 and i or nil } end end)(1)) },
+  checks = { linearizable() }'
+workload=$fresh try "a key may refuse a second write" 0 "$valid.*not tried again: write$" \
+    'defect = function(_, f, key) return f == "write" and values[key] and fail("duplicate") end'
+workload=$fresh try "writes of old keys do not stand for those of new keys" 2 \
+    '^why +recovers: no write succeeds any more' \
+    'defect = function(_, f, key) return f == "write" and late() and not values[key] and fail("full") end'
+workload='register { clients = 1, keys = 2, rate = 40, mix = { read = 1, cas = 1 } }' \
+    try "nor does a mismatch for a cas that writes" 2 '^why +recovers: no cas succeeds any more' '
+    function t.operations.cas(_, key, old, new)
+      if values[key] ~= old then return fail("mismatch") elseif late() then return fail("read-only") end
+      values[key] = new
+      return ok()
+    end'
+
+wedged='late() and n == 3 and retry("wedged")' unserved='^why +recovers: no read succeeds through n3'
+clients=2 try "a node without a client must serve like the others" 1 "$unserved" \
+    "defect = function(n) return $wedged end"
+first='c:start(clock.skew(1, { offset = 0.001 }))' clients=3 \
+    try "a slight fault does not excuse it" 1 "$unserved" "defect = function(n) return $wedged end"
+clients=3 try "nor do errors at the start" 1 "$unserved" \
+    "defect = function(n) return os.clock() < 0.5 and info('starting') or $wedged end" '' --set keys=1000
+primary='f == "read" and n == (late() and 2 or 3) and retry("a primary serves no reads")'
+clients=3 try "the role that serves no reads may move" 0 "$valid" "defect = function(n, f) return $primary end"
+clients=3 try "but it excuses only one node" 1 '^why +recovers: no read succeeds through n[23]' \
+    "defect = function(n, f) return $primary or $wedged end"
+
+timeout=3 try "a node that fails while operations are open is missing" 1 '^why +recovers: n3 runs, but is not ready' '
+    t.ready = function(_, node) return node.id < 3 or os.clock() < 6.6 or os.clock() > 15 end
+    defect = function() if os.clock() > 5.8 and os.clock() < 7 then os.sleep(2) end end'
+try "the waits for several keys add up" 1 '^why +recovers: .*harrow waited for' 'local back = {}
+    defect = function(_, f, key)
+      if f ~= "write" or os.clock() < 5.9 then return end
+      back[key] = back[key] or os.clock() + 2.5
+      return os.clock() < back[key] and fail("recovering")
+    end'
+timeout=2.5 try "timeouts at every node are not free" 2 '^why +recovers: .*harrow waited for 0.000 to' \
+    'defect = function(_, f) if f == "write" and late() and os.clock() < 16 then os.sleep(99) end end' '' --set nodes=5
+clients=3 try "a client that sleeps until its timeout has no bug" 1 "$unserved" \
+    'defect = function(n) while n == 3 and late() do os.sleep(0.05) end end'
+
+workload='register { clients = 3, rate = 40, mix = { read = 1 } }' \
+    try "the wait of the extra reads counts" 1 '^why +recovers: .*harrow waited for' \
+    'defect = function(n) return n == 3 and late() and os.clock() < 14 and retry("loading") end'
+timeout=4 try "digests are compared before probes repair them" 1 '^why +recovers: the states of n1 and n3 differ' '
+    -- The observer cannot see the values, so time stands for them: four slow writes repair n3.
+    t.digest = function(_, node) return node.id == 3 and os.clock() < 18 and "old" or "new" end
+    defect = function(_, f) if f == "write" and os.clock() > 5.9 then os.sleep(3) end end'
 
 stuck() { # the condition for the nodes that are never ready again
     echo 't.node = function() return { argv = { "sh", "-c", "while :; do echo >>data/f; sleep 0.5; done" } } end'

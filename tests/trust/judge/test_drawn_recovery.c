@@ -53,13 +53,13 @@ static bool follows_a_leader(const struct health_facts *h, uint32_t node) {
 }
 
 static bool leaders_are_in_order(const struct recovery_facts *v, const struct health_facts *h) {
-    if (v->several_leaders) return leaders_among(h, h->members);
+    if (v->several_leaders && !leaders_among(h, h->members)) return false;
     EACH_PLACE(n, h->members) {
         const struct node_view *node = &h->nodes[n];
         uint32_t leaders = mask_count(leaders_among(h, node->group));
         if (leaders > 1 || (!leaders && !node->third_party && node->role != ROLE_PEER)) return false;
         EACH_PLACE(other, node->group & h->members)
-            if (node->leader != NODE_NONE && !follows_a_leader(h, other)) return false;
+            if (!v->several_leaders && node->leader != NODE_NONE && !follows_a_leader(h, other)) return false;
     }
     return true;
 }
@@ -87,7 +87,7 @@ static bool is_behind(const struct recovery_facts *v, const struct health_facts 
 
 struct survey { /* masks of nodes */
     uint32_t absent, behind, gaining, running, may_await_restart, dead;
-    bool in_order, differ, is_healthy;
+    bool in_order, differ, lacks_index, is_healthy;
 };
 
 static struct survey survey_of(const struct facts *f, const struct health_facts *h) {
@@ -96,6 +96,8 @@ static struct survey survey_of(const struct facts *f, const struct health_facts 
     EACH_PLACE(n, h->members) {
         const struct node_view *node = &h->nodes[n];
         if (!node->up || node->paused || node->silent) s.absent |= 1u << n;
+        s.lacks_index |= h == &v->replicas && v->compares_states && node->had_index && !node->has_index &&
+                         node->role != ROLE_LEADER && highest_applied(h, node->group);
         if (is_behind(v, h, n)) s.behind |= 1u << n;
         if (node->gained_ns && node->gained_ns + v->limit_ns / 4 >= h->wait.until_ns) s.gaining |= 1u << n;
         if (node->exited && (node->exits >= 2 || node->exited_ns + 2 * NS_PER_S <= h->wait.until_ns)) s.dead |= 1u << n;
@@ -108,7 +110,7 @@ static struct survey survey_of(const struct facts *f, const struct health_facts 
             s.differ |= v->compares_states && !node->third_party && !is_behind(v, h, n) && !is_behind(v, h, other) &&
                         node->state_hash != h->nodes[other].state_hash;
     }
-    s.is_healthy = !s.absent && !s.behind && s.in_order && !s.differ;
+    s.is_healthy = !s.absent && !s.behind && s.in_order && !s.differ && !s.lacks_index;
     return s;
 }
 
@@ -120,7 +122,7 @@ static bool may_not_be_stuck(const struct health_facts *h, struct survey s) {
 
     if (s.differ) return false;
     if (!s.in_order && !waiting) return !s.absent && gaining && !leaders_among(h, h->members);
-    return failing && !(failing & ~waiting & ~gaining);
+    return (failing || s.lacks_index) && !(failing & ~waiting & ~gaining);
 }
 
 static struct range wait_for_nodes(const struct facts *f, const struct health_facts *h) {
@@ -128,13 +130,27 @@ static struct range wait_for_nodes(const struct facts *f, const struct health_fa
     struct survey s = survey_of(f, h);
     struct range length = wait_length(f, h->wait, !s.is_healthy);
     if (may_not_be_stuck(h, s)) length.least = 0;
-    if (s.dead) length.least = h->wait.until_ns - f->recovery.healed_ns + 1;
+    EACH_PLACE(n, h->members)
+        if (h == &f->recovery.replicas && s.is_healthy && h->nodes[n].gained_ns) length.least = 0;
     return length;
+}
+
+static struct range time_down(const struct facts *f, const struct health_facts *h) {
+    if (!h->wait.began || !survey_of(f, h).dead) return NO_WAIT;
+    return (struct range){h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED};
+}
+
+static bool is_served_early(const struct facts *f, const struct request_wait *q) {
+    return q->served && !q->refused && q->tries <= MAX(5, f->nodes);
+}
+
+static struct range early_tries(const struct facts *f, const struct request_wait *q) {
+    return is_served_early(f, q) ? (struct range){0, q->failed_ns - q->from_ns} : NO_WAIT;
 }
 
 static struct range wait_for_request(const struct facts *f, const struct request_wait *q) {
     const struct history *h = f->history;
-    if (!q->tries || (q->served && q->tries <= MAX(5, f->nodes))) return NO_WAIT;
+    if (!q->tries || is_served_early(f, q)) return NO_WAIT;
     if (!q->served && q->may_fail) {
         bool is_left_out = !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
         return is_left_out ? NO_WAIT : (struct range){0, UNBOUNDED};
@@ -164,15 +180,23 @@ static struct range wait_for_digests(const struct facts *f) {
     return incomparable && !differ ? (struct range){0, UNBOUNDED} : wait_length(f, f->recovery.digest_wait, differ);
 }
 
+static struct range plus(struct range a, struct range b) {
+    return (struct range){a.least + b.least,
+                          MAX(a.greatest, b.greatest) == UNBOUNDED ? UNBOUNDED : a.greatest + b.greatest};
+}
+
 static struct judgement recovers(const struct facts *f) {
     const struct recovery_facts *v = &f->recovery;
-    struct range longest = wait_for_nodes(f, &v->health);
-    longest = range_max(longest, wait_for_request(f, &v->final_reads.wait));
-    EACH_FACT(probe, v->probes) longest = range_max(longest, wait_for_request(f, probe));
-    longest = range_max(longest, wait_for_nodes(f, &v->replicas));
-    longest = range_max(longest, wait_for_digests(f));
-    if (v->stopped || v->final_reads.stalled_ns) longest.greatest = UNBOUNDED;
-    return judgement_of_time(longest, v->limit_ns);
+    struct range sum = plus(wait_for_nodes(f, &v->health), wait_for_nodes(f, &v->replicas));
+    sum = plus(sum, plus(wait_for_request(f, &v->final_reads.wait), wait_for_digests(f)));
+    EACH_FACT(probe, v->probes) sum = plus(sum, wait_for_request(f, probe));
+    EACH_FACT(wait, v->other_waits) sum = plus(sum, wait_length(f, *wait, false));
+
+    sum = range_max(sum, range_max(time_down(f, &v->health), time_down(f, &v->replicas)));
+    sum = range_max(sum, early_tries(f, &v->final_reads.wait));
+    EACH_FACT(probe, v->probes) sum = range_max(sum, early_tries(f, probe));
+    if (v->stopped || v->final_reads.stalled_ns) sum.greatest = UNBOUNDED;
+    return judgement_of_time(sum, v->limit_ns);
 }
 
 static struct judgement members(const struct facts *f) {
@@ -216,7 +240,7 @@ static struct wait draw_wait(const struct drawn_facts *d, uint64_t *now_ns, bool
 
 static void draw_defect(const struct drawn_facts *d, const struct shape *s, struct node_view *node, uint8_t number,
                         uint64_t now_ns) {
-    enum { NOT_READY, EXITED, PAUSED, SILENT, LEADS, FOLLOWS_OTHER, OTHER_STATE, BEHIND };
+    enum { NOT_READY, EXITED, PAUSED, SILENT, LEADS, FOLLOWS_OTHER, OTHER_STATE, NO_INDEX, BEHIND };
     int defect = draw_between(d->r, NOT_READY, BEHIND + 3), limit_s = (int)(d->facts->recovery.limit_ns / NS_PER_S);
     if (!node->up || node->silent) return;
 
@@ -237,6 +261,7 @@ static void draw_defect(const struct drawn_facts *d, const struct shape *s, stru
     if (defect == FOLLOWS_OTHER && s->has_leader)
         node->role = ROLE_FOLLOWER, node->leader = one_in(d->r, 3) ? NODE_NONE : drawn_node(d);
     if (defect == OTHER_STATE) node->state_hash++;
+    if (defect == NO_INDEX && s->third_party) node->has_index = false;
     if (defect >= BEHIND && node->has_index) {
         node->applied_index -= prng_between(d->r, 1, 2);
         node->state_hash += node->applied_index;
@@ -260,6 +285,7 @@ static bool draw_health(const struct drawn_facts *d, const struct shape *s, stru
                                                   : s->has_leader || s->third_party ? ROLE_FOLLOWER
                                                                                     : ROLE_PEER,
                                           .has_index = s->has_indices,
+                                          .had_index = s->has_indices,
                                           .applied_index = index + 10 * group,
                                           .last_index = index,
                                           .started_ns = drawn_ns(d, 10)};
@@ -295,6 +321,7 @@ static bool draw_requests(const struct drawn_facts *d, struct recovery_facts *v,
     for (int left = draw_between(d->r, 0, 2); left > 0; left--) {
         struct request_wait *q = &v->probes[v->probes_count++];
         bool served = draw_request(d, q, now_ns);
+        q->refused = one_in(d->r, 4);
         q->may_fail = one_in(d->r, 2);
         q->last_served_ns = drawn_ns(d, 10);
         if (!served && !q->may_fail) return false;
@@ -365,11 +392,13 @@ static void draw(const struct drawn_facts *d) {
     v->several_leaders = s.third_party && s.has_leader && one_in(d->r, 6);
     v->compares_states = !one_in(d->r, 6);
     DRAWN_ARRAY(d, v->probes);
+    DRAWN_ARRAY(d, v->other_waits);
     DRAWN_ARRAY(d, d->facts->exits.deliveries);
     if (!one_in(d->r, 4)) draw_disk_fault(d, &d->facts->exits);
     if (one_in(d->r, 2)) draw_members(d, &s, &v->members);
 
     if (!draw_health(d, &s, &v->health, &now_ns)) return;
+    if (one_in(d->r, 4)) v->other_waits[v->other_waits_count++] = draw_wait(d, &now_ns, false);
     v->stopped = one_in(d->r, 20);
     if (v->stopped || !draw_requests(d, v, &now_ns) || !s.third_party) return;
     if (draw_health(d, &s, &v->replicas, &now_ns) && v->compares_states) draw_digests(d, &s, &now_ns);

@@ -1,0 +1,57 @@
+/* Decides which third-party nodes are replicas of the same data, since a target file need not say so. */
+#include "harness/run/internal.h"
+
+static struct node_status status_of(const struct runner *r, uint32_t node) {
+    return r->world->ops->node_status(r->world, (uint8_t)node);
+}
+
+void groups_observe(struct runner *r, uint8_t node, const struct node_status *s) {
+    struct group_evidence *e = &r->recovery.groups;
+    bool names_leader = s->seen.answers && s->leader != NODE_NONE;
+    e->indices[node] = s->seen.has_index ? s->applied_index : 0;
+    if (!names_leader && !s->seen.has_role && !s->seen.has_index) return;
+
+    e->reported |= 1u << node;
+    if (s->seen.has_index) e->had_index |= 1u << node;
+    if (names_leader || (s->seen.has_role && s->role != ROLE_LEADER)) e->followed |= 1u << node;
+    if (s->role == ROLE_LEADER) e->led |= 1u << node;
+    if (!e->indices[node]) return;
+
+    bool is_shared = false;
+    EACH_PLACE(other, s->seen.group & e->had_index & ~(1u << node)) is_shared |= e->indices[other] == e->indices[node];
+    e->agreement[node] += is_shared ? 1 : -1;
+}
+
+static uint32_t nodes_of_kind(const struct runner *r, uint32_t node) {
+    uint32_t nodes = 0;
+    EACH_PLACE(other, first_nodes(r->scenario->world.nodes) & ~absent_nodes(r))
+        nodes |= (uint32_t)(status_of(r, other).kind == status_of(r, node).kind) << other;
+    return nodes;
+}
+
+/* Whether the nodes that may be in this node's group report their status, and nothing in it shows replication. The
+ * indices of two shards can be equal by chance, but not for most of the time. */
+static bool seem_independent(const struct runner *r, uint32_t node, uint32_t nodes) {
+    const struct group_evidence *e = &r->recovery.groups;
+    nodes &= e->reported;
+    if (!nodes || nodes & e->followed) return false;
+    if (nodes & e->led) return !(nodes & ~e->led);
+    EACH_PLACE(other, nodes)
+        if (e->agreement[other] > 0) return false;
+    return !(nodes_of_kind(r, node) & e->reported & ~nodes); /* otherwise `status` has named this group */
+}
+
+uint32_t group_of_status(const struct runner *r, uint32_t node) {
+    uint32_t nodes = status_of(r, node).seen.group, reported = nodes & r->recovery.groups.reported;
+    if (!reported) return nodes;
+    return reported >> node & 1 && !seem_independent(r, node, nodes) ? reported : 1u << node;
+}
+
+/* A file with `digest` asks for a comparison, so here it is the shards that need evidence. */
+uint32_t group_of_digest(const struct runner *r, uint32_t node) {
+    uint32_t of_kind = nodes_of_kind(r, node);
+    bool has_no_groups = r->target->several_leaders; /* the world then keeps all nodes apart */
+    EACH_PLACE(other, of_kind) has_no_groups &= status_of(r, other).seen.group == 1u << other;
+    uint32_t nodes = has_no_groups ? of_kind : status_of(r, node).seen.group;
+    return seem_independent(r, node, nodes) && nodes_divide_keys(r) ? 1u << node : nodes;
+}
