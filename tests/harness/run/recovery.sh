@@ -154,8 +154,9 @@ try "the waits for several keys add up" 1 '^why +recovers: .*harrow waited for' 
     end'
 timeout=2.5 try "timeouts at every node are not free" 2 '^why +recovers: .*harrow waited for 0.000 to' \
     'defect = function(_, f) if f == "write" and late() and os.clock() < 16 then os.sleep(99) end end' '' --set nodes=5
-clients=3 try "a client that sleeps until its timeout has no bug" 1 "$unserved" \
-    'defect = function(n) while n == 3 and late() do os.sleep(0.05) end end'
+clients=6 timeout=5 try "a client that sleeps until its timeout has no bug" 1 "$unserved" \
+    'defect = function(n) os.sleep(0.001) while n == 3 and os.clock() > 3.2 do os.sleep(0.05) end end' \
+    'sleep(1) c:during(process.kill(3), 1)' --set keys=8 --set rate=50 --set settle=10
 
 workload='register { clients = 3, rate = 40, mix = { read = 1 } }' \
     try "the wait of the extra reads counts" 1 '^why +recovers: .*harrow waited for' \
