@@ -14,6 +14,7 @@ void groups_observe(struct runner *r, uint8_t node, const struct node_status *s)
     e->reported |= 1u << node;
     if (s->seen.has_index) e->had_index |= 1u << node;
     if (names_leader || (s->seen.has_role && s->role != ROLE_LEADER)) e->followed |= 1u << node;
+    if (names_leader || s->term) e->elects |= 1u << node;
     if (s->role == ROLE_LEADER) e->led |= 1u << node;
     if (!e->indices[node]) return;
 
@@ -34,11 +35,13 @@ static uint32_t nodes_of_kind(const struct runner *r, uint32_t node) {
 static bool seem_independent(const struct runner *r, uint32_t node, uint32_t nodes) {
     const struct group_evidence *e = &r->recovery.groups;
     nodes &= e->reported;
+    bool is_named = nodes_of_kind(r, node) & e->reported & ~nodes; /* `status` has named this group */
+    if (!is_named && !(nodes & e->elects) && mask_count(nodes & e->led & ~e->followed) > 1) return true;
     if (!nodes || nodes & e->followed) return false;
     if (nodes & e->led) return !(nodes & ~e->led);
     EACH_PLACE(other, nodes)
         if (e->agreement[other] > 0) return false;
-    return !(nodes_of_kind(r, node) & e->reported & ~nodes); /* otherwise `status` has named this group */
+    return !is_named;
 }
 
 uint32_t group_of_status(const struct runner *r, uint32_t node) {

@@ -52,6 +52,7 @@ struct served_keys {
 
 struct group_evidence {                          /* what `status` has said at any time */
     uint32_t reported, had_index, led, followed; /* masks of nodes; to name a leader counts as following */
+    uint32_t elects;                             /* they reported a term, or named a leader */
     uint64_t indices[NODES_MAX];                 /* the latest ones, or 0 */
     int64_t agreement[NODES_MAX];                /* how much more often than not another node had the same index */
 };

@@ -105,9 +105,9 @@ run_case() { # SCENARIO PROCESSOR_SECONDS
     fi
     command+="${stop:+$stop }harrow run '$scenario' ${arguments[*]}"
     read -ra as <<<"prlimit --cpu=$2 $stop"
-    { time run run "$scenario" "${arguments[@]}" --no-report --quiet --out "$folder/store"; } 2>time.txt
+    { time run run "$scenario" "${arguments[@]}" --no-report --json --out "$folder/store"; } 2>time.txt
     rm -rf "$folder/store" "$folder/$1.lua"
-    why=$(sed -n 's/^why  *//p' out.txt)
+    why=$(jq -r .why out.txt 2>/dev/null || true)
     why=${why:-$err}
     case $status${stop:+ stopped} in
     0*) outcome=valid ;;
@@ -186,6 +186,9 @@ count_case() { # SCENARIO
     refused) echo "# refused: $command: ${why##*$'\n'}" ;;
     invalid | broken) wrong+="$command"$'\n'"    status $status: $why"$'\n' ;;
     esac
+    if [ $outcome = unknown ] && jq -e 'all(.checks[]; .verdict == "valid" or .not_exercised)' out.txt >/dev/null; then
+        outcome=not-exercised
+    fi
     [ -z "${CASES:-}" ] ||
         printf '%s\t%s\t%s\t%s\n' $outcome "$(tail -n 1 time.txt)" "$command" "${why//$'\n'/ }" >>"$CASES"
     count[$outcome]=$((${count[$outcome]:-0} + 1)) cases=$((cases + 1))

@@ -63,7 +63,11 @@ try "a key must be readable again" 1 '^why +recovers: 1 final read failed .* of 
     'defect = function(_, f, key) return late() and f .. key == "readk2" and fail("bad checksum") end'
 
 try "two leaders are found by their roles" 1 '^why +recovers: 2 nodes claim to be the leader: n1 n2' \
-    'status(function(n) return { role = n < 3 and "leader" or "follower" } end)'
+    'status(function(n) return { role = n < 3 and "leader" or "follower", term = 1 } end)'
+try "without terms, two that lead from the start are shards" 0 "$valid" \
+    'status(function(n) return { role = n < 3 and "primary" or "replica", applied = n } end)'
+try "but a follower must not become a second leader" 1 '^why +recovers: 2 nodes claim to be the leader: n1 n2' \
+    'status(function(n) return { role = (n == 1 or n == 2 and late()) and "leader" or "follower" } end)'
 try "each group may have a leader and an index of its own" 0 "$valid" \
     'status(function(n) return { role = n < 3 and "leader" or "follower", group = n % 2, applied = 9 + n % 2 } end)'
 try "nodes that all lead from the start are not replicas" 0 "$valid" \
