@@ -6,8 +6,7 @@
 -- do, or that of the whole stream (expect=stream).
 --
 -- terms=exact checks that no term of the stream has two leaders. It needs a cluster, and NATS 2.11 or later.
--- replicas=compared checks that they agree at the end. That is no default, because a restarted replica of NATS 2.9 can
--- stay behind, which makes the run unknown.
+-- replicas=compared also compares their counts of messages and bytes at the end.
 
 local common = require "lib.common"
 
