@@ -130,7 +130,7 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     memcpy(scope.links, spec->links, sizeof scope.links);
     scope.cuts = (spec->link.cut || spec->link.hold) && !spec->filter[0] && !spec->message[0] && !spec->nth;
     if (scope.cuts) return scope;
-    scope.lingers_ns = spec->link.delay_ns + spec->link.jitter_ns + (spec->link.late_ppm ? spec->link.late_ns : 0);
+    scope.lingers_ns = spec->link.delay_ns + spec->link.jitter_ns; /* a `late` message holds up no others */
     scope.queues = spec->link.rate_bytes_per_s != 0;
     return scope;
 }

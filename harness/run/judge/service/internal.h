@@ -17,6 +17,7 @@ struct period { /* a time in which no fault starts or ends, and the members stay
     uint64_t from_ns, to_ns;
     uint64_t stretch_ns; /* if there are healthy nodes: when the longest stretch began that includes this period */
     bool faulty;         /* some fault is active */
+    bool during;         /* one has not ended, or its links still hold messages: what `when` selects */
     bool impaired;       /* one that is not slight */
     uint32_t members, voters;
     uint32_t changing;         /* nodes of an open change: each may or may not have a vote already */

@@ -269,13 +269,15 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
     struct interval *owed = owed_intervals(t, k, &count);
     struct longest_wait longest = longest_outage(t, k, owed, count);
     struct evidence e = find_evidence(t, k, ANY_CLASS, owed, count);
+    uint64_t owed_ns = 0;
+    for (size_t i = 0; i < count; i++) owed_ns += owed[i].to_ns - owed[i].from_ns;
     free(owed);
 
     const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
     if (out->verdict == VERDICT_VALID)
         service_describe(out, "the longest outage%s lasted %s; the limit is %.14g s",
-                         k->during ? "" : " without a fault", show_longest_wait(&longest).text,
-                         ns_to_seconds(k->limit_ns));
+                         k->during ? "" : show(" in %.1f s without a fault", ns_to_seconds(owed_ns)).text,
+                         show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
     else
         describe_outage(w, k->during ? "the cluster" : "while no fault was active, the cluster", k->limit_ns, out);
     explain_range(t->facts, w->from_ns, w->to_ns,

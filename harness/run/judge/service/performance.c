@@ -46,7 +46,7 @@ static struct spans spans_of(const struct timeline *t, const struct service_chec
     uint64_t end_ns = k->to_ns ? MIN(k->to_ns, t->facts->end_ns) : t->facts->end_ns;
     struct spans spans = {.times = xmalloc(2 * (size_t)(t->end - t->periods) * sizeof *spans.times)};
     for (const struct period *p = t->periods; p < t->end; p++) {
-        enum service_when phase = p->faulty                               ? WHEN_DURING
+        enum service_when phase = p->during                               ? WHEN_DURING
                                   : p->from_ns < first_fault_ns(t->facts) ? WHEN_BEFORE
                                                                           : WHEN_AFTER;
         uint64_t from_ns = MAX(p->from_ns, MAX(start_ns, k->from_ns)), to_ns = MIN(p->to_ns, end_ns);

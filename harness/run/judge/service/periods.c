@@ -93,6 +93,7 @@ static void apply_faults(const struct sweep *s, struct period *p) {
     p->faulty = s->active_count > 0;
     for (uint32_t i = 0; i < s->active_count; i++) {
         const struct fault_scope *scope = &f->scopes[s->active[i]];
+        p->during |= !scope->nodes || p->from_ns < f->history->faults[s->active[i]].end_ns;
         if (scope->severity == SEVERITY_SLIGHT) continue;
         p->impaired = true;
         *(scope->severity == SEVERITY_WALL_CLOCK ? &wrong_clocks : &p->damage.nodes) |= scope->nodes;
@@ -160,12 +161,13 @@ static void find_stretch(struct sweep *s, struct period *p, uint32_t first_new) 
 /* Returns the sorted times at which something changes, from 0 to UINT64_MAX. A time may repeat. */
 static uint64_t *boundaries_of(const struct facts *f, size_t *count) {
     const struct history *h = f->history;
-    uint64_t *times = xmalloc((2 * (size_t)h->faults_count + h->samples_count + 3) * sizeof *times), *end = times;
+    uint64_t *times = xmalloc((3 * (size_t)h->faults_count + h->samples_count + 3) * sizeof *times), *end = times;
     *end++ = 0;
     *end++ = f->end_ns;
     *end++ = UINT64_MAX;
     for (uint32_t i = 0; i < h->faults_count; i++) {
         *end++ = h->faults[i].start_ns;
+        *end++ = h->faults[i].end_ns;
         *end++ = end_of_effect_ns(f, i);
     }
     for (uint32_t i = 0; i < h->samples_count; i++)
