@@ -39,6 +39,8 @@ struct nemesis {
     uint64_t resumed_ns; /* when the nemesis was last resumed */
     uint32_t resumes;    /* how often the nemesis was resumed without time advancing */
     struct awaited_moment moment;
+    uint64_t decided; /* its calls of expect() that held or failed in the run */
+    bool repeats;     /* it is in a further round of a loop with such a call */
 };
 
 struct lua_generator {
@@ -124,7 +126,8 @@ struct script_nemeses {
 struct script_log {
     struct nemesis_log all;
     uint32_t *needs;         /* for each listed nemesis, what it has declared */
-    uint32_t *first_callers; /* for each expectation, the number of the coroutine that reached it first */
+    uint32_t *first_callers; /* for each expectation, the coroutine that reached it first; UINT32_MAX if that repeats */
+    struct map64 waits;      /* by coroutine and place: nemesis.decided when it first waited there */
     size_t faults_capacity, steps_capacity, expectations_capacity, callers_capacity, failures_capacity;
     bool complete;
 };

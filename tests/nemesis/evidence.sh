@@ -47,6 +47,24 @@ check_expectations() {
     expect_run "one that still waits is not decided" 2 's.lua:3: .* was decided'
     try '' 'function() while true do sleep(1) expect("again", true) end end'
     expect_run "an endless loop has done its part" 0 '[34] held'
+    try '' 'function(c) while now() < 50 do local old = c:await_leader() sleep(1)
+      if c:leader() ~= old then expect("rare", true) end
+      expect("again", true) end end'
+    expect_run "so has a loop with an end, whatever a rehearsal answers" 0 'never reached: suite/s.lua:3'
+    try '' 'function(c) for _ = 1, 2 do sleep(2.5)
+      if c:replace("follower") == "done" then expect("done", true)
+      else expect("refused", true) end end end'
+    expect_run "also in its last round" 0 'never reached: suite/s.lua:4'
+    try '' 'function() for _ = 1, 3 do expect("first", true) sleep(9)
+      expect("second", true) end end'
+    expect_run "but not in its first" 2 's.lua:3: .* was reached'
+    try '' 'function() for _ = 1, 3 do sleep(0.1) expect("first", true) end
+      sleep(9) expect("second", true) end'
+    expect_run "a loop that is over excuses nothing" 2 's.lua:3: .* was reached'
+    try '' 'function() expect("in time", function() sleep(9) return true end, 1) end'
+    expect_run "a condition that waits beyond its deadline has failed" 1 'expectations: .*in time'
+    try '' 'function() expect("in time", function() sleep(9) return true end, 8) end'
+    expect_run "but not before it" 2 'was decided'
     try 'local strict = false' '{ kills, function() sleep(9) if strict then expect("off", false) end end,
       strict and function() expect("unused", false) end or nil }'
     expect_status "one that is switched off is not missed" 0

@@ -2,8 +2,8 @@
 #include "harness/run/judge/facts.h"
 
 #define NOTICE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
-#define STALL_NS_MIN NS_PER_S    /* healthy disks have shorter stalls */
-#define SLIGHT_SKEW_NS (10 * NS_PER_MS) /* healthy clocks differ by this much */
+#define SLIGHT_STALL_NS (10 * NS_PER_MS) /* healthy disks take this long; longer delays can add up to any timeout */
+#define SLIGHT_SKEW_NS (10 * NS_PER_MS)  /* healthy clocks differ by this much */
 
 bool was_delivered(const struct facts *f, enum delivery_kind kind, uint8_t node, uint64_t after_ns) {
     for (size_t i = 0; i < f->exits.deliveries_count; i++) {
@@ -39,7 +39,7 @@ static bool is_cause(const struct facts *f, const struct delivery *d, struct inc
     case DELIVERY_READ_ERROR: return recent || x.phase.starting;
     case DELIVERY_BAD_DATA: return true;
     case DELIVERY_FALSE_SYNC: return lost_power(f, x.node, d->first_ns, x.time_ns);
-    case DELIVERY_STALL: return any && recent && d->amount_ns >= STALL_NS_MIN;
+    case DELIVERY_STALL: return any && recent && d->amount_ns > SLIGHT_STALL_NS;
     case DELIVERY_WRONG_CLOCK: return any && recent && d->amount_ns > SLIGHT_SKEW_NS;
     case DELIVERY_KILL:
     case DELIVERY_POWER_LOSS: return any && x.phase.starting;

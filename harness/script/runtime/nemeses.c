@@ -21,6 +21,7 @@ static struct nemesis *nemesis_about_to_wait(lua_State *L, const char *what) {
     struct nemesis *n = running_nemesis(L, what);
     if (n->co != L) script_fail(L, "%s cannot be called in a coroutine; call it in the nemesis itself", what);
     n->moment.name = NULL;
+    nemesis_log_wait(L);
     return n;
 }
 
@@ -85,6 +86,7 @@ static void start_nemesis(lua_State *L, uint32_t listed) {
     lua_xmove(L, co, 2);
     int co_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     *n = (struct nemesis){.co = co, .co_ref = co_ref, .number = s->nemeses.started, .listed = listed};
+    n->repeats = s->nemeses.running && s->nemeses.running->repeats;
     n->wake_ns = world_now_ns(s->world);
     prng_seed(&n->prng, s->seed, STREAM_NEMESIS + s->nemeses.started++);
     lua_pop(L, 1);
@@ -167,23 +169,24 @@ int script_wake(struct script *s, uint64_t tag, struct error *e) {
     return result;
 }
 
-void script_stop(struct script *s) {
-    s->nemeses.stopped = true;
-}
-
 enum expect_argument { TEXT = 1, CONDITION, WITHIN, PLACE, BEGAN }; /* stack indexes; times are nanoseconds */
+
+static struct failed_expectation failure_from_stack(lua_State *L, int base) {
+    return (struct failed_expectation){(uint32_t)lua_tointeger(L, base + PLACE), lua_tostring(L, base + TEXT),
+                                       (uint64_t)lua_tointeger(L, base + BEGAN), world_now_ns(script_of(L)->world),
+                                       (uint64_t)lua_tointeger(L, base + WITHIN)};
+}
 
 static int record_expectation(lua_State *L, bool holds) {
     struct script *s = script_of(L);
     uint32_t place = (uint32_t)lua_tointeger(L, PLACE);
+    s->nemeses.running->decided += !s->nemeses.rehearsal;
     if (s->nemeses.rehearsal)
         holds = true;
     else if (holds)
         s->log.all.expectations[place].held++;
     else
-        nemesis_log_failure(s,
-                            (struct failed_expectation){place, lua_tostring(L, TEXT), (uint64_t)lua_tointeger(L, BEGAN),
-                                                        world_now_ns(s->world), (uint64_t)lua_tointeger(L, WITHIN)});
+        nemesis_log_failure(s, failure_from_stack(L, 0));
     lua_pushboolean(L, holds);
     return 1;
 }
@@ -226,6 +229,30 @@ static int start_expectation(lua_State *L) {
     lua_pushinteger(L, nemesis_log_expectation(L));
     lua_pushinteger(L, (lua_Integer)world_now_ns(s->world));
     return evaluate_condition(L, LUA_OK, 0);
+}
+
+/* Fails each expect() of a suspended coroutine whose condition is itself still waiting after the deadline. */
+static void fail_overdue_expectations(struct script *s, lua_State *co) {
+    lua_Debug frame;
+    int top = lua_gettop(co);
+    if (!lua_checkstack(co, BEGAN)) return;
+    for (int level = 1; lua_getstack(co, level, &frame); level++) {
+        lua_getinfo(co, "f", &frame);
+        bool is_expect = lua_tocfunction(co, -1) == start_expectation;
+        lua_pop(co, 1);
+        if (!is_expect) continue;
+
+        for (int i = TEXT; i <= BEGAN; i++) lua_getlocal(co, &frame, i);
+        struct failed_expectation x = failure_from_stack(co, top);
+        if (x.within_ns && x.failed_ns - x.began_ns > x.within_ns) nemesis_log_failure(s, x);
+        lua_settop(co, top);
+    }
+}
+
+void script_stop(struct script *s) {
+    for (uint32_t i = 0; i < s->nemeses.count && !s->nemeses.stopped; i++)
+        if (s->nemeses.slots[i].co_ref != LUA_NOREF) fail_overdue_expectations(s, s->nemeses.slots[i].co);
+    s->nemeses.stopped = true;
 }
 
 /* sometimes(text, condition): records in the history whether the named situation occurred. The default is true. */

@@ -25,6 +25,7 @@ void nemesis_log_free(struct script_log *log) {
     free(log->all.expectations);
     free(log->all.failures);
     free(log->first_callers);
+    map64_free(&log->waits);
 }
 
 /* Returns the record of the running nemesis, or NULL: a generator can use a cluster object, too. */
@@ -77,6 +78,25 @@ static void describe_place(lua_State *L, struct buffer *out) {
     if (!lines) buffer_printf(out, "%s", s->short_name);
 }
 
+/* Only the run can show that a loop is over: in a rehearsal, a new place may be a branch of it. */
+void nemesis_log_wait(lua_State *L) {
+    struct script *s = script_of(L);
+    struct nemesis *n = s->nemeses.running;
+    if (!s->load.needs.hints.may_expect || !running_record(s) || (s->nemeses.rehearsal && n->repeats)) return;
+    uint64_t place = 0;
+    lua_Debug frame;
+    for (int level = 0; lua_getstack(L, level, &frame); level++) {
+        lua_getinfo(L, "Sl", &frame);
+        if (script_owns_source(s, frame.source) && frame.currentline > 0)
+            place = hash_mix(place, (uint64_t)frame.currentline);
+    }
+
+    bool is_new;
+    uint64_t *decided = map64_put(&s->log.waits, hash_mix(place, n->number), &is_new);
+    if (is_new) *decided = n->decided;
+    n->repeats = place && *decided < n->decided;
+}
+
 uint32_t nemesis_log_expectation(lua_State *L) {
     struct script *s = script_of(L);
     struct nemesis_log *all = &s->log.all;
@@ -89,7 +109,7 @@ uint32_t nemesis_log_expectation(lua_State *L) {
         ARRAY_ROOM(all->expectations, i, s->log.expectations_capacity);
         ARRAY_ROOM(s->log.first_callers, i, s->log.callers_capacity);
         all->expectations[all->expectations_count++] = (struct expectation_record){script_keep(s, (char *)place.data)};
-        s->log.first_callers[i] = s->nemeses.running->number;
+        s->log.first_callers[i] = s->nemeses.running->repeats ? UINT32_MAX : s->nemeses.running->number;
     }
     buffer_free(&place);
     all->expectations[i].stated += !s->nemeses.rehearsal;

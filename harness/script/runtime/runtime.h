@@ -28,6 +28,7 @@ void nemesis_log_start(lua_State *L); /* for the list of nemeses on top */
 void nemesis_log_fault(struct script *s, uint32_t fault);
 void nemesis_log_transfer(struct script *s);
 void nemesis_log_step(struct script *s, struct nemesis_step step);
+void nemesis_log_wait(lua_State *L);
 uint32_t nemesis_log_expectation(lua_State *L); /* counts a call of expect(), and returns the index of its place */
 void nemesis_log_failure(struct script *s, struct failed_expectation failure);
 void nemesis_log_free(struct script_log *log);

@@ -35,6 +35,8 @@ static void each_cause_has_its_time_its_nodes_and_its_subjects(void **state) {
         {DELIVERY_WRITE_ERROR, true, false, true, 0, 12 * S, UINT64_MAX},
         {DELIVERY_READ_ERROR, false, false, true, 0, 12 * S, 25 * S},
         {DELIVERY_STALL, false, false, false, S, 12 * S, 26 * S},
+        {DELIVERY_STALL, false, false, false, 11 * NS_PER_MS, 12 * S, 25 * S},
+        {DELIVERY_STALL, false, false, false, 10 * NS_PER_MS, UINT64_MAX, 0},
         {DELIVERY_WRONG_CLOCK, false, true, false, S, 12 * S, 25 * S},
         {DELIVERY_BAD_DATA, false, false, true, 0, 12 * S, UINT64_MAX},
         {DELIVERY_FALSE_SYNC, false, false, true, 0, 50 * S, UINT64_MAX},

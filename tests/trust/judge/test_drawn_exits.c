@@ -128,7 +128,7 @@ static bool has_cause(const struct facts *f, uint8_t node, uint64_t time_ns, uin
         io_error_or_bad_data |=
             (x->kind == DELIVERY_WRITE_ERROR || x->kind == DELIVERY_READ_ERROR) && (is_recent || phase.starting);
         io_error_or_bad_data |= x->kind == DELIVERY_BAD_DATA || loses_unsynced_data(&f->exits, x);
-        other |= x->kind == DELIVERY_STALL && x->amount_ns >= NS_PER_S && is_recent;
+        other |= x->kind == DELIVERY_STALL && x->amount_ns > 10 * NS_PER_MS && is_recent;
         other |= (x->kind == DELIVERY_KILL || x->kind == DELIVERY_POWER_LOSS) && phase.starting;
     }
     return subject != SUBJECT_MEMORY && (io_error_or_bad_data || (other && subject == SUBJECT_OTHER));
