@@ -1,8 +1,10 @@
 /* Collects facts: how nodes ended, which failures they reported, and what faults delivered to them.
  *
- * A kill or a wrong clock is delivered when its fault begins. A disk fault delivers something only if the node uses its
- * disk. The world notes when that happened, and this file finds the fault that did it. */
+ * A kill or a wrong clock is delivered when its fault begins, and a drift once its error is more than slight. A disk
+ * fault delivers something only if the node uses its disk. The world notes when that happened, and this file finds the
+ * fault that did it. */
 #include "harness/run/facts/collect.h"
+#include "harness/run/judge/slight.h"
 
 struct armed_fault { /* what a fault can deliver */
     uint32_t record, nodes;
@@ -69,6 +71,8 @@ static void deliver(struct deliveries *all, const struct armed_fault *a, uint32_
     uint64_t amount_ns = a->amount_ns + (end_ns - fault->start_ns) / PPM * a->drift_ppm;
     if (kind == DELIVERY_STALL && amount_ns >= DISK_HANG_NS) amount_ns = end_ns - fault->start_ns;
     if (kind != DELIVERY_STALL && kind != DELIVERY_WRONG_CLOCK) amount_ns = 0;
+    if (a->drift_ppm && a->amount_ns < SLIGHT_SKEW_NS && amount_ns > SLIGHT_SKEW_NS)
+        time_ns += (SLIGHT_SKEW_NS - a->amount_ns) * PPM / a->drift_ppm;
     *at = all->count;
     ARRAY_ROOM(all->list, all->count, all->capacity);
     all->list[all->count++] = (struct delivery){time_ns, time_ns, amount_ns, a->record, (uint8_t)node, (uint8_t)kind};

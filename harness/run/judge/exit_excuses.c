@@ -1,9 +1,8 @@
 /* Decides what excuses an exit or a reported failure. docs/reference/checks.md defines causes and subjects. */
 #include "harness/run/judge/facts.h"
+#include "harness/run/judge/slight.h"
 
 #define NOTICE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
-#define SLIGHT_STALL_NS (10 * NS_PER_MS) /* healthy disks take this long; longer delays can add up to any timeout */
-#define SLIGHT_SKEW_NS (10 * NS_PER_MS)  /* healthy clocks differ by this much */
 
 bool was_delivered(const struct facts *f, enum delivery_kind kind, uint8_t node, uint64_t after_ns) {
     for (size_t i = 0; i < f->exits.deliveries_count; i++) {

@@ -81,6 +81,12 @@ check_exits() { # world
     write_scenario 'nemesis = function(c) c:during(network.delay { clients = true }, 3) end,'
     go s.lua "${w[@]}"
     expect_run "a fault of the network does not explain it" 1 'why +exits'
+    write_scenario 'nemesis = function(c) c:during(clock.drift(1, { ppm = 5000 }), 3) end,'
+    go s.lua "${w[@]}"
+    expect_run "nor does a drift that is still slight" 1 'why +exits'
+    sed -i s/5000/20000/ s.lua
+    go s.lua "${w[@]}"
+    expect_status "a faster one does" 0
     write_scenario 'nemesis = function(c) c:during(clock.skew(1), 0.5) end,'
     go s.lua "${w[@]}"
     expect_run "a wrong clock does, also a moment later" 0 'why .*passed; 1 exit: n1 at 1.0 s \(clock.*KeyError'
@@ -108,6 +114,18 @@ check_exits() { # world
     go s.lua "${w[@]}" --time 10.5
     expect_run "but of many exits only a few" 0 \
         'passed; [5-9] exits: (n1 at [0-9.]+ s \(may_exit\),? ){3}and [2-6] more;'
+}
+
+check_exits_for_disks() {
+    write_store ''
+    echo 'while touch data/a && timeout 1 sync data/a data/a data/a; do sleep 0.1; done' >node.sh
+    write_scenario 'nemesis = function(c) sleep(1) c:during(disk.stall(1, { by = 0.5 }), 2) end,'
+    go s.lua --target ./store.lua
+    expect_run "short stalls add up to a cause" 0 'passed; 1 exit: .*stall'
+    echo 'until stat -f -c %a . | grep -x 0; do sleep 0.2; done' >node.sh
+    write_scenario 'nemesis = function(c) sleep(1) c:during(disk.full(1), 0.5) end,'
+    go s.lua --target ./store.lua
+    expect_run "a full disk that makes a node exit has an effect" 0 'passed; 1 exit: .*disk full'
 }
 
 check_restart_after_failed_writes() {
@@ -221,6 +239,7 @@ check_exits sim
 check_promises
 check_values
 if can "failed writes" fuse; then check_restart_after_failed_writes; fi
+if can "exits because of a disk" fuse; then check_exits_for_disks; fi
 if can "a destroyed node" 'fuse|etcd'; then check_final_read_of_pinned_client; fi
 if can "corrupted data" redis; then check_corruption; fi
 can "the local world" 'network|libpcap' || finish

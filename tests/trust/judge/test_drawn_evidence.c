@@ -86,6 +86,22 @@ static void draw_faults(const struct drawn_facts *d, struct nemesis_facts *n) {
     }
 }
 
+static void draw_full_disk(const struct drawn_facts *d, struct exit_facts *e) {
+    DRAWN_ARRAY(d, e->deliveries);
+    DRAWN_ARRAY(d, e->exits);
+    if (!d->history->faults_count) return;
+    uint32_t fault = (uint32_t)prng_below(d->r, d->history->faults_count);
+    if (!d->facts->scopes[fault].nodes || d->facts->nemeses.skipped[fault]) return;
+    uint64_t start_ns = d->history->faults[fault].start_ns, seen_ns = start_ns + drawn_ns(d, 1);
+    e->deliveries[e->deliveries_count++] =
+        (struct delivery){seen_ns, seen_ns, 0, fault, drawn_node(d), DELIVERY_WRITE_ERROR};
+    struct node_exit *x = &e->exits[e->exits_count++];
+    x->time_ns = start_ns + drawn_ns(d, 4);
+    x->node = drawn_node(d);
+    x->phase.stopping = one_in(d->r, 4);
+    x->text = history_intern(d->history, "ended");
+}
+
 static void draw_steps(const struct drawn_facts *d, struct nemesis_log *log) {
     log->steps_count = one_in(d->r, 3) ? prng_below(d->r, 3) : 0;
     for (struct nemesis_step *s = log->steps; s < log->steps + log->steps_count; s++) {
@@ -149,6 +165,7 @@ static void draw(const struct drawn_facts *d) {
     n->crashes_spared = one_in(d->r, 5);
     n->crash_too_wide = n->crashes_spared && one_in(d->r, 2);
     draw_faults(d, n);
+    draw_full_disk(d, &d->facts->exits);
     draw_steps(d, &n->log);
     draw_expectations(d, &n->log);
 }
@@ -186,6 +203,11 @@ static bool hits_only_idle_links(const struct facts *f, uint32_t fault) {
 }
 
 static bool had_effect(const struct facts *f, uint32_t fault) {
+    EACH_FACT(full, f->exits.deliveries)
+        EACH_FACT(x, f->exits.exits)
+            if (full->fault == fault && x->node == full->node && !x->phase.stopping && x->time_ns >= full->first_ns &&
+                x->time_ns <= f->history->faults[fault].end_ns)
+                return true;
     return !f->nemeses.skipped[fault] && (f->history->faults[fault].affected || hits_only_idle_links(f, fault));
 }
 
