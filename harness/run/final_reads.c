@@ -1,7 +1,10 @@
 /* Runs the workload's final operations after the cluster has recovered, and repeats the reads that fail. */
 #include "harness/run/internal.h"
 
+#include <sys/param.h>
+
 #include "harness/run/judge/recovery.h"
+#include "harness/run/pace.h"
 
 #define FINAL_PHASE_MAX_NS (120 * NS_PER_S) /* without progress */
 #define FINAL_RETRY_NS (30 * NS_PER_S) /* within this time, a read gets its free tries even if they outlast `settle` */
@@ -135,16 +138,18 @@ void final_reads_run(struct runner *r) {
     struct read_retries a = {.base = {&retry_ops}, .runner = r};
     struct request_wait wait = {.node = NODE_NONE};
     const struct history *h = r->history;
-    uint64_t from_ns = now_ns(r);
+    uint64_t from_ns = now_ns(r), pace_ns = workload_pace_ns(r);
     bool must_succeed = !r->recovery.gave_up && (r->target->maelstrom_workloads || reads_worked_earlier(h));
     r->loop.final_phase = true;
     a.due_ns = from_ns;
     while (g && !runner_stopped(r)) {
-        uint32_t first = h->count;
+        uint32_t first = h->count, repeated = a.count;
         run_round(r, g, a.due_ns);
         collect_failed_reads(&a, first);
         if (++wait.tries == 1) wait.from_ns = now_ns(r);
         if (a.count) wait.failed_ns = now_ns(r);
+        if (a.count && a.count < repeated) /* the others may have had to wait for those that succeeded */
+            wait.from_ns = MIN(wait.from_ns + (repeated - a.count) * pace_ns, wait.failed_ns);
         bool again = (must_succeed && !wait_is_over(r, wait.from_ns, now_ns(r), r->scenario->settle_ns)) ||
                      (wait.tries < FREE_TRIES && now_ns(r) <= from_ns + FINAL_RETRY_NS);
         a.due_ns = now_ns(r) + retry_pause_ns(r, wait.tries);

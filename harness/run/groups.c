@@ -5,6 +5,15 @@ static struct node_status status_of(const struct runner *r, uint32_t node) {
     return r->world->ops->node_status(r->world, (uint8_t)node);
 }
 
+/* Whether a node that leads for the first time was a standby: it had run for a while when the first fault began. */
+static bool was_standby(const struct runner *r, uint8_t node) {
+    const struct polled_roles *p = &r->seen.roles;
+    for (size_t i = 0; i < p->count && r->history->faults_count; i++)
+        if (p->spans[i].node == node && p->spans[i].role != ROLE_DOWN)
+            return p->spans[i].from_ns + PROMPT_NS <= r->history->faults[0].start_ns;
+    return false;
+}
+
 void groups_observe(struct runner *r, uint8_t node, const struct node_status *s) {
     struct group_evidence *e = &r->recovery.groups;
     bool names_leader = s->seen.answers && s->leader != NODE_NONE;
@@ -12,9 +21,10 @@ void groups_observe(struct runner *r, uint8_t node, const struct node_status *s)
     if (!names_leader && !s->seen.has_role && !s->seen.has_index) return;
 
     e->reported |= 1u << node;
-    if (s->seen.has_index) e->had_index |= 1u << node;
+    if (e->indices[node]) e->had_index |= 1u << node;
     if (names_leader || (s->seen.has_role && s->role != ROLE_LEADER)) e->followed |= 1u << node;
     if (names_leader || s->term) e->elects |= 1u << node;
+    if (s->role == ROLE_LEADER && !(e->led >> node & 1) && was_standby(r, node)) e->followed |= 1u << node;
     if (s->role == ROLE_LEADER) e->led |= 1u << node;
     if (!e->indices[node]) return;
 

@@ -3,6 +3,9 @@
  * docs/reference/checks.md has the rules. */
 #include "harness/run/internal.h"
 
+#include <sys/param.h>
+
+#include "harness/run/pace.h"
 #include "history/lists.h"
 
 #define PROBE_RETRY_NS (100 * NS_PER_MS)
@@ -18,7 +21,9 @@ struct prober {
     const struct request_kind *kind; /* the one that is being probed */
     struct served_key *keys;         /* on which it was served, the latest first; none for the bundled store */
     size_t keys_count;
-    bool kind_works; /* it has been served since the faults ended */
+    bool kind_works;          /* it has been served since the faults ended */
+    uint64_t pace_ns, due_ns; /* the workload's pace, and when the next probe would be sent at that pace */
+    struct value highest;     /* the highest number that the workload wrote, or nil unless its numbers rise */
 };
 
 struct probe_plan {
@@ -56,12 +61,35 @@ static struct world_op one_step_txn(struct history *h, const char *name, struct 
     return make_transaction(h, &only, 1);
 }
 
+/* Returns the highest number that was written, if the writes of each key only ever rose, as versions do; or nil. */
+static struct value highest_rising_value(const struct history *h) {
+    struct map64 latest = {0};
+    int64_t highest = 0;
+    bool rose = false, only_rose = true;
+    for (uint32_t op = 0; op < h->count && only_rose; op++) {
+        struct value v = h->argument[op];
+        if (h->f[op] == OP_CAS && list_size(v) == 2) v = list_element(h, v, 1);
+        if (v.kind == VALUE_INT) highest = MAX(highest, v.integer);
+        if (h->f[op] != OP_WRITE) continue;
+
+        bool is_first;
+        uint64_t *before = map64_put(&latest, h->key[op], &is_first);
+        only_rose = v.kind == VALUE_INT && (is_first || v.integer > h->argument[*before].integer);
+        rose |= !is_first;
+        *before = op;
+    }
+    map64_free(&latest);
+    return rose && only_rose && highest < INT64_MAX - UINT32_MAX ? VALUE_OF_INT(highest) : VALUE_OF_NIL;
+}
+
 /* Changes a request so that a healthy system must serve it. For the bundled store it uses a new key, since the
  * workload's keys may be full or of another type. A target file may support only the workload's keys and values. */
 static void make_certain_to_succeed(struct prober *p, uint16_t f, struct value *key, struct value *argument) {
     const struct operation *o = &known_operations[f];
     struct value number = VALUE_OF_INT(PROBE_VALUE_BASE + ++p->r->recovery.probes_made);
     if (o->effect & EFFECT_ON_LIST) *argument = number; /* elements are unique */
+    if (f == OP_WRITE && p->highest.kind == VALUE_INT)
+        *argument = VALUE_OF_INT(p->highest.integer + p->r->recovery.probes_made);
     if (!p->r->target->known_store) return;
     *key = fresh_name(p);
     if (o->argument != ARGUMENT_NONE) *argument = number;
@@ -192,7 +220,7 @@ static struct request_wait repeat_request(struct prober *p, struct probe_plan *p
     uint32_t tries_min = mask_count(among) > 2 ? mask_count(among) : 2;
     struct request_wait q = {
         .from_ns = now_ns(r), .name = plan->name, .last_served_ns = p->kind ? p->kind->ended_ns : 0};
-    uint64_t first_failed_ns = 0;
+    uint64_t first_failed_ns = 0, due_ns = MAX(p->due_ns, now_ns(r));
     for (uint64_t sent_ns = now_ns(r); !(q.served = try_plan(p, plan, q.tries++)); sent_ns = now_ns(r)) {
         if (q.tries == 1) first_failed_ns = now_ns(r);
         q.refused |= r->loop.probe.status == OP_FAIL && 2 * (now_ns(r) - sent_ns) > r->scenario->world.op_timeout_ns;
@@ -212,6 +240,8 @@ static struct request_wait repeat_request(struct prober *p, struct probe_plan *p
         loop_run(r, NULL, now_ns(r) + PROBE_RETRY_NS, false);
     }
     if (q.served && !q.refused) q.from_ns = first_failed_ns;
+    if (q.served) q.from_ns = MAX(q.from_ns, MIN(due_ns, q.failed_ns));
+    p->due_ns = MAX(due_ns, q.failed_ns) + p->pace_ns;
     q.node = plan->any_node ? NODE_NONE : plan->node;
     return q;
 }
@@ -408,6 +438,8 @@ void probes_run(struct runner *r, enum probe_round round) {
     const struct requests *q = &r->seen.requests;
     if (r->loop.clients_free < r->loop.clients) return;
     struct prober p = {r, round, .keys = xcalloc(r->recovery.served.count + 1, sizeof *p.keys)};
+    p.pace_ns = workload_pace_ns(r);
+    p.highest = r->target->known_store ? VALUE_OF_NIL : highest_rising_value(r->history);
     bool is_complete = false;
     for (enum request_class class = REQUEST_READ; class <= REQUEST_OTHER; class ++)
         for (size_t i = 0; i < q->kinds_count && !is_complete && !has_ended(r); i++)

@@ -72,7 +72,7 @@ static struct node_status status_of(const struct runner *r, uint32_t node) {
     return r->world->ops->node_status(r->world, (uint8_t)node);
 }
 
-static struct node_view view_of(const struct node_status *s, uint32_t group) {
+static struct node_view view_of(const struct node_status *s, uint32_t group, bool had_index) {
     return (struct node_view){.up = s->up,
                               .paused = s->paused,
                               .third_party = s->opaque,
@@ -80,7 +80,8 @@ static struct node_view view_of(const struct node_status *s, uint32_t group) {
                               .role = s->role,
                               .leader = s->leader,
                               .group = group,
-                              .has_index = !s->opaque || s->seen.has_index,
+                              .has_index = !s->opaque || (s->seen.has_index && (s->applied_index || had_index)),
+                              .had_index = had_index,
                               .applied_index = s->applied_index,
                               .last_index = s->last_index,
                               .state_hash = s->state_hash};
@@ -94,8 +95,8 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
     h->wait.until_ns = now_ns(r);
     EACH_PLACE(node, h->members) {
         struct node_status status = status_of(r, node);
-        h->nodes[node] = view_of(&status, status.opaque ? group_of_status(r, node) : h->members);
-        h->nodes[node].had_index = r->recovery.groups.had_index >> node & 1;
+        h->nodes[node] = view_of(&status, status.opaque ? group_of_status(r, node) : h->members,
+                                 r->recovery.groups.had_index >> node & 1);
         snapshot_bytes[node] = status.snapshot_bytes;
     }
     enum health_kind problem = health_problem(v, h).kind;

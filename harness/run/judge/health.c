@@ -99,7 +99,8 @@ static struct health_problem leader_problem(const struct recovery_facts *v, cons
     if (nodes_with_role(h, ROLE_PEER) == h->members && !v->several_leaders) return no_problem;
     EACH_PLACE(node, h->members)
         if (!h->nodes[node].third_party || h->nodes[node].leader != NODE_NONE) naming |= 1u << node;
-    if (!leaders && (naming || v->several_leaders)) return (struct health_problem){HEALTH_NO_LEADER, h->members};
+    if (!leaders && (naming || v->several_leaders || nodes_with_role(h, ROLE_CANDIDATE)))
+        return (struct health_problem){HEALTH_NO_LEADER, h->members};
 
     EACH_PLACE(node, h->members) {
         uint32_t group = h->nodes[node].group & h->members, own = group & leaders;

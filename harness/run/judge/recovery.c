@@ -301,6 +301,17 @@ static bool has_uncompared_indices(const struct recovery_facts *v) {
     return with_index > 1;
 }
 
+/* Returns the nodes that never had an index, although another replica has one. */
+static uint32_t nodes_without_index(const struct health_facts *h) {
+    uint32_t with_index = 0, replicas = 0;
+    EACH_PLACE(node, h->members) {
+        if (!h->nodes[node].has_index && !h->nodes[node].had_index) continue;
+        with_index |= 1u << node;
+        replicas |= h->nodes[node].group;
+    }
+    return h->members & replicas & ~with_index;
+}
+
 static void append_evidence(const struct facts *f, struct check_result *out) {
     static const char what[] = "reads of final values through other nodes";
     const struct recovery_facts *v = &f->recovery;
@@ -308,6 +319,9 @@ static void append_evidence(const struct facts *f, struct check_result *out) {
     if (v->kinds_served) detail_append(out, "; %s node serves", v->some_nodes ? "some" : "every");
     if (has_compared_digests(v)) detail_append(out, "; the digests are equal");
     if (has_uncompared_indices(v)) detail_append(out, "; no indices were compared, since `status` shows no replicas");
+    uint32_t without_index = nodes_without_index(&v->replicas);
+    if (without_index)
+        result_caveat(out, "%s never reported an index above 0, and may be behind", node_names_of(without_index).text);
     const char *previous = NULL;
     for (size_t i = 0; i < v->probes_count; i++) {
         const char *name = or_empty(v->probes[i].name);

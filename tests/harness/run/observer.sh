@@ -30,8 +30,8 @@ end
 local polls = 0
 local indices = {
   zero = function() return 0 end,
-  apart = function(id) return id == 3 and 0 or 1000 end,
-  groups = function(id) return id == 3 and 0 or 1000, id // 3 end,
+  apart = function(id) return id == 3 and 1 or 1001 end,
+  groups = function(id) return id == 3 and 1 or 1001, id // 3 end,
   epochs = function(id) -- n3 misses the 7 entries of the second epoch
     if polls < 8 or id == 3 then return 1000, nil, 1 end
     return 7, nil, 2

@@ -22,7 +22,7 @@ local t = {
 }
 for _, f in ipairs { "write", "delete" } do
   t.operations[f] = function(n, key, value)
-    local answer = defect(n, f, key)
+    local answer = defect(n, f, key, value)
     if not answer then values[key] = value end
     return answer or ok(value)
   end
@@ -169,6 +169,33 @@ timeout=4 try "digests are compared before probes repair them" 1 '^why +recovers
     -- The observer cannot see the values, so time stands for them: four slow writes repair n3.
     t.digest = function(_, node) return node.id == 3 and os.clock() < 18 and "old" or "new" end
     defect = function(_, f) if f == "write" and os.clock() > 5.9 then os.sleep(3) end end'
+
+limited='local second, count
+    defect = function()
+      second, count = os.clock() // 1, second == os.clock() // 1 and count + 1 or 1
+      return count > 5 and fail("too many requests")
+    end'
+slow='register { clients = 1, rate = 4, steady = true, keys = 20, mix = { read = 1, write = 3, delete = 2 } }'
+workload=$slow try "probes may be throttled to the workload's pace" 0 "$valid" "$limited" '' --time 30
+workload=$slow try "and so may final reads" 0 "$valid" "$limited" '' --time 30 --set keys=60
+workload='register { clients = 1, keys = 4, rate = 40, mix = { read = 1, write = 1 } }' \
+    try "a store may insist on rising values" 0 "$valid.*serves$" \
+    'defect = function(_, f, key, value) return f == "write" and value <= (values[key] or -1) and fail("stale") end'
+
+follower() { echo "status(function(n) return { leader = 1, role = n == 1 and 'leader' or 'follower', $1 } end)"; }
+witness=$(follower 'applied = n < 3 and os.clock() // 0.1 or 0') no_index='n3 never reported an index above 0'
+indices='register { clients = 1, rate = 40, mix = { read = 1, write = 1 } },
+  checks = { lag { entries = 9 }, catches_up { within = 1 } }'
+workload=$indices try "a node that stays at 0 has no index" 2 "$valid.*$no_index" "$witness"
+expect_said "nor has it one for the other checks" 2 "lag +unknown.*$no_index" "catches_up +unknown.*$no_index"
+workload=$indices try "a witness may have its own group" 0 "$valid" \
+    "$(follower 'group = n // 3, applied = n < 3 and os.clock() // 0.1 or 0')"
+try "a node that falls back to 0 is behind" 1 '^why +recovers: n3 has not caught up' \
+    "$(follower 'applied = n == 3 and late() and 0 or 5')"
+try "a standby without a role must not become a second leader" 1 '^why +recovers: 2 nodes claim to be the leader' \
+    'status(function(n) return (n == 1 or n == 2 and late()) and { role = "primary" } or nil end)'
+try "candidates must elect a leader" 1 '^why +recovers: there is no leader' \
+    'status(function(n) return { role = late() and "candidate" or n == 1 and "leader" or "follower" } end)'
 
 stuck() { # the condition for the nodes that are never ready again
     echo 't.node = function() return { argv = { "sh", "-c", "while :; do echo >>data/f; sleep 0.5; done" } } end'

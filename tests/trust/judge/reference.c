@@ -346,22 +346,29 @@ static struct judgement stable_leader(const struct ticks *x, const struct servic
     return judgement_of_range(least, greatest, limit, first < t->end);
 }
 
+static int index_in(const struct table *t, const struct table_sample *sample, uint32_t node) {
+    if (sample->index[node] != 0 || !t->third_party) return sample->index[node];
+    EACH_ROW(s, t->samples)
+        if (s->index[node] > 0) return 0;
+    return NO_INDEX;
+}
+
 static int last_index(const struct table *t, const struct table_sample *sample, uint32_t node) {
     int index = 0;
     for (const struct table_sample *s = t->samples.at; s <= sample; s++)
-        if (s->index[node] != NO_INDEX) index = s->index[node];
+        if (index_in(t, s, node) != NO_INDEX) index = index_in(t, s, node);
     return index;
 }
 
 static int next_index(const struct table *t, const struct table_sample *sample, uint32_t node) {
     EACH_ROW(s, t->samples)
-        if (s >= sample && s->index[node] != NO_INDEX) return s->index[node];
+        if (s >= sample && index_in(t, s, node) != NO_INDEX) return index_in(t, s, node);
     return NO_INDEX;
 }
 
-static int highest_index(const struct table_sample *sample, uint32_t nodes) {
+static int highest_index(const struct table *t, const struct table_sample *sample, uint32_t nodes) {
     int highest = NO_INDEX;
-    EACH_PLACE(n, nodes) raise_to(&highest, sample->index[n]);
+    EACH_PLACE(n, nodes) raise_to(&highest, index_in(t, sample, n));
     return highest;
 }
 
@@ -373,15 +380,15 @@ static struct judgement lag(const struct ticks *x, const struct service_check *k
         const struct tick_state *s = &x->at[sample->from];
         uint32_t voters = s->faults.voters & ~s->faults.changing;
         EACH_PLACE(n, voters) {
-            bool reports = sample->index[n] != NO_INDEX;
+            bool reports = index_in(t, sample, n) != NO_INDEX;
             if (s->role[n] == ROLE_DOWN || (!reports && !in_mask(s->healthy, n))) continue;
             EACH_PLACE(other, t->groups[n] & ~s->faults.changing & ~(1u << n)) {
-                bool other_reports = sample->index[other] != NO_INDEX;
+                bool other_reports = index_in(t, sample, other) != NO_INDEX;
                 if (other_reports || (in_mask(s->healthy, other) && s->role[other] != ROLE_DOWN))
                     raise_to(&greatest, next_index(t, sample, other) - last_index(t, sample, n));
                 if (!reports || !other_reports) continue;
                 exercised = true;
-                if (!s->after_late) raise_to(&least, sample->index[other] - sample->index[n]);
+                if (!s->after_late) raise_to(&least, index_in(t, sample, other) - index_in(t, sample, n));
             }
         }
     }
@@ -402,13 +409,13 @@ static int progress_owed_until(const struct ticks *x, uint32_t node, int from) {
 
 static int silence_from(const struct ticks *x, const struct table_sample *first, uint32_t node) {
     const struct table *t = x->table;
-    if (first->index[node] != NO_INDEX) return 0;
+    if (index_in(t, first, node) != NO_INDEX) return 0;
     bool others_report = false;
     EACH_PLACE(other, t->groups[node] & ~(1u << node)) others_report |= next_index(t, t->samples.at, other) != NO_INDEX;
 
     int end = progress_owed_until(x, node, first->from);
     const struct table_sample *s = first;
-    while (s->index[node] == NO_INDEX && s + 1 < t->samples.at + t->samples.count && s[1].from < end) s++;
+    while (index_in(t, s, node) == NO_INDEX && s + 1 < t->samples.at + t->samples.count && s[1].from < end) s++;
     return others_report ? s->from - first->from : 0;
 }
 
@@ -421,9 +428,9 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
         EACH_NODE(n, t) {
             const struct tick_state *s = &x->at[shown->from];
             raise_to(&greatest, silence_from(x, shown, n));
-            int goal = highest_index(shown, t->groups[n] & s->healthy & ~(1u << n));
+            int goal = highest_index(t, shown, t->groups[n] & s->healthy & ~(1u << n));
             if (goal == NO_INDEX || !owes_progress(s, n)) continue;
-            if (shown->index[n] >= goal && shown > t->samples.at && last_index(t, shown - 1, n) < goal)
+            if (index_in(t, shown, n) >= goal && shown > t->samples.at && last_index(t, shown - 1, n) < goal)
                 advanced |= 1u << n;
             if (last_index(t, shown, n) >= goal) continue;
 
@@ -431,11 +438,11 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
             int end = progress_owed_until(x, n, shown->from);
             for (const struct table_sample *later = shown; later < samples_end && later->from < end; later++) {
                 raise_to(&greatest, later->from - shown->from);
-                if (later->index[n] >= goal) {
+                if (index_in(t, later, n) >= goal) {
                     advanced |= 1u << n;
                     break;
                 }
-                if (later->index[n] != NO_INDEX) raise_to(&least, punctual_ticks(x, shown->from, later->from));
+                if (index_in(t, later, n) != NO_INDEX) raise_to(&least, punctual_ticks(x, shown->from, later->from));
             }
         }
     return judgement_of_range(least, greatest, within(t, k), advanced && !(behind & ~advanced));

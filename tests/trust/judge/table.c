@@ -82,6 +82,7 @@ void table_to_facts(const struct table *t, struct history *h, struct facts *out)
                                 .timeout_ns = ns(t, TABLE_TICKS),
                                 .messages = t->messages,
                                 .clients = TABLE_ROWS};
+    out->exits.has_target_file = t->third_party;
     memcpy(s->groups, t->groups, sizeof t->groups);
     add_faults(t, h, out);
     add_requests(t, h, out);

@@ -62,7 +62,7 @@ struct table {        /* all rows are sorted by `from` */
     uint32_t nodes, endpoints;
     int end; /* of the main phase */
     int failover, retry;
-    bool several_leaders;
+    bool several_leaders, third_party;
     uint32_t groups[TABLE_NODES];
     struct message_counts messages;
     ROWS_OF(table_fault) faults;

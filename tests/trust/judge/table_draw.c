@@ -184,6 +184,7 @@ static void draw_samples(const struct drawing *d) {
     EACH_NODE(n, t) t->groups[n] = in_mask(shard, n) ? shard : first_nodes(t->nodes) & ~shard;
 
     bool is_polled = one_in(d->r, 2);
+    t->third_party = is_polled;
     int period = draw_time(d, 8, 30), written[2] = {0}, index[TABLE_NODES] = {0};
     for (int tick = draw_time(d, 0, period); tick < t->end + SETTLE_TICKS; tick += period) {
         written[0] += draw_between(d->r, 0, 3);

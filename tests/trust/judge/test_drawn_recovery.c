@@ -57,6 +57,7 @@ static bool leaders_are_in_order(const struct recovery_facts *v, const struct he
     EACH_PLACE(n, h->members) {
         const struct node_view *node = &h->nodes[n];
         uint32_t leaders = mask_count(leaders_among(h, node->group));
+        if (node->role == ROLE_CANDIDATE && !leaders_among(h, h->members)) return false;
         if (leaders > 1 || (!leaders && !node->third_party && node->role != ROLE_PEER)) return false;
         EACH_PLACE(other, node->group & h->members)
             if (!v->several_leaders && node->leader != NODE_NONE && !follows_a_leader(h, other)) return false;

@@ -12,12 +12,34 @@ struct index_sample {
     uint64_t next_index[NODES_MAX]; /* the same, but its next, or 0 */
 };
 
+/* Returns the third-party nodes that only ever reported 0, as a witness does. They have no index. */
+static uint32_t nodes_at_zero(const struct facts *f) {
+    const struct history *h = f->history;
+    uint32_t zero = 0, above = 0;
+    for (uint32_t i = 0; i < h->samples_count && f->exits.has_target_file; i++) {
+        if (h->samples[i].kind != SAMPLE_APPLIED) continue;
+        uint64_t index[NODES_MAX];
+        history_sample_applied(h, &h->samples[i], index, NODES_MAX);
+        for (uint32_t node = 0; node < f->nodes; node++)
+            if (index[node] != APPLIED_UNKNOWN) *(index[node] ? &above : &zero) |= 1u << node;
+    }
+    return zero & ~above;
+}
+
+static void report_nodes_at_zero(const struct facts *f, struct check_result *out) {
+    uint32_t nodes = nodes_at_zero(f);
+    if (!nodes) return;
+    result_caveat(out, "%s never reported an index above 0%s", node_names_of(nodes).text,
+                  out->verdict == VERDICT_UNKNOWN ? "; for a witness, let `status` return its own `group`" : "");
+}
+
 /* Returns all samples, which the caller frees. If there are none, sets the result and returns NULL. */
 static struct index_sample *index_samples(const struct timeline *t, size_t *count, struct check_result *out) {
     const struct history *h = t->facts->history;
     struct index_sample *all = NULL;
     struct roles roles = {0};
     size_t capacity = 0;
+    uint32_t at_zero = nodes_at_zero(t->facts);
     *count = 0;
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
@@ -28,7 +50,7 @@ static struct index_sample *index_samples(const struct timeline *t, size_t *coun
         *next = (struct index_sample){s->time_ns, period_at(t, s->time_ns), .down = roles.with[ROLE_DOWN]};
         history_sample_applied(h, s, next->index, NODES_MAX);
         for (uint32_t node = 0; node < t->facts->nodes; node++) {
-            if (next->index[node] != APPLIED_UNKNOWN)
+            if (next->index[node] != APPLIED_UNKNOWN && !(at_zero >> node & 1))
                 next->reporting |= 1u << node;
             else
                 next->index[node] = next > all ? next[-1].index[node] : 0;
@@ -97,6 +119,7 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
     }
     explain_range(f, worst.time_ns - MIN(worst.time_ns, LATENESS_EFFECT_NS), worst.time_ns + 1, silence, out);
     if (!compared) service_not_exercised(out, "no sample has the indices of two replicas");
+    report_nodes_at_zero(f, out);
     result_judged(out, compared, "samples of two or more nodes");
     result_left_out(out, silent, "samples", "a node without a fault reported no index");
 }
@@ -213,5 +236,6 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
                               "longer, and its faults begin less often",
                               node_names_of(c.behind & ~c.advanced).text, limit);
     if (!c.advanced) service_not_exercised(out, "no two nodes were free of faults for long enough to catch up");
+    report_nodes_at_zero(t->facts, out);
     result_judged(out, c.advances, "samples");
 }
