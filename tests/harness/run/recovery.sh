@@ -175,8 +175,8 @@ limited='local second, count
       second, count = os.clock() // 1, second == os.clock() // 1 and count + 1 or 1
       return count > 5 and fail("too many requests")
     end'
-slow='register { clients = 1, rate = 4, steady = true, keys = 20, mix = { read = 1, write = 3, delete = 2 } }'
-workload=$slow try "probes may be throttled to the workload's pace" 0 "$valid" "$limited" '' --time 30
+slow='register { clients = 1, rate = 4, steady = true, keys = 24, mix = { read = 1, write = 3, delete = 2 } }'
+workload=$slow try "probes may be throttled to the workload's pace" 0 "$valid" "$limited" '' --time 60
 workload=$slow try "and so may final reads" 0 "$valid" "$limited" '' --time 30 --set keys=60
 workload='register { clients = 1, keys = 4, rate = 40, mix = { read = 1, write = 1 } }' \
     try "a store may insist on rising values" 0 "$valid.*serves$" \
