@@ -17,7 +17,7 @@
 #define PROGRAM_NAME_MAX 32
 #define FAULT_SETTINGS_MAX 256
 #define DISK_HANG_NS (3600 * NS_PER_S) /* this delay of a disk, or a longer one, lasts until its fault ends */
-#define ALL_PROGRAMS UINT32_MAX /* as a mask */
+#define ALL_PROGRAMS UINT32_MAX        /* as a mask */
 
 enum fault_kind {
 #define FAULT_KIND(constant, ...) FAULT_##constant,
@@ -139,11 +139,11 @@ int fault_kind_find(const char *name); /* returns the kind with this name, or -1
 uint32_t fault_needs(const struct fault_spec *spec);
 const char *fault_capability(uint32_t needs); /* returns the name of the lowest capability in the mask */
 
-enum fault_severity {     /* what a fault means for the liveness of a correct system */
-    SEVERITY_HINDERS,     /* its nodes or links work badly */
-    SEVERITY_STOPS,       /* it kills or pauses programs, cuts links, or changes the members */
-    SEVERITY_WALL_CLOCK,  /* only wall clocks are wrong */
-    SEVERITY_SLIGHT,      /* it only delays messages or shifts wall clocks, by at most 10 ms */
+enum fault_severity {                      /* what a fault means for the liveness of a correct system */
+                      SEVERITY_HINDERS,    /* its nodes or links work badly */
+                      SEVERITY_STOPS,      /* it kills or pauses programs, cuts links, or changes the members */
+                      SEVERITY_WALL_CLOCK, /* only wall clocks are wrong */
+                      SEVERITY_SLIGHT,     /* it only delays messages or shifts wall clocks, by at most 10 ms */
 };
 
 struct fault_scope {               /* the nodes and links that a fault affects */

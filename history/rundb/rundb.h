@@ -32,7 +32,7 @@ struct run_info {                        /* a row of the table `runs`; run_info_
 };
 struct check_row {
     char *name, *verdict, *detail; /* `detail` is the full text, and may have many lines */
-    char *ops_json; /* the offending operations: a JSON array of operation numbers, in order; "[]" if none */
+    char *ops_json;    /* the offending operations: a JSON array of operation numbers, in order; "[]" if none */
     char *fields_json; /* the other data of the result, as a JSON object; NULL or "" in runs of earlier releases */
 };
 

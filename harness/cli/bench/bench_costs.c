@@ -138,12 +138,12 @@ static int observe(const struct cluster *k, struct load load, uint64_t seconds, 
         double answers = now.answers - before[i].answers, applied = now.applied - before[i].applied;
         bool puts = load.mix == KV_LOAD_PUT;
         out[i] = (struct node_cost){now.cpu_s - before[i].cpu_s,
-                                      {[COST_MESSAGE] = now.messages - before[i].messages,
-                                       [COST_BYTE] = now.bytes - before[i].bytes,
-                                       [COST_SYNC] = now.syncs - before[i].syncs,
-                                       [COST_READ] = puts ? 0 : fmax(answers, applied),
-                                       [COST_WRITE] = puts ? answers : 0,
-                                       [COST_APPLY] = puts ? fmax(applied - answers, 0) : 0}};
+                                    {[COST_MESSAGE] = now.messages - before[i].messages,
+                                     [COST_BYTE] = now.bytes - before[i].bytes,
+                                     [COST_SYNC] = now.syncs - before[i].syncs,
+                                     [COST_READ] = puts ? 0 : fmax(answers, applied),
+                                     [COST_WRITE] = puts ? answers : 0,
+                                     [COST_APPLY] = puts ? fmax(applied - answers, 0) : 0}};
     }
     return 0;
 }

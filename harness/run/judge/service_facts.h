@@ -21,8 +21,8 @@ struct request_try { /* a request to one node; only the last try of a request ca
     uint8_t node;     /* NODE_NONE if that is unknown */
 };
 
-#define ROLE_DOWN ROLES /* the node does not run, or has not been ready since it started */
-struct role_span {      /* from from_ns until just before to_ns, the node's role is known */
+#define ROLE_DOWN ROLES            /* the node does not run, or has not been ready since it started */
+struct role_span {                 /* from from_ns until just before to_ns, the node's role is known */
     uint64_t from_ns, to_ns, term; /* the term is 0 if the node reports none */
     uint8_t node, role;            /* enum role, or ROLE_DOWN */
 };

@@ -66,7 +66,7 @@ static struct longest_wait longest_vacancy(const struct timeline *t, const struc
     const struct facts *f = t->facts;
     struct longest_wait longest = {0};
     struct roles roles = {0};
-    uint64_t led_until_ns = all->first_ns, maybe_led_until_ns = all->first_ns;
+    uint64_t led_until_ns = all->first_ns, maybe_led_until_ns = 0;
     for (uint64_t at_ns = all->first_ns, until_ns; at_ns < f->end_ns; at_ns = until_ns) {
         const struct period *p = period_at(t, at_ns);
         size_t next = first_at_or_after(all->start_ns, all->count, at_ns + 1);

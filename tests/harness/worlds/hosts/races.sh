@@ -51,8 +51,9 @@ check_settings_and_refusals() {
     run run short.lua --target ./processors.lua --set processors=5 --out five --no-report
     expect_says "a node sees as many processors as the run says" "$(cat five/*/n1/log)" '^processors: 5$'
     expect_refused "a bundled protocol cannot be preempted" 'need simulated time, and a third-party system' run races
+    sed 's/mix = mix/mix = { read = 1 }/' "$tree/scenarios/races.lua" >reads.lua # this target has no other operation
     expect_refused "nor can a node in real time" 'need simulated time, and a third-party system' \
-        run races --world local --target ./processors.lua --set nodes=1
+        run reads.lua --world local --target ./processors.lua --set nodes=1
     mkdir suite
     cp short.lua "$servers/../../../../../scenarios/races.lua" suite
     run test suite --seeds 1
