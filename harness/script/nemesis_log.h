@@ -26,7 +26,7 @@ struct nemesis_step { /* an event of a timeline, or the procedure of an operator
 struct expectation_record {
     const char *place;             /* such as "a.lua:3", or "a.lua:3, called from a.lua:9" */
     uint64_t stated, held, failed; /* calls in the run; those that neither held nor failed were still waiting */
-    bool nemesis_returns;          /* if `stated` is 0: its nemesis returned in the rehearsal, so it is not endless */
+    bool nemesis_returns;          /* if `stated` is 0: its nemesis returned in the rehearsal, and was in no loop */
 };
 
 struct failed_expectation {
