@@ -38,9 +38,9 @@ static bool are_independent(const struct facts *f) {
 }
 
 static bool hits_idle_links(const struct facts *f, uint32_t fault) {
+    if (!are_independent(f)) return false;
     const uint32_t *links = f->scopes[fault].links;
     uint32_t endpoints = 0;
-    if (!are_independent(f)) return false;
     for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) endpoints |= links[i] ? links[i] | 1u << i : 0;
     return endpoints && !(endpoints >> f->nodes);
 }
