@@ -13,7 +13,19 @@ void check_result_free(struct check_result *r) {
         free(r->left_out[i].why);
     }
     free(r->left_out);
+    for (uint32_t i = 0; i < r->exercises_count; i++) free(r->exercises[i].name);
+    free(r->exercises);
     *r = (struct check_result){0};
+}
+
+void result_exercise(struct check_result *out, const char *name, bool done) {
+    for (uint32_t i = 0; i < out->exercises_count; i++) {
+        if (strcmp(out->exercises[i].name, name) != 0) continue;
+        out->exercises[i].done |= done;
+        return;
+    }
+    out->exercises = xrealloc(out->exercises, (out->exercises_count + 1) * sizeof *out->exercises);
+    out->exercises[out->exercises_count++] = (struct exercise){xstrdup(name), done};
 }
 
 const char *verdict_name(enum verdict v) {
@@ -59,6 +71,11 @@ void result_anomaly(struct check_result *out, const char *format, ...) {
     va_start(args, format);
     vsnprintf(out->anomaly, sizeof out->anomaly, format, args);
     va_end(args);
+}
+
+void result_mark_table(struct check_result *out, const struct buffer *text) {
+    out->table_line = 1;
+    for (size_t i = 0; i < text->size; i++) out->table_line += text->data[i] == '\n';
 }
 
 void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns) {
@@ -110,12 +127,18 @@ void result_require_evidence(struct check_result *out) {
         return;
     result_set(out, VERDICT_UNKNOWN, NOTHING_CHECKED ": there were no %s to judge", out->judged_what);
     out->reason = NOTHING_CHECKED;
+    out->not_exercised = true;
 }
 
 void result_explain(struct check_result *out, struct buffer *text) {
     free(out->explanation);
     out->explanation = buffer_text(text);
     *text = (struct buffer){0};
+}
+
+void result_set_untested(struct check_result *out, const char *why) {
+    result_set(out, VERDICT_UNKNOWN, "%s", why);
+    out->not_exercised = true;
 }
 
 void result_set_read(struct check_result *out, const struct check_options *o, const char *unread, const char *format,
@@ -129,7 +152,7 @@ void result_set_read(struct check_result *out, const struct check_options *o, co
     else if (o && o->unread_is_valid)
         result_set(out, VERDICT_VALID, "%s; %s", account, unread);
     else
-        result_set(out, VERDICT_UNKNOWN, "%s", unread);
+        result_set_untested(out, unread);
     free(account);
 }
 

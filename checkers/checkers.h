@@ -45,6 +45,7 @@ struct check_options {         /* pass NULL for all defaults */
     bool guess_time_unit;      /* the history is from a file, whose times may not be nanoseconds */
     struct found_order *order; /* if not NULL, check_steps appends the order that it finds for each object */
     bool needs_reads;          /* result_require_reads does more than add a remark */
+    bool stale_refusals;       /* a cas may be refused because of an earlier value, as a stale read returns one */
 };
 
 /* A picture is a counterexample as data, for reports and for users of the library. It owns all its memory. Operations
@@ -79,6 +80,16 @@ struct left_out { /* things that a check could not judge; it owns both texts */
     uint64_t count;
     char *what, *why;
 };
+struct measurement {        /* what a check compared with its limit */
+    const char *unit;       /* a constant, such as "seconds"; NULL if the check measures nothing */
+    double least, greatest; /* the true value lies between them; `greatest` may be infinite */
+    double limit;
+    bool is_minimum; /* the limit is the lowest value that is allowed, not the highest */
+};
+struct exercise { /* a part of a test that needs evidence of its own, such as a kind of fault or an expectation */
+    char *name;   /* the same for every seed of a scenario; owned */
+    bool done;
+};
 struct check_result { /* every check initialises this itself */
     char *name;       /* "linearizable", "append", ...; owned */
     enum verdict verdict;
@@ -102,8 +113,19 @@ struct check_result { /* every check initialises this itself */
     const char *consistency; /* a constant: the consistency model of a check of transactions; else NULL */
     bool has_period;         /* see result_period */
     uint64_t from_ns, to_ns;
+    uint32_t nodes; /* mask of the nodes that the result is about */
+    struct measurement measured;
+    bool not_exercised; /* the verdict is unknown only because the run did not test this; else it is undecided */
+    struct exercise *exercises; /* owned; without any, the check as a whole is its only part */
+    uint32_t exercises_count;
+    char rule[64];       /* the name of the invariant that is broken, or "" */
+    uint32_t table_line; /* the line of `explanation`, from 1, that introduces the offending operations; or 0 */
 };
 void check_result_free(struct check_result *r);
+/* Records whether the run has exercised a part of the test. The name is copied. If it repeats, one `done` suffices. */
+void result_exercise(struct check_result *out, const char *name, bool done);
+/* Sets table_line to the next line of this text, which will be the explanation. */
+void result_mark_table(struct check_result *out, const struct buffer *text);
 /* Records when a violation took place, if no operations show that. For a moment, both times are the same. */
 void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns);
 /* Records what the check judged, in place of an earlier count. `what` is a constant plural noun. */
@@ -200,6 +222,7 @@ struct checker {
     bool by_name_only;                     /* checker_guess never returns it */
     bool depends_on_time;                  /* a slow machine can make it fail */
     bool measures_time;                    /* it compares times with timeouts, so their unit matters */
+    bool needs_releases;                   /* it relies on clients to release a lock before its lease ends */
     const struct model_option *options[MODEL_OPTIONS_MAX];
     /* A row has one of these two, or neither for a built-in model of linearizability. */
     void (*check)(const struct history *h, const struct check_options *o, struct check_result *out);
@@ -250,17 +273,6 @@ void check_append(const struct history *h, const struct check_options *o, struct
  * of those that may. A later read never loses an acknowledged add. The final read is exact except for info operations,
  * so no add was applied twice. This is necessary, but not sufficient, for linearizability. */
 void check_counter(const struct history *h, const struct check_options *o, struct check_result *out);
-
-/* Checks that an operation succeeds within `within_ns` after the start, and after each time that all faults have ended.
- * With `during`, no gap between successes may be longer than that, even during faults. A wait counts from the first
- * attempt, since an idle client misses nothing. It is ignored if a fault or the end of the run cuts it short. Up to
- * `misses` waits may exceed the limit. */
-void check_available(const struct history *h, uint64_t within_ns, bool during, uint32_t misses, uint64_t end_ns,
-                     struct check_result *out);
-/* Unknown unless at least min_ok operations succeeded. */
-void check_load(const struct history *h, uint32_t min_ok, struct check_result *out);
-/* Unknown unless every kind (name) of fault that was requested had a measurable effect. */
-void check_faults(const struct history *h, struct check_result *out);
 
 /* Prints operations in order as aligned lines (time, process, node, f, key, argument, result, status). */
 void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out);

@@ -258,7 +258,8 @@ static void judge_lease(struct key_check *k, const uint32_t *ops, uint32_t count
 }
 
 void check_leases(const struct history *h, const struct check_options *o, struct check_result *out) {
-    struct leases all = {.faults_end_ns = last_fault_end_ns(h), .imported = o && o->unread_is_valid};
+    struct leases all = {
+        .k.key_noun = "lease", .faults_end_ns = last_fault_end_ns(h), .imported = o && o->unread_is_valid};
     bool valid =
         key_check_start(&all.k, "leases", lease_functions, h, o, out) && key_check_all(&all.k, judge_lease, out);
     if (valid && h->untimed) {
@@ -366,8 +367,8 @@ static void judge_renewals(struct key_check *k, const uint32_t *ops, uint32_t co
     if (end != NONE && !revoked && end_ns <= s.due_ns)
         report_lost_lease(k, &s, end);
     else if (outcome_is_unknown(k, &s, ops, count))
-        key_unknown(k,
-                    "its holder asked in vain for longer than the TTL, and nothing shows whether the lease survived");
+        key_untested(k,
+                     "its holder asked in vain for longer than the TTL, and nothing shows whether the lease survived");
 }
 
 void check_kept_alive(const struct history *h, const struct check_options *o, struct check_result *out) {

@@ -122,6 +122,7 @@ static void describe_subset(const struct history *h, const struct evidence *e, c
     if (r.verdict == VERDICT_INVALID && r.explanation) {
         struct check_result original = *out;
         out->explanation = r.explanation;
+        out->table_line = r.table_line;
         out->picture = r.picture;
         r.explanation = original.explanation;
         r.picture = original.picture;
@@ -190,7 +191,7 @@ void add_evidence(const struct history *h, const struct evidence *e, const struc
     out->maybe_fewer |= partial;
     if (describe) {
         describe(judge->context, &shown, b);
-    } else if (cut == CUT_OTHERS && complete && e->words != KEEP_ALL) {
+    } else if (cut == CUT_OTHERS && complete && e->words != KEEP_ALL && !(out->violations & e->counting)) {
         describe_subset(h, e, judge->context, out, b);
     }
     if (out->explanation) buffer_printf(&text, "%s", out->explanation);

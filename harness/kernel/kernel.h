@@ -18,6 +18,9 @@
 #include "nemesis/fault.h"
 
 #define KERNEL_HOSTS_MAX ENDPOINTS_MAX
+/* Stands for the caller's first host in kernel_connect and kernel_start_tool. The callbacks about links then get this
+ * number for the packets of that connection or tool, so that the caller can spare them its faults. */
+#define KERNEL_OBSERVER KERNEL_HOSTS_MAX
 #define KERNEL_PROCESSORS_MAX 64u
 #define KERNEL_WALL_START_NS (UINT64_C(1767225600) * NS_PER_S) /* the wall clock at time 0: 2026-01-01 */
 
@@ -119,6 +122,7 @@ void kernel_set_power(struct kernel *k, uint8_t host, bool on);
 void kernel_wake(struct kernel *k, uint8_t host); /* the caller has read or written a pipe of the host */
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */
+void kernel_end_hanging_syncs(struct kernel *k, uint8_t host); /* those for which on_sync gave DISK_HANG_NS or more */
 void kernel_set_clock(struct kernel *k, uint8_t host, struct clock_condition c);
 void kernel_preempt(struct kernel *k, uint8_t host, struct preempt_condition c);
 struct fault_evidence kernel_preemptions(const struct kernel *k, uint8_t host); /* holds, and chances for one */

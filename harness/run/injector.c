@@ -1,28 +1,17 @@
 /* Injects the faults that the nemeses ask for. It leaves out those that the options skip and those that no correct
  * system could survive, records the others in the history and the journal, and keeps track of what follows from them:
- * dead nodes, the sides of a partition, and exits that a fault explains. */
+ * dead nodes, the sides of a partition, and what they can deliver to nodes. */
 #include "harness/run/internal.h"
 
 #include "reports/reports.h"
 
 #define TRANSFER_TIMEOUT_NS (2 * NS_PER_S) /* a transfer must take effect within this time plus an election timeout */
-#define EXIT_GRACE_NS (5 * NS_PER_S) /* a node may take this long to notice a fault that has ended, and to shut down */
 
 struct injected_fault {
     uint32_t world_id; /* 0 if the fault is only recorded */
     uint32_t record;   /* index in the history's faults */
     size_t event;      /* index in the journal */
     uint32_t crashed;  /* the nodes that it may crash */
-};
-
-struct exit_cause {
-    uint32_t record; /* index in the history's faults */
-    /* Each mask holds the nodes whose exit the fault explains in one period: */
-    uint32_t during;   /* during the fault and for EXIT_GRACE_NS after it */
-    uint32_t starting; /* while the node restarts at any later time, because its files may be damaged */
-    uint32_t always;   /* at any later time, because the node may read bad data */
-
-    uint32_t failing; /* the nodes whose writes or syncs it makes fail */
 };
 
 static bool fails_writes(const struct fault_spec *spec) {
@@ -67,25 +56,11 @@ static uint32_t add_to_history(struct injector *in, const struct fault_request *
     struct script_cluster *c = &in->base;
     uint32_t record = history_fault_start(c->history, world_now_ns(c->world), r->name, r->detail, r->colour);
     ARRAY_ROOM(c->scopes, record, in->scopes_capacity);
+    ARRAY_ROOM(in->skipped, record, in->skipped_capacity);
+    in->skipped[record] = false;
     c->scopes[record] = has_scope ? fault_scope_of(&r->spec) : (struct fault_scope){0};
     if (has_scope && c->history->keeps_tries) describe_fault(&c->history->faults[record], &r->spec, &c->scopes[record]);
     return record;
-}
-
-/* A correct node may stop rather than work with a bad disk, a wrong clock or corrupted data. It must survive
- * partitions, lost messages, pauses and the crashes of other nodes. */
-static void add_exit_cause(struct injector *in, const struct fault_spec *spec, uint32_t record) {
-    struct exit_cause cause = {.record = record};
-    if (spec->kind == FAULT_DISK) cause.during = spec->nodes;
-    if (spec->kind == FAULT_CLOCK) cause.during = UINT32_MAX; /* any node may conclude that its own clock is wrong */
-    if (spec->kind == FAULT_DISK || spec->kind == FAULT_KILL || spec->kind == FAULT_POWER) cause.starting = spec->nodes;
-    if (spec->crash.flip || spec->crash.restore || spec->disk.read_rot_ppm || spec->disk.sync_lie_ppm)
-        cause.always = spec->nodes;
-    if (spec->corrupt_regardless) cause.always = UINT32_MAX;
-    if (fails_writes(spec)) cause.failing = spec->nodes;
-    if (!(cause.during | cause.starting | cause.always)) return;
-    ARRAY_ROOM(in->exit_causes, in->exit_causes_count, in->exit_causes_capacity);
-    in->exit_causes[in->exit_causes_count++] = cause;
 }
 
 static void update_partition_sides(struct injector *in) {
@@ -206,11 +181,9 @@ static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affec
 static void track_effects(struct injector *in, const struct fault_request *r, struct injected_fault *fault) {
     const struct fault_spec *spec = &r->spec;
     struct world *w = in->base.world;
-    uint64_t delay_ns = spec->link.delay_ns + spec->disk.sync_stall_ns + spec->disk.io_delay_ns;
     fault->event = add_to_journal(in, spec, r->moment);
     fault->crashed = may_crash(spec) ? spec->nodes : 0;
-    add_exit_cause(in, spec, fault->record);
-    if (delay_ns > in->longest_delay_ns) in->longest_delay_ns = delay_ns;
+    deliveries_on_fault(in, spec, fault->record);
     if (spec->kind == FAULT_KILL && spec->kill.forever) w->roster.dead |= spec->nodes & ~w->activity.vacant;
     if (spec->crash.restore_from) w->roster.restores++;
 }
@@ -225,6 +198,7 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     struct node_names hit = node_names_of(spared ? r.spec.nodes : 0);
     if (spared) r.detail = r.spec.nodes ? hit.text : "no node";
     *record = fault.record = add_to_history(in, &r, !left_out);
+    in->skipped[*record] = skipped;
     if (left_out) strcpy(c->history->faults[*record].parameters, FAULT_LEFT_OUT);
     if (!left_out) track_effects(in, &r, &fault);
     ARRAY_ROOM(in->active, in->active_count, in->active_capacity);
@@ -271,33 +245,19 @@ void injector_start(struct injector *in, const struct run_options *o, const stru
 void injector_heal(struct injector *in) {
     in->healed = true;
     while (in->active_count) end_fault(&in->base, in->active[in->active_count - 1].record, &(uint64_t){0});
+    /* A destroyed node stays down even if its fault was lifted. From now on, no check expects it to run. */
+    for (uint32_t i = 0; in->base.scopes && i < in->base.history->faults_count; i++) {
+        struct fault_scope *scope = &in->base.scopes[i];
+        if (scope->destroys) scope->lingers_ns = world_now_ns(in->base.world) - in->base.history->faults[i].end_ns;
+    }
     if (in->base.membership) membership_heal(in->base.membership);
-}
-
-const char *injector_explain_exit(const struct injector *in, const struct node_exit *x) {
-    for (size_t i = in->exit_causes_count; i-- > 0;) {
-        const struct exit_cause *cause = &in->exit_causes[i];
-        const struct fault_record *f = &in->base.history->faults[cause->record];
-        if (x->time_ns < f->start_ns) continue;
-        bool during = x->time_ns <= f->end_ns || x->time_ns - f->end_ns <= EXIT_GRACE_NS;
-        uint32_t nodes = cause->always | (during ? cause->during : 0) | (x->starting ? cause->starting : 0);
-        if (nodes >> x->node & 1) return history_text(in->base.history, f->name);
-    }
-    return NULL;
-}
-
-bool injector_has_failed_writes(const struct injector *in, uint32_t node, uint64_t since_ns) {
-    for (size_t i = 0; i < in->exit_causes_count; i++) {
-        const struct fault_record *f = &in->base.history->faults[in->exit_causes[i].record];
-        if (in->exit_causes[i].failing >> node & 1 && f->affected && f->end_ns > since_ns) return true;
-    }
-    return false;
 }
 
 void injector_free(struct injector *in) {
     membership_free(in->base.membership);
     free(in->base.scopes);
+    free(in->skipped);
     free(in->active);
-    free(in->exit_causes);
+    free(in->armed);
     *in = (struct injector){0};
 }

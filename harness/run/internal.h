@@ -2,8 +2,10 @@
 #pragma once
 
 #include "harness/run/judge/service/service.h"
+#include "harness/run/polled_roles.h"
 #include "harness/run/run.h"
 #include "harness/worlds/members/membership.h"
+#include "history/reads.h"
 
 #define CLIENTS_MAX 4096u
 
@@ -23,42 +25,52 @@ struct world_maker { /* creates worlds; tests substitute their own */
     int (*reset)(struct world *w, const struct world_config *c, struct error *e);
 };
 
-struct recovery { /* how the cluster recovered after the faults */
-    bool tried, recovered;
-    bool dead;          /* recovery failed because a node exited by itself and stays down */
-    uint8_t dead_node;  /* that node */
-    uint32_t dead_text; /* the id of the last message about it, which `problem` cites */
-    bool needs_restart; /* perhaps: a node is not ready, and its writes have failed since it started */
-    bool diverged;      /* two nodes applied the same entries and have different states; waiting does not help */
-    bool catching_up;   /* the problem is that nodes are behind, and each of them is still making progress */
-    uint64_t healed_ns; /* when every fault had ended */
-    uint64_t from_ns, until_ns;  /* from healing (or a failed request) until success or giving up */
-    uint64_t allowed_ns;         /* the limit for until_ns - from_ns, excluding time in which harrow was late */
-    char problem[640];           /* why the cluster does not count as recovered */
-    size_t problem_summary_size; /* how many bytes of `problem` are copied to run_result.cause */
-    char undecided[400];         /* why the probes could not decide, or "" */
-    bool probe_failed;           /* a probe failed; loop.probe holds its last attempt */
-    bool history_checked;        /* end_wait_if_invalid has run the checks */
-    uint32_t probed;             /* how many kinds of request were served again */
-    uint32_t digests;            /* how many nodes had the same digest */
-    bool some_nodes;             /* some kinds of request were not tried through every node */
-    char not_probed[128];        /* the names of the kinds of request that were not probed */
-    struct final_gaps {          /* what the final reads have left out */
-        bool cut_short;          /* the workload's `final` had not ended when harrow stopped it */
-        uint32_t over_limit;     /* extra reads that were not sent, to limit the cost */
-        uint32_t unanswered;     /* extra reads that a node neither answered nor refused */
-        uint32_t example;        /* the first such operation */
-        uint8_t node;            /* to which that went */
-    } final;
-    struct backlog {
-        uint64_t least;          /* the fewest entries of the leader's log that the node had still to apply */
-        uint64_t snapshot_bytes; /* the most that it has received of a snapshot since then */
-        uint64_t shrank_ns;      /* when either number last improved, or 0 */
-    } backlog[NODES_MAX];
-    struct {
-        struct membership_state state; /* after harrow has waited for the changes to settle */
-        uint64_t from_ns, until_ns;    /* how long it waited without progress */
-    } members;
+struct served_key {   /* a third-party system has served a kind of request on a key */
+    size_t kind;      /* its index in requests.kinds */
+    struct value key; /* nil unless the kind is a known operation on one key */
+    uint32_t nodes;   /* the mask of those that served it */
+    /* The other fields are about the latest such request. */
+    struct value argument;   /* as in struct request_kind */
+    uint64_t sent_ns, order; /* the latter is unique, and grows with time */
+    uint32_t failures;       /* since then */
+    uint8_t last_node;
+    bool in_final_phase;
+};
+
+struct served_keys {
+    struct served_key *keys;
+    size_t count, capacity;
+    struct map64 index; /* by a hash of the kind and the key */
+    uint64_t last_order;
+    bool overwrites; /* a key has taken a second `write` */
+    struct service_pattern {
+        uint32_t serving;     /* mask of nodes */
+        bool took_turns;      /* a node served a key again after another had served it */
+        uint32_t turned_away; /* mask of the nodes that did not serve a request which went to them first */
+    } before_faults[REQUEST_OTHER + 1];
+};
+
+struct group_evidence {                          /* what `status` has said at any time */
+    uint32_t reported, had_index, led, followed; /* masks of nodes; to name a leader counts as following */
+    uint32_t elects;                             /* they reported a term, or named a leader */
+    uint64_t indices[NODES_MAX];                 /* the latest ones, or 0 */
+    int64_t agreement[NODES_MAX];                /* how much more often than not another node had the same index */
+};
+
+#define PROMPT_NS NS_PER_S /* within this time, a working node answers, or applies a write */
+
+struct recovery { /* the waits after the faults */
+    struct recovery_facts facts;
+    size_t probes_capacity, other_waits_capacity;
+    struct arena texts; /* those of the facts that the history does not have */
+    struct served_keys served;
+    struct group_evidence groups;
+    /* Waits in vain for something that may not have been owed. They count if a later step shows that it was. */
+    struct wait for_indices, for_reads[NODES_MAX];
+    uint32_t probes_made; /* to make names and numbers unique */
+    bool gave_up;         /* a wait has failed, so harrow skips the later ones */
+    bool history_checked; /* end_wait_if_invalid has run the checks */
+    bool final_cut_short; /* the workload's `final` had not ended when harrow stopped it */
 };
 
 struct request_kind {
@@ -85,15 +97,12 @@ struct requests {
     } * open;         /* each client's request in progress */
     struct request_kind *kinds;
     size_t kinds_count, kinds_capacity;
-    uint32_t functions;                  /* mask of the known operations that were sent */
-    uint32_t serving[REQUEST_OTHER + 1]; /* for each class, the mask of nodes that served before the first fault */
+    uint32_t functions; /* mask of the known operations that were sent */
 };
 
-struct terms {            /* the leaders that third-party nodes reported */
-    struct map64 leaders; /* the node for each term */
-    uint64_t count;
-    char conflict[128]; /* describes the first term with two leaders, or "" */
-    uint64_t conflict_ns;
+struct terms { /* the leaders that third-party nodes reported */
+    struct term_claim *claims;
+    size_t count, capacity;
 };
 
 struct observed { /* what the checks need besides the history */
@@ -101,11 +110,12 @@ struct observed { /* what the checks need besides the history */
     struct terms terms;
     struct node_exit *exits;
     size_t exits_count, exits_capacity;
-    uint8_t *error_kinds; /* the enum error_kind of each operation */
-    size_t error_kinds_capacity;
     char *no_effect; /* the first reason why a fault had no effect, or NULL */
     uint64_t next_sample_ns;
-    struct sample roles[NODES_MAX];
+    struct latest_answer {
+        uint64_t asked_ns, noticed_ns;
+    } answers[NODES_MAX]; /* of the polled nodes */
+    struct polled_roles roles;
     struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
     struct busiest {
         struct node_counters sum, counted[NODES_MAX]; /* the totals at the last call of busiest_add_up */
@@ -126,8 +136,8 @@ struct loop_client {
 
 struct loop {
     uint32_t clients, clients_free;
-    uint8_t *busy; /* this array and the next three have an element for each client */
-    uint32_t *process;
+    uint8_t *busy;     /* this array and the next three have an element for each client */
+    uint32_t *process; /* this and the next also have one for each extra client */
     struct loop_client *client;
     struct client_home *homes;
     struct client_layout layout;
@@ -160,8 +170,9 @@ struct cut_off_reads {
     bool got_value;      /* a node has answered a read */
     bool could_be_stale; /* a read has asked for a write from during its partition */
     bool timer_set;
-    uint32_t read;    /* the latest read of the workload that succeeded, plus one */
-    uint32_t written; /* in a workload in C, the latest acknowledged write plus one */
+    uint32_t read;            /* the latest read of the workload that succeeded, plus one */
+    struct generator *recipe; /* of that read, or NULL */
+    uint32_t written;         /* in a workload in C, the latest acknowledged write plus one */
 };
 
 struct injector {
@@ -173,12 +184,13 @@ struct injector {
     bool has_cuts; /* a partition is active */
     struct injected_fault *active;
     size_t active_count, active_capacity, scopes_capacity;
-    struct exit_cause *exit_causes; /* the faults so far that can explain an exit */
-    size_t exit_causes_count, exit_causes_capacity;
-    uint64_t longest_delay_ns; /* the longest delay of a link or disk among the faults so far */
-    struct spared_nodes {      /* of a target that forgets its state, and tolerates crashes of only a minority */
-        uint32_t faults;       /* the crashes that left out some of their nodes */
-        bool too_wide;         /* one of them alone asked for more than a minority */
+    bool *skipped; /* for each fault of the history, whether the options skip it */
+    size_t skipped_capacity;
+    struct armed_fault *armed; /* the faults so far that can deliver something to a node */
+    size_t armed_count, armed_capacity;
+    struct spared_nodes { /* of a target that forgets its state, and tolerates crashes of only a minority */
+        uint32_t faults;  /* the crashes that left out some of their nodes */
+        bool too_wide;    /* one of them alone asked for more than a minority */
     } spared;
     struct transfer {
         uint8_t from, to;
@@ -238,9 +250,10 @@ static inline uint32_t absent_nodes(const struct runner *r) {
     return r->world->roster.dead | r->world->roster.non_members;
 }
 
-/* Returns the length of a node's message without its trailing details, such as values or the end of the log. */
-static inline size_t node_message_summary_size(const char *message) {
-    return strcspn(message, "(;");
+/* Returns the mask of the live voters that clients may ask. */
+static inline uint32_t serving_nodes(const struct runner *r) {
+    uint32_t others = absent_nodes(r) | r->world->roster.non_voters | r->world->not_serving;
+    return first_nodes(r->scenario->world.nodes) & ~others;
 }
 
 struct runner *runner_new_with_maker(const struct world_maker *maker);
@@ -259,7 +272,7 @@ void loop_probe(struct runner *r, struct world_op op);
 void loop_excuse_restarts(struct runner *r);
 uint32_t loop_new_process(struct runner *r, uint32_t client); /* returns a number that no operation has yet */
 /* Sends an extra read to a node, with the extra client of that node. */
-void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct world_op read);
+void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct gen_op read);
 /* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
  * or counter, and all copies must converge. */
 bool is_for_one_node(const struct runner *r, uint32_t key);
@@ -272,17 +285,16 @@ void injector_start(struct injector *in, const struct run_options *o, const stru
 /* Records a requested transfer of leadership as a fault once the new leader is in place. Must be called regularly. */
 void injector_watch_transfer(struct injector *in);
 void injector_heal(struct injector *in); /* ends all active faults; may be called more than once */
-/* Returns the name of a fault that explains the exit of a node, or NULL. */
-const char *injector_explain_exit(const struct injector *in, const struct node_exit *x);
-bool injector_has_failed_writes(const struct injector *in, uint32_t node, uint64_t since_ns);
+void deliveries_on_fault(struct injector *in, const struct fault_spec *spec, uint32_t record); /* it has begun */
 void injector_free(struct injector *in);
 
 #define CUT_OFF_TAG (UINT64_C(1) << 60)               /* a wake-up for cut_off_send */
 bool extra_reads_are_checked(const struct runner *r); /* the scenario allows them, and a check would judge them */
 bool cut_off_reads_wanted(const struct runner *r);
-bool cut_off_needs_clients(const struct runner *r);  /* only the workload's clients could have shown a stale read */
-void cut_off_watch(struct runner *r);                /* call it whenever a fault may have begun */
-void cut_off_observe(struct runner *r, uint32_t op); /* an operation of the load without a recipe has succeeded */
+bool cut_off_needs_clients(const struct runner *r); /* only the workload's clients could have shown a stale read */
+void cut_off_watch(struct runner *r);               /* call it whenever a fault may have begun */
+/* An operation of the load has succeeded, or a step of its recipe, which may be NULL. */
+void cut_off_observe(struct runner *r, uint32_t op, struct generator *recipe);
 void cut_off_send(struct runner *r);
 void cut_off_ended(struct runner *r, uint8_t node, enum op_status status);
 
@@ -302,20 +314,43 @@ void sample_nodes(struct runner *r);
 void busiest_watch_leader(struct runner *r);
 void busiest_add_up(struct runner *r); /* for each new leader, and at the end of the main phase */
 
-void members_settle(struct runner *r);
-uint64_t members_limit_ns(const struct runner *r); /* how long the members may make no progress after the faults */
-/* Whether the node had been removed at that time, or its removal was under way. */
-bool members_were_removing(const struct runner *r, uint8_t node, uint64_t time_ns);
+/* The steps after the faults. Each records what it sees in r->recovery.facts. */
+void recovery_begin(struct runner *r);
 void recovery_await(struct runner *r);
+void members_settle(struct runner *r);
+void stale_replicas_await(struct runner *r);
+enum probe_round { PROBE_READS, PROBE_ONE_WRITE, PROBE_REST };
+void probes_run(struct runner *r, enum probe_round round);
+void replicas_await(struct runner *r);
+void digests_await(struct runner *r);
+/* Whether the limit has passed between the two times. It is extended if harrow was late. */
+bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns);
 /* For the waits after the final reads, when the history and the trace hash are final. With skips_useless_waits, halts
  * the run if the wait since from_ns is long, and a check that is listed before `recovers` has failed. */
 void end_wait_if_invalid(struct runner *r, uint64_t from_ns);
-void digests_compare(struct runner *r); /* waits for equal digests, and records the outcome in r->recovery */
-/* The first function sets v->problem. The second appends details that run_result.cause omits. Both return false. */
-bool recovery_set_problem(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
-bool recovery_add_detail(struct recovery *v, const char *format, ...) PRINTF_LIKE(2, 3);
-/* Records that a seemingly healthy cluster has not served since from_ns. If a node is dead, reports that instead. */
-void recovery_fail(struct runner *r, uint64_t from_ns);
+const char *recovery_keep_text(struct runner *r, const char *text); /* returns a copy for the facts, or NULL for "" */
+void recovery_add_wait(struct runner *r, struct wait w);            /* to other_waits, unless it has no length */
+void recovery_clear(struct recovery *v);
+bool replicas_may_lag(const struct runner *r); /* a third-party system promises no fresh reads */
+
+void groups_observe(struct runner *r, uint8_t node, const struct node_status *s);
+/* These return the mask of the third-party nodes that are compared with this one, itself included. */
+uint32_t group_of_status(const struct runner *r, uint32_t node);
+uint32_t group_of_digest(const struct runner *r, uint32_t node);
+
+#define LASTING_FAILURES 3u /* fewer in a row can be lost connections */
+/* Call it for each request or step that has ended. */
+void served_keys_record(struct runner *r, const struct request_kind *k, struct value argument,
+                        const struct completion *c);
+const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key); /* or NULL */
+/* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
+bool any_node_serves(const struct runner *r, enum request_class class);
+bool nodes_divide_keys(const struct runner *r); /* several took writes, but each only for its own keys */
+uint64_t faults_end_ns(const struct runner *r); /* of the last one that is not slight, or 0 */
+/* Finds the workload's latest write of this function, if such writes used to succeed and now keep failing with a new
+ * error. Returns UINT32_MAX otherwise. */
+uint32_t find_failing_write(const struct runner *r, uint16_t f);
+uint16_t request_kind_function(const struct history *h, const struct request_kind *k); /* also that of a step */
 
 void observed_reset(struct observed *o, uint32_t clients);
 void observed_free(struct observed *o);
@@ -324,15 +359,16 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
 void requests_ended(struct runner *r, const struct completion *c);
 /* Returns true if the request succeeded, or the system answered that a comparison did not match. */
 bool request_was_served(const struct completion *c);
-/* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
-bool majority_has_served(const struct runner *r, enum request_class class);
-bool operation_was_served(const struct runner *r, uint32_t op);
-bool operation_is_read(const struct history *h, uint32_t op); /* true for a read or a transaction of only reads */
 
+struct lateness find_late_windows(const struct runner *r); /* the caller frees start_ns */
+bool history_is_invalid(const struct runner *r);           /* see safety_is_violated */
+void judge_run(struct runner *r, struct run_result *out);
+void judge_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
 void result_summarize(const struct runner *r, struct run_result *out); /* fills in the counts and times */
 
 /* The record_* functions never abort the run; r->record.failure says what could not be stored. */
 void record_begin(struct runner *r); /* does nothing if called again */
 void record_progress(struct runner *r);
+void record_facts(const struct runner *r, const struct facts *f, struct run_result *out);
 void record_finish(struct runner *r, struct run_result *out);
 void record_failed(struct runner *r, const char *detail); /* stores a run that an error ended without a verdict */

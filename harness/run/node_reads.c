@@ -50,8 +50,7 @@ static uint32_t usable_clients(const struct runner *r) {
     return r->loop.clients < FINAL_CLIENTS_MAX ? r->loop.clients : FINAL_CLIENTS_MAX;
 }
 
-/* A replica of such a system may rightly be behind, and harrow cannot see when it has caught up. */
-static bool may_lag(const struct runner *r) {
+bool replicas_may_lag(const struct runner *r) {
     const struct target *t = r->target;
     return !t->transparent && (t->promises.stale_reads || *t->promises.transactions);
 }
@@ -60,7 +59,7 @@ struct completion node_reads_ended(struct node_reads *n, struct completion c) {
     struct runner *r = n->runner;
     struct history *h = r->history;
     uint32_t original = n->original[c.client];
-    if (c.status == OP_OK && may_lag(r) && now_ns(r) < n->patience_ns &&
+    if (c.status == OP_OK && replicas_may_lag(r) && now_ns(r) < n->patience_ns &&
         !history_value_equal(h, c.result, h->result[original])) {
         c.status = OP_FAIL;
         c.result = VALUE_OF_NIL;
@@ -117,19 +116,23 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
                      uint64_t patience_ns) {
     static const struct generator_ops ops = {.peek = peek_read, .take = take_read};
     struct node_reads n = {.base = {&ops}, .runner = r, .clients = 1, .patience_ns = patience_ns};
-    struct final_gaps *gaps = &r->recovery.final;
-    bool should_serve = !r->target->known_store && majority_has_served(r, REQUEST_READ);
+    struct final_read_facts *gaps = &r->recovery.facts.final_reads;
+    bool should_serve = any_node_serves(r, REQUEST_READ);
     uint32_t over_limit = choose_reads(r->history, all, node, limit, &n.reads);
     should_serve &= n.reads.count + over_limit == all->count; /* otherwise it has answered a final read already */
     r->loop.node_reads = &n;
     r->loop.through = (uint8_t)(node + 1);
     uint64_t pause_ns = PASS_PAUSE_NS_MIN;
+    struct wait unserved = {0};
     for (uint32_t futile = 0; n.reads.count && !runner_stopped(r);) {
         uint32_t answers = n.answers;
         run_pass(&n);
+        if (should_serve && !n.answers && !n.is_behind)
+            unserved = (struct wait){true, unserved.began ? unserved.from_ns : now_ns(r), now_ns(r), now_ns(r)};
+        bool ignores_reads = n.timed_out && r->target->known_store;
         bool is_awaited = should_serve && !n.answers && now_ns(r) < patience_ns;
         if (is_awaited) choose_reads(r->history, all, node, limit, &n.reads);
-        if (!is_awaited && !n.is_behind && n.answers == answers && (n.timed_out || ++futile == FUTILE_PASSES_MAX))
+        if (!is_awaited && !n.is_behind && n.answers == answers && (ignores_reads || ++futile == FUTILE_PASSES_MAX))
             break;
         if (n.reads.count) loop_run(r, NULL, now_ns(r) + pause_ns, false);
         if (2 * pause_ns <= PASS_PAUSE_NS_MAX) pause_ns *= 2;
@@ -137,10 +140,14 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
     r->loop.node_reads = NULL;
     r->loop.through = 0;
 
+    if (n.answers || !r->world->ops->node_status(r->world, node).up)
+        recovery_add_wait(r, unserved);
+    else
+        r->recovery.for_reads[node] = unserved;
     if (!n.serves_nothing) gaps->over_limit += over_limit;
     if (n.reads.count && !gaps->unanswered) {
-        gaps->example = n.last_failure;
-        gaps->node = node;
+        gaps->unanswered_error = history_text(r->history, r->history->error[n.last_failure]);
+        gaps->unanswered_node = node;
     }
     if (!runner_stopped(r)) gaps->unanswered += n.reads.count;
     free(n.reads.ops);
@@ -149,7 +156,7 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
 
 void final_reads_ask_every_node(struct runner *r) {
     const struct history *h = r->history;
-    if (!extra_reads_are_checked(r) || !r->recovery.recovered || r->loop.clients_free < r->loop.clients) return;
+    if (!extra_reads_are_checked(r) || r->recovery.gave_up || r->loop.clients_free < r->loop.clients) return;
     struct read_list all = {0};
     uint32_t first = h->count;
     while (first > 0 && h->final_phase[first - 1]) first--;
@@ -158,11 +165,10 @@ void final_reads_ask_every_node(struct runner *r) {
             !(h->f[op] == OP_READ && is_for_one_node(r, h->key[op])))
             list_add(&all, op);
 
-    uint32_t nodes = first_nodes(r->scenario->world.nodes) &
-                     ~(absent_nodes(r) | r->world->roster.non_voters | r->world->not_serving);
+    uint32_t nodes = serving_nodes(r);
     uint32_t share = nodes ? h->count / mask_count(nodes) : 0,
              limit = share > READS_PER_NODE_MIN ? share : READS_PER_NODE_MIN;
-    uint64_t patience_ns = now_ns(r) + r->recovery.allowed_ns;
+    uint64_t patience_ns = now_ns(r) + r->scenario->settle_ns;
     EACH_PLACE(node, nodes) ask_node(r, &all, (uint8_t)node, limit, patience_ns);
     free(all.ops);
 }

@@ -4,7 +4,8 @@
 #include "harness/run/internal.h"
 
 #define SAMPLE_PERIOD_NS (100 * NS_PER_MS)
-#define SAMPLES_MAX 6000u /* a long run is sampled less often */
+#define ANSWER_LASTS_NS (250 * NS_PER_MS) /* a little more than the longest period of polling */
+#define SAMPLES_MAX 6000u                 /* a long run is sampled less often */
 
 /* These lists classify the transaction steps that are not also operations. Steps in neither list ("lock", "keepalive")
  * may block, or may be served by a leader without a quorum. */
@@ -21,20 +22,6 @@ static enum request_class class_of_step(struct bytes name) {
     if (history_name_index(name, writing_steps, sizeof writing_steps / sizeof *writing_steps) >= 0)
         return REQUEST_WRITE;
     return class_of_operation(operation_named((const char *)name.data));
-}
-
-/* Returns the name of a step [name, key, argument], or NO_STRING if the value is not a step. */
-static uint32_t step_name(const struct history *h, struct value step) {
-    bool named = step.kind == VALUE_LIST && step.size && h->pool[step.first].kind == VALUE_STRING;
-    return named ? h->pool[step.first].string : NO_STRING;
-}
-
-bool operation_is_read(const struct history *h, uint32_t op) {
-    struct value steps = h->argument[op];
-    if (h->f[op] != OP_TXN || steps.kind != VALUE_LIST) return h->f[op] == OP_READ;
-    for (uint32_t i = 0; i < steps.size; i++)
-        if (operation_named(history_text(h, step_name(h, h->pool[steps.first + i]))) != OP_READ) return false;
-    return true;
 }
 
 static struct request_kind *find_or_add_kind(struct requests *q, const struct history *h, uint16_t f, uint32_t step) {
@@ -61,6 +48,7 @@ static enum request_class save_example(struct runner *r, const struct world_op *
         k->served = served;
         k->ended_ns = now_ns(r);
     }
+    served_keys_record(r, k, argument, c);
     return k->class;
 }
 
@@ -70,7 +58,7 @@ static enum request_class save_examples(struct runner *r, const struct world_op 
     uint32_t classes = 0;
     for (uint32_t i = 0; i < op->argument.size; i++) {
         struct value step = h->pool[op->argument.first + i];
-        uint32_t name = step_name(h, step);
+        uint32_t name = name_of_step(h, step);
         if (name != NO_STRING) classes |= 1u << save_example(r, op, name, step, c);
     }
     return classes >> REQUEST_OTHER & 1 ? REQUEST_OTHER : classes >> REQUEST_WRITE & 1 ? REQUEST_WRITE : REQUEST_READ;
@@ -79,17 +67,6 @@ static enum request_class save_examples(struct runner *r, const struct world_op 
 bool request_was_served(const struct completion *c) {
     if (c->status != OP_FAIL) return c->status == OP_OK;
     return c->result.kind != VALUE_NIL || c->error_kind == ERROR_MISMATCH;
-}
-
-bool majority_has_served(const struct runner *r, enum request_class class) {
-    const struct world_config *w = &r->scenario->world;
-    return 2 * mask_count(r->seen.requests.serving[class]) > w->nodes - w->spares && !r->scenario->leader_nodes;
-}
-
-bool operation_was_served(const struct runner *r, uint32_t op) {
-    const struct history *h = r->history;
-    return request_was_served(
-        &(struct completion){.status = h->status[op], .result = h->result[op], .error_kind = r->seen.error_kinds[op]});
 }
 
 bool runner_has_sent(const struct runner *r, uint16_t f) {
@@ -103,10 +80,9 @@ void observed_reset(struct observed *o, uint32_t clients) {
     o->exits_count = o->next_sample_ns = q->count = q->kinds_count = q->functions = 0;
     ARRAY_ROOM(q->log, q->count, q->capacity); /* allocates now, so that loops never start at NULL */
     ARRAY_ROOM(q->kinds, q->kinds_count, q->kinds_capacity);
-    memset(q->serving, 0, sizeof q->serving);
-    memset(o->roles, 0, sizeof o->roles);
-    map64_free(&o->terms.leaders);
-    o->terms = (struct terms){0};
+    memset(o->answers, 0, sizeof o->answers);
+    polled_roles_free(&o->roles);
+    o->terms.count = 0;
     o->busiest = (struct busiest){0};
     free(o->no_effect);
     o->no_effect = NULL;
@@ -116,9 +92,9 @@ void observed_free(struct observed *o) {
     free(o->requests.open);
     free(o->requests.log);
     free(o->requests.kinds);
-    map64_free(&o->terms.leaders);
+    polled_roles_free(&o->roles);
+    free(o->terms.claims);
     free(o->exits);
-    free(o->error_kinds);
     free(o->no_effect);
 }
 
@@ -127,7 +103,14 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
     if (op->f < OP_CUSTOM) q->functions |= 1u << op->f;
     q->open[client] = (struct open_request){*op, q->count};
     ARRAY_ROOM(q->log, q->count, q->capacity);
-    q->log[q->count++] = (struct request){now_ns(r), UINT64_MAX, op->op, REQUEST_OTHER, node, NODE_NONE};
+    const struct world_config *w = &r->scenario->world;
+    q->log[q->count++] = (struct request){now_ns(r),
+                                          UINT64_MAX,
+                                          op->op,
+                                          REQUEST_OTHER,
+                                          node,
+                                          NODE_NONE,
+                                          .endpoint = regions_client_endpoint(&w->regions, w->nodes, client)};
 }
 
 void requests_ended(struct runner *r, const struct completion *c) {
@@ -138,17 +121,14 @@ void requests_ended(struct runner *r, const struct completion *c) {
     logged->ok = c->status == OP_OK;
     logged->served = request_was_served(c);
     logged->class = (uint8_t)save_examples(r, &q->open[c->client].op, c);
-    if (logged->served && r->history->faults_count == 0) q->serving[logged->class] |= 1u << c->node;
 }
 
-static void sample_role(struct runner *r, uint8_t node, struct node_status status) {
-    struct sample *last = &r->seen.roles[node];
-    struct sample now = {.kind = SAMPLE_ROLE, .node = node, .role = status.role, .term = status.term};
-    if (r->world->ops->leader(r->world) == node) now.role = ROLE_LEADER;
-    if (now.term == 0) now.term = last->term; /* the node did not answer */
-    if (!status.up) now.role = ROLE_FOLLOWER;
-    if (status.up && (now.role != last->role || now.term != last->term)) world_sample(r->world, now, NULL);
-    *last = status.up ? now : (struct sample){.role = ROLE_FOLLOWER, .term = last->term};
+/* An answer stands for the node until the next one is overdue, not for as long as a question hangs. */
+static bool has_current_index(struct runner *r, uint8_t node, const struct node_status *status) {
+    struct latest_answer *latest = &r->seen.answers[node];
+    if (!status->opaque) return status->up;
+    if (status->seen.asked_ns != latest->asked_ns) *latest = (struct latest_answer){status->seen.asked_ns, now_ns(r)};
+    return status->up && status->seen.has_index && now_ns(r) <= latest->noticed_ns + ANSWER_LASTS_NS;
 }
 
 static bool needs_applied_indices(const struct runner *r) {
@@ -163,15 +143,12 @@ static bool needs_applied_indices(const struct runner *r) {
 /* The node has led this term, unless it is 0. */
 static void terms_observe(struct runner *r, uint8_t node, uint64_t term) {
     struct terms *t = &r->seen.terms;
-    bool is_new;
-    if (!term || t->conflict[0]) return;
-    uint64_t *leader = map64_put(&t->leaders, term ^ (uint64_t)r->world->roster.restores << 48, &is_new);
-    t->count += is_new;
-    if (is_new) *leader = node;
-    if (*leader == node) return;
-    t->conflict_ns = now_ns(r);
-    snprintf(t->conflict, sizeof t->conflict, "n%lu and n%u both led term %lu (n%u at %.1f s)", *leader + 1, node + 1u,
-             term, node + 1u, ns_to_seconds(now_ns(r)));
+    struct term_claim claim = {now_ns(r), term, r->world->roster.restores, node};
+    if (!term) return;
+    for (size_t i = t->count; i-- > 0;)
+        if (t->claims[i].node == node && t->claims[i].term == term && t->claims[i].restores == claim.restores) return;
+    ARRAY_ROOM(t->claims, t->count, t->capacity);
+    t->claims[t->count++] = claim;
 }
 
 void sample_nodes(struct runner *r) {
@@ -181,9 +158,11 @@ void sample_nodes(struct runner *r) {
     if (!indices && r->target->transparent) return;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct node_status status = r->world->ops->node_status(r->world, node);
-        bool known = status.up && !(r->world->roster.non_members >> node & 1) &&
-                     (status.applied_index || r->target->transparent);
-        if (!r->target->transparent) sample_role(r, node, status);
+        bool known = has_current_index(r, node, &status) && !(r->world->roster.non_members >> node & 1);
+        if (!r->target->transparent) {
+            polled_roles_update(&r->seen.roles, r->history, now, node, &status);
+            groups_observe(r, node, &status);
+        }
         if (r->target->promises.exact_terms && (status.up || !r->world->roster.restores))
             terms_observe(r, node, status.led_term);
         applied[node] = known ? status.applied_index : APPLIED_UNKNOWN;

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/run/command.h"
+#include "harness/run/facts/collect.h"
 #include "harness/worlds/cluster/cluster_world.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "reports/reports.h"
@@ -46,6 +47,7 @@ void runner_free(struct runner *r) {
     history_free(r->history);
     loop_free(&r->loop);
     observed_free(&r->seen);
+    recovery_clear(&r->recovery);
     free(r->folder);
     free(r);
 }
@@ -229,6 +231,7 @@ struct script *run_load_script(const struct run_options *o, struct error *e) {
                                 .given_target = target,
                                 .moments = moments,
                                 .moments_count = moments_count,
+                                .prepares_disks = !target->runs_in_process && !world_is_real_time(o->world),
                                 .messages = messages,
                                 .messages_count = messages ? MESSAGE_KINDS_MAX : 0};
     return script_load(o->scenario_name, o->scenario_text, &so, e);
@@ -253,13 +256,14 @@ static int prepare_run(struct runner *r, struct error *e) {
     loop_reset(r, clients);
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
-    r->history->keeps_tries = o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line;
+    r->history->keeps_tries =
+        o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line || checks_need_tries(r->scenario);
     r->warmup_ns = o->measured && !o->warmup_ns ? UINT64_MAX : o->warmup_ns;
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
     if (has_folder && make_folder(r, e)) return -1;
     if (prepare_world(r, e) || check_workload(r, e)) return -1;
     loop_locate_clients(r);
-    r->recovery = (struct recovery){0};
+    recovery_clear(&r->recovery);
     r->main_end_ns = r->interrupted_ns = 0;
     injector_start(&r->injector, o, r->scenario, r->world, r->history);
     r->injector.forgets = r->target->forgets;
@@ -322,12 +326,15 @@ static void warn_of_worthless_latencies(const struct runner *r, struct run_resul
 /* A hunt need not say this about a drawn scenario, because other seeds pin the clients. */
 static void warn_of_unasked_minority(const struct runner *r, struct run_result *out) {
     const struct world_config *w = &r->scenario->world;
-    struct service_record record = service_record_of(r);
     bool pinned = w->clients_pinned || w->clients_stay_on_side;
     if (out->verdict == VERDICT_INVALID || r->scenario->lists_operations || (pinned && w->clients >= out->nodes))
         return;
-    if ((r->scenario->drawn && !r->options->rundb) || !cut_off_needs_clients(r) || !clients_left_minorities(&record))
-        return;
+    if ((r->scenario->drawn && !r->options->rundb) || !cut_off_needs_clients(r)) return;
+    struct facts f;
+    facts_collect(r, &f);
+    bool left = clients_left_minorities(&f);
+    facts_free(&f);
+    if (!left) return;
     char *text = xformat("no client stayed with a node that was cut off, so a stale read there would go unseen; %s",
                          pinned ? "use a client for each node" : "try --set pinned=true");
     run_result_warn(out, text);
@@ -354,7 +361,7 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     if (r->halt == HALT_CERTAIN)
         run_result_warn(out, "the history was invalid, so the hunt did not wait until the nodes serve and agree again; "
                              "`harrow run` waits");
-    if (r->recovery.final.cut_short)
+    if (r->recovery.final_cut_short)
         run_result_warn(out, "harrow stopped the workload's final operations after two minutes in which they reached "
                              "no further key; the rest of them did not run");
     warn_of_unasked_minority(r, out);
@@ -376,11 +383,15 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     r->options = o;
     r->record.wall_start_ns = r->record.wall_stored_ns = monotonic_ns();
     int status = EXIT_USAGE;
-    if (prepare_run(r, e)) goto out;
+    if (prepare_run(r, e)) {
+        if (r->script) out->refused_needs = certain_needs(r) | (r->scenario->world.spares ? 1u << FAULT_MEMBERS : 0);
+        goto out;
+    }
     record_begin(r);
     phases_run(r);
     if (r->halt == HALT_SCRIPT || r->halt == HALT_BROKEN) {
         status = r->halt == HALT_SCRIPT ? EXIT_USAGE : EXIT_INTERNAL;
+        out->refused_needs = script_refused_needs(r->script);
         error_set(e, "%s", r->failure.text);
         goto out;
     }

@@ -1,6 +1,9 @@
 /* The result of a run: its counts, the simulated kernel's findings, its JSON, and the command that repeats it. */
 #include "harness/run/internal.h"
 
+#include <math.h>
+
+#include "harness/run/recheck.h"
 #include "history/member_samples.h"
 #include "reports/console.h"
 
@@ -24,14 +27,14 @@ json_t *lost_files_json(const struct history *h) {
 static bool node_fails(const struct runner *r, uint8_t node, uint64_t from_ns, uint64_t until_ns) {
     for (size_t i = 0; i < r->seen.exits_count; i++) {
         const struct node_exit *x = &r->seen.exits[i];
-        if (x->node == node && x->time_ns >= from_ns && x->time_ns < until_ns) return true;
+        if (!x->signal && (x->phase.stopping || x->phase.leaving)) continue;
+        if (x->node == node && x->signal != SIGTERM && x->time_ns >= from_ns && x->time_ns < until_ns) return true;
     }
     for (size_t i = 0; i < r->world->activity.failures_count; i++) {
         const struct node_failure *f = &r->world->activity.failures[i];
         if (f->node == node && f->time_ns >= from_ns && f->time_ns < until_ns) return true;
     }
-    return until_ns == UINT64_MAX && r->recovery.tried && !r->recovery.recovered &&
-           !r->world->ops->node_status(r->world, node).up;
+    return until_ns == UINT64_MAX && r->recovery.gave_up && !r->world->ops->node_status(r->world, node).up;
 }
 
 /* Moves a file to the front if its node failed before it lost files again. */
@@ -123,16 +126,47 @@ void json_add_evidence(json_t *object, const struct check_result *c) {
     json_object_set_new(object, "left_out", left_out);
 }
 
-static json_t *checks_json(const struct run_result *r) {
+static json_t *finite_or_null(double value) {
+    return isfinite(value) ? json_real(value) : json_null();
+}
+
+static json_t *measurement_json(const struct measurement *m) {
+    if (!m->unit) return json_null();
+    return json_pack("{s:o, s:o, s:o, s:o, s:b}", "unit", json_text(m->unit), "least", finite_or_null(m->least),
+                     "greatest", finite_or_null(m->greatest), "limit", finite_or_null(m->limit), "is_minimum",
+                     m->is_minimum);
+}
+
+static void add_result_fields(json_t *check, const struct check_result *c) {
+    json_t *nodes = json_array(), *exercises = json_array(), *period = json_null();
+    for (uint32_t node = 0; node < NODES_MAX; node++)
+        if (c->nodes >> node & 1) json_array_append_new(nodes, json_sprintf("n%u", node + 1));
+    for (uint32_t i = 0; i < c->exercises_count; i++)
+        json_array_append_new(
+            exercises, json_pack("{s:o, s:b}", "name", json_text(c->exercises[i].name), "done", c->exercises[i].done));
+    if (c->has_period)
+        period = json_pack("{s:f, s:o}", "from", ns_to_seconds(c->from_ns), "to",
+                           c->to_ns == UINT64_MAX ? json_null() : json_real(ns_to_seconds(c->to_ns)));
+
+    json_object_set_new(check, "anomaly", json_text_or_null(c->verdict == VERDICT_INVALID ? c->anomaly : NULL));
+    json_object_set_new(check, "nodes", nodes);
+    json_object_set_new(check, "period", period);
+    json_object_set_new(check, "measured", measurement_json(&c->measured));
+    json_object_set_new(check, "not_exercised", json_boolean(c->verdict == VERDICT_UNKNOWN && c->not_exercised));
+    json_object_set_new(check, "exercises", exercises);
+}
+
+json_t *run_checks_json(const struct check_result *checks, size_t count) {
     json_t *array = json_array();
-    for (size_t i = 0; i < r->checks_count; i++) {
-        const struct check_result *c = &r->checks[i];
+    for (size_t i = 0; i < count; i++) {
+        const struct check_result *c = &checks[i];
         json_t *ops = json_array();
         for (uint32_t n = 0; n < c->ops_count; n++) json_array_append_new(ops, json_integer(c->ops[n]));
         json_t *check = json_pack("{s:o, s:s, s:o, s:o}", "name", json_text(c->name), "verdict",
                                   verdict_name(c->verdict), "detail", json_text(c->detail), "ops", ops);
         if (c->explanation) json_object_set_new(check, "explanation", json_text(c->explanation));
         json_add_evidence(check, c);
+        add_result_fields(check, c);
         json_array_append_new(array, check);
     }
     return array;
@@ -194,7 +228,7 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "verdict", json_text(verdict_name(r->verdict)));
     json_object_set_new(root, "why", json_text(r->why));
     json_object_set_new(root, "cause", json_text_or_null(r->verdict == VERDICT_INVALID ? r->cause : NULL));
-    json_object_set_new(root, "checks", checks_json(r));
+    json_object_set_new(root, "checks", run_checks_json(r->checks, r->checks_count));
     json_object_set_new(root, "ops",
                         json_pack("{s:I, s:I, s:I}", "ok", (json_int_t)r->ops_ok, "fail", (json_int_t)r->ops_fail,
                                   "info", (json_int_t)r->ops_info));

@@ -1,12 +1,13 @@
 /* Stores a run in the run database, and reads it back. A run's row is stored at the start, its operations periodically,
  * and its checks and report at the end. A failure to store does not end the run, but makes its verdict unknown. */
-#include "harness/run/judge/judge.h"
+#include "harness/run/internal.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <sys/random.h>
 
 #include "base/clock.h"
+#include "harness/run/facts/store.h"
 #include "history/import.h"
 #include "reports/reports.h"
 
@@ -201,6 +202,18 @@ static int store_interrupt(const struct runner *r, struct error *e) {
     return failed;
 }
 
+/* The verdict does not rest on this file, so a failure is only a note. */
+void record_facts(const struct runner *r, const struct facts *f, struct run_result *out) {
+    char folder[4096];
+    struct error e = {{0}};
+    if (rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, &e) == 0) {
+        char *path = xformat("%s/" FACTS_FILE, folder);
+        facts_store(f, path, &e);
+        free(path);
+    }
+    run_result_warn(out, e.text);
+}
+
 void record_finish(struct runner *r, struct run_result *out) {
     if (!r->record.info.run) {
         if (r->record.failure.text[0]) judge_add_unknown(out, "stored", r->record.failure.text);
@@ -237,59 +250,6 @@ void record_failed(struct runner *r, const char *detail) {
     struct error ignored; /* `detail` is the error to report */
     (void)rundb_finish(r->options->rundb, &r->record.info, r->history, NULL, 0, &ignored);
     forget_row(r);
-}
-
-struct check_row *run_check_rows(const struct check_result *checks, size_t count) {
-    struct check_row *rows = xcalloc(count ? count : 1, sizeof *rows);
-    for (size_t i = 0; i < count; i++) {
-        const struct check_result *c = &checks[i];
-        bool more = c->explanation && *c->explanation;
-        struct buffer ops = {0};
-        for (uint32_t n = 0; n < c->ops_count; n++) buffer_printf(&ops, "%s%u", n ? "," : "", c->ops[n]);
-        rows[i] = (struct check_row){
-            .name = xstrdup(c->name),
-            .verdict = xstrdup(verdict_name(c->verdict)),
-            .detail = xformat("%s%s%s", c->detail, more ? "\n" : "", more ? c->explanation : ""),
-            .ops_json = xformat("[%.*s]", (int)ops.size, ops.data ? (const char *)ops.data : ""),
-        };
-        buffer_free(&ops);
-    }
-    return rows;
-}
-
-static void parse_ops_json(const char *text, struct check_result *c) {
-    json_t *array = json_loads(text ? text : "[]", 0, NULL);
-    size_t count = json_array_size(array);
-    c->ops = xcalloc(count ? count : 1, sizeof *c->ops);
-    for (size_t i = 0; i < count; i++) c->ops[c->ops_count++] = (uint32_t)json_integer_value(json_array_get(array, i));
-    json_decref(array);
-}
-
-static enum verdict parse_verdict(const char *name) {
-    if (strcmp(name, verdict_name(VERDICT_VALID)) == 0) return VERDICT_VALID;
-    return strcmp(name, verdict_name(VERDICT_INVALID)) == 0 ? VERDICT_INVALID : VERDICT_UNKNOWN;
-}
-
-struct check_result *run_checks_of_rows(const struct check_row *rows, size_t count) {
-    struct check_result *checks = xcalloc(count ? count : 1, sizeof *checks);
-    for (size_t i = 0; i < count; i++) {
-        struct check_result *c = &checks[i];
-        c->name = xstrdup(rows[i].name);
-        c->verdict = parse_verdict(rows[i].verdict);
-        c->detail = xstrdup(rows[i].detail);
-        char *end = strchr(c->detail, '\n');
-        if (end) {
-            *end = 0;
-            c->explanation = xstrdup(end + 1);
-        }
-        parse_ops_json(rows[i].ops_json, c);
-    }
-    return checks;
-}
-
-void run_checks_free(struct check_result *checks, size_t count) {
-    for (size_t i = 0; i < count; i++) check_result_free(&checks[i]);
-    free(checks);
 }
 
 struct stored_options { /* memory that the restored run_options point to */

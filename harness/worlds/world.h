@@ -8,13 +8,14 @@
 
 #include <signal.h>
 
+#include "base/error_kind.h"
 #include "base/members.h"
 #include "harness/worlds/config.h"
+#include "harness/worlds/node_events.h"
 #include "harness/worlds/stops.h"
 #include "history/history.h"
 #include "history/logs.h"
 #include "targets/digest.h"
-#include "targets/error_kind.h"
 
 struct world;
 
@@ -50,30 +51,6 @@ struct completion {
     uint8_t first_node, last_node;
     bool guessed; /* the kind is ERROR_MISMATCH only because a longer reason has that word */
     bool refused; /* the node has refused or redirected an operation with `only` */
-};
-
-struct node_exit { /* a node's process ended although harrow did not stop it */
-    uint64_t time_ns;
-    uint8_t node;
-    enum { EXIT_OF_NODE, EXIT_ASSERTION /* of a bundled node */, EXIT_KILLED /* by another process */ } kind;
-    bool starting;       /* the process ended before it began to serve requests */
-    uint32_t text;       /* the id of an interned text: how the process ended, and the end of its log */
-    char last_line[144]; /* of its log, apart from stack frames, or the signal's name; "" if `text` says why */
-};
-
-struct node_failure { /* what a third-party node wrote to its log or its file of assertions */
-    uint64_t time_ns;
-    uint8_t node;
-    enum failure_kind {
-        FAILURE_LINE,  /* a log line that the target file names */
-        FAILURE_PANIC, /* a log line that is a failure by default */
-        FAILURE_ASSERTION,
-        FAILURE_WRONG_PATTERN, /* this and the next kind mean that harrow may have missed a failure */
-        FAILURE_WRONG_ASSERTION,
-    } kind;
-    bool starting, stopping; /* the node had not served requests yet; harrow had sent it SIGTERM */
-    uint32_t text;           /* the id of an interned text */
-    size_t summary_size;     /* the bytes of the text before its details; 0 if it has none */
 };
 
 enum change_answer { /* what a node answers to a change of members; only the members' views prove that it is done */
@@ -130,16 +107,33 @@ struct world_caller { /* the caller of a world, and its callbacks */
     struct world_observers observers;
 };
 
+/* What the observer knows of a third-party node. It asks the file's `status`, or else its `ready`, all the time and
+ * from outside all faults. A node program is not asked: it answers as long as it is up. */
+struct observation {
+    bool answers;      /* the latest question that has ended got an answer; if not, the status has no term or index */
+    bool has_answered; /* at any time, also before a restart */
+    uint64_t asked_ns; /* when the latest question that got an answer was asked */
+    bool has_index;    /* `answers`, and applied_index was in the answer; it may be 0 */
+    bool has_role;     /* `answers`, and the role was in the answer; or the target names its leaders in another way */
+    /* If role_seen: the node led one term, or else did not lead, from role_from_ns to role_to_ns. */
+    bool role_seen;
+    uint64_t role_from_ns, role_to_ns;
+    /* The mask of the nodes whose indices can be compared with its own, itself included: those of its kind for which
+     * `status` has named the same `group`. With several leaders, a node without a `group` is alone. */
+    uint32_t group;
+};
+
 struct node_status {
     const char *kind; /* NULL if the nodes of the target are all alike */
     bool up, paused;
     bool recovering; /* as in struct probe */
-    bool opaque;     /* a third-party node: its indices cannot be compared with those of other nodes */
+    bool opaque;     /* a third-party node: harrow knows only what `seen` says, and no hash of its state */
     uint8_t role;    /* enum role */
     uint8_t leader;  /* the leader according to this node, or NODE_NONE */
     uint64_t term, commit_index, applied_index, last_index, state_hash;
     uint64_t led_term;       /* a term that a third-party node has just led, or 0 */
     uint64_t snapshot_bytes; /* of a snapshot that is still arriving; only the simulator knows it */
+    struct observation seen; /* only if `opaque`; bundled nodes report each change, and form one group */
 };
 
 struct node_counters {        /* only the simulator of the bundled protocols counts these; elsewhere they are 0 */
@@ -266,6 +260,7 @@ struct world_activity {          /* what the nodes have done; the run only reads
     uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
     struct message_counts messages;
+    struct disk_effects disks;
     struct node_failure *failures; /* in the order of time; the world owns them */
     size_t failures_count, failures_capacity;
     bool has_assertions;         /* a node has reported the result of an assertion */

@@ -33,11 +33,13 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
     [INSERT_SAMPLE] = "INSERT INTO samples (run_id, sample, time_ns, kind, node, role, term, text)"
                       " VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
     [INSERT_EXTRA_READ] = "REPLACE INTO extra_reads (run_id, op) VALUES (?, ?)",
+    [INSERT_ERROR_KIND] = "REPLACE INTO error_kinds (run_id, op, kind) VALUES (?, ?, ?)",
     [INSERT_LOAD] = "INSERT INTO loads (run_id, open_loop, closed_loop) VALUES (?, ?, ?)",
     [INSERT_UNSENT] = "INSERT INTO unsent (run_id, number, requests, first_ns, last_ns, waited_ns, client)"
                       " VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_SCOPE] = "REPLACE INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
+    [INSERT_CHECK_FIELDS] = "INSERT INTO check_fields (run_id, number, fields_json) VALUES (?, ?, ?)",
     [INSERT_CHECK] = "INSERT INTO checks (run_id, number, name, verdict, detail, ops_json) VALUES (?, ?, ?, ?, ?, ?)",
 };
 
@@ -145,6 +147,9 @@ struct batch {
 static bool insert_op(struct batch *p, uint32_t op) {
     const struct history *h = p->h;
     if (h->extra[op] && !WRITE_ROW(p->s, INSERT_EXTRA_READ, int_cell(p->run_id), int_cell(op))) return false;
+    if (h->error[op] != NO_STRING &&
+        !WRITE_ROW(p->s, INSERT_ERROR_KIND, int_cell(p->run_id), int_cell(op), int_cell(h->error_kind[op])))
+        return false;
     return WRITE_ROW(p->s, INSERT_OP, int_cell(p->run_id), int_cell(op), int_cell(h->process[op]),
                      node_cell(h->node[op]), text_cell(history_function_name(h, h->f[op])),
                      text_cell(history_status_names[h->status[op]]), string_cell(h, h->key[op]),
@@ -316,6 +321,9 @@ static bool insert_checks(struct rundb *s, uint64_t run_id, const struct check_r
         const char *ops = c->ops_json && c->ops_json[0] ? c->ops_json : "[]";
         if (!WRITE_ROW(s, INSERT_CHECK, int_cell(run_id), int_cell(i), text_cell(c->name), text_cell(c->verdict),
                        text_cell(c->detail), text_cell(ops)))
+            return false;
+        if (c->fields_json &&
+            !WRITE_ROW(s, INSERT_CHECK_FIELDS, int_cell(run_id), int_cell(i), text_cell(c->fields_json)))
             return false;
     }
     return true;

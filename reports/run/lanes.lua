@@ -13,7 +13,8 @@ local FAULT_LANES_LEAST, FAULT_LANES_MAX = 2, 30
 local BYTES_MAX = 500000 -- of the lanes of one picture
 local LATE_WINDOW, LATE_BANDS_MAX = 0.1, 1000
 
-local ROLE_LOOKS = { leader = { "lead", "solid" }, candidate = { "info", "tint" }, down = { "ink", "hatched" } }
+local ROLE_LOOKS = { leader = { "lead", "solid" }, candidate = { "info", "tint" }, down = { "ink", "hatched" },
+  ["no answer"] = { "late", "hatched" } }
 local SEAT_LOOKS = { voter = { "ok", "quiet" }, learner = { "info", "solid" }, outgoing = { "late", "solid" } }
 local CHANGE_COLOURS = { done = "good", refused = "fail", ["given up"] = "late" }
 -- Black would vanish on a dark page, and red is for the failure.
@@ -21,11 +22,14 @@ local FAULT_COLOURS = { ["#111111"] = "ink", ["#d62728"] = "p99" }
 
 local lanes = {}
 
+-- The `role`, `term` and `cause` of this bar are for the texts of the page, and are not drawn.
 local function role_bar(state, stop)
   local look = ROLE_LOOKS[state.role] or { "late", "quiet" }
   local has_term = state.term > 0 and state.role ~= "up" and state.role ~= "down"
-  return { start = state.since, stop = stop, colour = look[1], look = look[2], short = state.role, tip = state.why,
-    text = has_term and ("%s, term %d"):format(state.role, state.term) or state.role }
+  local why = state.why or {}
+  return { start = state.since, stop = stop, colour = look[1], look = look[2], short = state.role,
+    tip = why.logged or why.text, text = has_term and ("%s, term %d"):format(state.role, state.term) or state.role,
+    role = state.role, term = has_term and state.term, cause = why.text or why.logged }
 end
 
 local Cluster = {} -- follows the samples in the order of time
@@ -49,14 +53,16 @@ function Cluster:turn(node, role, term, why)
   if (leads or role == "candidate") and term > self.highest_term then
     self.highest_term, self.elections = term, self.elections + 1
   end
-  if leads then self.won = self.won + 1 end
+  -- A leader that answers again after a silence has won nothing.
+  if leads and not (node.role == "no answer" and node.led_term == term) then self.won = self.won + 1 end
+  node.led_term = led and node.term
   if leads and not led and self.leaders == 0 then self:end_leaderless() end
   self.leaders = self.leaders + (leads and 1 or 0) - (led and 1 or 0)
   if led and self.leaders == 0 then self.leaderless_since = self.now end
   node.role, node.term, node.since, node.why = role, term, self.now, why
 end
 
--- A node that is no member is not drawn as down.
+-- A node that is no member is not drawn as down. `why` is the sample of the change, if there is one.
 function Cluster:show_down(node, why)
   self:turn(node, not node.down and "up" or node.absent and "absent" or "down", node.term, why)
 end
@@ -80,10 +86,12 @@ function Cluster:follow(sample)
     self.has_roles = self.has_roles or sample.role ~= "peer"
     node.down = false
     self:turn(node, sample.role, sample.term)
+  elseif sample.kind == "no-answer" then
+    self:turn(node, "no answer", 0)
   elseif sample.kind == "node-down" or sample.kind == "node-up" then
     node.down = sample.kind == "node-down"
     node.left = node.left and node.down
-    self:show_down(node, sample.text)
+    self:show_down(node, sample)
   elseif sample.kind == "members" and type(sample.value) == "table" and sample.value.voter then
     self:follow_members(sample.value.voter | sample.value.learner | sample.value.outgoing)
   end
@@ -134,8 +142,7 @@ end
 -- "delay from n1 to n2 (delay 0.3 s)"
 function lanes.fault_text(fault)
   local is_told = fault.parameters == "" or fault.parameters == "cut" or fault.parameters == fault.detail
-  local parameters = fault.parameters:gsub("^stall ([%d.]+ s)", "each sync takes %1 longer")
-  return is_told and fault.title or ("%s (%s)"):format(fault.title, parameters)
+  return is_told and fault.title or ("%s (%s)"):format(fault.title, fault.parameters)
 end
 
 function lanes.fault_bar(fault)
@@ -212,6 +219,13 @@ function lanes.late(data)
   return windows, bands, math.ceil(data.duration / LATE_WINDOW)
 end
 
+local function drawn_part(bar)
+  local copy = {}
+  for key, value in pairs(bar) do copy[key] = value end
+  copy.role, copy.term, copy.cause = nil, nil, nil
+  return copy
+end
+
 -- Returns lanes for common.json with the bars that lie in `span`, and a note if some did not fit. `place` may change
 -- a copy of each bar.
 function lanes.within(all, span, place)
@@ -224,7 +238,7 @@ function lanes.within(all, span, place)
         left_out = left_out + 1
         return
       end
-      local json = common.json(place and place(bar) or bar)
+      local json = common.json((place or drawn_part)(bar))
       room = room - #json
       return html.raw(json)
     end)

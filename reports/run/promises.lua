@@ -31,22 +31,22 @@ local PROMISES = {
   ["leases"] = "keys live as long as their lease, and vanish together",
   ["watch watchers"] = "a watch reports every change, once and in order",
   ["sessions"] = "no client sees a key go back in time",
-  ["available"] = "the cluster serves its clients soon after each fault",
+  ["available"] = "no outage is too long while the cluster owes service",
   ["majority_serves"] = "a healthy majority goes on serving during faults",
   ["minority_refuses"] = "a minority acknowledges no write",
   ["new_leader"] = "a healthy majority soon has a leader",
   ["stable_leader"] = "there are no needless elections",
-  ["lag"] = "no node falls far behind the others",
+  ["lag"] = "no running voter falls far behind the other replicas",
   ["catches_up"] = "a healthy node soon catches up with the others",
   ["latency"] = "operations are answered in time",
   ["throughput"] = "the cluster serves enough operations each second",
-  ["success"] = "enough of the requests succeed",
-  ["messages"] = "an operation needs only so many messages",
-  ["recovers"] = "after the faults, all nodes are up, agree, and serve again",
-  ["exits crashes"] = "no node crashes unless a fault explains it",
-  ["logs assertions"] = "no node reports a failure of its own",
+  ["success"] = "enough of the requests are served",
+  ["messages"] = "an operation needs no more messages than allowed",
+  ["recovers"] = "after the faults, all that was served is served again, and the replicas work and catch up",
+  ["exits"] = "no node exits unless a fault gave it cause, or that is allowed",
+  ["logs assertions"] = "no node reports a failure unless a fault gave it cause",
   ["terms"] = "a term has at most one leader",
-  ["members"] = "changes of the members finish, and all members agree on them",
+  ["members"] = "membership changes make progress, and the nodes agree on the members",
   ["expectations"] = "the cluster does what the scenario expects of it",
 }
 
@@ -69,7 +69,7 @@ local INVARIANTS = {
 local CHANGES = { "put", "put-all", "register", "remove", "delete" } -- the writes among the operations of `watch`
 
 local function only_changes(ops)
-  return #ops > 0 and not list.find(ops, function(op) return not list.has(CHANGES, op.text:match("^%S*")) end)
+  return #ops > 0 and not list.find(ops, function(op) return not list.has(CHANGES, op.f) end)
 end
 
 return function(check)
@@ -77,10 +77,10 @@ return function(check)
   if check.is_custom then return custom end
   if check.consistency then return ("transactions keep the consistency model “%s”"):format(check.consistency) end
   if check.name == "invariants" then
-    local name = check.detail:match("^(.-): ") or "no node fails"
-    return INVARIANTS[name] or ("the protocol keeps its rule “%s”"):format(name)
+    if not check.rule then return "the protocol keeps its invariants" end -- an older run has it only in the reason
+    return INVARIANTS[check.rule] or ("the protocol keeps its rule “%s”"):format(check.rule)
   end
-  local name = check.name:match("^[^:]*") -- options may follow
+  local name = check.model or check.name
   if name == "watch" and only_changes(check.ops) then return "each change gets a new, higher revision" end
   for names, promise in pairs(PROMISES) do
     if (" " .. names .. " "):find(" " .. name .. " ", 1, true) then return promise end

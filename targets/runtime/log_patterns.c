@@ -4,14 +4,17 @@
 #include <lualib.h>
 #include <stdlib.h>
 
+/* A report may begin in the middle of another thread's line, or after the prefix of a wrapper. So only the patterns
+ * that could occur in a harmless sentence must begin the line. */
 static const char *const default_failures[] = {
     "^panic: ",                     /* Go */
     "^fatal error: ",               /* Go's runtime */
-    "^WARNING: DATA RACE",          /* Go's race detector */
+    "fatal error: concurrent map ", /* which also notices some races */
+    "WARNING: DATA RACE",           /* Go's race detector */
     "^thread '.*panicked at ",      /* Rust */
-    "^==%d+== ?%u+: %a+Sanitizer",  /* AddressSanitizer and its relatives */
-    "^WARNING: ThreadSanitizer: ",  /* which prints no process id */
-    "^%S+:%d+:%d+: runtime error:", /* UndefinedBehaviorSanitizer */
+    "==%d+== ?%u+: %a+Sanitizer",   /* AddressSanitizer and its relatives */
+    "WARNING: ThreadSanitizer: ",   /* which prints no process id */
+    "%D:%d+:%d+: runtime error:",   /* UndefinedBehaviorSanitizer */
 };
 
 /* Lua notices a malformed pattern only when a line matches up to the mistake, which may be never. */
@@ -38,8 +41,8 @@ static bool is_well_formed(const char *p) {
 
 struct logs {                     /* the field `logs`, while it is being read */
     struct log_patterns patterns; /* first, since the rows without a member get the whole struct */
-    struct third_party_text *moments;
-    size_t moments_count;
+    struct third_party_text *moments, *change_moments;
+    size_t moments_count, change_moments_count;
 };
 
 static void add_pattern(const struct schema_reader *r, struct log_patterns *all, struct log_pattern p) {
@@ -68,6 +71,7 @@ static const struct schema_field logs_fields[] = {
     {"defaults", SCHEMA_BOOLEAN, .read = read_defaults},
     {"failures", SCHEMA_TABLE, .read = read_failures},
     {"moments", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct logs, moments), .item = &text_item},
+    {"change_moments", SCHEMA_MAP, SCHEMA_COUNTED_ITEMS(struct logs, change_moments), .item = &text_item},
     {NULL},
 };
 
@@ -79,6 +83,14 @@ void logs_read(const struct schema_reader *outer, void *patterns) {
     for (size_t i = 0; i < logs.moments_count; i++) {
         const struct third_party_text *m = &logs.moments[i];
         add_pattern(&r, &logs.patterns, (struct log_pattern){LOG_MOMENT, (const char *)m->text.data, m->name});
+    }
+    for (size_t i = 0; i < logs.change_moments_count; i++) {
+        const struct third_party_text *m = &logs.change_moments[i];
+        for (size_t other = 0; other < logs.moments_count; other++)
+            if (strcmp(logs.moments[other].name, m->name) == 0)
+                schema_fail(&r, NULL, "\"%s\" is in both moments and change_moments; remove one", m->name);
+        add_pattern(&r, &logs.patterns,
+                    (struct log_pattern){LOG_MOMENT, (const char *)m->text.data, m->name, .of_change = true});
     }
     *(struct log_patterns *)patterns = logs.patterns;
 }

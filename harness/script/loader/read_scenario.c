@@ -1,6 +1,7 @@
 /* Reads the table that a scenario returns into struct scenario: its simple fields, nemeses and expected failures. */
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"
+#include "targets/target.h"
 
 #define TIME_MAX_S 86400.0
 #define SPARES_DEFAULT 4u
@@ -49,7 +50,9 @@ static void read_nemeses(struct fields *f) {
         }
     }
     s->scenario.nemeses = count;
+    nemesis_log_start(L);
     s->nemeses.functions_ref = luaL_ref(L, LUA_REGISTRYINDEX);
+    needs_read(L);
 }
 
 /* Reads the field `expect`, which is one table or a list of tables. */
@@ -106,8 +109,7 @@ static void read_spares(struct fields *f, struct world_config *w) {
     uint32_t room = w->nodes < MEMBERS_MAX ? MEMBERS_MAX - w->nodes : 0;
     const struct script *s = script_of(f->L);
     bool can_change = !s->load.options->supports || s->load.options->supports(s->load.options->target, "membership");
-    if (can_change && (s->load.needs.possible | s->load.needs.certain) >> FAULT_MEMBERS & 1)
-        w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
+    if (can_change && s->scenario.needs >> FAULT_MEMBERS & 1) w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
     if (fields_count(f, "spares", 0, MEMBERS_MAX - 1, &w->spares) && w->spares > room)
         fields_fail(f, "spares", "spares: there are %d places, so %u nodes leave room for at most %u spares",
                     MEMBERS_MAX, w->nodes, room);
@@ -122,7 +124,8 @@ void scenario_read(lua_State *L) {
                        describe_value(L, -1));
     }
     out->time_ns = 60 * NS_PER_S;
-    out->settle_ns = 10 * NS_PER_S;
+    const struct target *target = s->load.options->given_target;
+    out->settle_ns = target && target->recovery_ns ? target->recovery_ns : 10 * NS_PER_S;
     out->min_ops = 500;
     out->doc = "";
     out->world = *script_default_world();
@@ -158,7 +161,4 @@ void scenario_read(lua_State *L) {
     refuse_misplaced_fields(&f);
     fields_end(&f);
     params_finish(L);
-    out->needs = s->load.needs.possible | s->load.needs.certain;
-    out->certain_needs = s->load.needs.certain;
-    s->nemeses.expectations.written |= source_calls_expect(s->text);
 }

@@ -45,8 +45,7 @@ end
 -- Returns a function that draws a fault of this kind, for `every`.
 function maelstrom.fault(name)
   local kind = kind_named(name)
-  core.need(kind[1])
-  return kind[2]
+  return core.declare(kind[2], kind[1])
 end
 
 -- Declares the parameters of a workload, with these further defaults, and returns their values.
@@ -77,7 +76,10 @@ end
 local function availability(share)
   if share < 0 or share > 1 then core.fail("--set availability=" .. share .. ": expected a share from 0 to 1") end
   return core.of_service(check("availability", function(history)
-    if #history == 0 then return nil, "there were no operations" end
+    if #history == 0 then
+      history:judged(0)
+      return nil, "there were no operations"
+    end
     local ok = 0
     for _ in history:ops { status = "ok" } do ok = ok + 1 end
     return ok / #history >= share, ("%d of %d operations succeeded; %g %% must"):format(ok, #history, 100 * share)

@@ -11,10 +11,13 @@
 #include "base/clock.h"
 #include "base/embedded.h"
 #include "base/file.h"
+#include "base/lua_bundle.h"
 #include "reports/progress.h"
 #include "targets/node/catalogue.h"
 
 #define SEEDS_MAX UINT64_C(1000000000)
+#define EXERCISES_BYTES (16u << 20) /* for about 250,000 checks and parts of all tests */
+#define SEEDS_REHEARSED_MAX 100u    /* before a scenario is left out; --for has endless seeds */
 #define TEST_WEIGHT_MAX 4u
 #define TIMED_REPORTS_MAX 10u     /* with --for, later failures of a test are listed, but get no report */
 #define TIMED_BROKEN_RUNS_MAX 10u /* with --for, a test stops after this many refused or crashed runs */
@@ -60,16 +63,22 @@ static void add_expectation(struct suite *s, struct test *t, const struct expect
     bool on_target = !*x->target || strcmp(x->target, t->options.target) == 0;
     if (*x->mutant && !m) {
         t->error = xformat("%s: expect: there is no mutant \"%s\"; `harrow mutants` lists them", t->file, x->mutant);
-    } else if (on_target && strcmp(x->mutant, t->options.mutant) == 0) {
+    } else if (!on_target) {
+        fprintf(stderr, "left out what %s expects of %s: the target is %s\n", t->file, x->target, t->options.target);
+    } else if (strcmp(x->mutant, t->options.mutant) == 0) {
         if (!t->expected) t->expected = xstrdup(x->check);
-    } else if (m && on_target && !s->batch.request.options.mutant) {
+    } else if (m && !s->batch.request.options.mutant) {
         struct run_request with_mutant = s->batch.request;
         const struct protocol *p;
         with_mutant.options.mutant = m->id;
-        if (with_mutant.options.target && target_find(t->options.target, m->id, &p, &m, NULL)) return;
+        if (with_mutant.options.target && target_find(t->options.target, m->id, &p, &m, NULL)) {
+            fprintf(stderr, "left out %s with %s: %s has no such mutant\n", t->file, x->mutant, t->options.target);
+            return;
+        }
         struct test *planted = load_test(s, t->file, &with_mutant, NULL);
         free(planted->name);
         planted->name = xformat("%s with %s", t->file, x->mutant);
+        planted->optional = t->optional;
         planted->expected = xstrdup(x->check);
     }
 }
@@ -81,43 +90,74 @@ static void test_free(struct test *t) {
         free(t->results[n].run);
     }
     scenario_source_free(&t->source);
+    baseline_free_test(t);
     json_decref(t->figures);
     json_decref(t->findings);
     void *const owned[] = {t->file, t->name, t->error, t->expected, t->results, t->compared.data, t};
     for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
 }
 
+static const char *missing_capability(const struct test *t, uint32_t needs) {
+    const struct target *target = target_of(t->options.target);
+    if (needs & FAULT_CORRUPTION && target->routed) return "messages that can be corrupted";
+    if (needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
+        return fault_capability(FAULT_SETTINGS);
+    if (needs & FAULT_NEW_CLUSTER && !target->restores) return fault_capability(FAULT_NEW_CLUSTER);
+    if (needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return "all nodes on one machine";
+    if (needs >> FAULT_MEMBERS & 1 && !target->changes_members) return "a target whose members can change";
+    if (needs >> FAULT_UPKEEP & 1 && !target_task(target, 0)) return fault_capability(1u << FAULT_UPKEEP);
+    bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
+    return needs >> FAULT_PREEMPT & 1 && !can_preempt ? fault_capability(1u << FAULT_PREEMPT) : NULL;
+}
+
 /* Returns what the scenario needs and the test's target or world lacks, or NULL. The caller frees it. */
-static char *unmet_need(const struct test *t, const struct scenario *scenario) {
+static char *unmet_need(const struct test *t, struct script *script) {
+    const struct scenario *scenario = script_scenario(script);
+    uint32_t needs = script_rehearse_needs(script), kinds = needs & ((1u << FAULT_KINDS) - 1);
     const struct target *target = target_of(t->options.target);
     if (scenario_needs_program(scenario) && !target->maelstrom_workloads) return xstrdup("a node program");
     if (scenario->operation && !target_has_operation(target, scenario->operation))
         return xformat("a target file with the operation `%s`", scenario->operation);
-    if (scenario->needs & FAULT_CORRUPTION && target->routed) return xstrdup("messages that can be corrupted");
-    if (scenario->needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
-        return xstrdup(fault_capability(FAULT_SETTINGS));
-    if (scenario->needs & FAULT_NEW_CLUSTER && !target->restores) return xstrdup(fault_capability(FAULT_NEW_CLUSTER));
-    if (scenario->needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return xstrdup("all nodes on one machine");
-    if ((scenario->needs >> FAULT_MEMBERS & 1 || scenario->world.spares) && !target->changes_members)
-        return xstrdup("a target whose members can change");
-    if (scenario->needs >> FAULT_UPKEEP & 1 && !target_task(target, 0))
-        return xstrdup(fault_capability(1u << FAULT_UPKEEP));
-    bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
-    return scenario->needs >> FAULT_PREEMPT & 1 && !can_preempt ? xstrdup(fault_capability(1u << FAULT_PREEMPT)) : NULL;
+    if (kinds && !(kinds & ~t->options.without)) return xstrdup("the faults that --without skips");
+    const char *lacks = missing_capability(t, needs | (scenario->world.spares ? 1u << FAULT_MEMBERS : 0));
+    return lacks ? xstrdup(lacks) : NULL;
 }
 
-/* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail. */
-static void add_file(struct suite *s, const char *file, bool is_named) {
+/* A scenario may draw its faults, so the first seed does not speak for the others. */
+static bool later_seed_can_run(const struct test *t) {
+    bool can_run = false;
+    for (uint64_t n = 1; n < t->seeds && n < SEEDS_REHEARSED_MAX && !can_run; n++) {
+        struct run_options o = t->options;
+        o.seed += n;
+        struct script *script = run_load_script(&o, &(struct error){""});
+        char *need = script ? unmet_need(t, script) : NULL;
+        can_run = script && !need;
+        free(need);
+        script_free(script);
+    }
+    return can_run;
+}
+
+static void leave_out(struct test *t, const char *need) {
+    fprintf(stderr, "left out %s: it needs %s\n", t->file, need);
+    test_free(t);
+}
+
+/* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail.
+ * If the scenario loads, `required` gets its lua_bundle_list. It may be NULL. */
+static void add_file(struct suite *s, const char *file, bool is_named, struct buffer *required) {
     struct script *script = NULL;
     struct test *t = load_test(s, file, &s->batch.request, &script);
-    char *need = is_named || t->error ? NULL : unmet_need(t, script_scenario(script));
-    if (need) {
-        fprintf(stderr, "left out %s: it needs %s\n", file, need);
+    char *need = is_named || t->error ? NULL : unmet_need(t, script);
+    if (required && !t->error) lua_bundle_list(file, t->source.text, required);
+    if (need && !later_seed_can_run(t)) {
+        leave_out(s->tests[--s->count], need);
         free(need);
-        test_free(s->tests[--s->count]);
         script_free(script);
         return;
     }
+    free(need);
+    t->optional = !is_named;
     if (!t->error) t->note = scenario_size_warning(script_scenario(script), t->options.target);
     for (size_t i = 0; !t->error && i < script_scenario(script)->expectations_count; i++)
         add_expectation(s, t, &script_scenario(script)->expectations[i]);
@@ -128,7 +168,25 @@ static int compare_entry_names(const FTSENT **a, const FTSENT **b) {
     return strcmp((*a)->fts_name, (*b)->fts_name);
 }
 
+/* Removes the tests from `first` on that are not scenarios themselves, but parts of one. */
+static void leave_out_required(struct suite *s, size_t first, const char *required) {
+    size_t kept = first;
+    for (size_t i = first; i < s->count; i++) {
+        struct test *t = s->tests[i];
+        char *line = xformat("\n%s\n", t->file);
+        if (t->error && strstr(required, line)) {
+            fprintf(stderr, "left out %s: a scenario requires it, and it does not run alone\n", t->file);
+            test_free(t);
+        } else {
+            s->tests[kept++] = t;
+        }
+        free(line);
+    }
+    s->count = kept;
+}
+
 static void add_folder(struct suite *s, const char *path) {
+    struct buffer required = {0};
     struct error e;
     size_t before = s->count;
     FTS *tree = fts_open((char *[]){(char *)(uintptr_t)path, NULL}, FTS_LOGICAL | FTS_NOCHDIR, compare_entry_names);
@@ -142,17 +200,19 @@ static void add_folder(struct suite *s, const char *path) {
             error_set(&e, "cannot read the folder %s: %s", entry->fts_path, strerror(entry->fts_errno));
             add_test(s, entry->fts_path, e.text);
         } else if (entry->fts_info != FTS_DP && fnmatch("*.lua", entry->fts_name, FNM_PERIOD) == 0) {
-            add_file(s, entry->fts_path, false);
+            add_file(s, entry->fts_path, false, &required);
         }
     }
     if (tree) fts_close(tree);
+    if (required.size) leave_out_required(s, before, (const char *)required.data);
+    buffer_free(&required);
     error_set(&e, "the folder %s contains no scenario (*.lua)", path);
     if (s->count == before) add_test(s, path, e.text);
 }
 
 static void add_builtin_scenarios(struct suite *s) {
     for (size_t i = 0; i < embedded_files_count; i++)
-        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false);
+        if (embedded_is_in(&embedded_files[i], "scenarios")) add_file(s, embedded_files[i].name, false, NULL);
 }
 
 static void add_argument(struct suite *s, const char *argument) {
@@ -163,7 +223,7 @@ static void add_argument(struct suite *s, const char *argument) {
     else if (!exists && (strcmp(argument, "scenarios") == 0 || strcmp(argument, "scenarios/") == 0))
         add_builtin_scenarios(s);
     else
-        add_file(s, argument, true);
+        add_file(s, argument, true, NULL);
 }
 
 /* Raises each test's weight, which is its share of the --for time, by one for each stored failure of its scenario. */
@@ -200,10 +260,11 @@ int suite_load(struct suite *s, const char *const *paths, size_t count) {
 }
 
 void suite_free(struct suite *s) {
-    baseline_free(s);
+    json_decref(s->baseline);
     for (size_t i = 0; i < s->count; i++) test_free(s->tests[i]);
     free(s->tests);
-    if (s->progress) munmap(s->progress, (s->count + 1) * sizeof *s->progress);
+    tally_free(s->exercises);
+    if (s->progress) munmap(s->progress, (s->capacity + 1) * sizeof *s->progress);
 }
 
 /* Returns whether test a should get a worker before test b. Spreads the workers, so a hung test blocks no others. */
@@ -236,7 +297,8 @@ static uint64_t claim_next_seed(void *ctx) {
 
 static enum outcome outcome_of(const struct test *t, const struct pool_report *r) {
     if (r->crashed || r->refused) return r->crashed ? OUTCOME_CRASHED : OUTCOME_REFUSED;
-    if (r->verdict != VERDICT_INVALID) return r->verdict == VERDICT_VALID ? OUTCOME_VALID : OUTCOME_UNKNOWN;
+    if (r->verdict == VERDICT_VALID) return OUTCOME_VALID;
+    if (r->verdict == VERDICT_UNKNOWN) return r->only_untested ? OUTCOME_NOT_EXERCISED : OUTCOME_UNDECIDED;
     return t->expected && (!*t->expected || strcmp(t->expected, r->check) == 0) ? OUTCOME_EXPECTED : OUTCOME_INVALID;
 }
 
@@ -252,6 +314,7 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
         worker_measure(s->batch.store, &o, interrupted, out, &measured);
     else
         worker_run(s->batch.store, &o, o.seed, interrupted, out, NULL);
+    if (!out->refused && !out->crashed && !out->interrupted) exercises_add_run(s, t, worker_last_result());
     if (out->measured) baseline_share_run(t, (uint32_t)index, &measured);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
@@ -267,7 +330,8 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
 
 static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *detail) {
     const struct suite *s = ctx;
-    return (uint32_t)r->index < s->tests[r->index >> 32]->seeds;
+    const struct test *t = s->tests[r->index >> 32];
+    return (uint32_t)r->index < t->seeds && exercises_restore(s, t, r, detail);
 }
 
 static void announce(const struct suite *s, struct test *t) {
@@ -290,20 +354,37 @@ static void on_report(void *ctx, const struct pool_report *r) {
     memcpy(t->results[(uint32_t)r->index].figures, r->figures, sizeof r->figures);
     if (!t->done++ || r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
     findings_collect(&t->findings, r, t->options.seed + (uint32_t)r->index);
+    if (t->optional && !t->lacks && r->refused) t->lacks = missing_capability(t, r->refused_needs);
     t->counts[outcome]++;
     t->ops_ok += r->ops_ok;
     t->seconds += r->wall_seconds;
-    s->unknown += outcome == OUTCOME_UNKNOWN && !t->expected;
     if (outcome == OUTCOME_VALID && r->measured) baseline_add_run(t, r);
     if (s->batch.for_ns && (outcome == OUTCOME_EXPECTED || test_broken_runs(t) >= TIMED_BROKEN_RUNS_MAX))
         t->progress->closed = true;
-    if (t->done == t->due && (!s->baseline || t->counts[OUTCOME_INVALID])) announce(s, t);
+    if (t->done == t->due && !t->lacks && (!s->baseline || t->counts[OUTCOME_INVALID])) announce(s, t);
 }
 
 static void on_tick(void *ctx) {
     const struct suite *s = ctx;
     s->on_tick(s->ctx);
     progress_show("%lu runs", s->batch.totals.done);
+}
+
+/* A rehearsal misses a fault that depends on the state of the cluster. A test that has found a failure stays. */
+static void leave_out_refused(struct suite *s) {
+    size_t kept = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        struct test *t = s->tests[i];
+        bool is_last = kept == 0 && i + 1 == s->count; /* a suite without tests must not pass */
+        if (t->lacks && !t->counts[OUTCOME_INVALID] && !t->counts[OUTCOME_CRASHED] && !is_last) {
+            s->batch.totals.done -= t->done;
+            s->batch.totals.refused -= t->counts[OUTCOME_REFUSED];
+            leave_out(t, t->lacks);
+        } else {
+            s->tests[kept++] = t;
+        }
+    }
+    s->count = kept;
 }
 
 int suite_run(struct suite *s) {
@@ -314,13 +395,19 @@ int suite_run(struct suite *s) {
                      .on_tick = on_tick,
                      .restore = restore_seed,
                      .ctx = s};
-    s->progress = shared_calloc((s->count + 1) * sizeof *s->progress);
+    s->exercises = tally_new(EXERCISES_BYTES);
+    s->progress = shared_calloc((s->capacity + 1) * sizeof *s->progress);
     for (size_t i = 0; i < s->count; i++) {
         s->tests[i]->progress = &s->progress[i];
         if (s->tests[i]->error) announce(s, s->tests[i]);
     }
     baseline_prepare(s);
-    return batch_run(&s->batch, p, &s->error);
+    if (batch_run(&s->batch, p, &s->error)) return -1;
+    leave_out_refused(s);
+    if (tally_is_full(s->exercises))
+        return error_set(&s->error, "the checks, faults and expectations have too many different names to count; "
+                                    "split the suite, or give them the same names in all seeds");
+    return 0;
 }
 
 void suite_announce_rest(const struct suite *s) {

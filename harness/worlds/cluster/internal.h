@@ -128,6 +128,7 @@ struct cluster {
     struct third_party_kinds kinds;
     struct cluster_client *clients; /* NULL if the driver has its own */
     uint32_t left_out;              /* roster.non_members when these clients last looked */
+    enum { FIRST_READ_NONE, FIRST_READ_VALUE, FIRST_READ_OTHER } first_read; /* see read_has_found_data */
     struct client_pools pools;
     struct world_op served_read; /* the latest one, if has_served_read */
     bool has_served_read;
@@ -171,6 +172,8 @@ int node_add_program(struct cluster *c, uint8_t node, const char *name, struct e
 uint32_t programs_named(const struct node *n, const char *name); /* returns a mask; "" means all */
 void node_restart(struct cluster *c, uint8_t node);              /* soon starts the programs that no fault keeps down */
 void node_on_start_timer(struct cluster *c, uint8_t node);
+struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t program);
+void node_note_disk(struct cluster *c, uint8_t node, uint64_t time_ns); /* see struct disk_effects */
 void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status);
 /* Returns the mask of the running programs, after it has handled exits that the host has not reported yet. */
 uint32_t node_still_runs(struct cluster *c, uint8_t node);

@@ -67,8 +67,9 @@ void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, 
     }
 }
 
-/* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM. */
-static void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered) {
+/* Writes a description of a program's exit to the node's `ended`. `ordered` is true if harrow had sent SIGTERM.
+ * Returns the same text without the end of the log, which the caller frees. */
+static char *describe_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool ordered) {
     struct node *n = &c->node[node];
     const struct program_state p = n->program[program];
     const char *log_path = c->host->node[node].log[program].path;
@@ -82,8 +83,10 @@ static void describe_exit(struct cluster *c, uint8_t node, uint8_t program, int 
                  ordered ? "" : ", which harrow did not send");
     if (!ordered && p.restarts == 1) snprintf(again, sizeof again, ", and again when it was restarted");
     if (!ordered && p.restarts > 1) snprintf(again, sizeof again, ", and again after each of %u restarts", p.restarts);
-    snprintf(n->ended, sizeof n->ended, "%s%s%s%s; %s n%u%s%s%s", p.name, program ? " " : "", how, again,
-             *tail ? "the end of" : "see", node + 1u, strrchr(log_path, '/'), *tail ? ": " : "", tail);
+    char *summary = xformat("%s%s%s%s", p.name, program ? " " : "", how, again);
+    snprintf(n->ended, sizeof n->ended, "%s; %s n%u%s%s%s", summary, *tail ? "the end of" : "see", node + 1u,
+             strrchr(log_path, '/'), *tail ? ": " : "", tail);
+    return summary;
 }
 
 static int node_erase(struct cluster *c, uint8_t node, struct error *e) {
@@ -103,8 +106,23 @@ static bool node_is_leaving(const struct cluster *c, uint8_t node) {
     return node_is_removed(c, node) || (asked_ns && host_now_ns(c) - asked_ns < LEAVING_NS);
 }
 
-static void record_node_state(const struct cluster *c, uint8_t node, enum sample_kind kind) {
-    world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, NULL);
+struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t program) {
+    const struct node *n = &c->node[node];
+    bool has_served = c->driver->report(c, node).has_served;
+    return (struct node_phase){.starting = !has_served && !n->program[program].has_served,
+                               .stopping = n->program[program].kill_due_ns != 0,
+                               .joining = n->id.incarnation && !has_served && !n->has_served && !n->preparing,
+                               .leaving = node_is_leaving(c, node)};
+}
+
+void node_note_disk(struct cluster *c, uint8_t node, uint64_t time_ns) {
+    if (!c->host->ops->count_disk) return;
+    struct disk_counters counters = c->host->ops->count_disk(c->host, node);
+    world_note_disk(&c->world, node, &counters, time_ns);
+}
+
+static void record_node_state(const struct cluster *c, uint8_t node, enum sample_kind kind, const char *cause) {
+    world_sample(&c->world, (struct sample){.kind = (uint8_t)kind, .node = node}, cause);
 }
 
 int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e) {
@@ -159,7 +177,7 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
         return -1;
     }
     if (!(n->programs >> program & 1)) return 0; /* the node has named programs instead */
-    if (c->start_ns && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP);
+    if (c->start_ns && !n->runs) record_node_state(c, node, SAMPLE_NODE_UP, NULL);
     if (n->target && !n->runs)
         world_log(&c->world, node, "starts with %s", n->target->spec + strlen(c->target->spec) + 1);
     n->runs |= 1u << program;
@@ -208,14 +226,15 @@ void node_on_start_timer(struct cluster *c, uint8_t node) {
     }
 }
 
-/* A node is down when none of its programs runs. */
-static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program) {
+/* A node is down when none of its programs runs. `cause` is for reports, and may be NULL. */
+static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program, const char *cause) {
     c->node[node].has_served |= c->driver->report(c, node).has_served;
+    node_note_disk(c, node, world_now_ns(&c->world));
     c->node[node].runs &= ~(1u << program);
     c->node[node].program[program].kill_due_ns = 0;
     if (c->node[node].runs) return;
     if (c->driver->stopped) c->driver->stopped(c, node);
-    record_node_state(c, node, SAMPLE_NODE_DOWN);
+    record_node_state(c, node, SAMPLE_NODE_DOWN, cause);
 }
 
 /* Returns whether the status shows a bug in `harrow node`. Exit codes 0 to 2 (after SIGTERM, a disk error or unusable
@@ -226,24 +245,19 @@ static bool is_crash(int status) {
     return signal != SIGKILL && signal != SIGTERM && signal != SIGINT && signal != SIGHUP;
 }
 
-static void report_exit(struct cluster *c, uint8_t node, uint8_t program, int status, bool has_served) {
-    struct node_exit x = {.node = node, .kind = EXIT_OF_NODE, .starting = !has_served};
-    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL) x.kind = EXIT_KILLED;
-    if (c->target->transparent && WIFEXITED(status) && WEXITSTATUS(status) == NODE_ASSERTION) x.kind = EXIT_ASSERTION;
+static struct node_exit observe_exit(const struct cluster *c, uint8_t node, uint8_t program, int status) {
+    struct node_exit x = {.node = node, .phase = node_phase(c, node, program)};
+    x.signal = WIFSIGNALED(status) ? (uint8_t)WTERMSIG(status) : 0;
+    x.status = WIFEXITED(status) ? (uint8_t)WEXITSTATUS(status) : 0;
+    x.failed_assertion = c->target->transparent && x.status == NODE_ASSERTION;
     format_last_lines(c->host->node[node].log[program].path, c->node[node].program[program].log_start, 1, x.last_line,
                       sizeof x.last_line);
     /* A program says why it exits or aborts. Any other signal is unrelated to what it logged last. */
     if (WIFSIGNALED(status) && (WTERMSIG(status) != SIGABRT || !*x.last_line))
         snprintf(x.last_line, sizeof x.last_line, "%s", strsignal(WTERMSIG(status)));
     if (!*x.last_line) strcpy(x.last_line, "no message");
-    machine_on_exit(&c->machine, node, status);
-    c->host->ops->check_machine(c->host);
-    world_exit(&c->world, x, c->node[node].ended);
-}
-
-static bool may_exit_joining(const struct cluster *c, uint8_t node) {
-    const struct node *n = &c->node[node];
-    return n->id.incarnation && !n->has_served && !n->preparing && c->target->may_exit_joining;
+    x.subject = (uint8_t)subject_of_exit(&x);
+    return x;
 }
 
 void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
@@ -251,26 +265,33 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
     struct node *n = &c->node[node];
     struct program_state *p = &n->program[program];
     struct node_report report = c->driver->report(c, node);
-    bool crash = c->target->transparent && is_crash(status), ordered = p->kill_due_ns && !crash;
     inside_read(c);
+    struct node_exit x = observe_exit(c, node, program, status);
+    bool crash = c->target->transparent && is_crash(status);
+    bool ordered = x.phase.stopping && !crash && x.subject != SUBJECT_MEMORY;
     if (status == 0 && (n->restoring || (n->preparing && !ordered))) {
         if (n->restoring) log_node_event(c, node, "has restored the backup");
         n->restoring = n->preparing = false;
-        mark_stopped(c, node, program);
+        mark_stopped(c, node, program, NULL);
         node_restart(c, node);
         return;
     }
     if (report.status.up) p->restarts = 0;
-    describe_exit(c, node, program, status, ordered);
+    char *summary = describe_exit(c, node, program, status, ordered);
     n->exited_with_0 = status == 0;
     if (n->restoring && WIFEXITED(status) && WEXITSTATUS(status) == SHELL_NOT_FOUND)
         machine_fail(&c->machine, "this machine lacks a program that n%u needs: %s", node + 1u, n->ended);
     log_node_event(c, node, n->ended);
-    mark_stopped(c, node, program);
-    bool expected = WIFEXITED(status) && !crash && (node_is_leaving(c, node) || may_exit_joining(c, node));
-    if (!ordered && !expected) report_exit(c, node, program, status, report.has_served || p->has_served);
+    mark_stopped(c, node, program, summary);
+    free(summary);
+    bool expected = !x.signal && (x.phase.leaving || (x.phase.joining && c->target->may_exit_joining));
+    if (!ordered && !expected) {
+        machine_on_exit(&c->machine, node, status);
+        c->host->ops->check_machine(c->host);
+    }
+    world_exit(&c->world, x, n->ended);
     if (crash) cluster_violate(c, "assertion of a node", "n%u %s", node + 1u, n->ended);
-    p->stays_down = !ordered && (c->target->stays_down || node_is_removed(c, node));
+    p->stays_down = !x.phase.stopping && (c->target->stays_down || node_is_removed(c, node));
     if (!p->stays_down) restart_later(c, node, program);
 }
 
@@ -284,7 +305,7 @@ void nodes_kill(struct cluster *c, uint32_t nodes, uint32_t programs) {
     EACH_PLACE(node, nodes)
         EACH_PLACE(i, c->node[node].runs & programs) {
             if (c->driver->report(c, (uint8_t)node).status.up) c->node[node].program[i].restarts = 0;
-            mark_stopped(c, (uint8_t)node, (uint8_t)i);
+            mark_stopped(c, (uint8_t)node, (uint8_t)i, NULL);
         }
 }
 

@@ -57,7 +57,7 @@ static void observe_drift(struct sim *s) {
 static bool apply_condition(void *world, uint8_t node, enum fault_kind kind, const struct node_condition *c) {
     struct sim *s = world;
     struct sim_node *n = &s->node[node];
-    if (kind == FAULT_DISK) n->disk.condition = c->disk;
+    if (kind == FAULT_DISK) node_set_disk(n, c->disk);
     if (kind == FAULT_SLOW) n->slow_percent = c->slow_percent;
     if (kind == FAULT_CLOCK &&
         (c->clock.drift_ppm != n->clock.drift_ppm || c->clock.wall_offset_ns != n->clock.wall_offset_ns))
@@ -74,6 +74,7 @@ static struct fault_evidence collect_evidence(void *world, uint8_t node, const s
     struct sim *s = world;
     struct sim_node *n = &s->node[node];
     const struct disk_counters *d = &n->disk.counters;
+    world_note_disk(&s->world, node, d, s->now_ns);
     switch (spec->kind) {
     case FAULT_PAUSE:
     case FAULT_SLOW: return (struct fault_evidence){n->inputs_waited, n->inputs};

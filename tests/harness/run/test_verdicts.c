@@ -114,7 +114,8 @@ static void a_cluster_gets_more_time_where_harrow_was_late(void **state) {
 static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
-    struct scenario_check available = {.kind = CHECK_AVAILABLE, .name = "available", .within_ns = NS_PER_S / 2};
+    struct scenario_check available = {
+        .kind = CHECK_SERVICE, .name = "available", .service = {SERVICE_AVAILABLE, .limit_ns = NS_PER_S / 2}};
     b.scenario.checks = &available;
     b.scenario.checks_count = 1;
     b.fake->answer = writes_are_refused;
@@ -171,7 +172,8 @@ static struct fake_answer silent_for_a_while(struct fake *f, const struct histor
 static void expect_available(uint64_t silent_ns, uint32_t late_windows, enum verdict verdict) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
-    struct scenario_check available = {.kind = CHECK_AVAILABLE, .name = "available", .within_ns = 2 * NS_PER_S};
+    struct scenario_check available = {
+        .kind = CHECK_SERVICE, .name = "available", .service = {SERVICE_AVAILABLE, .limit_ns = 2 * NS_PER_S}};
     b.scenario.checks = &available;
     b.scenario.checks_count = 1;
     b.r->time_ns = 15 * NS_PER_S;
@@ -226,8 +228,7 @@ static void add_transaction(struct runner *r, const char *name, enum op_status s
     struct value list = history_list(h, step, 3), steps = history_list(h, &list, 1);
     uint32_t op = history_invoke(h, 0, 0, 100, 0, OP_TXN, NO_STRING, steps);
     history_complete(h, op, 1, status, VALUE_OF_NIL, reason ? history_intern(h, reason) : NO_STRING);
-    ARRAY_ROOM(r->seen.error_kinds, op, r->seen.error_kinds_capacity);
-    r->seen.error_kinds[op] = (uint8_t)kind;
+    h->error_kind[op] = (uint8_t)kind;
     requests_sent(r, 0, &(struct world_op){.op = op, .f = OP_TXN, .key = NO_STRING, .argument = steps}, 0);
     requests_ended(r, &(struct completion){.op = op, .status = status, .error_kind = kind});
 }
@@ -236,6 +237,7 @@ static void add_transaction(struct runner *r, const char *name, enum op_status s
 static void successful_reads_do_not_hide_transactions_that_never_wrote(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(4);
+    bench_connect(&b);
     add_transaction(b.r, "r", OP_OK, NULL, ERROR_OTHER);
     add_transaction(b.r, "append", OP_FAIL, "READONLY", ERROR_OTHER);
     add_transaction(b.r, "cas", OP_FAIL, "mismatch", ERROR_MISMATCH);
@@ -252,7 +254,8 @@ static struct fake_answer nothing_is_allowed(struct fake *f, const struct histor
 static void a_third_party_system_that_never_answered_is_not_blamed(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
-    struct scenario_check available = {.kind = CHECK_AVAILABLE, .name = "available", .within_ns = NS_PER_S / 2};
+    struct scenario_check available = {
+        .kind = CHECK_SERVICE, .name = "available", .service = {SERVICE_AVAILABLE, .limit_ns = NS_PER_S / 2}};
     b.r->target = target_of("redis");
     b.scenario.checks = &available;
     b.scenario.checks_count = 1;

@@ -168,7 +168,7 @@ static void every_field_is_read(void **state) {
     assert_string_equal(c->checks[0].model, "kv");
     assert_string_equal(c->checks[1].model, "append");
     assert_string_equal(c->checks[2].model, "counter");
-    assert_true(c->checks[3].during && c->checks[3].within_ns == 4 * NS_PER_S);
+    assert_true(c->checks[3].service.during && c->checks[3].service.limit_ns == 4 * NS_PER_S);
     assert_int_equal(c->checks[4].service.percentiles[0].ns, 250 * NS_PER_MS);
     assert_int_equal(c->checks[5].kind, CHECK_LUA);
     assert_string_equal(c->checks[5].name, "mine");
@@ -679,6 +679,7 @@ static void every_fault_of_links_takes_a_filter(void **state) {
         "partition.majority_minority { leader = 'minority', filter = 'udp' }",
         "partition.ring { filter = 'udp' }",
         "partition.bridge(nil, { filter = 'udp' })",
+        "partition.link(1, nil, { filter = 'udp' })",
         "partition.one_way(1, nil, { filter = 'udp' })",
         "partition.groups({ { 1 } }, { filter = 'udp' })",
         "network.delay { filter = 'udp' }",
@@ -700,7 +701,7 @@ static void every_fault_of_links_takes_a_filter(void **state) {
         struct error e = {""};
         struct script *s = load_text(scenario, NULL, &e);
         assert_non_null(s);
-        assert_int_equal(script_scenario(s)->needs & ~FAULT_CORRUPTION, 1u << FAULT_LINK | FAULT_LINK_FILTERS);
+        assert_int_equal(script_rehearse_needs(s) & ~FAULT_CORRUPTION, 1u << FAULT_LINK | FAULT_LINK_FILTERS);
         script_free(s);
         free(scenario);
     }

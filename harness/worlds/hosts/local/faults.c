@@ -32,15 +32,21 @@ bool local_apply_condition(struct host *h, uint8_t node, enum fault_kind kind, c
     return observed;
 }
 
-struct disk_counters local_sync_counters(const struct local_node *n) {
-    struct disk_counters sum = {0};
-    for (struct local_program *p = NULL; (p = next_program(n, p));) {
-        struct disk_counters one = process_sync_counters(p->process);
-        sum.syncs += one.syncs;
-        sum.sync_errors += one.sync_errors;
-        sum.syncs_lied += one.syncs_lied;
-        sum.syncs_stalled += one.syncs_stalled;
-    }
+void local_add_syncs(struct disk_counters *sum, const struct local_program *p) {
+    struct disk_counters one = process_sync_counters(p->process);
+    sum->syncs += one.syncs;
+    sum->sync_errors += one.sync_errors;
+    sum->syncs_lied += one.syncs_lied;
+    sum->syncs_stalled += one.syncs_stalled;
+}
+
+struct disk_counters local_count_disk(struct host *h, uint8_t node) {
+    const struct local_node *n = &local_of(h)->node[node];
+    struct disk_counters sum = n->ended_syncs;
+    if (h->node[node].filesystem)
+        filesystem_counters(h->node[node].filesystem, &sum);
+    else
+        for (struct local_program *p = NULL; (p = next_program(n, p));) local_add_syncs(&sum, p);
     return sum;
 }
 
@@ -62,10 +68,9 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
         return (struct fault_evidence){stops, at_end};
     case FAULT_CLOCK: return (struct fault_evidence){at_end && clock_is_skewed(n, &spec->clock), at_end};
     case FAULT_DISK:
-        d = local_sync_counters(n);
-        if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
+        d = local_count_disk(h, node);
         struct fault_evidence e = disk_evidence(&d);
-        if (spec->disk.io_delay_ns) e.affected += d.writes + d.reads;
+        if (e.offered < e.affected) e.offered = e.affected; /* a write counts only when it has ended */
         return e;
     default: return (struct fault_evidence){0};
     }
@@ -90,10 +95,9 @@ int local_set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     if (on && *rule) switch_rule_remove(h->net_switch, *rule);
     if (on) *rule = 0;
     if (on || *rule) return 0;
-    for (uint32_t other = 0; other < l->network.endpoints; other++) {
-        links[node] |= 1u << other;
-        links[other] |= 1u << node;
-    }
+    for (uint32_t other = 0; other < regions_endpoints(&l->config->regions, l->nodes); other++)
+        links[other] = 1u << node;
+    links[node] = first_nodes(l->network.endpoints); /* the observer gets no answer either */
     *rule = switch_rule_add(h->net_switch, links, &(struct link_condition){.cut = true}, NULL, e);
     return *rule ? 0 : -1;
 }

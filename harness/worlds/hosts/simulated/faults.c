@@ -4,13 +4,26 @@
 #define SLOW_PERIOD_NS (100 * NS_PER_MS) /* a slow node runs for only a part of each period */
 #define READ_CACHE_NS (10 * NS_PER_MS)   /* how long the page cache keeps a read during a read fault */
 
+static_assert(OBSERVER_ENDPOINT == KERNEL_OBSERVER, "the kernel gets the observer's endpoint as a host");
+
+/* The observer is on the machine of the first clients. It shares each of their links until a fault reaches that, and
+ * from then on has a copy that no fault changes. */
+static struct simulated_link *link_between(struct simulated *s, uint8_t from, uint8_t to) {
+    struct simulated_link *shared =
+        &s->links[from == OBSERVER_ENDPOINT ? s->nodes : from][to == OBSERVER_ENDPOINT ? s->nodes : to];
+    return shared->has_had_fault ? &s->links[from][to] : shared;
+}
+
 static void refresh_link_conditions(struct simulated *s) {
     for (uint8_t from = 0; from < s->endpoints; from++) {
         for (uint8_t to = 0; to < s->endpoints; to++) {
             struct simulated_link *l = &s->links[from][to];
+            if (!l->has_had_fault && from == s->nodes) s->links[OBSERVER_ENDPOINT][to] = *l;
+            if (!l->has_had_fault && to == s->nodes) s->links[from][OBSERVER_ENDPOINT] = *l;
             l->condition =
                 (struct link_condition){.jitter_ns = s->config->jitter_ns, .rate_bytes_per_s = s->config->bandwidth};
             l->faults = faults_on_link(s->host.user.faults, from, to, &l->condition);
+            l->has_had_fault |= l->faults > 0;
         }
     }
 }
@@ -32,7 +45,7 @@ int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, st
 /* Decides the fate of a packet, and counts it. Returns how many copies arrive. */
 static uint32_t links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size, uint64_t delay_ns[2]) {
     struct simulated *s = ctx;
-    struct simulated_link *l = &s->links[from][to];
+    struct simulated_link *l = link_between(s, from, to);
     struct frame_fate fate = frame_decide(&l->condition, l->base_ns, &s->network_prng);
     uint64_t now = kernel_now(s->kernel);
     bool is_limited = link_queue_limit(&l->queue, l->condition.rate_bytes_per_s, now, size, &fate);
@@ -49,11 +62,12 @@ static uint32_t links_on_packet(void *ctx, uint8_t from, uint8_t to, size_t size
 }
 
 static bool links_is_impaired(void *ctx, uint8_t from, uint8_t to) {
-    const struct simulated_link *l = &((struct simulated *)ctx)->links[from][to];
+    const struct simulated_link *l = link_between(ctx, from, to);
     return l->faults || l->condition.rate_bytes_per_s;
 }
 
 static void links_describe(void *ctx, uint8_t from, uint8_t to, struct buffer *line) {
+    if (from == OBSERVER_ENDPOINT || to == OBSERVER_ENDPOINT) return;
     faults_print_link(((const struct simulated *)ctx)->host.user.faults, from, to, line);
 }
 
@@ -66,7 +80,7 @@ static void links_on_data(void *ctx, uint8_t *data, size_t size) {
 
 static bool links_on_arrival(void *ctx, uint8_t from, uint8_t to, uint64_t sent_ns) {
     struct simulated *s = ctx;
-    if (!s->links[from][to].condition.cut) {
+    if (!link_between(s, from, to)->condition.cut) {
         if (from < s->nodes && to < s->nodes)
             world_report_if_late(s->world, from, to, kernel_now(s->kernel) - sent_ns, s->links[from][to].base_ns);
         return true;
@@ -83,8 +97,8 @@ int simulated_refuse_fault(struct host *h, const struct fault_spec *spec, struct
     if (h->node[0].filesystem || (spec->kind != FAULT_POWER && !fails)) return 0;
     if (h->user.world->no_fuse) return error_set(e, "this fault needs FUSE: %s", h->user.world->no_fuse);
     return error_set(
-        e, "the nodes have plain disks, because the text of the scenario names no disk fault; call one by its "
-           "full name, such as disk.power_loss or disk.error");
+        e, "the nodes have plain disks, because harrow could not foresee this fault; build a disk fault outside of "
+           "the nemesis, as in local fault = disk.power_loss(1)");
 }
 
 static void pause_or_resume(struct simulated *s, uint8_t node) {
@@ -140,6 +154,7 @@ bool simulated_apply_condition(struct host *h, uint8_t node, enum fault_kind kin
         struct disk_condition errors = c->disk;
         errors.sync_stall_ns = errors.io_delay_ns = 0; /* cleared, or the file system would wait in real time */
         n->stall_ns = c->disk.sync_stall_ns + c->disk.io_delay_ns;
+        if (n->stall_ns < DISK_HANG_NS) kernel_end_hanging_syncs(s->kernel, node);
         if (h->node[node].filesystem) filesystem_condition(h->node[node].filesystem, &errors);
         if (!n->expires_reads) expire_reads(s, node);
     }
@@ -163,20 +178,24 @@ static uint64_t faults_on_sync(void *ctx, uint8_t node) {
     return duration_ns + n->stall_ns;
 }
 
+struct disk_counters simulated_count_disk(struct host *h, uint8_t node) {
+    const struct simulated_node *n = &simulated_of(h)->node[node];
+    struct disk_counters d = {0};
+    if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
+    d.syncs = n->syncs; /* includes those of files outside the disk */
+    d.syncs_stalled = n->syncs_disturbed;
+    return d;
+}
+
 struct fault_evidence simulated_evidence(struct host *h, uint8_t node, const struct fault_spec *spec, bool at_end) {
     const struct simulated *s = simulated_of(h);
     const struct simulated_node *n = &s->node[node];
-    struct disk_counters d = {0};
+    struct disk_counters d = simulated_count_disk(h, node);
     switch (spec->kind) {
     case FAULT_SLOW: return (struct fault_evidence){n->slices, at_end};
     case FAULT_PREEMPT: return kernel_preemptions(s->kernel, node);
     case FAULT_CLOCK: return (struct fault_evidence){at_end && kernel_is_running(s->kernel, node), at_end};
-    case FAULT_DISK:
-        if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
-        d.syncs = n->syncs; /* includes those of files outside the disk */
-        struct fault_evidence e = disk_evidence(&d);
-        e.affected += n->syncs_disturbed;
-        return e;
+    case FAULT_DISK: return disk_evidence(&d);
     default: return (struct fault_evidence){0};
     }
 }

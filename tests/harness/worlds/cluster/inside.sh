@@ -85,6 +85,9 @@ check_moments() {
     expect_says "and aims faults at them" "$out" 'when = "(sends|never .+seen.+)", '
     sed -i 's/logs = .*//' store.lua
     go
+    expect_run "a function cannot await a moment of a target without any" 254 'has no faults aimed at moments'
+    prepare 'sleep 100' '' 'nemesis = every { when = "sends", fault = process.kill("there") },'
+    go
     expect_run "a target without moments is refused" 254 'needs faults aimed at moments'
 }
 
@@ -134,12 +137,12 @@ check_assertions_about_the_disk() {
     fault=$(at 0.5 'disk.full(1)')
     for error in 'write log: input/output error' 'No space left on device (os error 28)'; do
         quoting=$(assertion reachability false true true 'cannot append' "{\"err\": \"$error\"}")
-        try "sleep 0.55; $quoting >$sdk" '' "$fault"
+        try "sleep 0.55; echo a >data/log; $quoting >$sdk" '' "$fault"
         expect_run "a disk fault explains an assertion with \"$error\"" '[02]' 'assertions +valid .*disk full explains'
     done
     try "$quoting >$sdk" '' "$fault"
     expect_run "but not one before the fault" 1 'why +assertions: "cannot append"'
-    try "sleep 0.55; { $quoting; $broken; } >$sdk" '' "$fault"
+    try "sleep 0.55; echo a >data/log; { $quoting; $broken; } >$sdk" '' "$fault"
     expect_run "nor an assertion about anything else" 1 'why +assertions: "indices grow"'
 }
 

@@ -1,0 +1,201 @@
+/* The checks of what nodes do and say: invariants, exits, logs, assertions and terms. */
+#include "harness/run/judge/judge.h"
+
+#include <signal.h>
+
+#include "history/logs.h"
+
+#define EXITS_NAMED_MAX 3u
+#define LOG_LINE_KINDS (1u << FAILURE_LINE | 1u << FAILURE_PANIC)
+
+static void locate(struct check_result *out, uint8_t node, uint64_t time_ns) {
+    out->nodes |= 1u << node;
+    result_period(out, time_ns, time_ns);
+}
+
+struct check_result invariants_check(const struct facts *f) {
+    static const char name[] = "invariants";
+    const struct exit_facts *x = &f->exits;
+    if (!x->looks_inside || !x->bundled) return NOTHING_TO_REPORT;
+    if (x->invariant && x->violation) {
+        struct check_result out = check_result_new(name, VERDICT_INVALID, "%s: %s", x->invariant, x->violation);
+        snprintf(out.rule, sizeof out.rule, "%s", x->invariant);
+        anomaly_append(&out, x->invariant, strlen(x->invariant));
+        if (!x->names_cause) return out;
+        anomaly_append(&out, ": ", 2);
+        anomaly_append(&out, x->violation, node_message_summary_size(x->violation));
+        return out;
+    }
+    if (!x->has_oracle)
+        return check_result_new(
+            name, VERDICT_VALID,
+            "no node crashed or failed an assertion; with real processes, harrow checks no invariants between nodes");
+    if (x->restored)
+        return check_result_new(name, VERDICT_VALID, "checked only until the restore, which undoes commits");
+    return check_result_new(name, VERDICT_VALID, "%lu events checked", x->events);
+}
+
+void name_log_line(struct check_result *out, const char *event, const char *line) {
+    struct buffer kind = {0};
+    char *words = xstrdup(line), *mark = strstr(words, "\u2026");
+    if (mark && strcmp(mark, "\u2026") == 0) *mark = 0; /* that the line was cut is no part of the cause */
+    log_kind(words, &kind);
+    free(words);
+    result_anomaly(out, "%s: %s", event, kind.size ? (char *)kind.data : "no message");
+    mark_if_cut(out->anomaly, sizeof out->anomaly);
+    buffer_free(&kind);
+}
+
+/* Names an exit after the first failure that the node has logged since its previous exit, such as a panic, because the
+ * last line is then a part of the stack trace. */
+void name_exit(const struct facts *f, const struct node_exit *x, const char *event, struct check_result *out) {
+    const char *line = *x->last_line ? x->last_line : history_text(f->history, x->text);
+    uint64_t since_ns = 0;
+    for (const struct node_exit *earlier = f->exits.exits; earlier < x; earlier++)
+        if (earlier->node == x->node) since_ns = earlier->time_ns;
+    for (size_t i = f->exits.failures_count; i-- > 0;) {
+        const struct node_failure *logged = &f->exits.failures[i];
+        if (LOG_LINE_KINDS >> logged->kind & 1 && logged->node == x->node && logged->time_ns > since_ns &&
+            logged->time_ns <= x->time_ns)
+            line = history_text(f->history, logged->text);
+    }
+    name_log_line(out, event, line);
+}
+
+/* Appends the exits that are not routine, with their excuses. */
+static void append_exits(const struct facts *f, struct check_result *out) {
+    size_t count = 0;
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *x = &f->exits.exits[i];
+        if (exit_is_routine(f, x) || count++ >= EXITS_NAMED_MAX) continue;
+        const char *excuse = exit_excuse(f, x);
+        detail_append(out, "%sn%u at %.1f s", count > 1 ? ", " : "", x->node + 1u, ns_to_seconds(x->time_ns));
+        if (excuse) detail_append(out, " (%s)", excuse);
+    }
+    if (count > EXITS_NAMED_MAX) detail_append(out, " and %zu more", count - EXITS_NAMED_MAX);
+}
+
+static enum verdict exit_verdict(const struct facts *f, const struct node_exit *x) {
+    return exit_excuse(f, x) ? VERDICT_VALID : x->signal == SIGKILL ? VERDICT_UNKNOWN : VERDICT_INVALID;
+}
+
+/* The world restarts a process that ended by itself, so other checks may miss that. */
+struct check_result exits_check(const struct facts *f) {
+    const struct node_exit *worst = NULL;
+    struct range unexcused = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *x = &f->exits.exits[i];
+        if (exit_is_routine(f, x)) continue;
+        enum verdict verdict = exit_verdict(f, x);
+        if (!worst || verdict > exit_verdict(f, worst)) worst = x;
+        unexcused.least += verdict == VERDICT_INVALID;
+        unexcused.greatest += verdict != VERDICT_VALID;
+        count++;
+    }
+    if (!worst) return NOTHING_TO_REPORT;
+
+    struct check_result out = unexcused.greatest
+                                  ? check_result_new("exits", VERDICT_VALID, "no fault explains %lu exit%s",
+                                                     unexcused.greatest, plural(unexcused.greatest))
+                                  : check_result_new("exits", VERDICT_VALID, "%zu exit%s: ", count, plural(count));
+    out.measured = count_measurement(unexcused, 0, "exits without an excuse");
+    out.verdict = measurement_verdict(out.measured);
+    if (out.verdict == VERDICT_VALID) append_exits(f, &out);
+    detail_append(&out, "; n%u at %.1f s: %s", worst->node + 1u, ns_to_seconds(worst->time_ns),
+                  history_text(f->history, worst->text));
+    locate(&out, worst->node, worst->time_ns);
+    if (out.verdict != VERDICT_VALID && count > 1) {
+        detail_append(&out, "; all exits: ");
+        append_exits(f, &out);
+    }
+    if (out.verdict == VERDICT_UNKNOWN) out.reason = "harrow cannot tell who sent a SIGKILL";
+    if (out.verdict != VERDICT_INVALID) return out;
+
+    name_exit(f, worst, "a node crashed", &out);
+    if (worst->subject == SUBJECT_MEMORY)
+        out.explanation = xstrdup("Nothing excuses a memory fault: no program has one on purpose.\n");
+    else if (f->exits.has_target_file)
+        out.explanation = xstrdup("If these nodes exit by design, write may_exit = true in the target file.\n");
+    return out;
+}
+
+static struct check_result describe_failure(const struct facts *f, const char *name, struct range unexcused,
+                                            const struct node_failure *failure) {
+    const char *text = history_text(f->history, failure->text);
+    int summary = (int)(failure->summary_size ? strnlen(text, failure->summary_size) : strlen(text));
+    struct measurement measured = count_measurement(unexcused, 0, "failures without an excuse");
+    struct check_result out =
+        check_result_new(name, measurement_verdict(measured), "%.*s (n%u at %.1f s)%s", summary, text,
+                         failure->node + 1u, ns_to_seconds(failure->time_ns), text + summary);
+    out.measured = measured;
+    locate(&out, failure->node, failure->time_ns);
+    if (LOG_LINE_KINDS >> failure->kind & 1) name_log_line(&out, "a node logged a failure", text);
+    if (failure->kind == FAILURE_ASSERTION) anomaly_append(&out, text, (size_t)summary);
+    return out;
+}
+
+/* Judges the failures whose kind is in the mask `kinds`. One of the kind `wrong` may hide any number of them. */
+static struct check_result judge_failures(const struct facts *f, const char *name, uint32_t kinds,
+                                          enum failure_kind wrong) {
+    const struct node_failure *unexcused = NULL, *excused = NULL, *unread = NULL;
+    uint64_t unexcused_count = 0, excused_count = 0;
+    for (size_t i = 0; i < f->exits.failures_count && f->exits.looks_inside; i++) {
+        const struct node_failure *failure = &f->exits.failures[i];
+        if (failure->kind == wrong && !unread) unread = failure;
+        if (!(kinds >> failure->kind & 1)) continue;
+        bool has_excuse = failure_excuse(f, failure);
+        if (has_excuse && excused_count++ == 0) excused = failure;
+        if (!has_excuse && unexcused_count++ == 0) unexcused = failure;
+    }
+    struct range count = {unexcused_count, unread ? UNBOUNDED : unexcused_count};
+    if (unexcused || unread) return describe_failure(f, name, count, unexcused ? unexcused : unread);
+    if (!excused) return NOTHING_TO_REPORT;
+
+    struct check_result out = describe_failure(f, name, count, excused);
+    detail_append(&out, ", which %s explains", failure_excuse(f, excused));
+    result_left_out(&out, excused_count - 1, "failures after that", "also explained");
+    return out;
+}
+
+struct check_result logs_check(const struct facts *f) {
+    return judge_failures(f, "logs", LOG_LINE_KINDS, FAILURE_WRONG_PATTERN);
+}
+
+struct check_result assertions_check(const struct facts *f) {
+    struct check_result out = judge_failures(f, "assertions", 1u << FAILURE_ASSERTION, FAILURE_WRONG_ASSERTION);
+    if (out.name || !f->exits.looks_inside || !f->exits.has_assertions) return out;
+    return check_result_new("assertions", VERDICT_VALID, "the nodes evaluated assertions, and none was broken");
+}
+
+struct check_result terms_check(const struct facts *f) {
+    const struct exit_facts *x = &f->exits;
+    if (!x->looks_inside || !x->exact_terms) return NOTHING_TO_REPORT;
+    struct check_result out = NOTHING_TO_REPORT;
+    struct map64 leaders = {0};
+    uint64_t terms = 0, rivals = 0;
+    for (size_t i = 0; i < x->claims_count; i++) {
+        const struct term_claim *c = &x->claims[i];
+        bool is_new;
+        uint64_t *leader = map64_put(&leaders, hash_mix(c->restores, c->term), &is_new);
+        terms += is_new;
+        if (is_new) *leader = c->node;
+        if (*leader == c->node || rivals++) continue;
+        out = check_result_new("terms", VERDICT_INVALID, "n%lu and n%u both led term %lu (n%u at %.1f s)", *leader + 1,
+                               c->node + 1u, c->term, c->node + 1u, ns_to_seconds(c->time_ns));
+        result_anomaly(&out, "a term had two leaders");
+        out.nodes = 1u << *leader;
+        locate(&out, c->node, c->time_ns);
+    }
+    map64_free(&leaders);
+
+    if (terms == 0) {
+        out = check_result_new("terms", VERDICT_UNKNOWN, "`status` never reported a leader with a term above 0");
+        out.not_exercised = true;
+    } else if (rivals == 0) {
+        out = check_result_new("terms", VERDICT_VALID, "%lu term%s with one leader", terms, plural(terms));
+        result_judged(&out, terms, "terms");
+    }
+    out.measured = count_measurement((struct range){rivals, rivals}, 0, "further leaders of a term");
+    return out;
+}

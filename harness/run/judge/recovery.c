@@ -1,0 +1,422 @@
+/* The check `recovers`. Each wait after the faults gives a range and a result of its own. The check has the sum of
+ * the ranges, and the words of the first wait with the worst verdict, since later ones may only be its effects. */
+#include "harness/run/judge/recovery.h"
+
+#include <sys/param.h>
+
+#include "harness/run/judge/judge.h"
+
+#define PROGRESS_PARTS 4u                /* a node is catching up if it gained in the last such part of the limit */
+#define RESTART_WITHIN_NS (2 * NS_PER_S) /* a node that exited is restarted within this time */
+
+static const struct range unproven = {0, UNBOUNDED};
+
+struct judgement {
+    const struct facts *f;
+    struct range sum;
+    struct range floor;        /* from times that cannot be added to the others */
+    struct check_result worst; /* without a name while every wait has got what it waited for */
+};
+
+static const char *or_empty(const char *text) {
+    return text ? text : "";
+}
+
+static struct check_result blank_result(void) {
+    return check_result_new("recovers", VERDICT_UNKNOWN, "%s", "");
+}
+
+static struct phrase show_moment(const struct facts *f, uint64_t time_ns) {
+    const char *since = "the workload ended";
+    for (uint32_t i = 0; i < f->history->faults_count; i++)
+        if (f->history->faults[i].end_ns >= f->end_ns) since = "the last fault ended";
+    return show("%.1f s after %s", ns_to_seconds(time_ns - f->recovery.healed_ns), since);
+}
+
+/* What was still missing at one moment came at least a nanosecond later. */
+static struct range wait_range(const struct facts *f, struct wait w, bool delivered) {
+    uint64_t least =
+        w.missing_ns >= w.from_ns && w.missing_ns ? time_between(&f->late, w.from_ns, w.missing_ns).least + 1 : 0;
+    uint64_t greatest = delivered ? w.until_ns - w.from_ns : UNBOUNDED;
+    return (struct range){least < greatest ? least : greatest, greatest};
+}
+
+static void add_time(struct judgement *j, struct range ns) {
+    j->sum.least += ns.least;
+    if (__builtin_add_overflow(j->sum.greatest, ns.greatest, &j->sum.greatest)) j->sum.greatest = UNBOUNDED;
+}
+
+static void keep_if_worst(struct judgement *j, struct range ns, struct check_result result) {
+    result.verdict = measurement_verdict(time_measurement(ns, j->f->recovery.limit_ns));
+    if (j->worst.name && result.verdict <= j->worst.verdict) {
+        check_result_free(&result);
+        return;
+    }
+    check_result_free(&j->worst);
+    j->worst = result;
+}
+
+static void add_result(struct judgement *j, struct range ns, struct check_result result) {
+    add_time(j, ns);
+    keep_if_worst(j, ns, result);
+}
+
+static void append_times(const struct facts *f, struct wait w, struct check_result *out) {
+    detail_append(out, " (%s)", show_moment(f, w.until_ns).text);
+    result_period(out, w.from_ns, w.until_ns);
+}
+
+static void append_lateness(const struct facts *f, uint64_t from_ns, uint64_t to_ns, struct check_result *out) {
+    uint64_t late_ns = lateness_between(&f->late, from_ns, to_ns);
+    if (late_ns)
+        detail_append(out, ", but %s for %.1f s of that time; %s", f->late.cause, ns_to_seconds(late_ns), f->late.cure);
+}
+
+/* Adds a wait that harrow has given up. `result` says what was missing. */
+static void add_failure(struct judgement *j, struct wait w, struct check_result result) {
+    struct range ns = wait_range(j->f, w, false);
+    append_times(j->f, w, &result);
+    if (ns.least <= j->f->recovery.limit_ns) append_lateness(j->f, w.from_ns, w.until_ns, &result);
+    add_result(j, ns, result);
+}
+
+static uint32_t dead_nodes(const struct health_facts *h) {
+    uint32_t dead = 0;
+    EACH_PLACE(node, h->wait.began ? h->members : 0) {
+        const struct node_view *n = &h->nodes[node];
+        bool stays_down = n->exited && h->wait.until_ns >= n->exited_ns + RESTART_WITHIN_NS;
+        if (!n->up && (stays_down || n->exits >= 2)) dead |= 1u << node;
+    }
+    return dead;
+}
+
+static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) {
+    const struct facts *f = j->f;
+    uint32_t dead = dead_nodes(h);
+    if (!dead) return;
+    uint32_t node = (uint32_t)__builtin_ctz(dead);
+    const char *message = or_empty(h->nodes[node].message);
+    struct check_result out = blank_result();
+    out.nodes = dead;
+    detail_append(&out, "n%u is down%s%s", node + 1, *message ? ": " : "", message);
+    append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = h->wait.until_ns}, &out);
+
+    /* Only a process has a last line. A simulated replica that cannot start has no exit, just this message. */
+    name_log_line(&out, "a node stays down", message);
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *x = &f->exits.exits[i];
+        if (x->node == node && *x->last_line) name_exit(f, x, "a node stays down", &out);
+    }
+    struct range down = {h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED};
+    j->floor = range_max(j->floor, down);
+    keep_if_worst(j, down, out);
+}
+
+/* Some systems stop working after a failed write, where others exit, and wait for an operator to restart them. Returns
+ * such nodes, and those that may depend on them. A working node shows that its group does not. */
+static uint32_t nodes_awaiting_restart(const struct facts *f, const struct health_facts *h) {
+    uint32_t working = 0, idle = 0, failed = 0, dependent = 0;
+    EACH_PLACE(node, h->members) {
+        const struct node_view *n = &h->nodes[node];
+        if (!node_problem(&f->recovery, h, 1u << node).kind)
+            working |= 1u << node;
+        else if (n->third_party && !n->exited && !n->paused)
+            idle |= 1u << node;
+    }
+    EACH_PLACE(node, idle) {
+        if (was_delivered(f, DELIVERY_WRITE_ERROR, (uint8_t)node, h->nodes[node].started_ns)) failed |= 1u << node;
+        if (!(h->nodes[node].group & working)) dependent |= 1u << node;
+    }
+    return failed ? failed | dependent : 0;
+}
+
+static uint32_t gaining_nodes(const struct recovery_facts *v, const struct health_facts *h, uint32_t *behind) {
+    uint32_t gaining = *behind = 0;
+    EACH_PLACE(node, h->members) {
+        uint64_t gained_ns = h->nodes[node].gained_ns;
+        if (health_backlog(v, h, node)) *behind |= 1u << node;
+        if (gained_ns && h->wait.until_ns - gained_ns <= v->limit_ns / PROGRESS_PARTS) gaining |= 1u << node;
+    }
+    return gaining & *behind;
+}
+
+static void judge_health(struct judgement *j, const struct health_facts *h) {
+    const struct recovery_facts *v = &j->f->recovery;
+    struct health_problem p = health_problem(v, h);
+    if (!p.kind) {
+        struct range ns = wait_range(j->f, h->wait, true);
+        EACH_PLACE(node, h == &v->replicas ? h->members : 0)
+            if (h->nodes[node].gained_ns) ns.least = 0; /* or a slower replica would get a better verdict */
+        add_time(j, ns);
+        return;
+    }
+
+    uint32_t excused = nodes_awaiting_restart(j->f, h), behind, gaining = gaining_nodes(v, h, &behind);
+    struct health_problem other = node_problem(v, h, h->members & ~excused);
+    if (excused && other.kind) p = other;
+    /* In some protocols, a node must fetch the latest state before it can lead. */
+    bool catches_up =
+        gaining && (p.kind == HEALTH_NO_LEADER || (p.kind == HEALTH_BEHIND && !(behind & ~excused & ~gaining)));
+    struct check_result out = blank_result();
+    health_describe(v, h, p, &out);
+    if (p.kind == HEALTH_NO_INDEX) {
+        add_result(j, unproven, out);
+        return;
+    }
+    if (!catches_up && (!excused || other.kind)) {
+        add_failure(j, h->wait, out);
+        return;
+    }
+
+    append_times(j->f, h->wait, &out);
+    detail_append(
+        &out, catches_up ? ", but the nodes were still catching up; set a longer `settle`"
+                         : ", but a node whose writes failed may be waiting for a restart; kill it after that fault");
+    out.reason = catches_up ? "a node was still catching up" : "a node may need a restart after failed writes";
+    add_result(j, unproven, out);
+}
+
+static bool has_waited(const struct request_wait *q, uint32_t nodes) {
+    return q->served && !q->refused ? q->tries > FREE_TRIES && q->tries > nodes : q->tries > 0;
+}
+
+static bool is_unserved(const struct request_wait *q) {
+    return q->tries && !q->served && !q->may_fail;
+}
+
+static struct wait wait_of(const struct request_wait *q) {
+    return (struct wait){true, q->from_ns, q->failed_ns, q->failed_ns};
+}
+
+static void judge_served_request(struct judgement *j, const struct request_wait *q) {
+    if (!q->served || q->tries < 2) return;
+    struct range ns = time_between(&j->f->late, q->from_ns, q->failed_ns);
+    if (has_waited(q, j->f->nodes))
+        add_time(j, ns);
+    else
+        j->floor.greatest = MAX(j->floor.greatest, ns.greatest);
+}
+
+static void judge_final_reads(struct judgement *j) {
+    const struct final_read_facts *reads = &j->f->recovery.final_reads;
+    const struct request_wait *q = &reads->wait;
+    judge_served_request(j, q);
+    if (is_unserved(q)) {
+        struct check_result out = blank_result();
+        out.nodes = q->node == NODE_NONE ? 0 : 1u << q->node;
+        result_anomaly(&out, "final reads fail");
+        detail_append(&out, "%u final read%s failed after %u tr%s; the first one, %s: %s", reads->failed,
+                      plural(reads->failed), q->tries, q->tries == 1 ? "y" : "ies",
+                      (out.nodes ? show("on n%u", q->node + 1u) : show("of key %s", or_empty(q->key))).text,
+                      or_empty(q->error));
+        add_failure(j, wait_of(q), out);
+    }
+    if (!reads->stalled_ns) return;
+    struct check_result out = blank_result();
+    detail_append(&out, "no final read succeeded for %.0f s, so harrow did not read the remaining keys",
+                  ns_to_seconds(reads->stalled_ns));
+    add_result(j, unproven, out);
+}
+
+static bool is_left_out(const struct history *h, const struct request_wait *q) {
+    if (q->served || is_unserved(q)) return false;
+    return !q->tries || !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
+}
+
+static void judge_probe(struct judgement *j, const struct request_wait *q) {
+    judge_served_request(j, q);
+    if (q->served || is_left_out(j->f->history, q)) return;
+    const char *name = or_empty(q->name);
+    struct check_result out = blank_result();
+    if (q->may_fail) {
+        detail_append(&out, "no %s succeeds any more; repeating one gives: %s", name, or_empty(q->error));
+        add_result(j, unproven, out);
+        return;
+    }
+    out.nodes = q->node == NODE_NONE ? 0 : 1u << q->node;
+    result_anomaly(&out, "no %s succeeds through %s node", name, out.nodes ? "a" : "any");
+    detail_append(&out, "no %s%s%s succeeds through %s; the last try: %s", name, q->key ? " of key " : "",
+                  or_empty(q->key), out.nodes ? node_names_of(out.nodes).text : "any node", or_empty(q->error));
+    add_failure(j, wait_of(q), out);
+}
+
+struct digest_problem digest_problem(const struct recovery_facts *v) {
+    struct digest_problem p = {DIGESTS_EQUAL};
+    for (uint32_t node = 0; node < NODES_MAX && v->digest_wait.began; node++) {
+        const struct digest_view *d = &v->digests[node];
+        if (d->missing) p = (struct digest_problem){DIGESTS_INCOMPLETE, node, node};
+        EACH_PLACE(other, d->known ? d->group & mask_of_first(node) : 0) {
+            if (!v->digests[other].known) continue;
+            if (strcmp(or_empty(v->digests[other].version), or_empty(d->version)) != 0)
+                p = (struct digest_problem){DIGESTS_OF_TWO_VERSIONS, other, node};
+            else if (v->digests[other].hash != d->hash)
+                return (struct digest_problem){DIGESTS_DIFFER, other, node};
+        }
+    }
+    return p;
+}
+
+static void judge_digests(struct judgement *j) {
+    const struct recovery_facts *v = &j->f->recovery;
+    struct digest_problem p = digest_problem(v);
+    if (p.kind == DIGESTS_EQUAL) {
+        add_time(j, wait_range(j->f, v->digest_wait, true));
+        return;
+    }
+
+    const struct digest_view *a = &v->digests[p.first], *b = &v->digests[p.second];
+    const char *version = or_empty(a->version);
+    struct check_result out = blank_result();
+    out.nodes = 1u << p.first | 1u << p.second;
+    if (p.kind == DIGESTS_DIFFER) {
+        result_anomaly(&out, "the states of two nodes differ");
+        detail_append(&out, "the states of n%u and n%u differ%s%s; their digests are %s and %s", p.first + 1,
+                      p.second + 1, *version ? " at version " : "", version, or_empty(a->text), or_empty(b->text));
+        add_failure(j, v->digest_wait, out);
+        return;
+    }
+    if (p.kind == DIGESTS_INCOMPLETE)
+        detail_append(&out, "n%u gave no digest of its state: %.300s", p.first + 1, or_empty(a->text));
+    else
+        detail_append(&out, "the digests cannot be compared: n%u is at version %s, and n%u at %s", p.first + 1, version,
+                      p.second + 1, or_empty(b->version));
+    add_result(j, unproven, out);
+}
+
+static bool has_compared_digests(const struct recovery_facts *v) {
+    uint32_t known = 0;
+    for (uint32_t node = 0; node < NODES_MAX; node++) {
+        if (v->digests[node].known && v->digests[node].group & known) return true;
+        known |= (uint32_t)v->digests[node].known << node;
+    }
+    return false;
+}
+
+static bool has_uncompared_indices(const struct recovery_facts *v) {
+    uint32_t with_index = 0;
+    EACH_PLACE(node, v->replicas.members) {
+        if (mask_count(v->replicas.nodes[node].group) > 1) return false;
+        with_index += v->replicas.nodes[node].has_index;
+    }
+    return with_index > 1;
+}
+
+/* Returns the nodes that never had an index, although another replica has one. */
+static uint32_t nodes_without_index(const struct health_facts *h) {
+    uint32_t with_index = 0, replicas = 0;
+    EACH_PLACE(node, h->members) {
+        if (!h->nodes[node].has_index && !h->nodes[node].had_index) continue;
+        with_index |= 1u << node;
+        replicas |= h->nodes[node].group;
+    }
+    return h->members & replicas & ~with_index;
+}
+
+static void append_evidence(const struct facts *f, struct check_result *out) {
+    static const char what[] = "reads of final values through other nodes";
+    const struct recovery_facts *v = &f->recovery;
+    const struct final_read_facts *reads = &v->final_reads;
+    if (v->kinds_served) detail_append(out, "; %s node serves", v->some_nodes ? "some" : "every");
+    if (has_compared_digests(v)) detail_append(out, "; the digests are equal");
+    if (has_uncompared_indices(v)) detail_append(out, "; no indices were compared, since `status` shows no replicas");
+    uint32_t without_index = nodes_without_index(&v->replicas);
+    if (without_index)
+        result_caveat(out, "%s never reported an index above 0, and may be behind", node_names_of(without_index).text);
+    const char *previous = NULL;
+    for (size_t i = 0; i < v->probes_count; i++) {
+        const char *name = or_empty(v->probes[i].name);
+        if (!is_left_out(f->history, &v->probes[i]) || (previous && strcmp(previous, name) == 0)) continue;
+        detail_append(out, "%s%s", previous ? ", " : "; not tried again: ", name);
+        previous = name;
+    }
+
+    result_left_out(out, reads->over_limit, what, "too many keys for so short a run; use fewer, or a longer --time");
+    result_left_out(out, reads->unanswered, what,
+                    show("n%u: %s", reads->unanswered_node + 1u, or_empty(reads->unanswered_error)).text);
+    result_left_out(out, v->keys_left_out, "probes of further keys", "too many keys");
+}
+
+static uint64_t last_wait_end_ns(const struct recovery_facts *v, uint32_t nodes, bool any_failure) {
+    uint64_t end_ns = v->health.wait.until_ns;
+    if (any_failure || has_waited(&v->final_reads.wait, nodes)) end_ns = MAX(end_ns, v->final_reads.wait.failed_ns);
+    for (size_t i = 0; i < v->probes_count; i++)
+        if ((any_failure || has_waited(&v->probes[i], nodes)) && !v->probes[i].may_fail)
+            end_ns = MAX(end_ns, v->probes[i].failed_ns);
+    for (size_t i = 0; i < v->other_waits_count; i++) end_ns = MAX(end_ns, v->other_waits[i].until_ns);
+    if (v->replicas.wait.missing_ns) end_ns = MAX(end_ns, v->replicas.wait.until_ns);
+    return v->digest_wait.missing_ns ? MAX(end_ns, v->digest_wait.until_ns) : end_ns;
+}
+
+/* Describes a run in which every wait got what it waited for, though perhaps too late. */
+static struct check_result describe_recovery(const struct facts *f, struct range ns, enum verdict verdict) {
+    const struct recovery_facts *v = &f->recovery;
+    uint64_t end_ns = last_wait_end_ns(v, f->nodes, verdict != VERDICT_VALID);
+    struct check_result out = check_result_new(
+        "recovers", verdict, "%s %s", f->history->faults_count ? "recovered" : "healthy", show_moment(f, end_ns).text);
+    if (verdict == VERDICT_VALID) {
+        append_evidence(f, &out);
+        return out;
+    }
+    detail_append(&out, "; harrow waited for %s, and the limit is %.1f s", show_time_range(ns).text,
+                  ns_to_seconds(v->limit_ns));
+    if (verdict == VERDICT_UNKNOWN) append_lateness(f, v->healed_ns, end_ns, &out);
+    result_anomaly(&out, "the recovery takes too long");
+    result_period(&out, v->healed_ns, end_ns);
+    return out;
+}
+
+struct check_result recovers_check(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    struct judgement j = {f};
+    if (v->stopped || !v->health.wait.began) {
+        struct check_result out = blank_result();
+        detail_append(&out, v->certain ? "the run ended early, because it is invalid anyway"
+                                       : "the run ended before the cluster could recover");
+        add_result(&j, unproven, out);
+    }
+    judge_dead_nodes(&j, &v->health);
+    judge_dead_nodes(&j, &v->replicas);
+    judge_health(&j, &v->health);
+    judge_final_reads(&j);
+    for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);
+    judge_health(&j, &v->replicas);
+    judge_digests(&j);
+    for (size_t i = 0; i < v->other_waits_count; i++) add_time(&j, wait_range(f, v->other_waits[i], true));
+
+    struct range ns = range_max(j.sum, j.floor);
+    struct measurement measured = time_measurement(ns, v->limit_ns);
+    struct check_result out = j.worst.name ? j.worst : describe_recovery(f, ns, measurement_verdict(measured));
+    if (out.verdict != measurement_verdict(measured))
+        detail_append(&out, "; in all, harrow waited for %s", show_time_range(ns).text);
+    out.verdict = measurement_verdict(measured);
+    out.measured = measured;
+    return out;
+}
+
+uint64_t recovery_end_ns(const struct recovery_facts *v, uint32_t nodes) {
+    return last_wait_end_ns(v, nodes, false);
+}
+
+bool recovery_has_failed(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    for (size_t i = 0; i < v->probes_count; i++)
+        if (is_unserved(&v->probes[i])) return true;
+    return health_problem(v, &v->health).kind || is_unserved(&v->final_reads.wait) ||
+           health_problem(v, &v->replicas).kind || recovery_has_diverged(f);
+}
+
+bool recovery_has_dead_node(const struct facts *f) {
+    return dead_nodes(&f->recovery.health) || dead_nodes(&f->recovery.replicas);
+}
+
+bool recovery_has_diverged(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    return health_problem(v, &v->health).kind == HEALTH_DIVERGED || digest_problem(v).kind == DIGESTS_DIFFER;
+}
+
+const char *recovery_target_file_error(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    for (size_t i = 0; i < v->probes_count; i++)
+        if (is_unserved(&v->probes[i]) && v->probes[i].target_file_error) return v->probes[i].error;
+    return NULL;
+}

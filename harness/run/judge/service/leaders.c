@@ -1,0 +1,171 @@
+/* The checks new_leader and stable_leader, from the roles that the nodes reported. */
+#include "harness/run/judge/service/internal.h"
+
+/* Sets the result and returns false if the target does not have one leader, or does not report it. */
+static bool has_one_leader(const struct service_facts *s, const struct service_check *k, struct check_result *out) {
+    uint32_t roles = 0;
+    for (size_t i = 0; i < s->roles_count; i++) roles |= 1u << s->roles[i].role;
+    if (s->several_leaders && k->optional)
+        service_skip(out, "the target has several leaders");
+    else if (s->several_leaders)
+        service_cannot_check(out, "not checked: the target has several leaders");
+    else if (roles >> ROLE_PEER & 1 && !(roles >> ROLE_LEADER & 1))
+        service_skip(out, "this protocol has no leader");
+    else if (!(roles & ~(1u << ROLE_DOWN)))
+        service_cannot_check(
+            out, "no node reported its role; the target file needs `status` or `leader`, and a node program the "
+                 "setting leader_sends");
+    else
+        return true;
+    return false;
+}
+
+/* A leader that was not seen for a while, as in a pause, only repeats its old claim. */
+static bool begins_to_lead(const struct role_span *before, const struct role_span *r) {
+    return r->role == ROLE_LEADER && !(before && before->role == ROLE_LEADER && before->term == r->term);
+}
+
+struct successions {
+    uint64_t first_ns;       /* when the first leader appeared, or UINT64_MAX */
+    uint64_t *start_ns;      /* when each new leader did, and then UINT64_MAX */
+    uint64_t *last_write_ns; /* for each: when the last write before that was served; UINT64_MAX for the last */
+    size_t count;
+};
+
+static struct successions find_successions(const struct timeline *t) {
+    const struct service_facts *s = &t->facts->service;
+    const struct role_span *previous[NODES_MAX] = {NULL};
+    uint64_t *unseen_ns = xcalloc(s->roles_count + 1, sizeof *unseen_ns); /* from when each new leader may have led */
+    struct successions all = {UINT64_MAX, xcalloc(s->roles_count + 1, sizeof *all.start_ns),
+                              xcalloc(s->roles_count + 1, sizeof *all.last_write_ns)};
+    for (const struct role_span *r = s->roles; r < s->roles + s->roles_count && r->from_ns < t->facts->end_ns; r++) {
+        const struct role_span *before = previous[r->node];
+        previous[r->node] = r;
+        if (!begins_to_lead(before, r)) continue;
+        const struct period *p = period_at(t, r->from_ns);
+        all.first_ns = MIN(all.first_ns, r->from_ns);
+        if (r->from_ns == all.first_ns || !p->healthy || !has_node(p->can_lead, r->node)) continue;
+        unseen_ns[all.count] = before ? before->to_ns : 0;
+        all.start_ns[all.count++] = r->from_ns;
+    }
+
+    for (size_t i = 0; i < s->requests_count; i++) {
+        const struct request *r = &s->requests[i];
+        if (r->class != REQUEST_WRITE || !r->served) continue;
+        size_t next = first_at_or_after(all.start_ns, all.count, r->ended_ns + 1);
+        if (next < all.count && r->ended_ns >= unseen_ns[next]) continue; /* that leader may have served it */
+        all.last_write_ns[next] = MAX(all.last_write_ns[next], r->ended_ns);
+    }
+    all.start_ns[all.count] = all.last_write_ns[all.count] = UINT64_MAX;
+    free(unseen_ns);
+    return all;
+}
+
+/* Walks through the times in which neither a role nor a fault changes. */
+static struct longest_wait longest_vacancy(const struct timeline *t, const struct successions *all) {
+    const struct facts *f = t->facts;
+    struct longest_wait longest = {0};
+    struct roles roles = {0};
+    uint64_t led_until_ns = all->first_ns, maybe_led_until_ns = 0;
+    for (uint64_t at_ns = all->first_ns, until_ns; at_ns < f->end_ns; at_ns = until_ns) {
+        const struct period *p = period_at(t, at_ns);
+        size_t next = first_at_or_after(all->start_ns, all->count, at_ns + 1);
+        bool writes_follow = at_ns < all->last_write_ns[next];
+        roles_advance(&roles, f, at_ns);
+        until_ns = MIN(MIN(p->to_ns, roles.until_ns), writes_follow ? all->last_write_ns[next] : UINT64_MAX);
+
+        uint32_t leaders = roles.with[ROLE_LEADER] & p->can_lead;
+        if (leaders & p->healthy || (leaders && writes_follow)) led_until_ns = until_ns;
+        if (leaders || p->can_lead & ~roles.seen) maybe_led_until_ns = until_ns;
+        if (!p->healthy) continue;
+
+        uint64_t from_ns = MAX(led_until_ns, p->stretch_ns);
+        struct range ns = {time_between(&f->late, MAX(maybe_led_until_ns, from_ns), until_ns).least,
+                           until_ns - from_ns};
+        longest_wait_add(&longest, (struct owed_wait){ns, from_ns, until_ns, p->healthy});
+    }
+    return longest;
+}
+
+void judge_new_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    if (!has_one_leader(&t->facts->service, k, out)) return;
+    struct successions all = find_successions(t);
+    struct longest_wait longest = longest_vacancy(t, &all);
+    free(all.start_ns);
+    free(all.last_write_ns);
+
+    const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
+    if (out->verdict == VERDICT_VALID)
+        service_describe(out, "%zu new leader%s; the longest wait for one lasted %s; the limit is %.14g s", all.count,
+                         plural(all.count), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
+    else
+        service_describe(out, "from %.3f s on, a healthy majority had no leader for %s; the limit is %.14g s",
+                         ns_to_seconds(w->from_ns), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
+    explain_range(t->facts, w->from_ns, w->to_ns,
+                  "for the rest of that time, harrow did not see a node's role, or only a faulty node claimed to lead",
+                  out);
+    if (all.count == 0)
+        service_not_exercised(
+            out,
+            "no leader was replaced while a majority was healthy; kill, pause or cut off the leader for "
+            "longer than the limit of %.14g s",
+            ns_to_seconds(k->limit_ns));
+    result_judged(out, all.count, "new leaders");
+}
+
+struct elections {
+    struct range count;
+    const struct role_span *excess; /* it shows the first election beyond the limit */
+    bool led;
+};
+
+/* Reports of one instant have no order, so together they show at most one election. */
+static struct elections count_elections(const struct timeline *t, uint64_t allowed) {
+    const struct facts *f = t->facts;
+    const struct role_span *r = f->service.roles, *end = r + f->service.roles_count, *previous[NODES_MAX] = {NULL};
+    struct elections e = {0};
+    uint64_t term = 0;
+    uint32_t leaders = 0; /* the nodes that last began to lead */
+    while (r < end && r->from_ns < f->end_ns) {
+        const struct role_span *election = NULL;
+        uint32_t new_leaders = 0;
+        bool was_led = e.led;
+        for (uint64_t now_ns = r->from_ns; r < end && r->from_ns == now_ns; r++) {
+            bool begins = begins_to_lead(previous[r->node], r);
+            previous[r->node] = r;
+            if (r->role == ROLE_DOWN || !has_node(period_at(t, now_ns)->members, r->node)) continue;
+            if (r->term ? r->term > term : begins && !has_node(leaders, r->node)) election = r;
+            term = MAX(term, r->term);
+            new_leaders |= (uint32_t)begins << r->node;
+            e.led |= r->role == ROLE_LEADER;
+        }
+
+        if (new_leaders) leaders = new_leaders;
+        if (!election || !was_led) continue;
+        if (e.count.greatest++ == allowed) e.excess = election;
+        e.count.least += !follows_lateness(&f->late, election->from_ns);
+    }
+    return e;
+}
+
+void judge_stable_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
+    const struct facts *f = t->facts;
+    if (!has_one_leader(&f->service, k, out)) return;
+
+    uint64_t allowed = k->most;
+    for (uint32_t i = 0; i < f->history->faults_count; i++)
+        if (f->scopes[i].severity != SEVERITY_SLIGHT) allowed += k->per_fault;
+    struct elections e = count_elections(t, allowed);
+    service_decide(out, count_measurement(e.count, allowed, "elections"));
+    if (e.excess) {
+        service_describe(out, "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s",
+                         e.count.greatest, plural(e.count.greatest), allowed, ns_to_seconds(e.excess->from_ns));
+        result_period(out, e.excess->from_ns, e.excess->from_ns);
+        out->nodes = 1u << e.excess->node;
+    } else {
+        service_describe(out, "%lu election%s after the first leader; the limit is %lu", e.count.greatest,
+                         plural(e.count.greatest), allowed);
+    }
+    explain_range(f, 0, f->end_ns, NULL, out);
+    if (!e.led) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
+}
