@@ -292,7 +292,7 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
     result_judged(out, out->verdict == VERDICT_INVALID ? count : e.served, "periods");
     if (k->misses) result_caveat(out, "%u outage%s may be longer", k->misses, plural(k->misses));
     if (out->verdict == VERDICT_VALID)
-        result_left_out(out, count - e.served, "periods", "too short or too idle for an answer");
+        result_left_out(out, count - e.served, "periods", "no request was both sent and served");
 }
 
 void judge_majority_serves(const struct timeline *t, const struct service_check *k, struct check_result *out) {
