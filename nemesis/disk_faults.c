@@ -7,6 +7,11 @@ struct fault_evidence disk_evidence(const struct disk_counters *c) {
                                    c->syncs + c->writes + c->reads};
 }
 
+void disk_count_delay(struct disk_counters *c, uint64_t now_ns, uint64_t duration_ns) {
+    c->syncs_stalled++;
+    if (duration_ns < DISK_HANG_NS && now_ns + duration_ns > c->held_until_ns) c->held_until_ns = now_ns + duration_ns;
+}
+
 size_t disk_choose_byte(struct bytes file, uint64_t *seen, struct prng *p) {
     size_t chosen = SIZE_MAX;
     for (size_t i = 0; i < file.size; i++)

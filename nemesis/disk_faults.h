@@ -9,8 +9,11 @@
 struct disk_counters {
     uint64_t writes, syncs, sync_errors, write_errors, writes_dropped, writes_torn, writes_kept, bits_rotted, reads,
         read_errors, syncs_lied, syncs_stalled;
-    uint64_t limits_shown; /* how often a program asked for the free space while a fault limited it */
+    uint64_t limits_shown;  /* how often a program asked for the free space while a fault limited it */
+    uint64_t held_until_ns; /* when the last call that a fault has delayed is released, on the host's clock */
 };
+/* Counts a call that a fault delays, and that takes duration_ns in all. A call that hangs has no time of release. */
+void disk_count_delay(struct disk_counters *c, uint64_t now_ns, uint64_t duration_ns);
 struct fault_evidence disk_evidence(const struct disk_counters *c); /* counts affected calls and all calls */
 
 /* Chooses a byte to damage among all files of a disk. Call it for each file, with *seen 0 at first; the last result

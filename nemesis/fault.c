@@ -125,7 +125,8 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
     scope.destroys = spec->kind == FAULT_KILL && spec->kill.forever;
     if (spec->kind == FAULT_DISK)
-        scope.lingers_ns = outlasts_ns(spec->disk.sync_stall_ns) + outlasts_ns(spec->disk.io_delay_ns);
+        scope.disk_delay_ns = outlasts_ns(spec->disk.sync_stall_ns) + outlasts_ns(spec->disk.io_delay_ns);
+    scope.lingers_ns = scope.disk_delay_ns; /* an upper bound, which the injector replaces if the world can tell */
     if (spec->kind != FAULT_LINK) return scope;
     memcpy(scope.links, spec->links, sizeof scope.links);
     scope.cuts = (spec->link.cut || spec->link.hold) && !spec->filter[0] && !spec->message[0] && !spec->nth;

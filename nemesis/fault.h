@@ -150,6 +150,7 @@ struct fault_scope {               /* the nodes and links that a fault affects *
     uint32_t nodes;                /* mask of the affected nodes */
     uint32_t links[ENDPOINTS_MAX]; /* for each sender, the mask of the affected receivers */
     uint64_t lingers_ns;           /* how long after its end the messages or disk operations that it delayed may last */
+    uint64_t disk_delay_ns;        /* by how much it delays a disk operation; 0 if that hangs until the fault ends */
     bool queues;                   /* the links have a rate limit */
     bool pauses;                   /* the nodes do not run */
     bool destroys;                 /* the nodes never run again */

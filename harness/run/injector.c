@@ -156,6 +156,44 @@ static void note_end_of_fault(struct injector *in, const struct fault_scope *sco
     EACH_PLACE(node, hit & first_nodes(in->config->nodes)) w->roster.fault_ended_ns[node] = world_now_ns(w);
 }
 
+/* Returns the time until the disks of these nodes have released what faults have delayed; UINT64_MAX if unknown. */
+static uint64_t disks_held_ns(struct world *w, uint32_t nodes) {
+    uint64_t longest_ns = 0;
+    if (!w->ops->disk_held_ns) return UINT64_MAX;
+    EACH_PLACE(node, nodes) {
+        uint64_t held_ns = w->ops->disk_held_ns(w, (uint8_t)node);
+        if (held_ns > longest_ns) longest_ns = held_ns;
+    }
+    return longest_ns;
+}
+
+/* Measures how long a delay of disks that ends now still holds an operation. The delays of concurrent faults add up. An
+ * operation that is held for longer than their sum is not this fault's: an earlier, longer one has delayed it. */
+static void measure_disk_delay(struct script_cluster *c, uint32_t record) {
+    struct fault_scope *scope = &c->scopes[record];
+    const struct fault_record *faults = c->history->faults;
+    uint64_t held_ns = disks_held_ns(c->world, scope->nodes), sum_ns = 0;
+    if (held_ns == UINT64_MAX) return;
+
+    for (uint32_t i = 0; i < c->history->faults_count; i++)
+        if (c->scopes[i].nodes & scope->nodes && faults[i].end_ns >= faults[record].start_ns)
+            sum_ns += c->scopes[i].disk_delay_ns;
+    scope->lingers_ns = !faults[record].affected ? 0 : held_ns < sum_ns ? held_ns : sum_ns;
+}
+
+/* A crash of these nodes has ended the operations that their disks held, so earlier delays may be over sooner. */
+static void shorten_disk_delays(struct script_cluster *c, uint32_t crashed) {
+    uint64_t now = world_now_ns(c->world);
+    for (uint32_t i = 0; i < c->history->faults_count; i++) {
+        struct fault_scope *scope = &c->scopes[i];
+        uint64_t end_ns = c->history->faults[i].end_ns;
+        if (!scope->disk_delay_ns || !(scope->nodes & crashed) || end_ns > now || end_ns + scope->lingers_ns <= now)
+            continue;
+        uint64_t held_ns = disks_held_ns(c->world, scope->nodes);
+        if (held_ns < end_ns + scope->lingers_ns - now) scope->lingers_ns = now + held_ns - end_ns;
+    }
+}
+
 static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affected) {
     struct injector *in = (struct injector *)c;
     size_t at = 0;
@@ -172,6 +210,8 @@ static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affec
     uint64_t now = world_now_ns(c->world), queued_until_ns = c->world->activity.queued_until_ns;
     history_fault_end(c->history, record, now, evidence.affected, evidence.offered);
     if (c->scopes[record].queues && queued_until_ns > now) c->scopes[record].lingers_ns += queued_until_ns - now;
+    if (c->scopes[record].disk_delay_ns) measure_disk_delay(c, record);
+    if (fault.crashed) shorten_disk_delays(c, fault.crashed);
     note_end_of_fault(in, &c->scopes[record]);
     update_partition_sides(in);
     *affected = evidence.affected;

@@ -241,6 +241,9 @@ struct world_ops {
     void (*digest)(struct world *w, uint8_t node, struct node_digest *out);
     /* Only in simulated time: draws all further random numbers from this seed. */
     void (*reseed)(struct world *w, uint64_t seed);
+    /* Returns the time until the node's disk releases the last operation that a fault has delayed, or 0 if it holds
+     * none. Those that hang do not count. A world that cannot tell returns UINT64_MAX, or lacks this function. */
+    uint64_t (*disk_held_ns)(struct world *w, uint8_t node);
 };
 
 struct roster {           /* what the run has decided about the nodes; a world only reads it */

@@ -68,10 +68,14 @@ static bool wait_for(struct filesystem *f, fuse_req_t request, uint64_t start_ns
     return !aborted;
 }
 
+/* Reads the delay and counts it under one lock. So when a fault has ended, all calls that it delays are counted. */
 static bool wait_io_delay(struct filesystem *f, fuse_req_t request, const struct disk_condition *c) {
     if (c->io_delay_ns == 0) return true;
-    filesystem_count(f, &f->counters.syncs_stalled, 1); /* before the wait, which may outlast the fault */
-    return wait_for(f, request, monotonic_ns(), c->io_delay_ns, &f->condition.io_delay_ns);
+    pthread_mutex_lock(&f->state);
+    uint64_t start_ns = monotonic_ns(), delay_ns = f->condition.io_delay_ns;
+    if (delay_ns) disk_count_delay(&f->counters, start_ns, delay_ns);
+    pthread_mutex_unlock(&f->state);
+    return wait_for(f, request, start_ns, delay_ns, &f->condition.io_delay_ns);
 }
 
 static void on_init(void *ctx, struct fuse_conn_info *c) {

@@ -6,6 +6,7 @@
 #include <linux/magic.h>
 #include <sys/vfs.h>
 
+#include "base/clock.h"
 #include "nemesis/filesystem/internal.h"
 
 /* Call it after the sync has stored its mapped pages. Their write errors show as an error of the sync. */
@@ -19,7 +20,7 @@ static void begin_sync(struct filesystem *f, struct disk_sync *s, size_t pages) 
     s->error_ppm = pages && c->write_error_ppm > c->sync_error_ppm ? c->write_error_ppm : c->sync_error_ppm;
     s->lie_ppm = c->sync_lie_ppm;
     f->counters.syncs++;
-    f->counters.syncs_stalled += c->sync_stall_ns > 0;
+    if (c->sync_stall_ns) disk_count_delay(&f->counters, monotonic_ns(), s->duration_ns);
     pthread_mutex_unlock(&f->state);
 }
 

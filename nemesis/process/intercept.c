@@ -133,7 +133,7 @@ static enum answer choose_answer(struct syncs *s, uint64_t *stall_ns) {
     enum answer a = ANSWER_CONTINUE;
     s->counters.syncs++;
     *stall_ns = c->sync_stall_ns;
-    s->counters.syncs_stalled += *stall_ns > 0;
+    if (*stall_ns) disk_count_delay(&s->counters, monotonic_ns(), *stall_ns);
     if (c->sync_error_ppm && prng_chance(&s->prng, c->sync_error_ppm)) {
         a = ANSWER_FAIL;
         s->counters.sync_errors++;

@@ -33,10 +33,11 @@ struct duration_setting {
 static struct duration_setting find_overlong_delay(const struct facts *f) {
     for (uint32_t i = 0; i < f->history->faults_count; i++) {
         const struct fault_record *fault = &f->history->faults[i];
-        uint64_t ns = f->scopes[i].lingers_ns, healed_ns = f->recovery.healed_ns;
+        uint64_t lingers_ns = f->scopes[i].lingers_ns, healed_ns = f->recovery.healed_ns;
+        uint64_t ns = f->scopes[i].disk_delay_ns > lingers_ns ? f->scopes[i].disk_delay_ns : lingers_ns;
         uint64_t shown_ns = ns < NS_PER_S ? ns : ns - ns % (100 * NS_PER_MS); /* without a small jitter */
-        if (f->scopes[i].destroys) continue;
-        if (ns > f->recovery.limit_ns && (fault->end_ns >= healed_ns || ns > healed_ns - fault->end_ns))
+        if (f->scopes[i].destroys || !lingers_ns) continue;
+        if (ns > f->recovery.limit_ns && (fault->end_ns >= healed_ns || lingers_ns > healed_ns - fault->end_ns))
             return (struct duration_setting){"a delay", shown_ns, .since_ns = fault->start_ns};
     }
     return (struct duration_setting){0};

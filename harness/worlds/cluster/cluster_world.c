@@ -135,6 +135,14 @@ static struct fault_evidence fault_end(struct world *w, uint32_t fault) {
     return faults_end(&cluster_of(w)->faults, fault);
 }
 
+static uint64_t disk_held_ns(struct world *w, uint8_t node) {
+    const struct cluster *c = cluster_of(w);
+    if (!c->host->ops->count_disk) return UINT64_MAX;
+    struct disk_counters d = c->host->ops->count_disk(c->host, node);
+    uint64_t now = host_now_ns(c);
+    return d.syncs_stalled != c->node[node].stalls_when_down && d.held_until_ns > now ? d.held_until_ns - now : 0;
+}
+
 static uint8_t current_leader(const struct world *w) {
     return cluster_of(w)->driver->leader(cluster_of(w));
 }
@@ -224,6 +232,7 @@ static const struct world_ops cluster_ops = {
     .submit = submit_operation,
     .fault_begin = fault_begin,
     .fault_end = fault_end,
+    .disk_held_ns = disk_held_ns,
     .leader = current_leader,
     .transfer = transfer_leadership,
     .node_status = node_status,

@@ -83,8 +83,9 @@ struct program_state {
 struct node {
     uint32_t programs, runs; /* masks of the programs that it has, and of those that run */
     struct program_state program[PROGRAMS_MAX];
-    bool exited_with_0; /* at the last exit */
-    char ended[720];    /* describes the last exit or failed start of a program; "" if there was none */
+    bool exited_with_0;        /* at the last exit */
+    uint64_t stalls_when_down; /* disk_counters.syncs_stalled when it last went down, which ended those calls */
+    char ended[720];           /* describes the last exit or failed start of a program; "" if there was none */
 
     const struct target *target; /* the cluster's, with the settings of a restart added; NULL if there were none */
     bool restoring;              /* its disk is a backup, on which the target file's `restore` has not succeeded yet */

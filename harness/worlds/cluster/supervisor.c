@@ -233,6 +233,7 @@ static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program, const
     c->node[node].runs &= ~(1u << program);
     c->node[node].program[program].kill_due_ns = 0;
     if (c->node[node].runs) return;
+    c->node[node].stalls_when_down = c->world.activity.disks.last[node].syncs_stalled;
     if (c->driver->stopped) c->driver->stopped(c, node);
     record_node_state(c, node, SAMPLE_NODE_DOWN, cause);
 }

@@ -120,3 +120,14 @@ uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct 
 struct fault_evidence sim_fault_end(struct world *w, uint32_t id) {
     return faults_end(&((struct sim *)w)->faults, id);
 }
+
+uint64_t sim_disk_held_ns(struct world *w, uint8_t node) {
+    const struct sim *s = (struct sim *)w;
+    const struct sim_node *n = &s->node[node];
+    uint64_t until_ns = s->now_ns;
+    for (const struct sync_request *r = n->syncs; r < n->syncs + SYNCS_MAX; r++) {
+        uint64_t ends_ns = r->ends_ns ? r->ends_ns : s->now_ns + r->delayed_ns;
+        if (r->open && r->delayed_ns && ends_ns > until_ns) until_ns = ends_ns;
+    }
+    return until_ns - s->now_ns;
+}

@@ -174,6 +174,7 @@ static void env_before_step(void *ctx, const void *state, const struct event *ev
 
 static void schedule_sync(struct sim_node *n, struct sync_request *r, uint64_t from_ns, uint64_t to_ns) {
     r->hangs = false;
+    r->ends_ns = to_ns;
     r->wait = path_add_wait(n->sim, (struct wait){from_ns, to_ns, r->cause, PART_DISK, n->id});
     sim_schedule(n->sim, to_ns, r->payload);
 }
@@ -210,7 +211,9 @@ static void on_disk_sync(void *ctx, uint32_t file, uint64_t cookie) {
     const struct disk_condition *slow = &n->disk.condition;
     /* The simulated disk has no clock, so the delay of writes is added once to the sync that follows them. */
     duration += slow->sync_stall_ns + slow->io_delay_ns;
-    n->disk.counters.syncs_stalled += slow->sync_stall_ns > 0 || slow->io_delay_ns > 0;
+    bool is_delayed = slow->sync_stall_ns || slow->io_delay_ns;
+    n->disk.counters.syncs_stalled += is_delayed;
+    if (is_delayed && duration < DISK_HANG_NS) n->syncs[slot].delayed_ns = duration;
     uint64_t payload = event_payload(EV_SYNC, n->id, slot | (uint64_t)n->generation << 8);
     if (n->has_costs)
         processor_sync(n, duration, payload);

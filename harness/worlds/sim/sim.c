@@ -233,6 +233,7 @@ static const struct world_ops sim_ops = {
     .submit = clients_submit,
     .fault_begin = sim_fault_begin,
     .fault_end = sim_fault_end,
+    .disk_held_ns = sim_disk_held_ns,
     .leader = current_leader,
     .transfer = transfer_leadership,
     .node_status = node_status,

@@ -76,6 +76,8 @@ struct sync_request {
     uint64_t cookie, began_ns;
     uint64_t cause, wait;
     uint64_t hangs_from_ns, payload; /* the payload is that of the event that ends it */
+    uint64_t delayed_ns;             /* its duration if a fault delays it, but does not make it hang; else 0 */
+    uint64_t ends_ns;                /* 0 while it waits for the processor, or hangs */
     bool open, hangs;
 };
 
@@ -315,6 +317,7 @@ void path_split(const struct sim *s, uint64_t last, uint64_t arrived_ns, struct 
 void sim_faults_reset(struct sim *s);
 uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct error *e);
 struct fault_evidence sim_fault_end(struct world *w, uint32_t id);
+uint64_t sim_disk_held_ns(struct world *w, uint8_t node);
 
 /* change_members.c */
 extern const struct membership_ops sim_membership;

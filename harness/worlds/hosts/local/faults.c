@@ -38,6 +38,7 @@ void local_add_syncs(struct disk_counters *sum, const struct local_program *p) {
     sum->sync_errors += one.sync_errors;
     sum->syncs_lied += one.syncs_lied;
     sum->syncs_stalled += one.syncs_stalled;
+    if (one.held_until_ns > sum->held_until_ns) sum->held_until_ns = one.held_until_ns;
 }
 
 struct disk_counters local_count_disk(struct host *h, uint8_t node) {

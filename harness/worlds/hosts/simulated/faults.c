@@ -174,7 +174,7 @@ static uint64_t faults_on_sync(void *ctx, uint8_t node) {
     struct simulated_node *n = &s->node[node];
     n->syncs++;
     s->counters.syncs++;
-    n->syncs_disturbed += n->stall_ns > 0;
+    if (n->stall_ns) disk_count_delay(&n->delays, kernel_now(s->kernel), duration_ns + n->stall_ns);
     return duration_ns + n->stall_ns;
 }
 
@@ -183,7 +183,8 @@ struct disk_counters simulated_count_disk(struct host *h, uint8_t node) {
     struct disk_counters d = {0};
     if (h->node[node].filesystem) filesystem_counters(h->node[node].filesystem, &d);
     d.syncs = n->syncs; /* includes those of files outside the disk */
-    d.syncs_stalled = n->syncs_disturbed;
+    d.syncs_stalled = n->delays.syncs_stalled;
+    d.held_until_ns = n->delays.held_until_ns;
     return d;
 }
 

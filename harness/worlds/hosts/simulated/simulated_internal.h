@@ -29,8 +29,9 @@ struct simulated_node {
     bool stopped_by_slice;
     bool expires_reads; /* its TAG_EXPIRE_READS is set */
     uint32_t slow_percent;
-    uint64_t stall_ns; /* added to each sync */
-    uint64_t syncs, syncs_disturbed, slices;
+    uint64_t stall_ns;           /* added to each sync */
+    struct disk_counters delays; /* only what disk_count_delay counts */
+    uint64_t syncs, slices;
 };
 
 struct simulated {
