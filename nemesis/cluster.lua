@@ -368,11 +368,18 @@ local function lift_where(cluster, condition)
   end
 end
 
+-- All that a fault's start and stop inject or spawn is one fault of the scenario, also if they start further faults.
+local starts = 0
+local leave_start = setmetatable({}, { __close = core.leave_start })
+
 -- Starts any fault, and returns a handle for stop.
 function Cluster:start(fault)
   if type(fault) == "number" then core.fail("expected a fault, not a number; start_node starts a node") end
   args.check_fault(fault)
-  return { fault = fault, state = fault.start(self), stopped = false }
+  starts = starts + 1
+  local number, entered = core.enter_start(starts)
+  local _ <close> = entered and leave_start
+  return { fault = fault, number = number, state = fault.start(self), stopped = false }
 end
 
 -- Ends a fault that start started. Returns how often it had an effect, if that is known.
@@ -382,6 +389,8 @@ function Cluster:stop(handle)
   end
   if handle.stopped then return end
   handle.stopped = true
+  local _, entered = core.enter_start(handle.number or 0)
+  local _ <close> = entered and leave_start
   return handle.fault.stop and handle.fault.stop(self, handle.state)
 end
 

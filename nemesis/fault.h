@@ -156,6 +156,9 @@ struct fault_scope {               /* the nodes and links that a fault affects *
     bool destroys;                 /* the nodes never run again */
     bool cuts;                     /* the links drop or hold all traffic */
     bool changes_members;          /* the nodes join, leave or get another role */
+    /* It is a further part or repetition of a fault that the scenario started once. The first part that is not slight
+     * never has this flag, so a count of the records that are not slight includes the fault. */
+    bool continues;
     enum fault_severity severity;
 };
 struct fault_scope fault_scope_of(const struct fault_spec *spec);

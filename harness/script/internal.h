@@ -34,6 +34,7 @@ struct nemesis {
     struct prng prng;
     uint32_t number; /* counts all coroutines of the run, whereas slots are used again */
     uint32_t listed; /* its index in the scenario's list, or that of its ancestor; beyond the list for harrow's own */
+    uint32_t start;  /* the number of the cluster:start whose fault it is carrying out, or 0 */
     bool started, sleeping;
     uint64_t wake_ns;
     uint64_t resumed_ns; /* when the nemesis was last resumed */
@@ -128,6 +129,7 @@ struct script_log {
     uint32_t *needs;         /* for each listed nemesis, what it has declared */
     uint32_t *first_callers; /* for each expectation, the coroutine that reached it first; UINT32_MAX if that repeats */
     struct map64 waits;      /* by coroutine and place: nemesis.decided when it first waited there */
+    struct map64 starts; /* by nemesis.start: whether a part that is not slight has begun; no entry before any part */
     size_t faults_capacity, steps_capacity, expectations_capacity, callers_capacity, failures_capacity;
     bool complete;
 };

@@ -152,6 +152,7 @@ struct fault_request {
     struct fault_spec spec;
     const char *name, *detail, *colour; /* for the history */
     struct awaited_moment moment;
+    bool continues; /* as in struct fault_scope */
 };
 #define FAULT_COLOUR_DEFAULT "#888888"
 

@@ -330,6 +330,7 @@ static int core_begin_fault(lua_State *L) {
     uint32_t fault;
     uint32_t needs = fault_needs(&r.spec) | (r.spec.link.corrupt_ppm || r.spec.link.damage_ppm ? FAULT_CORRUPTION : 0);
     s->nemeses.asked |= needs;
+    r.continues = nemesis_log_part(s, &r.spec);
     if (s->cluster->begin(s->cluster, r, &fault, &e)) {
         s->nemeses.refused = needs;
         script_fail(L, "%s: %s", r.name, e.text);

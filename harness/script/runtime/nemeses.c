@@ -87,6 +87,7 @@ static void start_nemesis(lua_State *L, uint32_t listed) {
     int co_ref = luaL_ref(L, LUA_REGISTRYINDEX);
     *n = (struct nemesis){.co = co, .co_ref = co_ref, .number = s->nemeses.started, .listed = listed};
     n->repeats = s->nemeses.running && s->nemeses.running->repeats;
+    n->start = s->nemeses.running ? s->nemeses.running->start : 0;
     n->wake_ns = world_now_ns(s->world);
     prng_seed(&n->prng, s->seed, STREAM_NEMESIS + s->nemeses.started++);
     lua_pop(L, 1);
@@ -298,6 +299,25 @@ static int core_step(lua_State *L) {
     return 0;
 }
 
+/* enter_start(number): what the running nemesis injects or spawns from now on belongs to the cluster:start with this
+ * number. If it is inside such a start already, that one remains. Returns the number that applies, and whether it is
+ * the given one. */
+static int core_enter_start(lua_State *L) {
+    struct nemesis *n = script_of(L)->nemeses.running;
+    uint32_t number = (uint32_t)luaL_checkinteger(L, 1);
+    bool enters = n && !n->start;
+    if (enters) n->start = number;
+    lua_pushinteger(L, n ? n->start : number);
+    lua_pushboolean(L, enters);
+    return 2;
+}
+
+static int core_leave_start(lua_State *L) {
+    struct nemesis *n = script_of(L)->nemeses.running;
+    if (n) n->start = 0;
+    return 0;
+}
+
 /* parts_waiting(change): adds to the number of parts of staggered faults that have not begun. */
 static int core_parts_waiting(lua_State *L) {
     script_of(L)->nemeses.parts_waiting += luaL_checkinteger(L, 1);
@@ -323,6 +343,8 @@ static int core_jitter(lua_State *L) {
 
 const luaL_Reg nemesis_core[] = {{"await", core_await},
                                  {"step", core_step},
+                                 {"enter_start", core_enter_start},
+                                 {"leave_start", core_leave_start},
                                  {"jitter", core_jitter},
                                  {"foresee", core_foresee},
                                  {"parts_waiting", core_parts_waiting},

@@ -26,6 +26,7 @@ void nemesis_log_free(struct script_log *log) {
     free(log->all.failures);
     free(log->first_callers);
     map64_free(&log->waits);
+    map64_free(&log->starts);
 }
 
 /* Returns the record of the running nemesis, or NULL: a generator can use a cluster object, too. */
@@ -42,6 +43,16 @@ void nemesis_log_fault(struct script *s, uint32_t fault) {
     if (!record || s->nemeses.rehearsal) return;
     ARRAY_ROOM(all->faults, all->faults_count, s->log.faults_capacity);
     all->faults[all->faults_count++] = (struct started_fault){fault, s->nemeses.running->listed};
+}
+
+bool nemesis_log_part(struct script *s, const struct fault_spec *spec) {
+    const struct nemesis *n = s->nemeses.running;
+    if (!n || !n->start || s->nemeses.rehearsal) return false;
+    bool is_first, is_slight = fault_scope_of(spec).severity == SEVERITY_SLIGHT;
+    uint64_t *has_serious_part = map64_put(&s->log.starts, n->start, &is_first);
+    bool continues = !is_first && (*has_serious_part || is_slight);
+    if (!continues) *has_serious_part = !is_slight;
+    return continues;
 }
 
 void nemesis_log_transfer(struct script *s) {

@@ -26,6 +26,8 @@ uint32_t needs_unprepared(struct script *s, bool prepares_disks);
 /* nemesis_log.c; each records an action of the running nemesis */
 void nemesis_log_start(lua_State *L); /* for the list of nemeses on top */
 void nemesis_log_fault(struct script *s, uint32_t fault);
+/* Returns whether the fault that it is about to inject is a further part, as fault_scope.continues defines that. */
+bool nemesis_log_part(struct script *s, const struct fault_spec *spec);
 void nemesis_log_transfer(struct script *s);
 void nemesis_log_step(struct script *s, struct nemesis_step step);
 void nemesis_log_wait(lua_State *L);
