@@ -344,7 +344,7 @@ end
 function Cluster:inject(spec)
   spec.colour = spec.colour or colours[spec.kind]
   if spec.kind == "members" and not changing then follow_members() end
-  local handle = { id = core.begin(spec), kind = spec.kind, nodes = spec.nodes or {} }
+  local handle = { id = core.begin(spec), kind = spec.kind, nodes = spec.nodes or {}, spec = spec }
   self.active[#self.active + 1] = handle
   return handle
 end
@@ -467,7 +467,25 @@ local function holds(clusters, kinds, node)
   return false
 end
 
--- Returns a method that ends this object's faults of these kinds on some nodes. A fault can only end as a whole.
+-- Ends a fault for all of its nodes but `others`, and returns whether any of these remain. A world can only end a fault
+-- as a whole. So a second one takes the others over before the first ends, and the handle then stands for the second.
+local function narrow(cluster, handle, others)
+  local old, spec, nodes = handle.spec, args.copy(handle.spec), {}
+  for _, node in ipairs(others) do
+    local has_restarted = old.failed_starts and core.status(node).up
+    if contains(cluster.nodes, node) and not has_restarted then nodes[#nodes + 1] = node end
+  end
+  if #nodes == 0 then return false end
+
+  if handle.kind == "power" then spec = { kind = "power", name = old.name, colour = old.colour, keep = 1 } end
+  spec.nodes, spec.detail = nodes, names(nodes) .. (old.program and " " .. old.program or "")
+  local first = handle.id
+  handle.id, handle.nodes, handle.spec = core.begin(spec, first), nodes, spec
+  core.finish(first)
+  return true
+end
+
+-- Returns a method that ends this object's faults of these kinds on some nodes.
 local function end_on_nodes(name, kinds)
   return function(self, who)
     local nodes = who and self:pick(who)
@@ -482,11 +500,7 @@ local function end_on_nodes(name, kinds)
       if not nodes then return true end
       local others = core.without(handle.nodes, nodes)
       if #others == #handle.nodes then return false end
-      if #others > 0 then
-        core.warn(name .. " also brings back the other nodes that were stopped in the same call",
-          "stop each node with a call of its own")
-      end
-      return true
+      return handle.lifted or not narrow(self, handle, others)
     end)
   end
 end

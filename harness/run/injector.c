@@ -8,10 +8,11 @@
 #define TRANSFER_TIMEOUT_NS (2 * NS_PER_S) /* a transfer must take effect within this time plus an election timeout */
 
 struct injected_fault {
-    uint32_t world_id; /* 0 if the fault is only recorded */
-    uint32_t record;   /* index in the history's faults */
-    size_t event;      /* index in the journal */
-    uint32_t crashed;  /* the nodes that it may crash */
+    uint32_t world_id;  /* 0 if the fault is only recorded */
+    uint32_t record;    /* index in the history's faults */
+    size_t event;       /* index in the journal */
+    uint32_t crashed;   /* the nodes that it may crash */
+    uint32_t kept_down; /* how many nodes it keeps down that its predecessor had killed */
 };
 
 static bool fails_writes(const struct fault_spec *spec) {
@@ -204,6 +205,7 @@ static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affec
     memmove(&in->active[at], &in->active[at + 1], (--in->active_count - at) * sizeof *in->active);
     struct fault_evidence evidence = {0};
     if (fault.world_id) evidence = c->world->ops->fault_end(c->world, fault.world_id);
+    if (!evidence.affected && fault.kept_down) evidence = (struct fault_evidence){fault.kept_down, fault.kept_down};
     if (in->options->journal && fault.world_id && !in->healed) {
         struct journal_event *event = &in->options->journal->events[fault.event];
         event->lasts_ns = world_now_ns(c->world) - event->at_ns - event->waited_ns;
@@ -224,6 +226,7 @@ static void track_effects(struct injector *in, const struct fault_request *r, st
     struct world *w = in->base.world;
     fault->event = add_to_journal(in, spec, r->moment);
     fault->crashed = may_crash(spec) ? spec->nodes : 0;
+    fault->kept_down = r->takes_over ? mask_count(fault->crashed) : 0;
     deliveries_on_fault(in, spec, fault->record);
     if (spec->kind == FAULT_KILL && spec->kill.forever) w->roster.dead |= spec->nodes & ~w->activity.vacant;
     if (spec->crash.restore_from) w->roster.restores++;
@@ -231,8 +234,11 @@ static void track_effects(struct injector *in, const struct fault_request *r, st
 
 static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_t *record, struct error *e) {
     struct injector *in = (struct injector *)c;
-    bool skipped = is_skipped(in, r.spec.kind), spared = !skipped && spare_majority(in, &r.spec);
-    bool left_out = skipped || (spared && !r.spec.nodes) || would_destroy_quorum(c, &r.spec, r.name);
+    assert(!r.takes_over || r.predecessor < c->history->faults_count);
+    if (r.takes_over) r.spec.nodes &= c->scopes[r.predecessor].nodes; /* not those that were spared or skipped */
+    bool skipped = is_skipped(in, r.spec.kind) || (r.takes_over && in->skipped[r.predecessor]);
+    bool spared = !skipped && !r.takes_over && spare_majority(in, &r.spec);
+    bool left_out = skipped || ((spared || r.takes_over) && !r.spec.nodes) || would_destroy_quorum(c, &r.spec, r.name);
     if (r.spec.kind == FAULT_MEMBERS && !left_out) return begin_change(in, r, record, e);
     struct injected_fault fault = {0};
     if (!left_out && !(fault.world_id = c->world->ops->fault_begin(c->world, &r.spec, e))) return -1;

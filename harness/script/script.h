@@ -153,6 +153,9 @@ struct fault_request {
     const char *name, *detail, *colour; /* for the history */
     struct awaited_moment moment;
     bool continues; /* as in struct fault_scope */
+    /* It keeps some nodes of the active fault `predecessor` stopped, which is about to end for the others. */
+    bool takes_over;
+    uint32_t predecessor;
 };
 #define FAULT_COLOUR_DEFAULT "#888888"
 

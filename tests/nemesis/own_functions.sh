@@ -21,10 +21,19 @@ is_fine "or without a limit" 'expect("ever", function() sleep(2) return true end
 try 'local l = c:await_leader() while true do sleep(1) if c:leader() ~= l then expect("stays", false) end end'
 expect_run "an expectation inside an if gets advice" 2 'move that condition into the expect'
 
+runs='local function runs(n) return c:status(n).up and not c:status(n).paused end'
+for pair in kill:start_node terminate:start_node power_loss:start_node pause:resume; do
+    stop=${pair%:*} start=${pair#*:}
+    is_fine "after $stop, $start brings back only its node" "$runs c:$stop { 1, 2, 3 } sleep(1) c:$start(1) sleep(1)
+      assert(runs(1) and not runs(2) and not runs(3)) c:$start(3) sleep(1)
+      assert(runs(3) and not runs(2)) c:$start() sleep(1) assert(runs(2))"
+    expect "and the others' time down has an effect" [ "$(grep -c 'no effect' out.txt)" = 0 ]
+done
+is_fine "stop ends the rest of a fault" "$runs local h = c:start(process.kill { 1, 2 }) sleep(1) c:start_node(1)
+  sleep(1) assert(not runs(2)) c:stop(h) sleep(1) assert(runs(2))"
+
 for pair in kill:start_node pause:resume; do
     stop=${pair%:*} start=${pair#*:}
-    try "c:$stop { 1, 2 } sleep(1) c:$start(1)"
-    expect_run "$start warns of further nodes" 0 "s.lua:2: cluster:$start also brings back"
     for reuse in '' 'spawn(function() end)'; do
         try "spawn(function(d) d:$stop(1) end) sleep(1) $reuse c:$start(1)"
         expect_run "$start warns of another's fault" 0 "s.lua:2: cluster:$start does nothing"

@@ -30,6 +30,7 @@ flags "what a custom fault injects at its end" \
     'c:during({ start = function(d) d:pause(1) end, stop = function(d) d:kill(2) end }, 1) c:restore() c:kill(3)' F+F
 flags "a start that fails is over" \
     'pcall(c.start, c, { start = function(d) d:pause(1) error("no") end }) c:pause(2) c:pause(3)' FFF
+flags "the nodes that start_node leaves down" 'c:kill { 1, 2 } sleep(1) c:start_node(1) sleep(1) c:kill(3)' F+F
 flags "each round of a schedule is a fault" \
     'every { fault = process.kill(1), min = 1, max = 1, duration = 0.5, times = 3 }(c)' FFF
 finish

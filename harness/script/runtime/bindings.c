@@ -292,7 +292,8 @@ const char *script_warning(const struct script *s, size_t index) {
     return json_string_value(json_array_get(s->nemeses.warnings, index));
 }
 
-/* begin { kind =, name =, nodes = or links =, ... }: injects a fault, and returns its index in the history. */
+/* begin({ kind =, name =, nodes = or links =, ... }, predecessor): injects a fault, and returns its index in the
+ * history. The optional `predecessor` is the index of the fault from which it takes over. */
 static int core_begin_fault(lua_State *L) {
     static const char *const kinds[] = {
 #define FAULT_KIND(constant, name, ...) name,
@@ -304,7 +305,9 @@ static int core_begin_fault(lua_State *L) {
                               "fault",
                               "",
                               FAULT_COLOUR_DEFAULT,
-                              moment_of_caller(s)};
+                              moment_of_caller(s),
+                              .takes_over = lua_isinteger(L, 2),
+                              .predecessor = (uint32_t)lua_tointeger(L, 2)};
     struct fields f = fields_of(L, 1, "fault");
     size_t kind;
     world_of(L);
@@ -330,7 +333,7 @@ static int core_begin_fault(lua_State *L) {
     uint32_t fault;
     uint32_t needs = fault_needs(&r.spec) | (r.spec.link.corrupt_ppm || r.spec.link.damage_ppm ? FAULT_CORRUPTION : 0);
     s->nemeses.asked |= needs;
-    r.continues = nemesis_log_part(s, &r.spec);
+    r.continues = r.takes_over || nemesis_log_part(s, &r.spec);
     if (s->cluster->begin(s->cluster, r, &fault, &e)) {
         s->nemeses.refused = needs;
         script_fail(L, "%s: %s", r.name, e.text);
