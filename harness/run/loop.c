@@ -12,9 +12,10 @@
 /* The loop checks the real clock after each slice of the world's time. Slicing does not change the schedule. */
 #define WORLD_SLICE_NS (50 * NS_PER_MS)
 #define TICK_WALL_NS (200 * NS_PER_MS)
-/* More wake-ups than this at one instant mean an endless loop in the script. With a third-party target, each may take a
- * millisecond, so the loop also checks for interrupts in between. */
-#define WAKES_PER_INSTANT_MAX 100000u
+/* More wake-ups than this within the window mean an endless loop in the script, even if it waits for a few nanoseconds.
+ * With a third-party target, each may take a millisecond, so the loop also checks for interrupts in between. */
+#define WAKES_PER_WINDOW_MAX 100000u
+#define WAKES_WINDOW_NS NS_PER_MS
 #define WAKES_BETWEEN_TICKS 256u
 #define SLICE_WAKES_BETWEEN_TICKS 16384u /* so many that an ordinary run is interrupted only between slices */
 
@@ -366,14 +367,14 @@ static void do_periodic_work(struct runner *r);
 
 static bool detect_endless_loop(struct runner *r) {
     uint64_t now = now_ns(r);
-    if (now != r->loop.stuck_ns) {
+    if (now - r->loop.stuck_ns >= WAKES_WINDOW_NS) {
         r->loop.stuck_ns = now;
         r->loop.stuck_count = 0;
     }
     if (++r->loop.stuck_count % WAKES_BETWEEN_TICKS == 0 || ++r->loop.slice_wakes % SLICE_WAKES_BETWEEN_TICKS == 0)
         do_periodic_work(r);
     if (r->halt != HALT_NONE) world_stop(r->world);
-    if (r->loop.stuck_count <= WAKES_PER_INSTANT_MAX) return false;
+    if (r->loop.stuck_count <= WAKES_PER_WINDOW_MAX) return false;
     error_set(&r->failure, "%s: time does not advance after %.3f s, because an endless loop never waits; let it sleep",
               r->options->scenario_name, (double)now / 1e9);
     halt_loop(r, HALT_SCRIPT);

@@ -38,7 +38,8 @@ struct nemesis {
     bool started, sleeping;
     uint64_t wake_ns;
     uint64_t resumed_ns; /* when the nemesis was last resumed */
-    uint32_t resumes;    /* how often the nemesis was resumed without time advancing */
+    uint64_t counted_ns; /* when the count of resumes began */
+    uint32_t resumes;    /* how often the nemesis was resumed since then */
     struct awaited_moment moment;
     uint64_t decided; /* its calls of expect() that held or failed in the run */
     bool repeats;     /* it is in a further round of a loop with such a call */

@@ -47,6 +47,15 @@ expect_run "a kind of fault after the end is named" 0 'ended before the fault "k
 is_fine "a repetition is not" "for _ = 1, 5 do $pause sleep(2) end"
 is_fine "nor is the rest of an endless nemesis" "while true do $pause sleep(30) c:kill(1) end"
 
+for seconds in 1e-9 1e-7; do
+    try "while true do sleep($seconds) end"
+    expect_run "a loop of sleep($seconds) is an error" 254 's.lua:2: .*such short sleeps'
+done
+try 'local function again() sleep(1e-9) spawn(again) end again()'
+expect_run "also if each round is a new nemesis" 254 'time does not advance'
+is_fine "polling each microsecond is not" "while now() < 1.2 do sleep(1e-6) end $pause"
+is_fine "nor are short sleeps between longer ones" "for _ = 1, 20000 do sleep(1e-9) sleep(1e-5) end $pause"
+
 try 'c:during(process.kill(1), math.huge)'
 expect_run "an endless duration names during" 254 's.lua:2: during: .*cluster:start'
 for range in '1, math.huge' '2, 1'; do

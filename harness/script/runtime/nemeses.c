@@ -4,7 +4,10 @@
 
 #include "targets/target.h"
 
-#define RESUMES_AT_ONE_TIME_MAX 10000u
+/* More resumes than this within the window mean that a nemesis waits for less than half a microsecond on average. No
+ * node reacts that fast, and each simulated second would take millions of resumes. */
+#define RESUMES_PER_WINDOW_MAX 10000u
+#define RESUMES_WINDOW_NS (5 * NS_PER_MS)
 #define EXPECT_POLL_NS (10 * NS_PER_MS)
 #define SCENARIO_MOMENTS_MAX 256u
 
@@ -131,11 +134,19 @@ int script_start(struct script *s, struct script_cluster *cluster, struct error 
     return script_protect(s, &s->load.prng, start_nemeses_protected, NULL, e);
 }
 
-/* Counts a resume, and returns whether the nemesis was resumed too often without simulated time advancing. */
-static bool loops_without_sleeping(struct nemesis *n, uint64_t now_ns) {
-    n->resumes = n->started && n->resumed_ns == now_ns ? n->resumes + 1 : 0;
+/* Counts a resume. Returns the text of an error if the nemesis is resumed so often that time hardly advances. */
+static const char *count_resume(struct nemesis *n, uint64_t now_ns) {
+    bool has_slept = now_ns != n->resumed_ns;
     n->resumed_ns = now_ns;
-    return n->resumes > RESUMES_AT_ONE_TIME_MAX;
+    if (!n->started || now_ns - n->counted_ns >= RESUMES_WINDOW_NS) {
+        n->counted_ns = now_ns;
+        n->resumes = 0;
+    } else if (++n->resumes > RESUMES_PER_WINDOW_MAX) {
+        return has_slept
+                   ? "the nemesis loops with such short sleeps that time hardly advances: sleep at least 1e-6 seconds"
+                   : "the nemesis loops without sleeping, so time cannot advance: add sleep(SECONDS)";
+    }
+    return NULL;
 }
 
 int script_wake(struct script *s, uint64_t tag, struct error *e) {
@@ -143,8 +154,9 @@ int script_wake(struct script *s, uint64_t tag, struct error *e) {
     uint32_t number = (uint32_t)tag;
     if (s->nemeses.stopped || number >= s->nemeses.count || s->nemeses.slots[number].co_ref == LUA_NOREF) return 0;
     struct nemesis *n = &s->nemeses.slots[number];
-    if (loops_without_sleeping(n, world_now_ns(s->world))) {
-        lua_pushliteral(n->co, "the nemesis loops without sleeping, so time cannot advance: add sleep(SECONDS)");
+    const char *endless_loop = count_resume(n, world_now_ns(s->world));
+    if (endless_loop) {
+        lua_pushstring(n->co, endless_loop);
         return script_error_of_thread(s, n->co, LUA_ERRRUN, e);
     }
     script_enter(s, &n->prng);
