@@ -377,7 +377,7 @@ function Cluster:start(fault)
   if type(fault) == "number" then core.fail("expected a fault, not a number; start_node starts a node") end
   args.check_fault(fault)
   starts = starts + 1
-  local number, entered = core.enter_start(starts)
+  local number, entered = core.enter_start(starts, fault)
   local _ <close> = entered and leave_start
   return { fault = fault, number = number, state = fault.start(self), stopped = false }
 end

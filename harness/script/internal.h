@@ -131,6 +131,7 @@ struct script_log {
     uint32_t *first_callers; /* for each expectation, the coroutine that reached it first; UINT32_MAX if that repeats */
     struct map64 waits;      /* by coroutine and place: nemesis.decided when it first waited there */
     struct map64 starts; /* by nemesis.start: whether a part that is not slight has begun; no entry before any part */
+    json_t *kinds;       /* for the name of each fault that the scenario has built: whether it has used such a fault */
     size_t faults_capacity, steps_capacity, expectations_capacity, callers_capacity, failures_capacity;
     bool complete;
 };

@@ -43,6 +43,8 @@ struct nemesis_log {
     struct failed_expectation *failures; /* by failed_ns; at most one a second for each line */
     size_t nemeses_count, faults_count, steps_count, expectations_count, failures_count;
     uint64_t parts_waiting; /* the parts of staggered faults that had not begun at the end */
+    uint64_t unused_count; /* the kinds of faults that the scenario built, but neither started nor gave to a schedule */
+    const char *unused;    /* their names, with commas between them; NULL if there are none */
 };
 
 /* Returns a line that describes the failure. The caller frees it. */

@@ -25,6 +25,13 @@ check_nemeses() {
     try '' '{ kills, function(c) while true do sleep(1) print(c:leader()) end end, function() end }'
     expect_status "a nemesis that only watches owes nothing" 0
 
+    try 'local unused = process.pause(2)' '{ kills, function() partition.halves() end }'
+    expect_run "faults that are only built are named" 0 \
+        'left out: 2 kinds of fault \(pause, .*: built, but never started'
+    try 'local restart = process.restart(2)' '{ kills, function(c) sleep(1) c:pause(3) c:start(restart) c:resume() end,
+      swarm { faults = { clock.jump(), clock.skew() }, kinds = 1, calm = 0.1, rest = 0.1, duration = 0.5 } }'
+    expect "but not those that are started, or that a swarm may draw" [ "$(grep -c 'never started' out.txt)" = 0 ]
+
     try '' kills --without kill
     expect_run "a run is not valid if all its faults are skipped" 2 'without skipped all faults'
     run test suite --without kill --seeds 1

@@ -57,6 +57,8 @@ static const struct field log_fields[] = {
     {FIELD_LIST(nemesis_log, expectations, expectations_count, AS_OBJECT), expectation_fields},
     {FIELD_LIST(nemesis_log, failures, failures_count, AS_OBJECT), failure_fields},
     {FIELD(nemesis_log, parts_waiting, AS_INTEGER)},
+    {FIELD(nemesis_log, unused_count, AS_INTEGER)},
+    {FIELD(nemesis_log, unused, AS_STRING)},
     {0},
 };
 const struct field nemesis_facts_fields[] = {

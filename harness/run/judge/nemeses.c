@@ -259,6 +259,14 @@ static void name_faults(struct judgement *j, enum fault_test test) {
     buffer_free(&names);
 }
 
+static void name_unused_faults(struct judgement *j) {
+    const struct nemesis_log *log = &j->facts->nemeses.log;
+    if (!log->unused) return;
+    char *why = xformat("%s: built, but never started", log->unused);
+    result_left_out(&j->out, log->unused_count, "kinds of fault", why);
+    free(why);
+}
+
 struct check_result faults_check(const struct facts *f) {
     struct judgement j = {f, xcalloc(f->history->faults_count + 1u, sizeof *j.tests),
                           xcalloc(f->nemeses.log.nemeses_count + 1, sizeof *j.nemeses),
@@ -273,6 +281,7 @@ struct check_result faults_check(const struct facts *f) {
     result_left_out(&j.out, idle_nemeses, "schedules of faults", "drawn, but without an effect in this run");
     result_left_out(&j.out, f->nemeses.log.parts_waiting, "parts of a staggered fault",
                     "never begun, because the time for faults was over");
+    name_unused_faults(&j);
     if (f->history->faults_count) result_judged(&j.out, j.tested, "faults");
     result_require_evidence(&j.out);
     free(j.tests);

@@ -339,6 +339,7 @@ static int core_begin_fault(lua_State *L) {
         script_fail(L, "%s: %s", r.name, e.text);
     }
     nemesis_log_fault(s, fault);
+    nemesis_log_used(L, 1);
     lua_pushinteger(L, fault);
     return 1;
 }

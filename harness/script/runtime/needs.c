@@ -47,6 +47,7 @@ static uint32_t needs_of_field(const char *name) {
 /* declare(owner, kind, fields): says that a fault or nemesis starts a fault of this kind with these fields. Their
  * values need not be drawn yet, and kind and fields may be nil. Returns the owner. */
 static int core_declare(lua_State *L) {
+    nemesis_log_built(L, 1);
     lua_settop(L, script_of(L)->loaded ? 1 : 3);
     if (script_of(L)->loaded) return 1;
     int kind = fault_kind_find(luaL_optstring(L, 2, ""));
@@ -60,12 +61,15 @@ static int core_declare(lua_State *L) {
 
 /* inherit(owner, parts): says that a fault or nemesis runs those of this list. Returns the owner. */
 static int core_inherit(lua_State *L) {
-    lua_settop(L, script_of(L)->loaded ? 1 : 2);
-    if (script_of(L)->loaded) return 1;
     uint32_t needs = 0;
-    for (lua_Integer i = 1; lua_rawgeti(L, 2, i) != LUA_TNIL; i++, lua_pop(L, 1))
+    nemesis_log_built(L, 1);
+    for (lua_Integer i = 1; lua_rawgeti(L, 2, i) != LUA_TNIL; i++, lua_pop(L, 1)) {
+        nemesis_log_used(L, -1);
         needs |= NEEDS_SOME_FAULT | needs_declared(L, -1);
-    return add_needs(L, needs);
+    }
+    if (!script_of(L)->loaded) return add_needs(L, needs);
+    lua_settop(L, 1);
+    return 1;
 }
 
 /* changes_members(): announces a change. A rehearsal thus sees it before it fails for lack of a spare place. */

@@ -311,13 +311,14 @@ static int core_step(lua_State *L) {
     return 0;
 }
 
-/* enter_start(number): what the running nemesis injects or spawns from now on belongs to the cluster:start with this
- * number. If it is inside such a start already, that one remains. Returns the number that applies, and whether it is
- * the given one. */
+/* enter_start(number, fault): what the running nemesis injects or spawns from now on belongs to the cluster:start
+ * with this number. If it is inside such a start already, that one remains. Returns the number that applies, and
+ * whether it is the given one. The optional fault counts as used. */
 static int core_enter_start(lua_State *L) {
     struct nemesis *n = script_of(L)->nemeses.running;
     uint32_t number = (uint32_t)luaL_checkinteger(L, 1);
     bool enters = n && !n->start;
+    nemesis_log_used(L, 2);
     if (enters) n->start = number;
     lua_pushinteger(L, n ? n->start : number);
     lua_pushboolean(L, enters);

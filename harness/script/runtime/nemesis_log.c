@@ -2,6 +2,7 @@
  * and one before the run adds nothing. */
 #include "harness/script/runtime/runtime.h"
 
+#define KINDS_MAX 256u /* a scenario may give each of its faults another name */
 #define CALLERS_MAX 4u /* lines in the place of an expectation; a recursion would give ever new places */
 
 void nemesis_log_start(lua_State *L) {
@@ -27,6 +28,7 @@ void nemesis_log_free(struct script_log *log) {
     free(log->first_callers);
     map64_free(&log->waits);
     map64_free(&log->starts);
+    json_decref(log->kinds);
 }
 
 /* Returns the record of the running nemesis, or NULL: a generator can use a cluster object, too. */
@@ -74,6 +76,41 @@ void nemesis_log_step(struct script *s, struct nemesis_step step) {
     step.name = script_keep(s, step.name);
     ARRAY_ROOM(all->steps, all->steps_count, s->log.steps_capacity);
     all->steps[all->steps_count++] = step;
+}
+
+static void note_kind(lua_State *L, int at, bool used) {
+    struct script *s = script_of(L);
+    if (s->nemeses.rehearsal || !lua_istable(L, at)) return;
+    at = lua_absindex(L, at);
+    lua_pushliteral(L, "name");
+    const char *name = lua_rawget(L, at) == LUA_TSTRING ? lua_tostring(L, -1) : NULL;
+    const json_t *known = name ? json_object_get(s->log.kinds, name) : NULL;
+    bool has_room = name && json_object_size(s->log.kinds) < KINDS_MAX;
+    if (known ? used && json_is_false(known) : has_room) {
+        if (!s->log.kinds) s->log.kinds = json_object();
+        json_object_set_new(s->log.kinds, name, json_boolean(used));
+    }
+    lua_pop(L, 1);
+}
+
+void nemesis_log_built(lua_State *L, int at) {
+    note_kind(L, at, false);
+}
+
+void nemesis_log_used(lua_State *L, int at) {
+    note_kind(L, at, true);
+}
+
+void nemesis_log_list_unused(struct script *s) {
+    struct buffer names = {0};
+    const char *name;
+    json_t *used;
+    json_object_foreach(s->log.kinds, name, used) {
+        if (json_is_true(used)) continue;
+        buffer_printf(&names, "%s%s", s->log.all.unused_count++ ? ", " : "", name);
+    }
+    if (names.size) s->log.all.unused = script_keep(s, (char *)names.data);
+    buffer_free(&names);
 }
 
 static void describe_place(lua_State *L, struct buffer *out) {

@@ -188,6 +188,7 @@ uint32_t script_rehearse_needs(struct script *s) {
 const struct nemesis_log *script_nemesis_log(struct script *s) {
     if (!s->nemeses.stopped || s->log.complete) return &s->log.all;
     s->log.complete = true;
+    nemesis_log_list_unused(s);
     s->log.all.parts_waiting = (uint64_t)s->nemeses.parts_waiting;
     for (const struct nemesis *n = s->nemeses.slots; n < s->nemeses.slots + s->nemeses.count; n++)
         if (n->co_ref != LUA_NOREF && n->moment.name) s->log.all.nemeses[n->listed].awaits = n->moment.name;

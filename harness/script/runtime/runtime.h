@@ -30,6 +30,10 @@ void nemesis_log_fault(struct script *s, uint32_t fault);
 bool nemesis_log_part(struct script *s, const struct fault_spec *spec);
 void nemesis_log_transfer(struct script *s);
 void nemesis_log_step(struct script *s, struct nemesis_step step);
+/* The scenario has built the value at this index, or has used it. These ignore a value that is not a named fault. */
+void nemesis_log_built(lua_State *L, int at);
+void nemesis_log_used(lua_State *L, int at);
+void nemesis_log_list_unused(struct script *s); /* call it after the run */
 void nemesis_log_wait(lua_State *L);
 uint32_t nemesis_log_expectation(lua_State *L); /* counts a call of expect(), and returns the index of its place */
 void nemesis_log_failure(struct script *s, struct failed_expectation failure);
