@@ -127,7 +127,7 @@ void result_require_evidence(struct check_result *out) {
         return;
     result_set(out, VERDICT_UNKNOWN, NOTHING_CHECKED ": there were no %s to judge", out->judged_what);
     out->reason = NOTHING_CHECKED;
-    out->not_exercised = true;
+    out->not_exercised = out->lacks_input = true;
 }
 
 void result_explain(struct check_result *out, struct buffer *text) {

@@ -116,6 +116,7 @@ struct check_result { /* every check initialises this itself */
     uint32_t nodes; /* mask of the nodes that the result is about */
     struct measurement measured;
     bool not_exercised; /* the verdict is unknown only because the run did not test this; else it is undecided */
+    bool lacks_input; /* with not_exercised: the run gave the check nothing to judge, and another check may know why */
     struct exercise *exercises; /* owned; without any, the check as a whole is its only part */
     uint32_t exercises_count;
     char rule[64];       /* the name of the invariant that is broken, or "" */

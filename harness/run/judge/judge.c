@@ -103,7 +103,7 @@ struct check_result *checks_results(const struct check_list *c) {
 static int urgency(const struct check_result *c) {
     if (c->verdict == VERDICT_INVALID) return 3;
     if (!c->not_exercised) return 2;
-    return c->reason && strcmp(c->reason, NOTHING_CHECKED) == 0 ? 0 : 1;
+    return c->lacks_input ? 0 : 1;
 }
 
 const struct check_result *deciding_check(const struct check_result *checks, size_t count) {

@@ -51,7 +51,10 @@ static void scenario_check_run(const struct judge *j, const struct history *h, c
     checks_watch_interrupts(j->interrupts);
     switch (k->kind) {
     case CHECK_LINEARIZABLE: *out = linearizable_check(h, k->model, &o); break;
-    case CHECK_SERVICE: service_judge(j->facts, &k->service, out); break;
+    case CHECK_SERVICE:
+        service_judge(j->facts, &k->service, out);
+        out->lacks_input = out->not_exercised;
+        break;
     case CHECK_LUA: script_check(j->script, k->lua_index, h, out); break;
     case CHECK_MODEL: script_check_model(j->script, k->lua_index, h, &o, out); break;
     case CHECK_NAMED:

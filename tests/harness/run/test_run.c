@@ -347,6 +347,18 @@ static void invalid_beats_unknown_in_any_order(void **state) {
     assert_null(run_deciding_check(&r));
 }
 
+static void a_check_without_input_decides_last_whatever_its_reason_says(void **state) {
+    struct check_result checks[] = {
+        {.name = "a", .verdict = VERDICT_VALID, .judged_what = "things"},
+        {.name = "b", .verdict = VERDICT_UNKNOWN, .not_exercised = true, .reason = NOTHING_CHECKED},
+    };
+    result_require_evidence(&checks[0]);
+    checks[0].reason = "in other words";
+    struct run_result r = {.checks = checks, .checks_count = 2};
+    assert_string_equal(run_deciding_check(&r)->name, "b");
+    free(checks[0].detail);
+}
+
 /* Runs the text of a scenario on the fake world; the history stays with the runner. */
 static int run_text(struct runner *r, const char *text, struct run_options o, struct run_result *result,
                     struct error *e) {
@@ -586,6 +598,7 @@ int main(void) {
         cmocka_unit_test(an_interrupted_run_is_unknown),
         cmocka_unit_test(a_check_with_an_unknown_model_is_unknown_itself),
         cmocka_unit_test(invalid_beats_unknown_in_any_order),
+        cmocka_unit_test(a_check_without_input_decides_last_whatever_its_reason_says),
         cmocka_unit_test(a_scenario_runs_from_its_text_to_a_verdict_again_and_again),
         cmocka_unit_test(a_kind_of_fault_left_out_never_reaches_the_world_and_is_not_judged),
         cmocka_unit_test(faults_left_out_keep_their_own_end_times),
