@@ -41,6 +41,7 @@ expect_run "service is owed once nothing is held" 1 'available'
 if can "delayed disks of processes" 'local|programs|fuse'; then
     check_world disk.stall --target raft:process=true
     check_world disk.stall --world local
-    check_world disk.slow --world local
+    try 'c:pause(1) sleep(0.3) c:during(disk.slow(1, { by = 12 }), 0.5) c:resume(1)' '' --world local
+    lingers "a slow disk in real time holds nothing if it is idle" 1 0 0
 fi
 finish
