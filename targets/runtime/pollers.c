@@ -440,19 +440,20 @@ bool third_party_transfer(struct third_party_pool *p, uint32_t from, uint32_t to
 }
 
 /* Returns the node that reports itself as the leader in the highest term, or NODE_NONE. */
-static uint8_t leader_by_status(const struct third_party_pool *p) {
+static uint8_t leader_by_status(const struct third_party_pool *p, uint32_t running) {
     uint8_t leader = NODE_NONE;
     for (uint8_t i = 0; i < p->cluster.size; i++) {
         const struct third_party_node_state *s = &p->pollers[i].answer;
-        bool leads = s->known && s->role == ROLE_LEADER;
+        bool leads = running >> i & 1 && s->known && s->role == ROLE_LEADER;
         if (leads && (leader == NODE_NONE || s->term > p->pollers[leader].answer.term)) leader = i;
     }
     return leader;
 }
 
-uint8_t third_party_leader(struct third_party_pool *p) {
+uint8_t third_party_leader(struct third_party_pool *p, uint32_t running) {
     pthread_mutex_lock(&p->lock);
-    uint8_t leader = polls_cluster(p->target) ? p->pollers[p->cluster.size].answer.leader : leader_by_status(p);
+    uint8_t leader =
+        polls_cluster(p->target) ? p->pollers[p->cluster.size].answer.leader : leader_by_status(p, running);
     pthread_mutex_unlock(&p->lock);
     return leader;
 }

@@ -313,7 +313,8 @@ void third_party_node_vacant(struct third_party_pool *p, uint32_t node);
 /* Polls the `ready` of a named program (from 1) until it returns true. Until then, the node is not ready. */
 void third_party_await_program(struct third_party_pool *p, uint32_t node, uint8_t program);
 void third_party_node_state(struct third_party_pool *p, uint32_t node, struct third_party_node_state *out);
-uint8_t third_party_leader(struct third_party_pool *p); /* returns NODE_NONE if no leader is known */
+/* Returns NODE_NONE if no leader is known. `running` is a mask: the latest answers of the other nodes are outdated. */
+uint8_t third_party_leader(struct third_party_pool *p, uint32_t running);
 /* Returns the mask of the nodes with the same `group` as this one. */
 uint32_t third_party_group(struct third_party_pool *p, uint32_t node);
 /* Returns the node's latest digest. From the first call on, each poll also calls the file's `digest`. */

@@ -376,9 +376,9 @@ static void polling_finds_nodes_and_the_leader(void **state) {
     assert_non_null(t);
     struct third_party_pool *p = third_party_pool_new(t, &c, 1, &e);
     assert_non_null(p);
-    assert_int_equal(third_party_leader(p), UINT8_MAX);
+    assert_int_equal(third_party_leader(p, UINT32_MAX), UINT8_MAX);
     third_party_poll(p, NS_PER_MS);
-    while (third_party_leader(p) != 1) sched_yield();
+    while (third_party_leader(p, UINT32_MAX) != 1) sched_yield();
     struct third_party_node_state s;
     third_party_node_state(p, 1, &s);
     assert_true(s.ready && s.known && s.term == 7 && s.applied_index == 8 && s.last_index == 9 && s.leader == 1);
@@ -410,7 +410,7 @@ static void expect_warning(const char *fields, const char *warning) {
     if (!t || third_party_command(t, &c, 0, &command, &e)) fail_msg("%s", e.text);
     struct third_party_pool *p = third_party_pool_new(t, &c, 1, &e);
     third_party_poll(p, NS_PER_MS);
-    while (third_party_leader(p) != 0) poll(NULL, 0, 1);
+    while (third_party_leader(p, UINT32_MAX) != 0) poll(NULL, 0, 1);
     assert_string_equal(third_party_warning(t, 0) ? third_party_warning(t, 0) : "", warning);
     assert_null(third_party_warning(t, 1));
     third_party_pool_free(p);
@@ -488,7 +488,7 @@ static void etcd_serves_and_a_stopped_one_is_info(void **state) {
     third_party_poll(p, 20 * NS_PER_MS);
     struct third_party_node_state s = {.ready = false};
     uint64_t began_ns = monotonic_ns();
-    while (!s.ready || third_party_leader(p) != 0) {
+    while (!s.ready || third_party_leader(p, UINT32_MAX) != 0) {
         if (monotonic_ns() - began_ns > 60 * NS_PER_S) fail_msg("etcd did not get ready");
         poll(NULL, 0, 10);
         third_party_node_state(p, 0, &s);

@@ -173,7 +173,9 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
 }
 
 static uint8_t current_leader(const struct cluster *c) {
-    return third_party_leader(nodes_of(c)->pool);
+    uint32_t running = 0;
+    for (uint32_t node = 0; node < c->config.nodes; node++) running |= (uint32_t)(c->node[node].runs != 0) << node;
+    return third_party_leader(nodes_of(c)->pool, running);
 }
 
 static bool transfer_leadership(struct cluster *c, uint8_t from, uint8_t to) {
