@@ -272,6 +272,7 @@ bool history_answered(const struct history *h, uint32_t op);
 /* Returns when the start of a run is over: the cluster has answered, and the clients have caught up with what was due
  * until then. The next fault ends the start early. It lasts at most a quarter of the main phase. */
 uint64_t history_start_ns(const struct history *h, uint64_t main_ns);
+uint64_t history_start_limit_ns(const struct history *h, uint64_t main_ns); /* a later first answer ends an outage */
 
 /* Latency quantiles of the ok operations of function f (of all with FUNCTION_NONE), to 3 significant digits. Latency
  * counts from intended_ns. */

@@ -17,12 +17,20 @@ void history_add_unsent(struct history *h, struct unsent_requests u) {
     h->unsent[h->unsent_count++] = u;
 }
 
-uint64_t history_start_ns(const struct history *h, uint64_t main_ns) {
+static uint64_t first_due_ns(const struct history *h, uint64_t main_ns) {
     uint32_t first = 0;
     while (first < h->count && h->extra[first]) first++;
-    uint64_t due_ns = first < h->count && h->intended_ns[first] < main_ns ? h->intended_ns[first] : 0;
-    uint64_t limit_ns = due_ns + (main_ns - due_ns) / 4;
-    uint64_t first_ns = due_ns + FIRST_ANSWER_MAX_NS < limit_ns ? due_ns + FIRST_ANSWER_MAX_NS : limit_ns;
+    return first < h->count && h->intended_ns[first] < main_ns ? h->intended_ns[first] : 0;
+}
+
+uint64_t history_start_limit_ns(const struct history *h, uint64_t main_ns) {
+    uint64_t due_ns = first_due_ns(h, main_ns), quarter_ns = (main_ns - due_ns) / 4;
+    return due_ns + (FIRST_ANSWER_MAX_NS < quarter_ns ? FIRST_ANSWER_MAX_NS : quarter_ns);
+}
+
+uint64_t history_start_ns(const struct history *h, uint64_t main_ns) {
+    uint64_t due_ns = first_due_ns(h, main_ns), limit_ns = due_ns + (main_ns - due_ns) / 4;
+    uint64_t first_ns = history_start_limit_ns(h, main_ns);
     uint64_t latest_ns = first_ns;
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < first_ns; op++)
         if (!h->extra[op] && history_answered(h, op) && h->complete_ns[op] < first_ns) first_ns = h->complete_ns[op];

@@ -41,13 +41,16 @@ struct served_keys {
     struct served_key *keys;
     size_t count, capacity;
     struct map64 index; /* by a hash of the kind and the key */
-    uint64_t last_order;
+    uint64_t last_order, first_answer_ns;
     bool overwrites; /* a key has taken a second `write` */
     struct service_pattern {
-        uint32_t serving;     /* mask of nodes */
-        bool took_turns;      /* a node served a key again after another had served it */
-        uint32_t turned_away; /* mask of the nodes that did not serve a request which went to them first */
-    } before_faults[REQUEST_OTHER + 1];
+        uint32_t serving;               /* mask of nodes */
+        uint8_t last_node;              /* that served */
+        bool alternated;                /* a node served again after another one had */
+        bool took_turns;                /* it did so on one key */
+        bool shared_key;                /* two nodes served one key, or a request had no key */
+        uint32_t turned_away;           /* mask of the nodes that did not serve a request which went to them first */
+    } before_faults[REQUEST_OTHER + 1]; /* until a fault begins after the first answer */
 };
 
 struct group_evidence {                          /* what `status` has said at any time */
@@ -115,6 +118,10 @@ struct observed { /* what the checks need besides the history */
     struct latest_answer {
         uint64_t asked_ns, noticed_ns;
     } answers[NODES_MAX]; /* of the polled nodes */
+    struct {
+        uint64_t *ns;
+        size_t count, capacity;
+    } asked; /* as in service_facts.asked_ns */
     struct polled_roles roles;
     struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
     struct busiest {
@@ -156,7 +163,7 @@ struct loop {
     bool issue_pending;             /* a wake-up for the current instant is pending */
     uint64_t until_ns;              /* no operation starts from this time on */
     uint64_t timer_ns;              /* the earliest pending wake-up, or UINT64_MAX */
-    uint64_t stuck_ns, stuck_count; /* counts wake-ups at one instant, to detect an endless loop */
+    uint64_t stuck_ns, stuck_count; /* counts the wake-ups since that time, to detect an endless loop */
     uint64_t slice_wakes;           /* counts them in one slice, which tiny sleeps can make very long */
     uint64_t wall_tick_ns;          /* when the periodic work was last done */
 };
@@ -321,6 +328,7 @@ void members_settle(struct runner *r);
 void stale_replicas_await(struct runner *r);
 enum probe_round { PROBE_READS, PROBE_ONE_WRITE, PROBE_REST };
 void probes_run(struct runner *r, enum probe_round round);
+void crash_loops_watch(struct runner *r); /* adds exits only to r->seen */
 void replicas_await(struct runner *r);
 void digests_await(struct runner *r);
 /* Whether the limit has passed between the two times. It is extended if harrow was late. */

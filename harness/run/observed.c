@@ -82,7 +82,7 @@ void observed_reset(struct observed *o, uint32_t clients) {
     ARRAY_ROOM(q->kinds, q->kinds_count, q->kinds_capacity);
     memset(o->answers, 0, sizeof o->answers);
     polled_roles_free(&o->roles);
-    o->terms.count = 0;
+    o->terms.count = o->asked.count = 0;
     o->busiest = (struct busiest){0};
     free(o->no_effect);
     o->no_effect = NULL;
@@ -95,6 +95,7 @@ void observed_free(struct observed *o) {
     polled_roles_free(&o->roles);
     free(o->terms.claims);
     free(o->exits);
+    free(o->asked.ns);
     free(o->no_effect);
 }
 
@@ -131,13 +132,25 @@ static bool has_current_index(struct runner *r, uint8_t node, const struct node_
     return status->up && status->seen.has_index && now_ns(r) <= latest->noticed_ns + ANSWER_LASTS_NS;
 }
 
-static bool needs_applied_indices(const struct runner *r) {
+static bool checks_indices(const struct runner *r) {
     for (size_t i = 0; i < r->scenario->checks_count; i++) {
         const struct scenario_check *k = &r->scenario->checks[i];
         if (k->kind == CHECK_SERVICE && (k->service.kind == SERVICE_LAG || k->service.kind == SERVICE_CATCHES_UP))
             return true;
     }
-    return r->options->rundb; /* the report of a stored run shows the indices */
+    return false;
+}
+
+static bool needs_applied_indices(const struct runner *r) {
+    return r->options->rundb || checks_indices(r); /* the report of a stored run shows the indices */
+}
+
+static void record_questions(struct runner *r) {
+    struct observed *o = &r->seen;
+    for (uint32_t node = 0; node < r->scenario->world.nodes; node++) {
+        ARRAY_ROOM(o->asked.ns, o->asked.count, o->asked.capacity);
+        o->asked.ns[o->asked.count++] = o->answers[node].asked_ns;
+    }
 }
 
 /* The node has led this term, unless it is 0. */
@@ -170,6 +183,7 @@ void sample_nodes(struct runner *r) {
     }
     if (!indices || (!any && !r->seen.next_sample_ns)) return; /* after the first report, a silence is a sample, too */
     history_add_applied(r->history, now, applied, r->scenario->world.nodes);
+    if (!r->target->transparent && checks_indices(r)) record_questions(r);
     r->seen.next_sample_ns = now + (period_ns > SAMPLE_PERIOD_NS ? period_ns : SAMPLE_PERIOD_NS);
 }
 

@@ -56,6 +56,8 @@ void collect_replicas(const struct runner *r, struct facts *f) {
         collect_reported_roles(r, f);
     else
         collect_polled_roles(&r->seen.roles, f);
+    f->service.asked_ns = r->seen.asked.ns;
+    f->service.asked_count = r->seen.asked.count;
     for (uint8_t node = 0; node < f->nodes; node++)
         f->service.groups[node] =
             reported ? first_nodes(f->nodes) : r->world->ops->node_status(r->world, node).seen.group | 1u << node;

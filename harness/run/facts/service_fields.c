@@ -49,6 +49,7 @@ const struct field service_facts_fields[] = {
     {FIELD_LIST(service_facts, tries, tries_count, AS_OBJECT), try_fields, .packed = true},
     {FIELD_LIST(service_facts, roles, roles_count, AS_OBJECT), role_fields, .packed = true},
     {FIELD_ARRAY(service_facts, groups, AS_NODES), .by_node = true},
+    {FIELD_LIST(service_facts, asked_ns, asked_count, AS_INTEGER), .packed = true},
     {FIELD(service_facts, several_leaders, AS_FLAG)},
     {FIELD(service_facts, failover_ns, AS_INTEGER)},
     {FIELD(service_facts, retry_ns, AS_INTEGER)},

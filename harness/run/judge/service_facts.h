@@ -38,6 +38,10 @@ struct service_facts {
     /* For each node, the mask of the replicas whose indices can be compared with its own, itself included. The indices
      * are the history's SAMPLE_APPLIED. */
     uint32_t groups[NODES_MAX];
+    /* For each of those samples, and in it for each node: when the node was asked for the index that the sample has.
+     * Empty if the indices are exact, or no check needs this. */
+    uint64_t *asked_ns;
+    size_t asked_count;
     bool several_leaders;
     uint64_t failover_ns; /* the time in which the target promises to replace a leader; 0: no promise */
     uint64_t retry_ns;    /* how long a client waits for a node that does not answer */

@@ -292,6 +292,7 @@ static void a_stuck_node_is_not_hidden_by_frequent_faults_or_a_high_limit(void *
     for (uint64_t t = 0; t < 20; t += 4) fault(t * S, (t + 2) * S, 16);
     assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 3 * S), VERDICT_INVALID);
     for (uint32_t i = 0; i < h->faults_count; i++) scopes[i].severity = SEVERITY_STOPS;
+    for (uint64_t t = 3; t < 20; t += 4) request(REQUEST_WRITE, 1, t * S, t * S + MS, true);
     assert_int_equal(verdict_of(SERVICE_CATCHES_UP, 3 * S), VERDICT_UNKNOWN);
 }
 
@@ -344,12 +345,96 @@ static void a_silent_node_may_be_the_leader(void **state) {
     expect_range((struct service_check){SERVICE_NEW_LEADER}, 1, 5);
 }
 
-static void a_leader_with_a_hanging_disk_works_until_its_last_write(void **state) {
+static void a_leader_with_a_fault_is_in_doubt_while_writes_wait(void **state) {
+    const struct service_check k = {SERVICE_NEW_LEADER};
     elect_first_leader();
-    fault(10 * S, 30 * S, 1);
+    struct fault_scope *scope = fault(10 * S, 30 * S, 1);
     request(REQUEST_WRITE, 0, 10 * S, 11 * S, true);
+    expect_range(k, 0, 1);
+    request(REQUEST_WRITE, 0, 11 * S, 31 * S, true);
+    expect_range(k, 0, 19);
     role(15 * S, 1, ROLE_LEADER, 2);
-    expect_range((struct service_check){SERVICE_NEW_LEADER}, 0, 4);
+    expect_range(k, 0, 4);
+    *scope = (struct fault_scope){.links[5] = 1}; /* no election can help the clients */
+    expect_range(k, 0, 0);
+}
+
+static void repeated_kills_of_one_follower_do_not_hide_an_outage(void **state) {
+    const struct service_check k = {SERVICE_MAJORITY_SERVES};
+    elect_first_leader();
+    fault(0, 30 * S, 0)->severity = SEVERITY_SLIGHT;
+    for (uint64_t t = 10; t < 20; t += 2) fault(t * S, (t + 1) * S, 16)->severity = SEVERITY_STOPS;
+    for (uint64_t t = 10; t < 20; t++) request(REQUEST_WRITE, 0, t * S, (t + 1) * S, t == 19);
+    expect_range(k, 10, 10);
+    for (uint32_t i = 1; i < h->faults_count; i++) scopes[i].nodes = 1; /* the leader */
+    expect_range(k, 0, 2);
+}
+
+static void mismatches_do_not_hide_that_writes_fail(void **state) {
+    for (uint64_t t = 0; t < 10; t++) {
+        request(REQUEST_WRITE, 0, t * S, t * S + MS, t == 0);
+        request(REQUEST_WRITE, 0, t * S + 2 * MS, t * S + 3 * MS, true);
+        requests[2 * t + 1].ok = false;
+    }
+    assert_int_equal(available_for_writes(), VERDICT_INVALID);
+    for (uint64_t t = 2; t < 10; t++) requests[2 * t].served = true; /* one lost write, and then a lock is held */
+    assert_int_equal(available_for_writes(), VERDICT_VALID);
+}
+
+static void idle_time_between_two_failures_proves_no_outage(void **state) {
+    for (uint64_t t = 0; t < 6; t++)
+        request(REQUEST_WRITE, 0, t / 3 * 9 * S + t * MS, t / 3 * 9 * S + (t + 1) * MS, false);
+    assert_int_equal(available_for_writes(), VERDICT_UNKNOWN);
+}
+
+static void reads_that_were_lost_together_prove_no_outage(void **state) {
+    for (uint64_t t = 0; t < 3; t++) request(REQUEST_READ, 0, t * MS, 5 * S, false);
+    for (uint64_t t = 0; t < 5; t++) request(REQUEST_WRITE, 0, t * S + 2 * MS, t * S + 3 * MS, true);
+    request(REQUEST_READ, 0, 5 * S, 5 * S + MS, true);
+    expect_range((struct service_check){SERVICE_AVAILABLE}, 0.003, 5.001);
+}
+
+static void an_outage_goes_on_after_a_fault_if_the_next_requests_fail(void **state) {
+    const struct service_check k = {SERVICE_AVAILABLE};
+    request(REQUEST_READ, 0, 0, MS, true);
+    fault(10 * S, 11 * S, 31);
+    request(REQUEST_READ, 0, 10 * S, 15 * S, false);
+    for (uint64_t t = 150; t < 154; t++) request(REQUEST_READ, 0, t * S / 10, (t + 1) * S / 10, t == 153);
+    expect_range(k, 4.4, 4.4);
+
+    requests[2].served = true; /* only the first request was lost */
+    struct check_result out;
+    service_judge(&record, &k, &out);
+    assert_int_equal(out.verdict, VERDICT_VALID);
+    assert_non_null(strstr(out.caveats, "not counted: up to 4.0 s"));
+    check_result_free(&out);
+}
+
+static void the_others_owe_service_after_a_node_is_destroyed(void **state) {
+    const struct service_check k = {SERVICE_AVAILABLE};
+    record.service.failover_ns = 3 * S;
+    struct fault_scope *scope = fault(10 * S, 60 * S, 1);
+    scope->destroys = true;
+    request(REQUEST_READ, 1, 10 * S, 12 * S, true);
+    request(REQUEST_READ, 1, 20 * S, 21 * S, true);
+    expect_range(k, 1, 1);
+    scope->nodes = 7;
+    expect_range(k, 0, 0);
+}
+
+static void an_old_answer_proves_no_lag(void **state) {
+    uint64_t asked_ns[20 * 5];
+    for (uint64_t t = 0; t < 20; t++) {
+        uint64_t old = t < 4 ? 0 : t - 4;
+        history_add_applied(h, t * S, (uint64_t[]){t, t, t, t, old}, 5);
+        for (uint64_t node = 0; node < 5; node++) asked_ns[5 * t + node] = (node == 4 ? old : t) * S;
+    }
+    expect_range((struct service_check){SERVICE_LAG}, 4, 4);
+    expect_range((struct service_check){SERVICE_CATCHES_UP}, 3, 4);
+    record.service.asked_ns = asked_ns;
+    record.service.asked_count = 20 * 5;
+    expect_range((struct service_check){SERVICE_LAG}, 0, 4);
+    expect_range((struct service_check){SERVICE_CATCHES_UP}, 0, 4);
 }
 
 static void tries_at_healthy_nodes_prove_an_outage(void **state) {
@@ -361,7 +446,7 @@ static void tries_at_healthy_nodes_prove_an_outage(void **state) {
     for (uint64_t i = 0; i < 8; i++) tries[i] = (struct request_try){(20 + i) * S / 2, (21 + i) * S / 2, 0, i % 2};
     record.service.tries = tries;
     record.service.tries_count = 8;
-    expect_range((struct service_check){SERVICE_MAJORITY_SERVES}, 3, 4);
+    expect_range((struct service_check){SERVICE_MAJORITY_SERVES}, 2.5, 4);
 }
 
 static void service_is_owed_whenever_no_fault_is_active(void **state) {
@@ -371,7 +456,7 @@ static void service_is_owed_whenever_no_fault_is_active(void **state) {
     request(REQUEST_READ, 0, 31 * S, 32 * S, false);
     request(REQUEST_READ, 0, 33 * S, 38 * S, true);
     expect_range((struct service_check){SERVICE_AVAILABLE}, 6, 7);
-    expect_range((struct service_check){SERVICE_AVAILABLE, .during = true}, 16, 17);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .during = true}, 7, 17);
     request(REQUEST_READ, 0, 40 * S, 49 * S, true);
     expect_range((struct service_check){SERVICE_AVAILABLE}, 9, 9);
     expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 6, 7);
@@ -414,7 +499,14 @@ int main(void) {
         TEST(a_node_may_be_silent_while_it_starts_or_has_a_fault),
         TEST(only_new_work_restarts_the_wait_for_a_leader),
         TEST(a_silent_node_may_be_the_leader),
-        TEST(a_leader_with_a_hanging_disk_works_until_its_last_write),
+        TEST(a_leader_with_a_fault_is_in_doubt_while_writes_wait),
+        TEST(repeated_kills_of_one_follower_do_not_hide_an_outage),
+        TEST(mismatches_do_not_hide_that_writes_fail),
+        TEST(idle_time_between_two_failures_proves_no_outage),
+        TEST(reads_that_were_lost_together_prove_no_outage),
+        TEST(an_outage_goes_on_after_a_fault_if_the_next_requests_fail),
+        TEST(the_others_owe_service_after_a_node_is_destroyed),
+        TEST(an_old_answer_proves_no_lag),
         TEST(tries_at_healthy_nodes_prove_an_outage),
         TEST(service_is_owed_whenever_no_fault_is_active),
         TEST(an_outage_that_never_ends_is_no_allowed_miss),

@@ -3,6 +3,7 @@
 
 static const char silence[] =
     "a node without a fault reported no index; `status` in the target file must return `applied` for every node";
+static const char old_answers[] = "the nodes answered `status` at different times, which may explain that distance";
 
 struct index_sample {
     uint64_t time_ns;
@@ -10,6 +11,7 @@ struct index_sample {
     uint32_t reporting, down;
     uint64_t index[NODES_MAX];      /* of a node that does not report one: its last, or 0 */
     uint64_t next_index[NODES_MAX]; /* the same, but its next, or 0 */
+    uint64_t asked_ns[NODES_MAX];   /* a reported index was true at some time from then until time_ns */
 };
 
 /* Returns the third-party nodes that only ever reported 0, as a witness does. They have no index. */
@@ -36,6 +38,7 @@ static void report_nodes_at_zero(const struct facts *f, struct check_result *out
 /* Returns all samples, which the caller frees. If there are none, sets the result and returns NULL. */
 static struct index_sample *index_samples(const struct timeline *t, size_t *count, struct check_result *out) {
     const struct history *h = t->facts->history;
+    const struct service_facts *service = &t->facts->service;
     struct index_sample *all = NULL;
     struct roles roles = {0};
     size_t capacity = 0;
@@ -50,6 +53,8 @@ static struct index_sample *index_samples(const struct timeline *t, size_t *coun
         *next = (struct index_sample){s->time_ns, period_at(t, s->time_ns), .down = roles.with[ROLE_DOWN]};
         history_sample_applied(h, s, next->index, NODES_MAX);
         for (uint32_t node = 0; node < t->facts->nodes; node++) {
+            size_t question = (*count - 1) * t->facts->nodes + node;
+            next->asked_ns[node] = question < service->asked_count ? service->asked_ns[question] : s->time_ns;
             if (next->index[node] != APPLIED_UNKNOWN && !(at_zero >> node & 1))
                 next->reporting |= 1u << node;
             else
@@ -75,6 +80,13 @@ static uint32_t other_replicas(const struct facts *f, uint32_t node) {
     return f->service.groups[node] & ~(1u << node);
 }
 
+/* Returns how far the node was certainly behind these others when it gave the answer that the sample has. */
+static uint64_t proven_distance(const struct index_sample *all, const struct index_sample *s, uint32_t node,
+                                uint32_t others) {
+    BISECT(size_t, later, 0, (size_t)(s - all) + 1, all[later].time_ns <= s->asked_ns[node]);
+    return later ? MAX(highest_index(&all[later - 1], others), s->index[node]) - s->index[node] : 0;
+}
+
 struct lag {
     uint64_t entries, time_ns;
     uint32_t node;
@@ -96,7 +108,9 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
             struct lag lag = {MAX(highest_index(s, others), s->index[node]) - s->index[node], s->time_ns, node};
             compares |= others && reports;
             silent += !reports && (others || s->next_index[node]);
-            if (lag.entries > certain.entries && reports && !follows_lateness(&f->late, s->time_ns)) certain = lag;
+            uint64_t proven = reports ? MIN(lag.entries, proven_distance(all, s, node, others)) : 0;
+            if (proven > certain.entries && !follows_lateness(&f->late, s->time_ns))
+                certain = (struct lag){proven, s->time_ns, node};
 
             EACH_PLACE(other, other_replicas(f, node) & p->healthy & ~s->down & ~p->changing)
                 lag.entries = MAX(lag.entries + s->index[node], s->next_index[other]) - s->index[node];
@@ -117,7 +131,8 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
     } else {
         service_describe(out, "no node was behind; the limit is %u", k->most);
     }
-    explain_range(f, worst.time_ns - MIN(worst.time_ns, LATENESS_EFFECT_NS), worst.time_ns + 1, silence, out);
+    explain_range(f, worst.time_ns - MIN(worst.time_ns, LATENESS_EFFECT_NS), worst.time_ns + 1,
+                  silent ? silence : old_answers, out);
     if (!compared) service_not_exercised(out, "no sample has the indices of two replicas");
     report_nodes_at_zero(f, out);
     result_judged(out, compared, "samples of two or more nodes");
@@ -175,8 +190,8 @@ static void follow_node(const struct timeline *t, const struct index_sample *all
         c->advanced |= (uint32_t)advances << node;
         c->behind |= (uint32_t)(oldest <= s) << node;
 
-        if (oldest < s && has_node(s->reporting, node))
-            w.ns.least = time_between(&f->late, oldest->time_ns, s->time_ns).least;
+        if (oldest < s && has_node(s->reporting, node) && oldest->time_ns < s->asked_ns[node])
+            w.ns.least = time_between(&f->late, oldest->time_ns, MIN(s->asked_ns[node], s->time_ns)).least;
         if (w.ns.least > c->longest.certain.ns.least) {
             c->index = s->index[node];
             c->goal = goal_of(f, oldest, node);
@@ -228,7 +243,8 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
     else
         service_describe(out, "no node without a fault stayed behind for more than %.1f s; the limit is %.14g s",
                          ns_to_seconds(w->ns.greatest), limit);
-    explain_range(t->facts, w->from_ns, w->to_ns, "no sample has its index for the rest of that time", out);
+    explain_range(t->facts, w->from_ns, w->to_ns, "no answer to `status` shows its index for the rest of that time",
+                  out);
 
     if (c.behind & ~c.advanced)
         service_not_exercised(out,

@@ -18,13 +18,15 @@ struct period { /* a time in which no fault starts or ends, and the members stay
     uint64_t stretch_ns; /* if there are healthy nodes: when the longest stretch began that includes this period */
     bool faulty;         /* some fault is active */
     bool during;         /* one has not ended, or its links still hold messages: what `when` selects */
-    bool impaired;       /* one that is not slight */
+    bool impaired;       /* `available` owes nothing, unless it has `during` */
     uint32_t members, voters;
     uint32_t changing;         /* nodes of an open change: each may or may not have a vote already */
     struct damage damage;      /* of the active faults that are neither slight nor a wrong wall clock */
     struct damage blocked;     /* the paused nodes, and the links that are cut */
     uint32_t sides[NODES_MAX]; /* for each node, its side */
     uint32_t can_lead, healthy;
+    uint32_t
+        unhindered; /* the nodes that would be healthy without wrong wall clocks and the faults of clients' links */
 };
 
 struct timeline { /* the facts, divided into periods from time 0 to UINT64_MAX */
@@ -33,6 +35,14 @@ struct timeline { /* the facts, divided into periods from time 0 to UINT64_MAX *
 };
 struct timeline timeline_of(const struct facts *f); /* the caller frees `periods` */
 const struct period *period_at(const struct timeline *t, uint64_t time_ns);
+
+struct times { /* in ascending order */
+    uint64_t *ns;
+    size_t count, capacity;
+};
+void times_add(struct times *t, uint64_t time_ns);            /* fast if the times come almost in order */
+uint64_t times_next(const struct times *t, uint64_t time_ns); /* the first from then on, or UINT64_MAX */
+uint64_t times_last(const struct times *t, uint64_t time_ns); /* the last until then, or 0 */
 
 struct roles {                                 /* what is known of the nodes at one time; zero-initialize it */
     size_t next;                               /* the first role span that begins later */
@@ -72,6 +82,7 @@ void longest_wait_add(struct longest_wait *l, struct owed_wait w);
 const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out);
 struct phrase show_longest_wait(const struct longest_wait *l);
 
+uint64_t default_limit_ns(const struct service_facts *s, enum service_kind kind);
 void service_decide(struct check_result *out, struct measurement m); /* sets the measurement and the verdict */
 void service_describe(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
 /* If the verdict is unknown so far, says why the range is too wide: lateness between these times, or else `why`. */

@@ -26,73 +26,90 @@ static bool begins_to_lead(const struct role_span *before, const struct role_spa
 }
 
 struct successions {
-    uint64_t first_ns;       /* when the first leader appeared, or UINT64_MAX */
-    uint64_t *start_ns;      /* when each new leader did, and then UINT64_MAX */
-    uint64_t *last_write_ns; /* for each: when the last write before that was served; UINT64_MAX for the last */
-    size_t count;
+    uint64_t first_ns; /* when the first leader appeared, or UINT64_MAX */
+    size_t count;      /* the later ones that appeared while a healthy majority existed */
 };
 
 static struct successions find_successions(const struct timeline *t) {
     const struct service_facts *s = &t->facts->service;
     const struct role_span *previous[NODES_MAX] = {NULL};
-    uint64_t *unseen_ns = xcalloc(s->roles_count + 1, sizeof *unseen_ns); /* from when each new leader may have led */
-    struct successions all = {UINT64_MAX, xcalloc(s->roles_count + 1, sizeof *all.start_ns),
-                              xcalloc(s->roles_count + 1, sizeof *all.last_write_ns)};
+    struct successions all = {UINT64_MAX};
     for (const struct role_span *r = s->roles; r < s->roles + s->roles_count && r->from_ns < t->facts->end_ns; r++) {
         const struct role_span *before = previous[r->node];
         previous[r->node] = r;
         if (!begins_to_lead(before, r)) continue;
         const struct period *p = period_at(t, r->from_ns);
         all.first_ns = MIN(all.first_ns, r->from_ns);
-        if (r->from_ns == all.first_ns || !p->healthy || !has_node(p->can_lead, r->node)) continue;
-        unseen_ns[all.count] = before ? before->to_ns : 0;
-        all.start_ns[all.count++] = r->from_ns;
+        all.count += r->from_ns > all.first_ns && p->healthy && has_node(p->can_lead, r->node);
     }
-
-    for (size_t i = 0; i < s->requests_count; i++) {
-        const struct request *r = &s->requests[i];
-        if (r->class != REQUEST_WRITE || !r->served) continue;
-        size_t next = first_at_or_after(all.start_ns, all.count, r->ended_ns + 1);
-        if (next < all.count && r->ended_ns >= unseen_ns[next]) continue; /* that leader may have served it */
-        all.last_write_ns[next] = MAX(all.last_write_ns[next], r->ended_ns);
-    }
-    all.start_ns[all.count] = all.last_write_ns[all.count] = UINT64_MAX;
-    free(unseen_ns);
     return all;
 }
 
-/* Walks through the times in which neither a role nor a fault changes. */
-static struct longest_wait longest_vacancy(const struct timeline *t, const struct successions *all) {
+struct writes {
+    struct times sent, served;
+    uint64_t last_end_ns;
+};
+
+static struct writes find_writes(const struct service_facts *s) {
+    struct writes w = {0};
+    for (size_t i = 0; i < s->requests_count; i++) {
+        const struct request *r = &s->requests[i];
+        if (r->class != REQUEST_WRITE) continue;
+        times_add(&w.sent, r->sent_ns);
+        if (r->served) times_add(&w.served, r->ended_ns);
+        w.last_end_ns = MAX(w.last_end_ns, r->ended_ns);
+    }
+    return w;
+}
+
+struct write_outage {
+    uint64_t from_ns, to_ns; /* both are UINT64_MAX if there is none */
+    bool is_answered;
+};
+
+/* Returns the outage of writes that includes this time, or else the next one. */
+static struct write_outage write_outage_at(const struct writes *w, uint64_t time_ns) {
+    uint64_t from_ns = times_next(&w->sent, times_last(&w->served, time_ns));
+    uint64_t answer_ns = times_next(&w->served, time_ns + 1);
+    if (answer_ns != UINT64_MAX) return (struct write_outage){MIN(from_ns, answer_ns), answer_ns, true};
+    if (time_ns >= w->last_end_ns) return (struct write_outage){UINT64_MAX, UINT64_MAX};
+    return (struct write_outage){from_ns, w->last_end_ns};
+}
+
+/* Walks through the times in which neither a role, nor a fault, nor the state of the writes changes. */
+static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t first_ns) {
     const struct facts *f = t->facts;
+    struct writes writes = find_writes(&f->service);
     struct longest_wait longest = {0};
     struct roles roles = {0};
-    uint64_t led_until_ns = all->first_ns, maybe_led_until_ns = 0;
-    for (uint64_t at_ns = all->first_ns, until_ns; at_ns < f->end_ns; at_ns = until_ns) {
+    uint64_t led_until_ns = first_ns, maybe_led_until_ns = 0;
+    for (uint64_t at_ns = first_ns, until_ns; at_ns < f->end_ns; at_ns = until_ns) {
         const struct period *p = period_at(t, at_ns);
-        size_t next = first_at_or_after(all->start_ns, all->count, at_ns + 1);
-        bool writes_follow = at_ns < all->last_write_ns[next];
+        struct write_outage outage = write_outage_at(&writes, at_ns);
+        bool in_outage = outage.from_ns <= at_ns;
         roles_advance(&roles, f, at_ns);
-        until_ns = MIN(MIN(p->to_ns, roles.until_ns), writes_follow ? all->last_write_ns[next] : UINT64_MAX);
+        until_ns = MIN(MIN(p->to_ns, roles.until_ns), in_outage ? outage.to_ns : outage.from_ns);
 
         uint32_t leaders = roles.with[ROLE_LEADER] & p->can_lead;
-        if (leaders & p->healthy || (leaders && writes_follow)) led_until_ns = until_ns;
+        if (leaders & p->unhindered || (leaders && !in_outage)) led_until_ns = until_ns;
         if (leaders || p->can_lead & ~roles.seen) maybe_led_until_ns = until_ns;
-        if (!p->healthy) continue;
-
-        uint64_t from_ns = MAX(led_until_ns, p->stretch_ns);
-        struct range ns = {time_between(&f->late, MAX(maybe_led_until_ns, from_ns), until_ns).least,
-                           until_ns - from_ns};
-        longest_wait_add(&longest, (struct owed_wait){ns, from_ns, until_ns, p->healthy});
+        if (p->healthy) {
+            uint64_t from_ns = MAX(led_until_ns, p->stretch_ns);
+            struct range ns = {time_between(&f->late, MAX(maybe_led_until_ns, from_ns), until_ns).least,
+                               until_ns - from_ns};
+            longest_wait_add(&longest, (struct owed_wait){ns, from_ns, until_ns, p->healthy});
+        }
+        if (leaders && outage.is_answered && until_ns == outage.to_ns) led_until_ns = until_ns;
     }
+    free(writes.sent.ns);
+    free(writes.served.ns);
     return longest;
 }
 
 void judge_new_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     if (!has_one_leader(&t->facts->service, k, out)) return;
     struct successions all = find_successions(t);
-    struct longest_wait longest = longest_vacancy(t, &all);
-    free(all.start_ns);
-    free(all.last_write_ns);
+    struct longest_wait longest = longest_vacancy(t, all.first_ns);
 
     const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
     if (out->verdict == VERDICT_VALID)
@@ -102,7 +119,8 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
         service_describe(out, "from %.3f s on, a healthy majority had no leader for %s; the limit is %.14g s",
                          ns_to_seconds(w->from_ns), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
     explain_range(t->facts, w->from_ns, w->to_ns,
-                  "for the rest of that time, harrow did not see a node's role, or only a faulty node claimed to lead",
+                  "for the rest of that time, harrow did not see a node's role, or a node with a fault claimed to lead "
+                  "but served no write; `majority_serves` judges such an outage",
                   out);
     if (all.count == 0)
         service_not_exercised(
@@ -153,8 +171,8 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
     if (!has_one_leader(&f->service, k, out)) return;
 
     uint64_t allowed = k->most;
-    for (uint32_t i = 0; i < f->history->faults_count; i++)
-        if (f->scopes[i].severity != SEVERITY_SLIGHT) allowed += k->per_fault;
+    for (const struct fault_scope *s = f->scopes; s && s < f->scopes + f->history->faults_count; s++)
+        if (s->severity == SEVERITY_STOPS || (s->severity != SEVERITY_SLIGHT && !s->continues)) allowed += k->per_fault;
     struct elections e = count_elections(t, allowed);
     service_decide(out, count_measurement(e.count, allowed, "elections"));
     if (e.excess) {

@@ -11,16 +11,14 @@
     for (const struct request *r = (f)->service.requests;                                                              \
          (r) && (r) < (f)->service.requests + (f)->service.requests_count; (r)++)
 
-static const uint8_t classes[] = {ANY_CLASS, REQUEST_WRITE, REQUEST_READ};
+static const struct view { /* the requests among which an outage is measured */
+    uint8_t class;
+    bool skips_mismatches; /* successes may rightly be rare, so only the least length of an outage counts */
+} views[] = {{ANY_CLASS}, {REQUEST_WRITE}, {REQUEST_READ}, {REQUEST_WRITE, true}};
 static const char *const class_names[] = {[REQUEST_READ] = "read", [REQUEST_WRITE] = "write", [ANY_CLASS] = "request"};
 
 struct interval {
     uint64_t from_ns, to_ns;
-};
-
-struct times { /* in ascending order */
-    uint64_t *ns;
-    size_t count, capacity;
 };
 
 struct attempt {
@@ -29,16 +27,18 @@ struct attempt {
     bool served;
 };
 
-struct search { /* for the outages of one class of requests */
+struct search { /* for the outages in one view */
     const struct timeline *timeline;
     const struct service_check *check;
-    uint8_t class;
+    struct view view;
 
     struct times sent;
     struct times answers, possible_answers; /* only the latter include those of unknown nodes */
     uint64_t last_end_ns;
     struct attempt *attempts; /* by their start */
     size_t attempts_count, attempts_capacity;
+    size_t started;         /* how many attempts began before the current interval */
+    uint64_t open_until_ns; /* when the last of those ended */
 
     struct owed_wait *waits;
     size_t waits_count, waits_capacity;
@@ -53,16 +53,8 @@ static bool is_of_class(const struct request *r, uint8_t class) {
     return class == ANY_CLASS || r->class == class;
 }
 
-static void add_time(struct times *t, uint64_t time_ns) {
-    ARRAY_ROOM(t->ns, t->count, t->capacity);
-    size_t at = t->count++;
-    for (; at && t->ns[at - 1] > time_ns; at--) t->ns[at] = t->ns[at - 1]; /* at most one step for each client */
-    t->ns[at] = time_ns;
-}
-
-static uint64_t next_time(const struct times *t, uint64_t time_ns) {
-    size_t at = first_at_or_after(t->ns, t->count, time_ns);
-    return at < t->count ? t->ns[at] : UINT64_MAX;
+static bool is_mismatch(const struct request *r) {
+    return r->served && !r->ok;
 }
 
 static bool is_answer(const struct timeline *t, const struct service_check *k, const struct request *r) {
@@ -96,12 +88,12 @@ static void gather_requests(struct search *s) {
     EACH_REQUEST(r, f) {
         size_t first_try = next_try;
         while (next_try < tries_count && &f->service.requests[f->service.tries[next_try].request] == r) next_try++;
-        if (!is_of_class(r, s->class)) continue;
+        if (!is_of_class(r, s->view.class) || (s->view.skips_mismatches && is_mismatch(r))) continue;
 
         bool answers = is_answer(s->timeline, s->check, r);
-        add_time(&s->sent, r->sent_ns);
-        if (answers) add_time(&s->answers, r->ended_ns);
-        if (answers || (r->served && r->last_node == NODE_NONE)) add_time(&s->possible_answers, r->ended_ns);
+        times_add(&s->sent, r->sent_ns);
+        if (answers) times_add(&s->answers, r->ended_ns);
+        if (answers || (r->served && r->last_node == NODE_NONE)) times_add(&s->possible_answers, r->ended_ns);
         s->last_end_ns = MAX(s->last_end_ns, r->ended_ns);
         if (next_try > first_try)
             add_attempts(s, r, &f->service.tries[first_try], next_try - first_try);
@@ -111,40 +103,62 @@ static void gather_requests(struct search *s) {
     if (tries_count && s->attempts_count) qsort(s->attempts, s->attempts_count, sizeof *s->attempts, order_u64);
 }
 
-/* Returns the outage that the attempts prove in a time without any answer. Only its least length is set. */
-static struct owed_wait proven_outage(const struct search *s, uint64_t from_ns, uint64_t to_ns) {
-    BISECT(size_t, first, 0, s->attempts_count, s->attempts[first].start_ns < from_ns);
-    size_t end = first;
-    uint64_t last_failure_ns = 0;
-    for (; end < s->attempts_count && s->attempts[end].start_ns < to_ns; end++)
-        if (!s->attempts[end].served) last_failure_ns = s->attempts[end].start_ns;
-    if (end - first < (s->class == ANY_CLASS && !is_of_majority(s->check) ? 1 : ATTEMPTS_MIN))
-        return (struct owed_wait){0};
+struct attempts { /* a part of search.attempts */
+    const struct attempt *first, *end;
+};
 
-    struct owed_wait w = {.op = s->attempts[first].op};
-    uint64_t counted_until_ns = s->attempts[first].start_ns;
-    for (const struct attempt *a = s->attempts + first; a < s->attempts + end; a++) {
-        if (a->start_ns > last_failure_ns) counted_until_ns = MAX(counted_until_ns, a->start_ns); /* nobody waited */
-        uint64_t until_ns = MAX(counted_until_ns, MIN(a->end_ns, to_ns));
-        w.ns.least += time_between(&s->timeline->facts->late, counted_until_ns, until_ns).least;
-        counted_until_ns = until_ns;
-    }
-    return w;
+static struct attempts attempts_between(const struct search *s, uint64_t from_ns, uint64_t to_ns) {
+    BISECT(size_t, first, 0, s->attempts_count, s->attempts[first].start_ns < from_ns);
+    BISECT(size_t, end, first, s->attempts_count, s->attempts[end].start_ns < to_ns);
+    return s->attempts ? (struct attempts){s->attempts + first, s->attempts + end} : (struct attempts){0};
 }
 
-static void add_outage(struct search *s, uint64_t from_ns, uint64_t to_ns) {
+/* Returns the length of the outage that these attempts prove. No answer came from the first of them until to_ns. If
+ * the outage has gone on since a fault, `earlier` is the time in which older requests were open; otherwise it is empty. */
+static uint64_t proven_length_ns(const struct search *s, struct attempts all, struct interval earlier, uint64_t to_ns) {
+    const struct lateness *late = &s->timeline->facts->late;
+    bool of_all = s->view.class == ANY_CLASS;
+    if (all.end - all.first < (of_all && !is_of_majority(s->check) ? 1 : (ptrdiff_t)ATTEMPTS_MIN)) return 0;
+
+    uint64_t last_failure_ns = all.first->start_ns;
+    for (const struct attempt *a = all.first; a < all.end; a++)
+        if (!a->served) last_failure_ns = a->start_ns;
+
+    /* Two short outages with an idle time between them look like one. So the longest pause does not count. */
+    uint64_t first_ns = earlier.to_ns ? earlier.from_ns : all.first->start_ns;
+    uint64_t waited_until_ns = MAX(first_ns, earlier.to_ns), pause_ns = 0;
+    for (const struct attempt *a = all.first; a < all.end && a->start_ns <= last_failure_ns; a++) {
+        if (a->start_ns > waited_until_ns)
+            pause_ns = MAX(pause_ns, time_between(late, waited_until_ns, a->start_ns).least);
+        waited_until_ns = MAX(waited_until_ns, a->end_ns);
+    }
+    uint64_t length_ns = time_between(late, first_ns, last_failure_ns).least - pause_ns;
+
+    uint64_t counted_until_ns = last_failure_ns;
+    for (const struct attempt *a = all.first; a < all.end; a++) {
+        uint64_t from_ns = MAX(counted_until_ns, a->start_ns), until_ns = MIN(a->end_ns, to_ns);
+        if (from_ns >= until_ns || !(a->served || of_all)) continue;
+        length_ns += time_between(late, from_ns, until_ns).least;
+        counted_until_ns = until_ns;
+    }
+    return length_ns;
+}
+
+static void add_outage(struct search *s, uint64_t from_ns, uint64_t to_ns, struct interval earlier) {
     bool keeps_all = s->check->misses > 0;
     if (!keeps_all && to_ns - from_ns <= s->longest.certain.ns.least) return; /* it cannot be the longest */
 
-    struct owed_wait w = {{0, to_ns - from_ns}, from_ns, to_ns, .class = s->class};
+    struct owed_wait w = {{0, to_ns - from_ns}, from_ns, to_ns, .class = s->view.class};
     if (is_of_majority(s->check)) w.nodes = period_at(s->timeline, from_ns)->healthy;
     for (uint64_t at_ns = from_ns, next_ns; at_ns < to_ns; at_ns = next_ns) {
-        next_ns = MIN(next_time(&s->possible_answers, at_ns + 1), to_ns);
-        struct owed_wait part = proven_outage(s, at_ns, next_ns);
-        if (part.ns.least <= w.ns.least) continue;
-        w.ns.least = part.ns.least;
-        w.op = part.op;
+        next_ns = MIN(times_next(&s->possible_answers, at_ns + 1), to_ns);
+        struct attempts part = attempts_between(s, at_ns, next_ns);
+        uint64_t proven_ns = proven_length_ns(s, part, earlier, next_ns);
+        if (proven_ns <= w.ns.least) continue;
+        w.ns.least = proven_ns;
+        w.op = part.first->op;
     }
+    if (s->view.skips_mismatches) w.ns.greatest = w.ns.least;
 
     if (keeps_all) {
         ARRAY_ROOM(s->waits, s->waits_count, s->waits_capacity);
@@ -154,18 +168,38 @@ static void add_outage(struct search *s, uint64_t from_ns, uint64_t to_ns) {
     }
 }
 
+/* For `available`: requests that are open when service becomes owed may be lost, and then say nothing about the system.
+ * But if the next attempts fail too, the outage has gone on. Returns the time in the interval in which such requests
+ * were open, or an empty interval. Call it for the intervals in their order. */
+static struct interval continued_outage(struct search *s, struct interval owed) {
+    for (; s->started < s->attempts_count && s->attempts[s->started].start_ns < owed.from_ns; s->started++)
+        s->open_until_ns = MAX(s->open_until_ns, s->attempts[s->started].end_ns);
+    if (s->open_until_ns <= owed.from_ns) return (struct interval){0};
+
+    uint64_t answer_ns = times_next(&s->answers, owed.from_ns + 1);
+    struct attempts next = attempts_between(s, owed.from_ns, MIN(answer_ns, owed.to_ns));
+    size_t failures = 0;
+    for (const struct attempt *a = next.first; a < next.end; a++) failures += !a->served;
+    return failures < ATTEMPTS_MIN ? (struct interval){0} : (struct interval){owed.from_ns, s->open_until_ns};
+}
+
 static void search_interval(struct search *s, struct interval owed) {
     size_t answer = first_at_or_after(s->answers.ns, s->answers.count, owed.from_ns + 1);
     uint64_t gap_ns = owed.from_ns;
-    if (is_of_majority(s->check)) gap_ns = answer ? s->answers.ns[answer - 1] : 0; /* clients may be waiting already */
+    struct interval earlier = {0};
+    if (is_of_majority(s->check))
+        gap_ns = answer ? s->answers.ns[answer - 1] : 0; /* clients may be waiting already */
+    else
+        earlier = continued_outage(s, owed);
 
     size_t sent = first_at_or_after(s->sent.ns, s->sent.count, gap_ns);
-    for (; answer <= s->answers.count && gap_ns < owed.to_ns; answer++) {
+    for (; answer <= s->answers.count && gap_ns < owed.to_ns; answer++, earlier = (struct interval){0}) {
         while (sent < s->sent.count && s->sent.ns[sent] < gap_ns) sent++;
         if (sent == s->sent.count) break;
         gap_ns = answer < s->answers.count ? s->answers.ns[answer] : s->last_end_ns;
-        uint64_t from_ns = MAX(s->sent.ns[sent], owed.from_ns), to_ns = MIN(gap_ns, owed.to_ns);
-        if (from_ns < to_ns) add_outage(s, from_ns, to_ns);
+        uint64_t from_ns = earlier.to_ns ? owed.from_ns : MAX(s->sent.ns[sent], owed.from_ns);
+        uint64_t to_ns = MIN(gap_ns, owed.to_ns);
+        if (from_ns < to_ns) add_outage(s, from_ns, to_ns, earlier);
     }
 }
 
@@ -189,9 +223,9 @@ static void leave_out_misses(struct search *s) {
         qsort(s->waits, s->waits_count, sizeof *s->waits, longest_possible_first);
         s->longest.possible = s->waits[misses];
     }
-    for (size_t i = 0; i < s->waits_count && s->class == ANY_CLASS; i++) {
+    for (size_t i = 0; i < s->waits_count && s->view.class == ANY_CLASS; i++) {
         const struct owed_wait *w = &s->waits[i];
-        bool never_ends = next_time(&s->answers, w->to_ns) == UINT64_MAX;
+        bool never_ends = times_next(&s->answers, w->to_ns) == UINT64_MAX;
         if (never_ends && w->ns.greatest > MAX(s->check->limit_ns, s->longest.possible.ns.greatest))
             s->longest.possible = *w;
     }
@@ -200,8 +234,11 @@ static void leave_out_misses(struct search *s) {
 static struct longest_wait longest_outage(const struct timeline *t, const struct service_check *k,
                                           const struct interval *owed, size_t count) {
     struct longest_wait all = {0};
-    for (size_t c = 0; c < sizeof classes; c++) {
-        struct search s = {t, k, classes[c]};
+    bool has_mismatches = false;
+    EACH_REQUEST(r, t->facts) has_mismatches |= is_mismatch(r);
+    for (const struct view *view = views; view < views + sizeof views / sizeof *views; view++) {
+        if (view->skips_mismatches && !has_mismatches) continue; /* it is the view of the writes */
+        struct search s = {t, k, *view};
         gather_requests(&s);
         for (size_t i = 0; i < count; i++) search_interval(&s, owed[i]);
         leave_out_misses(&s);
@@ -257,6 +294,25 @@ static struct evidence find_evidence(const struct timeline *t, const struct serv
     return e;
 }
 
+/* Returns the longest time at the start of an interval in which nothing was sent or served while requests were open. */
+static uint64_t longest_blind_ns(const struct facts *f, const struct interval *owed, size_t count) {
+    const struct request *r = f->service.requests;
+    uint64_t longest_ns = 0;
+    size_t sent = 0, oldest = 0;
+    for (const struct interval *i = owed; i < owed + count; i++) {
+        while (sent < f->service.requests_count && r[sent].sent_ns < i->from_ns) sent++;
+        while (oldest < sent && r[oldest].ended_ns <= i->from_ns) oldest++;
+        uint64_t until_ns = MIN(i->to_ns, sent < f->service.requests_count ? r[sent].sent_ns : UINT64_MAX);
+        uint64_t open_until_ns = i->from_ns;
+        for (size_t k = oldest; k < sent; k++) {
+            open_until_ns = MAX(open_until_ns, r[k].ended_ns);
+            if (r[k].served && r[k].ended_ns > i->from_ns) until_ns = MIN(until_ns, r[k].ended_ns);
+        }
+        longest_ns = MAX(longest_ns, MIN(until_ns, open_until_ns) - i->from_ns);
+    }
+    return longest_ns;
+}
+
 static void describe_outage(const struct owed_wait *w, const char *who, uint64_t limit_ns, struct check_result *out) {
     service_describe(out, "%s served no %s from %.3f s to %.3f s, an outage of %s; the limit is %.14g s", who,
                      class_names[w->class], ns_to_seconds(w->from_ns), ns_to_seconds(w->to_ns),
@@ -269,7 +325,7 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
     struct interval *owed = owed_intervals(t, k, &count);
     struct longest_wait longest = longest_outage(t, k, owed, count);
     struct evidence e = find_evidence(t, k, ANY_CLASS, owed, count);
-    uint64_t owed_ns = 0;
+    uint64_t owed_ns = 0, blind_ns = longest_blind_ns(t->facts, owed, count);
     for (size_t i = 0; i < count; i++) owed_ns += owed[i].to_ns - owed[i].from_ns;
     free(owed);
 
@@ -291,6 +347,11 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
 
     result_judged(out, out->verdict == VERDICT_INVALID ? count : e.served, "periods");
     if (k->misses) result_caveat(out, "%u outage%s may be longer", k->misses, plural(k->misses));
+    if (out->verdict == VERDICT_VALID && blind_ns > longest.possible.ns.greatest)
+        result_caveat(out,
+                      "not counted: up to %.1f s after a fault in which the clients only waited for earlier requests; "
+                      "more clients or a shorter timeout would test that time",
+                      ns_to_seconds(blind_ns));
     if (out->verdict == VERDICT_VALID)
         result_left_out(out, count - e.served, "periods", "no request was both sent and served");
 }

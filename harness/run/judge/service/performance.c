@@ -33,6 +33,21 @@ static uint64_t slow_start_ns(const struct facts *f) {
     return answer_ns == UINT64_MAX ? 0 : MIN(answer_ns, first_fault_ns(f));
 }
 
+/* Returns the end of the start. Some systems serve reads from the beginning, and refuse writes until their first
+ * election, or the other way round. That is part of the start, too. */
+static uint64_t start_end_ns(const struct facts *f) {
+    uint64_t end_ns = history_start_ns(f->history, f->end_ns);
+    uint64_t limit_ns = MIN(history_start_limit_ns(f->history, f->end_ns), first_fault_ns(f));
+    bool failed[REQUEST_OTHER + 1] = {0}, works[REQUEST_OTHER + 1] = {[REQUEST_OTHER] = true};
+    for (size_t i = 0; i < f->service.requests_count && f->service.requests[i].sent_ns < limit_ns; i++) {
+        const struct request *r = &f->service.requests[i];
+        if (works[r->class]) continue;
+        if (r->served && failed[r->class] && r->ended_ns < limit_ns) end_ns = MAX(end_ns, r->ended_ns);
+        (r->served ? works : failed)[r->class] = true;
+    }
+    return end_ns;
+}
+
 /* Explains an unknown verdict that has no reason yet, or that lateness may have caused. */
 static void explain_rest(const struct facts *f, struct check_result *out) {
     explain_range(
@@ -215,8 +230,7 @@ static void name_operations(const struct history *h, struct check_result *out) {
 
 void judge_latency(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     struct due_operations d = requests_of(t);
-    uint64_t start_ns = history_start_ns(t->facts->history, t->facts->end_ns),
-             early = select_requests(t, k, start_ns, &d);
+    uint64_t start_ns = start_end_ns(t->facts), early = select_requests(t, k, start_ns, &d);
     struct latencies l = latencies_of(&d, (struct latency_group){LATENCY_ALL, LATENCY_ALL},
                                       (struct span){0, UINT64_MAX}, PHASE_INTERVAL);
     const struct latency_limit *end = k->percentiles + (l.count ? k->percentiles_count : 0);
@@ -273,6 +287,32 @@ static uint64_t working_time_ns(const struct facts *f, const struct spans *spans
     return total_ns;
 }
 
+static uint64_t overlap_ns(const struct spans *spans, uint64_t from_ns, uint64_t to_ns) {
+    uint64_t total_ns = 0;
+    size_t i = first_at_or_after(spans->times, spans->count, from_ns + 1) / 2 * 2;
+    for (; i < spans->count && spans->times[i] < to_ns; i += 2)
+        total_ns += MIN(to_ns, spans->times[i + 1]) - MAX(from_ns, spans->times[i]);
+    return total_ns;
+}
+
+/* For a closed loop: returns the fraction of the time in which the clients that took part had no operation open. A
+ * system that answers at once would get their operations in that much less time. */
+static double idle_fraction(const struct facts *f, const struct spans *spans) {
+    const struct history *h = f->history;
+    uint32_t slots = MAX(f->service.clients, 1), clients = 0;
+    bool *took_part = xcalloc(slots, sizeof *took_part);
+    double busy_ns = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (!history_is_load(h, op)) continue;
+        uint64_t end_ns = h->status[op] == OP_PENDING ? UINT64_MAX : h->complete_ns[op];
+        busy_ns += (double)overlap_ns(spans, h->invoke_ns[op], end_ns);
+        clients += !took_part[h->process[op] % slots];
+        took_part[h->process[op] % slots] = true;
+    }
+    free(took_part);
+    return clients ? 1 - busy_ns / (double)clients / (double)spans->total_ns : 1;
+}
+
 static void judge_rate(const struct timeline *t, const struct service_check *k, struct successes n,
                        const struct spans *spans, struct check_result *out) {
     double seconds = ns_to_seconds(spans->total_ns), needed = k->least * seconds;
@@ -283,10 +323,12 @@ static void judge_rate(const struct timeline *t, const struct service_check *k, 
     }
 
     uint64_t working_ns = working_time_ns(t->facts, spans);
-    bool keeps_up =
-        t->facts->history->loops == LOOP_OPEN && n.offered < needed && n.with_enough_clients >= KEEPING_UP * n.offered;
+    bool is_open = t->facts->history->loops == LOOP_OPEN;
+    double idle = is_open ? 1 : idle_fraction(t->facts, spans);
+    bool too_slow =
+        n.offered < needed * idle && (is_open ? n.with_enough_clients >= KEEPING_UP * n.offered : n.seen > 0);
     double most =
-        keeps_up || !working_ns ? (double)INFINITY : MAX(n.seen, n.with_enough_clients) / ns_to_seconds(working_ns);
+        too_slow || !working_ns ? (double)INFINITY : MAX(n.seen, n.with_enough_clients) / ns_to_seconds(working_ns);
     service_decide(out,
                    (struct measurement){"operations per second", n.seen / seconds, most, k->least, .is_minimum = true});
     service_describe(out, "%.1f operations a second succeeded %s (%.0f in %.1f s); the minimum is %.14g",
@@ -295,16 +337,16 @@ static void judge_rate(const struct timeline *t, const struct service_check *k, 
 
     if (n.with_enough_clients >= needed) {
         blame_clients(t, out);
-    } else if (keeps_up) {
-        result_caveat(out, "the workload offered only %.1f a second that could succeed; raise its `rate`",
-                      n.offered / seconds);
+    } else if (too_slow) {
+        result_caveat(out, "the workload offered only %.1f a second that could succeed; %s", n.offered / idle / seconds,
+                      is_open ? "raise its `rate`" : "use more clients, or shorter pauses");
         out->reason = "the load was below the limit";
     }
     explain_rest(t->facts, out);
 }
 
 void judge_throughput(const struct timeline *t, const struct service_check *k, struct check_result *out) {
-    uint64_t start_ns = history_start_ns(t->facts->history, t->facts->end_ns);
+    uint64_t start_ns = start_end_ns(t->facts);
     struct spans spans = spans_of(t, k, start_ns), with_start = spans_of(t, k, 0);
     struct due_operations d = requests_of(t);
     if (spans.total_ns)
@@ -369,7 +411,7 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct spa
 }
 
 void judge_success(const struct timeline *t, const struct service_check *k, struct check_result *out) {
-    uint64_t start_ns = history_start_ns(t->facts->history, t->facts->end_ns);
+    uint64_t start_ns = start_end_ns(t->facts);
     struct spans spans = spans_of(t, k, 0);
     struct outcomes n = count_outcomes(t, &spans, start_ns);
     uint64_t all = n.sent + n.dropped;

@@ -13,6 +13,7 @@ struct sweep { /* the state of the walk through the periods */
     uint32_t next_fault, next_sample;
     struct members members; /* until the first sample, all nodes are voters */
     struct roles roles;
+    struct times writes;          /* when one succeeded */
     const struct period *stretch; /* the first period of the current stretch */
     /* When the latest period with damage to each node and link ends. */
     uint64_t node_damaged_ns[NODES_MAX], link_damaged_ns[NODES_MAX][ENDPOINTS_MAX];
@@ -68,6 +69,12 @@ static uint64_t end_of_effect_ns(const struct facts *f, uint32_t fault) {
     return end_ns > UINT64_MAX - lingers_ns ? UINT64_MAX : end_ns + lingers_ns;
 }
 
+/* A destroyed node never returns, so the others must take over its work. Returns when they should have done so. */
+static uint64_t taken_over_ns(const struct facts *f, uint32_t fault) {
+    if (!f->scopes[fault].destroys) return UINT64_MAX;
+    return f->history->faults[fault].start_ns + default_limit_ns(&f->service, SERVICE_MAJORITY_SERVES);
+}
+
 static void find_members(struct sweep *s, struct period *p) {
     const struct history *h = s->facts->history;
     for (; s->next_sample < h->samples_count; s->next_sample++) {
@@ -90,12 +97,14 @@ static void find_active_faults(struct sweep *s, uint64_t time_ns) {
 static void apply_faults(const struct sweep *s, struct period *p) {
     const struct facts *f = s->facts;
     uint32_t wrong_clocks = 0, cut[NODES_MAX] = {0};
+    bool has_destroyed = false;
     p->faulty = s->active_count > 0;
     for (uint32_t i = 0; i < s->active_count; i++) {
         const struct fault_scope *scope = &f->scopes[s->active[i]];
         p->during |= !scope->nodes || p->from_ns < f->history->faults[s->active[i]].end_ns;
         if (scope->severity == SEVERITY_SLIGHT) continue;
-        p->impaired = true;
+        p->impaired |= p->from_ns < taken_over_ns(f, s->active[i]);
+        has_destroyed |= scope->destroys;
         *(scope->severity == SEVERITY_WALL_CLOCK ? &wrong_clocks : &p->damage.nodes) |= scope->nodes;
         add_links(f, scope, &p->damage);
         if (scope->changes_members) p->changing |= scope->nodes;
@@ -115,19 +124,26 @@ static void apply_faults(const struct sweep *s, struct period *p) {
     struct damage with_clocks = p->damage;
     with_clocks.nodes |= wrong_clocks;
     p->healthy = healthy_nodes(f, p, &with_clocks);
+    p->unhindered = extend_majority(p, &p->damage, 0, p->voters & ~p->damage.nodes);
+    p->impaired |= has_destroyed && !p->healthy;
 }
 
 /* Whether a fault that begins right after the period `before` gives the system new work. */
 static bool is_new_work(const struct sweep *s, const struct period *before, const struct period *p, uint32_t fault) {
     const struct fault_scope *scope = &s->facts->scopes[fault];
     if (scope->severity == SEVERITY_SLIGHT || scope->severity == SEVERITY_WALL_CLOCK) return false;
-    if (scope->severity == SEVERITY_STOPS) {
-        if (scope->nodes & before->healthy) return true;
-        EACH_PLACE(node, before->healthy)
-            if (scope->links[node] & before->healthy & ~(1u << node)) return true;
+
+    /* A system that still has the work from the last fault of a node or link gains none if that fault comes again. */
+    uint32_t healthy = healthy_nodes(s->facts, before, &before->damage);
+    uint64_t worked_ns = times_last(&s->writes, p->from_ns - 1);
+    EACH_PLACE(node, scope->severity == SEVERITY_STOPS ? healthy : 0) {
+        if (scope->nodes >> node & 1 && s->node_damaged_ns[node] <= worked_ns) return true;
+        EACH_PLACE(peer, scope->links[node] & healthy & ~(1u << node))
+            if (s->link_damaged_ns[node][peer] <= worked_ns) return true;
     }
+
     uint32_t in_charge = s->roles.with[ROLE_LEADER] | s->roles.with[ROLE_CANDIDATE];
-    return in_charge & before->healthy & ~healthy_nodes(s->facts, p, &p->damage);
+    return in_charge & healthy & ~healthy_nodes(s->facts, p, &p->damage);
 }
 
 /* Whether one majority has been healthy from a time until the end of the period, apart from wrong wall clocks. */
@@ -143,17 +159,17 @@ static bool has_lasting_majority(const struct sweep *s, const struct period *p, 
 
 /* The faults from first_new on begin with this period. */
 static void find_stretch(struct sweep *s, struct period *p, uint32_t first_new) {
-    EACH_PLACE(node, p->damage.nodes & first_nodes(s->facts->nodes)) s->node_damaged_ns[node] = p->to_ns;
-    for (uint32_t node = 0; node < s->facts->nodes; node++)
-        for (uint32_t peer = 0; peer < s->facts->endpoints; peer++)
-            if (p->damage.links[node] >> peer & 1) s->link_damaged_ns[node][peer] = p->to_ns;
-
     bool begins =
         p->from_ns == 0 || !p[-1].healthy || !p->healthy || p[-1].voters != p->voters || p[-1].changing != p->changing;
     if (!begins) roles_advance(&s->roles, s->facts, p->from_ns - 1);
     for (uint32_t fault = first_new; fault < s->next_fault && !begins; fault++)
         begins = is_new_work(s, p - 1, p, fault);
     if (begins) s->stretch = p;
+
+    EACH_PLACE(node, p->damage.nodes & first_nodes(s->facts->nodes)) s->node_damaged_ns[node] = p->to_ns;
+    for (uint32_t node = 0; node < s->facts->nodes; node++)
+        for (uint32_t peer = 0; peer < s->facts->endpoints; peer++)
+            if (p->damage.links[node] >> peer & 1) s->link_damaged_ns[node][peer] = p->to_ns;
     while (s->stretch < p && !has_lasting_majority(s, p, s->stretch->from_ns)) s->stretch++;
     p->stretch_ns = s->stretch->from_ns;
 }
@@ -161,7 +177,7 @@ static void find_stretch(struct sweep *s, struct period *p, uint32_t first_new) 
 /* Returns the sorted times at which something changes, from 0 to UINT64_MAX. A time may repeat. */
 static uint64_t *boundaries_of(const struct facts *f, size_t *count) {
     const struct history *h = f->history;
-    uint64_t *times = xmalloc((3 * (size_t)h->faults_count + h->samples_count + 3) * sizeof *times), *end = times;
+    uint64_t *times = xmalloc((4 * (size_t)h->faults_count + h->samples_count + 3) * sizeof *times), *end = times;
     *end++ = 0;
     *end++ = f->end_ns;
     *end++ = UINT64_MAX;
@@ -169,6 +185,7 @@ static uint64_t *boundaries_of(const struct facts *f, size_t *count) {
         *end++ = h->faults[i].start_ns;
         *end++ = h->faults[i].end_ns;
         *end++ = end_of_effect_ns(f, i);
+        *end++ = taken_over_ns(f, i);
     }
     for (uint32_t i = 0; i < h->samples_count; i++)
         if (h->samples[i].kind == SAMPLE_MEMBERS) *end++ = h->samples[i].time_ns;
@@ -183,6 +200,11 @@ struct timeline timeline_of(const struct facts *f) {
     struct sweep s = {f, .active = xcalloc(f->history->faults_count + (size_t)1, sizeof *s.active)};
     struct timeline t = {f, .periods = xmalloc(count * sizeof *t.periods)};
     s.stretch = t.end = t.periods;
+    for (size_t i = 0; i < f->service.requests_count; i++) {
+        const struct request *r = &f->service.requests[i];
+        if (r->ok && r->class == REQUEST_WRITE) times_add(&s.writes, r->ended_ns);
+    }
+
     for (size_t i = 0; i + 1 < count; i++) {
         if (times[i] == times[i + 1]) continue;
         struct period *p = t.end++;
@@ -193,6 +215,7 @@ struct timeline timeline_of(const struct facts *f) {
         apply_faults(&s, p);
         find_stretch(&s, p, first_new);
     }
+    free(s.writes.ns);
     free(s.active);
     free(times);
     return t;

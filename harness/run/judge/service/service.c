@@ -20,6 +20,23 @@ static const struct {
     [SERVICE_AVAILABLE] = {judge_available, "requests were not served in time"},
 };
 
+void times_add(struct times *t, uint64_t time_ns) {
+    ARRAY_ROOM(t->ns, t->count, t->capacity);
+    size_t at = t->count++;
+    for (; at && t->ns[at - 1] > time_ns; at--) t->ns[at] = t->ns[at - 1]; /* at most one step for each client */
+    t->ns[at] = time_ns;
+}
+
+uint64_t times_next(const struct times *t, uint64_t time_ns) {
+    size_t at = first_at_or_after(t->ns, t->count, time_ns);
+    return at < t->count ? t->ns[at] : UINT64_MAX;
+}
+
+uint64_t times_last(const struct times *t, uint64_t time_ns) {
+    size_t after = first_at_or_after(t->ns, t->count, time_ns + 1);
+    return after ? t->ns[after - 1] : 0;
+}
+
 void service_decide(struct check_result *out, struct measurement m) {
     out->measured = m;
     out->verdict = measurement_verdict(m);
@@ -111,7 +128,7 @@ const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit
     return w;
 }
 
-static uint64_t default_limit_ns(const struct service_facts *s, enum service_kind kind) {
+uint64_t default_limit_ns(const struct service_facts *s, enum service_kind kind) {
     uint64_t ns = s->failover_ns && kind != SERVICE_AVAILABLE ? s->failover_ns : WITHIN_DEFAULT_NS;
     return kind == SERVICE_MAJORITY_SERVES ? ns + s->retry_ns : ns;
 }
