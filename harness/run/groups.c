@@ -46,6 +46,7 @@ static bool seem_independent(const struct runner *r, uint32_t node, uint32_t nod
     const struct group_evidence *e = &r->recovery.groups;
     nodes &= e->reported;
     bool is_named = nodes_of_kind(r, node) & e->reported & ~nodes; /* `status` has named this group */
+    if (!is_named && nodes_divide_keys(r)) return true;
     if (!is_named && !(nodes & e->elects) && mask_count(nodes & e->led & ~e->followed) > 1) return true;
     if (!nodes || nodes & e->followed) return false;
     if (nodes & e->led) return !(nodes & ~e->led);

@@ -57,6 +57,7 @@ void phases_run(struct runner *r) {
     if (r->target->has_digest) probes_run(r, PROBE_ONE_WRITE);
     if (!runner_stopped(r)) digests_await(r);
     probes_run(r, PROBE_REST);
+    if (!runner_stopped(r)) crash_loops_watch(r);
     if (!runner_stopped(r)) replicas_await(r);
     /* These steps count in the length of the run if the system made harrow wait. */
     uint64_t end_ns = recovery_end_ns(&r->recovery.facts, r->scenario->world.nodes);

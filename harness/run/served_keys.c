@@ -41,9 +41,18 @@ static bool is_slight(const struct runner *r, uint32_t fault) {
     return r->injector.base.scopes[fault].severity == SEVERITY_SLIGHT;
 }
 
-static bool is_before_faults(const struct runner *r) {
-    for (uint32_t i = 0; i < r->history->faults_count; i++)
-        if (!is_slight(r, i)) return false;
+/* Whether the system still shows how it serves by itself: no fault has begun since its first answer. If so, sets the
+ * mask of the nodes that an earlier fault has hit, or whose links it has. */
+static bool is_undisturbed(const struct runner *r, uint32_t *hit) {
+    *hit = 0;
+    for (uint32_t i = 0; i < r->history->faults_count; i++) {
+        const struct fault_scope *scope = &r->injector.base.scopes[i];
+        if (is_slight(r, i)) continue;
+        if (r->history->faults[i].start_ns >= r->recovery.served.first_answer_ns) return false;
+        *hit |= scope->nodes;
+        for (uint32_t from = 0; from < ENDPOINTS_MAX; from++)
+            *hit |= scope->links[from] ? scope->links[from] | 1u << from : 0;
+    }
     return true;
 }
 
@@ -63,10 +72,13 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
     struct service_pattern *pattern = &s->before_faults[k->class];
     struct value name = key_of(r->history, k, q->open[c->client].op.key, argument);
     size_t kind = (size_t)(k - q->kinds);
-    bool is_calm = is_before_faults(r);
+    if (!s->count) s->first_answer_ns = request->served ? now_ns(r) : UINT64_MAX;
+    uint32_t hit;
+    bool is_calm = is_undisturbed(r, &hit);
     /* A failure says nothing about its node while no other node serves either. */
     bool turned_away = request->served ? request->first_node != c->node : pattern->serving != 0;
-    if (is_calm && turned_away && request->first_node < NODES_MAX) pattern->turned_away |= 1u << request->first_node;
+    if (is_calm && turned_away && request->first_node < NODES_MAX)
+        pattern->turned_away |= 1u << request->first_node & ~hit;
     if (!request->served) {
         if (served_key_find(r, kind, name)) find_or_add(s, kind, name)->failures++;
         return;
@@ -76,6 +88,9 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
     s->overwrites |= key->nodes && request_kind_function(r->history, k) == OP_WRITE;
     if (is_calm) {
         if (!(pattern->serving >> c->node & 1)) pattern->turned_away &= ~(1u << c->node); /* it was still starting */
+        pattern->alternated |= pattern->serving >> c->node & 1 && pattern->last_node != c->node;
+        pattern->shared_key |= key->key.kind == VALUE_NIL || key->nodes & ~(1u << c->node);
+        pattern->last_node = c->node;
         pattern->serving |= 1u << c->node;
         pattern->took_turns |= key->key.kind != VALUE_NIL && key->nodes >> c->node & 1 && key->last_node != c->node;
     }
@@ -98,7 +113,7 @@ bool any_node_serves(const struct runner *r, enum request_class class) {
 
 bool nodes_divide_keys(const struct runner *r) {
     const struct service_pattern *p = &r->recovery.served.before_faults[REQUEST_WRITE];
-    return mask_count(p->serving & p->turned_away) > 1 && !p->took_turns;
+    return mask_count(p->serving & p->turned_away) > 1 && p->alternated && !p->shared_key;
 }
 
 /* A transaction with steps that are not operations may depend on a lease or a revision, and does not count. */

@@ -1,5 +1,7 @@
 /* Waits after the faults for healthy nodes, settled members, replicas that have caught up, and equal digests. It
  * records what it sees in r->recovery.facts, for judge/recovery.c and judge/members.c. */
+#include <sys/param.h>
+
 #include "harness/run/facts/collect.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/judge/recovery.h"
@@ -201,6 +203,48 @@ void stale_replicas_await(struct runner *r) {
         recovery_add_wait(r, now.replicas.wait);
     else
         r->recovery.for_indices = now.replicas.wait;
+}
+
+static uint64_t last_start_ns(const struct history *h, uint8_t node, uint64_t before_ns) {
+    for (size_t i = h->samples_count; i-- > 0;) {
+        const struct sample *s = &h->samples[i];
+        if (s->kind == SAMPLE_NODE_UP && s->node == node && s->time_ns < before_ns) return s->time_ns;
+    }
+    return 0;
+}
+
+/* Returns when each process that follows a short-lived one will have outlived it, or 0 if one node has shown already
+ * that it does not recover. */
+static uint64_t probation_end_ns(const struct runner *r) {
+    const struct recovery_facts *v = &r->recovery.facts;
+    uint64_t end_ns = 0;
+    EACH_PLACE(node, live_members(r)) {
+        const struct node_exit *last = NULL;
+        uint32_t since_faults = 0;
+        for (size_t i = 0; i < r->seen.exits_count; i++) {
+            const struct node_exit *x = &r->seen.exits[i];
+            if (x->node != node || !exit_is_crash(x, r->target->may_exit)) continue;
+            last = x;
+            since_faults += x->time_ns > v->healed_ns;
+        }
+        if (!last) continue;
+        if (since_faults >= 2 && last->time_ns > v->healed_ns + v->limit_ns) return 0;
+
+        uint64_t life_ns = last->time_ns - last_start_ns(r->history, last->node, last->time_ns);
+        uint64_t start_ns = MAX(last->time_ns + RESTART_WITHIN_NS, last_start_ns(r->history, last->node, UINT64_MAX));
+        if (life_ns <= v->limit_ns) end_ns = MAX(end_ns, start_ns + life_ns + PROMPT_NS);
+    }
+    return end_ns;
+}
+
+void crash_loops_watch(struct runner *r) {
+    uint64_t from_ns = now_ns(r), end_ns = 0;
+    for (size_t known = 0; !r->recovery.gave_up;) {
+        if (known < r->seen.exits_count) end_ns = probation_end_ns(r);
+        known = r->seen.exits_count;
+        if (now_ns(r) >= end_ns || !await_next_poll(r)) return;
+        end_wait_if_invalid(r, from_ns);
+    }
 }
 
 /* Whether a node's latest answer is from before the faults ended. It may have hung since then. */

@@ -43,6 +43,11 @@ struct exit_facts {
     bool names_cause;                  /* the message is a node's own, and tells different failures apart */
 };
 
+/* Whether nothing that harrow has asked for, or the target declares, allows the exit. It may still have a cause. */
+static inline bool exit_is_crash(const struct node_exit *x, bool may_exit) {
+    return !may_exit && !x->phase.stopping && !x->phase.leaving && !x->phase.joining;
+}
+
 struct facts;
 struct check_result;
 

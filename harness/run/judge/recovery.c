@@ -6,8 +6,7 @@
 
 #include "harness/run/judge/judge.h"
 
-#define PROGRESS_PARTS 4u                /* a node is catching up if it gained in the last such part of the limit */
-#define RESTART_WITHIN_NS (2 * NS_PER_S) /* a node that exited is restarted within this time */
+#define PROGRESS_PARTS 4u /* a node is catching up if it gained in the last such part of the limit */
 
 static const struct range unproven = {0, UNBOUNDED};
 
@@ -110,6 +109,34 @@ static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) 
     struct range down = {h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED};
     j->floor = range_max(j->floor, down);
     keep_if_worst(j, down, out);
+}
+
+/* A node in a crash loop may have been ready whenever harrow looked at it. */
+static void judge_crash_loops(struct judgement *j) {
+    const struct facts *f = j->f;
+    EACH_PLACE(node, f->recovery.health.wait.began ? f->recovery.health.members : 0) {
+        const struct node_exit *last = NULL;
+        uint32_t crashes = 0;
+        for (size_t i = 0; i < f->exits.exits_count; i++) {
+            const struct node_exit *x = &f->exits.exits[i];
+            if (x->node != node || x->time_ns <= f->recovery.healed_ns || !exit_is_crash(x, f->exits.may_exit))
+                continue;
+            last = x;
+            crashes++;
+        }
+        if (crashes < 2) continue;
+
+        struct range ns = time_between(&f->late, f->recovery.healed_ns, last->time_ns);
+        j->floor = range_max(j->floor, ns);
+        if (ns.greatest <= f->recovery.limit_ns) continue;
+        struct check_result out = blank_result();
+        out.nodes = 1u << node;
+        detail_append(&out, "n%u keeps exiting, %u times since the faults ended; the last time: %s", node + 1, crashes,
+                      history_text(f->history, last->text));
+        append_times(f, (struct wait){.from_ns = f->recovery.healed_ns, .until_ns = last->time_ns}, &out);
+        name_exit(f, last, "a node stays down", &out);
+        keep_if_worst(j, ns, out);
+    }
 }
 
 /* Some systems stop working after a failed write, where others exit, and wait for an operator to restart them. Returns
@@ -376,6 +403,7 @@ struct check_result recovers_check(const struct facts *f) {
     }
     judge_dead_nodes(&j, &v->health);
     judge_dead_nodes(&j, &v->replicas);
+    judge_crash_loops(&j);
     judge_health(&j, &v->health);
     judge_final_reads(&j);
     for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);

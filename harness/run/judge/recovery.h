@@ -4,6 +4,7 @@
 #include "harness/run/judge/facts.h"
 
 #define FREE_TRIES 5u /* a request that is served within so many tries may only have lost its connections */
+#define RESTART_WITHIN_NS (2 * NS_PER_S) /* a node that exited is restarted within this time */
 
 struct health_problem {
     enum health_kind {

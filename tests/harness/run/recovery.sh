@@ -102,6 +102,9 @@ try "nor are nodes that only report different indices" 0 "$valid" "$(index n)"
 primaries='status(function() return { role = "primary" } end) t.digest = function(_, node) return node.id end'
 try "shards have their own digests" 0 "$valid" "$primaries defect = function(n, _, key) return shard(n, key) end"
 try "primaries that serve every key do not" 1 '^why +recovers: the states of n1 and n2 differ' "$primaries"
+clients=3 try "nodes that divide the keys are shards, whatever their terms" 0 "$valid" '
+    status(function(n) return { role = n < 3 and "leader" or "follower", term = 1, applied = n } end)
+    defect = function(n, _, key) return key:sub(2) % 2 + 1 ~= n and retry("another shard") end'
 try "a witness need not follow" 0 "$valid" \
     'status(function(n) return n < 3 and { role = n == 1 and "leader" or "follower", leader = 1 } or nil end)'
 try "a group has one leader, even if the target has several" 1 '^why +recovers: 2 nodes claim to be the leader' '
@@ -142,6 +145,8 @@ first='c:start(clock.skew(1, { offset = 0.001 }))' clients=3 \
     try "a slight fault does not excuse it" 1 "$unserved" "defect = function(n) return $wedged end"
 clients=3 try "nor do errors at the start" 1 "$unserved" \
     "defect = function(n) return os.clock() < 0.5 and info('starting') or $wedged end" '' --set keys=1000
+first='c:during(process.kill(3), 1)' clients=3 try "nor does a fault before its first request" 1 "$unserved" \
+    "defect = function(n) return n == 3 and retry('no') end" ' '
 primary='f == "read" and n == (late() and 2 or 3) and retry("a primary serves no reads")'
 clients=3 try "the role that serves no reads may move" 0 "$valid" "defect = function(n, f) return $primary end"
 clients=3 try "but it excuses only one node" 1 '^why +recovers: no read succeeds through n[23]' \
@@ -206,6 +211,33 @@ try "failed writes of one node do not excuse another" 1 '^why +recovers: n3 runs
     "$(stuck 'node.id > 1')" "$failed_writes"
 try "unless the whole group may depend on it" 2 '^why +recovers: .*waiting for a restart' \
     "$(stuck true)" "$failed_writes"
+
+# shellcheck disable=SC2016 # the node's shell expands $n
+every_restart='[ $n -gt 1 ]' first_restart='[ $n = 2 ]'
+crashing() { # the shell's condition under which n3 exits soon after its start
+    echo "t.node = function(_, node) return { argv = { 'sh', '-c', 'echo >>data/starts; n=\$(wc -c <data/starts); ' ..
+      (node.id == 3 and '$1 && sleep 1.5 && exit 1; ' or '') .. 'exec sleep 1000' } } end"
+}
+damage='c:during(disk.damage(3), 0.5)'
+try "a node in a crash loop has not recovered" 1 '^why +recovers: n3 keeps exiting' \
+    "$(crashing "$every_restart")" "$damage"
+try "one that exits once more has" 0 'exits +valid.*damage' "$(crashing "$first_restart")" "$damage"
+
+echo 'return { nodes = 3, time = 4, min_ops = 1, workload = register { clients = 1, mix = { read = 1, write = 1 } },
+  nemesis = function(c) sleep(2.01) c:during(process.kill(1), 0.01) expect("no leader", not c:leader()) end }' >s.lua
+store 'status(function(n) return { role = n == 1 and "leader" or "follower" } end)'
+run run s.lua --target ./store.lua --seed 1 --no-report
+expect_said "the last answer of a dead process names no leader" 0 'expectations +valid'
+
+workload='register { clients = 1, think = 0.1, mix = { read = 1, write = 1 } }, checks = { throughput { at_least = 20 } }' \
+    try "think time is not the system's" 2 'throughput +unknown .*shorter pauses' ''
+workload='register { clients = 1, think = 0.01, mix = { read = 1, write = 1 } }, checks = { throughput { at_least = 20 } }' \
+    try "but its own delays are" 1 'throughput +invalid' 'defect = function() os.sleep(0.1) end'
+calm='register { clients = 3, rate = 40, mix = { read = 1, write = 1 } }, checks = { success {} }'
+workload=$calm try "the start lasts until writes work, too" 0 'success +valid' \
+    'defect = function(_, f) return f == "write" and os.clock() < 1 and fail("no leader") end'
+workload=$calm try "but not for ever" 1 'success +invalid' \
+    'defect = function(_, f) return f == "write" and os.clock() < 1.9 and fail("no leader") end'
 
 try "a member that is acknowledged must be added, even if its node exits" 1 \
     '^why +members: a change was accepted, but not made \(add n4\)' '

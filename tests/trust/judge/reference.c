@@ -6,7 +6,8 @@
 
 #include "base/members.h"
 
-enum { ALL_REQUESTS = REQUEST_OTHER, VIEWS }; /* harrow looks at the reads, at the writes, and at all requests */
+/* harrow looks at the reads, at the writes, at all requests, and at the writes without mismatches. */
+enum { ALL_REQUESTS = REQUEST_OTHER, WITHOUT_MISMATCHES, VIEWS };
 
 struct interval {
     int from, to;
@@ -34,6 +35,7 @@ static uint8_t last_node(const struct table_request *q) {
 }
 
 static bool in_view(const struct table_request *q, int view) {
+    if (view == WITHOUT_MISMATCHES) return q->class == REQUEST_WRITE && (q->ok || !q->served);
     return view == ALL_REQUESTS || q->class == view;
 }
 
@@ -45,6 +47,13 @@ static bool is_answer(const struct ticks *x, const struct table_request *q, enum
     if (which == ANY_ANSWER || !s->healthy) return true;
     if (last_node(q) == NODE_NONE) return which == MAYBE_OF_MAJORITY;
     return s->side[last_node(q)] & s->healthy;
+}
+
+static int next_answer(const struct ticks *x, int view, enum answers which, int after) {
+    int next = TABLE_TICKS;
+    EACH_ROW(q, x->table->requests)
+        if (in_view(q, view) && q->to > after && is_answer(x, q, which)) next = MIN(next, q->to);
+    return next;
 }
 
 struct outages {
@@ -84,19 +93,43 @@ struct attempts {
     } at[TABLE_ROWS * TABLE_TRIES];
 };
 
-static int least_length(const struct ticks *x, struct interval outage, const struct attempts *attempts, int needed) {
-    int count = 0, first = TABLE_TICKS, length = 0;
-    EACH_ROW(a, *attempts)
-        if (outage.from <= a->from && a->from < outage.to) count++, first = MIN(first, a->from);
-    if (count < needed) return 0;
+static struct attempts attempts_in(const struct attempts *all, struct interval outage) {
+    struct attempts some = {0};
+    EACH_ROW(a, *all)
+        if (outage.from <= a->from && a->from < outage.to) some.at[some.count++] = *a;
+    return some;
+}
 
-    for (int tick = first; tick < outage.to; tick++) {
-        bool proven = false;
+static int first_start(const struct attempts *attempts) {
+    int first = TABLE_TICKS;
+    EACH_ROW(a, *attempts) first = MIN(first, a->from);
+    return first;
+}
+
+/* What the attempts prove of an interval. No tick before `open_until` belongs to a pause. */
+static int proven_ticks(const struct ticks *x, int view, const struct attempts *attempts, struct interval outage,
+                        int open_until) {
+    int last_failure = 0;
+    EACH_ROW(a, *attempts)
+        if (!a->served) raise_to(&last_failure, a->from);
+
+    int length = 0, pause = 0, longest_pause = 0;
+    for (int tick = outage.from; tick < outage.to; tick++) {
+        bool waits = tick < open_until, proven = tick < last_failure;
         EACH_ROW(a, *attempts)
-            if (outage.from <= a->from && a->from < outage.to) proven |= tick < a->from ? !a->served : tick < a->to;
-        length += proven && !x->at[tick].late;
+            if (a->from <= tick && tick < a->to) waits = true, proven |= a->served || view == ALL_REQUESTS;
+        bool counts = proven && !x->at[tick].late;
+        length += counts;
+        pause = waits ? 0 : pause + counts;
+        raise_to(&longest_pause, pause);
     }
-    return length;
+    return length - longest_pause;
+}
+
+static int least_length(const struct ticks *x, int view, const struct attempts *all, struct interval outage) {
+    struct attempts attempts = attempts_in(all, outage);
+    if (attempts.count < 3) return 0;
+    return proven_ticks(x, view, &attempts, (struct interval){first_start(&attempts), outage.to}, 0);
 }
 
 static struct interval part_of(const struct outage *o, struct interval owed) {
@@ -113,25 +146,41 @@ struct intervals {
     struct interval at[TABLE_TICKS];
 };
 
+static bool fault_excuses_outage(const struct ticks *x, int tick) {
+    int limit = within(x->table, &(struct service_check){.kind = SERVICE_MAJORITY_SERVES});
+    EACH_ROW(f, x->table->faults) {
+        bool is_overcome = f->destroys && x->at[tick].healthy && tick >= f->from + limit;
+        if (is_active(f, tick) && f->severity != SEVERITY_SLIGHT && !is_overcome) return true;
+    }
+    return false;
+}
+
 /* Finds the intervals of the main phase in which the check is owed service, and that are not part of a longer one. */
 static void find_owed(const struct ticks *x, const struct service_check *k, struct intervals *out) {
     out->count = 0;
     for (int from = 0, to = 0; from < x->table->end; from++) {
         int covered = MAX(from, to);
         for (to = covered; to < x->table->end; to++) {
-            const struct active_faults *a = &x->at[to].faults;
-            if (k->kind == SERVICE_AVAILABLE ? !k->during && a->any_but_slight
-                                             : !a->any || to >= x->at[from].stretch_end)
+            if (k->kind == SERVICE_AVAILABLE ? !k->during && fault_excuses_outage(x, to)
+                                             : !x->at[to].faults.any || to >= x->at[from].stretch_end)
                 break;
         }
         if (to > covered) out->at[out->count++] = (struct interval){from, to};
     }
 }
 
-static int first_sent_from(const struct table *t, int view, int tick) {
+/* When the last of the requests ends that are open at this tick; 0 if there is none. */
+static int open_until(const struct table *t, int view, int tick) {
+    int until = 0;
     EACH_ROW(q, t->requests)
-        if (in_view(q, view) && q->from >= tick) return q->from;
-    return TABLE_TICKS;
+        if (in_view(q, view) && q->from < tick && tick < q->to) raise_to(&until, q->to);
+    return until;
+}
+
+static int count_failures(const struct attempts *attempts) {
+    int count = 0;
+    EACH_ROW(a, *attempts) count += !a->served;
+    return count;
 }
 
 static struct judgement available(const struct ticks *x, const struct service_check *k) {
@@ -152,10 +201,18 @@ static struct judgement available(const struct ticks *x, const struct service_ch
         EACH_ROW(interval, owed)
             EACH_ROW(o, outages) {
                 struct interval part = part_of(o, *interval);
-                part.from = first_sent_from(t, view, part.from);
+                struct attempts sent = attempts_in(&attempts, part);
+                if (!sent.count) continue;
+                int open = open_until(t, view, interval->from);
+                bool has_gone_on =
+                    open && count_failures(&sent) >= 3 && part.from < next_answer(x, view, ANY_ANSWER, interval->from);
+                part.from = has_gone_on ? interval->from : first_start(&sent);
+
                 int length = part.to - part.from;
-                if (length <= 0) continue;
-                leasts[count] = least_length(x, part, &attempts, view == ALL_REQUESTS ? 1 : 3);
+                leasts[count] = sent.count >= 3 || view == ALL_REQUESTS
+                                    ? proven_ticks(x, view, &sent, part, has_gone_on ? open : 0)
+                                    : 0;
+                if (view == WITHOUT_MISMATCHES) length = leasts[count];
                 greatests[count++] = length;
                 if (view == ALL_REQUESTS && !o->answered && length > within(t, k)) raise_to(&greatest, length);
             }
@@ -184,13 +241,6 @@ static void add_attempts_at_majority(const struct ticks *x, const struct table_r
     }
 }
 
-static int next_possible_answer(const struct ticks *x, int view, int after) {
-    int next = TABLE_TICKS;
-    EACH_ROW(q, x->table->requests)
-        if (in_view(q, view) && q->to > after && is_answer(x, q, MAYBE_OF_MAJORITY)) next = MIN(next, q->to);
-    return next;
-}
-
 static struct judgement majority_serves(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     struct intervals owed;
@@ -207,14 +257,17 @@ static struct judgement majority_serves(const struct ticks *x, const struct serv
         EACH_ROW(stretch, owed)
             EACH_ROW(o, outages) {
                 struct interval part = part_of(o, *stretch);
-                raise_to(&greatest, part.to - part.from);
+                if (view != WITHOUT_MISMATCHES) raise_to(&greatest, part.to - part.from);
                 while (part.from < part.to) {
-                    struct interval certain = {part.from, MIN(part.to, next_possible_answer(x, view, part.from))};
-                    raise_to(&least, least_length(x, certain, &attempts, 3));
+                    struct interval certain = {part.from,
+                                               MIN(part.to, next_answer(x, view, MAYBE_OF_MAJORITY, part.from))};
+                    raise_to(&least, least_length(x, view, &attempts, certain));
                     part.from = certain.to;
                 }
             }
     }
+
+    raise_to(&greatest, least);
 
     int evidence = ALL_REQUESTS;
     EACH_ROW(q, t->requests)
@@ -283,34 +336,27 @@ static bool begins_to_lead(const struct ticks *x, uint32_t node, int tick) {
     return seen < 0 || x->at[seen].role[node] != ROLE_LEADER || x->at[seen].term[node] != x->at[tick].term[node];
 }
 
-static int last_write_before(const struct table *t, int tick) {
-    int last = 0;
-    EACH_ROW(q, t->requests)
-        if (q->class == REQUEST_WRITE && q->served && q->to < tick) raise_to(&last, q->to);
-    return last;
-}
-
 static struct judgement new_leader(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     int first = first_leader_tick(x, false);
-    bool exercised = false, doubts_claims[TABLE_TICKS] = {0};
-    for (int tick = first + 1, previous = first; tick < t->end; tick++) {
-        int since = previous;
-        EACH_PLACE(n, x->at[tick].can_lead) {
-            if (!begins_to_lead(x, n, tick) || !x->at[tick].healthy) continue;
-            int last_write = last_write_before(t, last_seen_before(x, n, tick) + 1);
-            for (int i = MAX(since, last_write); i < tick; i++) doubts_claims[i] = true;
-            previous = tick;
-            exercised = true;
-        }
+    struct outages outages;
+    find_outages(x, REQUEST_WRITE, ANY_ANSWER, &outages);
+    bool in_outage[TABLE_TICKS] = {0}, ends_outage[TABLE_TICKS] = {0};
+    EACH_ROW(o, outages) {
+        for (int tick = o->from; tick < o->to; tick++) in_outage[tick] = true;
+        ends_outage[o->to] = o->answered;
     }
 
-    bool surely_led[TABLE_TICKS] = {0}, maybe_led[TABLE_TICKS] = {0};
+    bool exercised = false, surely_led[TABLE_TICKS] = {0}, maybe_led[TABLE_TICKS] = {0}, doubted[TABLE_TICKS] = {0};
     for (int tick = first; tick < t->end; tick++) {
         const struct tick_state *s = &x->at[tick];
         EACH_PLACE(n, s->can_lead) {
-            surely_led[tick] |= s->role[n] == ROLE_LEADER && (in_mask(s->healthy, n) || !doubts_claims[tick]);
-            maybe_led[tick] |= s->role[n] == ROLE_LEADER || s->role[n] == ROLE_NOT_SEEN;
+            bool claims = s->role[n] == ROLE_LEADER,
+                 is_doubted = in_outage[tick] && !in_mask(s->healthy_among_nodes, n);
+            doubted[tick] |= claims && is_doubted;
+            surely_led[tick] |= claims && !is_doubted;
+            maybe_led[tick] |= claims || s->role[n] == ROLE_NOT_SEEN;
+            exercised |= tick > first && s->healthy && begins_to_lead(x, n, tick);
         }
     }
 
@@ -319,7 +365,7 @@ static struct judgement new_leader(const struct ticks *x, const struct service_c
         int end = MIN(t->end, x->at[from].stretch_end), to = from;
         while (to < end && !maybe_led[to]) to++;
         raise_to(&least, punctual_ticks(x, from, to));
-        while (to < end && !surely_led[to]) to++;
+        while (to < end && !surely_led[to] && !(to > from && ends_outage[to] && doubted[to - 1])) to++;
         raise_to(&greatest, to - from);
     }
     return judgement_of_range(least, greatest, within(t, k), exercised);
@@ -342,7 +388,7 @@ static struct judgement stable_leader(const struct ticks *x, const struct servic
         if (new_leaders) leaders = new_leaders;
     }
     EACH_ROW(f, t->faults)
-        if (f->severity != SEVERITY_SLIGHT) limit += k->per_fault;
+        if (f->continues ? f->severity == SEVERITY_STOPS : f->severity != SEVERITY_SLIGHT) limit += k->per_fault;
     return judgement_of_range(least, greatest, limit, first < t->end);
 }
 
@@ -372,6 +418,14 @@ static int highest_index(const struct table *t, const struct table_sample *sampl
     return highest;
 }
 
+/* The index that another node has in a sample, and also had when the node was asked for its own. */
+static int index_at_question(const struct table *t, const struct table_sample *sample, uint32_t node, uint32_t other) {
+    int index = NO_INDEX;
+    EACH_ROW(s, t->samples)
+        if (s->from <= sample->asked[node]) index = index_in(t, s, other);
+    return MIN(index, index_in(t, sample, other));
+}
+
 static struct judgement lag(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     int least = 0, greatest = 0;
@@ -388,7 +442,7 @@ static struct judgement lag(const struct ticks *x, const struct service_check *k
                     raise_to(&greatest, next_index(t, sample, other) - last_index(t, sample, n));
                 if (!reports || !other_reports) continue;
                 exercised = true;
-                if (!s->after_late) raise_to(&least, index_in(t, sample, other) - index_in(t, sample, n));
+                if (!s->after_late) raise_to(&least, index_at_question(t, sample, n, other) - index_in(t, sample, n));
             }
         }
     }
@@ -442,7 +496,8 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
                     advanced |= 1u << n;
                     break;
                 }
-                if (index_in(t, later, n) != NO_INDEX) raise_to(&least, punctual_ticks(x, shown->from, later->from));
+                if (index_in(t, later, n) != NO_INDEX)
+                    raise_to(&least, punctual_ticks(x, shown->from, later->asked[n]));
             }
         }
     return judgement_of_range(least, greatest, within(t, k), advanced && !(behind & ~advanced));

@@ -9,12 +9,13 @@ enum { ROLE_NOT_SEEN = ROLE_DOWN + 1 };
 struct tick_state { /* the terms of "When a system owes service", during one tick */
 
     struct active_faults {
-        bool any, any_but_slight;
+        bool any;
         uint32_t nodes, wall_clocks, paused; /* `nodes` have another fault than a wrong wall clock */
         uint32_t links[TABLE_ENDPOINTS], cuts[TABLE_ENDPOINTS];
         uint32_t voters, members, changing;
     } faults;
     uint32_t healthy, healthy_but_for_clocks, can_lead, in_minority, side[TABLE_NODES];
+    uint32_t healthy_among_nodes;  /* apart from wrong wall clocks and the links of clients */
     uint32_t regions[TABLE_NODES]; /* the endpoints of the clients to which a node has links without a fault */
     uint64_t majorities;           /* bit s: the set s is a healthy majority, apart from wrong wall clocks */
 
@@ -29,6 +30,10 @@ struct ticks {
     struct tick_state at[TABLE_TICKS];
 };
 void ticks_of_table(const struct table *t, struct ticks *out);
+
+static inline bool is_active(const struct table_fault *f, int tick) {
+    return f->from <= tick && tick < f->to + f->lingers;
+}
 
 static inline bool either_way(const uint32_t *links, uint32_t a, uint32_t b) {
     return in_mask(links[a], b) || in_mask(links[b], a);

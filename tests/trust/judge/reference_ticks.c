@@ -6,7 +6,6 @@ static void add_fault(struct active_faults *a, const struct table_fault *f) {
     a->any = true;
     if (f->severity == SEVERITY_SLIGHT) return;
 
-    a->any_but_slight = true;
     if (f->severity == SEVERITY_WALL_CLOCK)
         a->wall_clocks |= f->nodes;
     else
@@ -17,10 +16,6 @@ static void add_fault(struct active_faults *a, const struct table_fault *f) {
         a->links[e] |= f->links[e];
         if (f->cuts) a->cuts[e] |= f->links[e];
     }
-}
-
-static bool is_active(const struct table_fault *f, int tick) {
-    return f->from <= tick && tick < f->to + f->lingers;
 }
 
 static bool begins_or_ends(const struct table *t, int tick) {
@@ -49,11 +44,17 @@ static bool majority_is_always(bool answer, const struct active_faults *a, uint3
     return true;
 }
 
-static bool is_healthy_but_for_clocks(const struct active_faults *a, const uint32_t *regions, uint32_t set) {
+static bool is_healthy_among_nodes(const struct active_faults *a, uint32_t set) {
     if ((set & ~a->voters) || (set & a->nodes)) return false;
     EACH_PLACE(n, set)
-        if (!regions[n] || (a->links[n] & set)) return false;
+        if (a->links[n] & set) return false;
     return majority_is_always(true, a, set);
+}
+
+static bool all_reach_clients(const uint32_t *regions, uint32_t set) {
+    EACH_PLACE(n, set)
+        if (!regions[n]) return false;
+    return true;
 }
 
 static bool reaches(const struct table *t, const struct active_faults *a, uint32_t from, uint32_t to) {
@@ -70,7 +71,9 @@ static struct tick_state state_of(const struct table *t, struct active_faults a)
             if (!either_way(a.links, n, e)) s.regions[n] |= 1u << e;
 
     for (uint32_t set = 1; set <= first_nodes(t->nodes); set++) {
-        if (!is_healthy_but_for_clocks(&a, s.regions, set)) continue;
+        if (!is_healthy_among_nodes(&a, set)) continue;
+        s.healthy_among_nodes |= set;
+        if (!all_reach_clients(s.regions, set)) continue;
         s.healthy_but_for_clocks |= set;
         s.majorities |= UINT64_C(1) << set;
         if (!(set & a.wall_clocks)) s.healthy |= set;
@@ -88,14 +91,30 @@ static struct tick_state state_of(const struct table *t, struct active_faults a)
     return s;
 }
 
-static bool gives_new_work(const struct table_fault *f, const struct tick_state *before,
-                           const struct tick_state *after) {
-    if (f->severity == SEVERITY_SLIGHT || f->severity == SEVERITY_WALL_CLOCK) return false;
-    if (f->severity == SEVERITY_STOPS && (f->nodes & before->healthy)) return true;
-    EACH_PLACE(n, before->healthy)
-        if (f->cuts && (f->links[n] & before->healthy)) return true;
+static struct active_faults faults_since_last_write(const struct table *t, int now) {
+    int written = 0;
+    EACH_ROW(q, t->requests)
+        if (q->class == REQUEST_WRITE && q->ok && written < q->to && q->to < now) written = q->to;
 
-    EACH_PLACE(n, before->healthy & ~after->healthy_but_for_clocks)
+    struct active_faults a = {0};
+    for (int tick = written; tick < now; tick++)
+        EACH_ROW(f, t->faults)
+            if (is_active(f, tick)) add_fault(&a, f);
+    return a;
+}
+
+static bool gives_new_work(const struct ticks *ticks, const struct table_fault *f) {
+    if (f->severity == SEVERITY_SLIGHT || f->severity == SEVERITY_WALL_CLOCK) return false;
+    const struct tick_state *after = &ticks->at[f->from], *before = after - 1;
+    struct active_faults earlier = faults_since_last_write(ticks->table, f->from);
+    uint32_t healthy = before->healthy_but_for_clocks;
+
+    if (f->severity == SEVERITY_STOPS && (f->nodes & healthy & ~earlier.nodes)) return true;
+    EACH_PLACE(n, healthy)
+        EACH_PLACE(m, healthy & f->links[n])
+            if (f->cuts && !either_way(earlier.links, n, m)) return true;
+
+    EACH_PLACE(n, healthy & ~after->healthy_but_for_clocks)
         if (before->role[n] == ROLE_LEADER || before->role[n] == ROLE_CANDIDATE) return true;
     return false;
 }
@@ -141,7 +160,7 @@ void ticks_of_table(const struct table *t, struct ticks *out) {
         at[tick].new_work = at[tick].faults.voters != at[tick - 1].faults.voters ||
                             at[tick].faults.changing != at[tick - 1].faults.changing;
         EACH_ROW(f, t->faults)
-            if (f->from == tick && gives_new_work(f, &at[tick - 1], &at[tick])) at[tick].new_work = true;
+            if (f->from == tick && gives_new_work(out, f)) at[tick].new_work = true;
     }
     for (int tick = 0; tick < TABLE_TICKS; tick++) {
         bool is_same = !begins_or_ends(t, tick) && at[tick - 1].stretch_end > tick;

@@ -17,7 +17,9 @@ static void add_faults(const struct table *t, struct history *h, struct facts *o
         out->scopes[i] = (struct fault_scope){.nodes = f->nodes,
                                               .lingers_ns = ns(t, f->lingers),
                                               .pauses = f->pauses,
+                                              .destroys = f->destroys,
                                               .cuts = f->cuts,
+                                              .continues = f->continues,
                                               .changes_members = f->changes_members,
                                               .severity = f->severity};
         memcpy(out->scopes[i].links, f->links, sizeof f->links);
@@ -73,6 +75,13 @@ static void add_samples(const struct table *t, struct history *h) {
     }
 }
 
+static void add_questions(const struct table *t, struct facts *out) {
+    struct service_facts *s = &out->service;
+    s->asked_ns = arena_alloc(&out->arena, (t->samples.count + 1) * t->nodes * sizeof *s->asked_ns);
+    EACH_ROW(sample, t->samples)
+        EACH_NODE(n, t) s->asked_ns[s->asked_count++] = ns(t, sample->asked[n]);
+}
+
 void table_to_facts(const struct table *t, struct history *h, struct facts *out) {
     *out = (struct facts){.history = h, .nodes = t->nodes, .endpoints = t->endpoints, .end_ns = ns(t, t->end)};
     struct service_facts *s = &out->service;
@@ -87,6 +96,7 @@ void table_to_facts(const struct table *t, struct history *h, struct facts *out)
     add_faults(t, h, out);
     add_requests(t, h, out);
     add_samples(t, h);
+    if (t->third_party) add_questions(t, out);
 
     s->roles = arena_alloc(&out->arena, (t->roles.count + 1) * sizeof *s->roles);
     EACH_ROW(x, t->roles)
@@ -104,6 +114,7 @@ static void print_fault(const struct table *t, const struct table_fault *f) {
                                              [SEVERITY_WALL_CLOCK] = "wall clock",
                                              [SEVERITY_SLIGHT] = "slight"};
     const char *kind = f->cuts              ? "cuts"
+                       : f->destroys        ? "destroys"
                        : f->pauses          ? "pauses"
                        : f->changes_members ? "changes"
                                             : severities[f->severity];
@@ -139,7 +150,7 @@ void table_print(const struct table *t) {
     EACH_ROW(q, t->requests) print_request(q);
     EACH_ROW(s, t->samples) {
         printf("  %d indices", s->from);
-        EACH_NODE(n, t) printf(" %d", s->index[n]);
+        EACH_NODE(n, t) printf(s->asked[n] < s->from ? " %d (asked at %d)" : " %d", s->index[n], s->asked[n]);
         printf("\n");
     }
     EACH_ROW(w, t->late) printf("  %d-%d late\n", w->from, w->to);

@@ -20,7 +20,7 @@ struct table_fault {
     int from, to, lingers;
     uint32_t nodes, links[TABLE_ENDPOINTS];
     enum fault_severity severity;
-    bool pauses, cuts, changes_members;
+    bool pauses, destroys, cuts, changes_members, continues;
 };
 struct table_members {
     int from;
@@ -44,6 +44,7 @@ struct table_request {
 struct table_sample {
     int from;
     int index[TABLE_NODES];
+    int asked[TABLE_NODES]; /* when each node was asked for its index */
 };
 struct table_late {
     int from, to;

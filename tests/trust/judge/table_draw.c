@@ -1,6 +1,7 @@
 /* Generates tables. The system in them is often wrong, but the facts are possible: for example, a killed node is down
  * and answers nothing. In most tables all times lie on a coarse grid, so that many events coincide. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "tests/trust/judge/table.h"
 
@@ -57,9 +58,20 @@ static struct table_fault draw_fault(const struct drawing *d, enum fault_severit
 
     f.cuts = severity == SEVERITY_STOPS && on_links;
     f.pauses = severity == SEVERITY_STOPS && !on_links && one_in(d->r, 2);
+    f.destroys = severity == SEVERITY_STOPS && !on_links && !f.pauses && one_in(d->r, 3);
+    if (f.destroys) f.to = TABLE_NEVER;
     if ((severity == SEVERITY_HINDERS || (severity == SEVERITY_SLIGHT && on_links)) && one_in(d->r, 2))
         f.lingers = draw_time(d, 1, 10);
     return f;
+}
+
+/* Hits the nodes or links of a fault again soon after its end, often before a write has succeeded. */
+static void draw_repetition(const struct drawing *d, struct table_fault f) {
+    if (f.to == TABLE_NEVER) return;
+    f.continues = one_in(d->r, 2);
+    f.from = draw_time(d, f.to, f.to + 30);
+    f.to = draw_time(d, f.from, d->t->end);
+    if (f.from < d->t->end) ADD_ROW(d->t->faults, f);
 }
 
 /* One change follows the other. Each takes effect while it is open, or is refused. */
@@ -150,10 +162,17 @@ static void draw_requests(const struct drawing *d) {
     int classes = draw_between(d->r, 1, 7), longest_try = draw_between(d->r, 1, 30);
     int failing_classes = draw_between(d->r, 0, 7), failure_odds = draw_between(d->r, 2, 12);
     int fails_from = draw_time(d, 0, t->end), fails_to = fails_from + draw_time(d, 0, t->end);
-    bool hides_nodes = one_in(d->r, 4);
+    bool has_burst = t->faults.count && one_in(d->r, 2); /* of failures, around the end of a fault */
+    if (has_burst) {
+        int healed = MIN(t->faults.at[prng_below(d->r, t->faults.count)].to, t->end);
+        fails_from = MAX(0, healed - 20), fails_to = healed + draw_time(d, 10, 80);
+        failing_classes = 7;
+    }
+    bool hides_nodes = one_in(d->r, 4), compares_while_failing = one_in(d->r, 2);
 
     for (int left = draw_between(d->r, 0, 50); left > 0; left--) {
         struct table_request q = {.from = draw_time(d, 0, t->end - 1)};
+        if (has_burst && one_in(d->r, 2)) q.from = MIN(draw_time(d, fails_from, fails_from + 60), t->end - d->grid);
         do q.class = (uint8_t)draw_between(d->r, REQUEST_READ, REQUEST_OTHER);
         while (!(classes >> q.class & 1));
         q.endpoint = (uint8_t)draw_between(d->r, (int)t->nodes, (int)t->endpoints - 1);
@@ -169,9 +188,11 @@ static void draw_requests(const struct drawing *d) {
         } while (q.tries_count < TABLE_TRIES && one_in(d->r, 4));
 
         bool fails = (failing_classes >> q.class & 1) && fails_from <= q.to && q.to < fails_to;
-        q.served = !fails && !one_in(d->r, failure_odds) && !is_stopped(t, node, q.to - 1, false) &&
-                   !is_stopped(t, node, q.to - 1, true);
+        bool runs = !is_stopped(t, node, q.to - 1, false) && !is_stopped(t, node, q.to - 1, true);
+        q.served = !fails && !one_in(d->r, failure_odds) && runs;
         q.ok = q.served && !(q.class == REQUEST_WRITE && one_in(d->r, 6));
+        if (fails && compares_while_failing && q.class == REQUEST_WRITE)
+            q.served = runs && one_in(d->r, 3); /* a mismatch */
         if (!q.served && q.tries_count == 1 && one_in(d->r, 40)) q.to = q.tries[0].to = TABLE_NEVER;
         ADD_ROW(t->requests, q);
     }
@@ -185,7 +206,7 @@ static void draw_samples(const struct drawing *d) {
 
     bool is_polled = one_in(d->r, 2);
     t->third_party = is_polled;
-    int period = draw_time(d, 8, 30), written[2] = {0}, index[TABLE_NODES] = {0};
+    int period = draw_time(d, 8, 30), written[2] = {0}, index[TABLE_NODES] = {0}, asked[TABLE_NODES] = {0};
     for (int tick = draw_time(d, 0, period); tick < t->end + SETTLE_TICKS; tick += period) {
         written[0] += draw_between(d->r, 0, 3);
         written[1] += draw_between(d->r, 0, 6);
@@ -201,6 +222,8 @@ static void draw_samples(const struct drawing *d) {
             else if (!is_paused && !in_mask(stuck, n))
                 index[n] = one_in(d->r, 4) ? draw_between(d->r, index[n], latest) : latest;
             s.index[n] = is_down || (is_paused && is_polled) || in_mask(silent, n) ? NO_INDEX : index[n];
+            asked[n] = is_polled && one_in(d->r, 2) ? draw_time(d, asked[n], tick) : tick;
+            s.asked[n] = asked[n];
         }
         ADD_ROW(t->samples, s);
     }
@@ -235,8 +258,11 @@ void table_draw(struct table *t, struct prng *r) {
         t->messages.peers = t->messages.servers / 2;
     }
 
-    for (int left = draw_between(r, 0, 5); left > 0; left--)
-        ADD_ROW(t->faults, draw_fault(&d, severities[prng_below(r, 8)]));
+    for (int left = draw_between(r, 0, 5); left > 0; left--) {
+        struct table_fault f = draw_fault(&d, severities[prng_below(r, 8)]);
+        ADD_ROW(t->faults, f);
+        if (one_in(r, 2)) draw_repetition(&d, f);
+    }
     if (one_in(r, 4)) draw_members(&d);
     SORT_ROWS(t->faults);
     if (!one_in(r, 30)) draw_roles(&d);
@@ -295,6 +321,6 @@ void table_renumber(struct table *t, struct prng *r) {
     }
     EACH_ROW(s, t->samples) {
         struct table_sample old = *s;
-        EACH_NODE(n, t) s->index[number[n]] = old.index[n];
+        EACH_NODE(n, t) s->index[number[n]] = old.index[n], s->asked[number[n]] = old.asked[n];
     }
 }

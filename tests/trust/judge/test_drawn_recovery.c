@@ -141,6 +141,17 @@ static struct range time_down(const struct facts *f, const struct health_facts *
     return (struct range){h->wait.until_ns - f->recovery.healed_ns + 1, UNBOUNDED};
 }
 
+static struct range time_in_crash_loop(const struct facts *f) {
+    struct range longest = NO_WAIT;
+    int exits[NODES_MAX] = {0};
+    EACH_FACT(x, f->exits.exits) {
+        bool is_allowed = f->exits.may_exit || x->phase.stopping || x->phase.leaving;
+        if (is_allowed || x->phase.joining || x->time_ns <= f->recovery.healed_ns) continue;
+        if (++exits[x->node] >= 2) longest = range_max(longest, elapsed(f, f->recovery.healed_ns, x->time_ns));
+    }
+    return longest;
+}
+
 static bool is_served_early(const struct facts *f, const struct request_wait *q) {
     return q->served && !q->refused && q->tries <= MAX(5, f->nodes);
 }
@@ -194,6 +205,7 @@ static struct judgement recovers(const struct facts *f) {
     EACH_FACT(wait, v->other_waits) sum = plus(sum, wait_length(f, *wait, false));
 
     sum = range_max(sum, range_max(time_down(f, &v->health), time_down(f, &v->replicas)));
+    sum = range_max(sum, time_in_crash_loop(f));
     sum = range_max(sum, early_tries(f, &v->final_reads.wait));
     EACH_FACT(probe, v->probes) sum = range_max(sum, early_tries(f, probe));
     if (v->stopped || v->final_reads.stalled_ns) sum.greatest = UNBOUNDED;
@@ -380,6 +392,21 @@ static void draw_disk_fault(const struct drawn_facts *d, struct exit_facts *e) {
             (struct delivery){.first_ns = start_ns, .last_ns = end_ns, .node = (uint8_t)n, .kind = kind};
 }
 
+static void draw_exits(const struct drawn_facts *d, const struct shape *s, struct exit_facts *e) {
+    uint64_t now_ns = d->facts->recovery.healed_ns - drawn_ns(d, 2);
+    e->may_exit = one_in(d->r, 8);
+    for (int left = draw_between(d->r, 2, 6); left > 0; left--) {
+        struct node_exit x = {
+            .time_ns = now_ns += drawn_ns(d, 3), .status = 1, .text = history_intern(d->history, "exit")};
+        x.node = drawn_node(d);
+        x.phase.starting = one_in(d->r, 4);
+        x.phase.stopping = one_in(d->r, 10);
+        x.phase.leaving = one_in(d->r, 10);
+        x.phase.joining = one_in(d->r, 10);
+        if (in_mask(s->members, x.node)) e->exits[e->exits_count++] = x;
+    }
+}
+
 static void draw(const struct drawn_facts *d) {
     struct recovery_facts *v = &d->facts->recovery;
     struct shape s = {.third_party = !one_in(d->r, 3)};
@@ -395,6 +422,8 @@ static void draw(const struct drawn_facts *d) {
     DRAWN_ARRAY(d, v->probes);
     DRAWN_ARRAY(d, v->other_waits);
     DRAWN_ARRAY(d, d->facts->exits.deliveries);
+    DRAWN_ARRAY(d, d->facts->exits.exits);
+    if (one_in(d->r, 3)) draw_exits(d, &s, &d->facts->exits);
     if (!one_in(d->r, 4)) draw_disk_fault(d, &d->facts->exits);
     if (one_in(d->r, 2)) draw_members(d, &s, &v->members);
 
