@@ -294,8 +294,8 @@ static struct judgement minority_refuses(const struct ticks *x) {
         if (q->class != REQUEST_WRITE) continue;
         const struct tick_state *s = &x->at[q->from];
         uint8_t first = q->tries[0].node;
-        exercised |= in_mask(s->in_minority & ~s->faults.paused, first) && s->role[first] != ROLE_DOWN &&
-                     !either_way(s->faults.cuts, first, q->endpoint);
+        exercised |= q->from < x->table->end && in_mask(s->in_minority & ~s->faults.paused, first) &&
+                     s->role[first] != ROLE_DOWN && !either_way(s->faults.cuts, first, q->endpoint);
 
         bool possible = false;
         EACH_NODE(n, x->table)
