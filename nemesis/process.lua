@@ -27,7 +27,13 @@ function process.destroy(who)
         if cluster:status(node).dead then left = left - 1 end
       end
       for _, node in ipairs(chosen) do
-        if #nodes < left and not cluster:status(node).dead then nodes[#nodes + 1] = node end
+        if not cluster:status(node).dead then
+          if #nodes < left then
+            nodes[#nodes + 1] = node
+          else
+            core.warn("process.destroy spared a node, because a majority must stay alive", "use more nodes")
+          end
+        end
       end
       if #nodes == 0 then return end
       core.begin { kind = "kill", name = "destroy", colour = core.colours.kill, nodes = nodes,

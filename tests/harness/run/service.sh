@@ -52,7 +52,10 @@ chaos_actions() { # target
     expect_check "$1: a delayed follower catches up" catches_up valid
     expect_check "$1: the others go on" majority_serves valid
 
-    judge "$1" "$(once 'process.kill("follower")'), network = { latency = 0.08 },
+    # A follower is one trip behind. For etcd, that must outlast the 0.2 s between two questions of the observer.
+    local latency=0.08
+    [ "$1" = raft ] || latency=0.25
+    judge "$1" "$(once 'process.kill("follower")'), network = { latency = $latency },
         checks = { catches_up { within = 0.05 } }"
     expect_check "$1: a follower takes too long to catch up" catches_up invalid 'had no fault, but was still at index'
 }
@@ -82,6 +85,16 @@ run run slow-follower --set nodes=2 --seed 1 --no-report
 expect_check "slow-follower notices that two nodes wait for each other" latency invalid
 run run slow-follower --target chain --seed 1 --time 8 --no-report
 expect_check "slow-follower says when it does not check the latency" latency valid "not checked"
+
+# At this rate, some requests are under way whenever a fault begins.
+judge raft "nemesis = every { fault = process.pause('all'), min = 3, max = 3, duration = 6, times = 1 },
+    checks = { latency { max = 0.1, when = 'before' }, success { when = 'before' } }" --set rate=2000 --time 10
+expect_check "a fault does not add to the latency before it" latency valid
+expect_check "nor to the failures" success valid 'still open when a fault began'
+judge raft "$(once 'clock.skew("all", { offset = 1 })'), checks = { majority_serves {} }"
+expect_check "the time with wrong clocks is named" majority_serves unknown '9\.0 s in which .* wrong clock'
+judge raft "nemesis = function(c) sleep(2) c:start(process.destroy(1)) c:start(process.destroy(2)) end"
+expect_says "a node that is not destroyed is named" "$out$err" 'process.destroy spared a node'
 
 # The planted liveness bugs.
 run run leader-kill --seed 1 --mutant raft/no-writes-after-failover --no-report

@@ -34,6 +34,8 @@ struct timeline { /* the facts, divided into periods from time 0 to UINT64_MAX *
     struct period *periods, *end;
 };
 struct timeline timeline_of(const struct facts *f); /* the caller frees `periods` */
+/* Adds a remark if wrong wall clocks alone left no healthy majority for some time, in which nothing was owed. */
+void report_wrong_clocks(const struct timeline *t, struct check_result *out);
 const struct period *period_at(const struct timeline *t, uint64_t time_ns);
 
 struct times { /* in ascending order */

@@ -128,6 +128,7 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
             "no leader was replaced while a majority was healthy; kill, pause or cut off the leader for "
             "longer than the limit of %.14g s",
             ns_to_seconds(k->limit_ns));
+    report_wrong_clocks(t, out);
     result_judged(out, all.count, "new leaders");
 }
 

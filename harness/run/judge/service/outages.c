@@ -331,7 +331,8 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
 
     const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
     if (out->verdict == VERDICT_VALID)
-        service_describe(out, "the longest outage%s lasted %s; the limit is %.14g s",
+        service_describe(out, "%sthe longest outage%s lasted %s; the limit is %.14g s",
+                         k->misses ? "apart from the allowed misses, " : "",
                          k->during ? "" : show(" in %.1f s without a fault", ns_to_seconds(owed_ns)).text,
                          show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
     else
@@ -389,6 +390,7 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
             "faults, or client = { pinned = \"side\" }",
             class_names[required], ns_to_seconds(k->limit_ns));
 
+    report_wrong_clocks(t, out);
     result_judged(out, out->verdict == VERDICT_INVALID ? count : e.served, "periods");
     report_unknown_nodes(k, e.unknown, out);
 }

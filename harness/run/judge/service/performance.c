@@ -121,6 +121,25 @@ static void blame_clients(const struct timeline *t, struct check_result *out) {
     out->reason = "there were too few clients";
 }
 
+/* A check of the time before or after faults must not blame the system for a fault that hits a request under way.
+ * Returns until when the check follows a request that was due at this time. */
+static uint64_t followed_until_ns(const struct history *h, const struct service_check *k, uint64_t due_ns) {
+    if (k->when != WHEN_BEFORE && k->when != WHEN_AFTER) return UINT64_MAX;
+    BISECT(uint32_t, next, 0, h->faults_count, h->faults[next].start_ns <= due_ns);
+    return next < h->faults_count ? h->faults[next].start_ns : UINT64_MAX;
+}
+
+static struct due_operation cut_wait(struct due_operation r, uint64_t until_ns) {
+    uint64_t wait_ns = until_ns - r.due_ns;
+    if (r.latency_ns <= wait_ns) return r;
+    r.latency_ns = wait_ns;
+    r.least_ns = MIN(r.least_ns, wait_ns);
+    r.proven_ns = MIN(r.proven_ns, wait_ns);
+    r.timeout = false;
+    r.answered = r.op != UNSENT; /* so that its latency has a bound */
+    return r;
+}
+
 /* Keeps only the requests that the check is about. Returns how many more of them belong to the start. */
 static uint64_t select_requests(const struct timeline *t, const struct service_check *k, uint64_t start_ns,
                                 struct due_operations *d) {
@@ -132,7 +151,7 @@ static uint64_t select_requests(const struct timeline *t, const struct service_c
         if (k->operation && strcmp(k->operation, history_function_name(t->facts->history, r->f)) != 0) continue;
         if (k->region && strcmp(k->region, t->facts->service.regions.name[r->region]) != 0) continue;
         if (is_after_start(r, start_ns))
-            d->ops[kept++] = *r;
+            d->ops[kept++] = cut_wait(*r, followed_until_ns(t->facts->history, k, r->due_ns));
         else
             early += r->count;
     }
@@ -367,10 +386,12 @@ struct outcomes {
     uint64_t excused;           /* unserved or hopeless, but perhaps through lateness or a slow start */
     uint64_t waiting;           /* for a client, when the main phase ended */
     uint64_t early;             /* they belong to the start */
+    uint64_t overtaken;         /* unserved, but a fault began before they ended */
     const struct request *first_unserved;
 };
 
-static struct outcomes count_outcomes(const struct timeline *t, const struct spans *spans, uint64_t start_ns) {
+static struct outcomes count_outcomes(const struct timeline *t, const struct service_check *k,
+                                      const struct spans *spans, uint64_t start_ns) {
     const struct history *h = t->facts->history;
     uint64_t started_ns = slow_start_ns(t->facts);
     struct outcomes n = {0};
@@ -382,6 +403,10 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct spa
         if (!spans_contain(spans, step.due_ns)) continue;
         if (!is_after_start(&step, start_ns)) {
             n.early++;
+            continue;
+        }
+        if (!r->served && r->ended_ns >= followed_until_ns(h, k, step.due_ns)) {
+            n.overtaken++;
             continue;
         }
         n.sent++;
@@ -400,6 +425,10 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct spa
             n.early += r->count;
             continue;
         }
+        if (r->dropped && r->sent_ns >= followed_until_ns(h, k, r->due_ns)) {
+            n.overtaken += r->count;
+            continue;
+        }
         *(r->dropped ? &n.dropped : &n.waiting) += r->count;
         if (!r->hopeless || !r->dropped) continue;
         n.hopeless += r->count;
@@ -413,7 +442,7 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct spa
 void judge_success(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     uint64_t start_ns = start_end_ns(t->facts);
     struct spans spans = spans_of(t, k, 0);
-    struct outcomes n = count_outcomes(t, &spans, start_ns);
+    struct outcomes n = count_outcomes(t, k, &spans, start_ns);
     uint64_t all = n.sent + n.dropped;
     free(spans.times);
     if (all == 0) {
@@ -430,6 +459,7 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
     }
     result_judged(out, all, "requests");
     name_start(start_ns, n.early, "requests", out);
+    result_left_out(out, n.overtaken, "requests", "still open when a fault began");
     result_left_out(out, n.waiting, "requests", "still waiting for a client at the end");
     if (n.first_unserved && out->verdict == VERDICT_INVALID) service_name_operation(out, n.first_unserved->op);
 }

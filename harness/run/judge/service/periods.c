@@ -221,6 +221,15 @@ struct timeline timeline_of(const struct facts *f) {
     return t;
 }
 
+void report_wrong_clocks(const struct timeline *t, struct check_result *out) {
+    uint64_t total_ns = 0;
+    for (const struct period *p = t->periods; p < t->end && p->from_ns < t->facts->end_ns; p++)
+        if (!p->healthy && healthy_nodes(t->facts, p, &p->damage)) total_ns += p->to_ns - p->from_ns;
+    if (total_ns && out->verdict != VERDICT_INVALID)
+        result_caveat(out, "not checked: %.1f s in which every majority had a node with a wrong clock",
+                      ns_to_seconds(total_ns));
+}
+
 const struct period *period_at(const struct timeline *t, uint64_t time_ns) {
     BISECT(size_t, at, 0, (size_t)(t->end - t->periods) - 1, t->periods[at].to_ns <= time_ns);
     return &t->periods[at];
