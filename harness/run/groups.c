@@ -61,6 +61,12 @@ uint32_t group_of_status(const struct runner *r, uint32_t node) {
     return reported >> node & 1 && !seem_independent(r, node, nodes) ? reported : 1u << node;
 }
 
+/* A scenario that checks the indices asks for a comparison, so only shards that the clients have seen prevent it. */
+uint32_t group_of_indices(const struct runner *r, uint32_t node) {
+    uint32_t nodes = status_of(r, node).seen.group | 1u << node;
+    return !(nodes_of_kind(r, node) & ~nodes) && nodes_divide_keys(r) ? 1u << node : nodes;
+}
+
 /* A file with `digest` asks for a comparison, so here it is the shards that need evidence. */
 uint32_t group_of_digest(const struct runner *r, uint32_t node) {
     uint32_t of_kind = nodes_of_kind(r, node);

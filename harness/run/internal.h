@@ -42,11 +42,12 @@ struct served_keys {
     size_t count, capacity;
     struct map64 index; /* by a hash of the kind and the key */
     uint64_t last_order, first_answer_ns;
+    uint32_t nodes;  /* the mask of those that have served anything */
     bool overwrites; /* a key has taken a second `write` */
     struct service_pattern {
         uint32_t serving;               /* mask of nodes */
         uint8_t last_node;              /* that served */
-        bool alternated;                /* a node served again after another one had */
+        uint32_t returns;               /* how often a node served again after another one had */
         bool took_turns;                /* it did so on one key */
         bool shared_key;                /* two nodes served one key, or a request had no key */
         uint32_t turned_away;           /* mask of the nodes that did not serve a request which went to them first */
@@ -344,6 +345,7 @@ bool replicas_may_lag(const struct runner *r); /* a third-party system promises 
 void groups_observe(struct runner *r, uint8_t node, const struct node_status *s);
 /* These return the mask of the third-party nodes that are compared with this one, itself included. */
 uint32_t group_of_status(const struct runner *r, uint32_t node);
+uint32_t group_of_indices(const struct runner *r, uint32_t node);
 uint32_t group_of_digest(const struct runner *r, uint32_t node);
 
 #define LASTING_FAILURES 3u /* fewer in a row can be lost connections */
@@ -353,6 +355,7 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
 const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key); /* or NULL */
 /* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
 bool any_node_serves(const struct runner *r, enum request_class class);
+uint32_t nodes_that_refused(const struct runner *r, enum request_class class); /* all of it, before the faults */
 bool nodes_divide_keys(const struct runner *r); /* several took writes, but each only for its own keys */
 uint64_t faults_end_ns(const struct runner *r); /* of the last one that is not slight, or 0 */
 /* Finds the workload's latest write of this function, if such writes used to succeed and now keep failing with a new

@@ -213,6 +213,11 @@ static bool key_may_refuse(struct prober *p, const struct probe_plan *plan) {
     return !try_request(r, make_request(p, p->kind, key), &elsewhere);
 }
 
+/* Whether the latest probe was refused by nodes that no request has shown to serve at all. */
+static bool may_be_witness(const struct runner *r, uint32_t nodes) {
+    return !r->target->known_store && r->loop.probe.status == OP_FAIL && !(nodes & r->recovery.served.nodes);
+}
+
 /* Repeats a request until it is served or its time is up. Leaves the last node that it asked in the plan. */
 static struct request_wait repeat_request(struct prober *p, struct probe_plan *plan) {
     struct runner *r = p->r;
@@ -243,6 +248,10 @@ static struct request_wait repeat_request(struct prober *p, struct probe_plan *p
     if (q.served) q.from_ns = MAX(q.from_ns, MIN(due_ns, q.failed_ns));
     p->due_ns = MAX(due_ns, q.failed_ns) + p->pace_ns;
     q.node = plan->any_node ? NODE_NONE : plan->node;
+    if (!q.served && !plan->any_node && may_be_witness(r, among)) {
+        q.may_fail = true;
+        q.last_served_ns = 0;
+    }
     return q;
 }
 
@@ -305,8 +314,7 @@ static struct probe_plan plan_for_node(const struct prober *p, const char *name,
 /* A role in which a node serves nothing may pass to another node, so only the number of such nodes is fixed. */
 static bool probe_each_node(struct prober *p, const char *name, bool lease) {
     struct runner *r = p->r;
-    const struct service_pattern *before = &r->recovery.served.before_faults[p->kind->class];
-    uint32_t may_refuse = mask_count(before->turned_away & ~before->serving), refusing = 0;
+    uint32_t may_refuse = mask_count(nodes_that_refused(r, p->kind->class)), refusing = 0;
     EACH_PLACE(node, serving_nodes(r)) {
         struct probe_plan plan = plan_for_node(p, name, node);
         plan.answer_suffices = may_refuse > 0;

@@ -6,6 +6,8 @@
 
 #include "history/lists.h"
 
+#define TURNS_MIN 10u /* a leadership that moves back and forth gives fewer */
+
 static uint64_t hash_of(size_t kind, struct value key) {
     uint64_t word = key.kind == VALUE_STRING ? key.string : key.kind == VALUE_INT ? (uint64_t)key.integer : 0;
     return hash_mix(hash_u64(kind << 8 | key.kind), word);
@@ -88,7 +90,7 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
     s->overwrites |= key->nodes && request_kind_function(r->history, k) == OP_WRITE;
     if (is_calm) {
         if (!(pattern->serving >> c->node & 1)) pattern->turned_away &= ~(1u << c->node); /* it was still starting */
-        pattern->alternated |= pattern->serving >> c->node & 1 && pattern->last_node != c->node;
+        pattern->returns += pattern->serving >> c->node & 1 && pattern->last_node != c->node;
         pattern->shared_key |= key->key.kind == VALUE_NIL || key->nodes & ~(1u << c->node);
         pattern->last_node = c->node;
         pattern->serving |= 1u << c->node;
@@ -96,6 +98,7 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
     }
     key->argument = argument;
     key->nodes |= 1u << c->node;
+    s->nodes |= 1u << c->node;
     key->sent_ns = request->sent_ns;
     key->order = ++s->last_order;
     key->failures = 0;
@@ -103,17 +106,29 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
     key->in_final_phase = r->loop.final_phase;
 }
 
+uint32_t nodes_that_refused(const struct runner *r, enum request_class class) {
+    const struct service_pattern *all = r->recovery.served.before_faults;
+    uint32_t turned_away = 0, serving = 0;
+    for (size_t i = 0; i <= REQUEST_OTHER; i++) {
+        turned_away |= all[i].turned_away;
+        serving |= all[i].serving;
+    }
+    /* Clients avoid a node for a while after it has refused, so it may have been asked for only one class. */
+    return (all[class].turned_away & ~all[class].serving) | (turned_away & ~serving);
+}
+
 /* That a majority has served does not suffice: each node may have had its own shard, or its own time as the leader. */
 bool any_node_serves(const struct runner *r, enum request_class class) {
     const struct world_config *w = &r->scenario->world;
     const struct service_pattern *p = &r->recovery.served.before_faults[class];
     uint32_t asked = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
-    return 2 * mask_count(p->serving) > mask_count(asked) && (p->took_turns || !p->turned_away);
+    return 2 * mask_count(p->serving) > mask_count(asked) &&
+           ((p->took_turns && p->returns >= TURNS_MIN) || !p->turned_away);
 }
 
 bool nodes_divide_keys(const struct runner *r) {
     const struct service_pattern *p = &r->recovery.served.before_faults[REQUEST_WRITE];
-    return mask_count(p->serving & p->turned_away) > 1 && p->alternated && !p->shared_key;
+    return mask_count(p->serving & p->turned_away) > 1 && p->returns && !p->shared_key;
 }
 
 /* A transaction with steps that are not operations may depend on a lease or a revision, and does not count. */

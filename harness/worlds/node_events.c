@@ -35,7 +35,8 @@ enum failure_subject subject_of_message(struct bytes message) {
         {"*[a-z]Sanitizer[: ]*", SUBJECT_MEMORY},
         {"*[0-9]: runtime error:*", SUBJECT_MEMORY},
         {"*segmentation fault*", SUBJECT_MEMORY}, /* a parent reports that of its child */
-        {"*double free *", SUBJECT_MEMORY},       /* this and the next three are from glibc */
+        {"*invalid memory address or nil pointer dereference*", SUBJECT_MEMORY}, /* Go's words for one */
+        {"*double free *", SUBJECT_MEMORY}, /* this and the next three are from glibc */
         {"free(): *", SUBJECT_MEMORY},
         {"malloc(): *corrupt*", SUBJECT_MEMORY},
         {"* detected \\*\\*\\*: terminated*", SUBJECT_MEMORY},

@@ -55,6 +55,7 @@ static void read_role(const struct schema_reader *r, void *state) {
         out->role = (uint8_t)role_names[i].role;
         return;
     }
+    out->has_role = false; /* an arbiter or a peer need not follow */
     struct error note;
     error_set(&note, "the unknown role '%.40s' counts as a follower; return \"leader\", \"candidate\" or \"follower\"",
               message_on_top(r->L).text);
@@ -78,11 +79,15 @@ void status_query(lua_State *L, uint32_t node, struct third_party_node_state *ou
     state_call(L, "status", node, 1);
     out->role_seen = lua_istable(L, -1) || !state_of(L)->broken; /* nil after an answer: it serves in no role */
     if (!lua_istable(L, -1)) return;
+    int result = lua_gettop(L);
     struct schema_reader r = result_reader(L, "status");
     r.tolerant = true; /* released versions accepted unknown fields */
     out->known = true;
     out->role = ROLE_FOLLOWER;
     schema_read(&r, status_fields, out);
+    bool names_role = lua_getfield(L, result, "role") != LUA_TNIL;
+    lua_pop(L, 1);
+    if (!names_role && out->leader == node) out->role = ROLE_LEADER;
 }
 
 /* The first of several leaders stands for all where only one is asked for. */

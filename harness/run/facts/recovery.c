@@ -1,12 +1,50 @@
 /* Collects facts: what the cluster did after the faults. settle.c, final_reads.c and probes.c have recorded most. */
+#include <stdlib.h>
+#include <sys/param.h>
+
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
+
+#define REFUSALS_MIN 3u /* one or two can come from connections that a fault has broken */
+
+/* The history lists the tries by their end. */
+static struct refusals find_refusals(const struct history *h, uint64_t healed_ns) {
+    uint64_t *starts = NULL;
+    size_t count = 0, capacity = 0;
+    bool answered = false;
+    BISECT(size_t, at, 0, h->tries_count, h->tries[at].end_ns <= healed_ns);
+    for (; at < h->tries_count && !answered; at++) {
+        const struct try_record *t = &h->tries[at];
+        answered = t->outcome == TRY_ANSWERED;
+        if (t->outcome != TRY_REFUSED || t->start_ns < healed_ns) continue;
+        ARRAY_ROOM(starts, count, capacity);
+        starts[count++] = t->start_ns;
+    }
+
+    struct refusals out = {0};
+    if (answered && count >= REFUSALS_MIN) {
+        qsort(starts, count, sizeof *starts, order_u64);
+        out = (struct refusals){starts[0], starts[count - 1]};
+        for (size_t i = 1; i < count; i++) out.pause_ns = MAX(out.pause_ns, starts[i] - starts[i - 1]);
+    }
+    free(starts);
+    return out;
+}
 
 void collect_recovery(const struct runner *r, struct facts *f) {
     f->recovery = r->recovery.facts;
     f->recovery.stopped = runner_stopped(r);
     f->recovery.certain = r->halt == HALT_CERTAIN;
+    if (f->recovery.health.wait.began && !r->target->transparent)
+        f->recovery.refusals = find_refusals(r->history, f->recovery.healed_ns);
 }
+
+static const struct field refusals_fields[] = {
+    {FIELD(refusals, first_ns, AS_INTEGER)},
+    {FIELD(refusals, last_ns, AS_INTEGER)},
+    {FIELD(refusals, pause_ns, AS_INTEGER)},
+    {0},
+};
 
 static const struct field wait_fields[] = {
     {FIELD(wait, began, AS_FLAG)},
@@ -112,6 +150,7 @@ const struct field recovery_facts_fields[] = {
     {FIELD(recovery_facts, compares_states, AS_FLAG)},
     {FIELD(recovery_facts, stopped, AS_FLAG)},
     {FIELD(recovery_facts, certain, AS_FLAG)},
+    {FIELD(recovery_facts, refusals, AS_OBJECT), refusals_fields},
     {FIELD(recovery_facts, health, AS_OBJECT), health_facts_fields},
     {FIELD(recovery_facts, members, AS_OBJECT), member_facts_fields},
     {FIELD(recovery_facts, final_reads, AS_OBJECT), final_read_facts_fields},

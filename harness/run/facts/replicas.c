@@ -59,6 +59,5 @@ void collect_replicas(const struct runner *r, struct facts *f) {
     f->service.asked_ns = r->seen.asked.ns;
     f->service.asked_count = r->seen.asked.count;
     for (uint8_t node = 0; node < f->nodes; node++)
-        f->service.groups[node] =
-            reported ? first_nodes(f->nodes) : r->world->ops->node_status(r->world, node).seen.group | 1u << node;
+        f->service.groups[node] = reported ? first_nodes(f->nodes) : group_of_indices(r, node);
 }

@@ -47,8 +47,11 @@ static void collect_tries(struct facts *f) {
 }
 
 bool checks_need_tries(const struct scenario *s) {
-    for (size_t i = 0; i < s->checks_count; i++)
-        if (s->checks[i].kind == CHECK_SERVICE && s->checks[i].service.kind == SERVICE_MAJORITY_SERVES) return true;
+    for (size_t i = 0; i < s->checks_count; i++) {
+        if (s->checks[i].kind != CHECK_SERVICE) continue;
+        enum service_kind kind = s->checks[i].service.kind;
+        if (kind == SERVICE_AVAILABLE || kind == SERVICE_MAJORITY_SERVES) return true;
+    }
     return false;
 }
 

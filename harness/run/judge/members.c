@@ -25,7 +25,7 @@ static struct standstill ignored_change(const struct facts *f) {
                                m->ignored_from_ns,
                                m->ignored_until_ns,
                                m->ignored_text,
-                               "a change was accepted, but not made"};
+                               "a change was not made"};
 }
 
 static struct standstill final_standstill(const struct facts *f) {

@@ -111,6 +111,14 @@ static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) 
     keep_if_worst(j, down, out);
 }
 
+/* Clients retry within their timeout, so a request can succeed at harrow's first try after a long outage. */
+static void judge_refusals(struct judgement *j) {
+    struct refusals r = j->f->recovery.refusals;
+    if (r.last_ns <= r.first_ns) return;
+    struct range ns = time_between(&j->f->late, r.first_ns, r.last_ns);
+    j->floor = range_max(j->floor, (struct range){ns.least - MIN(ns.least, r.pause_ns), ns.greatest - r.pause_ns});
+}
+
 /* A node in a crash loop may have been ready whenever harrow looked at it. */
 static void judge_crash_loops(struct judgement *j) {
     const struct facts *f = j->f;
@@ -256,7 +264,13 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
     const char *name = or_empty(q->name);
     struct check_result out = blank_result();
     if (q->may_fail) {
-        detail_append(&out, "no %s succeeds any more; repeating one gives: %s", name, or_empty(q->error));
+        if (q->node == NODE_NONE)
+            detail_append(&out, "no %s succeeds any more; repeating one gives: %s", name, or_empty(q->error));
+        else
+            detail_append(&out,
+                          "no %s succeeds through n%u, but the run does not show that it should: %s; let clients use "
+                          "it before the first fault",
+                          name, q->node + 1u, or_empty(q->error));
         add_result(j, unproven, out);
         return;
     }
@@ -364,7 +378,7 @@ static void append_evidence(const struct facts *f, struct check_result *out) {
 }
 
 static uint64_t last_wait_end_ns(const struct recovery_facts *v, uint32_t nodes, bool any_failure) {
-    uint64_t end_ns = v->health.wait.until_ns;
+    uint64_t end_ns = MAX(v->health.wait.until_ns, v->refusals.last_ns);
     if (any_failure || has_waited(&v->final_reads.wait, nodes)) end_ns = MAX(end_ns, v->final_reads.wait.failed_ns);
     for (size_t i = 0; i < v->probes_count; i++)
         if ((any_failure || has_waited(&v->probes[i], nodes)) && !v->probes[i].may_fail)
@@ -404,6 +418,7 @@ struct check_result recovers_check(const struct facts *f) {
     judge_dead_nodes(&j, &v->health);
     judge_dead_nodes(&j, &v->replicas);
     judge_crash_loops(&j);
+    judge_refusals(&j);
     judge_health(&j, &v->health);
     judge_final_reads(&j);
     for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);

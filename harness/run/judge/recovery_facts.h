@@ -74,7 +74,7 @@ struct member_facts {
     bool has_conflict; /* two bundled nodes committed different members at one index */
     const char *conflict_text;
 
-    /* The changes that the cluster had accepted, but not made, when their time was up, and the longest time for which
+    /* The changes that the cluster owed, but had not made, when their time was up, and the longest time for which
      * one of them had then waited without progress and without another fault. */
     uint32_t ignored;
     uint64_t ignored_from_ns, ignored_until_ns;
@@ -97,6 +97,12 @@ struct recovery_facts {
     bool compares_states; /* false with --no-invariants */
     bool stopped;         /* the run was stopped before the last wait had ended */
     bool certain;         /* harrow stopped it, because another check had failed */
+
+    /* The tries that a third-party system refused between the end of the faults and its first answer, if one came: when
+     * the first and the last began, and the longest time between two. All are 0 with fewer than three. */
+    struct refusals {
+        uint64_t first_ns, last_ns, pause_ns;
+    } refusals;
 
     struct health_facts health;
     struct member_facts members;

@@ -409,7 +409,8 @@ static int core_node_status(lua_State *L) {
     set_boolean(L, "dead", w->roster.dead >> node_argument(L, 1) & 1);
     set_boolean(L, "paused", status.paused);
     if (status.kind) set_string(L, "kind", status.kind);
-    if (status.up && status.role < ROLES) set_string(L, "role", history_role_names[status.role]);
+    bool is_silent = status.opaque && status.seen.has_answered && !status.seen.role_seen;
+    if (status.up && status.role < ROLES && !is_silent) set_string(L, "role", history_role_names[status.role]);
     if (status.leader != NODE_NONE) set_integer(L, "leader", status.leader + 1);
     set_integer(L, "term", (lua_Integer)status.term);
     set_integer(L, "commit_index", (lua_Integer)status.commit_index);

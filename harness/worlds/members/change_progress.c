@@ -233,7 +233,9 @@ static void advance_pending(struct membership *m, struct change *c, bool shown) 
     if (c->verdict != OUTCOME_PENDING && !shown) {
         decide(m, c, c->verdict, NULL);
     } else if (now_ns >= c->deadline_ns && may_expire) {
-        if (c->accepted && !shown) c->ignored_ns = now_ns;
+        /* The scenario may have named a node that cannot help. Otherwise a healthy cluster owes a decision. */
+        bool hangs = !c->wanted.via && !waits_for_dead_member && now_ns - c->waiting_ns >= CHANGE_TIMEOUT_NS - NS_PER_S;
+        if ((c->accepted || hangs) && !shown) c->ignored_ns = now_ns;
         stop_asking(m, c);
     } else if (c->admitted && !shown && !c->in_flight && now_ns >= c->ask_ns) {
         ask(m, c);

@@ -22,7 +22,7 @@ struct change {
     bool affected;  /* the role of one of its places has changed */
     uint64_t ask_ns, answered_ns, deadline_ns;
     uint64_t waiting_ns; /* since when it has been asked for in a healthy cluster, without progress */
-    uint64_t ignored_ns; /* when its time was up although it had been accepted, or 0 */
+    uint64_t ignored_ns; /* when its time was up although the cluster owed it, or 0 */
 };
 
 struct membership {

@@ -61,7 +61,7 @@ struct membership_state {
     /* Describes two committed views of one version that differ, or is "". It shows a bug only if the target has a
      * version for each configuration. */
     const char *conflict;
-    struct { /* the changes that the cluster had accepted, but not made, when their time was up; it never made them */
+    struct { /* the changes that the cluster owed, but had not made, when their time was up; it never made them */
         size_t count;
         uint64_t from_ns, until_ns;          /* the longest time for which one of them waited in a healthy cluster */
         char problem[MEMBERS_TEXT_MAX + 64]; /* describes that one */

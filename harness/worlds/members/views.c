@@ -2,6 +2,7 @@
 #include "harness/worlds/members/internal.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "history/member_samples.h"
 
@@ -171,8 +172,8 @@ static void find_ignored_changes(const struct membership *m, struct membership_s
         if (c->ignored_ns - c->waiting_ns <= out->ignored.until_ns - out->ignored.from_ns) continue;
         out->ignored.from_ns = c->waiting_ns;
         out->ignored.until_ns = c->ignored_ns;
-        snprintf(out->ignored.problem, sizeof out->ignored.problem, "a change was accepted, but not made (%s)",
-                 change_text(&c->wanted, text));
+        snprintf(out->ignored.problem, sizeof out->ignored.problem, "a change was %s (%s)",
+                 c->accepted ? "accepted, but not made" : "neither made nor refused", change_text(&c->wanted, text));
     }
 }
 
@@ -189,6 +190,11 @@ struct membership_state membership_state(const struct membership *m) {
         bool asking = c->outcome == OUTCOME_PENDING && !c->blocked, hangs = asking && !shown;
         out.open = true;
         out.asking |= asking;
+        /* A change with a longer timeout than usual gets the difference in addition. */
+        if (asking && c->wanted.timeout_ns > CHANGE_TIMEOUT_NS) {
+            uint64_t due_ns = c->waiting_ns + (c->wanted.timeout_ns - CHANGE_TIMEOUT_NS);
+            out.progress_ns = MAX(out.progress_ns, MIN(due_ns, world_now_ns(m->world)));
+        }
         if (out.progress == MEMBERS_STUCK || (out.progress == MEMBERS_UNDECIDED && !hangs)) continue;
         out.progress = hangs ? MEMBERS_STUCK : MEMBERS_UNDECIDED;
         snprintf(out.problem, sizeof out.problem, "a change %s (%s: %s)", hangs ? "hangs" : "is still open",

@@ -61,6 +61,7 @@ check_logs() {
         expect_run "an excused line does not hide: $line" 1 "why +logs: [ -~]*${line: -9} \(n1"
     done <<'END'
 fatal error: concurrent map writes
+panic: runtime error: invalid memory address or nil pointer dereference
 12:00:01 server | WARNING: DATA RACE
 \033[1m\033[31m==7==ERROR: AddressSanitizer: heap-use-after-free
 applying entry 7==7==ERROR: AddressSanitizer: heap-use-after-free

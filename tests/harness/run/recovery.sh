@@ -105,6 +105,9 @@ try "primaries that serve every key do not" 1 '^why +recovers: the states of n1 
 clients=3 try "nodes that divide the keys are shards, whatever their terms" 0 "$valid" '
     status(function(n) return { role = n < 3 and "leader" or "follower", term = 1, applied = n } end)
     defect = function(n, _, key) return key:sub(2) % 2 + 1 ~= n and retry("another shard") end'
+try "an arbiter need not follow" 0 "$valid" \
+    'status(function(n) return { role = ({ "primary", "replica", "arbiter" })[n], leader = n < 3 and 1 or nil } end)'
+try "a node without a role that names itself leads" 0 "$valid" 'status(function() return { leader = 1 } end)'
 try "a witness need not follow" 0 "$valid" \
     'status(function(n) return n < 3 and { role = n == 1 and "leader" or "follower", leader = 1 } or nil end)'
 try "a group has one leader, even if the target has several" 1 '^why +recovers: 2 nodes claim to be the leader' '
@@ -139,14 +142,22 @@ workload='register { clients = 1, keys = 2, rate = 40, mix = { read = 1, cas = 1
     end'
 
 wedged='late() and n == 3 and retry("wedged")' unserved='^why +recovers: no read succeeds through n3'
-clients=2 try "a node without a client must serve like the others" 1 "$unserved" \
+maybe_witness='^why +recovers: no read succeeds through n3, but the run does not show that it should'
+clients=2 try "a node without a client that refuses may be a witness" 2 "$maybe_witness" \
     "defect = function(n) return $wedged end"
+clients=2 try "one that hangs is not" 1 "$unserved" 'defect = function(n) if n == 3 then os.sleep(99) end end'
+clients=10 try "a witness that has refused one class of requests may refuse all" 0 "$valid" \
+    'defect = function(n) os.sleep(0.002) return n == 3 and retry("a witness") end'
+clients=10 try "a leadership that moves and returns does not show that all serve" 0 "$valid" '
+    local function leader() return os.clock() > 0.5 and os.clock() < 1 and 2 or 1 end
+    defect = function(n) os.sleep(0.002) return n ~= leader() and retry("not the leader") end'
+clients=3 try "a node that has served must serve again" 1 "$unserved" "defect = function(n) return $wedged end"
 first='c:start(clock.skew(1, { offset = 0.001 }))' clients=3 \
     try "a slight fault does not excuse it" 1 "$unserved" "defect = function(n) return $wedged end"
 clients=3 try "nor do errors at the start" 1 "$unserved" \
     "defect = function(n) return os.clock() < 0.5 and info('starting') or $wedged end" '' --set keys=1000
 first='c:during(process.kill(3), 1)' clients=3 try "nor does a fault before its first request" 1 "$unserved" \
-    "defect = function(n) return n == 3 and retry('no') end" ' '
+    'defect = function(n) if n == 3 then os.sleep(99) end end' ' '
 primary='f == "read" and n == (late() and 2 or 3) and retry("a primary serves no reads")'
 clients=3 try "the role that serves no reads may move" 0 "$valid" "defect = function(n, f) return $primary end"
 clients=3 try "but it excuses only one node" 1 '^why +recovers: no read succeeds through n[23]' \
@@ -229,9 +240,11 @@ store 'status(function(n) return { role = n == 1 and "leader" or "follower" } en
 run run s.lua --target ./store.lua --seed 1 --no-report
 expect_said "the last answer of a dead process names no leader" 0 'expectations +valid'
 
-workload='register { clients = 1, think = 0.1, mix = { read = 1, write = 1 } }, checks = { throughput { at_least = 20 } }' \
+workload='register { clients = 1, think = 0.1, mix = { read = 1, write = 1 } },
+  checks = { throughput { at_least = 20 } }' \
     try "think time is not the system's" 2 'throughput +unknown .*shorter pauses' ''
-workload='register { clients = 1, think = 0.01, mix = { read = 1, write = 1 } }, checks = { throughput { at_least = 20 } }' \
+workload='register { clients = 1, think = 0.01, mix = { read = 1, write = 1 } },
+  checks = { throughput { at_least = 20 } }' \
     try "but its own delays are" 1 'throughput +invalid' 'defect = function() os.sleep(0.1) end'
 calm='register { clients = 3, rate = 40, mix = { read = 1, write = 1 } }, checks = { success {} }'
 workload=$calm try "the start lasts until writes work, too" 0 'success +valid' \
@@ -239,6 +252,39 @@ workload=$calm try "the start lasts until writes work, too" 0 'success +valid' \
 workload=$calm try "but not for ever" 1 'success +invalid' \
     'defect = function(_, f) return f == "write" and os.clock() < 1.9 and fail("no leader") end'
 
+loading() { echo "defect = function() return os.clock() > 2 and os.clock() < $1 and retry('loading') end"; }
+clients=10 timeout=30 try "refusals count although the client retries" 1 '^why +recovers: .*harrow waited for' \
+    "$(loading 12)"
+clients=10 timeout=30 try "but only for as long as they last" 0 "$valid" "$(loading 9)"
+available='register { clients = 3, rate = 40, mix = { read = 1, write = 1 } }, checks = { available { within = 1 } }'
+workload=$available timeout=30 try "retries after a fault show an outage" 1 '^why +available' "$(loading 5.5)"
+workload=$available timeout=30 try "but the clients' backoff does not" 2 '^why +available' \
+    'defect = function() return os.clock() > 4 and os.clock() < 4.99 and retry("loading") end'
+workload='register { clients = 3, rate = 40, mix = { read = 1, write = 1 } }, checks = { success { at_least = 0.9 } }' \
+    timeout=3 try "requests that starve at the end are not served" 2 '^why +success' \
+    'defect = function() return os.clock() > 4.5 and os.clock() < 9.5 and retry("loading") end'
+
+indices='register { clients = 1, rate = 40, mix = { read = 1, write = 1 } }, checks = { catches_up { within = 1 } }'
+workload=$indices try "no replica owes an index that was dropped" 0 'catches_up +valid' \
+    "$(index 'n == 3 and now > 3.5 and now < 4 and 9000 or 10 * now')"
+workload=$indices try "shards do not lag behind each other" 2 'catches_up +unknown' \
+    "$(index '10 * n * now') defect = function(n, _, key) return shard(n, key) end"
+workload='register { clients = 1, rate = 40, mix = { read = 1, write = 1 } }, checks = { stable_leader {} }' \
+    try "a leader may change within a term" 1 '^why +stable_leader: 1 election' \
+    'status(function(n) return { role = n == (late() and 2 or 1) and "leader" or "follower", term = 1 } end)'
+try "a node that no longer answers has no role" 0 'expectations +valid' \
+    'status(function() return math.abs(os.clock() - 4) > 1 and { role = "follower" } or error("no") end)' \
+    'c:during(process.kill(3), 2) expect("no role", c:status(1).role == nil)'
+
+founders='t.node = function() return { argv = { "sleep", "10000" } } end
+    t.list_members = function() return { { node = 1 }, { node = 2 }, { node = 3 } } end
+    t.add_member = function() return retry("a change is in progress") end
+    t.remove_member = t.add_member'
+try "a healthy cluster must decide on a change" 1 '^why +members: a change was neither made nor refused' \
+    "$founders" 'c:add()' --time 25 --set spares=1
+try "a change with a long timeout gets it after the faults, too" 0 'members +valid' "$founders
+    t.list_members = function() return { { node = 1 }, { node = 2 }, os.clock() < 40 and { node = 3 } or nil } end
+    t.remove_member = function() return ok() end" 'c:remove(3, { timeout = 60 })'
 try "a member that is acknowledged must be added, even if its node exits" 1 \
     '^why +members: a change was accepted, but not made \(add n4\)' '
     t.node = function(_, node) return { argv = node.joins and { "false" } or { "sleep", "10000" } } end

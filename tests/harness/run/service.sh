@@ -52,10 +52,8 @@ chaos_actions() { # target
     expect_check "$1: a delayed follower catches up" catches_up valid
     expect_check "$1: the others go on" majority_serves valid
 
-    # A follower is one trip behind. For etcd, that must outlast the 0.2 s between two questions of the observer.
-    local latency=0.08
-    [ "$1" = raft ] || latency=0.25
-    judge "$1" "$(once 'process.kill("follower")'), network = { latency = $latency },
+    # A follower that is killed is back only when it is ready. By then, etcd has caught up as far as harrow can see.
+    judge "$1" "$(once 'partition.one("follower")'), network = { latency = 0.08 },
         checks = { catches_up { within = 0.05 } }"
     expect_check "$1: a follower takes too long to catch up" catches_up invalid 'had no fault, but was still at index'
 }
@@ -95,6 +93,9 @@ judge raft "$(once 'clock.skew("all", { offset = 1 })'), checks = { majority_ser
 expect_check "the time with wrong clocks is named" majority_serves unknown '9\.0 s in which .* wrong clock'
 judge raft "nemesis = function(c) sleep(2) c:start(process.destroy(1)) c:start(process.destroy(2)) end"
 expect_says "a node that is not destroyed is named" "$out$err" 'process.destroy spared a node'
+
+run run region-loss --target chain --seed 9 --set clients=1 --no-report
+expect_check "a client that is cut off proves no outage" available unknown
 
 # The planted liveness bugs.
 run run leader-kill --seed 1 --mutant raft/no-writes-after-failover --no-report

@@ -64,14 +64,22 @@ struct outages {
     } at[TABLE_ROWS];
 };
 
-static void find_outages(const struct ticks *x, int view, enum answers which, struct outages *out) {
+/* When the first try of a request begins at or after this tick; TABLE_NEVER if there is none. */
+static int first_try_from(const struct table_request *q, int tick) {
+    for (size_t i = 0; i < q->tries_count; i++)
+        if (q->tries[i].from >= tick) return q->tries[i].from;
+    return TABLE_NEVER;
+}
+
+/* A request that is older than `since` counts as sent with its first try from then on. */
+static void find_outages(const struct ticks *x, int view, enum answers which, int since, struct outages *out) {
     bool sent[TABLE_TICKS] = {0}, answered[TABLE_TICKS] = {0};
     EACH_ROW(q, x->table->requests)
-        if (in_view(q, view)) sent[q->from] = true, answered[q->to] |= is_answer(x, q, which);
+        if (in_view(q, view)) sent[first_try_from(q, since)] = true, answered[q->to] |= is_answer(x, q, which);
 
     struct outage *open = NULL;
     out->count = 0;
-    for (int tick = 0; tick < TABLE_TICKS; tick++) {
+    for (int tick = 0; tick < TABLE_NEVER; tick++) {
         if (open && answered[tick]) {
             *open = (struct outage){open->from, tick, true};
             open = NULL;
@@ -85,18 +93,62 @@ static void find_outages(const struct ticks *x, int view, enum answers which, st
         if (open && in_view(q, view)) raise_to(&open->to, q->to);
 }
 
+static bool is_in(struct interval interval, int tick) {
+    return interval.from <= tick && tick < interval.to;
+}
+
+static bool reaches_healthy_node(const struct tick_state *s, uint8_t client, uint32_t nodes) {
+    EACH_PLACE(n, nodes & s->healthy)
+        if (!either_way(s->faults.links, n, client)) return true;
+    return false;
+}
+
+/* `owed` is the interval in which the check is owed service. */
+static bool try_counts(const struct ticks *x, const struct service_check *k, struct interval owed, uint8_t client,
+                       const struct table_try *y) {
+    if (k->kind == SERVICE_MAJORITY_SERVES)
+        return y->node != NODE_NONE && reaches_healthy_node(&x->at[y->from], client, 1u << y->node);
+
+    for (int tick = y->from; k->during && tick < y->to; tick++)
+        if (x->at[tick].healthy && !reaches_healthy_node(&x->at[tick], client, UINT32_MAX)) return false;
+    if (owed.to == x->table->end) owed.to = TABLE_TICKS; /* the end of the main phase cuts no attempt short */
+    return is_in(owed, y->from);
+}
+
 struct attempts {
     size_t count;
     struct attempt {
         int from, to;
+        struct interval backoff; /* it ends with the start of the last try, and is empty if there is only one */
         bool served;
     } at[TABLE_ROWS * TABLE_TRIES];
 };
 
+static void find_attempts(const struct ticks *x, const struct service_check *k, int view, struct interval owed,
+                          struct attempts *out) {
+    out->count = 0;
+    EACH_ROW(q, x->table->requests) {
+        struct attempt *a = NULL;
+        for (const struct table_try *y = q->tries; y < q->tries + q->tries_count; y++) {
+            if (!in_view(q, view) || !try_counts(x, k, owed, q->endpoint, y)) {
+                a = NULL;
+                continue;
+            }
+            if (!a) {
+                a = &out->at[out->count++];
+                a->from = a->to = y->from;
+            }
+            a->backoff = (struct interval){a->to, y->from};
+            a->to = y->to;
+            a->served = q->served && y->to == q->to;
+        }
+    }
+}
+
 static struct attempts attempts_in(const struct attempts *all, struct interval outage) {
     struct attempts some = {0};
     EACH_ROW(a, *all)
-        if (outage.from <= a->from && a->from < outage.to) some.at[some.count++] = *a;
+        if (is_in(outage, a->from)) some.at[some.count++] = *a;
     return some;
 }
 
@@ -111,24 +163,28 @@ static int proven_ticks(const struct ticks *x, int view, const struct attempts *
                         int open_until) {
     int last_failure = 0;
     EACH_ROW(a, *attempts)
-        if (!a->served) raise_to(&last_failure, a->from);
+        if (!a->served) raise_to(&last_failure, a->backoff.to);
 
     int length = 0, pause = 0, longest_pause = 0;
     for (int tick = outage.from; tick < outage.to; tick++) {
-        bool waits = tick < open_until, proven = tick < last_failure;
-        EACH_ROW(a, *attempts)
-            if (a->from <= tick && tick < a->to) waits = true, proven |= a->served || view == ALL_REQUESTS;
+        bool is_open = tick < open_until, proven = tick < last_failure;
+        EACH_ROW(a, *attempts) {
+            if (tick < a->from || tick >= a->to) continue;
+            is_open = true;
+            proven |= (a->served || view == ALL_REQUESTS) && !is_in(a->backoff, tick);
+        }
         bool counts = proven && !x->at[tick].late;
         length += counts;
-        pause = waits ? 0 : pause + counts;
+        pause = is_open ? 0 : pause + counts;
         raise_to(&longest_pause, pause);
     }
     return length - longest_pause;
 }
 
-static int least_length(const struct ticks *x, int view, const struct attempts *all, struct interval outage) {
+static int least_length(const struct ticks *x, int view, const struct attempts *all, struct interval outage,
+                        size_t needed) {
     struct attempts attempts = attempts_in(all, outage);
-    if (attempts.count < 3) return 0;
+    if (attempts.count < needed) return 0;
     return proven_ticks(x, view, &attempts, (struct interval){first_start(&attempts), outage.to}, 0);
 }
 
@@ -190,32 +246,31 @@ static struct judgement available(const struct ticks *x, const struct service_ch
 
     int least = 0, greatest = 0;
     for (int view = 0; view < VIEWS; view++) {
-        struct outages outages;
-        find_outages(x, view, ANY_ANSWER, &outages);
-        struct attempts attempts = {0};
-        EACH_ROW(q, t->requests)
-            if (in_view(q, view)) attempts.at[attempts.count++] = (struct attempt){q->from, q->to, q->served};
-
         int leasts[TABLE_TICKS], greatests[TABLE_TICKS];
         size_t count = 0;
-        EACH_ROW(interval, owed)
+        EACH_ROW(interval, owed) {
+            struct outages outages;
+            find_outages(x, view, ANY_ANSWER, interval->from, &outages);
+            struct attempts attempts;
+            find_attempts(x, k, view, *interval, &attempts);
+            int open = open_until(t, view, interval->from);
             EACH_ROW(o, outages) {
                 struct interval part = part_of(o, *interval);
-                struct attempts sent = attempts_in(&attempts, part);
-                if (!sent.count) continue;
-                int open = open_until(t, view, interval->from);
-                bool has_gone_on =
-                    open && count_failures(&sent) >= 3 && part.from < next_answer(x, view, ANY_ANSWER, interval->from);
-                part.from = has_gone_on ? interval->from : first_start(&sent);
+                if (part.from >= part.to) continue;
+                leasts[count] = least_length(x, view, &attempts, part, view == ALL_REQUESTS ? 1 : 3);
 
-                int length = part.to - part.from;
-                leasts[count] = sent.count >= 3 || view == ALL_REQUESTS
-                                    ? proven_ticks(x, view, &sent, part, has_gone_on ? open : 0)
-                                    : 0;
-                if (view == WITHOUT_MISMATCHES) length = leasts[count];
+                struct attempts sent = attempts_in(&attempts, part);
+                if (open && count_failures(&sent) >= 3 &&
+                    part.from < next_answer(x, view, ANY_ANSWER, interval->from)) {
+                    part.from = interval->from;
+                    leasts[count] = proven_ticks(x, view, &sent, part, open);
+                }
+
+                int length = view == WITHOUT_MISMATCHES ? leasts[count] : part.to - part.from;
                 greatests[count++] = length;
                 if (view == ALL_REQUESTS && !o->answered && length > within(t, k)) raise_to(&greatest, length);
             }
+        }
         raise_to(&least, longest_but(leasts, count, k->misses));
         raise_to(&greatest, longest_but(greatests, count, k->misses));
     }
@@ -226,21 +281,6 @@ static struct judgement available(const struct ticks *x, const struct service_ch
     return judgement_of_range(least, greatest, within(t, k), exercised);
 }
 
-static void add_attempts_at_majority(const struct ticks *x, const struct table_request *q, struct attempts *out) {
-    bool in_series = false;
-    for (size_t i = 0; i < q->tries_count; i++) {
-        const struct table_try *y = &q->tries[i];
-        const struct tick_state *s = &x->at[y->from];
-        bool counts = in_mask(s->healthy, y->node) && !either_way(s->faults.links, y->node, q->endpoint);
-        if (counts && !in_series) out->at[out->count++].from = y->from;
-        if (counts) {
-            out->at[out->count - 1].to = y->to;
-            out->at[out->count - 1].served = q->served && i + 1 == q->tries_count;
-        }
-        in_series = counts;
-    }
-}
-
 static struct judgement majority_serves(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     struct intervals owed;
@@ -249,22 +289,21 @@ static struct judgement majority_serves(const struct ticks *x, const struct serv
     int least = 0, greatest = 0;
     for (int view = 0; view < VIEWS; view++) {
         struct outages outages;
-        find_outages(x, view, SURELY_OF_MAJORITY, &outages);
-        struct attempts attempts = {0};
-        EACH_ROW(q, t->requests)
-            if (in_view(q, view)) add_attempts_at_majority(x, q, &attempts);
-
-        EACH_ROW(stretch, owed)
+        find_outages(x, view, SURELY_OF_MAJORITY, 0, &outages);
+        EACH_ROW(stretch, owed) {
+            struct attempts attempts;
+            find_attempts(x, k, view, *stretch, &attempts);
             EACH_ROW(o, outages) {
                 struct interval part = part_of(o, *stretch);
                 if (view != WITHOUT_MISMATCHES) raise_to(&greatest, part.to - part.from);
                 while (part.from < part.to) {
                     struct interval certain = {part.from,
                                                MIN(part.to, next_answer(x, view, MAYBE_OF_MAJORITY, part.from))};
-                    raise_to(&least, least_length(x, view, &attempts, certain));
+                    raise_to(&least, least_length(x, view, &attempts, certain, 3));
                     part.from = certain.to;
                 }
             }
+        }
     }
 
     raise_to(&greatest, least);
@@ -340,7 +379,7 @@ static struct judgement new_leader(const struct ticks *x, const struct service_c
     const struct table *t = x->table;
     int first = first_leader_tick(x, false);
     struct outages outages;
-    find_outages(x, REQUEST_WRITE, ANY_ANSWER, &outages);
+    find_outages(x, REQUEST_WRITE, ANY_ANSWER, 0, &outages);
     bool in_outage[TABLE_TICKS] = {0}, ends_outage[TABLE_TICKS] = {0};
     EACH_ROW(o, outages) {
         for (int tick = o->from; tick < o->to; tick++) in_outage[tick] = true;
@@ -375,17 +414,20 @@ static struct judgement stable_leader(const struct ticks *x, const struct servic
     const struct table *t = x->table;
     int first = first_leader_tick(x, true), least = 0, greatest = 0;
     uint32_t highest = 0, leaders = 0, limit = k->most;
+    const uint32_t *led_terms = NULL; /* of the latest new leaders, when they began */
     for (int tick = 0; tick < t->end; tick++) {
         const struct tick_state *s = &x->at[tick];
-        uint32_t term = highest, new_leaders = 0;
+        bool is_election = false;
+        uint32_t new_leaders = 0;
         EACH_PLACE(n, s->faults.members) {
-            term = MAX(term, s->term[n]);
+            if (s->term[n] > highest) highest = s->term[n], is_election = true;
             if (begins_to_lead(x, n, tick)) new_leaders |= 1u << n;
         }
-        if (tick > first && (term ? term > highest : (new_leaders & ~leaders) != 0))
-            greatest++, least += !s->after_late;
-        highest = term;
-        if (new_leaders) leaders = new_leaders;
+        EACH_PLACE(n, new_leaders & ~leaders)
+            EACH_PLACE(former, leaders) is_election |= s->term[n] == led_terms[former];
+        if (new_leaders) leaders = new_leaders, led_terms = s->term;
+
+        if (tick > first && is_election) greatest++, least += !s->after_late;
     }
     EACH_ROW(f, t->faults)
         if (f->continues ? f->severity == SEVERITY_STOPS : f->severity != SEVERITY_SLIGHT) limit += k->per_fault;
@@ -473,18 +515,27 @@ static int silence_from(const struct ticks *x, const struct table_sample *first,
     return others_report ? s->from - first->from : 0;
 }
 
+static bool is_level(const struct table *t, const struct table_sample *sample, uint32_t node) {
+    EACH_PLACE(other, t->groups[node] & ~(1u << node))
+        if (last_index(t, sample, node) < last_index(t, sample, other)) return false;
+    return true;
+}
+
 static struct judgement catches_up(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     const struct table_sample *samples_end = t->samples.at + t->samples.count;
     int least = 0, greatest = 0;
     uint32_t behind = 0, advanced = 0;
+    int still_owed[TABLE_TICKS][TABLE_NODES] = {0}; /* the highest goal that a node has not reached at a sample */
     EACH_ROW(shown, t->samples)
         EACH_NODE(n, t) {
             const struct tick_state *s = &x->at[shown->from];
             raise_to(&greatest, silence_from(x, shown, n));
             int goal = highest_index(t, shown, t->groups[n] & s->healthy & ~(1u << n));
             if (goal == NO_INDEX || !owes_progress(s, n)) continue;
-            if (index_in(t, shown, n) >= goal && shown > t->samples.at && last_index(t, shown - 1, n) < goal)
+            bool is_evidence = goal >= still_owed[shown->from][n]; /* reaching a lower one shows nothing */
+            if (is_evidence && index_in(t, shown, n) >= goal && shown > t->samples.at &&
+                last_index(t, shown - 1, n) < goal)
                 advanced |= 1u << n;
             if (last_index(t, shown, n) >= goal) continue;
 
@@ -492,10 +543,11 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
             int end = progress_owed_until(x, n, shown->from);
             for (const struct table_sample *later = shown; later < samples_end && later->from < end; later++) {
                 raise_to(&greatest, later->from - shown->from);
-                if (index_in(t, later, n) >= goal) {
-                    advanced |= 1u << n;
+                if (index_in(t, later, n) >= goal || is_level(t, later, n)) {
+                    if (is_evidence) advanced |= 1u << n;
                     break;
                 }
+                raise_to(&still_owed[later->from][n], goal);
                 if (index_in(t, later, n) != NO_INDEX)
                     raise_to(&least, punctual_ticks(x, shown->from, later->asked[n]));
             }

@@ -135,7 +135,8 @@ static void draw_roles(const struct drawing *d) {
     for (int tick = 0; tick < t->end + SETTLE_TICKS; tick += d->grid) {
         if (one_in(d->r, highest ? steps_per_event : 2)) {
             uint8_t chosen = draw_node(d);
-            if (role[chosen] != ROLE_CANDIDATE) term[chosen] = ++highest;
+            bool keeps_term = highest && one_in(d->r, 5);
+            if (role[chosen] != ROLE_CANDIDATE) term[chosen] = keeps_term ? highest : ++highest;
             role[chosen] = one_in(d->r, 3) ? ROLE_CANDIDATE : ROLE_LEADER;
             EACH_NODE(n, t)
                 if (n != chosen && !one_in(d->r, 4)) role[n] = ROLE_FOLLOWER, term[n] = highest;
@@ -169,6 +170,7 @@ static void draw_requests(const struct drawing *d) {
         failing_classes = 7;
     }
     bool hides_nodes = one_in(d->r, 4), compares_while_failing = one_in(d->r, 2);
+    int retry_odds = one_in(d->r, 2) ? 2 : 4;
 
     for (int left = draw_between(d->r, 0, 50); left > 0; left--) {
         struct table_request q = {.from = draw_time(d, 0, t->end - 1)};
@@ -180,12 +182,12 @@ static void draw_requests(const struct drawing *d) {
         uint8_t node;
         q.to = q.from;
         do {
-            int from = q.to + (q.tries_count && one_in(d->r, 3) ? d->grid : 0);
+            int from = q.to + (q.tries_count && one_in(d->r, 2) ? draw_time(d, 1, 10) : 0); /* a backoff */
             q.to = from + draw_time(d, 1, longest_try);
             node = draw_node(d);
             q.tries[q.tries_count++] =
                 (struct table_try){from, q.to, hides_nodes && one_in(d->r, 2) ? NODE_NONE : node};
-        } while (q.tries_count < TABLE_TRIES && one_in(d->r, 4));
+        } while (q.tries_count < TABLE_TRIES && q.to + 40 < TABLE_NEVER && one_in(d->r, retry_odds));
 
         bool fails = (failing_classes >> q.class & 1) && fails_from <= q.to && q.to < fails_to;
         bool runs = !is_stopped(t, node, q.to - 1, false) && !is_stopped(t, node, q.to - 1, true);
@@ -212,6 +214,10 @@ static void draw_samples(const struct drawing *d) {
         written[1] += draw_between(d->r, 0, 6);
         if (one_in(d->r, 4)) stuck = one_in(d->r, 2) ? draw_nodes(d) : 0;
         if (is_polled && one_in(d->r, 4)) silent = one_in(d->r, 2) ? draw_nodes(d) : 0;
+        if (one_in(d->r, 10)) { /* the replicas drop their latest entries, as a former primary does */
+            written[0] -= draw_between(d->r, 0, MIN(6, written[0]));
+            EACH_PLACE(n, first_nodes(t->nodes) & ~shard) index[n] = MIN(index[n], written[0]);
+        }
 
         struct table_sample s = {.from = tick};
         EACH_NODE(n, t) {

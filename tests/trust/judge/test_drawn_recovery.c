@@ -152,6 +152,12 @@ static struct range time_in_crash_loop(const struct facts *f) {
     return longest;
 }
 
+static struct range time_refusing(const struct facts *f) {
+    const struct refusals *r = &f->recovery.refusals;
+    struct range length = elapsed(f, r->first_ns, r->last_ns);
+    return (struct range){length.least - MIN(length.least, r->pause_ns), length.greatest - r->pause_ns};
+}
+
 static bool is_served_early(const struct facts *f, const struct request_wait *q) {
     return q->served && !q->refused && q->tries <= MAX(5, f->nodes);
 }
@@ -206,6 +212,7 @@ static struct judgement recovers(const struct facts *f) {
 
     sum = range_max(sum, range_max(time_down(f, &v->health), time_down(f, &v->replicas)));
     sum = range_max(sum, time_in_crash_loop(f));
+    sum = range_max(sum, time_refusing(f));
     sum = range_max(sum, early_tries(f, &v->final_reads.wait));
     EACH_FACT(probe, v->probes) sum = range_max(sum, early_tries(f, probe));
     if (v->stopped || v->final_reads.stalled_ns) sum.greatest = UNBOUNDED;
@@ -407,6 +414,16 @@ static void draw_exits(const struct drawn_facts *d, const struct shape *s, struc
     }
 }
 
+static void draw_refusals(const struct drawn_facts *d, struct recovery_facts *v) {
+    struct refusals *r = &v->refusals;
+    r->first_ns = r->last_ns = v->healed_ns + drawn_ns(d, 2);
+    for (int left = draw_between(d->r, 2, 6); left > 0; left--) {
+        uint64_t pause_ns = drawn_ns(d, (int)(v->limit_ns / NS_PER_S));
+        r->last_ns += pause_ns;
+        r->pause_ns = MAX(r->pause_ns, pause_ns);
+    }
+}
+
 static void draw(const struct drawn_facts *d) {
     struct recovery_facts *v = &d->facts->recovery;
     struct shape s = {.third_party = !one_in(d->r, 3)};
@@ -426,6 +443,7 @@ static void draw(const struct drawn_facts *d) {
     if (one_in(d->r, 3)) draw_exits(d, &s, &d->facts->exits);
     if (!one_in(d->r, 4)) draw_disk_fault(d, &d->facts->exits);
     if (one_in(d->r, 2)) draw_members(d, &s, &v->members);
+    if (s.third_party && one_in(d->r, 4)) draw_refusals(d, v);
 
     if (!draw_health(d, &s, &v->health, &now_ns)) return;
     if (one_in(d->r, 4)) v->other_waits[v->other_waits_count++] = draw_wait(d, &now_ns, false);

@@ -84,7 +84,10 @@ static uint32_t other_replicas(const struct facts *f, uint32_t node) {
 static uint64_t proven_distance(const struct index_sample *all, const struct index_sample *s, uint32_t node,
                                 uint32_t others) {
     BISECT(size_t, later, 0, (size_t)(s - all) + 1, all[later].time_ns <= s->asked_ns[node]);
-    return later ? MAX(highest_index(&all[later - 1], others), s->index[node]) - s->index[node] : 0;
+    uint64_t highest = s->index[node];
+    EACH_PLACE(other, later ? others & all[later - 1].reporting : 0)
+        highest = MAX(highest, MIN(s->index[other], all[later - 1].index[other]));
+    return highest - s->index[node];
 }
 
 struct lag {
@@ -108,7 +111,7 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
             struct lag lag = {MAX(highest_index(s, others), s->index[node]) - s->index[node], s->time_ns, node};
             compares |= others && reports;
             silent += !reports && (others || s->next_index[node]);
-            uint64_t proven = reports ? MIN(lag.entries, proven_distance(all, s, node, others)) : 0;
+            uint64_t proven = reports ? proven_distance(all, s, node, others) : 0;
             if (proven > certain.entries && !follows_lateness(&f->late, s->time_ns))
                 certain = (struct lag){proven, s->time_ns, node};
 
@@ -184,7 +187,10 @@ static void follow_node(const struct timeline *t, const struct index_sample *all
         struct owed_wait w = {{0, s->time_ns - oldest->time_ns}, oldest->time_ns, s->time_ns, 1u << node};
 
         bool advances = false;
-        for (; oldest <= s && goal_of(f, oldest, node) <= s->index[node]; oldest++)
+        /* With asynchronous replication, a former primary drops what only it had. Nobody can reach that index then. */
+        uint64_t highest = 0;
+        EACH_PLACE(other, other_replicas(f, node)) highest = MAX(highest, s->index[other]);
+        for (; oldest <= s && MIN(goal_of(f, oldest, node), highest) <= s->index[node]; oldest++)
             advances |= s > all && goal_of(f, oldest, node) > before;
         c->advances += advances;
         c->advanced |= (uint32_t)advances << node;

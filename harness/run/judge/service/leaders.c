@@ -144,22 +144,28 @@ static struct elections count_elections(const struct timeline *t, uint64_t allow
     const struct role_span *r = f->service.roles, *end = r + f->service.roles_count, *previous[NODES_MAX] = {NULL};
     struct elections e = {0};
     uint64_t term = 0;
-    uint32_t leaders = 0; /* the nodes that last began to lead */
+    uint32_t leaders = 0;  /* the nodes that last began to lead */
+    uint64_t led_term = 0; /* their highest term */
     while (r < end && r->from_ns < f->end_ns) {
         const struct role_span *election = NULL;
         uint32_t new_leaders = 0;
+        uint64_t new_led_term = 0;
         bool was_led = e.led;
         for (uint64_t now_ns = r->from_ns; r < end && r->from_ns == now_ns; r++) {
-            bool begins = begins_to_lead(previous[r->node], r);
+            bool begins = begins_to_lead(previous[r->node], r) || (!was_led && r->role == ROLE_LEADER);
             previous[r->node] = r;
             if (r->role == ROLE_DOWN || !has_node(period_at(t, now_ns)->members, r->node)) continue;
-            if (r->term ? r->term > term : begins && !has_node(leaders, r->node)) election = r;
+            if (r->term > term || (begins && r->term == led_term && !has_node(leaders, r->node))) election = r;
+            if (begins) new_led_term = MAX(new_led_term, r->term);
             term = MAX(term, r->term);
             new_leaders |= (uint32_t)begins << r->node;
             e.led |= r->role == ROLE_LEADER;
         }
 
-        if (new_leaders) leaders = new_leaders;
+        if (new_leaders) {
+            leaders = new_leaders;
+            led_term = new_led_term;
+        }
         if (!election || !was_led) continue;
         if (e.count.greatest++ == allowed) e.excess = election;
         e.count.least += !follows_lateness(&f->late, election->from_ns);

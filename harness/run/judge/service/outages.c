@@ -21,8 +21,10 @@ struct interval {
     uint64_t from_ns, to_ns;
 };
 
-struct attempt {
+struct attempt {               /* consecutive tries of one request */
     uint64_t start_ns, end_ns; /* start_ns is the key for sorting */
+    uint64_t backoff_ns,
+        last_try_ns; /* when the try before the last one ended (or else start_ns), and when that began */
     uint32_t op;
     bool served;
 };
@@ -37,7 +39,7 @@ struct search { /* for the outages in one view */
     uint64_t last_end_ns;
     struct attempt *attempts; /* by their start */
     size_t attempts_count, attempts_capacity;
-    size_t started;         /* how many attempts began before the current interval */
+    size_t started;         /* how many requests were sent before the current interval */
     uint64_t open_until_ns; /* when the last of those ended */
 
     struct owed_wait *waits;
@@ -57,26 +59,58 @@ static bool is_mismatch(const struct request *r) {
     return r->served && !r->ok;
 }
 
+static bool is_in_view(const struct request *r, struct view view) {
+    return is_of_class(r, view.class) && !(view.skips_mismatches && is_mismatch(r));
+}
+
 static bool is_answer(const struct timeline *t, const struct service_check *k, const struct request *r) {
     if (!r->served || !is_of_majority(k)) return r->served;
     const struct period *p = period_at(t, r->ended_ns);
     return !p->healthy || has_node(p->sides[__builtin_ctz(p->healthy)], r->last_node);
 }
 
-/* Adds an attempt for each series of tries that reached the nodes which owe service. */
+/* Whether faults cut the client off from a healthy majority at some time during the try. */
+static bool is_client_cut_off(const struct timeline *t, const struct request *r, const struct request_try *try) {
+    for (const struct period *p = period_at(t, try->start_ns); p < t->end && p->from_ns < try->end_ns; p++) {
+        uint32_t reachable = 0;
+        EACH_PLACE(node, p->healthy) reachable |= ~p->damage.links[node] >> r->endpoint & 1;
+        if (p->healthy && !reachable) return true;
+    }
+    return false;
+}
+
+/* Whether the try reached the nodes that owe service, at a time when they did. */
+static bool try_counts(const struct search *s, const struct request *r, const struct request_try *try) {
+    const struct period *p = period_at(s->timeline, try->start_ns);
+    if (is_of_majority(s->check))
+        return has_node(p->healthy, try->node) && !(p->damage.links[try->node] >> r->endpoint & 1);
+    return s->check->during ? !is_client_cut_off(s->timeline, r, try) : !p->impaired;
+}
+
+static bool has_fault_between(const struct timeline *t, uint64_t from_ns, uint64_t to_ns) {
+    for (const struct period *p = period_at(t, from_ns); p < t->end && p->from_ns <= to_ns; p++)
+        if (p->impaired) return true;
+    return false;
+}
+
+/* Adds an attempt for each series of tries that count. For `available`, the tries of one lie in one interval. */
 static void add_attempts(struct search *s, const struct request *r, const struct request_try *tries, size_t count) {
+    bool has_intervals = !is_of_majority(s->check) && !s->check->during;
     struct attempt *open = NULL;
     for (const struct request_try *try = tries; try < tries + count; try++) {
-        const struct period *p = is_of_majority(s->check) ? period_at(s->timeline, try->start_ns) : NULL;
-        if (p && (!has_node(p->healthy, try->node) || p->damage.links[try->node] >> r->endpoint & 1)) {
+        if (open && has_intervals && has_fault_between(s->timeline, open->last_try_ns, try->start_ns)) open = NULL;
+        if (!try_counts(s, r, try)) {
             open = NULL;
             continue;
         }
         if (!open) {
             ARRAY_ROOM(s->attempts, s->attempts_count, s->attempts_capacity);
             open = &s->attempts[s->attempts_count++];
-            *open = (struct attempt){.start_ns = try->start_ns, .op = r->op};
+            *open = (struct attempt){.start_ns = try->start_ns, .end_ns = try->start_ns, .op = r->op};
+            if (has_intervals && try > tries) times_add(&s->sent, try->start_ns);
         }
+        open->backoff_ns = open->end_ns;
+        open->last_try_ns = try->start_ns;
         open->end_ns = try->end_ns;
     }
     if (open) open->served = r->served;
@@ -84,11 +118,11 @@ static void add_attempts(struct search *s, const struct request *r, const struct
 
 static void gather_requests(struct search *s) {
     const struct facts *f = s->timeline->facts;
-    size_t tries_count = is_of_majority(s->check) ? f->service.tries_count : 0, next_try = 0;
+    size_t tries_count = f->service.tries_count, next_try = 0;
     EACH_REQUEST(r, f) {
         size_t first_try = next_try;
         while (next_try < tries_count && &f->service.requests[f->service.tries[next_try].request] == r) next_try++;
-        if (!is_of_class(r, s->view.class) || (s->view.skips_mismatches && is_mismatch(r))) continue;
+        if (!is_in_view(r, s->view)) continue;
 
         bool answers = is_answer(s->timeline, s->check, r);
         times_add(&s->sent, r->sent_ns);
@@ -113,8 +147,30 @@ static struct attempts attempts_between(const struct search *s, uint64_t from_ns
     return s->attempts ? (struct attempts){s->attempts + first, s->attempts + end} : (struct attempts){0};
 }
 
+/* Returns for how much of this time an attempt was waiting whose wait counts. The system may have come back during a
+ * client's last backoff, so that is left out. */
+static uint64_t waiting_time_ns(const struct search *s, struct attempts all, struct interval within) {
+    struct interval *waits = xmalloc(2 * (size_t)(all.end - all.first) * sizeof *waits), *end = waits;
+    for (const struct attempt *a = all.first; a < all.end; a++) {
+        if (!a->served && s->view.class != ANY_CLASS) continue;
+        *end++ = (struct interval){a->start_ns, a->backoff_ns};
+        *end++ = (struct interval){a->last_try_ns, a->end_ns};
+    }
+    qsort(waits, (size_t)(end - waits), sizeof *waits, order_u64);
+
+    uint64_t total_ns = 0, counted_until_ns = within.from_ns;
+    for (const struct interval *w = waits; w < end; w++) {
+        uint64_t from_ns = MAX(counted_until_ns, w->from_ns), until_ns = MIN(w->to_ns, within.to_ns);
+        if (from_ns >= until_ns) continue;
+        total_ns += time_between(&s->timeline->facts->late, from_ns, until_ns).least;
+        counted_until_ns = until_ns;
+    }
+    free(waits);
+    return total_ns;
+}
+
 /* Returns the length of the outage that these attempts prove. No answer came from the first of them until to_ns. If
- * the outage has gone on since a fault, `earlier` is the time in which older requests were open; otherwise it is empty. */
+ * the outage has gone on since a fault, `earlier` is the time in which older requests were open; else it is empty. */
 static uint64_t proven_length_ns(const struct search *s, struct attempts all, struct interval earlier, uint64_t to_ns) {
     const struct lateness *late = &s->timeline->facts->late;
     bool of_all = s->view.class == ANY_CLASS;
@@ -122,7 +178,7 @@ static uint64_t proven_length_ns(const struct search *s, struct attempts all, st
 
     uint64_t last_failure_ns = all.first->start_ns;
     for (const struct attempt *a = all.first; a < all.end; a++)
-        if (!a->served) last_failure_ns = a->start_ns;
+        if (!a->served) last_failure_ns = MAX(last_failure_ns, MIN(a->last_try_ns, to_ns));
 
     /* Two short outages with an idle time between them look like one. So the longest pause does not count. */
     uint64_t first_ns = earlier.to_ns ? earlier.from_ns : all.first->start_ns;
@@ -134,14 +190,7 @@ static uint64_t proven_length_ns(const struct search *s, struct attempts all, st
     }
     uint64_t length_ns = time_between(late, first_ns, last_failure_ns).least - pause_ns;
 
-    uint64_t counted_until_ns = last_failure_ns;
-    for (const struct attempt *a = all.first; a < all.end; a++) {
-        uint64_t from_ns = MAX(counted_until_ns, a->start_ns), until_ns = MIN(a->end_ns, to_ns);
-        if (from_ns >= until_ns || !(a->served || of_all)) continue;
-        length_ns += time_between(late, from_ns, until_ns).least;
-        counted_until_ns = until_ns;
-    }
-    return length_ns;
+    return length_ns + waiting_time_ns(s, all, (struct interval){last_failure_ns, to_ns});
 }
 
 static void add_outage(struct search *s, uint64_t from_ns, uint64_t to_ns, struct interval earlier) {
@@ -172,8 +221,10 @@ static void add_outage(struct search *s, uint64_t from_ns, uint64_t to_ns, struc
  * But if the next attempts fail too, the outage has gone on. Returns the time in the interval in which such requests
  * were open, or an empty interval. Call it for the intervals in their order. */
 static struct interval continued_outage(struct search *s, struct interval owed) {
-    for (; s->started < s->attempts_count && s->attempts[s->started].start_ns < owed.from_ns; s->started++)
-        s->open_until_ns = MAX(s->open_until_ns, s->attempts[s->started].end_ns);
+    const struct service_facts *f = &s->timeline->facts->service;
+    for (; s->started < f->requests_count && f->requests[s->started].sent_ns < owed.from_ns; s->started++)
+        if (is_in_view(&f->requests[s->started], s->view))
+            s->open_until_ns = MAX(s->open_until_ns, f->requests[s->started].ended_ns);
     if (s->open_until_ns <= owed.from_ns) return (struct interval){0};
 
     uint64_t answer_ns = times_next(&s->answers, owed.from_ns + 1);

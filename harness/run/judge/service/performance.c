@@ -390,6 +390,17 @@ struct outcomes {
     const struct request *first_unserved;
 };
 
+/* Returns the time between the last answer in the main phase and the first one after it. */
+static struct owed_wait last_silence(const struct facts *f) {
+    struct owed_wait w = {.to_ns = UINT64_MAX};
+    for (size_t i = 0; i < f->service.requests_count; i++) {
+        const struct request *r = &f->service.requests[i];
+        if (r->served && r->ended_ns < f->end_ns) w.from_ns = MAX(w.from_ns, r->ended_ns);
+        if (r->served && r->ended_ns >= f->end_ns) w.to_ns = MIN(w.to_ns, r->ended_ns);
+    }
+    return w;
+}
+
 static struct outcomes count_outcomes(const struct timeline *t, const struct service_check *k,
                                       const struct spans *spans, uint64_t start_ns) {
     const struct history *h = t->facts->history;
@@ -419,6 +430,7 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
     }
 
     struct due_operations d = requests_of(t);
+    struct owed_wait silence = last_silence(t->facts);
     for (const struct due_operation *r = d.ops; r < d.ops + d.count; r++) {
         if (r->op != UNSENT || !spans_contain(spans, r->due_ns)) continue;
         if (!is_after_start(r, start_ns)) {
@@ -429,7 +441,10 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
             n.overtaken += r->count;
             continue;
         }
-        *(r->dropped ? &n.dropped : &n.waiting) += r->count;
+        /* It would have been dropped, unless the system was back before harrow asked again. */
+        bool starves = r->due_ns > silence.from_ns && r->due_ns < silence.to_ns &&
+                       silence.to_ns - r->due_ns >= t->facts->service.timeout_ns;
+        *(r->dropped || starves ? &n.dropped : &n.waiting) += r->count;
         if (!r->hopeless || !r->dropped) continue;
         n.hopeless += r->count;
         if (r->due_ns < started_ns || follows_lateness(&t->facts->late, r->due_ns + t->facts->service.timeout_ns))
