@@ -16,7 +16,7 @@ expect_said "the printed command keeps all bytes" 1 '^why +bytes: 255,49,1,39,92
 run replay last
 expect_said "so does a stored run" 1 '^why +bytes: 255,49,'
 
-echo 'return { time = 5, workload = register {}, nemesis = function() while true do sleep(1e-9) end end }' >tiny.lua
+echo 'return { time = 500, workload = register {}, nemesis = function() while true do sleep(1e-6) end end }' >tiny.lua
 # The limit is on processor time, so that a busy machine does not matter.
 capture bash -c 'ulimit -t 3; exec timeout --preserve-status 1 "$@"' - "$harrow" run tiny.lua --seed 1 --no-report
 expect_said "a nemesis with tiny sleeps obeys SIGTERM" 2 'interrupted'

@@ -26,8 +26,8 @@ static void only_a_system_that_served_everywhere_must_do_so_again(void **state) 
     expect_recovery(3, VERDICT_INVALID, "no write succeeds through n3; the last try: refused");
 }
 
-static void a_node_that_no_client_asked_owes_what_the_others_served(void **state) {
-    expect_recovery(2, VERDICT_INVALID, "no write succeeds through n3");
+static void without_faults_an_unused_node_that_refuses_is_left_out(void **state) {
+    expect_recovery(2, VERDICT_VALID, "not tried again: write");
 }
 
 static void the_measured_range_contains_the_true_time(void **state) {
@@ -73,7 +73,7 @@ static void a_node_that_catches_up_does_not_hide_different_states(void **state) 
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_system_that_served_everywhere_must_do_so_again),
-        cmocka_unit_test(a_node_that_no_client_asked_owes_what_the_others_served),
+        cmocka_unit_test(without_faults_an_unused_node_that_refuses_is_left_out),
         cmocka_unit_test(the_measured_range_contains_the_true_time),
         cmocka_unit_test(a_node_that_catches_up_does_not_hide_different_states),
     };
