@@ -224,11 +224,12 @@ struct runner {
     const struct target *target;
     struct script *script; /* NULL only in tests of the loop */
     const struct scenario *scenario;
-    char *folder;            /* the directory for the nodes' files, or NULL */
-    uint64_t time_ns;        /* the planned length of the main phase */
-    uint64_t warmup_ns;      /* UINT64_MAX while the start lasts */
-    uint64_t main_end_ns;    /* when the main phase actually ended */
-    uint64_t interrupted_ns; /* when the user interrupted the run, or 0 */
+    char *folder;               /* the directory for the nodes' files, or NULL */
+    uint64_t time_ns;           /* the planned length of the main phase */
+    uint64_t warmup_ns;         /* UINT64_MAX while the start lasts */
+    uint64_t main_end_ns;       /* when the main phase actually ended */
+    uint64_t interrupted_ns;    /* when the user interrupted the run, or 0 */
+    uint64_t signalled_wall_ns; /* when the run noticed that, in real time */
     enum halt halt;
     struct error failure;
 

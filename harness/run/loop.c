@@ -12,6 +12,7 @@
 /* The loop checks the real clock after each slice of the world's time. Slicing does not change the schedule. */
 #define WORLD_SLICE_NS (50 * NS_PER_MS)
 #define TICK_WALL_NS (200 * NS_PER_MS)
+#define INTERRUPT_GRACE_NS (60 * NS_PER_S) /* real time for the later phases, since a CI job gets only one signal */
 /* More wake-ups than this within the window mean an endless loop in the script, even if it waits for a few nanoseconds.
  * With a third-party target, each may take a millisecond, so the loop also checks for interrupts in between. */
 #define WAKES_PER_WINDOW_MAX 100000u
@@ -468,9 +469,13 @@ void loop_locate_clients(struct runner *r) {
         (struct client_layout){r->loop.homes, w->clients_pinned || w->clients_stay_on_side, w->op_timeout_ns};
 }
 
-/* The first interrupt ends the main phase as if its time were up. The second ends all phases. */
+/* The first interrupt ends the main phase as if its time were up. The second ends all phases, and so
+ * does the end of the grace period. */
 static void check_interrupts(struct runner *r) {
     int interrupts = r->options->observers.interrupts ? (int)*r->options->observers.interrupts : 0;
+    if (interrupts && !r->signalled_wall_ns) r->signalled_wall_ns = monotonic_ns();
+    if (interrupts && monotonic_ns() - r->signalled_wall_ns > r->scenario->settle_ns + INTERRUPT_GRACE_NS)
+        interrupts = 2;
     bool in_main_phase = r->main_end_ns == 0;
     if (interrupts && r->world->caveats.halted && r->interrupted_ns == 0) r->interrupted_ns = now_ns(r) + 1;
     if (interrupts == 0 || (interrupts == 1 && !in_main_phase) || runner_stopped(r)) return;

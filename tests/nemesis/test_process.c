@@ -243,6 +243,14 @@ static void await_growth(int fd) {
     }
 }
 
+/* A pause lets the kernel finish a write that waits for the disk. The process stops before it runs its own code. */
+static void await_stop(const struct process *p) {
+    for (uint32_t ms = 0; state_of(process_pid(p)) != 'T'; ms++) {
+        assert_true(ms < PATIENCE_MS);
+        sleep_ms(1);
+    }
+}
+
 static void a_paused_process_makes_no_progress(void **state) {
     FILE *file = tmpfile();
     struct process_options o = plain(RUN("sh", "-c", "while :; do echo tick; done"));
@@ -251,7 +259,7 @@ static void a_paused_process_makes_no_progress(void **state) {
     await_growth(o.output);
     for (int round = 0; round < 20; round++) {
         assert_true(process_pause(p));
-        assert_int_equal(state_of(process_pid(p)), 'T');
+        await_stop(p);
         off_t size = size_of(o.output);
         sleep_ms(20);
         assert_int_equal(size_of(o.output), size);
@@ -260,6 +268,7 @@ static void a_paused_process_makes_no_progress(void **state) {
     }
     process_slow(p, 50); /* the duty cycle must not wake a paused process */
     assert_true(process_pause(p));
+    await_stop(p);
     off_t size = size_of(o.output);
     sleep_ms(100);
     assert_int_equal(size_of(o.output), size);

@@ -255,7 +255,9 @@ static void judge_final_reads(struct judgement *j) {
 
 static bool is_left_out(const struct history *h, const struct request_wait *q) {
     if (q->served || is_unserved(q)) return false;
-    return !q->tries || !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
+    if (!q->tries) return true;
+    if (q->node != NODE_NONE && !q->last_served_ns) return false; /* this node may be a witness, or broken */
+    return !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
 }
 
 static void judge_probe(struct judgement *j, const struct request_wait *q) {

@@ -91,7 +91,7 @@ expect_status "nodes that report their indices are valid" 0
 for bug in silent all_silent no_index; do
     toy $bug '' "$indices"
     expect_said "$bug: a node without a fault reports no index" 2 \
-        'catches_up +unknown +n. had no fault, .*no sample has its index' 'lag +unknown .*left out: [0-9]+ samples'
+        'catches_up +unknown +n. had no fault, .*no answer .* shows its index' 'lag +unknown .*left out: [0-9]+ samples'
 done
 
 toy none '' 'time = 24, nemesis = function(c) sleep(1) c:remove(3) end'

@@ -26,8 +26,8 @@ static void only_a_system_that_served_everywhere_must_do_so_again(void **state) 
     expect_recovery(3, VERDICT_INVALID, "no write succeeds through n3; the last try: refused");
 }
 
-static void without_faults_an_unused_node_that_refuses_is_left_out(void **state) {
-    expect_recovery(2, VERDICT_VALID, "not tried again: write");
+static void an_unused_node_that_refuses_is_undecided(void **state) {
+    expect_recovery(2, VERDICT_UNKNOWN, "no write succeeds through n3, but the run does not show that it should");
 }
 
 static void the_measured_range_contains_the_true_time(void **state) {
@@ -73,7 +73,7 @@ static void a_node_that_catches_up_does_not_hide_different_states(void **state) 
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_system_that_served_everywhere_must_do_so_again),
-        cmocka_unit_test(without_faults_an_unused_node_that_refuses_is_left_out),
+        cmocka_unit_test(an_unused_node_that_refuses_is_undecided),
         cmocka_unit_test(the_measured_range_contains_the_true_time),
         cmocka_unit_test(a_node_that_catches_up_does_not_hide_different_states),
     };

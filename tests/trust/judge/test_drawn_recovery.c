@@ -171,7 +171,8 @@ static struct range wait_for_request(const struct facts *f, const struct request
     if (!q->tries || is_served_early(f, q)) return NO_WAIT;
     if (!q->served && q->may_fail) {
         bool is_left_out = !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
-        return is_left_out ? NO_WAIT : (struct range){0, UNBOUNDED};
+        bool never_served_there = q->node != NODE_NONE && !q->last_served_ns;
+        return is_left_out && !never_served_there ? NO_WAIT : (struct range){0, UNBOUNDED};
     }
     struct range length = elapsed(f, q->from_ns, q->failed_ns);
     return q->served ? length : (struct range){length.least + 1, UNBOUNDED};

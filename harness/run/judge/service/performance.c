@@ -383,6 +383,7 @@ void judge_throughput(const struct timeline *t, const struct service_check *k, s
 struct outcomes {
     uint64_t sent, served;
     uint64_t dropped, hopeless; /* as in struct due_operation */
+    uint64_t starved;           /* counted as dropped, but the main phase ended before their timeout */
     uint64_t excused;           /* unserved or hopeless, but perhaps through lateness or a slow start */
     uint64_t waiting;           /* for a client, when the main phase ended */
     uint64_t early;             /* they belong to the start */
@@ -445,6 +446,7 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
         bool starves = r->due_ns > silence.from_ns && r->due_ns < silence.to_ns &&
                        silence.to_ns - r->due_ns >= t->facts->service.timeout_ns;
         *(r->dropped || starves ? &n.dropped : &n.waiting) += r->count;
+        n.starved += starves && !r->dropped ? r->count : 0;
         if (!r->hopeless || !r->dropped) continue;
         n.hopeless += r->count;
         if (r->due_ns < started_ns || follows_lateness(&t->facts->late, r->due_ns + t->facts->service.timeout_ns))
@@ -469,7 +471,9 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
         service_describe(out, "%lu of %lu request%s served %s; the minimum is %.14g %%", n.served, all,
                          all == 1 ? " was" : "s were", describe_time(k).text, 100 * k->least);
         if (n.dropped) result_caveat(out, "%lu found no free client within the timeout", n.dropped);
-        if (out->verdict == VERDICT_UNKNOWN && n.dropped > n.hopeless) blame_clients(t, out);
+        if (out->verdict == VERDICT_UNKNOWN && n.dropped > n.hopeless + n.starved) blame_clients(t, out);
+        if (out->verdict == VERDICT_UNKNOWN && n.starved)
+            result_caveat(out, "the main phase ended during an outage, before %lu of them were decided", n.starved);
         explain_rest(t->facts, out);
     }
     result_judged(out, all, "requests");
