@@ -123,6 +123,7 @@ static inline void buffer_reserve(struct buffer *b, size_t more) {
 void buffer_append(struct buffer *b, const void *data, size_t size);
 void buffer_printf(struct buffer *b, const char *format, ...) PRINTF_LIKE(2, 3);
 void buffer_seconds(struct buffer *b, const char *before, uint64_t ns); /* exact, without trailing zeros: "1.25" */
+char *buffer_text(struct buffer *b); /* NUL-terminated; valid until the buffer changes */
 void buffer_free(struct buffer *b);
 static inline const char *plural(uint64_t count) { /* the suffix for a noun that follows this count */
     return count == 1 ? "" : "s";

@@ -26,6 +26,12 @@ void buffer_append(struct buffer *b, const void *data, size_t size) {
     b->size += size;
 }
 
+char *buffer_text(struct buffer *b) {
+    buffer_reserve(b, 1);
+    b->data[b->size] = 0;
+    return (char *)b->data;
+}
+
 void buffer_printf(struct buffer *b, const char *format, ...) {
     va_list args, again;
     va_start(args, format);

@@ -71,8 +71,8 @@ static enum answer answer_of(struct answers *a, uint32_t op) {
     struct value v = h->result[op];
     uint8_t role = a->roles[h->f[op]];
     if (h->status[op] != OP_OK || role == ROLE_NONE) return ANSWER_PLAIN;
-    if (v.kind == VALUE_STRING && v.string == a->false_id && !history_value_equal(h, v, h->argument[op]))
-        return ANSWER_DECLINED;
+    bool is_echo = role != ROLE_GRANT && history_value_equal(h, v, h->argument[op]); /* a lock takes no argument */
+    if (v.kind == VALUE_STRING && v.string == a->false_id && !is_echo) return ANSWER_DECLINED;
     if (role == ROLE_GRANT) return answer_to_grant(a, op);
     if (v.kind != VALUE_STRING || (role != ROLE_TAKE && role != ROLE_DRAIN)) return ANSWER_PLAIN;
     if (role == ROLE_DRAIN) return has_string_elements(a) && was_put(a, v) ? ANSWER_PLAIN : ANSWER_NO_LIST;

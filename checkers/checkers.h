@@ -39,7 +39,7 @@ struct check_options {         /* pass NULL for all defaults */
     const char *consistency;   /* the model for transactions; NULL means strict serializability */
     const char *settings;      /* the options of the model, such as ":permits=3" (model_options.h); may be NULL */
     bool verdict_only;         /* no counterexample: explanation, ops and picture may be missing */
-    /* The value of a register before its first write; default NIL. With another value, a result of NIL is ignored. */
+    /* The value of a register before its first write; default NIL. Until then, a read may return either. */
     struct value initial;
     bool unread_is_valid;      /* if no read follows the last changes, add a remark instead of returning "unknown" */
     bool guess_time_unit;      /* the history is from a file, whose times may not be nanoseconds */
@@ -256,9 +256,27 @@ struct harrow_history;
 struct harrow_result;
 struct history *library_history(struct harrow_history *h);
 struct harrow_result *library_result(const struct check_result *r);
-/* Like harrow_check with a guessed check, but unknown if the history is ambiguous (check_chosen). */
+/* Like harrow_check, but without a look at other readings of the file. With `choose`, it guesses the check, and is
+ * unknown if another would fit as well (check_chosen). */
 struct harrow_options;
-struct harrow_result *library_choose(struct harrow_history *h, const struct harrow_options *o);
+struct harrow_result *library_check(struct harrow_history *h, const char *check, bool choose,
+                                    const struct harrow_options *o);
+/* How a caller of library_check has prepared and checked a history. `adapt` may be NULL. */
+struct library_steps {
+    void *context;
+    int (*adapt)(void *context, struct harrow_history *h, struct error *e);
+    struct harrow_result *(*check)(void *context, struct harrow_history *h, uint64_t deadline_ms); /* may return NULL */
+};
+/* Takes the same steps for the other readings of the file (readings/readings.h), within the time that is left. */
+void library_review(struct harrow_history *h, const struct library_steps *steps, uint64_t deadline_ms,
+                    struct harrow_result *r);
+uint64_t library_now_ns(void);                                          /* on the clock of deadlines */
+uint64_t library_time_left_ms(uint64_t deadline_ms, uint64_t start_ns); /* at least 1 */
+struct remedies;
+const struct remedies *library_remedies(const struct harrow_result *r);
+/* The following imports keep the text of each record (history/origin.h). */
+void library_keep_records(struct harrow_history *h);
+struct history_file *library_file(const struct harrow_history *h); /* of the last import, or NULL */
 /* find_order for a handle. If it returns false, harrow_history_error has the reason. */
 bool library_order(struct harrow_history *h, const char *check, const struct harrow_options *o, struct found_order *f);
 const struct check_result *library_result_inside(const struct harrow_result *r);

@@ -401,6 +401,13 @@ static void try_initial_values(struct choice *c, const struct access *first, uin
     free(copy.pool);
 }
 
+/* The model of watches takes the results of puts for revisions, but puts alone do not show that they are. */
+static bool has_only_puts(const struct history *h) {
+    for (uint32_t op = 0; op < h->count; op++)
+        if (!has_name(h, op, "put")) return false;
+    return true;
+}
+
 /* Tries the readings of an invalid history that are not a matter of the model. */
 static void try_other_readings(struct choice *c) {
     struct buffer why = {0};
@@ -420,7 +427,10 @@ static void try_other_readings(struct choice *c) {
                       "perhaps valid if each write inserts an element (use --model %s, or rename the writes to add "
                       "for a set)",
                       is_sequential_writes(c->h) ? "sequential-writes" : "causal-reverse");
+    if (!why.size && has_only_puts(c->h)) buffer_printf(&why, "valid if the results of put are not revisions");
     if (why.size) doubt(buffer_text(&why), c->first->name, c->out);
+    if (strcmp(c->first->name, "stack") == 0)
+        result_caveat(c->out, "for a queue, use --rename push=enqueue --rename pop=dequeue");
     if (strcmp(c->first->name, "counter") == 0 && c->h->untimed && !has_final_reads(c->h))
         result_caveat(c->out,
                       "if reads may be stale, use --model %s on a file that marks the final reads, as Maelstrom's "

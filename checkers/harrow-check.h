@@ -56,6 +56,10 @@ HARROW_API const char *harrow_history_error(const harrow_history *h);
 HARROW_API int harrow_history_import_file(harrow_history *h, const char *path, const char *format);
 HARROW_API int harrow_history_import(harrow_history *h, const void *data, size_t size_bytes, const char *format);
 
+/* Says what the files of the following imports call one of harrow's fields, as `harrow check --field` does: "value=v".
+ * NULL forgets all such rules. Returns 0, or -1 with an error. */
+HARROW_API int harrow_history_field(harrow_history *h, const char *rule);
+
 /* These describe the last import: its format ("" if there was none); whether the last event was truncated and dropped;
  * and how many operations count as concurrent because their times are equal, although the lines order them. */
 HARROW_API const char *harrow_history_format(const harrow_history *h);
@@ -101,7 +105,8 @@ HARROW_API int harrow_check_understands(const harrow_history *h, size_t i); /* 1
 
 /* Checks the history. `check` may be NULL for harrow_check_guess, and `options` NULL for the defaults. Options of a
  * model follow its name: "semaphore:permits=3". Returns NULL with an error if there is no such check, or if the options
- * do not apply to it. */
+ * do not apply to it. If an imported file can be read in several ways, the check imports it again for each, and the
+ * verdict is unknown unless they agree. So the file must stay in place until then. */
 HARROW_API harrow_result *harrow_check(harrow_history *h, const char *check, const harrow_options *options);
 
 HARROW_API harrow_verdict harrow_result_verdict(const harrow_result *r);

@@ -153,8 +153,6 @@ void result_set_untested(struct check_result *out, const char *why);
 void result_set_read(struct check_result *out, const struct check_options *o, const char *unread, const char *format,
                      ...) PRINTF_LIKE(4, 5);
 
-char *buffer_text(struct buffer *b); /* NUL-terminated; valid until the buffer changes */
-
 /* Returns whether the history is well-formed. If not, sets an unknown result that names the operation. */
 bool history_trusted(const struct history *h, struct check_result *out);
 

@@ -4,13 +4,19 @@
 
 #include "checkers/explanations/explanations.h"
 #include "checkers/internal.h"
+#include "checkers/readings/readings.h"
 #include "checkers/transactions/transactions.h"
 #include "history/import.h"
+#include "history/origin.h"
 
 struct harrow_history {
     struct history *columns;
     struct import_result import;
     bool imported;
+    struct field_map *fields; /* NULL if there are no rules */
+    bool keeps_records;
+    struct history_file *file;  /* of the last import */
+    enum history_format format; /* that was asked for */
     struct map64 process_state; /* of operations recorded by hand: process -> PROCESS_... or 1 + its open operation */
     uint64_t time_ns;
     struct error error;
@@ -18,6 +24,7 @@ struct harrow_history {
 };
 struct harrow_result {
     struct check_result result;
+    struct remedies remedies;
 };
 
 #define PROCESS_IDLE UINT64_MAX /* a slot that map64_put has just made is 0 */
@@ -36,6 +43,8 @@ harrow_history *harrow_history_new(void) {
 void harrow_history_free(harrow_history *h) {
     if (!h) return;
     history_free(h->columns);
+    history_file_free(h->file);
+    free(h->fields);
     map64_free(&h->process_state);
     buffer_free(&h->described);
     free(h);
@@ -54,6 +63,8 @@ static void clear(harrow_history *h) {
     map64_clear(&h->process_state);
     h->import = (struct import_result){0};
     h->imported = false;
+    history_file_free(h->file);
+    h->file = NULL;
     h->time_ns = 0;
 }
 
@@ -84,19 +95,34 @@ static int imported(harrow_history *h, int failed) {
     return 0;
 }
 
-int harrow_history_import_file(harrow_history *h, const char *path, const char *format_name) {
-    enum history_format format;
+static int import_from(harrow_history *h, struct history_file *file, const char *format_name) {
     clear(h);
-    if (format_of(h, format_name, &format)) return -1;
-    return imported(h, history_import_file(path, format, h->columns, &h->import, &h->error));
+    h->file = file;
+    if (format_of(h, format_name, &h->format)) return -1;
+    const struct import_options o = {h->format, h->fields, h->keeps_records};
+    return imported(h, history_file_import(file, &o, h->columns, &h->import, &h->error));
+}
+
+int harrow_history_import_file(harrow_history *h, const char *path, const char *format_name) {
+    return import_from(h, history_file_at(path), format_name);
 }
 
 int harrow_history_import(harrow_history *h, const void *data, size_t size_bytes, const char *format_name) {
-    enum history_format format;
-    clear(h);
-    if (format_of(h, format_name, &format)) return -1;
-    struct bytes text = bytes_of(data, size_bytes);
-    return imported(h, history_import(text, "history", format, h->columns, &h->import, &h->error));
+    return import_from(h, history_file_of(bytes_of(data, size_bytes), "history"), format_name);
+}
+
+int harrow_history_field(harrow_history *h, const char *rule) {
+    if (!h->fields) h->fields = xcalloc(1, sizeof *h->fields);
+    if (!rule) h->fields->count = 0;
+    return rule ? field_map_add(h->fields, rule, &h->error) : 0;
+}
+
+void library_keep_records(harrow_history *h) {
+    h->keeps_records = true;
+}
+
+struct history_file *library_file(const harrow_history *h) {
+    return h->file;
 }
 
 const char *harrow_history_format(const harrow_history *h) {
@@ -145,6 +171,7 @@ int64_t harrow_history_invoke(harrow_history *h, uint64_t time_ns, uint32_t proc
         return error_set(&h->error,
                          "the function name is missing, or the history has more than 256 different functions");
     uint32_t id = key ? history_intern(h->columns, key) : NO_STRING;
+    history_forget_origin(h->columns); /* the file no longer has the whole history */
     uint32_t op = history_invoke(h->columns, time_ns, time_ns, process, NODE_NONE, f, id, value);
     *map64_put(&h->process_state, process, NULL) = (uint64_t)op + 1;
     h->time_ns = time_ns;
@@ -166,6 +193,7 @@ int harrow_history_complete(harrow_history *h, uint64_t time_ns, int64_t operati
         return error_set(&h->error, "there is no open operation %lld", (long long)operation);
     if (status_of(h, status_name, &status) || take_time(h, time_ns) || take_value(h, result, &value)) return -1;
     uint32_t op = (uint32_t)operation;
+    history_forget_origin(c);
     history_complete(c, op, time_ns, status, value, NO_STRING);
     *map64_put(&h->process_state, c->process[op], NULL) = status == OP_INFO ? PROCESS_RETIRED : PROCESS_IDLE;
     h->time_ns = time_ns;
@@ -286,34 +314,109 @@ static void name_renumbered(const harrow_history *h, struct check_result *r) {
     map64_free(&shown);
 }
 
-static harrow_result *judge(harrow_history *h, const char *check, const harrow_options *given, bool choose) {
+uint64_t library_now_ns(void) {
+    return budget_now_ns();
+}
+
+uint64_t library_time_left_ms(uint64_t deadline_ms, uint64_t start_ns) {
+    struct budget whole = budget_of(&(struct check_options){.deadline_ms = deadline_ms});
+    uint64_t whole_ms = (whole.deadline_ns - whole.start_ns) / NS_PER_MS,
+             used_ms = (budget_now_ns() - start_ns) / NS_PER_MS;
+    return used_ms < whole_ms ? whole_ms - used_ms : 1;
+}
+
+harrow_result *library_check(harrow_history *h, const char *check, bool choose, const harrow_options *given) {
     struct check_options o;
     if (options_of(h, given, &o)) return NULL;
     const struct checker *c = checker_for(h, check, &o);
     if (!c) return NULL;
-    struct check_result r;
+    struct budget b = budget_of(&o);
+    harrow_result *r = xcalloc(1, sizeof *r);
     if (choose) {
-        check_chosen(c, h->columns, &o, &r);
+        check_chosen(c, h->columns, &o, &r->result);
     } else {
-        checker_check(c, h->columns, &o, &r);
+        checker_check(c, h->columns, &o, &r->result);
     }
-    name_renumbered(h, &r);
-    if (h->columns->caveats) result_caveat(&r, "%s", h->columns->caveats);
-    return library_result(&r);
+    o = budget_left_as_options(&b, &o);
+    if (is_word_of("counter kv", c->name)) review_totals(h->columns, &o, &r->result, &r->remedies);
+    name_renumbered(h, &r->result);
+    if (h->columns->caveats) result_caveat(&r->result, "%s", h->columns->caveats);
+    return r;
+}
+
+/* Another reading of a file has a handle of its own. Only one exists at a time. */
+struct rereading {
+    harrow_history *first, *other;
+    const struct library_steps *steps;
+};
+
+static struct history *load_reading(void *context, const struct field_map *fields, bool keeps_records,
+                                    struct error *e) {
+    struct rereading *r = context;
+    harrow_history *h = harrow_history_new();
+    const struct import_options o = {r->first->format, fields, keeps_records || r->first->keeps_records};
+    h->imported = true;
+    if (history_file_import(r->first->file, &o, h->columns, &h->import, e) ||
+        (r->steps->adapt && r->steps->adapt(r->steps->context, h, e))) {
+        harrow_history_free(h);
+        return NULL;
+    }
+    assert(!r->other);
+    r->other = h;
+    return h->columns;
+}
+
+static bool check_reading(void *context, uint64_t deadline_ms, enum verdict *verdict) {
+    struct rereading *r = context;
+    harrow_result *result = r->steps->check(r->steps->context, r->other, deadline_ms);
+    if (result) *verdict = result->result.verdict;
+    bool checked = result != NULL;
+    harrow_result_free(result);
+    return checked;
+}
+
+static void drop_reading(void *context) {
+    struct rereading *r = context;
+    harrow_history_free(r->other);
+    r->other = NULL;
+}
+
+void library_review(harrow_history *h, const struct library_steps *steps, uint64_t deadline_ms, harrow_result *r) {
+    struct rereading rereading = {.first = h, .steps = steps};
+    const struct file_judge judge = {&rereading, load_reading, check_reading, drop_reading};
+    if (h->file) review_readings(&judge, h->columns, deadline_ms, &r->result, &r->remedies);
+}
+
+const struct remedies *library_remedies(const harrow_result *r) {
+    return &r->remedies;
+}
+
+struct plain_check {
+    const char *name;
+    harrow_options options;
+};
+
+static harrow_result *check_again(void *context, harrow_history *h, uint64_t deadline_ms) {
+    struct plain_check *k = context;
+    k->options.deadline_ms = deadline_ms;
+    return library_check(h, k->name, false, &k->options);
 }
 
 harrow_result *harrow_check(harrow_history *h, const char *check, const harrow_options *given) {
-    return judge(h, check, given, false);
+    uint64_t start_ns = budget_now_ns();
+    harrow_result *r = library_check(h, check, false, given);
+    struct plain_check k = {check, whole_options(given)};
+    k.options.size = sizeof k.options;
+    k.options.verdict_only = true;
+    const struct library_steps steps = {&k, NULL, check_again};
+    if (r) library_review(h, &steps, library_time_left_ms(k.options.deadline_ms, start_ns), r);
+    return r;
 }
 
 bool library_order(harrow_history *h, const char *check, const harrow_options *given, struct found_order *f) {
     struct check_options o;
     const struct checker *c = options_of(h, given, &o) ? NULL : checker_for(h, check, &o);
     return c && find_order(c, h->columns, &o, f, &h->error);
-}
-
-harrow_result *library_choose(harrow_history *h, const harrow_options *given) {
-    return judge(h, NULL, given, true);
 }
 
 _Static_assert((int)HARROW_VALID == (int)VERDICT_VALID && (int)HARROW_UNKNOWN == (int)VERDICT_UNKNOWN &&
@@ -365,6 +468,7 @@ size_t harrow_result_operations(const harrow_result *r, const uint32_t **operati
 void harrow_result_free(harrow_result *r) {
     if (!r) return;
     check_result_free(&r->result);
+    remedies_free(&r->remedies);
     free(r);
 }
 

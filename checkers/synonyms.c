@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "history/adapt.h"
+#include "history/origin.h"
 
 #define DECREMENTS "decrement decr dec"
 
@@ -78,10 +79,11 @@ static void set_amounts(struct history *h, const struct renaming *rule) {
     for (uint32_t op = 0; op < h->count; op++) {
         struct value *amount = &h->argument[op];
         if (h->f[op] != f) continue;
-        if (history_value_equal(h, *amount, h->result[op])) h->result[op] = VALUE_OF_NIL;
-        if (h->result[op].kind == VALUE_INT) history_caveat(h, "the results of %s were not checked", rule->from);
+        struct op_origin *origin = h->origin ? &h->origin->ops[op] : &(struct op_origin){0};
+        if (!origin->has_result && history_value_equal(h, *amount, h->result[op])) h->result[op] = VALUE_OF_NIL;
         if (amount->kind == VALUE_LIST && amount->size == 2) amount = &h->pool[amount->first + 1]; /* [key amount] */
         int64_t n = 1;
+        origin->got_default_amount = amount->kind == VALUE_NIL;
         if (amount->kind == VALUE_NIL) history_caveat(h, "%s without a value counts 1", rule->from);
         if (amount->kind == VALUE_NIL || history_integer(h, *amount, &n))
             *amount = VALUE_OF_INT(down && n > 0 ? -n : n);
@@ -111,21 +113,22 @@ static bool has_text(const struct history *h, struct value v) {
     return v.kind == VALUE_STRING;
 }
 
-/* The value that may be a number as text, or NULL. */
-static struct value *number_of(struct history *h, uint32_t op) {
-    struct value *v = h->f[op] == OP_ADD ? &h->argument[op] : h->f[op] == OP_READ ? &h->result[op] : NULL;
+/* The value that may be a number as text, or NULL. In a store with increments, a write may set a counter. */
+static struct value *number_of(struct history *h, uint32_t op, bool adds) {
+    bool is_argument = h->f[op] == OP_ADD || (adds && h->f[op] == OP_WRITE);
+    struct value *v = is_argument ? &h->argument[op] : h->f[op] == OP_READ ? &h->result[op] : NULL;
     return v && v->kind != VALUE_NIL ? v : NULL;
 }
 
 void adopt_numbers_as_text(struct history *h) {
     bool texts = false, writes = false, reads = false, adds = false, plain_reads = false;
     int64_t number;
+    for (uint32_t op = 0; op < h->count && !adds; op++) adds = h->f[op] == OP_ADD;
     for (uint32_t op = 0; op < h->count; op++) {
-        const struct value *v = number_of(h, op);
-        if (h->f[op] > OP_CAS && h->f[op] != OP_ADD) return;
+        const struct value *v = number_of(h, op, adds);
+        if (h->f[op] > OP_CAS && h->f[op] != OP_ADD && h->f[op] != OP_DELETE) return;
         if (v ? !history_integer(h, *v, &number) : has_text(h, h->argument[op])) return;
         writes |= h->f[op] == OP_WRITE || h->f[op] == OP_CAS;
-        adds |= h->f[op] == OP_ADD;
         reads |= v && h->f[op] == OP_READ;
         texts |= v && v->kind == VALUE_STRING;
         plain_reads |= v && h->f[op] == OP_READ && v->kind == VALUE_INT;
@@ -133,7 +136,7 @@ void adopt_numbers_as_text(struct history *h) {
     }
     if (!texts || !reads || !(adds || writes)) return;
     for (uint32_t op = 0; op < h->count; op++) {
-        struct value *v = number_of(h, op);
+        struct value *v = number_of(h, op, adds);
         if (v && history_integer(h, *v, &number)) *v = VALUE_OF_INT(number);
     }
     history_caveat(h, "strings of digits were taken for numbers");

@@ -12,10 +12,13 @@
 static void interpret_completion(struct history *h, uint32_t op) {
     uint16_t f = h->f[op];
     if (h->status[op] != OP_OK || (operation_answers(f) && !events_takes_argument(h, f))) return;
-    bool refused = f == OP_CAS && history_value_is(h, h->result[op], "false");
-    if (h->argument[op].kind == VALUE_NIL && f != OP_DELETE && !refused) h->argument[op] = h->result[op];
-    if (refused) h->status[op] = OP_FAIL;
-    if (refused || (f < OP_CUSTOM && history_value_equal(h, h->argument[op], h->result[op])))
+    bool is_answer = f == OP_DELETE || (f == OP_CAS && h->result[op].kind != VALUE_LIST);
+    bool is_late = h->argument[op].kind == VALUE_NIL && h->result[op].kind != VALUE_NIL && !is_answer;
+    if (is_late) h->argument[op] = h->result[op];
+    if (h->origin) h->origin->ops[op].got_argument_late |= is_late;
+    bool is_total =
+        f == OP_ADD && h->origin && (h->origin->ops[op].got_default_amount || h->origin->ops[op].has_result);
+    if (f < OP_CUSTOM && !is_total && history_value_equal(h, h->argument[op], h->result[op]))
         h->result[op] = VALUE_OF_NIL;
 }
 
@@ -58,6 +61,7 @@ int history_edit(struct history *h, edit_function *edit, void *context, struct e
         if (what == EDIT_FAILED) return -1;
         if (what != EDIT_KEEP) continue;
         if (h->overridden) h->overridden[kept] = h->overridden[op];
+        if (h->origin) h->origin->ops[kept] = h->origin->ops[op];
         history_copy_op(h, kept++, h, op);
     }
     h->count = kept;

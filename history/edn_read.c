@@ -13,9 +13,12 @@ static bool is_number(struct bytes raw) {
 static bool read_type(struct events *ev, struct line *l) {
     struct bytes name;
     if (!line_has(l, FIELD_TYPE))
-        return json_fail(&ev->json, ":type is missing; in the folder of a Jepsen test, the events are in history.edn");
+        return line_has(l, FIELD_F) || line_has(l, FIELD_PROCESS) || ev->rewriter
+                   ? line_lacks(ev, FIELD_TYPE)
+                   : json_fail(&ev->json, ":type is missing; name its field with --field type=NAME. In the folder of a "
+                                          "Jepsen test, the events are in history.edn");
     if (!line_name(ev, l, FIELD_TYPE, &name)) return false;
-    return events_type(name, &l->event.type) || json_fail(&ev->json, ":type must be :invoke, :ok, :fail or :info");
+    return events_type(name, &l->event.type) || line_refuse_type(ev, name);
 }
 
 /* A client's number, or its name; of an event without a process, a number of its own. */
@@ -56,7 +59,13 @@ static bool read_function(struct edn_importer *in, struct line *l) {
     bool plain = bytes_equal(event->f, bytes_str("read")) || bytes_equal(event->f, bytes_str("write"));
     if (plain && is_micros(ev->h, event->value)) event->f = bytes_str("txn");
     if (line_has(l, FIELD_F) || events_is_transaction(ev->h, event->value)) return true;
-    return json_fail(&ev->json, ":f is missing");
+    if (event->type == EVENT_INVOKE) return line_lacks(ev, FIELD_F);
+    uint32_t process = ev->nameless;
+    if (line_at(ev, l, FIELD_PROCESS)) {
+        if (!read_process(ev, l)) return false;
+        process = event->process;
+    }
+    return events_open_function(ev, process, &event->f) || line_lacks(ev, FIELD_F);
 }
 
 static bool read_key(struct events *ev, struct line *l) {
@@ -135,7 +144,9 @@ static bool is_nobodys(struct events *ev, const struct line *l) {
     if (process.data && bytes_equal(process, bytes_str("nemesis"))) return true;
     if (!info || line_is_record(ev, l) || (process.data && !events_named_process(ev, process, &number))) return false;
     if (events_began(ev)) return !events_is_open(ev, number);
-    return !numbered && f.data && !bytes_equal(f, bytes_str("txn"));
+    struct bytes value = l->raw[FIELD_VALUE];
+    return !numbered && f.data &&
+           !line_looks_like_operation(l, f, process.data && (is_number(value) || (value.data && *value.data == '[')));
 }
 
 bool edn_understand(struct edn_importer *in) {
@@ -192,6 +203,7 @@ static bool take_map(struct edn_importer *in) {
             return json_fail(j, "found '%c' where a key such as :process was expected%s", *j->at,
                              *j->at == '"' ? "; is this JSON?" : "");
         if (!edn_name(j, &name)) return false;
+        if (j->at == j->end) return json_expected(j, "a value"); /* the name may go on in the next piece */
         field = edn_field_of(in, field, name);
         if (!edn_skip(j, &raw)) return false;
         if (field == EDN_FIELDS) continue;
@@ -209,6 +221,7 @@ static bool says(struct bytes text, const char *what) {
 
 static void take_mark(struct edn_importer *in, struct bytes comment) {
     if (!text_begins_with(comment, bytes_str(mark))) return;
+    in->events.h->origin->known_tool = true;
     if (says(comment, mark_times)) in->events.clock = EVENTS_TIMES;
     if (says(comment, mark_keys)) in->keyed = true;
 }
@@ -233,6 +246,10 @@ static int find_next(struct edn_importer *in, struct text *t, struct error *e) {
     }
 }
 
+static bool import_rewritten(void *importer) {
+    return take_map(importer) && edn_understand(importer);
+}
+
 /* An event, or a discarded form. */
 static bool take_event(struct edn_importer *in, bool whole) {
     struct json *j = &in->events.json;
@@ -240,6 +257,10 @@ static bool take_event(struct edn_importer *in, bool whole) {
         if (!edn_space(j)) return false;
         return j->at < j->end || whole ? true : json_expected(j, "an event");
     }
+    struct events *ev = &in->events;
+    struct bytes raw;
+    ev->h->origin->known_tool |= *j->at == '#';
+    if (ev->rewriter) return edn_skip(j, &raw) && rewriter_take(ev->rewriter, ev, raw);
     if (!take_map(in)) return false;
     const uint8_t *past = j->at, *end = j->end;
     bool understood = edn_understand(in);
@@ -298,15 +319,19 @@ static int edn_read_events(struct edn_importer *in, struct text *t, struct impor
     if (rc < 0) return -1;
     result->cut_short = t->at < t->end || (close && !closed);
     result->lines = in->events.line;
-    return 0;
+    return rewriter_finish(in->events.rewriter, &in->events, t->name, e);
 }
 
-int edn_read(struct text *t, struct history *h, struct import_result *result, struct error *e) {
+int edn_read(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
+             struct error *e) {
     struct edn_importer *in = xcalloc(1, sizeof *in);
     bool store = result->format == FORMAT_PORCUPINE_KV;
     in->format = result->format;
-    events_start(&in->events, h, EVENTS_ORDER);
+    events_start(&in->events, h, o, EVENTS_ORDER);
     in->events.kinds = &in->kinds;
+    in->events.rewriter = rewriter_new(&in->events, o, import_rewritten, in);
+    h->origin->edn = true;
+    h->origin->known_tool = in->format != FORMAT_EDN;
     int rc = (store || in->format == FORMAT_EDN ? edn_read_events : edn_read_lines)(in, t, result, e);
     if (in->events.clock == EVENTS_TIMES) result->order_lost = in->events.order_lost;
     if (rc == 0 && !events_finish(&in->events, in->keyed))

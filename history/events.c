@@ -11,15 +11,23 @@
 
 const char *const events_type_names[4] = {"invoke", "ok", "fail", "info"};
 
-void events_start(struct events *ev, struct history *h, enum events_clock clock) {
+void events_start(struct events *ev, struct history *h, const struct import_options *o, enum events_clock clock) {
     memset(ev, 0, sizeof *ev);
     ev->json.h = ev->h = h;
-    ev->clock = clock;
     ev->nameless = UINT32_MAX;
+    ev->record = NO_STRING;
     history_clear(h);
+
+    h->origin = xcalloc(1, sizeof *h->origin);
+    if (o->fields) h->origin->fields = *o->fields;
+    const struct field_map *m = &h->origin->fields;
+    ev->clock = !field_map_has(m, RULE_ORDER)           ? clock
+                : field_map_says(m, RULE_ORDER, "time") ? EVENTS_TIMES
+                                                        : EVENTS_ORDER;
 }
 
 void events_free(struct events *ev) {
+    rewriter_free(ev->rewriter);
     json_free(&ev->json);
     free(ev->dense);
     free(ev->rest);
@@ -140,6 +148,11 @@ bool events_takes_argument(const struct history *h, uint16_t f) {
     return false;
 }
 
+bool events_is_late_argument(const struct history *h, uint16_t f, struct value v) {
+    if (f == OP_CAS) return v.kind == VALUE_LIST;
+    return f >= OP_CUSTOM ? events_takes_argument(h, f) : !operation_answers(f) && f != OP_DELETE;
+}
+
 static struct process_state *new_state_of(struct events *ev, uint32_t process) {
     if (process < PROCESSES_DENSE_MAX) {
         uint32_t old = ev->dense_count, count = old ? old : PROCESSES_DENSE_FIRST;
@@ -203,7 +216,7 @@ bool events_nameless_process(struct events *ev, enum event_type type, uint32_t *
         if (ev->nameless != UINT32_MAX)
             return json_fail(&ev->json,
                              "this event has no process, and the operation in line %llu, which also has none, is still "
-                             "open; give each event a process",
+                             "open; name the field of the client with --field process=NAME",
                              (unsigned long long)state_of(ev, ev->nameless)->line);
         ev->nameless = ev->process_next++;
     }
@@ -216,11 +229,23 @@ bool events_is_open(struct events *ev, uint32_t process) {
     return state_of(ev, process)->doing == PROCESS_OPEN;
 }
 
+bool events_open_function(struct events *ev, uint32_t process, struct bytes *f) {
+    if (!events_is_open(ev, process)) return false;
+    *f = bytes_str(history_function_name(ev->h, ev->h->f[state_of(ev, process)->op]));
+    return true;
+}
+
+static uint32_t line_of(const struct events *ev) {
+    return ev->line < UINT32_MAX ? (uint32_t)ev->line : UINT32_MAX;
+}
+
 static bool time_in_order(struct events *ev, bool given, uint64_t *time_ns) {
     bool first = ev->times == TIMES_UNDECIDED;
     if (ev->times != TIMES_SCALED) ev->times = TIMES_GIVEN;
     if (!first && ev->time_ns >= UINT64_MAX - 2) return json_fail(&ev->json, "the time is too large");
     uint64_t least_ns = first ? 0 : ev->time_ns + 1;
+    if (given && *time_ns < ev->written_ns && !ev->h->origin->disorder_line) ev->h->origin->disorder_line = line_of(ev);
+    if (given) ev->written_ns = *time_ns;
     if (!given || *time_ns < least_ns) *time_ns = least_ns;
     if (*time_ns == UINT64_MAX) return json_fail(&ev->json, "the time is too large");
     ev->time_ns = *time_ns;
@@ -248,6 +273,7 @@ static void scale_times(struct events *ev) {
         if (h->faults[i].end_ns != UINT64_MAX) h->faults[i].end_ns *= unit_ns;
     }
     ev->time_ns *= unit_ns;
+    ev->written_ns *= unit_ns;
     ev->completion_ns *= unit_ns;
 }
 
@@ -282,8 +308,11 @@ bool events_other_time(struct events *ev, bool given, uint64_t *time_ns) {
     if (!given) *time_ns = ev->time_ns + 1;
     if (*time_ns == UINT64_MAX) return json_fail(&ev->json, "\"time\" is too large");
     if (*time_ns < ev->time_ns)
-        return json_fail(&ev->json, "time decreases to %llu, after %llu in line %llu", (unsigned long long)*time_ns,
-                         (unsigned long long)ev->time_ns, (unsigned long long)ev->time_line);
+        return json_fail(&ev->json,
+                         "time decreases to %llu, after %llu in line %llu; use --field order=time if all clients had "
+                         "one clock, or --field order=line if the lines are in the order of the events",
+                         (unsigned long long)*time_ns, (unsigned long long)ev->time_ns,
+                         (unsigned long long)ev->time_line);
     ev->time_ns = *time_ns;
     ev->time_line = ev->line;
     return true;
@@ -349,6 +378,9 @@ bool events_invoke(struct events *ev, const struct event *event, uint32_t *op) {
     uint32_t process = state->continues_as ? state->continues_as : event->process;
     *op = history_invoke(h, event->time_ns, event->intended_ns, process, event->node, f, key, event->value);
     h->final_phase[*op] = event->final_phase;
+    ARRAY_ROOM(h->origin->ops, *op, h->origin->capacity);
+    h->origin->ops[*op] = (struct op_origin){
+        .line = line_of(ev), .record = ev->record, .end_record = NO_STRING, .has_argument = event->has_value};
     *state =
         (struct process_state){.op = *op, .continues_as = state->continues_as, .doing = PROCESS_OPEN, .line = ev->line};
     bool other = ev->completed && ev->completion_ns == event->time_ns;
@@ -356,15 +388,17 @@ bool events_invoke(struct events *ev, const struct event *event, uint32_t *op) {
     return true;
 }
 
-/* When an operation began that ended without an invocation is not known: at the start, as far as anybody can say. */
+/* An operation that ended without an invocation may have begun at any time, so it gets time 0 and a process of its own.
+ * The rule start=end gives the other extreme. */
 static bool invoke_unseen(struct events *ev, struct event *event, uint32_t *op) {
     uint32_t unseen = ev->unseen;
-    event->process = ev->process_next++;
+    bool is_instant = field_map_says(&ev->h->origin->fields, RULE_START, "end");
+    if (!is_instant) event->process = ev->process_next++;
     struct event begin = *event;
     begin.type = EVENT_INVOKE;
     begin.node = NODE_NONE;
     begin.final_phase = false;
-    begin.time_ns = begin.intended_ns = 0;
+    begin.time_ns = begin.intended_ns = is_instant ? event->time_ns : 0;
     ev->unseen = 0; /* it is no invocation that was seen */
     if (!events_invoke(ev, &begin, op)) return false;
     ev->unseen = unseen + 1;
@@ -401,6 +435,12 @@ void events_complete(struct events *ev, const struct event *event, uint32_t op, 
     static const enum op_status statuses[] = {[EVENT_OK] = OP_OK, [EVENT_FAIL] = OP_FAIL, [EVENT_INFO] = OP_INFO};
     struct process_state *state = state_of(ev, event->process);
     history_complete(ev->h, op, event->time_ns, statuses[event->type], result, error);
+    struct op_origin *origin = &ev->h->origin->ops[op];
+    origin->end_line = line_of(ev);
+    origin->end_record = ev->record;
+    origin->status = (uint8_t)statuses[event->type];
+    origin->has_value = event->has_value;
+    origin->has_result = event->has_result;
     state->doing = event->type == EVENT_INFO ? PROCESS_RETIRED : PROCESS_IDLE;
     state->line = ev->line;
     bool tie = ev->completed && ev->completion_ns == event->time_ns;

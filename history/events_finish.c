@@ -1,101 +1,6 @@
-/* Decides what only the whole file shows (events_finish): whether the values contain keys, and what the argument of
- * an operation was if only its completion has one.
- *
- * An ok event may also have a different value than its invocation. For knossos and Jepsen it replaces the argument:
- * {:invoke :write 5} {:ok :write 6} wrote 6. But people also record the system's reply there, such as the new length
- * of a list. The reads decide: if they return the values of the invocations, the ok values are replies. */
+/* Decides what only the whole file shows (events_finish): whether the values contain keys or versions, and which
+ * comparisons have failed. */
 #include "history/import_internal.h"
-
-static bool is_boolean(const struct history *h, struct value v) {
-    return history_value_is(h, v, "true") || history_value_is(h, v, "false");
-}
-
-enum meaning { MEANS_ARGUMENT, MEANS_REPLY, MEANS_EITHER /* the reads decide */ };
-
-static enum meaning meaning_of(const struct history *h, uint32_t op) {
-    struct value completed = h->result[op], argument = h->argument[op];
-    if (h->f[op] == OP_DELETE || (h->f[op] == OP_CAS && completed.kind != VALUE_LIST)) return MEANS_REPLY;
-    if (argument.kind == VALUE_NIL) return MEANS_ARGUMENT;
-    if (completed.kind != argument.kind || is_boolean(h, completed) != is_boolean(h, argument)) return MEANS_REPLY;
-    return completed.kind == VALUE_LIST ? MEANS_ARGUMENT : MEANS_EITHER;
-}
-
-static uint64_t hash_of(struct value v) { /* of an integer or a string */
-    return hash_u64((v.kind == VALUE_INT ? (uint64_t)v.integer : v.string) * 2 + (v.kind == VALUE_INT));
-}
-
-static void collect_values(const struct history *h, struct value v, struct map64 *read) {
-    bool fresh;
-    for (uint32_t i = 0; v.kind == VALUE_LIST && i < v.size; i++) collect_values(h, h->pool[v.first + i], read);
-    if (value_is_scalar(v)) map64_put(read, hash_of(v), &fresh);
-}
-
-/* Returns whether reads returned more arguments than ok values of this function. A single match of a number
- * could be a coincidence. */
-static bool arguments_were_read(const struct history *h, uint16_t f, const uint32_t *ops, size_t count,
-                                const struct map64 *read) {
-    size_t arguments = 0, completed = 0, needed = 2;
-    for (size_t i = 0; i < count; i++) {
-        if (h->f[ops[i]] != f || meaning_of(h, ops[i]) != MEANS_EITHER) continue;
-        if (h->argument[ops[i]].kind == VALUE_STRING) needed = 1;
-        arguments += map64_get(read, hash_of(h->argument[ops[i]])) != NULL;
-        completed += map64_get(read, hash_of(h->result[ops[i]])) != NULL;
-    }
-    return arguments >= needed && arguments > completed;
-}
-
-/* For counters: returns whether the reads are closer to the sum of the arguments than to that of the ok values. */
-static bool arguments_were_summed(const struct history *h) {
-    struct map64 highest = {0}; /* by key */
-    double arguments = 0, completed = 0, read = 0;
-    bool lists = false, fresh;
-    for (uint32_t op = 0; op < h->count; op++) {
-        struct value result = h->result[op];
-        if (h->status[op] != OP_OK) continue;
-        if (h->f[op] == OP_ADD && h->argument[op].kind == VALUE_INT) {
-            arguments += (double)h->argument[op].integer;
-            completed += (double)(result.kind == VALUE_INT ? result.integer : h->argument[op].integer);
-        }
-        lists |= h->f[op] == OP_READ && result.kind == VALUE_LIST;
-        if (h->f[op] != OP_READ || result.kind != VALUE_INT) continue;
-        uint64_t *most = map64_put(&highest, h->key[op], &fresh);
-        if (!fresh && result.integer <= (int64_t)*most) continue;
-        read += (double)result.integer - (fresh ? 0 : (double)(int64_t)*most);
-        *most = (uint64_t)result.integer;
-    }
-    map64_free(&highest);
-    return !lists && __builtin_fabs(arguments - read) < __builtin_fabs(completed - read);
-}
-
-static void resolve_changed_values(struct history *h, const uint32_t *ops, size_t count) {
-    struct map64 read = {0};
-    uint8_t is_reply[OP_CUSTOM + 256] = {0}; /* by function: 0 not known yet, 1 yes, 2 no */
-    for (uint32_t op = 0; op < h->count; op++) {
-        bool answers = operation_answers(h->f[op]) && (h->f[op] < OP_CUSTOM || !events_takes_argument(h, h->f[op]));
-        if (answers && h->status[op] == OP_OK) collect_values(h, h->result[op], &read);
-    }
-    for (size_t i = 0; i < count; i++) {
-        uint16_t f = h->f[ops[i]];
-        if (is_reply[f]) continue;
-        bool yes =
-            arguments_were_read(h, f, ops, count, &read) || (f == OP_ADD && count > 1 && arguments_were_summed(h));
-        is_reply[f] = yes ? 1 : 2;
-        if (yes)
-            history_caveat(h, "the values in the ok events of %.40s were taken as replies, not as arguments",
-                           history_function_name(h, f));
-    }
-    for (size_t i = 0; i < count; i++) {
-        uint32_t op = ops[i];
-        enum meaning meaning = meaning_of(h, op);
-        if (meaning == MEANS_ARGUMENT || (meaning == MEANS_EITHER && is_reply[h->f[op]] == 2)) {
-            if (!h->overridden) h->overridden = xcalloc(h->count, sizeof *h->overridden);
-            if (meaning == MEANS_EITHER) h->overridden[op] = h->argument[op];
-            h->argument[op] = h->result[op];
-            if (h->f[op] < OP_CUSTOM) h->result[op] = VALUE_OF_NIL;
-        }
-    }
-    map64_free(&read);
-}
 
 /* [[:append 1 2] [:r 1 nil]] */
 bool events_is_transaction(const struct history *h, struct value v) {
@@ -286,22 +191,51 @@ void events_number_processes(const struct events *ev, struct import_result *resu
     result->renumbered = history_list(h, (const void *)ev->added_names.data, ev->added_processes);
 }
 
+/* Returns whether a cas says by its answer that it did not match. That is the case if it answers false,
+ * unless it expected false. Under the rule found=, its answer is instead the value that it found. */
+static bool cas_has_failed(const struct history *h, uint32_t op, bool answers_are_found) {
+    struct value pair = h->argument[op], answer = h->result[op];
+    bool is_pair = pair.kind == VALUE_LIST && pair.size == 2;
+    if (is_pair && history_value_equal(h, answer, h->pool[pair.first])) return false;
+    if (!answers_are_found) return history_value_is(h, answer, "false");
+    return is_pair && h->origin->ops[op].has_result && !history_value_equal(h, answer, pair);
+}
+
+static void fail_refused_cas(struct history *h) {
+    bool answers_are_found = h->origin && field_map_names(&h->origin->fields, RULE_FOUND), any = false;
+    for (uint32_t op = 0; op < h->count; op++) {
+        bool has_ended = h->status[op] == OP_OK || h->status[op] == OP_FAIL;
+        if (h->f[op] != OP_CAS || !has_ended || !cas_has_failed(h, op, answers_are_found)) continue;
+        any |= h->status[op] == OP_OK;
+        h->status[op] = OP_FAIL;
+        if (!answers_are_found) h->result[op] = VALUE_OF_NIL;
+    }
+    if (any && !answers_are_found)
+        history_caveat(h, "a cas that ends ok with the answer false was taken to have failed");
+}
+
+/* Notes what the import has supplied or left out. */
+static void finish_origin(struct events *ev) {
+    struct origin *origin = ev->h->origin;
+    origin->known_tool |= ev->has_index;
+    origin->lacks_starts |= ev->unseen_ended && !field_map_says(&origin->fields, RULE_START, "end");
+    if (ev->unseen_ended && origin->lacks_starts)
+        history_caveat(ev->h,
+                       "the file has no invocations, so each operation may have begun at any time before its end");
+    line_name_ignored_fields(ev);
+}
+
 bool events_finish(struct events *ev, bool keyed) {
     struct history *h = ev->h;
     if (ev->records.size && !records_import(ev)) return false;
-    if (ev->unseen_ended)
-        history_caveat(h, "the file has no invocations, so each operation may have begun at any time before its end");
     h->untimed |= ev->marked_untimed;
-    line_name_ignored_fields(ev);
+    if (h->origin) finish_origin(ev);
     if ((keyed || values_are_keyed(h)) && !split_values(ev)) return false;
     if (ev->changed_values.size)
         resolve_changed_values(h, (const uint32_t *)(const void *)ev->changed_values.data,
                                ev->changed_values.size / sizeof(uint32_t));
+    fail_refused_cas(h);
     for (uint32_t op = 0; op < h->count; op++) {
-        if (h->f[op] == OP_CAS && h->status[op] == OP_OK && history_value_is(h, h->result[op], "false")) {
-            h->status[op] = OP_FAIL; /* the cas did not match */
-            h->result[op] = VALUE_OF_NIL;
-        }
         if (h->f[op] == OP_TXN) {
             drop_colons(h, h->argument[op]);
             drop_colons(h, h->result[op]);

@@ -158,6 +158,8 @@ static uint32_t already_written(struct exporter *x, uint32_t op) {
 static bool value_is_result(const struct history *h, uint32_t op) {
     uint16_t f = h->f[op];
     if (h->status[op] != OP_OK || !operation_answers(f)) return false;
+    bool is_no_echo = h->origin && h->origin->ops[op].has_result && h->argument[op].kind != VALUE_NIL;
+    if (f >= OP_CUSTOM && is_no_echo && history_value_equal(h, h->argument[op], h->result[op])) return false;
     if (f < OP_CUSTOM || !events_takes_argument(h, f)) return true;
     return h->result[op].kind == VALUE_NIL || history_value_equal(h, h->argument[op], h->result[op]);
 }

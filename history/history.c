@@ -7,6 +7,7 @@
 
 #include <ctype.h>
 
+#include "history/origin.h"
 #include "history/syntax_internal.h"
 
 #define CAPACITY_FIRST 1024u
@@ -107,8 +108,15 @@ void history_caveat(struct history *h, const char *format, ...) {
     free(clause);
 }
 
+void history_forget_origin(struct history *h) {
+    if (h->origin) free(h->origin->ops);
+    free(h->origin);
+    h->origin = NULL;
+}
+
 void history_free(struct history *h) {
     if (!h) return;
+    history_forget_origin(h);
     free(h->caveats);
     void *const owned[] = {h->columns, h->overridden, h->pool,  h->strings.texts, h->faults,
                            h->samples, h->moments,    h->tries, h->unsent};
@@ -124,6 +132,7 @@ void history_clear(struct history *h) {
     h->caveats = NULL;
     free(h->overridden);
     h->overridden = NULL;
+    history_forget_origin(h);
     h->count = h->pool_count = h->custom_count = h->faults_count = h->samples_count = h->moments_count = 0;
     h->tries_count = h->unsent_count = h->loops = 0;
     h->untimed = h->open_loop = h->faults_revised = false;

@@ -152,6 +152,7 @@ struct history {
     bool untimed;                      /* the file had no times, so these give only the order of events */
     bool open_loop;                    /* the stored run had a rate; used only if `loops` is 0 */
     struct value *overridden;          /* NULL, or of an import: the argument that the ok value replaced, or nil */
+    struct origin *origin;             /* NULL, or of an import from JSON, EDN or a log (origin.h) */
     uint64_t file_unit_ns;             /* the unit that was guessed for times with fractions; otherwise 0 */
     void *columns;                     /* one allocation for all columns */
 

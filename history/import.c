@@ -1,10 +1,6 @@
 /* Histories of any format (import.h): looks at how a file begins, and hands it to the reader of that format. */
 #include "history/import.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include "history/import_internal.h"
 
 static const char *const names[FORMATS] = {
@@ -123,22 +119,35 @@ static struct bytes beginning(const struct text *t) {
     return bytes_of(t->at, size < TEXT_LOOK_BYTES ? size : TEXT_LOOK_BYTES);
 }
 
-static int read_text(struct text *t, enum history_format format, struct history *h, struct import_result *result,
-                     struct error *e) {
+/* Whether the map does more than say what the values mean. */
+static bool names_fields(const struct field_map *m) {
+    for (const struct field_rule *rule = m->rules; rule < m->rules + m->count; rule++) {
+        bool is_meaning = rule->role == RULE_TOTAL && strcmp(rule->source, "value") == 0;
+        if ((field_rule_is_path(rule) && !is_meaning) || *rule->operation || rule->role >= RULE_INVOKE) return true;
+    }
+    return false;
+}
+
+int import_text(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
+                struct error *e) {
+    enum history_format format = o->format;
     struct import_result unused;
     if (!result) result = &unused;
     *result = (struct import_result){.format = format};
     if (text_start(t, e)) return -1;
     if (t->source && t->whole && text_is_blank(bytes_of(t->at, (size_t)(t->end - t->at))))
         return error_set(e, "%s is empty", t->name);
-    if (format == FORMAT_GUESS && is_from_etcd_report(beginning(t)) && !contains(beginning(t), "\"Type\":"))
+    bool is_mapped = o->fields && o->fields->count;
+    bool is_of_porcupine = format == FORMAT_GUESS && !is_mapped && is_from_etcd_report(beginning(t));
+    if (is_of_porcupine && !contains(beginning(t), "\"Type\":"))
         return error_set(e,
                          "%s: these are operations of porcupine, and only their own model knows what Input and Output "
-                         "mean. Convert them, with your names for the fields: jq -c '.[] | {process: .ClientId, type: "
-                         "\"ok\", f: .Input.Op, key: .Input.Key, value: .Input.Value, result: .Output.Value, start: "
-                         ".Call, end: .Return}'",
+                         "mean. Name the fields, for example with --field process=ClientId --field ok=null --field "
+                         "start=Call --field end=Return --field f=Input.Op --field key=Input.Key --field "
+                         "value=Input.Value --field result=Output.Value. If the list is inside an object, extract it "
+                         "first, for example with jq",
                          t->name);
-    if (format == FORMAT_ETCD_REPORT || (format == FORMAT_GUESS && is_from_etcd_report(beginning(t))))
+    if (format == FORMAT_ETCD_REPORT || is_of_porcupine)
         return error_set(e, "%s: a report of etcd's robustness tests is a folder; name the one that holds client-1",
                          t->name);
     skip_title(t, t->at + beginning(t).size);
@@ -147,7 +156,11 @@ static int read_text(struct text *t, enum history_format format, struct history 
     if (format == FORMAT_GUESS && result->format == FORMAT_JSONL && first < t->end && !memchr("{[/`~", *first, 5))
         return error_set(e, "%s:%llu: this line is not an event in JSON, in EDN or as in Jepsen's history.txt", t->name,
                          (unsigned long long)(t->title_lines + text_newlines(t->at, first) + 1));
-    int rc = result->format == FORMAT_JSONL ? jsonl_read(t, h, result, e) : edn_read(t, h, result, e);
+    if (is_mapped && names_fields(o->fields) &&
+        (result->format == FORMAT_JEPSEN_TXT || result->format == FORMAT_PORCUPINE_ETCD))
+        return error_set(e, "%s: --field applies only to JSON and EDN, since the columns of this file have no names",
+                         t->name);
+    int rc = result->format == FORMAT_JSONL ? jsonl_read(t, o, h, result, e) : edn_read(t, o, h, result, e);
     if (rc == 0 && result->cut_short) history_caveat(h, "the last line is incomplete and was ignored");
     if (rc == 0 && t->title_lines)
         history_caveat(h, "the text before line %llu was ignored", (unsigned long long)t->title_lines + 1);
@@ -156,28 +169,16 @@ static int read_text(struct text *t, enum history_format format, struct history 
 
 int history_import(struct bytes text, const char *name, enum history_format format, struct history *h,
                    struct import_result *result, struct error *e) {
-    static const uint8_t nothing[1];
-    const uint8_t *data = text.size ? text.data : nothing;
-    struct text t = {.at = data, .end = data + text.size, .whole = true, .name = name};
-    int rc = read_text(&t, format, h, result, e);
+    struct text t = text_in_memory(text, name);
+    int rc = import_text(&t, &(struct import_options){format}, h, result, e);
     text_free(&t);
     return rc;
 }
 
 int history_import_file(const char *path, enum history_format format, struct history *h, struct import_result *result,
                         struct error *e) {
-    bool standard_input = strcmp(path, "-") == 0;
-    if (!standard_input && history_is_etcd_report(path)) return etcd_report_read(path, h, result, e);
-    int fd = standard_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) return error_set(e, "cannot open %s: %s", path, strerror(errno));
-    struct text t = {.name = standard_input ? "standard input" : path, .slack = TEXT_SLACK_BYTES};
-    struct stat about;
-    if (fstat(fd, &about) == 0 && S_ISREG(about.st_mode) && about.st_size > 0) t.size_bytes = (uint64_t)about.st_size;
-    t.source = source_of_file(fd, t.name);
-    buffer_reserve(&t.buffer, TEXT_PIECE_BYTES);
-    t.at = t.end = t.buffer.data;
-    int rc = read_text(&t, format, h, result, e);
-    text_free(&t);
-    if (!standard_input) close(fd);
+    struct history_file *f = history_file_at(path);
+    int rc = history_file_import(f, &(struct import_options){format}, h, result, e);
+    history_file_free(f);
     return rc;
 }

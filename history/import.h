@@ -18,6 +18,7 @@
 
 #include <stdio.h>
 
+#include "history/field_map.h"
 #include "history/history.h"
 
 enum history_format {
@@ -50,6 +51,23 @@ int history_import(struct bytes text, const char *name, enum history_format form
                    struct import_result *result, struct error *e);
 int history_import_file(const char *path, enum history_format format, struct history *h, struct import_result *result,
                         struct error *e);
+
+struct import_options {
+    enum history_format format;
+    const struct field_map *fields; /* may be NULL */
+    bool keeps_records;             /* the history gets the text of each record (origin.h); only of JSON and EDN */
+};
+
+/* A history file that can be imported several times, also if it is a pipe. */
+struct history_file;
+struct history_file *history_file_at(const char *path);
+struct history_file *history_file_of(struct bytes text, const char *name); /* copies the text */
+void history_file_free(struct history_file *f);                            /* f may be NULL */
+int history_file_import(struct history_file *f, const struct import_options *o, struct history *h,
+                        struct import_result *result, struct error *e);
+/* Sets texts[i] to the beginning of the record that starts in lines[i], or to NULL if the file cannot be read again.
+ * The lines must ascend. The caller frees the texts. */
+void history_file_quote(struct history_file *f, const uint32_t *lines, size_t count, char **texts);
 
 bool history_is_etcd_report(const char *folder);
 

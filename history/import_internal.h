@@ -1,13 +1,15 @@
 /* What the readers of all formats share. An import has three stages:
  * - `struct text` reads the file in pieces.
  * - The reader of the format parses one event into a `struct line`. The common fields are decoded, and the others are
- *   kept as raw text. Typical JSON lines take a fast path.
+ *   kept as raw text. Typical JSON lines take a fast path. With a field map, `struct rewriter` first renames
+ *   the fields.
  * - `struct events` turns the events into a history, and checks each against the earlier events of its process. */
 #pragma once
 
 #include <sys/types.h>
 
 #include "history/import.h"
+#include "history/origin.h"
 #include "history/syntax_internal.h"
 
 #define TEXT_SLACK_BYTES ((size_t)16)  /* readable bytes after the end of a file's text; none for a text in memory */
@@ -17,7 +19,7 @@
 
 /* A stream of bytes: a file, or a decompressor or decoder on top of another source. */
 struct source;
-struct source *source_of_file(int fd, const char *name);
+struct source *source_of_file(int fd, FILE *copy, const char *name); /* `copy` may be NULL */
 
 /* A file that is read in pieces. The bytes from `at` to `end` are read but not consumed; text_more may move them. */
 struct text {
@@ -32,6 +34,7 @@ struct text {
     struct buffer buffer;
 };
 
+struct text text_in_memory(struct bytes text, const char *name);
 int text_start(struct text *t, struct error *e); /* reads the first piece, unpacks and decodes if need be */
 void text_free(struct text *t);
 /* Reads more text. Returns 1, 0 at the end of the file, or -1 with e set. */
@@ -46,9 +49,14 @@ bool text_is_event(struct bytes line); /* 3 :invoke :write 4, as in Jepsen's his
 /* Reserves room for operations and lists, extrapolating from the first piece to the size of the file. */
 void text_reserve(const struct text *t, struct history *h);
 
+/* Detects the format, and calls its reader. */
+int import_text(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
+                struct error *e);
 /* The readers of JSON lines and of all other formats. They clear h, and fill `result` except for its format. */
-int jsonl_read(struct text *t, struct history *h, struct import_result *result, struct error *e);
-int edn_read(struct text *t, struct history *h, struct import_result *result, struct error *e);
+int jsonl_read(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
+               struct error *e);
+int edn_read(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
+             struct error *e);
 int etcd_report_read(const char *folder, struct history *h, struct import_result *result, struct error *e);
 
 enum event_type { EVENT_INVOKE, EVENT_OK, EVENT_FAIL, EVENT_INFO };
@@ -61,6 +69,7 @@ struct event { /* of a client; borrows its texts */
     uint64_t time_ns, intended_ns; /* intended_ns, node and final_phase: of an invocation */
     uint8_t node;
     bool final_phase;
+    bool has_value, has_result; /* it has these fields, even if they are null */
 };
 
 /* How a file's times are used. With EVENTS_TIMES they must not decrease, and equal times are concurrent. With
@@ -87,8 +96,11 @@ struct events {
     struct edn_kinds *kinds; /* of a file in EDN (syntax_internal.h); NULL: it is in JSON */
     struct json json;        /* the scanner; json.why holds the error */
     struct history *h;
-    uint64_t line; /* the current event's line: for messages, and as its time if the file has none */
+    uint64_t line;             /* the current event's line: for messages, and as its time if the file has none */
+    uint32_t record;           /* the current event's text, as in struct op_origin */
+    struct rewriter *rewriter; /* NULL: the file is read as it is */
     enum events_clock clock;
+    bool has_index;
     bool index_ahead; /* a later event seems to have an index, so a time may decrease before it */
 
     struct process_state *dense; /* by process number, below a limit; a number above it has an index into `rest` */
@@ -121,6 +133,7 @@ struct events {
     enum { KEYS_UNDECIDED, KEYS_STRINGS, KEYS_NUMBERS, KEYS_MIXED } keys;
     struct map64 key_is_number;       /* KEYS_MIXED: intern id -> 1 or 0, for those that could be taken for a number */
     uint64_t time_ns, time_line;      /* the last event's */
+    uint64_t written_ns;              /* EVENTS_ORDER: the last time as the file has it */
     uint64_t completion_ns;           /* the time of the last completion */
     uint32_t completion_process;      /* its process */
     bool completed, completed_by_two; /* there was a completion; another process had one at that time */
@@ -128,8 +141,18 @@ struct events {
 };
 
 /* Clears the history. */
-void events_start(struct events *ev, struct history *h, enum events_clock clock);
+void events_start(struct events *ev, struct history *h, const struct import_options *o, enum events_clock clock);
 void events_free(struct events *ev);
+
+/* Rewrites records with a field map (field_rewrite.c). `import` gets the rewritten text in the scanner of `ev`. */
+typedef bool record_importer(void *importer);
+/* Returns NULL if the options need no rewriter. */
+struct rewriter *rewriter_new(struct events *ev, const struct import_options *o, record_importer *import,
+                              void *importer);
+bool rewriter_take(struct rewriter *w, struct events *ev, struct bytes raw);
+/* Call it after the last record. w may be NULL, here and below. */
+int rewriter_finish(struct rewriter *w, struct events *ev, const char *name, struct error *e);
+void rewriter_free(struct rewriter *w);
 
 bool events_other_time(struct events *ev, bool given, uint64_t *time_ns); /* private to events_time */
 /* Checks the current event's time, *time_ns. If it is not `given`, assigns one. */
@@ -155,6 +178,9 @@ static inline bool events_takes_argument_cached(struct events *ev, uint16_t f) {
  * too. */
 bool events_is_log_answer(const struct history *h, struct value v);
 
+/* Whether the value of a fail or an info is the argument that the invocation lacked. */
+bool events_is_late_argument(const struct history *h, uint16_t f, struct value v);
+
 /* Returns the result that a completion carries. pool_count is the size of the pool before the event was parsed. */
 static inline struct value events_result(struct events *ev, const struct event *event, uint32_t op,
                                          uint32_t pool_count) {
@@ -164,6 +190,10 @@ static inline struct value events_result(struct events *ev, const struct event *
     if (ok && operation_answers(f) && (f < OP_CUSTOM || !events_takes_argument_cached(ev, f))) return event->value;
     bool same = event->value.kind == VALUE_NIL || history_value_equal(h, event->value, h->argument[op]);
     if (ok && !same) buffer_append(&ev->changed_values, &op, sizeof op);
+    if (!ok && !same && h->argument[op].kind == VALUE_NIL && events_is_late_argument(h, f, event->value)) {
+        h->argument[op] = event->value;
+        return VALUE_OF_NIL;
+    }
     if (ok && (!same || f >= OP_CUSTOM)) return event->value;
     if (!same && events_is_log_answer(h, event->value)) return event->value;
     if (!ev->unseen) h->pool_count = pool_count; /* drops the copy of the argument */
@@ -188,6 +218,8 @@ bool events_type(struct bytes name, enum event_type *out);
 bool events_named_process(struct events *ev, struct bytes name, uint32_t *out);
 /* Chooses the process of an event that has none. A completion belongs to the preceding invocation without a process. */
 bool events_nameless_process(struct events *ev, enum event_type type, uint32_t *out);
+/* Sets *f to the function of the operation that this process has open, if there is one. */
+bool events_open_function(struct events *ev, uint32_t process, struct bytes *f);
 bool events_is_open(struct events *ev, uint32_t process);
 /* Whether an invocation was seen. From then on, an info of a process that has nothing open is a remark. */
 static inline bool events_began(const struct events *ev) {
@@ -204,6 +236,8 @@ void events_complete(struct events *ev, const struct event *event, uint32_t op, 
 bool events_finish(struct events *ev, bool keyed);
 /* Gives the added processes their final numbers, after those that are numbers in the file. */
 void events_number_processes(const struct events *ev, struct import_result *result);
+/* Decides whether the ok values of these operations, which differ from the invoked ones, are arguments or replies. */
+void resolve_changed_values(struct history *h, const uint32_t *ops, size_t count);
 bool events_is_transaction(const struct history *h, struct value v); /* [[:append 1 2] [:r 1 nil]] */
 
 /* Starts or stops a fault if the event has a name such as start-partition or kill. Returns whether it has. */
@@ -274,11 +308,17 @@ extern const struct bytes line_field_names[FIELD_COUNT + 1];
 /* Returns FIELD_COUNT for "index", and for a field that is ignored. */
 enum field line_field_of(struct events *ev, struct bytes name);
 void line_name_ignored_fields(struct events *ev); /* adds a caveat, after the last event */
+/* Fails with a message that the field is missing, and how to name another. */
+bool line_lacks(struct events *ev, enum field field);
+bool line_refuse_type(struct events *ev, struct bytes word); /* the same for an unknown type */
 
 /* Whether the line is a whole operation (records.c). Beside invocations or a time, "start" means something else. */
 static inline bool line_is_record(const struct events *ev, const struct line *l) {
     return line_has(l, FIELD_START) && !line_has(l, FIELD_TIME) && l->event.type != EVENT_INVOKE && !events_began(ev);
 }
+/* Before any invocation, an info may be a note, or an operation in a file that has only completions. `has_data`: its
+ * value is a number or a list. */
+bool line_looks_like_operation(const struct line *l, struct bytes f, bool has_data);
 bool records_add(struct events *ev, const struct line *l);
 bool records_import(struct events *ev); /* needs at least one record */
 

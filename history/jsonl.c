@@ -25,11 +25,19 @@ static bool read_process(struct events *ev, struct line *l) {
     return true;
 }
 
-static bool read_type(struct json *j, struct line *l) {
+static bool read_type(struct events *ev, struct line *l) {
+    struct json *j = &ev->json;
     struct bytes text;
-    if (!json_string_token(j, &text)) return false;
-    if (events_type(text, &l->event.type)) return true;
-    return json_fail(j, "type must be \"invoke\", \"ok\", \"fail\" or \"info\"");
+    json_space(j);
+    if (!(j->at < j->end && *j->at == '"' ? json_string_token(j, &text) : json_skip(j, &text))) return false;
+    return events_type(text, &l->event.type) || line_refuse_type(ev, text);
+}
+
+/* Programs often number their operations. */
+static bool read_function(struct json *j, struct line *l) {
+    json_space(j);
+    return j->at < j->end && *j->at >= '0' && *j->at <= '9' ? json_skip(j, &l->event.f)
+                                                            : json_string_token(j, &l->event.f);
 }
 
 static bool read_key(struct json *j, struct line *l) {
@@ -64,7 +72,9 @@ static bool read_time(struct events *ev, uint64_t *out) {
     if (!(quoted ? json_string_token(j, &text) : json_skip(j, &text))) return false;
     if (quoted && decimal_date(text, out)) return true;
     if (!decimal_of(text, &d))
-        return json_fail(j, "the time must be a number: nanoseconds, or seconds with a fraction");
+        return json_fail(
+            j,
+            "the time must be a number: nanoseconds, or seconds with a fraction; to ignore it, use --field time=none");
     if (d.negative && d.digits) return json_fail(j, "a negative number");
     return decimal_magnitude(&d, out) || events_decimal_time(ev, &d, out);
 }
@@ -77,8 +87,8 @@ static bool read_field(struct events *ev, struct line *l, enum field field) {
     l->seen |= 1u << field;
     switch (field) {
     case FIELD_PROCESS: return read_process(ev, l);
-    case FIELD_TYPE: return read_type(j, l);
-    case FIELD_F: return json_string_token(j, &l->event.f);
+    case FIELD_TYPE: return read_type(ev, l);
+    case FIELD_F: return read_function(j, l);
     case FIELD_KEY: return read_key(j, l);
     case FIELD_VALUE: return json_value(j, &l->event.value);
     case FIELD_TIME: return read_time(ev, &l->event.time_ns);
@@ -99,7 +109,7 @@ static bool read_line(struct events *ev, struct line *l) {
         enum field field = line_field_of(ev, name);
         uint32_t already = l->seen;
         if (read_field(ev, l, field)) continue;
-        if (!j->ran_out && field < FIELD_COUNT && !(already >> field & 1)) {
+        if (!j->ran_out && field < FIELD_COUNT && field != FIELD_TYPE && !(already >> field & 1)) {
             struct error why = j->why;
             json_fail(j, "\"%s\": %s", (const char *)line_field_names[field].data, why.text);
         }
@@ -144,21 +154,30 @@ static int line_error(const struct events *ev, const struct text *t, uint64_t li
     return error_set(e, "%s:%llu: %s", t->name, (unsigned long long)line, ev->json.why.text);
 }
 
+static bool import_rewritten(void *events) {
+    struct events *ev = events;
+    uint32_t pool_count = ev->h->pool_count;
+    struct line l;
+    return read_line(ev, &l) && line_import_json(ev, &l, pool_count);
+}
+
 /* Imports one object, which may span lines. Returns 1, 0 if the file ends inside it, or -1. */
 static int import_object(struct events *ev, struct text *t, struct error *e) {
     struct json *j = &ev->json;
     uint32_t pool_count = ev->h->pool_count;
+    struct bytes raw = {0};
     struct line l;
     for (;;) {
         json_start(j, bytes_of(t->at, (size_t)(t->end - t->at)));
-        if (read_line(ev, &l)) break;
+        if (ev->rewriter ? json_skip(j, &raw) : read_line(ev, &l)) break;
         ev->h->pool_count = pool_count;
         if (!j->ran_out) return line_error(ev, t, ev->line + text_newlines(t->at, j->at), e);
         int more = text_more(t, e);
         if (more <= 0) return more;
     }
     const uint8_t *past = j->at;
-    if (!line_import_json(ev, &l, pool_count)) return line_error(ev, t, ev->line, e);
+    if (!(ev->rewriter ? rewriter_take(ev->rewriter, ev, raw) : line_import_json(ev, &l, pool_count)))
+        return line_error(ev, t, ev->line, e);
     ev->line += text_newlines(t->at, past);
     t->at = past;
     return 1;
@@ -212,23 +231,26 @@ static int import_lines(struct events *ev, struct text *t, struct import_result 
     ev->line = t->title_lines;
     while (rc > 0) {
         bool first = ev->line == t->title_lines;
-        if (!import_by_fast_path(&fast_path, ev, t)) return line_error(ev, t, ev->line, e);
+        if (!ev->rewriter && !import_by_fast_path(&fast_path, ev, t)) return line_error(ev, t, ev->line, e);
         if (first) text_reserve(t, ev->h);
         rc = import_strictly(ev, &array, t, result, e);
     }
     result->cut_short |= array == ARRAY_OPEN;
     result->lines = ev->line;
+    if (rc == 0) rc = rewriter_finish(ev->rewriter, ev, t->name, e);
     if (ev->clock == EVENTS_TIMES) result->order_lost = ev->order_lost;
     return rc;
 }
 
 #define INDEX_LOOK_BYTES ((size_t)65536)
 
-int jsonl_read(struct text *t, struct history *h, struct import_result *result, struct error *e) {
+int jsonl_read(struct text *t, const struct import_options *o, struct history *h, struct import_result *result,
+               struct error *e) {
     struct events *ev = xmalloc(sizeof *ev);
     size_t size = (size_t)(t->end - t->at), look = size < INDEX_LOOK_BYTES ? size : INDEX_LOOK_BYTES;
-    events_start(ev, h, EVENTS_TIMES);
-    ev->index_ahead = memmem(t->at, look, "index\":", 7) != NULL;
+    events_start(ev, h, o, EVENTS_TIMES);
+    ev->rewriter = rewriter_new(ev, o, import_rewritten, ev);
+    ev->index_ahead = memmem(t->at, look, "\"index\":", 8) || memmem(t->at, look, "\":index\":", 9);
     int rc = import_lines(ev, t, result, e);
     if (rc == 0 && !events_finish(ev, false)) rc = error_set(e, "%s: %s", t->name, ev->json.why.text);
     if (rc == 0) events_number_processes(ev, result);

@@ -36,6 +36,29 @@ void line_name_ignored_fields(struct events *ev) {
             ignore_field(ev, line_field_names[field]);
     const struct buffer *names = &ev->ignored_names;
     if (names->size) history_caveat(ev->h, "ignored fields: %.*s", (int)names->size, (const char *)names->data);
+    ev->h->origin->ignores_fields |= names->size > 0;
+}
+
+bool line_lacks(struct events *ev, enum field field) {
+    const char *name = (const char *)line_field_names[field].data, *quote = ev->kinds ? "" : "\"";
+    const char *others =
+        field == FIELD_TYPE  ? ". If the records have no type because all succeeded, use --field ok=null"
+        : field == FIELD_END ? ". For a duration, use --field duration=NAME, or 'duration=NAME*1000' if the start has "
+                               "a unit that is 1000 times finer (a date counts as nanoseconds)"
+                             : "";
+    return json_fail(&ev->json, "%s%s%s is missing; name its field with --field %s=NAME%s%.200s%s",
+                     ev->kinds ? ":" : quote, name, quote, name,
+                     ev->ignored_names.size ? ", where NAME may be one of " : "", buffer_text(&ev->ignored_names),
+                     others);
+}
+
+bool line_refuse_type(struct events *ev, struct bytes word) {
+    int size = word.size < IGNORED_NAME_BYTES_MAX ? (int)word.size : (int)IGNORED_NAME_BYTES_MAX;
+    return json_fail(&ev->json,
+                     "the type must be invoke, ok, fail or info. Say what \"%.*s\" means: --field 'invoke=%.*s' if the "
+                     "operation begins, and likewise ok= if it took effect, fail= if it certainly did not, or info= if "
+                     "that is unknown, as after a timeout. If another field has the type, use --field type=NAME",
+                     size, (const char *)word.data, size, (const char *)word.data);
 }
 
 /* Programs in Go write "Process", and some converters from EDN ":process". */
@@ -61,6 +84,7 @@ enum field line_field_of(struct events *ev, struct bytes name) {
     if (is_spelling_of(name, line_field_names[FIELD_INDEX])) {
         /* Jepsen's events have an index, and are in that order, whatever their times. EDN has its own rule. */
         if (!ev->kinds) ev->clock = EVENTS_ORDER;
+        ev->has_index = true;
         return FIELD_INDEX;
     }
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
@@ -153,13 +177,6 @@ static bool extend_earlier_list(struct events *ev, const struct line *l, uint32_
                      (unsigned long long)after);
 }
 
-/* If a cas expected false, that result is the previous value, not a refusal. */
-static bool is_expected_false(const struct history *h, uint32_t op, struct value result) {
-    struct value pair = h->argument[op];
-    return h->f[op] == OP_CAS && pair.kind == VALUE_LIST && pair.size == 2 && history_value_is(h, result, "false") &&
-           history_value_is(h, h->pool[pair.first], "false");
-}
-
 /* "result" counts beside the argument, or where there is no value. Inlined, since half of all lines pass here. */
 static inline __attribute__((always_inline)) bool complete(struct events *ev, struct line *l, uint32_t pool_count) {
     struct event *event = &l->event;
@@ -171,7 +188,6 @@ static inline __attribute__((always_inline)) bool complete(struct events *ev, st
     if (has_raw(l)) {
         bool same = event->value.kind == VALUE_NIL || history_value_equal(ev->h, event->value, ev->h->argument[op]);
         if (same && line_has(l, FIELD_RESULT) && !line_value(ev, l, FIELD_RESULT, &result)) return false;
-        if (same && event->type == EVENT_OK && is_expected_false(ev->h, op, result)) result = VALUE_OF_NIL;
         if (!line_text(ev, l, FIELD_ERROR, &error)) return false;
         if (is_true(l, FIELD_FINAL)) ev->h->final_phase[op] = 1;
     }
@@ -181,6 +197,8 @@ static inline __attribute__((always_inline)) bool complete(struct events *ev, st
 }
 
 bool line_record(struct events *ev, struct line *l, uint32_t pool_count) {
+    l->event.has_value = line_has(l, FIELD_VALUE);
+    l->event.has_result = line_has(l, FIELD_RESULT);
     if (line_is_record(ev, l)) {
         ev->client_fields |= l->seen & ~(1u << FIELD_START | 1u << FIELD_END);
         l->event.node = node_of(ev, l);
@@ -237,6 +255,12 @@ static bool nemesis(struct events *ev, const struct line *l) {
     return json_fail(&ev->json, "the value of a fault or a sample must be a string");
 }
 
+bool line_looks_like_operation(const struct line *l, struct bytes f, bool has_data) {
+    char name[16];
+    snprintf(name, sizeof name, "%.*s", (int)(f.size < sizeof name ? f.size : sizeof name), (const char *)f.data);
+    return has_data || line_has(l, FIELD_KEY) || operation_named(name) != OP_CUSTOM;
+}
+
 /* Without a process, an info is nobody's; other events belong to the one before them. Without a function, a value that
  * is a transaction tells it. */
 static bool understand_missing(struct events *ev, struct line *l, uint32_t missing) {
@@ -245,12 +269,21 @@ static bool understand_missing(struct events *ev, struct line *l, uint32_t missi
         event->f = bytes_str("txn");
         missing &= ~(1u << FIELD_F);
     }
+    if (missing >> FIELD_F & 1 && line_has(l, FIELD_TYPE) && event->type != EVENT_INVOKE &&
+        events_open_function(ev, line_has(l, FIELD_PROCESS) ? event->process : ev->nameless, &event->f))
+        missing &= ~(1u << FIELD_F);
+    if (!l->seen && ev->ignored.count == 1)
+        return json_fail(
+            &ev->json,
+            "this object has only the field %s; if that holds the list of events, extract it, for example with jq",
+            buffer_text(&ev->ignored_names));
     if (missing & ~(1u << FIELD_PROCESS))
-        return json_fail(&ev->json, "\"%s\" is missing",
-                         (const char *)line_field_names[__builtin_ctz(missing & ~(1u << FIELD_PROCESS))].data);
+        return line_lacks(ev, (enum field)__builtin_ctz(missing & ~(1u << FIELD_PROCESS)));
     if (!missing) return true;
-    l->nemesis = event->type == EVENT_INFO && ev->nameless == UINT32_MAX && !line_is_record(ev, l) &&
-                 (events_began(ev) || !bytes_equal(event->f, bytes_str("txn")));
+    l->nemesis =
+        event->type == EVENT_INFO && ev->nameless == UINT32_MAX && !line_is_record(ev, l) &&
+        (events_began(ev) ||
+         !line_looks_like_operation(l, event->f, event->value.kind == VALUE_INT || event->value.kind == VALUE_LIST));
     return l->nemesis || events_nameless_process(ev, event->type, &event->process);
 }
 

@@ -9,7 +9,7 @@ struct record {
     struct value result;
     struct decimal start, end;
     uint64_t line;
-    uint32_t error;
+    uint32_t error, text;
     bool key_is_number;
 };
 
@@ -20,7 +20,7 @@ struct record_event {
 
 static bool read_time(struct events *ev, const struct line *l, enum field field, struct decimal *out) {
     const char *name = (const char *)line_field_names[field].data;
-    if (!line_at(ev, l, field)) return json_fail(&ev->json, "\"%s\" is missing; only an info needs no end", name);
+    if (!line_at(ev, l, field)) return line_lacks(ev, field);
     struct bytes text = l->raw[field];
     const uint8_t *quote = memchr(text.data, '"', text.size), *last = text.data + text.size - 1;
     if (quote && quote < last) text = bytes_of(quote + 1, (size_t)(last - quote) - 1);
@@ -31,7 +31,7 @@ static bool read_time(struct events *ev, const struct line *l, enum field field,
 }
 
 bool records_add(struct events *ev, const struct line *l) {
-    struct record r = {.event = l->event, .line = ev->line, .key_is_number = l->key_is_number};
+    struct record r = {.event = l->event, .line = ev->line, .text = ev->record, .key_is_number = l->key_is_number};
     if (!read_time(ev, l, FIELD_START, &r.start)) return false;
     r.end = r.start; /* an info may take effect at any later time */
     if (r.event.type != EVENT_INFO && !read_time(ev, l, FIELD_END, &r.end)) return false;
@@ -55,6 +55,7 @@ static bool import_event(struct events *ev, const struct record *r, const struct
     struct event event = r->event;
     uint32_t op = 0;
     ev->line = r->line;
+    ev->record = r->text;
     event.time_ns = event.intended_ns = at->time_ns;
     if (at->end_ns == UINT64_MAX) return json_fail(&ev->json, "the time is too large");
     if (at->end_ns < at->start_ns) return json_fail(&ev->json, "\"end\" is earlier than \"start\"");
@@ -66,10 +67,6 @@ static bool import_event(struct events *ev, const struct record *r, const struct
     }
     if (!events_match(ev, &event, &op)) return false;
     struct value result = r->result.kind != VALUE_NIL ? r->result : events_result(ev, &event, op, ev->h->pool_count);
-    if (ev->h->f[op] == OP_CAS && history_value_is(ev->h, result, "false")) {
-        event.type = EVENT_FAIL;
-        result = VALUE_OF_NIL;
-    }
     events_complete(ev, &event, op, result, r->error);
     return true;
 }
@@ -105,6 +102,7 @@ bool records_import(struct events *ev) {
     qsort(all, 2 * count, sizeof *all, compare_events);
     ev->clock = EVENTS_TIMES;
     ev->h->untimed = false;
+    ev->h->origin->whole_records = true;
     for (size_t i = 0; ok && i < 2 * count; i++) ok = import_event(ev, &records[all[i].index / 2], &all[i]);
     free(all);
     note_ties(ev->h);

@@ -13,6 +13,7 @@ struct source {
     ssize_t (*read)(struct source *s, uint8_t *to, size_t size_bytes, struct error *e);
     const char *name;
     int fd;
+    FILE *copy;           /* gets all that is read from fd; may be NULL */
     struct source *below; /* NULL: a file, or memory that is whole */
     struct buffer in;     /* of what is below; the first `used` bytes are done with */
     size_t used;
@@ -30,12 +31,13 @@ static ssize_t read_file(struct source *s, uint8_t *to, size_t size_bytes, struc
     ssize_t n;
     do n = read(s->fd, to, size_bytes);
     while (n < 0 && errno == EINTR);
+    if (n > 0 && s->copy && fwrite(to, 1, (size_t)n, s->copy) != (size_t)n) s->copy = NULL; /* it keeps the error */
     return n < 0 ? error_set(e, "cannot read %s: %s", s->name, strerror(errno)) : n;
 }
 
-struct source *source_of_file(int fd, const char *name) {
+struct source *source_of_file(int fd, FILE *copy, const char *name) {
     struct source *s = xcalloc(1, sizeof *s);
-    *s = (struct source){.read = read_file, .fd = fd, .name = name};
+    *s = (struct source){.read = read_file, .fd = fd, .copy = copy, .name = name};
     return s;
 }
 
@@ -158,6 +160,12 @@ static void source_free(struct source *s) {
 
 #define RESERVE_FILE_BYTES_MIN ((uint64_t)16 << 20)
 #define RESERVE_LOOK_BYTES_MIN ((uint64_t)16 << 10)
+
+struct text text_in_memory(struct bytes text, const char *name) {
+    static const uint8_t nothing[1];
+    const uint8_t *data = text.size ? text.data : nothing;
+    return (struct text){.at = data, .end = data + text.size, .whole = true, .name = name};
+}
 
 int text_more(struct text *t, struct error *e) {
     if (t->whole) return 0;

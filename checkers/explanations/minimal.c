@@ -18,6 +18,7 @@
 struct history history_view(const struct history *h, uint32_t capacity) {
     struct history p = *h;
     p.columns = NULL;
+    p.origin = NULL;
     p.count = p.capacity = 0;
     history_reserve(&p, capacity);
     return p;

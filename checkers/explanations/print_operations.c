@@ -7,12 +7,7 @@
  * The columns of a timeline show the order of events, not durations; an operation without an end may take effect
  * at any time. */
 #include "checkers/explanations/explanations.h"
-
-char *buffer_text(struct buffer *b) {
-    buffer_reserve(b, 1);
-    b->data[b->size] = 0;
-    return (char *)b->data;
-}
+#include "history/origin.h"
 
 struct phrase show(const char *format, ...) {
     struct phrase p;
@@ -162,7 +157,9 @@ static void print_cells(const struct history *h, uint32_t op, struct buffer *out
     buffer_printf(out, "%s%c", h->key[op] == NO_STRING ? "" : show_text(h, h->key[op]).text, 0);
     buffer_printf(out, "%s%c", has_argument ? show_value(h, h->argument[op]).text : "", 0);
     buffer_printf(out, "%s%c", has_result ? show_value(h, h->result[op]).text : "", 0);
-    buffer_printf(out, "%s%s%s%c", outcome,
+    uint8_t recorded = h->origin ? h->origin->ops[op].status : status;
+    buffer_printf(out, "%s%s%s%s%c", outcome,
+                  recorded == status ? "" : show(" (inferred; the file says %s)", history_status_names[recorded]).text,
                   h->error[op] == NO_STRING ? "" : show(" (%s)", show_text(h, h->error[op]).text).text,
                   h->extra[op] ? " (extra read)" : "", 0);
 }

@@ -26,7 +26,6 @@ struct model {
     const char *name;
     uint32_t functions; /* bit f: knows the built-in function f */
     struct value nil;   /* what a missing key holds, and what NIL means as a result */
-    bool never_nil;     /* a result of NIL means that the client did not record what it read */
 };
 /* Returns false if the model does not know the operation; *why then says what is wrong with it. */
 bool model_encode(const struct model *m, const struct history *h, uint32_t op, struct values *values, struct call *c,

@@ -183,15 +183,35 @@ void check_linearizable(const struct history *h, const struct model *m, const st
 
 struct model model_with_initial(const char *name, struct value initial) {
     struct model m = *model_find(name);
-    if (initial.kind == VALUE_NIL) return m;
-    m.nil = initial;
-    m.never_nil = true;
+    if (initial.kind != VALUE_NIL) m.nil = initial;
     return m;
+}
+
+/* The model takes a read of nil for a read of the initial value. But a key that was written exists, even if the value
+ * was the initial one again. */
+static void find_vanished_key(const struct history *h, struct check_result *out) {
+    struct map64 written = {0}; /* by key: the acknowledged change that ended first */
+    for (uint32_t op = 0; op < h->count && out->verdict == VERDICT_VALID; op++) {
+        if (h->status[op] != OP_OK) continue;
+        const uint64_t *write = map64_get(&written, h->key[op]);
+        if (h->f[op] != OP_READ) {
+            if (!write || h->complete_ns[op] < h->complete_ns[*write]) *map64_put(&written, h->key[op], NULL) = op;
+        } else if (write && h->result[op].kind == VALUE_NIL && h->complete_ns[*write] < h->invoke_ns[op]) {
+            result_set(out, VERDICT_INVALID,
+                       "%s: read by client %u returned null, but the key had been written %s before the read began",
+                       show_key(h, h->key[op]).text, h->process[op], show_gap(h, (uint32_t)*write, op).text);
+            result_anomaly(out, "a key vanished");
+            result_show_ops(out, h, OPS((uint32_t)*write, op));
+        }
+    }
+    map64_free(&written);
 }
 
 void check_model(const char *name, const struct history *h, const struct check_options *o, struct check_result *out) {
     struct model m = model_with_initial(name, o ? o->initial : VALUE_OF_NIL);
     struct phrase with_initial = show("%s that holds %s at first", name, show_value(h, m.nil).text);
-    if (m.never_nil) m.name = with_initial.text;
+    bool has_initial = o && o->initial.kind != VALUE_NIL;
+    if (has_initial) m.name = with_initial.text;
     check_linearizable(h, &m, o, out);
+    if (has_initial) find_vanished_key(h, out);
 }

@@ -85,8 +85,7 @@ bool model_encode(const struct model *m, const struct history *h, uint32_t op, s
     c->guard = GUARD_ANY;
     c->value = VALUE_ID_NIL;
     if (o->effect == EFFECT_NONE) {
-        if (result.kind != VALUE_NIL || !m->never_nil)
-            c->guard = values_intern(values, h, result.kind == VALUE_NIL ? m->nil : result);
+        c->guard = values_intern(values, h, result.kind == VALUE_NIL ? m->nil : result);
         if (m->functions & KNOWS(OP_SET_ADD) && result.kind == VALUE_LIST)
             c->guard = sorted_after(values, VALUE_ID_EMPTY, c->guard, NONE);
         return true;

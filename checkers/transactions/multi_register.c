@@ -55,11 +55,11 @@ static void load(const struct registers *r, uint32_t state, struct buffer *out) 
     buffer_append(out, text.data, text.size);
 }
 
-/* Does a register with this content read so? An outcome that nobody knows constrains nothing; nor does a nil where
- * registers are never empty. */
+/* Does a register with this content read so? An outcome that nobody knows constrains nothing; a register that was never
+ * written may read as nil or as its initial value. */
 static bool reads(struct registers *r, const struct history *h, uint32_t op, const struct slot *slot, struct value v) {
     if (h->status[op] != OP_OK) return true;
-    if (v.kind == VALUE_NIL && r->initially.kind != VALUE_NIL) return true;
+    if (v.kind == VALUE_NIL && !slot) return true;
     uint32_t content = slot ? slot->value : text_id(r, h, r->initially);
     return content == text_id(r, h, v);
 }

@@ -16,7 +16,9 @@
 #include "base/file.h"
 #include "checkers/harrow-check.h"
 #include "checkers/synonyms.h"
+#include "harness/cli/check_sources.h"
 #include "harness/run/recheck.h"
+#include "history/origin.h"
 
 #define SEARCH_DEPTH_MAX 3 /* deep enough for Jepsen's layout, store/TEST/RUN */
 
@@ -128,6 +130,8 @@ struct check_state {
     struct run_info info; /* info.run is NULL for a file */
     struct found_order order;
     bool ordered;
+    uint64_t deadline_ms;  /* 0: the default */
+    bool is_other_reading; /* only its verdict matters */
     bool wants_own_checks; /* those of a stored run */
     struct recheck own;
     json_t *own_json; /* their results, or NULL if a model was applied instead */
@@ -161,13 +165,25 @@ static int load_run_folder(struct cli *c, struct check_state *k, struct error *e
     return rundb_load(k->rundb, k->info.run, library_history(k->history), e);
 }
 
+static int prepare_import(const struct cli *c, harrow_history *h, struct error *e) {
+    if (c->given[OPTION_MAP]) library_keep_records(h);
+    for (size_t i = 0; i < c->fields_count; i++)
+        if (harrow_history_field(h, c->fields[i])) return error_set(e, "%s", harrow_history_error(h));
+    return 0;
+}
+
 /* Loads what the first argument names: standard input, a file, the history in a folder, or else a stored run. */
 static int load_input(struct cli *c, struct check_state *k, struct error *e) {
     const char *path = c->arguments[0];
     bool standard_input = strcmp(path, "-") == 0;
     progress_show("reading the history");
     k->history = harrow_history_new();
-    if (!standard_input && access(path, F_OK)) return load_stored_run(c, k, e);
+    if (prepare_import(c, k->history, e)) return -1;
+    if (!standard_input && access(path, F_OK)) {
+        if (c->fields_count)
+            return error_set(e, "the file %s does not exist, and --field does not apply to a stored run", path);
+        return load_stored_run(c, k, e);
+    }
     if (k->wants_own_checks && folder_has(path, RUNDB_RUN_FILE)) return load_run_folder(c, k, e);
     k->name = standard_input || !is_folder(path) ? xstrdup(path) : find_history(path);
     if (!k->name)
@@ -205,9 +221,9 @@ static uint64_t deadline_ms(const struct cli *c) {
 
 /* Checks against a model that the user wrote in Lua. */
 static harrow_result *check_with_lua_model(struct cli *c, struct check_state *k, struct error *e) {
-    const struct check_options o = {.deadline_ms = deadline_ms(c),
+    const struct check_options o = {.deadline_ms = k->deadline_ms,
                                     .memory_bytes_max = c->number[OPTION_MEMORY],
-                                    .verdict_only = c->given[OPTION_NO_EXPLAIN],
+                                    .verdict_only = c->given[OPTION_NO_EXPLAIN] || k->is_other_reading,
                                     .order = c->given[OPTION_ORDER] ? &k->order : NULL};
     const char *path = k->model = c->given[OPTION_MODEL];
     struct check_result r;
@@ -236,17 +252,17 @@ static harrow_result *check_with_lua_model(struct cli *c, struct check_state *k,
 /* Checks against a built-in model. Returns NULL on an error. */
 static harrow_result *check_with_builtin_model(struct cli *c, struct check_state *k, struct error *e) {
     const harrow_options o = {.size = sizeof o,
-                              .deadline_ms = deadline_ms(c),
+                              .deadline_ms = k->deadline_ms,
                               .memory_bytes_max = c->number[OPTION_MEMORY],
                               .consistency = c->given[OPTION_CONSISTENCY],
-                              .verdict_only = c->given[OPTION_NO_EXPLAIN] != NULL,
+                              .verdict_only = c->given[OPTION_NO_EXPLAIN] || k->is_other_reading,
                               .initial = c->given[OPTION_INITIAL]};
     bool choose = !c->given[OPTION_MODEL] && !c->given[OPTION_INITIAL] &&
                   !k->info.run; /* harrow's own histories are not ambiguous */
     k->model = c->given[OPTION_MODEL] ? c->given[OPTION_MODEL] : harrow_check_guess(k->history, &o);
-    harrow_result *r = choose ? library_choose(k->history, &o) : harrow_check(k->history, k->model, &o);
+    harrow_result *r = library_check(k->history, choose ? NULL : k->model, choose, &o);
     if (!r) error_set(e, "%s", harrow_history_error(k->history));
-    if (!r || !c->given[OPTION_ORDER] || harrow_result_verdict(r) != HARROW_VALID) return r;
+    if (!r || !c->given[OPTION_ORDER] || k->is_other_reading || harrow_result_verdict(r) != HARROW_VALID) return r;
     k->ordered = library_order(k->history, k->model, &o, &k->order); /* if that fails, the verdict stays valid */
     if (!k->ordered) fprintf(stderr, "harrow check: --order: %s\n", harrow_history_error(k->history));
     return r;
@@ -256,6 +272,7 @@ static harrow_result *check_with_builtin_model(struct cli *c, struct check_state
  * r if the history.txt beside k's file gives a verdict. */
 static harrow_result *retry_with_history_txt(struct cli *c, struct check_state *k, harrow_result *r) {
     struct check_state text = {.history = harrow_history_new(),
+                               .deadline_ms = k->deadline_ms,
                                .name = join_path(dirname(strdupa(k->name)), "history.txt")};
     struct error ignored = {{0}};
     harrow_result *other = NULL;
@@ -274,7 +291,7 @@ static harrow_result *retry_with_history_txt(struct cli *c, struct check_state *
 /* These options change the history, or are about one model. */
 static bool asks_for_model(const struct cli *c) {
     return c->given[OPTION_MODEL] || c->given[OPTION_CONSISTENCY] || c->given[OPTION_INITIAL] ||
-           c->given[OPTION_ORDER] || c->given[OPTION_MAP] || c->renamings_count;
+           c->given[OPTION_ORDER] || c->given[OPTION_MAP] || c->renamings_count || c->fields_count;
 }
 
 /* Returns the result that decides, or NULL if no check of the run could be repeated. */
@@ -291,14 +308,42 @@ static harrow_result *repeat_own_checks(const struct cli *c, struct check_state 
     return r;
 }
 
+static harrow_result *check_with_model(struct cli *c, struct check_state *k, struct error *e) {
+    return (is_lua_file(c->given[OPTION_MODEL]) ? check_with_lua_model : check_with_builtin_model)(c, k, e);
+}
+
+struct other_reading {
+    struct cli *c;
+    char *name;
+};
+
+static int adapt_other_reading(void *context, harrow_history *h, struct error *e) {
+    const struct other_reading *o = context;
+    return adapt_history(o->c, &(struct check_state){.history = h, .name = o->name}, e);
+}
+
+static harrow_result *check_other_reading(void *context, harrow_history *h, uint64_t deadline_ms) {
+    const struct other_reading *o = context;
+    struct check_state k = {.history = h, .name = o->name, .deadline_ms = deadline_ms, .is_other_reading = true};
+    harrow_result *r = check_with_model(o->c, &k, &(struct error){""});
+    found_order_free(&k.order);
+    return r;
+}
+
 static harrow_result *check_history(struct cli *c, struct check_state *k, struct error *e) {
     progress_show("checking %u operations", harrow_history_count(k->history));
     harrow_result *own = k->info.run && k->wants_own_checks ? repeat_own_checks(c, k) : NULL;
     if (own || adapt_history(c, k, e)) return own;
-    if (is_lua_file(c->given[OPTION_MODEL])) return check_with_lua_model(c, k, e);
-    harrow_result *r = check_with_builtin_model(c, k, e);
-    bool undecided_log = r && harrow_result_verdict(r) == HARROW_UNKNOWN && strcmp(harrow_result_check(r), "log") == 0;
-    return undecided_log && is_folder(c->arguments[0]) ? retry_with_history_txt(c, k, r) : r;
+    uint64_t start_ns = library_now_ns();
+    harrow_result *r = check_with_model(c, k, e);
+    if (!r) return NULL;
+    bool undecided_log = harrow_result_verdict(r) == HARROW_UNKNOWN && strcmp(harrow_result_check(r), "log") == 0;
+    if (undecided_log && is_folder(c->arguments[0])) r = retry_with_history_txt(c, k, r);
+
+    const struct library_steps steps = {&(struct other_reading){c, k->name}, adapt_other_reading, check_other_reading};
+    library_review(k->history, &steps, library_time_left_ms(k->deadline_ms, start_ns), r);
+    k->ordered &= harrow_result_verdict(r) == HARROW_VALID;
+    return r;
 }
 
 static harrow_result *apply_stored_doubt(struct check_state *k, harrow_result *r) {
@@ -330,6 +375,7 @@ static void print_check_json(const struct cli *c, const struct check_state *k, c
                   (json_int_t)harrow_history_count(k->history), "cut_short", harrow_history_cut_short(k->history),
                   "ops", integers_json(ops, ops_count), "format", format_name(k));
     json_add_evidence(root, library_result_inside(r));
+    add_sources_json(c, k->history, r, root);
     if (k->own_json) json_object_set(root, "checks", k->own_json);
     if (k->own.note) json_object_set_new(root, "not_repeated", json_text(k->own.note));
     if (c->given[OPTION_ORDER])
@@ -409,6 +455,7 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
         if (*harrow_result_explanation(r)) {
             print_counterexample(c, library_result_inside(r), "", SCREEN_LINES - (k->own_json ? 9 : 6));
             fputc('\n', out);
+            print_source_lines(c, k->history, r);
         }
     }
     if (k->ordered && !c->json && !c->quiet) print_order(k, out);
@@ -416,11 +463,12 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
     enum verdict verdict = (enum verdict)harrow_result_verdict(r);
     fprintf(out, "verdict  %s\nwhy      %s: %s\n", cli_verdict_text(verdict, out), harrow_result_check(r),
             harrow_result_detail(r));
+    print_remedies(c, r);
 }
 
 int command_check(struct cli *c) {
     struct error e = {{0}};
-    struct check_state k = {.wants_own_checks = !asks_for_model(c)};
+    struct check_state k = {.wants_own_checks = !asks_for_model(c), .deadline_ms = deadline_ms(c)};
     harrow_result *r = NULL;
     const char *html = c->given[OPTION_HTML];
     int status = EXIT_USAGE;
@@ -469,6 +517,11 @@ int command_convert(struct cli *c) {
         if (!c->quiet)
             fprintf(stderr, "%s: %s, %u operations%s%s\n", k.name, format_name(&k), h->count, h->caveats ? "; " : "",
                     h->caveats ? h->caveats : "");
+        const struct origin *o = h->origin;
+        if (o && ((o->ignores_fields && !o->known_tool) || o->lacks_starts || o->changed_line ||
+                  (o->disorder_line && !o->known_tool)))
+            fprintf(stderr, "note: the output has only one reading of this file; `harrow check` on the original tells "
+                            "whether the verdict depends on that\n");
         if (output ? export_to_file(h, to, output, &e) : history_export(h, to, stdout, &e))
             status = cli_write_failed(status, c, &e);
     }

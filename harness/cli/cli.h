@@ -35,6 +35,8 @@ struct cli { /* a parsed command line */
     size_t sweeps_count;
     struct renaming renamings[RENAMINGS_MAX]; /* of --rename and --ignore */
     size_t renamings_count;
+    const char *fields[RENAMINGS_MAX]; /* of --field */
+    size_t fields_count;
     bool json, quiet, verbose;
     struct shard *shard; /* NULL unless this is a shard or a merge */
 };

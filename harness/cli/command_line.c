@@ -216,6 +216,8 @@ static int parse_value(struct cli *c, int option, char *value) {
     if (row == &rows[OPTION_SWEEP] && c->sweeps_count < SETS_MAX) c->sweeps[c->sweeps_count++] = value;
     if (row == &rows[OPTION_RENAME] || row == &rows[OPTION_IGNORE])
         return parse_renaming(c, value, option == OPTION_RENAME);
+    if (row == &rows[OPTION_FIELD] && c->fields_count == RENAMINGS_MAX) return -1;
+    if (row == &rows[OPTION_FIELD]) c->fields[c->fields_count++] = value;
     if (row == &rows[OPTION_SEEDS]) return parse_seeds(value, &c->seeds);
     if (row->parse) return row->parse(value, &c->number[option]);
     if (row->high) return parse_number(value, row->low, row->high, &c->number[option]);

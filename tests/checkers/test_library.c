@@ -193,7 +193,6 @@ static void expect_with_initial(harrow_history *h, const char *check, const char
     harrow_result_free(r);
 }
 
-/* As models of Jepsen's do: (cas-register 0). Then nobody can have read nothing, so whoever says nil did not look. */
 static void a_counterexample_is_there_as_data(void **state) {
     harrow_history *h = harrow_history_new();
     record(h, 10, 0, "write", "1", "ok", NULL);
@@ -222,13 +221,46 @@ static void a_counterexample_is_there_as_data(void **state) {
     harrow_history_free(h);
 }
 
+static void an_initial_value_excuses_no_null_after_a_write(void **state) {
+    static const char *const written[] = {"1", "0"};
+    for (size_t i = 0; i < 2; i++) {
+        harrow_history *h = harrow_history_new();
+        record(h, 10, 0, "write", written[i], "ok", NULL);
+        record(h, 20, 1, "read", NULL, "ok", NULL);
+        expect_with_initial(h, "register", "0", HARROW_INVALID);
+        harrow_history_free(h);
+    }
+}
+
+static void fields_can_be_mapped_and_a_missing_one_leaves_no_verdict(void **state) {
+    static const char text[] =
+        "{\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"in\":{\"v\":1},\"start\":1,\"end\":2}\n"
+        "{\"process\":1,\"type\":\"ok\",\"f\":\"read\",\"value\":null,\"start\":3,\"end\":4}\n";
+    harrow_history *h = harrow_history_new();
+    assert_int_equal(harrow_history_import(h, text, strlen(text), NULL), 0);
+    harrow_result *r = harrow_check(h, "register", NULL);
+    assert_int_equal(harrow_result_verdict(r), HARROW_UNKNOWN);
+    assert_non_null(strstr(harrow_result_detail(r), "--field write.value=in.v"));
+    harrow_result_free(r);
+
+    assert_int_equal(harrow_history_field(h, "colour=in.v"), -1);
+    expect_error(h, "--field colour=in.v: write NAME=FIELD");
+    assert_int_equal(harrow_history_field(h, "write.value=in.v"), 0);
+    assert_int_equal(harrow_history_import(h, text, strlen(text), NULL), 0);
+    expect_with_initial(h, "register", NULL, HARROW_INVALID);
+    assert_int_equal(harrow_history_field(h, NULL), 0);
+    assert_int_equal(harrow_history_import(h, text, strlen(text), NULL), 0);
+    expect_with_initial(h, "register", NULL, HARROW_UNKNOWN);
+    harrow_history_free(h);
+}
+
 static void a_register_may_hold_a_value_at_first(void **state) {
     static const char *const checks[] = {"register", "cas-register"};
     for (size_t i = 0; i < 2; i++) {
         harrow_history *h = harrow_history_new();
         record(h, 10, 0, "read", NULL, "ok", "0");
-        record(h, 20, 0, "write", "1", "ok", NULL);
-        record(h, 30, 1, "read", NULL, "ok", NULL);
+        record(h, 20, 1, "read", NULL, "ok", NULL);
+        record(h, 30, 0, "write", "1", "ok", NULL);
         expect_with_initial(h, checks[i], "0", HARROW_VALID);
         expect_with_initial(h, checks[i], "2", HARROW_INVALID);
         expect_with_initial(h, checks[i], "\"0\"", HARROW_INVALID);
@@ -299,6 +331,8 @@ int main(void) {
         cmocka_unit_test(a_guess_looks_at_values_where_it_must),
         cmocka_unit_test(a_counterexample_is_there_as_data),
         cmocka_unit_test(a_register_may_hold_a_value_at_first),
+        cmocka_unit_test(an_initial_value_excuses_no_null_after_a_write),
+        cmocka_unit_test(fields_can_be_mapped_and_a_missing_one_leaves_no_verdict),
         cmocka_unit_test(checks_answer_to_the_names_that_others_gave_them),
         cmocka_unit_test(the_guess_and_other_fitting_checks_are_reported),
     };

@@ -38,7 +38,9 @@ checked "times that are not used are named" 0 'no invocations.*ignored fields: "
 printf '{":process":0,":type":":%s",":f":":txn",":value":[[":w",2,3],[":r",2,3]]}\n' invoke ok >history
 checked "names of fields may have colons" 0 'serializable: 1 transaction'
 echo '[{"ClientId":3,"Input":{"Op":"get"},"Call":1,"Output":{},"Return":2}]' >history
-checked "operations of porcupine come with a conversion" 254 'porcupine.*jq -c'
+checked "operations of porcupine come with their options" 254 'porcupine.*--field process=ClientId'
+checked "which read them" 0 '1 operation' history --field process=ClientId --field ok=null --field start=Call \
+    --field end=Return --field f=Input.Op
 
 { op write 4 && op write 5 && op read nil 4; } >history
 checked "a file without times has no durations" 1 'acknowledged some time before'
@@ -63,7 +65,11 @@ checked "increments and decrements are adds" 0 'decrement subtracts'
 op read nil 4 >>history
 checked "and their sum is checked" 1 'returned 4'
 { op incr nil 1 && op incr nil 1 && op read nil 2; } >history
-checked "what they return is not" 0 'results of incr were not checked'
+checked "equal results may be totals or a status" 2 'invalid if such results are totals .--field total=value'
+checked "as totals they are wrong" 1 'an increment of 1 by client 0 returned 1' history --field total=value
+checked "as a status they are not checked" 0 'were not checked' history --field total=none
+{ op incr nil 0 && op incr 5 1 && op incr nil 6 && op read nil 7; } >history
+checked "increments may return the total before them" 0 'the total before it'
 
 { op read '[1 nil]' '[1 10]' && op read '[2 nil]' '[2 20]'; } >history
 { op cas '[2 20 21]' && op read '[2 nil]' '[2 21]'; } >>history

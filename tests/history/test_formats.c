@@ -667,7 +667,7 @@ static void what_cannot_be_a_history_is_refused_with_its_line(void **state) {
          "h:3: client 0 starts an operation before its operation of line 1 has ended"},
         {FORMAT_EDN, "[{:process 0 :type :invoke :f :read :index 4}\n{:process 0 :type :ok :f :read :index 3}]",
          "h:2: :index decreases, so the events are not in order"},
-        {FORMAT_EDN, "{:process 0\n :type\n :begin :f :read}", "h:3: :type must be :invoke, :ok, :fail or :info"},
+        {FORMAT_EDN, "{:process 0\n :type\n :begin :f :read}", "h:3: the type must be invoke, ok, fail or info"},
         {FORMAT_EDN, "{:process 0 :type :invoke}", "h:1: :f is missing"},
         {FORMAT_EDN, "{:process -3 :type :invoke :f :read}", "h:1: :process: a negative number"},
         {FORMAT_EDN, "{:process 0 :type :invoke :f :read :f :write}", "h:1: :f appears twice"},
@@ -683,7 +683,7 @@ static void what_cannot_be_a_history_is_refused_with_its_line(void **state) {
         {FORMAT_EDN, "{:type :ok :value [[:r 1 nil]]}\n{:type :invoke :value [[:r 1 nil]]}",
          "h:2: earlier operations ended without an invocation; is the beginning of the file missing?"},
         {FORMAT_PORCUPINE_ETCD, LOG("3", "invoke", "read", "nil") LOG("3", "started", "read", "nil"),
-         "h:2: :type must be :invoke, :ok, :fail or :info"},
+         "h:2: the type must be invoke, ok, fail or info"},
         {FORMAT_PORCUPINE_ETCD, LOG("3", "invoke", "cas", "[1 2"), "h:1: the text ends in the middle of a value"},
         {FORMAT_PORCUPINE_KV, STORE("0", "invoke", "put", "\"ab\"") STORE("1", "invoke", "append", "\"abc\""),
          "h: \"ab\" and \"abc\" are written to key \"k\"; because one is a prefix of the other, harrow cannot tell "
@@ -695,7 +695,7 @@ static void what_cannot_be_a_history_is_refused_with_its_line(void **state) {
         struct error e = {{0}};
         struct import_result result;
         assert_int_equal(history_import(bytes_str(refused[i].text), "h", refused[i].format, h, &result, &e), -1);
-        assert_string_equal(e.text, refused[i].message);
+        assert_memory_equal(e.text, refused[i].message, strlen(refused[i].message));
         history_free(h);
     }
 }

@@ -4,6 +4,7 @@
 
 #include "base/lua_value.h"
 #include "history/adapt.h"
+#include "history/origin.h"
 
 struct map_call {
     struct script *script;
@@ -13,7 +14,8 @@ struct map_call {
     struct error *e;
 };
 
-static const char *const op_fields[] = {"argument", "error", "f", "final", "key", "process", "result", "status"};
+static const char *const op_fields[] = {"argument", "error",   "f",      "final",  "invocation",
+                                        "key",      "process", "record", "result", "status"};
 static const struct record_type op_type = {.metatable = "harrow.mapped-operation",
                                            .what = "an operation",
                                            .fields = op_fields,
@@ -76,6 +78,8 @@ static bool read_op(lua_State *L, struct history *h, uint32_t op) {
     changed |= read_value(&f, "argument", h, &h->argument[op]);
     changed |= read_value(&f, "result", h, &h->result[op]);
     uint32_t error = read_text(&f, "error", h);
+    if (fields_any(&f, "record")) lua_pop(L, 1);
+    if (fields_any(&f, "invocation")) lua_pop(L, 1);
     fields_end(&f);
     changed |= error != h->error[op];
     h->error[op] = error;
@@ -86,12 +90,66 @@ static bool read_op(lua_State *L, struct history *h, uint32_t op) {
     return changed;
 }
 
+static void push_record(lua_State *L, struct history *h, struct record_text r);
+
+struct record_table {
+    lua_State *L;
+    struct history *h;
+    lua_Integer index; /* of the last element of a list; -1 in an object */
+};
+
+static bool set_part(void *context, struct bytes name, struct record_text part) {
+    struct record_table *t = context;
+    if (t->index < 0)
+        lua_pushlstring(t->L, (const char *)name.data, name.size);
+    else
+        lua_pushinteger(t->L, ++t->index);
+    push_record(t->L, t->h, part);
+    lua_rawset(t->L, -3);
+    return true;
+}
+
+/* Unlike the values of a history, these have real booleans and fractions, and objects have their names as keys. */
+static void push_record(lua_State *L, struct history *h, struct record_text r) {
+    enum record_kind kind = record_kind(r);
+    struct value string;
+    luaL_checkstack(L, 3, "a record is nested too deeply");
+    if (kind == RECORD_NULL) {
+        lua_pushnil(L);
+    } else if (kind != RECORD_SCALAR) {
+        lua_newtable(L);
+        record_each(r, set_part, &(struct record_table){L, h, kind == RECORD_LIST ? 0 : -1});
+    } else if (bytes_equal(r.raw, bytes_str("true")) || bytes_equal(r.raw, bytes_str("false"))) {
+        lua_pushboolean(L, r.raw.data[0] == 't');
+    } else if (r.raw.data[0] == '"' && !history_value_parse(h, r.raw, &string, NULL)) {
+        struct bytes text = history_text_bytes(h, string.string);
+        lua_pushlstring(L, (const char *)text.data, text.size);
+    } else {
+        struct bytes word = record_word(r);
+        const char *text = lua_pushlstring(L, (const char *)word.data, word.size);
+        if (word.data == r.raw.data && lua_stringtonumber(L, text)) lua_remove(L, -2);
+    }
+}
+
+/* Gives the operation on the stack all fields of its events. In `record`, those of the completion win. */
+static void add_records(lua_State *L, struct history *h, uint32_t op) {
+    const struct op_origin *o = h->origin ? &h->origin->ops[op] : NULL;
+    for (int merged = 0; merged < 2; merged++) {
+        struct record_table table = {L, h, -1};
+        lua_newtable(L);
+        if (o) record_each(origin_record(h, o->record), set_part, &table);
+        if (o && merged) record_each(origin_record(h, o->end_record), set_part, &table);
+        lua_setfield(L, -2, merged ? "record" : "invocation");
+    }
+}
+
 static int map_protected(lua_State *L) {
     struct map_call *call = lua_touserdata(L, 1);
     lua_settop(L, 0);
     lua_rawgeti(L, LUA_REGISTRYINDEX, call->script->checks_ref);
     enum op_status status = call->h->status[call->op];
     operation_push(L, call->h, call->op, status == OP_PENDING ? OP_INFO : status);
+    add_records(L, call->h, call->op);
     script_restrict_fields(L, &op_type);
     lua_call(L, 1, 1);
     call->edit = lua_istable(L, 1) ? EDIT_KEEP : EDIT_DROP;

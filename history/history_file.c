@@ -1,0 +1,148 @@
+/* Reads a file more than once (import.h). A regular file is opened again, and text from a pipe is copied to a temporary
+ * file while it is first read. */
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "history/import_internal.h"
+
+struct history_file {
+    char *name; /* for messages */
+    char *path; /* NULL for text in memory, and for standard input */
+    struct buffer text;
+    FILE *copy; /* of a pipe */
+    enum { IN_MEMORY, NOT_READ_YET, AT_PATH, COPIED, GONE } place;
+    struct stat first; /* AT_PATH: the file as it was first read */
+};
+
+struct history_file *history_file_at(const char *path) {
+    struct history_file *f = xcalloc(1, sizeof *f);
+    bool standard_input = strcmp(path, "-") == 0;
+    f->name = xstrdup(standard_input ? "standard input" : path);
+    f->path = standard_input ? NULL : xstrdup(path);
+    f->place = NOT_READ_YET;
+    return f;
+}
+
+struct history_file *history_file_of(struct bytes text, const char *name) {
+    struct history_file *f = xcalloc(1, sizeof *f);
+    f->name = xstrdup(name);
+    if (text.size) buffer_append(&f->text, text.data, text.size);
+    return f;
+}
+
+void history_file_free(struct history_file *f) {
+    if (!f) return;
+    if (f->copy) fclose(f->copy);
+    buffer_free(&f->text);
+    free(f->name);
+    free(f->path);
+    free(f);
+}
+
+static bool is_unchanged(const struct stat *a, const struct stat *b) {
+    return a->st_ino == b->st_ino && a->st_size == b->st_size && a->st_mtim.tv_sec == b->st_mtim.tv_sec &&
+           a->st_mtim.tv_nsec == b->st_mtim.tv_nsec;
+}
+
+/* Returns a descriptor that the caller closes, or -1. */
+static int open_descriptor(struct history_file *f, struct stat *about, struct error *e) {
+    if (f->place == GONE || (f->place == COPIED && (fflush(f->copy) != 0 || ferror(f->copy))))
+        return error_set(e, "cannot read %s again, since there was no room for a copy; save it to a file", f->name);
+    int fd = f->place == COPIED ? fcntl(fileno(f->copy), F_DUPFD_CLOEXEC, 0)
+             : f->path          ? open(f->path, O_RDONLY | O_CLOEXEC)
+                                : fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0);
+    if (fd < 0) return error_set(e, "cannot open %s: %s", f->name, strerror(errno));
+    if (f->place == COPIED) lseek(fd, 0, SEEK_SET);
+    if (fstat(fd, about) == 0 && (f->place != AT_PATH || is_unchanged(about, &f->first))) return fd;
+    close(fd);
+    return error_set(e, "%s has changed since harrow first read it", f->name);
+}
+
+/* Prepares t, and sets *fd to -1 or to a descriptor that the caller closes. */
+static int open_text(struct history_file *f, struct text *t, int *fd, struct error *e) {
+    *fd = -1;
+    if (f->place == IN_MEMORY) {
+        *t = text_in_memory(bytes_of(f->text.data, f->text.size), f->name);
+        return 0;
+    }
+    struct stat about = {0};
+    *fd = open_descriptor(f, &about, e);
+    if (*fd < 0) return -1;
+
+    FILE *copy = NULL;
+    if (f->place == NOT_READ_YET && f->path && S_ISREG(about.st_mode)) {
+        f->place = AT_PATH;
+        f->first = about;
+    } else if (f->place == NOT_READ_YET) {
+        copy = f->copy = tmpfile();
+        f->place = copy ? COPIED : GONE;
+    }
+    *t = (struct text){.name = f->name, .slack = TEXT_SLACK_BYTES, .source = source_of_file(*fd, copy, f->name)};
+    if (S_ISREG(about.st_mode)) t->size_bytes = (uint64_t)about.st_size;
+    buffer_reserve(&t->buffer, TEXT_PIECE_BYTES);
+    t->at = t->end = t->buffer.data;
+    return 0;
+}
+
+int history_file_import(struct history_file *f, const struct import_options *o, struct history *h,
+                        struct import_result *result, struct error *e) {
+    if (f->path && history_is_etcd_report(f->path)) {
+        if (o->fields && o->fields->count) return error_set(e, "%s: --field applies only to JSON and EDN", f->name);
+        return etcd_report_read(f->path, h, result, e);
+    }
+    struct text t;
+    int fd;
+    if (open_text(f, &t, &fd, e)) return -1;
+    int rc = import_text(&t, o, h, result, e);
+    text_free(&t);
+    if (fd >= 0) close(fd);
+    return rc;
+}
+
+#define QUOTE_BYTES_MAX 200u
+
+/* Appends the text with single spaces, up to the limit. Returns how many more braces it opens than it closes. */
+static int append_compactly(struct bytes text, struct buffer *out) {
+    int depth = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t c = text.data[i] <= ' ' || text.data[i] == 0x7f ? ' ' : text.data[i];
+        depth += (c == '{') - (c == '}');
+        bool is_repeated = c == ' ' && (!out->size || out->data[out->size - 1] == ' ');
+        if (!is_repeated && out->size <= QUOTE_BYTES_MAX) buffer_append(out, &c, 1);
+    }
+    return depth;
+}
+
+static char *finish_quote(struct buffer *text) {
+    size_t size = text->size > QUOTE_BYTES_MAX ? QUOTE_BYTES_MAX : text->size;
+    while (size && size < text->size && (text->data[size] & 0xc0) == 0x80) size--; /* a character stays whole */
+    while (size && text->data[size - 1] == ' ') size--;
+    return xformat("%.*s%s", (int)size, buffer_text(text), text->size > QUOTE_BYTES_MAX ? " ..." : "");
+}
+
+void history_file_quote(struct history_file *f, const uint32_t *lines, size_t count, char **texts) {
+    struct error ignored;
+    struct text t;
+    struct bytes line;
+    struct buffer quote = {0};
+    int fd, depth = 0;
+    bool ended;
+    size_t next = 0;
+    memset((void *)texts, 0, count * sizeof *texts);
+    if (open_text(f, &t, &fd, &ignored)) return;
+
+    bool readable = text_start(&t, &ignored) == 0;
+    for (uint64_t number = 1; readable && next < count && text_line(&t, &line, &ended, &ignored) > 0; number++) {
+        if (number < lines[next]) continue;
+        depth += append_compactly(line, &quote);
+        bool next_begins = next + 1 < count && lines[next + 1] == number + 1;
+        if (depth > 0 && quote.size <= QUOTE_BYTES_MAX && !next_begins) continue;
+        texts[next++] = finish_quote(&quote);
+        quote.size = 0;
+        depth = 0;
+    }
+    buffer_free(&quote);
+    text_free(&t);
+    if (fd >= 0) close(fd);
+}

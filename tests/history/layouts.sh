@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# Histories of known truth get the true verdict or none in any drawn layout, and the true one with the right options.
+#
+#     layouts.sh FIRST LAST    the seeds
+# Tier: check 1 60
+# Tier: ci 61 500
+# Tier: nightly 501 10000
+# shellcheck source=tests/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
+
+if said=$(python3 tests/history/layouts.py "${HARROW:-$PWD/build/harrow}" "$1" "$2" 2>&1); then
+    ok "no wrong verdict ($said)"
+else
+    not_ok "no wrong verdict" "$said"
+fi
+finish
