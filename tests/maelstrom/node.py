@@ -23,6 +23,7 @@ BUGS = {
     "local-txn": "each node runs transactions on its own data",
     "skipped-message": "a poll leaves out its first message",
     "offset-ahead": "the committed offsets are listed too high",
+    "offset-first": "only the first commit of each key is kept",
     "offset-lost": "commits of offsets are not kept",
     "list-for-value": "a register is read as a list",
     "value-for-list": "a list is read as its last element",
@@ -117,7 +118,8 @@ def execute(body):
         skip = BUG == "skipped-message"
         return {"msgs": {k: list(enumerate(data.get(k, [])))[at + skip:] for k, at in body["offsets"].items()}}
     if kind == "commit_offsets":
-        committed.update({k: max(at, committed.get(k, 0)) for k, at in body["offsets"].items()})
+        offsets = {k: at for k, at in body["offsets"].items() if k not in committed or BUG != "offset-first"}
+        committed.update({k: max(at, committed.get(k, 0)) for k, at in offsets.items()})
         return {}
     if kind == "list_committed_offsets":
         ahead = 2 if BUG == "offset-ahead" else 0

@@ -51,6 +51,9 @@ try "a skipped message" '1 .*why +log: ' kafka skipped-message
 wrong() { try "$2" "1 .*why +protocol: n1 gave a wrong reply: $3.*; it answered .* with " "$1" "$2" nodes=1; }
 wrong kafka offset-ahead 'nobody committed the offset'
 try "a lost commit is allowed, but noted" '0 .*note +a node listed no offset' kafka offset-lost nodes=1
+try "so is an offset below a commit" '0 .*note +a node listed a lower offset' kafka offset-first nodes=1
+try "a node that keeps all commits is valid" 0 kafka '' nodes=1
+expect_none "and gets no such note" "$(grep 'a node listed' <<<"$out")"
 wrong txn-rw-register list-for-value '.*nobody wrote a list'
 wrong txn-list-append value-for-list '.*the list of the appended values'
 wrong broadcast nested-set 'nobody added a list'

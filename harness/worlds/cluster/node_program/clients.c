@@ -29,14 +29,15 @@ void rpc_clients_send(struct cluster *c, uint32_t slot, uint64_t token, const st
 void rpc_clients_open(struct node_programs *np) {
     np->clients = xcalloc(np->cluster->config.clients, sizeof *np->clients);
     for (uint32_t slot = 0; slot < np->cluster->config.clients; slot++) np->clients[slot].due_ns = UINT64_MAX;
-    np->requested = (struct requested){.committed = json_object(), .committed_on = json_object()};
+    np->requested = (struct requested){.committed = json_object()};
+    for (size_t node = 0; node < NODES_MAX; node++) np->requested.acknowledged[node] = json_object();
     cluster_clients_open(np->cluster);
 }
 
 void rpc_clients_close(struct node_programs *np) {
     for (uint32_t slot = 0; slot < np->cluster->config.clients; slot++) rpc_call_free(&np->clients[slot].call);
     json_decref(np->requested.committed);
-    json_decref(np->requested.committed_on);
+    for (size_t node = 0; node < NODES_MAX; node++) json_decref(np->requested.acknowledged[node]);
     free(np->stray_notice);
     free(np->clients);
 }

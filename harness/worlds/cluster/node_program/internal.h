@@ -82,9 +82,9 @@ struct rpc_client {
 
 struct requested { /* what the clients have asked for so far */
     bool writes, appends;
-    bool other_shapes;    /* one of the values was a list or null */
-    json_t *committed;    /* for each key of Kafka, the highest offset in a commit */
-    json_t *committed_on; /* and a mask of the nodes that acknowledged one above 0 */
+    bool other_shapes;               /* one of the values was a list or null */
+    json_t *committed;               /* for each key of Kafka, the highest offset in a commit */
+    json_t *acknowledged[NODES_MAX]; /* and the highest that each node acknowledged in the main phase */
 };
 
 struct node_programs {

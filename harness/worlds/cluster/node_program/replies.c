@@ -58,22 +58,28 @@ static int check_shapes(const struct requested *r, const struct rpc_call *call, 
     return 0;
 }
 
+static bool is_final(const struct node_programs *np, const struct rpc_client *client) {
+    const struct history *h = np->cluster->world.caller.history;
+    return client->op < h->count && h->final_phase[client->op];
+}
+
 /* The protocol lets a node list any offset up to the one after the highest commit, since a consumer that starts there
  * misses nothing. So a lost commit is only noted, once the nodes have had time to converge. */
 static int check_listed(struct node_programs *np, const struct rpc_client *client, const char *key,
                         const json_t *offset, struct error *why) {
-    const struct history *h = np->cluster->world.caller.history;
     const json_t *highest = json_object_get(np->requested.committed, key);
     if (!highest && json_integer_value(offset) > 0)
         return error_set(why, "nobody committed the offset that it lists; key %s has no commit", key);
     if (json_integer_value(offset) > json_integer_value(highest) + 1)
         return error_set(why, "nobody committed the offset that it lists; the highest commit of key %s was %lld", key,
                          json_integer_value(highest));
-    bool acknowledged = json_integer_at(np->requested.committed_on, key) >> client->asked & 1;
-    if (!offset && acknowledged && client->op < h->count && h->final_phase[client->op])
-        world_warn(&np->cluster->world,
-                   "a node listed no offset for a key whose commit it had acknowledged; the protocol "
-                   "allows that, but consumers then process messages again");
+    json_int_t acknowledged = json_integer_at(np->requested.acknowledged[client->asked], key);
+    if (json_integer_value(offset) >= acknowledged || !is_final(np, client)) return 0;
+    world_warn(&np->cluster->world,
+               offset ? "a node listed a lower offset than a commit that it had acknowledged; the protocol allows "
+                        "that, but consumers then process messages again"
+                      : "a node listed no offset for a key whose commit it had acknowledged; the protocol allows that, "
+                        "but consumers then process messages again");
     return 0;
 }
 
@@ -81,12 +87,13 @@ int replies_check(struct node_programs *np, const struct rpc_client *client, con
                   struct rpc_outcome *outcome) {
     const struct requested *r = &np->requested;
     const json_t *body = client->call.body, *listed = json_object_get(reply, "offsets");
-    json_t *committed = is_commit(body) ? json_object_get(body, "offsets") : NULL, *value;
+    /* A commit of the final phase may overlap a request for the offsets, so it proves no loss. */
+    json_t *committed = is_commit(body) && !is_final(np, client) ? json_object_get(body, "offsets") : NULL, *value;
     const char *key;
     size_t i;
     json_object_foreach(committed, key, value) {
-        json_int_t nodes = json_integer_at(r->committed_on, key) | 1u << client->asked;
-        if (json_integer_value(value) > 0) json_object_set_new(r->committed_on, key, json_integer(nodes));
+        json_t *highest = r->acknowledged[client->asked];
+        if (json_integer_value(value) > json_integer_at(highest, key)) json_object_set(highest, key, value);
     }
     json_array_foreach(json_object_get(body, "keys"), i, value) {
         key = json_string_value(value);
