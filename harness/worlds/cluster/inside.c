@@ -153,7 +153,9 @@ static bool on_assertion(struct cluster *c, const struct followed_file *file, co
     c->world.activity.has_assertions |= hit;
     if (hit && unreachable) add_broken(c, file, a, "was reached");
     if (hit && always && !holds) add_broken(c, file, a, "is false");
-    if (!always && !unreachable) history_moment(c->world.caller.history, json_text_at(a, "message"), hit && holds);
+    /* An "always" that no run reaches has tested nothing, unless it is declared as "always or unreachable". */
+    if (always ? !json_is_false(must_hit) : !unreachable)
+        history_moment(c->world.caller.history, json_text_at(a, "message"), hit && (always || holds));
     return true;
 }
 

@@ -120,7 +120,8 @@ check_assertions() {
     done
     try "echo '{\"antithesis_assert\": {\"hit\": true}}' >$sdk"
     expect_run "an assertion that harrow cannot read is unknown" 2 'why +assertions: harrow cannot read'
-    try "{ echo '{\"antithesis_setup\": {}}'; $(assertion always true false false declared); $held
+    try "{ echo '{\"antithesis_setup\": {}}'; $(assertion always true false false skipped); $held
+        $(assertion always true false false 'indices grow'); $(assertion always false false false declared)
         $(assertion reachability false false false declared); $(assertion sometimes true true true full)
         $(assertion sometimes true true false empty); $(assertion reachability true false false rare); } >$sdk"
     expect_run "declarations and assertions that hold are valid" 0 'assertions +valid'
@@ -128,6 +129,7 @@ check_assertions() {
     run hunt s.lua --target ./store.lua --seeds 1..2 --json
     expect "\"sometimes\" and \"reachable\" are moments of a hunt" \
         [ "$(grep -cE '"(full": 2|empty": 0|rare": 0|declared)' <<<"$out")" = 3 ]
+    expect "so is an \"always\" that must be reached" [ "$(grep -cE '"(skipped": 0|indices grow": 2)' <<<"$out")" = 2 ]
 }
 
 # shellcheck disable=SC2016 # the node's shell expands the variables
