@@ -54,8 +54,10 @@ struct pool {
     void (*work)(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out);
     void (*on_report)(void *ctx, const struct pool_report *report); /* optional; not called for interrupted runs */
     void (*on_tick)(void *ctx);                                     /* optional; called about ten times a second */
-    struct pool_totals *totals;                                     /* optional */
-    struct shard *shard;                                            /* optional; see run_batch.h */
+    /* Optional: lets the deadline interrupt long checks, and is called for each run that has no verdict then. */
+    void (*on_overdue)(void *ctx, uint64_t index);
+    struct pool_totals *totals; /* optional */
+    struct shard *shard;        /* optional; see run_batch.h */
     /* With a shard: called before on_report for a recorded report. Returns false if it does not fit this work. */
     bool (*restore)(void *ctx, const struct pool_report *report, const json_t *detail);
     void *ctx;

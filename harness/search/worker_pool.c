@@ -2,7 +2,10 @@
  * counter in shared memory, and send their reports through one pipe. If a worker dies, the pool reports its index as
  * crashed and starts another worker.
  *
- * With stop_at_failure, the pool cancels the indices above the lowest failing one, and waits for those below it. */
+ * With stop_at_failure, the pool cancels the indices above the lowest failing one, and waits for those below it.
+ *
+ * Runs that are under way at the deadline finish. But the checks after a run may search for a minute, so with
+ * on_overdue, the pool interrupts them once they have taken longer than the run itself. */
 #include "harness/search/internal.h"
 
 #include <errno.h>
@@ -10,6 +13,7 @@
 #include <poll.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -25,6 +29,9 @@
 struct worker_slot {
     _Atomic uint64_t index;        /* the index that the worker is running */
     _Atomic uint64_t heartbeat_ns; /* the time of the worker's last heartbeat */
+    _Atomic uint64_t start_ns;     /* when the run began */
+    _Atomic bool is_ending;        /* its main phase is over, so a pause of the heartbeats means that it is checked */
+    _Atomic uint64_t overdue;      /* the last index that was interrupted for the deadline, plus one */
     volatile sig_atomic_t interrupt;
 };
 struct shared_state {
@@ -65,7 +72,12 @@ static void lower_index_limit(struct shared_state *s, uint64_t to) {
 /* An interrupt may have caused a failure, and a record keeps it for ever. So the seed runs again, unless that could
  * lose a failure: in real time, the next run of the seed differs. */
 static bool runs_again(const struct shard *shard, const struct pool_report *report) {
-    return report->interrupted || (own_slot->interrupt && report->verdict != VERDICT_VALID && !shard->real_time);
+    bool disturbed = own_slot->interrupt && atomic_load(&own_slot->overdue) != report->index + 1;
+    return report->interrupted || (disturbed && report->verdict != VERDICT_VALID && !shard->real_time);
+}
+
+static bool is_past_deadline(const struct pool *p) {
+    return p->deadline_wall_ns && monotonic_ns() + (p->shard ? p->shard->spent_ns : 0) >= p->deadline_wall_ns;
 }
 
 static void record_report(struct pool_state *r, const struct pool_report *report) {
@@ -89,12 +101,14 @@ static void run_worker(struct pool_state *r, uint32_t worker) {
     signal(SIGTERM, SIG_IGN);
     for (;;) {
         const struct pool *p = r->pool;
-        if (p->deadline_wall_ns && monotonic_ns() + (p->shard ? p->shard->spent_ns : 0) >= p->deadline_wall_ns) break;
+        if (is_past_deadline(p)) break;
         uint64_t index = atomic_fetch_add(&s->next, 1);
         if (p->claim && index < p->count) index = p->claim(p->ctx);
         if (index >= atomic_load(&s->limit)) break;
         if (!shard_wants(p->shard, index)) continue;
         atomic_store(&slot->heartbeat_ns, monotonic_ns());
+        atomic_store(&slot->start_ns, atomic_load(&slot->heartbeat_ns));
+        atomic_store(&slot->is_ending, false);
         atomic_store(&slot->index, index);
         struct pool_report report = {.index = index};
         p->work(p->ctx, index, &slot->interrupt, &report);
@@ -139,6 +153,12 @@ static void deliver_report(struct pool_state *r, const struct pool_report *repor
     if (r->pool->on_report) r->pool->on_report(r->pool->ctx, report);
 }
 
+static bool was_overdue(const struct pool_state *r, uint64_t index) {
+    for (uint32_t i = 0; i < r->pool->jobs; i++)
+        if (atomic_load(&r->shared->slots[i].overdue) == index + 1) return index < atomic_load(&r->shared->limit);
+    return false;
+}
+
 /* Handles all reports in the pipe. */
 static void read_reports(struct pool_state *r) {
     struct pool_report report;
@@ -149,6 +169,8 @@ static void read_reports(struct pool_state *r) {
             wait_for_worker(r, (uint32_t)report.ops_ok);
         else if (!report.interrupted)
             deliver_report(r, &report);
+        else if (was_overdue(r, report.index))
+            r->pool->on_overdue(r->pool->ctx, report.index);
     }
 }
 
@@ -199,6 +221,12 @@ static int replace_dead_workers(struct pool_state *r, struct error *e) {
     return 0;
 }
 
+static bool is_overdue(const struct pool *p, struct worker_slot *slot) {
+    if (!p->on_overdue || !is_past_deadline(p) || !atomic_load(&slot->is_ending)) return false;
+    uint64_t ended_ns = atomic_load(&slot->heartbeat_ns);
+    return monotonic_ns() - ended_ns > MAX(ended_ns - atomic_load(&slot->start_ns), NS_PER_S);
+}
+
 /* Interrupts the runs that are no longer needed, and kills the workers that hang. */
 static void cancel_runs_and_kill_hung(struct pool_state *r) {
     uint64_t limit = atomic_load(&r->shared->limit), now = monotonic_ns();
@@ -209,7 +237,8 @@ static void cancel_runs_and_kill_hung(struct pool_state *r) {
         struct worker_slot *slot = &r->shared->slots[i];
         uint64_t index = atomic_load(&slot->index);
         if (!r->pids[i] || index == POOL_NO_INDEX) continue;
-        slot->interrupt = index >= limit ? 2 : interrupt_count;
+        if (!interrupt_count && is_overdue(r->pool, slot)) atomic_store(&slot->overdue, index + 1);
+        slot->interrupt = index >= limit ? 2 : MAX(interrupt_count, atomic_load(&slot->overdue) == index + 1);
         uint64_t alive = atomic_load(&slot->heartbeat_ns);
         if (alive < r->resumed_ns) alive = r->resumed_ns;
         if (now < alive || now - alive < hang_timeout_ns(r->pool)) continue;
@@ -271,5 +300,7 @@ int pool_run(const struct pool *p, struct error *e) {
 }
 
 void pool_heartbeat(void *ctx, double fraction, const struct history *h) {
-    if (own_slot) atomic_store(&own_slot->heartbeat_ns, monotonic_ns());
+    if (!own_slot) return;
+    atomic_store(&own_slot->heartbeat_ns, monotonic_ns());
+    atomic_store(&own_slot->is_ending, fraction >= 1);
 }

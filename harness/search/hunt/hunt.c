@@ -88,6 +88,15 @@ static void on_report(void *ctx, const struct pool_report *r) {
     }
 }
 
+static void on_overdue(void *ctx, uint64_t index) {
+    const struct hunt *h = ctx;
+    char *text = xformat("the time of --for ran out while the history of seed %lu was being checked, so that seed does "
+                         "not count; `harrow run` gives each check a minute",
+                         h->batch.seeds.first + index);
+    warnings_add(text);
+    free(text);
+}
+
 static void show_progress(void *ctx) {
     const struct hunt *h = ctx;
     const struct run_batch *b = &h->batch;
@@ -104,6 +113,7 @@ int hunt_run(struct hunt *h, struct error *e) {
                      .stop_at_failure = !h->keep_going,
                      .work = run_seed,
                      .on_report = on_report,
+                     .on_overdue = on_overdue,
                      .on_tick = show_progress,
                      .restore = restore_seed,
                      .ctx = h};

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "harness/search/search.h"
+#include "harness/search/internal.h"
 
 #include "base/clock.h"
 
@@ -186,12 +186,37 @@ static void an_interrupt_ends_a_pool(void **state) {
     assert_int_equal(s.count, 0);
 }
 
+/* Index 0 is a run whose checks search until they are interrupted. Index 1 is a run whose nodes start slowly. */
+static void slow_work(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    pool_heartbeat(NULL, index == 0 ? 1 : 0, NULL);
+    for (uint32_t ms = 0; ms < (index == 0 ? 30000 : 1500) && !*interrupted; ms += 10) usleep(10000);
+    out->interrupted = *interrupted;
+}
+
+static void count_overdue(void *ctx, uint64_t index) {
+    ((struct seen *)ctx)->failures += 1 + index;
+}
+
+static void a_deadline_interrupts_a_long_check_but_no_run(void **state) {
+    struct seen s = nothing_seen();
+    struct pool p = pool_over(&s, 2, 2, false);
+    struct error e;
+    p.work = slow_work;
+    p.on_overdue = count_overdue;
+    p.deadline_wall_ns = monotonic_ns() + NS_PER_S;
+    assert_int_equal(pool_run(&p, &e), 0);
+    assert_int_equal(s.failures, 1);
+    assert_int_equal(s.count, 1);
+    assert_int_equal(s.sum, 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_index_is_worked_on_once),
         cmocka_unit_test(the_lowest_failing_index_is_the_one_that_counts),
         cmocka_unit_test(a_worker_that_dies_is_a_result_and_the_others_continue),
         cmocka_unit_test(a_deadline_ends_an_unbounded_pool),
+        cmocka_unit_test(a_deadline_interrupts_a_long_check_but_no_run),
         cmocka_unit_test(an_interrupt_ends_a_pool),
         cmocka_unit_test(a_long_run_is_not_a_hang),
         cmocka_unit_test(a_run_without_progress_is_a_hang),
