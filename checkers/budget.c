@@ -17,6 +17,10 @@ void checks_use_work_clock(bool on) {
     work_tick_ns = on ? WORK_TICK_NS : 0;
 }
 
+uint64_t checks_work_done_ns(void) {
+    return work_clock_ns - WORK_CLOCK_START_NS;
+}
+
 void checks_stop_clock(void) {
     work_clock_ns = WORK_CLOCK_START_NS;
     work_tick_ns = 0;

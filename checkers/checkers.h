@@ -224,6 +224,10 @@ struct checker {
     bool depends_on_time;                  /* a slow machine can make it fail */
     bool measures_time;                    /* it compares times with timeouts, so their unit matters */
     bool needs_releases;                   /* it relies on clients to release a lock before its lease ends */
+    /* Whether an invalid result on the beginning of a history rules out a valid one on the whole, however the pending
+     * operations end and whatever follows. NULL if later operations can repair any violation, as for a lost element. */
+    bool (*violation_lasts)(const struct check_result *invalid);
+    bool needs_all_keys; /* but it lasts only if no further key appears */
     const struct model_option *options[MODEL_OPTIONS_MAX];
     /* A row has one of these two, or neither for a built-in model of linearizability. */
     void (*check)(const struct history *h, const struct check_options *o, struct check_result *out);

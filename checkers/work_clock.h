@@ -3,10 +3,12 @@
 
 #include <signal.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 /* While this is on, the checks of the calling thread use a clock that advances only with the steps that they take. A
  * check then gives the same result on every machine and under every load. */
 void checks_use_work_clock(bool on);
+uint64_t checks_work_done_ns(void); /* how far that clock has advanced since it was turned on */
 /* Lifts all time limits from the checks of the calling thread, until its next call of checks_use_work_clock. */
 void checks_stop_clock(void);
 /* Once *interrupts is not 0, the checks of the calling thread have one more second of real time. So quick checks still

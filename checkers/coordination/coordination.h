@@ -37,3 +37,4 @@ void check_kept_alive(const struct history *h, const struct check_options *o, st
  * returns [message, receipt, count]. `ack` and `nack` take the receipt, and `extend` takes [receipt, ms]. `dead-letter`
  * returns a message that the queue gave up on, and `drain` returns all remaining messages. O(n log n). */
 void check_tasks(const struct history *h, const struct check_options *o, struct check_result *out);
+bool tasks_violation_lasts(const struct check_result *invalid); /* see struct checker */

@@ -629,6 +629,11 @@ static void judge_queue(struct key_check *k, const uint32_t *ops, uint32_t count
     map64_free(&q.receipt_by_process);
 }
 
+/* A later dequeue may still return a missing message. */
+bool tasks_violation_lasts(const struct check_result *invalid) {
+    return invalid->violations != TASK_LOST;
+}
+
 void check_tasks(const struct history *h, const struct check_options *o, struct check_result *out) {
     struct tasks all = {.visibility = option_value(o, &visibility_option),
                         .final_ack = option_value(o, &final_ack_option),

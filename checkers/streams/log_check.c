@@ -112,6 +112,12 @@ static void conclude(struct log *l, const struct check_options *o) {
     }
 }
 
+/* A later poll may return a missing message, and a later send may be the source of a polled one. */
+bool log_violation_lasts(const struct check_result *invalid) {
+    uint32_t gravest = invalid->violations & -invalid->violations;
+    return !(gravest & (1u << GARBAGE_READ | 1u << LOST_WRITE | 1u << UNSEEN));
+}
+
 static void log_free(struct log *l) {
     for (uint32_t a = 0; a < ANOMALIES; a++) buffer_free(&l->found[a].why);
     element_table_free(&l->keys);

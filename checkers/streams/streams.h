@@ -22,5 +22,6 @@ void check_old_reads(const struct history *h, const struct check_options *o, str
 /* Checks logs like Kafka's: messages have offsets, and consumers poll them in order. The anomalies are named as in
  * Jepsen. Cycles between transactions are not checked. */
 void check_log(const struct history *h, const struct check_options *o, struct check_result *out);
+bool log_violation_lasts(const struct check_result *invalid); /* see struct checker */
 extern const struct model_option unseen_option, exactly_once_option;
 bool is_log(const struct history *h); /* does an operation send or poll? */

@@ -317,3 +317,23 @@ void check_transactions(const struct history *h, enum transactions_workload work
                       has_function(h, OP_TXN) ? "--model multi-register" : "strict-serializable");
     }
 }
+
+static uint32_t model_of_result(const struct check_result *r) {
+    const char *name = consistency_canonical(r->consistency ? r->consistency : "strict-serializable");
+    return name ? consistency_find(name) : NONE;
+}
+
+/* Elements are unique, so a later transaction can explain only an element that nobody has appended yet. A model with
+ * real-time order forbids even that. But read uncommitted allows a later read that contradicts the order of a list,
+ * and harrow then no longer finds the violations that rest on that order. */
+bool list_append_violation_lasts(const struct check_result *invalid) {
+    uint32_t model = model_of_result(invalid);
+    if (model != NONE && !(consistency_ruled_out(1u << INCOMPATIBLE_ORDER, TRANSACTIONS_LIST_APPEND) >> model & 1))
+        return false;
+    return !(invalid->violations >> GARBAGE_READ & 1) || (model != NONE && consistency_order(model) == ORDER_REALTIME);
+}
+
+/* In the sequential model, values may repeat. So a later write or delete may explain any read. */
+bool rw_register_violation_lasts(const struct check_result *invalid) {
+    return model_of_result(invalid) != consistency_find("sequential") && list_append_violation_lasts(invalid);
+}

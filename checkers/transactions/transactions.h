@@ -57,6 +57,10 @@ bool consistency_known(const char *name);
 void check_transactions(const struct history *h, enum transactions_workload workload, const char *consistency,
                         const struct check_options *o, struct check_result *out);
 
+/* As struct checker defines it, for the results of check_transactions. */
+bool rw_register_violation_lasts(const struct check_result *invalid);
+bool list_append_violation_lasts(const struct check_result *invalid);
+
 /* Checks transfers between accounts, which are registers of integers. Every transaction that reads all accounts must
  * see the same total, and no balance may be negative. Unknown if fewer than two read all accounts, or none if the total
  * is given. Linear. */

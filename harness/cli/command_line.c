@@ -322,6 +322,7 @@ struct run_request cli_request(const struct cli *c) {
         .time_ns = c->number[OPTION_TIME],
         .warmup_ns = c->number[OPTION_WARMUP],
         .invariants = !c->given[OPTION_NO_INVARIANTS],
+        .fail_fast = c->given[OPTION_FAIL_FAST],
         .without = (uint32_t)c->number[OPTION_WITHOUT],
         .output.pcap = c->given[OPTION_PCAP] || c->given[OPTION_PCAP_SNAP],
         .output.pcap_snap_bytes = (uint32_t)c->number[OPTION_PCAP_SNAP],

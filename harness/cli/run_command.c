@@ -13,6 +13,18 @@ static void show_progress(void *unused, double fraction, const struct history *h
         progress_show("finishing the run, checking %u operations, and writing the report", h->count);
 }
 
+static void print_violation(void *cli, uint64_t time_ns, const char *check, const char *detail) {
+    const struct cli *c = cli;
+    FILE *out = cli_out(c);
+    fprintf(out, "violation found at %.1f s: %s: %.*s\n", ns_to_seconds(time_ns), check, (int)strcspn(detail, "\n"),
+            detail);
+    if (c->given[OPTION_HOSTS])
+        fputs("    the verdict is still unknown if a host is lost or late before the end\n", out);
+    if (!c->given[OPTION_FAIL_FAST])
+        fputs("    the run goes on; ^C ends it with a report, as --fail-fast would\n", out);
+    fflush(out);
+}
+
 /* Runs and stores the scenario with a trace, and compares further runs with it. */
 static int run_repeatedly(struct cli *c, const struct run_options *o, struct run_result *result,
                           struct repeats *repeats, struct error *e) {
@@ -35,6 +47,8 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     struct error e = {{0}};
     FILE *out = cli_out(c);
     o->progress = show_progress;
+    o->progress_ctx = c;
+    if (!c->quiet) o->on_violation = print_violation;
     progress_show("preparing and starting the nodes");
     catch_interrupts();
     struct run_result result;

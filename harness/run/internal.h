@@ -1,6 +1,7 @@
 /* Private to harness/run: the state of a runner, and the functions that the files of this directory share. */
 #pragma once
 
+#include "harness/run/early_checks.h"
 #include "harness/run/judge/service/service.h"
 #include "harness/run/polled_roles.h"
 #include "harness/run/run.h"
@@ -235,6 +236,7 @@ struct runner {
 
     struct loop loop;
     struct cut_off_reads cut_off;
+    struct early_checks early;
     struct injector injector;
     struct observed seen;
     struct recovery recovery;

@@ -571,11 +571,12 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
         return;
     }
     if (g) schedule_issue(r);
-    while (r->halt == HALT_NONE && now_ns(r) < until_ns) {
-        run_slice(r, until_ns);
+    while (r->halt == HALT_NONE && now_ns(r) < r->loop.until_ns) {
+        run_slice(r, r->loop.until_ns);
         sample_nodes(r);
         busiest_watch_leader(r);
         do_periodic_work(r);
+        early_checks_step(r);
     }
     if (g) stop_generator(r, g);
     r->loop.generator = NULL;

@@ -31,6 +31,7 @@ void phases_run(struct runner *r) {
     r->seen.counted_before = read_counters(r);
     r->cut_off = (struct cut_off_reads){0};
     cut_off_watch(r);
+    early_checks_begin(r);
     loop_run(r, r->scenario->workload, r->time_ns, false);
     r->main_end_ns = now_ns(r);
     loop_excuse_restarts(r);
@@ -62,4 +63,5 @@ void phases_run(struct runner *r) {
     /* These steps count in the length of the run if the system made harrow wait. */
     uint64_t end_ns = recovery_end_ns(&r->recovery.facts, r->scenario->world.nodes);
     if (end_ns > r->seen.final.time_ns) r->seen.final.time_ns = end_ns;
+    early_checks_end(r);
 }

@@ -364,6 +364,7 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     if (r->recovery.final_cut_short)
         run_result_warn(out, "harrow stopped the workload's final operations after two minutes in which they reached "
                              "no further key; the rest of them did not run");
+    early_checks_warn(r, out);
     warn_of_unasked_minority(r, out);
     warn_of_idle_majority(r, out);
 }

@@ -57,6 +57,9 @@ struct run_options {
     /* Called about five times per second of real time; may be NULL. */
     void (*progress)(void *ctx, double fraction, const struct history *h);
     void *progress_ctx;
+    /* Called with progress_ctx as soon as a long, stored run has violated a check of safety; may be NULL. */
+    void (*on_violation)(void *ctx, uint64_t time_ns, const char *check, const char *detail);
+    bool fail_fast;                  /* such a violation ends the main phase of any run */
     struct journal *journal;         /* records the actions of the nemeses; may be NULL */
     uint64_t branch_ns, branch_seed; /* if branch_seed is not 0, it replaces the seed at time branch_ns */
     bool branch_keeps_script;        /* but only for the world: the nemeses and the workload draw as before */

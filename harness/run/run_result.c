@@ -304,6 +304,7 @@ static char *add_settings(const struct run_options *o, struct buffer *out) {
     if (o->hosts.connect) run_add_option(out, "--connect", o->hosts.connect);
     if (o->hosts.links) run_add_option(out, "--links", o->hosts.links);
     if (!o->invariants) buffer_printf(out, " --no-invariants");
+    if (o->fail_fast) buffer_printf(out, " --fail-fast");
     if (o->output.pcap) buffer_printf(out, " --pcap");
     if (o->output.pcap && o->output.pcap_snap_bytes) buffer_printf(out, " --pcap-snap %u", o->output.pcap_snap_bytes);
     if (o->output.record) buffer_printf(out, " --record");

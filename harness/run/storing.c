@@ -94,6 +94,7 @@ static char *options_json(const struct runner *r) {
     if (simulated || w->sync_given)
         json_object_update_new(root, json_pack("{s:f, s:f}", "sync_min", ns_to_seconds(w->sync_min_ns), "sync_max",
                                                ns_to_seconds(w->sync_max_ns)));
+    if (o->fail_fast) json_object_set_new(root, "fail_fast", json_true());
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
     if (o->hosts.names) json_object_set_new(root, "hosts", json_text(o->hosts.names));
     if (o->hosts.connect) json_object_set_new(root, "connect", json_text(o->hosts.connect));
@@ -292,6 +293,7 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
         .time_ns = (uint64_t)json_integer_at(root, "time_ns"),
         .sets = s->sets,
         .invariants = json_true_at(root, "invariants"),
+        .fail_fast = json_true_at(root, "fail_fast"),
         .without = (uint32_t)json_integer_at(root, "without"),
         .output.pcap = json_true_at(root, "pcap"),
         .output.pcap_snap_bytes = (uint32_t)json_integer_at(root, "pcap_snap_bytes"),

@@ -90,6 +90,9 @@ void warnings_report(FILE *out, json_t *result);
  * is finished; that of a third-party system may take minutes. */
 const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o);
 
+/* Replaces fail_fast with the time at which it ended the run, so that variations of the run end there, too. */
+struct run_options options_with_fixed_end(struct run_options o, const struct run_result *r);
+
 struct shrink_options {
     uint32_t jobs;
     uint64_t runs_max;                                                         /* 0: the default */

@@ -21,6 +21,12 @@ const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o) 
     return target_of(o->target)->runs_in_process ? NULL : &interrupt_count;
 }
 
+struct run_options options_with_fixed_end(struct run_options o, const struct run_result *r) {
+    if (o.fail_fast && r->main_ns && r->main_ns < r->time_ns && !*r->invariant) o.time_ns = r->main_ns;
+    o.fail_fast = false;
+    return o;
+}
+
 /* Packs into the report the simulated kernel's findings as arrays, then the warnings that fit as strings. */
 static void findings_pack(const struct run_result *r, struct pool_report *out) {
     static const char cut[] = "a run has more warnings than fit here; run a seed to see all of them";

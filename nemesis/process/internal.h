@@ -34,8 +34,7 @@ void run_file_find(const char *text, path_visitor *visit, void *ctx);
 void run_file_copy(int hidden, const char *name);
 
 /* descriptors.c */
-#define SPARE_FD_MIN 10                                       /* above the descriptors that a child sets up */
-int close_descriptors_from(unsigned int first, bool at_exec); /* all of this process, now or at exec */
+#define SPARE_FD_MIN 10 /* above the descriptors that a child sets up */
 
 /* slow.c */
 void slow_set_percent(struct process *p, uint32_t percent); /* 0 or 100 is full speed */

@@ -94,6 +94,7 @@ struct disk_counters process_sync_counters(const struct process *p);
 
 /* Sets up a forked child's descriptors 0 to 3 as in process_options; exec closes the rest. Returns 0 or -1. */
 int process_set_descriptors(int output, const int *streams, int pass);
+int close_descriptors_from(unsigned int first, bool at_exec); /* all of this process, now or at exec */
 
 /* Compiles a libseccomp filter into out->filter, which has room for BPF_MAXINSNS. On failure, out->len stays 0. */
 void process_export_filter(void *filter, struct sock_fprog *out);

@@ -14,6 +14,9 @@
 #include "harness/run/judge/facts.h"
 #include "harness/run/judge/results.h"
 
+/* A final read may be stale by at most this time. Without a limit, a lost write could never be detected. */
+#define FINAL_READ_AGE_NS NS_PER_S
+
 struct judge {
     const struct facts *facts;
     struct script *script;                   /* runs the checks in Lua; if it is NULL, their results are in the facts */

@@ -7,9 +7,6 @@
 #include "harness/run/judge/service/service.h"
 #include "history/reads.h"
 
-/* A final read may be stale by at most this time. Without a limit, a lost write could never be detected. */
-#define FINAL_READ_AGE_NS NS_PER_S
-
 bool is_timed_check(const struct scenario_check *k) {
     return k->kind == CHECK_SERVICE && k->service.kind != SERVICE_MINORITY_REFUSES &&
            k->service.kind != SERVICE_MESSAGES;

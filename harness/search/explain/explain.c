@@ -74,7 +74,7 @@ static json_t *time_json(const struct point *p) {
 /* Returns the explanation as JSON. Measuring the failure curve may take up to `runs` runs. */
 static json_t *build_explanation(const struct run_options *o, const struct run_result *r, const struct history *h,
                                  uint64_t runs, struct pool pool) {
-    struct failure_curve c = {.options = *o,
+    struct failure_curve c = {.options = options_with_fixed_end(*o, r),
                               .cause = r->cause,
                               .seeds = runs / POINTS_MAX > SEEDS_MAX ? SEEDS_MAX : (uint32_t)(runs / POINTS_MAX)};
     uint64_t failure_ns = graph_failure_ns(r, h);
@@ -123,6 +123,7 @@ json_t *explain_failure(const struct run_options *o, const struct run_result *r,
     if (target_of(o->target)->runs_in_process)
         return build_explanation(o, r, h, runs < runs_min ? runs_min : runs, pool);
     json_t *x = build_explanation(o, r, h, 0, pool); /* real processes are too slow for a curve */
-    contrast_write(o, r, h, seen, pool, x);
+    struct run_options fixed = options_with_fixed_end(*o, r);
+    contrast_write(&fixed, r, h, seen, pool, x);
     return x;
 }

@@ -75,7 +75,8 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     origin->events = result.events;
     snprintf(origin->cause, sizeof origin->cause, "%s", result.cause);
     out->has_ops = can_list_ops(origin);
-    out->time_ns = o->time_ns ? o->time_ns : origin->scenario->time_ns;
+    origin->options = options_with_fixed_end(origin->options, &result);
+    out->time_ns = origin->options.time_ns ? origin->options.time_ns : origin->scenario->time_ns;
     out->end_ns = result.main_ns;
     out->world = origin->scenario->world;
     out->settings = origin->scenario->target_settings;

@@ -1,0 +1,67 @@
+/* Judges the beginning of a run. The table of checkers says which violations last. This file adds what a run can
+ * change besides the operations: the model that harrow chooses, the target's promises, and outside causes. */
+#include "harness/run/judge/prefix.h"
+
+#include <stdlib.h>
+
+void history_cut(struct history *h, uint64_t time_ns) {
+    while (h->count && h->invoke_ns[h->count - 1] >= time_ns) h->count--;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (h->complete_ns[op] < time_ns) continue;
+        h->status[op] = OP_PENDING;
+        h->result[op] = VALUE_OF_NIL;
+        h->complete_ns[op] = UINT64_MAX;
+        h->error[op] = NO_STRING;
+        h->error_kind[op] = 0;
+    }
+}
+
+/* Lua code may read variables that the scenario sets later, so its checks and models wait for the end. */
+bool can_judge_prefix(const struct scenario_check *k, bool keys_are_known) {
+    if (k->kind != CHECK_NAMED) return k->kind == CHECK_LINEARIZABLE;
+    const struct checker *c = checker_find(k->model);
+    const struct check_result any = {.consistency = k->consistency};
+    return c->violation_lasts && c->violation_lasts(&any) && (keys_are_known || !c->needs_all_keys);
+}
+
+/* If the check names no model, later operations may choose another one. For example, a read of 0 from a missing key is
+ * wrong for a register, but the first `add` makes the key a counter. */
+static bool another_model_accepts(struct judge j, struct scenario_check k) {
+    size_t count;
+    const struct model *const *models = models_all(&count);
+    bool accepts = false;
+    j.limits.verdict_only = true;
+    for (size_t i = 0; i < count && !accepts; i++) {
+        k.model = model_name(models[i]);
+        struct check_result result = scenario_check_judge(&j, &k);
+        accepts = result.verdict == VERDICT_VALID;
+        check_result_free(&result);
+    }
+    return accepts;
+}
+
+static bool violation_lasts(const struct judge *j, const struct scenario_check *k, const struct check_result *found) {
+    const struct checker *c = k->kind == CHECK_NAMED ? checker_find(k->model) : NULL;
+    if (found->consistency && !(c && c->takes_consistency)) return false; /* it was checked as sequential */
+    if (!c) return (k->model && *k->model) || !another_model_accepts(*j, *k);
+
+    struct check_result as_promised = *found; /* the verdict may rest on a weaker model than the result names */
+    if (c->takes_consistency && j->facts->setup.target.transactions)
+        as_promised.consistency = j->facts->setup.target.transactions;
+    return c->violation_lasts(found) && c->violation_lasts(&as_promised);
+}
+
+struct check_result judge_prefix(const struct judge *j, const struct scenario_check *k) {
+    struct check_list list = {0};
+    struct check_result found = NOTHING_TO_REPORT;
+    add_scenario_check(j, k, &list);
+    if (list.items[0].result.verdict == VERDICT_INVALID) check_outside_causes(j, &list);
+    for (struct listed_check *c = list.items; c < list.items + list.count; c++) {
+        if (c->source && c->result.verdict == VERDICT_INVALID && violation_lasts(j, k, &c->result))
+            found = c->result;
+        else
+            check_result_free(&c->result);
+    }
+    free(list.items);
+    return found;
+}
