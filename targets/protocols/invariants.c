@@ -13,7 +13,7 @@ void invariant_broken(struct observer *o, const char *invariant, const char *for
 }
 
 void *index_room(void *items, size_t *capacity, uint64_t index, size_t item_size) {
-    size_t wanted = index + index / 2 + 1024;
+    size_t wanted = index + index / 8 + 1024; /* all of it becomes resident, since it is cleared */
     items = xrealloc(items, wanted * item_size);
     memset((char *)items + *capacity * item_size, 0, (wanted - *capacity) * item_size);
     *capacity = wanted;

@@ -35,7 +35,7 @@ static const struct chain *log_of(const struct observer *o, uint8_t node) {
 
 /* Returns the latest configuration up to this index of the node's log. */
 static const struct seen_configuration *configuration_at(const struct observer *o, uint8_t node, uint64_t index) {
-    return &observed(o)->configurations[log_of(o, node)->links[index].configuration];
+    return &observed(o)->configurations[logs_link(o, log_of(o, node), index)->configuration];
 }
 
 static uint32_t add_configuration(struct raft_observed *r, struct seen_configuration seen) {
@@ -202,7 +202,7 @@ static void on_refusal(struct observer *o, uint8_t node, uint8_t candidate) {
     if (o->node[node].leader != candidate || !raft_message_decode(o->input, &asked) || asked.kind != RAFT_VOTE_REQUEST)
         return;
     if (asked.pre_vote && asked.term > o->node[node].term && asked.index >= log->last &&
-        asked.log_term >= log->links[log->last].term)
+        asked.log_term >= logs_link(o, log, log->last)->term)
         invariant_broken(o, "leaders may return",
                          "n%u refused the pre-vote of its own leader n%u, whose log is up to date", node + 1u,
                          candidate + 1u);
@@ -256,7 +256,7 @@ static void check_votes(struct observer *o, uint8_t node, uint64_t term) {
     if (!members_is_quorum(m, votes))
         invariant_broken(o, "election quorum", "n%u leads term %llu with only %u of %u votes%s", node + 1u, U(term),
                          mask_count(votes), mask_count(members_voting(m)), quorum_note(m));
-    check_winner_votes(o, node, log->links[log->last].configuration);
+    check_winner_votes(o, node, logs_link(o, log, log->last)->configuration);
 }
 
 static void on_leader(struct observer *o, uint8_t node, uint64_t term) {
@@ -316,15 +316,15 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
     bool leads = observed(o)->led_term[node] == p->term;
     if (logs_observe_step(o, node, p, leads)) {
         check_holders(o, node, p->commit_index);
-        if (log->links[p->commit_index].term != p->term)
+        if (logs_link(o, log, p->commit_index)->term != p->term)
             invariant_broken(o, "commit of the current term",
                              "n%u, leader of term %llu, committed an entry of term %llu by counting replicas",
-                             node + 1u, U(p->term), U(log->links[p->commit_index].term));
+                             node + 1u, U(p->term), U(logs_link(o, log, p->commit_index)->term));
     }
-    uint32_t latest = log->links[log->last].configuration;
+    uint32_t latest = logs_link(o, log, log->last)->configuration;
     if (latest == 0 && o->members_index == 0) return;
     if (p->role == ROLE_LEADER && observed(o)->configurations[latest].index > o->node[node].last)
-        check_new_configuration(o, node, latest, p->commit_index, log->links[p->commit_index].term == p->term);
+        check_new_configuration(o, node, latest, p->commit_index, logs_link(o, log, p->commit_index)->term == p->term);
     check_configuration_in_use(o, node, latest);
 }
 

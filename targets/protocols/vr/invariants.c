@@ -137,8 +137,8 @@ static void check_new_view(struct observer *o, uint8_t node) {
 
     const struct chain *log = &logs_of(o)->node[node].log;
     uint64_t last = log->last;
-    while (log->links[last].term == n->led_view) last--;
-    struct log_end end = {log->links[last].term, last};
+    while (logs_link(o, log, last)->term == n->led_view) last--;
+    struct log_end end = {logs_link(o, log, last)->term, last};
     uint32_t covered = 1;
     for (uint32_t i = 0; i < o->nodes; i++)
         covered += n->reports[i].view >= n->led_view && !log_end_is_later(n->reports[i].end, end);
@@ -155,7 +155,8 @@ static void check_recovered(struct observer *o, uint8_t node) {
     check_quorum(o, node, n->responses, 1, o->nodes - majority_of(o->nodes) + 1, "recovery quorum", "recovered");
 
     const struct chain *log = &logs_of(o)->node[node].log;
-    if (log->last < n->committed || log->links[n->committed].chain != logs_of(o)->committed.links[n->committed].chain)
+    if (log->last < n->committed ||
+        logs_link(o, log, n->committed)->chain != logs_of(o)->committed.links[n->committed].chain)
         invariant_broken(o, "recovered logs are complete",
                          "n%u recovered without op %llu, which was committed before its restart", node + 1u,
                          U(n->committed));

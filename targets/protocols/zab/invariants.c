@@ -58,7 +58,7 @@ static void on_first_entry(struct observer *o, uint8_t node, uint64_t epoch) {
     logs_check_leader(o, node, epoch);
     seen->primary = node + 1u;
     seen->last = log->last;
-    seen->chain = log->links[log->last].chain;
+    seen->chain = logs_link(o, log, log->last)->chain;
 }
 
 static void on_meta(struct observer *o, uint8_t node, const struct effect *e) {
@@ -71,7 +71,7 @@ static void on_meta(struct observer *o, uint8_t node, const struct effect *e) {
         if (!seen_epoch(o, meta.adopted)->primary) on_first_entry(o, node, meta.adopted);
         const struct seen_epoch *seen = seen_epoch(o, meta.adopted);
         bool in_snapshot = o->node[node].commit >= seen->last;
-        if (!in_snapshot && (n->log.last < seen->last || n->log.links[seen->last].chain != seen->chain))
+        if (!in_snapshot && (n->log.last < seen->last || logs_link(o, &n->log, seen->last)->chain != seen->chain))
             invariant_broken(o, "history before epoch",
                              "n%u wrote %llu as its current epoch without the initial history, which ends at index "
                              "%llu; its log ends at %llu",
@@ -114,7 +114,7 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
 
 static void on_append(struct observer *o, uint8_t node, const struct effect *e) {
     const struct seen_epoch *seen = seen_epoch(o, e->term);
-    uint64_t before = logs_of(o)->node[node].log.links[e->index - 1].term;
+    uint64_t before = logs_link(o, &logs_of(o)->node[node].log, e->index - 1)->term;
     if (e->term < before || e->index <= seen->last)
         invariant_broken(o, "primary order",
                          "n%u appended a transaction of epoch %llu at index %llu, after one of epoch %llu; the initial "
