@@ -12,7 +12,7 @@
  *
  * Each file has its cached bytes (`visible`), its bytes on disk (`durable`), and the list of changes between them.
  * Most files only grow. Their bytes on disk are a prefix of the cached ones and the unsynced writes are the rest, so
- * they need only `visible`.
+ * they need only `visible`. After any other change, a file needs both until a sync has made them equal again.
  */
 #include "nemesis/disk.h"
 
@@ -21,6 +21,9 @@
 
 #define SIM_FILE_BYTES_MAX (UINT64_C(1) << 30) /* a stray offset must not exhaust the machine's memory */
 #define HANDLE_INDEX_BITS 10 /* limits the open files; the other bits of a handle are its generation */
+
+#define REMOVED_BYTES_KEPT ((size_t)1 << 20) /* for a power loss that was not expected */
+#define SPARE_BYTES_MAX ((size_t)256 << 10)  /* a larger buffer is freed when it is not in use */
 
 enum change_kind { CHANGE_WRITE, CHANGE_TRUNCATE };
 struct change { /* an unsynced change of a file */
@@ -36,6 +39,8 @@ struct inode {
     struct buffer visible;
     bool has_copies;                /* whether the next two are in use; see make_copies() */
     struct buffer durable, pending; /* `pending` has the bytes of the unsynced writes */
+    bool has_lost_writes;           /* after a failed sync, the disk may differ from the cache for good */
+    bool is_discarded;              /* it is removed, and `visible` has only its size; see discard_contents() */
     struct change *changes;
     size_t changes_count, changes_capacity;
     uint64_t changes_settled; /* the number of changes before changes[0], since the file was created */
@@ -66,6 +71,7 @@ struct sim_disk_state {
     struct name_change *name_changes;
     size_t name_changes_count, name_changes_capacity;
     size_t removals_below; /* all name changes below it are removals */
+    size_t removed_bytes;  /* of the files that were removed since the last sync of the directory */
     struct sync_request *syncs;
     size_t syncs_count, syncs_capacity;
     uint32_t *handles; /* for each handle index, its inode + 1, or 0 if the handle is closed */
@@ -100,9 +106,21 @@ static void restart_searches(struct sim_disk_state *s) {
     s->named_below = s->removals_below = 0;
 }
 
+static void contents_clear(struct buffer *b) {
+    if (b->capacity > SPARE_BYTES_MAX) buffer_free(b);
+    b->size = 0;
+}
+
+static void drop_copies(struct inode *inode) {
+    contents_clear(&inode->durable);
+    contents_clear(&inode->pending);
+    inode->has_copies = inode->has_lost_writes = false;
+}
+
 static void inode_clear(struct inode *inode) {
-    inode->visible.size = inode->durable.size = inode->pending.size = 0;
-    inode->has_copies = false;
+    contents_clear(&inode->visible);
+    drop_copies(inode);
+    inode->is_discarded = false;
     inode->changes_count = 0;
     inode->changes_settled = 0;
 }
@@ -112,6 +130,8 @@ static void inode_clear(struct inode *inode) {
 static uint32_t inode_new(struct sim_disk_state *s, const char *name) {
     uint32_t at = (uint32_t)s->named_below;
     bool has_nameless = at == 0 && mark_used_inodes(s);
+    for (size_t i = 0; at == 0 && i < s->inodes_count; i++)
+        if (!s->inodes[i].used) inode_clear(&s->inodes[i]); /* which frees the large ones */
     while (at < s->inodes_count && s->inodes[at].used) at++;
     if (at == s->inodes_count) {
         ARRAY_ROOM(s->inodes, s->inodes_count, s->inodes_capacity);
@@ -389,7 +409,9 @@ static int sync_finish(struct sim_disk *d, const struct sync_request *r) {
             disk_count_fate(&d->counters, lost ? DISK_DROPPED : DISK_KEPT);
     }
     if (covered) changes_drop(inode, covered);
+    inode->has_lost_writes |= failed;
     if (failed) return -EIO;
+    if (inode->has_copies && !inode->changes_count && !inode->has_lost_writes) drop_copies(inode);
     make_name_durable(d->state, r->inode);
     return 0;
 }
@@ -424,6 +446,24 @@ static int disk_sync_now(struct disk *disk, uint32_t file) {
     return sync_finish(d, &now);
 }
 
+/* Until the directory is synced, a power loss can bring a removed file back. A node that never restarts never syncs it,
+ * so its disk would keep all that it has ever written. That is needless if the run has no power loss. */
+static void discard_contents(struct sim_disk_state *s, uint32_t at) {
+    for (size_t i = 0; i < s->handles_count; i++)
+        if (s->handles[i] == at + 1) return;
+    struct inode *inode = &s->inodes[at];
+    if (inode->changes_count) return;
+    s->removed_bytes += inode->visible.size;
+    if (s->removed_bytes <= REMOVED_BYTES_KEPT) return;
+
+    size_t size = inode->visible.size; /* it still takes space on a disk with a capacity */
+    buffer_free(&inode->visible);
+    buffer_free(&inode->durable);
+    drop_copies(inode);
+    inode->visible.size = size;
+    inode->is_discarded = true;
+}
+
 static int disk_remove(struct disk *d, const char *name) {
     struct sim_disk_state *s = state_of(d);
     if (!name_valid(name)) return -EINVAL;
@@ -431,6 +471,7 @@ static int disk_remove(struct disk *d, const char *name) {
     size_t at = directory_find(s, &s->visible, name, &found);
     if (!found) return -ENOENT;
     name_change_add(s, false, s->visible.inodes[at]);
+    if (((struct sim_disk *)d)->expects_no_power_loss) discard_contents(s, s->visible.inodes[at]);
     directory_remove(&s->visible, at);
     return 0;
 }
@@ -443,7 +484,7 @@ static int disk_sync_dir(struct disk *disk) {
     if (failed) return -EIO; /* the changes stay unsynced */
     if (fault_occurs(d, d->condition.sync_lie_ppm, &d->counters.syncs_lied)) return 0;
     for (size_t i = 0; i < s->name_changes_count; i++) name_change_apply(s, &s->name_changes[i]);
-    s->name_changes_count = 0;
+    s->name_changes_count = s->removed_bytes = 0;
     return 0;
 }
 
@@ -483,14 +524,14 @@ static void keep_or_drop_changes(struct sim_disk *d, struct inode *inode, struct
 
     inode->visible.size = 0;
     buffer_append(&inode->visible, inode->durable.data, inode->durable.size);
-    inode->has_copies = false;
+    drop_copies(inode);
 }
 
 static void keep_or_drop_name_changes(struct sim_disk *d, struct disk_crash chances) {
     struct sim_disk_state *s = d->state;
-    for (size_t i = 0; i < s->name_changes_count; i++)
-        if (disk_draw_fate(d->prng, chances) == DISK_KEPT) name_change_apply(s, &s->name_changes[i]);
-    s->name_changes_count = 0;
+    for (const struct name_change *c = s->name_changes; c && c < s->name_changes + s->name_changes_count; c++)
+        if (disk_draw_fate(d->prng, chances) == DISK_KEPT || s->inodes[c->inode].is_discarded) name_change_apply(s, c);
+    s->name_changes_count = s->removed_bytes = 0;
 }
 
 /* Images and flipped bits come after a power loss, when the cache equals the disk. */
@@ -592,7 +633,7 @@ void sim_disk_clear(struct sim_disk *d) {
     free_inodes_from(s, INODES_KEPT);
     for (size_t i = 0; i < s->inodes_count; i++) inode_clear(&s->inodes[i]);
     s->visible.count = s->durable.count = 0;
-    s->name_changes_count = s->syncs_count = s->handles_count = 0;
+    s->name_changes_count = s->removed_bytes = s->syncs_count = s->handles_count = 0;
     restart_searches(s);
     s->generation = 0; /* each run must get the same handles */
     d->condition = (struct disk_condition){0};

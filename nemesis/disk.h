@@ -17,6 +17,8 @@ struct sim_disk {
     struct prng *prng;                                          /* borrowed */
     void (*on_sync)(void *ctx, uint32_t file, uint64_t cookie); /* called when a sync starts */
     void *ctx;
+    /* Lets the disk free removed files before their removal is durable. A power loss then never restores those. */
+    bool expects_no_power_loss;
     struct sim_disk_state *state; /* private */
 };
 

@@ -1,6 +1,7 @@
 /* Tests the simulated disk: what a crash may lose, what it must keep, and that each fault really happens. */
 /* Tier: check */
 #include <errno.h>
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -578,6 +579,54 @@ static void a_cleared_disk_repeats_what_a_new_one_did(void **state) {
     sim_disk_free(&used.disk);
 }
 
+static size_t allocated_bytes(void) { /* 0 with a sanitizer or valgrind */
+    struct mallinfo2 m = mallinfo2();
+    return m.uordblks + m.hblkhd;
+}
+
+/* Writes a file of a megabyte as a log does after a restart: it rewrites some bytes, and syncs. */
+static void write_segment(struct disk *d, const char *name) {
+    static const char data[1 << 20];
+    uint32_t file = open_file(d, name);
+    assert_int_equal(d->ops->write(d, file, 0, data, sizeof data), 0);
+    write_text(d, file, 0, "again");
+    assert_int_equal(d->ops->sync_now(d, file), 0);
+    assert_int_equal(d->ops->close(d, file), 0);
+}
+
+static void a_synced_file_is_in_memory_once(void **state) {
+    struct bench b;
+    struct disk *d = setup(&b, 1);
+    size_t before = allocated_bytes();
+    write_segment(d, "log");
+    assert_in_range(allocated_bytes() - before, 0, 3 << 19);
+    sim_disk_power_loss(&b.disk, all_lost);
+    expect(d, "log", "again");
+    sim_disk_free(&b.disk);
+}
+
+static void removed_files_stay_in_memory_only_for_a_power_loss(void **state) {
+    enum { FILES = 10 };
+    for (int expects_none = 0; expects_none < 2; expects_none++) {
+        struct bench b;
+        struct disk *d = setup(&b, 1);
+        b.disk.expects_no_power_loss = expects_none;
+        size_t before = allocated_bytes();
+        for (char name[] = "a"; *name < 'a' + FILES; ++*name) {
+            write_segment(d, name);
+            assert_int_equal(d->ops->remove(d, name), 0);
+        }
+        if (expects_none) assert_in_range(allocated_bytes() - before, 0, 3 << 20);
+
+        b.disk.condition.capacity_bytes = FILES << 20; /* they take space all the same */
+        assert_int_equal(d->ops->write(d, open_file(d, "more"), 0, "x", 1), -ENOSPC);
+        sim_disk_power_loss(&b.disk, all_lost);
+        expect(d, "a", "again");
+        expect(d, "b", expects_none ? NULL : "again");
+        sim_disk_free(&b.disk);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_power_loss_loses_unsynced_data),
@@ -598,6 +647,8 @@ int main(void) {
         cmocka_unit_test(a_failed_sync_may_have_lost_what_the_cache_still_shows),
         cmocka_unit_test(failed_writes_write_nothing),
         cmocka_unit_test(many_removed_files_cost_little_time),
+        cmocka_unit_test(a_synced_file_is_in_memory_once),
+        cmocka_unit_test(removed_files_stay_in_memory_only_for_a_power_loss),
         cmocka_unit_test(a_lying_sync_makes_nothing_durable),
         cmocka_unit_test(an_honest_sync_makes_up_for_a_lie),
         cmocka_unit_test(as_many_syncs_lie_as_asked_for),

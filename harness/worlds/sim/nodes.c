@@ -248,6 +248,7 @@ void node_reset(struct sim *s, uint8_t id) {
     struct sim_node *n = &s->node[id];
     replica_stop(n->replica);
     sim_disk_clear(&n->disk);
+    n->disk.expects_no_power_loss = !(s->config.needs >> FAULT_POWER & 1);
     prng_seed(&n->disk_prng, s->config.seed, STREAM_DISK + (uint64_t)id);
     prng_seed(&n->sync_prng, s->config.seed, STREAM_SYNC + (uint64_t)id);
     n->up = n->stopping = n->paused = n->lost_power = false;
