@@ -1,16 +1,23 @@
 /* The allocator of Lua states. Each state has one mapping with its own free lists. So an initialized state can be saved
  * by copying the mapping, and restored to the same addresses in a few microseconds, with all its pointers valid. A
- * state is also freed as a whole. This matters because a hunt needs thousands of states a minute. */
+ * state is also freed as a whole. This matters because a hunt needs thousands of states a minute.
+ *
+ * A state may need half a gigabyte, but most need a few megabytes. Unused pages count towards `ulimit -v`, so under
+ * such a limit, a mapping starts small, at an address where it has room to grow in place. */
 #include "harness/script/sandbox/sandbox.h"
 
 #include <sys/mman.h>
+#include <sys/resource.h>
+#include <unistd.h>
 
 #define SIZE_CLASS_STEP 16u
 #define SMALL_SIZE_CLASSES 64u /* size classes grow by SIZE_CLASS_STEP up to 1 KiB, then by powers of two */
 #define SIZE_CLASSES (SMALL_SIZE_CLASSES + 32u)
 #define RETAINED_BYTES_MAX ((size_t)4 << 20) /* pages beyond this are returned to the kernel when a script ends */
 #define MAPPING_SLACK_BYTES ((size_t)1 << 20)
-#define BYTES_PER_INSTRUCTION 64 /* allocating this many bytes is charged as one instruction */
+#define MAPPING_STEP_BYTES ((size_t)8 << 20)
+#define VACANT_BYTES ((uintptr_t)1 << 40) /* the distance from the heap, and the size, of the area for mappings */
+#define BYTES_PER_INSTRUCTION 64          /* allocating this many bytes is charged as one instruction */
 
 struct heap_usage {
     size_t high_water; /* offset of the first byte that has never been allocated */
@@ -20,7 +27,7 @@ struct heap_usage {
 
 struct allocator {
     uint8_t *base;
-    size_t reserved;
+    size_t reserved, mapped; /* how far the mapping may grow, and its present size */
     struct heap_usage usage;
     lua_State *L;
     struct heap_usage snapshot_usage;
@@ -39,6 +46,13 @@ static size_t class_size(size_t class) {
     return class < SMALL_SIZE_CLASSES ? (class + 1) * SIZE_CLASS_STEP : (size_t)1 << (class - SMALL_SIZE_CLASSES + 11);
 }
 
+static void grow_mapping(struct allocator *a, size_t size) {
+    size += MAPPING_STEP_BYTES - size % MAPPING_STEP_BYTES;
+    if (size > a->reserved) size = a->reserved;
+    if (mremap(a->base, a->mapped, size, 0) == MAP_FAILED) out_of_memory(size - a->mapped);
+    a->mapped = size;
+}
+
 static void *block_alloc(struct allocator *a, size_t class) {
     uint8_t **list = &a->usage.free_lists[class];
     if (*list) {
@@ -50,6 +64,7 @@ static void *block_alloc(struct allocator *a, size_t class) {
     if (size > a->reserved - a->usage.high_water) return NULL;
     uint8_t *block = a->base + a->usage.high_water;
     a->usage.high_water += size;
+    if (a->usage.high_water > a->mapped) grow_mapping(a, a->usage.high_water);
     return block;
 }
 
@@ -103,17 +118,40 @@ static void *allocate_for_lua(void *context, void *old, size_t old_size, size_t 
     return block;
 }
 
+static void *map_at(void *wanted, size_t size) {
+    void *base = mmap(wanted, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (base == MAP_FAILED) out_of_memory(size);
+    return base;
+}
+
+/* Returns an address between the heap and the area in which Linux places mappings. They are terabytes apart on x86-64.
+ * Each address is used only once; after the last, returns NULL. */
+static void *vacant_address(size_t size) {
+    static uintptr_t used;
+    uintptr_t at = ((uintptr_t)sbrk(0) / VACANT_BYTES + 2) * VACANT_BYTES + used;
+    used += (size / MAPPING_STEP_BYTES + 1) * MAPPING_STEP_BYTES;
+    return used < VACANT_BYTES ? (void *)at : NULL;
+}
+
 static struct allocator *allocator_new(size_t reserved) {
-    void *base = mmap(NULL, reserved, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (base == MAP_FAILED) out_of_memory(reserved);
     struct allocator *a = xcalloc(1, sizeof *a);
-    a->base = base;
-    a->reserved = reserved;
+    a->reserved = a->mapped = reserved;
+    struct rlimit all, data;
+    getrlimit(RLIMIT_AS, &all);
+    getrlimit(RLIMIT_DATA, &data);
+    bool is_limited = all.rlim_cur != RLIM_INFINITY || data.rlim_cur != RLIM_INFINITY;
+    void *wanted = is_limited && reserved > MAPPING_STEP_BYTES ? vacant_address(reserved) : NULL;
+    if (wanted) a->mapped = MAPPING_STEP_BYTES;
+    a->base = map_at(wanted, a->mapped);
+    if (!wanted || a->base == wanted) return a;
+
+    munmap(a->base, a->mapped); /* here, it may have no room to grow */
+    a->base = map_at(NULL, a->mapped = reserved);
     return a;
 }
 
 static void allocator_free(struct allocator *a) {
-    munmap(a->base, a->reserved);
+    munmap(a->base, a->mapped);
     buffer_free(&a->snapshot);
     free(a);
 }
