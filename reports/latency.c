@@ -28,11 +28,15 @@ struct work { /* on one run */
     struct buffer *log; /* the HdrHistogram log; NULL for a summary, which has no details */
 };
 
-void run_requests_init(struct run_requests *r, const struct report_input *in) {
+static struct measure_input input_of(const struct report_input *in, struct arena *regions) {
     size_t sent = operations_sent(in->history, UINT64_MAX);
     uint64_t main_ns = in->main_ns ? in->main_ns : sent ? in->history->invoke_ns[sent - 1] + 1 : 1;
+    return measure_input_of(in->history, main_ns, in->run ? in->run->options_json : NULL, regions);
+}
+
+void run_requests_init(struct run_requests *r, const struct report_input *in) {
     *r = (struct run_requests){0};
-    r->input = measure_input_of(in->history, main_ns, in->run ? in->run->options_json : NULL, &r->regions);
+    r->input = input_of(in, &r->regions);
     due_operations_init(&r->due, &r->input);
 }
 
@@ -170,8 +174,9 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
     json_t *options = json_loads(text_or(run->options_json, "{}"), 0, NULL);
     struct work w = {in, .groups = json_array(), .log = log};
     struct measured m;
-    run_requests_init(&w.requests, in);
-    measure_run(&w.requests.input, &m);
+    w.requests.input = input_of(in, &w.requests.regions);
+    measure_run(&w.requests.input, &m); /* it lists the requests, too, and one such list at a time is enough */
+    due_operations_init(&w.requests.due, &w.requests.input);
     add_groups(&w, ALL);
     for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
         size_t i = 0;

@@ -500,6 +500,7 @@ void measure_run(const struct measure_input *in, struct measured *out) {
     measure_rate(&w);
     measure_faults(&w, out);
     measure_latency(&w, out);
+    arena_free(&w.due.sorted);
     measure_parts(in, out);
     measure_timeouts(&w, out);
     measure_costs(totals, out);

@@ -8,10 +8,15 @@
 #define DOUBT_PERCENT 5u    /* a percentile that could be higher by more than this is marked as a lower bound */
 #define TOO_FEW_PERCENT 10u /* the clients are too few if waiting for them adds more to a percentile */
 
-struct ranked_latency {
+struct ranked_latency { /* small, since a long run has two for each operation */
     uint64_t ns;
-    uint64_t rank; /* of the last request that it stands for */
-    const struct due_operation *op;
+    union {
+        const struct due_operation *op; /* until assign_ranks has sorted them */
+        struct {
+            uint64_t rank : 62; /* of the last request that it stands for */
+            uint64_t answered : 1, timeout : 1;
+        };
+    };
 };
 
 static bool is_in_group(const struct due_operation *op, struct latency_group g) {
@@ -28,35 +33,46 @@ static int by_latency(const void *left, const void *right) {
     return a->ns != b->ns ? order_u64(a, b) : (a->op > b->op) - (a->op < b->op);
 }
 
-static const struct ranked_latency *assign_ranks(struct ranked_latency *all, size_t count) {
+static void assign_ranks(struct ranked_latency *all, size_t count) {
     qsort(all, count, sizeof *all, by_latency);
-    for (size_t i = 0; i < count; i++) all[i].rank = (i ? all[i - 1].rank : 0) + all[i].op->count;
-    return all;
+    uint64_t rank = 0;
+    for (struct ranked_latency *r = all; r < all + count; r++) {
+        const struct due_operation *op = r->op;
+        rank += op->count;
+        *r = (struct ranked_latency){r->ns, .rank = rank & UINT64_MAX >> 2, .answered = op->answered,
+                                     .timeout = op->timeout};
+    }
 }
 
 struct latencies latencies_of(struct due_operations *d, struct latency_group g, struct span when,
                               enum latency_phase phase) {
-    arena_reset(&d->sorted);
-    struct ranked_latency *greatest = arena_alloc(&d->sorted, (d->count + 1) * sizeof *greatest);
-    struct ranked_latency *least = arena_alloc(&d->sorted, (d->count + 1) * sizeof *least);
-    uint64_t *answered_ns = arena_alloc(&d->sorted, (d->count + 1) * sizeof *answered_ns);
-    struct latencies l = {.answered_ns = answered_ns};
-    bool is_range = false;
-
+    arena_free(&d->sorted);
     BISECT(size_t, first, 0, d->count, phase == PHASE_INTERVAL && d->ops[first].due_ns < when.start_ns);
-    for (const struct due_operation *op = d->ops + first; op < d->ops + d->count && op->due_ns < when.end_ns; op++) {
+    BISECT(size_t, end, first, d->count, d->ops[end].due_ns < when.end_ns);
+    struct ranked_latency *greatest = arena_alloc(&d->sorted, (end - first + 1) * sizeof *greatest), *least = greatest;
+    struct latencies l = {0};
+    bool is_range = false;
+    for (const struct due_operation *op = d->ops + first; op < d->ops + end; op++) {
         if (!is_in_group(op, g) || !is_in_phase(op, when, phase)) continue;
-        greatest[l.ranked_count] = (struct ranked_latency){op->latency_ns, .op = op};
-        least[l.ranked_count++] = (struct ranked_latency){op->least_ns, .op = op};
+        greatest[l.ranked_count++] = (struct ranked_latency){op->latency_ns, .op = op};
         is_range |= op->least_ns < op->latency_ns;
         l.count += op->count;
         if (op->op == UNSENT) l.unsent += op->count;
     }
 
-    l.greatest = assign_ranks(greatest, l.ranked_count);
-    l.least = is_range ? assign_ranks(least, l.ranked_count) : greatest;
+    if (is_range) {
+        least = arena_copy(&d->sorted, greatest, l.ranked_count * sizeof *least);
+        for (size_t i = 0; i < l.ranked_count; i++) least[i].ns = least[i].op->least_ns;
+        assign_ranks(least, l.ranked_count);
+    }
+    assign_ranks(greatest, l.ranked_count);
+    l.greatest = greatest;
+    l.least = least;
+
+    uint64_t *answered_ns = arena_alloc(&d->sorted, (l.ranked_count + 1) * sizeof *answered_ns);
     for (size_t i = 0; i < l.ranked_count; i++)
-        if (greatest[i].op->answered) answered_ns[l.answered++] = greatest[i].ns;
+        if (greatest[i].answered) answered_ns[l.answered++] = greatest[i].ns;
+    l.answered_ns = answered_ns;
     l.failed = l.count - l.answered - l.unsent;
     return l;
 }
@@ -85,7 +101,7 @@ struct percentile latencies_percentile(const struct latencies *l, double permill
     if (l->count == 0) return (struct percentile){0};
     uint64_t rank = percentile_rank(l->count, permille);
     const struct ranked_latency *r = at_rank(l->greatest, l->ranked_count, rank);
-    struct percentile p = {r->ns, at_rank(l->least, l->ranked_count, rank)->ns, .timeout = r->op->timeout};
+    struct percentile p = {r->ns, at_rank(l->least, l->ranked_count, rank)->ns, .timeout = r->timeout};
     p.at_least = rank > l->answered || l->answered_ns[rank - 1] > p.ns + p.ns * DOUBT_PERCENT / 100;
     p.too_few_clients = p.ns > p.least_ns + p.least_ns * TOO_FEW_PERCENT / 100;
     return p;

@@ -323,13 +323,13 @@ void due_operations_init(struct due_operations *d, const struct measure_input *i
     for (uint32_t i = 0; i < h->unsent_count; i++) add_unsent(&w, h->unsent[i], false);
     add_unsent(&w, estimate_unsent(h, in->main_ns), true);
     mark_timeouts(&w);
-    qsort(d->ops, d->count, sizeof *d->ops, by_due_time);
-    mark_faults(h, d);
-
     for (struct stream *s = w.streams; s <= w.all; s++) free(s->ops);
     free(w.answered);
     free(w.streams);
     free(w.failovers);
+
+    qsort(d->ops, d->count, sizeof *d->ops, by_due_time);
+    mark_faults(h, d);
 }
 
 void due_operations_free(struct due_operations *d) {

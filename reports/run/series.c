@@ -191,11 +191,15 @@ json_t *plots_json(const struct run_view *v) {
     double bins = v->h->count * ns_to_seconds(shown_ns) / ns_to_seconds(v->end_ns) / OPS_PER_BIN;
     struct series s;
     struct run_requests r;
-    run_requests_init(&r, v->in);
     series_make(&s, v->h, v->shown, nice_step(shown_ns, (uint32_t)fmax(BINS_LEAST, fmin(BINS_MOST, bins))));
+    json_t *blocks = points_json(&s);
+    free(s.points); /* before the requests are listed, which take more memory */
+    s.points = NULL;
+
+    run_requests_init(&r, v->in);
     json_t *plots = json_pack("{so sf so so so sf}", "bins", bins_json(&s, &r.due), "width", ns_to_seconds(s.width_ns),
-                              "blocks", points_json(&s), "quantiles", quantiles_json(&r), "lag", lag_json(v),
-                              "lag_width", ns_to_seconds(shown_ns) / LAG_ROWS_MAX);
+                              "blocks", blocks, "quantiles", quantiles_json(&r), "lag", lag_json(v), "lag_width",
+                              ns_to_seconds(shown_ns) / LAG_ROWS_MAX);
     series_free(&s);
     run_requests_free(&r);
     return plots;

@@ -30,7 +30,9 @@ static void collect_tries(struct facts *f) {
         current[s->requests[i].op] = i + 1;
     }
 
-    s->tries = arena_alloc(&f->arena, h->tries_count * sizeof *s->tries);
+    struct request_try *tries = NULL;
+    size_t count = 0, capacity = 0;
+    ARRAY_ROOM(tries, count, capacity);
     for (const struct try_record *t = h->tries; t < h->tries + h->tries_count; t++) {
         uint32_t *at = &current[t->op];
         if (!*at) continue; /* an extra read */
@@ -39,11 +41,16 @@ static void collect_tries(struct facts *f) {
         bool is_only_try = t->start_ns == request->sent_ns && t->end_ns == request->ended_ns;
         if (is_only_try || request->ended_ns == UINT64_MAX || t->start_ns < request->sent_ns) continue;
         uint8_t node = request->last_node == NODE_NONE ? NODE_NONE : t->node;
-        s->tries[s->tries_count++] = (struct request_try){t->start_ns, t->end_ns, *at - 1, node};
+        ARRAY_ROOM(tries, count, capacity);
+        tries[count++] = (struct request_try){t->start_ns, t->end_ns, *at - 1, node};
     }
-    qsort(s->tries, s->tries_count, sizeof *s->tries, order_tries);
     free(next);
     free(current);
+
+    qsort(tries, count, sizeof *tries, order_tries);
+    s->tries = arena_copy(&f->arena, tries, count * sizeof *tries);
+    s->tries_count = count;
+    free(tries);
 }
 
 bool checks_need_tries(const struct scenario *s) {

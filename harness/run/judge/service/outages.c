@@ -35,7 +35,7 @@ struct search { /* for the outages in one view */
     struct view view;
 
     struct times sent;
-    struct times answers, possible_answers; /* only the latter include those of unknown nodes */
+    struct times answers, possible_answers; /* the latter are those of unknown nodes */
     uint64_t last_end_ns;
     struct attempt *attempts; /* by their start */
     size_t attempts_count, attempts_capacity;
@@ -127,7 +127,7 @@ static void gather_requests(struct search *s) {
         bool answers = is_answer(s->timeline, s->check, r);
         times_add(&s->sent, r->sent_ns);
         if (answers) times_add(&s->answers, r->ended_ns);
-        if (answers || (r->served && r->last_node == NODE_NONE)) times_add(&s->possible_answers, r->ended_ns);
+        if (!answers && r->served && r->last_node == NODE_NONE) times_add(&s->possible_answers, r->ended_ns);
         s->last_end_ns = MAX(s->last_end_ns, r->ended_ns);
         if (next_try > first_try)
             add_attempts(s, r, &f->service.tries[first_try], next_try - first_try);
@@ -200,7 +200,8 @@ static void add_outage(struct search *s, uint64_t from_ns, uint64_t to_ns, struc
     struct owed_wait w = {{0, to_ns - from_ns}, from_ns, to_ns, .class = s->view.class};
     if (is_of_majority(s->check)) w.nodes = period_at(s->timeline, from_ns)->healthy;
     for (uint64_t at_ns = from_ns, next_ns; at_ns < to_ns; at_ns = next_ns) {
-        next_ns = MIN(times_next(&s->possible_answers, at_ns + 1), to_ns);
+        next_ns = MIN(times_next(&s->answers, at_ns + 1), times_next(&s->possible_answers, at_ns + 1));
+        next_ns = MIN(next_ns, to_ns);
         struct attempts part = attempts_between(s, at_ns, next_ns);
         uint64_t proven_ns = proven_length_ns(s, part, earlier, next_ns);
         if (proven_ns <= w.ns.least) continue;
