@@ -45,11 +45,16 @@ void *xrealloc(void *old, size_t size);
 char *xstrdup(const char *text);
 char *xformat(const char *format, ...) PRINTF_LIKE(1, 2); /* the caller frees the string */
 char *xvformat(const char *format, va_list args);
+/* An array doubles until it has ARRAY_LARGE_BYTES. Then it grows by an eighth, so that little of a limited address
+ * space is unused. That is cheap, because realloc moves the pages of such an array without copying them. */
+#define ARRAY_LARGE_BYTES ((size_t)32 << 20)
+#define ARRAY_GROWN(capacity, item_size)                                                                               \
+    ((capacity) * (item_size) < ARRAY_LARGE_BYTES ? 2 * (capacity) : (capacity) + (capacity) / 8 + 1)
 /* Makes room for one more item in a growing array. `capacity` is the variable that holds its allocated length. */
 #define ARRAY_ROOM(items, count, capacity)                                                                             \
     do {                                                                                                               \
         if ((count) == (capacity)) {                                                                                   \
-            (capacity) = (capacity) ? 2 * (capacity) : 16;                                                             \
+            (capacity) = (capacity) ? ARRAY_GROWN(capacity, sizeof *(items)) : 16;                                     \
             assert((capacity) > (count));                                                                              \
             (items) = xrealloc((items), (capacity) * sizeof *(items));                                                 \
         }                                                                                                              \

@@ -1,4 +1,4 @@
-/* The in-memory history: columns that grow by doubling and never shrink, an intern table whose texts live in an arena,
+/* The in-memory history: columns that grow and never shrink, an intern table whose texts live in an arena,
  * and a pool for list elements. Recording an operation is a handful of stores; clearing keeps every block of memory.
  *
  * Broken contracts (an operation completed twice, time that runs backwards) are asserted here; histories that come from
@@ -28,10 +28,10 @@ int history_name_index(struct bytes name, const char *const *names, size_t count
     return -1;
 }
 
-static uint32_t grown(uint32_t capacity) {
+static uint32_t grown(uint32_t capacity, size_t element_bytes) {
     assert(capacity < UINT32_MAX);
-    if (capacity == 0) return CAPACITY_FIRST;
-    return capacity > UINT32_MAX / 2 ? UINT32_MAX : capacity * 2;
+    uint64_t wanted = capacity ? ARRAY_GROWN((uint64_t)capacity, element_bytes) : CAPACITY_FIRST;
+    return wanted < UINT32_MAX ? (uint32_t)wanted : UINT32_MAX;
 }
 
 /* The columns of the operations share one block, because the small ones would not fill large pages. Those with the
@@ -39,6 +39,7 @@ static uint32_t grown(uint32_t capacity) {
 #define EACH_COLUMN(X)                                                                                                 \
     (X(argument), X(result), X(intended_ns), X(invoke_ns), X(complete_ns), X(process), X(key), X(error), X(f),         \
      X(node), X(status), X(error_kind), X(final_phase), X(extra))
+#define COLUMNS 14u
 
 struct block {
     uint8_t *at;
@@ -52,18 +53,32 @@ static void *moved(struct block *to, const void *old, size_t element) {
     return at;
 }
 
-static void ops_grow(struct history *h, uint32_t capacity) {
-    void *columns = xmalloc_large(history_reserve_bytes(capacity));
-    struct block b = {.at = columns, .count = h->count, .capacity = capacity};
+void history_reserve(struct history *h, uint32_t ops) {
+    if (ops <= h->capacity) return;
+    void *columns = xmalloc_large(history_reserve_bytes(ops));
+    struct block b = {.at = columns, .count = h->count, .capacity = ops};
 #define MOVE(column) (h->column = moved(&b, h->column, sizeof *h->column))
     EACH_COLUMN(MOVE);
     free(h->columns);
     h->columns = columns;
-    h->capacity = capacity;
+    h->capacity = ops;
 }
 
-void history_reserve(struct history *h, uint32_t ops) {
-    if (ops > h->capacity) ops_grow(h, ops);
+/* Grows the block in place, so that a long run never holds two copies of its operations. */
+static void ops_grow(struct history *h) {
+    uint32_t capacity = grown(h->capacity, history_reserve_bytes(1));
+    uint8_t *block = xrealloc(h->columns, history_reserve_bytes(capacity));
+    size_t starts[COLUMNS + 1] = {0}, n = 0; /* of each column, in a block for one operation */
+#define PLACE(column)                                                                                                  \
+    (h->column = (void *)(block + starts[n] * capacity), starts[n + 1] = starts[n] + sizeof *h->column, n++)
+    EACH_COLUMN(PLACE);
+    assert(n == COLUMNS);
+
+    /* The last column moves first, since each moves into the old place of later ones. */
+    while (--n)
+        memmove(block + starts[n] * capacity, block + starts[n] * h->capacity, (starts[n + 1] - starts[n]) * h->count);
+    h->columns = block;
+    h->capacity = capacity;
 }
 
 void history_reserve_values(struct history *h, uint32_t values) {
@@ -81,6 +96,14 @@ uint64_t history_reserve_bytes(uint32_t ops) {
 #define ADD_SIZE(column) (each += sizeof *h->column)
     EACH_COLUMN(ADD_SIZE);
     return ops * each;
+}
+
+uint64_t history_bytes(const struct history *h) {
+    const struct strings *s = &h->strings;
+    return history_reserve_bytes(h->count) + h->pool_count * sizeof *h->pool + h->tries_count * sizeof *h->tries +
+           h->parts_count * sizeof *h->parts + h->faults_count * sizeof *h->faults +
+           h->samples_count * sizeof *h->samples + h->unsent_count * sizeof *h->unsent + s->count * sizeof *s->texts +
+           map64_bytes(&s->by_hash, 0) + s->arena.held_bytes;
 }
 
 void history_copy_op(struct history *to, uint32_t at, const struct history *from, uint32_t op) {
@@ -119,7 +142,7 @@ void history_free(struct history *h) {
     history_forget_origin(h);
     free(h->caveats);
     void *const owned[] = {h->columns, h->overridden, h->pool,  h->strings.texts, h->faults,
-                           h->samples, h->moments,    h->tries, h->unsent};
+                           h->samples, h->moments,    h->tries, h->parts,         h->unsent};
     for (size_t i = 0; i < sizeof owned / sizeof *owned; i++) free(owned[i]);
     map64_free(&h->lists_read);
     map64_free(&h->strings.by_hash);
@@ -134,7 +157,7 @@ void history_clear(struct history *h) {
     h->overridden = NULL;
     history_forget_origin(h);
     h->count = h->pool_count = h->custom_count = h->faults_count = h->samples_count = h->moments_count = 0;
-    h->tries_count = h->unsent_count = h->loops = 0;
+    h->pool_shared = h->tries_count = h->parts_count = h->unsent_count = h->loops = 0;
     h->untimed = h->open_loop = h->faults_revised = false;
     h->file_unit_ns = 0;
     if (h->lists_read.count) map64_clear(&h->lists_read);
@@ -210,7 +233,9 @@ static uint32_t depth_of(const struct history *h, const struct value *elements, 
 
 static void pool_grow(struct history *h, uint32_t count) {
     assert(count < UINT32_MAX - h->pool_count);
-    while (h->pool_capacity - h->pool_count < count) history_reserve_values(h, grown(h->pool_capacity));
+    if (h->pool_capacity - h->pool_count >= count) return;
+    while (h->pool_capacity - h->pool_count < count) h->pool_capacity = grown(h->pool_capacity, sizeof *h->pool);
+    h->pool = xrealloc(h->pool, h->pool_capacity * sizeof *h->pool);
 }
 
 struct value history_list(struct history *h, const struct value *elements, uint32_t count) {
@@ -224,6 +249,13 @@ struct value history_list(struct history *h, const struct value *elements, uint3
     memcpy(h->pool + h->pool_count, elements, count * sizeof *elements);
     h->pool_count += count;
     return list;
+}
+
+/* A list is added after the lists in it, so this takes them back in reverse order. */
+void history_list_discard(struct history *h, struct value v, uint32_t from) {
+    if (v.kind != VALUE_LIST || v.first < from || v.first < h->pool_shared || v.first + v.size != h->pool_count) return;
+    h->pool_count = v.first;
+    for (uint32_t i = v.size; i-- > 0;) history_list_discard(h, h->pool[v.first + i], from);
 }
 
 struct value history_field(const struct history *h, struct value map, const char *name) {
@@ -327,7 +359,9 @@ static struct value last_read(const struct history *h, uint32_t key) {
 
 static void remember_read(struct history *h, uint32_t key, struct value list) {
     bool fresh;
-    if (list.size >= LIST_LONG) *map64_put(&h->lists_read, key, &fresh) = (uint64_t)list.size << 32 | list.first;
+    if (list.size < LIST_LONG) return;
+    *map64_put(&h->lists_read, key, &fresh) = (uint64_t)list.size << 32 | list.first;
+    h->pool_shared = h->pool_count;
 }
 
 struct value history_list_share(struct history *h, uint32_t key, struct value list) {
@@ -380,7 +414,7 @@ uint32_t history_invoke(struct history *h, uint64_t now_ns, uint64_t intended_ns
     assert(h->count == 0 || h->invoke_ns[h->count - 1] <= now_ns);
     assert(f < OP_CUSTOM + h->custom_count);
     assert(key == NO_STRING || key < h->strings.count);
-    if (h->count == h->capacity) ops_grow(h, grown(h->capacity));
+    if (h->count == h->capacity) ops_grow(h);
     uint32_t op = h->count++;
     h->process[op] = process;
     h->node[op] = node;

@@ -105,13 +105,15 @@ enum try_outcome {
     TRY_OUTCOMES
 };
 extern const char *const history_try_names[TRY_OUTCOMES];
-enum latency_part { PART_NETWORK, PART_DISK, PART_QUEUE, PART_LEADER, LATENCY_PARTS };
 struct try_record { /* one request of an operation to one node */
     uint64_t start_ns, end_ns;
     uint32_t op;
     uint8_t node, outcome;
-    bool is_split; /* the world knows parts_ns, which add up to the try's time; they are not stored */
-    uint64_t parts_ns[LATENCY_PARTS];
+};
+enum latency_part { PART_NETWORK, PART_DISK, PART_QUEUE, PART_LEADER, LATENCY_PARTS };
+struct try_parts { /* of an answered try; they add up to its time */
+    uint64_t ns[LATENCY_PARTS];
+    uint32_t op;
 };
 
 /* Requests of one origin that became due within UNSENT_SPAN_NS, but never got a client. They are not operations: the
@@ -158,6 +160,7 @@ struct history {
 
     struct value *pool; /* list elements */
     uint32_t pool_count, pool_capacity;
+    uint32_t pool_shared;    /* no element before this one is discarded; those of lists_read are there */
     struct map64 lists_read; /* the last long list read from each key */
     struct strings strings;  /* keys, string values, errors, names */
     uint32_t custom[256];    /* intern ids of custom functions */
@@ -169,11 +172,14 @@ struct history {
     uint32_t samples_count, samples_capacity;
     struct try_record *tries; /* in the order of their ends; imported histories and old runs have none */
     uint32_t tries_count, tries_capacity;
+    struct try_parts *parts; /* in the same order; in memory only, and only if the world knows them */
+    uint32_t parts_count, parts_capacity;
     struct unsent_requests *unsent; /* in no particular order */
     uint32_t unsent_count, unsent_capacity;
     uint8_t loops; /* mask of enum loop_kind; 0 in imports and runs of earlier releases, which lack `unsent`, too */
     bool faults_revised;          /* faults have changed after their end, so they must be stored again */
     bool keeps_tries;             /* false in hunts, which need none */
+    bool keeps_parts;             /* only comparisons and baselines need them */
     struct moment_count *moments; /* in memory only */
     uint32_t moments_count, moments_capacity;
     char *caveats; /* see history_caveat; NULL if there are none */
@@ -202,6 +208,7 @@ void history_clear(struct history *h);
 /* Allocates the columns for a total of `ops` operations. */
 void history_reserve(struct history *h, uint32_t ops);
 uint64_t history_reserve_bytes(uint32_t ops);                    /* the memory that history_reserve needs */
+uint64_t history_bytes(const struct history *h);                 /* the memory in use, without spare capacity */
 void history_reserve_values(struct history *h, uint32_t values); /* reserves room for list elements */
 
 uint32_t history_intern(struct history *h, const char *text);
@@ -219,6 +226,9 @@ static inline bool history_integer(const struct history *h, struct value v, int6
 struct value history_field(const struct history *h, struct value map, const char *name);    /* NIL if it has none */
 struct value history_list(struct history *h, const struct value *elements, uint32_t count); /* copies into the pool */
 struct value history_pair(struct history *h, struct value a, struct value b);
+/* Returns the elements of `v` to the pool, as far as they are its latest ones and were added since pool_count was
+ * `from`. Nothing else may refer to those, except later reads that share them; these keep their elements. */
+void history_list_discard(struct history *h, struct value v, uint32_t from);
 /* Reads of a growing list share their elements; otherwise memory and files would grow quadratically. In these calls,
  * `list` and `rest` must be the latest result of history_list, and must not be used afterwards.
  *
@@ -256,7 +266,8 @@ uint32_t history_fault_start(struct history *h, uint64_t now_ns, const char *nam
 uint32_t history_fault_add(struct history *h, struct fault_record fault); /* for importers */
 void history_fault_end(struct history *h, uint32_t fault, uint64_t now_ns, uint64_t affected, uint64_t offered);
 void history_sample(struct history *h, struct sample s);
-void history_add_try(struct history *h, struct try_record t); /* ignores tries of probes, which are no operations */
+void history_add_try(struct history *h, struct try_record t);  /* ignores tries of probes, which are no operations */
+void history_add_parts(struct history *h, struct try_parts p); /* likewise */
 void history_add_unsent(struct history *h, struct unsent_requests u);
 #define APPLIED_UNKNOWN UINT64_MAX
 void history_add_applied(struct history *h, uint64_t time_ns, const uint64_t *applied, uint32_t nodes);

@@ -11,6 +11,12 @@ void history_add_try(struct history *h, struct try_record t) {
     h->tries[h->tries_count++] = t;
 }
 
+void history_add_parts(struct history *h, struct try_parts p) {
+    if (p.op >= h->count) return;
+    ARRAY_ROOM(h->parts, h->parts_count, h->parts_capacity);
+    h->parts[h->parts_count++] = p;
+}
+
 void history_add_unsent(struct history *h, struct unsent_requests u) {
     assert(u.count > 0 && u.first_ns <= u.last_ns);
     ARRAY_ROOM(h->unsent, h->unsent_count, h->unsent_capacity);

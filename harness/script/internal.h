@@ -103,8 +103,9 @@ struct script_loading {                    /* what loading takes and collects */
 
 struct script_workload {
     bool is_lua;
-    struct workload_config config;           /* of a workload in C */
-    struct lua_generator main, final;        /* of a workload in Lua */
+    struct workload_config config;    /* of a workload in C */
+    struct lua_generator main, final; /* of a workload in Lua */
+    struct map64 step_ends;           /* by client: the history's pool_count when its recipe sent its latest step */
     const char *checks[WORKLOAD_CHECKS_MAX]; /* the default checks of a workload in Lua; unused entries are NULL */
     struct generator *listed;                /* generates the field `operations`, or NULL */
     const struct gen_context *context;       /* during a call of the generator `main`; else NULL */

@@ -215,6 +215,7 @@ void script_free(struct script *s) {
     if (c->final_reads && c->final_reads->ops->free) c->final_reads->ops->free(c->final_reads);
     allocator_close(s);
     arena_free(&s->arena);
+    map64_free(&s->workload.step_ends);
     json_decref(s->load.params);
     free(s->load.betweens);
     nemesis_log_free(&s->log);

@@ -23,12 +23,12 @@ struct split {
 
 /* `before` is the previous operation of the same client. A wait for that client is a queue, except as far as the client
  * itself was waiting for a leader. */
-static struct split split_operation(const struct history *h, uint32_t op, const struct try_record *answer,
+static struct split split_operation(const struct history *h, uint32_t op, const struct try_parts *answer,
                                     const struct split *before) {
     struct split s = {h->complete_ns[op] - h->intended_ns[op], .f = h->f[op]};
     uint64_t unsent_ns = h->invoke_ns[op] - h->intended_ns[op], known_ns = 0;
     double leader_share = before->latency_ns ? (double)before->parts_ns[PART_LEADER] / (double)before->latency_ns : 0;
-    if (answer) memcpy(s.parts_ns, answer->parts_ns, sizeof s.parts_ns);
+    if (answer) memcpy(s.parts_ns, answer->ns, sizeof s.parts_ns);
     s.unsent_ns = (uint64_t)((double)unsent_ns * (1 - leader_share));
     s.parts_ns[PART_QUEUE] += s.unsent_ns;
     for (size_t part = 0; part < LATENCY_PARTS; part++) known_ns += s.parts_ns[part];
@@ -36,11 +36,10 @@ static struct split split_operation(const struct history *h, uint32_t op, const 
     return s;
 }
 
-/* Returns for each operation the try that was answered and split, or NULL. The caller frees the array. */
-static const struct try_record **find_answers(const struct history *h) {
-    const struct try_record **answers = xcalloc(h->count + (size_t)1, sizeof(const struct try_record *));
-    for (const struct try_record *t = h->tries; t && t < h->tries + h->tries_count; t++)
-        if (t->outcome == TRY_ANSWERED && t->is_split) answers[t->op] = t;
+/* Returns for each operation the parts of its last answered try, or NULL. The caller frees the array. */
+static const struct try_parts **find_answers(const struct history *h) {
+    const struct try_parts **answers = xcalloc(h->count + (size_t)1, sizeof(const struct try_parts *));
+    for (uint32_t i = 0; i < h->parts_count; i++) answers[h->parts[i].op] = &h->parts[i];
     return answers;
 }
 
@@ -65,9 +64,9 @@ static void average(const struct split *sorted, size_t count, enum parts_band ba
 
 void measure_parts(const struct measure_input *in, struct measured *out) {
     const struct history *h = in->history;
-    const struct try_record **answers = find_answers(h);
+    const struct try_parts **answers = find_answers(h);
     uint32_t clients = in->clients ? in->clients : 1;
-    struct split *all = xmalloc((h->count + (size_t)1) * sizeof *all), *latest = xcalloc(clients, sizeof *latest);
+    struct split *all = xmalloc((h->parts_count + (size_t)1) * sizeof *all), *latest = xcalloc(clients, sizeof *latest);
     size_t count = 0;
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->complete_ns[op] == UINT64_MAX || h->extra[op]) continue;

@@ -257,9 +257,32 @@ static void room_for_many_operations_keeps_what_was_recorded(void **state) {
     history_free(h);
 }
 
+static void a_discarded_list_leaves_older_and_shared_elements(void **state) {
+    struct history *h = history_new();
+    struct value one = VALUE_OF_INT(1), older = history_pair(h, one, one), many[LIST_LONG] = {0};
+    uint32_t from = h->pool_count;
+    history_list_discard(h, history_pair(h, older, history_pair(h, one, one)), from);
+    assert_int_equal(h->pool_count, from);
+
+    struct value buried = history_pair(h, one, one);
+    history_pair(h, one, one);
+    history_list_discard(h, buried, from);
+    assert_int_equal(h->pool_count, from + 4);
+
+    for (uint32_t i = 0; i < LIST_LONG; i++) many[i] = one;
+    history_list_share(h, 0, history_list(h, many, LIST_LONG));
+    many[0] = VALUE_OF_NIL; /* so this read is a new list, and gets no room to grow */
+    struct value read = history_list_share(h, 0, history_list(h, many, LIST_LONG));
+    assert_int_equal(read.first + read.size, h->pool_count);
+    history_list_discard(h, history_pair(h, one, read), from);
+    assert_int_equal(read.first + read.size, h->pool_count);
+    history_free(h);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(equal_texts_have_equal_ids),
+        cmocka_unit_test(a_discarded_list_leaves_older_and_shared_elements),
         cmocka_unit_test(a_hundred_thousand_texts_keep_their_ids),
         cmocka_unit_test(lists_nest_compare_deeply_and_print_as_json),
         cmocka_unit_test(a_list_may_be_copied_from_the_pool_itself),

@@ -165,6 +165,7 @@ static int step_protected(lua_State *L) {
     struct history *h = call->context->history;
     const struct gen_answer *answer = call->answer;
     struct gen_step *next = call->next;
+    uint64_t *step_end = map64_put(&call->g->script->workload.step_ends, call->client, &(bool){0});
     lua_settop(L, 0);
     push_driver(L, call->g, "step");
     lua_pushinteger(L, (lua_Integer)call->client + 1);
@@ -172,6 +173,7 @@ static int step_protected(lua_State *L) {
     if (answer) {
         lua_pushstring(L, history_status_names[answer->status]);
         value_to_lua(L, h, answer->result);
+        history_list_discard(h, answer->result, (uint32_t)*step_end); /* the history has only the recipe's own result */
         text_to_lua(L, h, answer->error);
         lua_pushstring(L, error_kind_name(answer->error_kind));
     }
@@ -185,6 +187,7 @@ static int step_protected(lua_State *L) {
     int status = history_name_index(bytes_str(verb), history_status_names, 4);
     next->kind = status < 0 ? STEP_TRANSACTION : STEP_END;
     next->argument = next->answer.result = value_from_lua(L, 2, h, "a recipe");
+    *step_end = h->pool_count;
     next->answer.status = status < 0 ? OP_PENDING : (enum op_status)status;
     next->answer.error = lua_isstring(L, 3) ? history_intern(h, lua_tostring(L, 3)) : NO_STRING;
     return 0;

@@ -45,6 +45,7 @@ static void send_now(struct client_slot *c) {
     renew_token(c);
     c->send_sequence = 0;
     c->try = (struct try_record){now_ns(c), UINT64_MAX, c->client.op, c->client.node};
+    c->is_split = false;
     c->client.outcome = TRY_TIMEOUT; /* unless the node answers */
     c->try_deadline_ns = c->client.pending.only ? UINT64_MAX : c->try.start_ns + c->all->config->try_timeout_ns;
     set_timer(c);
@@ -65,6 +66,7 @@ static void record_try(struct client_slot *c, struct history *h) {
     c->try.end_ns = now_ns(c);
     c->try.outcome = c->client.outcome;
     history_add_try(h, c->try);
+    if (c->is_split && c->try.outcome == TRY_ANSWERED) history_add_parts(h, c->parts);
 }
 
 /* There is only one try: if no answer comes, the client's first write opens the session. */

@@ -164,8 +164,11 @@ static void report_completion(struct cluster *c, const struct completion *done) 
     struct value v = done->result;
     uint64_t word = v.kind == VALUE_INT ? (uint64_t)v.integer : v.first + v.size;
     if (v.kind == VALUE_STRING) word = hash_bytes(history_text_bytes(c->world.caller.history, v.string), 0);
-    if (c->host->ops->hash)
+    if (c->host->ops->hash) {
+        struct history *h = c->world.caller.history;
+        h->pool_shared = h->pool_count; /* the hash has the place of a list, which discarding one would change */
         c->host->ops->hash(c->host, hash_mix((uint64_t)done->op << 8 | done->status, (uint64_t)v.kind << 60 ^ word));
+    }
     if (world_is_traced(&c->world)) trace_completion(&c->world, done);
     c->world.caller.on_complete(c->world.caller.ctx, done);
 }

@@ -66,7 +66,7 @@ void clients_free(struct sim *s) {
 uint8_t clients_submit(struct world *w, uint32_t slot, const struct world_op *op) {
     struct sim *s = (struct sim *)w;
     assert(slot < s->config.clients);
-    s->paths.wanted = w->caller.history->keeps_tries;
+    s->paths.wanted = w->caller.history->keeps_parts;
     if (s->config.invariants) s->clients[slot].read_floor = oracle_read_floor(s->oracle);
     return slot_submit(&s->clients[slot].slot, op);
 }
@@ -93,8 +93,10 @@ void clients_on_answer(struct sim *s, const struct frame *f) {
     uint64_t session = c->client.session;
     uint8_t node = f->from; /* a new request may move the frames */
     if (slot_awaits(c, f->token, status, result)) {
-        if (s->paths.wanted && status == STATUS_OK && f->token == c->token)
-            path_split(s, f->wait, s->clients[f->client].arrives_ns, &c->try);
+        if (s->paths.wanted && status == STATUS_OK && f->token == c->token) {
+            c->parts = path_split(s, f->wait, s->clients[f->client].arrives_ns, &c->try);
+            c->is_split = true;
+        }
         client_saw(&c->client, status, f->index);
         slot_on_reply(c, sim_random(s, &s->clients_prng, STREAM_CLIENTS, f->client), status, f->leader, result);
     }

@@ -28,17 +28,18 @@ static uint64_t own_start_ns(const struct critical_paths *p, uint64_t last, uint
 }
 
 /* No wait covers the time in which a node works, or in which its input waits for it. So the queue gets the rest. */
-void path_split(const struct sim *s, uint64_t last, uint64_t arrived_ns, struct try_record *try) {
+struct try_parts path_split(const struct sim *s, uint64_t last, uint64_t arrived_ns, const struct try_record *try) {
     const struct critical_paths *p = &s->paths;
     uint64_t end_ns = s->now_ns, own_ns = own_start_ns(p, last, arrived_ns, try->node);
-    try->is_split = true;
-    try->parts_ns[PART_NETWORK] = arrived_ns - try->start_ns;
+    struct try_parts parts = {.op = try->op};
+    parts.ns[PART_NETWORK] = arrived_ns - try->start_ns;
     for (const struct wait *w = find_wait(p, last); w && w->end_ns > own_ns; w = find_wait(p, w->cause)) {
         uint64_t start_ns = w->start_ns > own_ns ? w->start_ns : own_ns;
         assert(w->end_ns <= end_ns);
-        try->parts_ns[PART_QUEUE] += end_ns - w->end_ns;
-        try->parts_ns[w->part] += w->end_ns - start_ns;
+        parts.ns[PART_QUEUE] += end_ns - w->end_ns;
+        parts.ns[w->part] += w->end_ns - start_ns;
         end_ns = start_ns;
     }
-    try->parts_ns[PART_QUEUE] += end_ns - arrived_ns;
+    parts.ns[PART_QUEUE] += end_ns - arrived_ns;
+    return parts;
 }

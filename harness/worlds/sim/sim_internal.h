@@ -46,7 +46,7 @@ struct wait { /* for a message, a sync or a timer */
 };
 
 struct critical_paths {
-    bool wanted; /* only if the history keeps tries, so not in hunts */
+    bool wanted; /* only if the history keeps the parts of tries */
     struct wait *waits;
     uint64_t count;
     uint64_t cause; /* the wait whose end started the present step */
@@ -310,8 +310,8 @@ uint64_t path_record_wait(struct critical_paths *p, struct wait w); /* returns i
 static inline uint64_t path_add_wait(struct sim *s, struct wait w) {
     return s->paths.wanted ? path_record_wait(&s->paths, w) : NO_WAIT;
 }
-/* Sets the parts of a try. Its request reached the node at arrived_ns, and `last` is the wait of its answer. */
-void path_split(const struct sim *s, uint64_t last, uint64_t arrived_ns, struct try_record *try);
+/* Returns the parts of a try. Its request reached the node at arrived_ns, and `last` is the wait of its answer. */
+struct try_parts path_split(const struct sim *s, uint64_t last, uint64_t arrived_ns, const struct try_record *try);
 
 /* faults.c */
 void sim_faults_reset(struct sim *s);
