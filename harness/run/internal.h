@@ -214,6 +214,16 @@ struct recording {        /* the run in the run database */
     uint32_t stored_ops, more_ops; /* how many are stored, and by how many the next batch may exceed the least */
 };
 
+struct headroom {          /* see headroom.c */
+    uint64_t wall_next_ns; /* when to measure again */
+    struct first_measurement {
+        uint64_t left, held; /* as in struct supply */
+        bool is_taken, has_warned;
+    } memory, disk;
+    uint64_t first_data_bytes; /* as in struct memory_left */
+    char shortage[256];        /* what has ended the main phase, or "" */
+};
+
 struct runner {
     const struct world_maker *maker;
     bool maker_is_fixed; /* a test has set `maker` */
@@ -229,7 +239,7 @@ struct runner {
     uint64_t time_ns;           /* the planned length of the main phase */
     uint64_t warmup_ns;         /* UINT64_MAX while the start lasts */
     uint64_t main_end_ns;       /* when the main phase actually ended */
-    uint64_t interrupted_ns;    /* when the user interrupted the run, or 0 */
+    uint64_t interrupted_ns;    /* when the user or a shortage interrupted the run, or 0 */
     uint64_t signalled_wall_ns; /* when the run noticed that, in real time */
     enum halt halt;
     struct error failure;
@@ -241,6 +251,7 @@ struct runner {
     struct observed seen;
     struct recovery recovery;
     struct recording record;
+    struct headroom headroom;
 };
 
 static inline uint64_t now_ns(const struct runner *r) {
@@ -379,6 +390,12 @@ bool history_is_invalid(const struct runner *r);           /* see safety_is_viol
 void judge_run(struct runner *r, struct run_result *out);
 void judge_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
 void result_summarize(const struct runner *r, struct run_result *out); /* fills in the counts and times */
+
+/* Warns if memory or disk space will not last, and ends the main phase before they run out. Call it between slices of
+ * the world's time, so that a replay can end at the same point. */
+void headroom_watch(struct runner *r);
+uint64_t headroom_for_checks(const struct runner *r); /* as check_options.memory_bytes_max */
+void runner_free_for_report(struct runner *r);        /* frees what only the run and its checks needed */
 
 /* The record_* functions never abort the run; r->record.failure says what could not be stored. */
 void record_begin(struct runner *r); /* does nothing if called again */

@@ -266,6 +266,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     loop_locate_clients(r);
     recovery_clear(&r->recovery);
     r->main_end_ns = r->interrupted_ns = 0;
+    r->headroom = (struct headroom){0};
     injector_start(&r->injector, o, r->scenario, r->world, r->history);
     r->injector.forgets = r->target->forgets;
     if (script_start(r->script, &r->injector.base, e) == 0) return 0;
@@ -283,6 +284,14 @@ static void remove_disks(const struct runner *r) {
             free(path);
         }
     }
+}
+
+void runner_free_for_report(struct runner *r) {
+    if (r->maker == &sim_maker) free_world(r); /* the other worlds have processes, and keep little in memory */
+    struct requests *q = &r->seen.requests;
+    free(q->log);
+    q->log = NULL;
+    q->count = q->capacity = 0;
 }
 
 static void clean_up_run(struct runner *r, bool failed) {

@@ -176,6 +176,7 @@ static void finish_row(struct runner *r, const char *state, const char *verdict,
 static void write_report(struct runner *r, struct run_result *out) {
     struct error warning = {{0}}, e = {{0}};
     char folder[4096];
+    runner_free_for_report(r);
     if (out->verdict == VERDICT_INVALID && r->options->explain &&
         rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, &e) == 0)
         r->options->explain(r->options, out, r->history, folder);

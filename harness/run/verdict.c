@@ -48,7 +48,8 @@ void judge_run(struct runner *r, struct run_result *out) {
     struct facts f;
     facts_collect(r, &f);
     collect_settings(r, &f);
-    struct check_list c = judge_facts(&(struct judge){&f, r->script, r->options->observers.interrupts});
+    struct check_options limits = {.memory_bytes_max = headroom_for_checks(r)};
+    struct check_list c = judge_facts(&(struct judge){&f, r->script, r->options->observers.interrupts, limits});
 
     result_summarize(r, out);
     out->checks = checks_results(&c);

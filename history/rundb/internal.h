@@ -54,6 +54,8 @@ struct rundb {
     int lock_fd;     /* DIR/harrow.lock, or -1 until it is first used */
     sqlite3_stmt *statements[STATEMENTS_COUNT];
     struct run_writer *writers;
+    uint64_t ops_written;
+    struct op_size written; /* the sums over those operations */
 };
 
 /* Sets e to SQLite's last error, with advice, and returns -1. `action` starts the message: "reading a history". */

@@ -264,6 +264,10 @@ void rundb_close(struct rundb *s) {
     free(s);
 }
 
+const char *rundb_folder(const struct rundb *s) {
+    return s->dir;
+}
+
 int rundb_run_folder(const struct rundb *s, const char *run, char *path, size_t path_size, struct error *e) {
     int length = s->of_one_run ? snprintf(path, path_size, "%s%s", s->dir, run + strcspn(run, "/"))
                                : snprintf(path, path_size, "%s/%s", s->dir, run);

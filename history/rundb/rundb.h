@@ -42,6 +42,7 @@ struct rundb *rundb_open(const char *dir, bool read_only, struct error *e);
 int rundb_export(const struct rundb *s, const char *run, struct error *e);
 struct rundb *rundb_open_folder(const char *folder, struct error *e);
 void rundb_close(struct rundb *s);
+const char *rundb_folder(const struct rundb *s); /* DIR */
 int rundb_run_folder(const struct rundb *s, const char *run, char *path, size_t path_size, struct error *e);
 
 int rundb_begin(struct rundb *s, const struct run_info *run, struct error *e);
@@ -49,6 +50,10 @@ int rundb_begin(struct rundb *s, const struct run_info *run, struct error *e);
  * is cheap if nothing changed. After -1 (disk full, I/O error) the run must report the error and be "unknown", unless a
  * later call succeeds and so writes the missing rows. */
 int rundb_progress(struct rundb *s, const char *run, const struct history *h, struct error *e);
+struct op_size {                    /* the mean size of an operation */
+    uint64_t text_bytes, row_bytes; /* of its key, argument, result and error; of its row in the file */
+};
+struct op_size rundb_op_size(const struct rundb *s); /* of those that this handle has saved */
 /* Saves the rest of the history, the run's row and its checks in one transaction. If h is NULL, the saved history is
  * left as it is. */
 int rundb_finish(struct rundb *s, const struct run_info *run, const struct history *h, const struct check_row *checks,

@@ -14,6 +14,9 @@
 /* While a run is being written, checkpoints (which call fsync) happen only every 64 MiB. */
 #define LOG_PAGES_RUNNING 16384
 #define LOG_PAGES_IDLE 1000
+#define ROW_NUMBERS_BYTES 64u       /* of an operation's row, with its share of the unused space in a page */
+#define ROW_IN_PAGE_BYTES_MAX 1000u /* SQLite puts most of a longer row into pages of its own */
+#define PAGE_BYTES 4096u
 #define EARLIER_OPS_MAX 4096u /* how far back find_earlier_list searches */
 
 static const char *const statement_sql[STATEMENTS_COUNT] = {
@@ -144,18 +147,33 @@ struct batch {
     struct buffer argument, result;
 };
 
+static void count_op(struct rundb *s, size_t text_bytes) {
+    size_t row_bytes = ROW_NUMBERS_BYTES + text_bytes + text_bytes / 4;
+    s->ops_written++;
+    s->written.text_bytes += text_bytes;
+    s->written.row_bytes += row_bytes > ROW_IN_PAGE_BYTES_MAX ? text_bytes + PAGE_BYTES : row_bytes;
+}
+
+struct op_size rundb_op_size(const struct rundb *s) {
+    if (s->ops_written == 0) return (struct op_size){0, ROW_NUMBERS_BYTES};
+    return (struct op_size){s->written.text_bytes / s->ops_written, s->written.row_bytes / s->ops_written};
+}
+
 static bool insert_op(struct batch *p, uint32_t op) {
     const struct history *h = p->h;
     if (h->extra[op] && !WRITE_ROW(p->s, INSERT_EXTRA_READ, int_cell(p->run_id), int_cell(op))) return false;
     if (h->error[op] != NO_STRING &&
         !WRITE_ROW(p->s, INSERT_ERROR_KIND, int_cell(p->run_id), int_cell(op), int_cell(h->error_kind[op])))
         return false;
+
+    struct cell key = string_cell(h, h->key[op]), argument = value_cell(h, h->argument[op], &p->argument);
+    struct cell result = result_cell(h, op, &p->result), error = string_cell(h, h->error[op]);
+    count_op(p->s, key.text.size + argument.text.size + result.text.size + error.text.size);
     return WRITE_ROW(p->s, INSERT_OP, int_cell(p->run_id), int_cell(op), int_cell(h->process[op]),
                      node_cell(h->node[op]), text_cell(history_function_name(h, h->f[op])),
-                     text_cell(history_status_names[h->status[op]]), string_cell(h, h->key[op]),
-                     value_cell(h, h->argument[op], &p->argument), result_cell(h, op, &p->result),
-                     int_cell(h->intended_ns[op]), int_cell(h->invoke_ns[op]), end_time_cell(h->complete_ns[op]),
-                     string_cell(h, h->error[op]), int_cell(h->final_phase[op]));
+                     text_cell(history_status_names[h->status[op]]), key, argument, result,
+                     int_cell(h->intended_ns[op]), int_cell(h->invoke_ns[op]), end_time_cell(h->complete_ns[op]), error,
+                     int_cell(h->final_phase[op]));
 }
 
 static bool insert_scope(struct batch *p, uint32_t i) {

@@ -95,6 +95,7 @@ static const struct field mistake_fields[] = {
 const struct field setup_facts_fields[] = {
     {FIELD(setup_facts, time_ns, AS_INTEGER)},
     {FIELD(setup_facts, interrupted_ns, AS_INTEGER)},
+    {FIELD(setup_facts, shortage, AS_STRING)},
     {FIELD(setup_facts, list_elements_max, AS_INTEGER)},
     {FIELD(setup_facts, after_main_ns, AS_INTEGER)},
     {FIELD(setup_facts, lists_operations, AS_FLAG)},

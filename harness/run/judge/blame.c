@@ -235,14 +235,18 @@ static void blame_simulator(const struct judge *j, struct check_list *c) {
     if (standstill && !wrong && !s->mistake.text) insert_simulator_check(c, standstill, "simulated time stood still");
 }
 
+static struct check_result describe_early_end(const struct setup_facts *s) {
+    double end_s = ns_to_seconds(s->interrupted_ns);
+    if (!s->shortage) return check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", end_s);
+    return check_result_new("complete", VERDICT_UNKNOWN, "ended at %.1f s of %.14g s, because %s", end_s,
+                            ns_to_seconds(s->time_ns), s->shortage);
+}
+
 void check_outside_causes(const struct judge *j, struct check_list *c) {
     const struct facts *f = j->facts;
     const struct setup_facts *s = &f->setup;
     const struct machine_facts *m = &s->machine;
-    if (s->interrupted_ns)
-        add_cause(
-            c, check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", ns_to_seconds(s->interrupted_ns)),
-            TRAIT_NEEDS_WHOLE_RUN, 0);
+    if (s->interrupted_ns) add_cause(c, describe_early_end(s), TRAIT_NEEDS_WHOLE_RUN, 0);
     if (recovery_has_failed(f) && !recovery_has_dead_node(f) && !recovery_has_diverged(f) && !f->recovery.stopped)
         blame_slowness(f, c);
     if (f->recovery.members.quorum_lost && recovery_has_failed(f))

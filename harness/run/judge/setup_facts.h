@@ -63,7 +63,8 @@ struct setup_facts {
     size_t lua_results_count;
 
     uint64_t time_ns;                       /* the planned length of the main phase */
-    uint64_t interrupted_ns;                /* when the user interrupted the run, or 0 */
+    uint64_t interrupted_ns;                /* when the user or a shortage interrupted the run, or 0 */
+    const char *shortage;                   /* says what was about to run out, or is NULL */
     bool lists_operations;                  /* the scenario has the field `operations`, as a shrunk one does */
     uint32_t list_elements_max;             /* in a list or set of the bundled store */
     uint64_t after_main_ns;                 /* how long the run went on after the main phase */
