@@ -577,6 +577,7 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
         busiest_watch_leader(r);
         do_periodic_work(r);
         early_checks_step(r);
+        headroom_watch(r);
     }
     if (g) stop_generator(r, g);
     r->loop.generator = NULL;
