@@ -106,7 +106,7 @@ HARROW_API int harrow_check_understands(const harrow_history *h, size_t i); /* 1
 /* Checks the history. `check` may be NULL for harrow_check_guess, and `options` NULL for the defaults. Options of a
  * model follow its name: "semaphore:permits=3". Returns NULL with an error if there is no such check, or if the options
  * do not apply to it. If an imported file can be read in several ways, the check imports it again for each, and the
- * verdict is unknown unless they agree. So the file must stay in place until then. */
+ * verdict is unknown unless they agree. So the file must not change until then. */
 HARROW_API harrow_result *harrow_check(harrow_history *h, const char *check, const harrow_options *options);
 
 HARROW_API harrow_verdict harrow_result_verdict(const harrow_result *r);

@@ -189,7 +189,9 @@ static void number_nameless(struct rewriting *r, enum field_role type) {
 }
 
 static void write_field(struct rewriter *w, struct bytes name, struct bytes value) {
-    buffer_printf(&w->texts, w->edn ? ":%.*s " : "\"%.*s\":", (int)name.size, (const char *)name.data);
+    buffer_append(&w->texts, w->edn ? ":" : "\"", 1);
+    buffer_append(&w->texts, name.data, name.size);
+    buffer_append(&w->texts, w->edn ? "  " : "\":", 2);
     buffer_append(&w->texts, value.data, value.size);
     buffer_append(&w->texts, ",", 1);
 }
@@ -200,7 +202,8 @@ static bool copy_unused(void *context, struct bytes name, struct record_text par
     struct rewriting *r = context;
     struct rewriter *w = r->w;
     size_t outer = w->path.size;
-    buffer_printf(&w->path, "%s%.*s", outer ? "." : "", (int)name.size, (const char *)name.data);
+    if (outer) buffer_append(&w->path, ".", 1);
+    buffer_append(&w->path, name.data, name.size);
     struct bytes path = bytes_of(w->path.data, w->path.size);
     bool is_replaced = w->sorts && field_name_is(path, "index");
     for (size_t role = 0; role < RULE_FOUND; role++)
@@ -298,7 +301,11 @@ bool rewriter_take(struct rewriter *w, struct events *ev, struct bytes raw) {
         return json_fail(&ev->json, "an event must be %s", w->edn ? "a map" : "a JSON object");
     struct waiting_record r = {.line = ev->line, .offset = w->texts.size};
     r.original = w->keeps_records ? history_intern_bytes(ev->h, raw) : NO_STRING;
-    struct record_text time = rewrite(w, record);
+    struct record_text time = {0};
+    if (w->map->count)
+        time = rewrite(w, record);
+    else
+        buffer_append(&w->texts, raw.data, raw.size);
     r.size = w->texts.size - r.offset;
     if (!w->sorts) {
         w->texts.size = 0;

@@ -10,7 +10,8 @@ struct history_file {
     char *name; /* for messages */
     char *path; /* NULL for text in memory, and for standard input */
     struct buffer text;
-    FILE *copy; /* of a pipe */
+    int kept_fd; /* AT_PATH: -1, or the file itself, in case it is deleted */
+    FILE *copy;  /* of a pipe */
     enum { IN_MEMORY, NOT_READ_YET, AT_PATH, COPIED, GONE } place;
     struct stat first; /* AT_PATH: the file as it was first read */
 };
@@ -21,18 +22,21 @@ struct history_file *history_file_at(const char *path) {
     f->name = xstrdup(standard_input ? "standard input" : path);
     f->path = standard_input ? NULL : xstrdup(path);
     f->place = NOT_READ_YET;
+    f->kept_fd = -1;
     return f;
 }
 
 struct history_file *history_file_of(struct bytes text, const char *name) {
     struct history_file *f = xcalloc(1, sizeof *f);
     f->name = xstrdup(name);
+    f->kept_fd = -1;
     if (text.size) buffer_append(&f->text, text.data, text.size);
     return f;
 }
 
 void history_file_free(struct history_file *f) {
     if (!f) return;
+    if (f->kept_fd >= 0) close(f->kept_fd);
     if (f->copy) fclose(f->copy);
     buffer_free(&f->text);
     free(f->name);
@@ -49,11 +53,10 @@ static bool is_unchanged(const struct stat *a, const struct stat *b) {
 static int open_descriptor(struct history_file *f, struct stat *about, struct error *e) {
     if (f->place == GONE || (f->place == COPIED && (fflush(f->copy) != 0 || ferror(f->copy))))
         return error_set(e, "cannot read %s again, since there was no room for a copy; save it to a file", f->name);
-    int fd = f->place == COPIED ? fcntl(fileno(f->copy), F_DUPFD_CLOEXEC, 0)
-             : f->path          ? open(f->path, O_RDONLY | O_CLOEXEC)
-                                : fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0);
+    int open_fd = f->place == COPIED ? fileno(f->copy) : f->path ? f->kept_fd : STDIN_FILENO;
+    int fd = open_fd < 0 && f->path ? open(f->path, O_RDONLY | O_CLOEXEC) : fcntl(open_fd, F_DUPFD_CLOEXEC, 0);
     if (fd < 0) return error_set(e, "cannot open %s: %s", f->name, strerror(errno));
-    if (f->place == COPIED) lseek(fd, 0, SEEK_SET);
+    if (f->place != NOT_READ_YET) lseek(fd, 0, SEEK_SET);
     if (fstat(fd, about) == 0 && (f->place != AT_PATH || is_unchanged(about, &f->first))) return fd;
     close(fd);
     return error_set(e, "%s has changed since harrow first read it", f->name);
@@ -96,7 +99,10 @@ int history_file_import(struct history_file *f, const struct import_options *o, 
     if (open_text(f, &t, &fd, e)) return -1;
     int rc = import_text(&t, o, h, result, e);
     text_free(&t);
-    if (fd >= 0) close(fd);
+    if (rc == 0 && f->place == AT_PATH && f->kept_fd < 0 && origin_has_doubts(h->origin))
+        f->kept_fd = fd;
+    else if (fd >= 0)
+        close(fd);
     return rc;
 }
 

@@ -31,6 +31,11 @@ struct origin {
     bool changed_is_reply; /* how it was read */
 };
 
+/* Whether the import alone shows that the file may have other readings. */
+static inline bool origin_has_doubts(const struct origin *o) {
+    return o->lacks_starts || o->changed_line || (!o->known_tool && (o->ignores_fields || o->disorder_line));
+}
+
 void history_forget_origin(struct history *h);
 
 /* A key for a map64, of an integer or a string. */

@@ -55,8 +55,8 @@ void record_each(struct record_text r, record_visitor *visit, void *context) {
 
     /* The closing bracket stays in the text, since a scanner cannot tell that a number at its end is complete. */
     for (uint32_t i = 0; (kind == RECORD_LIST || next_part(&j, &name)) && next_part(&j, &part); i++) {
-        char number[12];
-        snprintf(number, sizeof number, "%u", i);
+        char number[12] = "";
+        if (kind == RECORD_LIST) snprintf(number, sizeof number, "%u", i);
         if (!visit(context, kind == RECORD_LIST ? bytes_str(number) : record_word(name), part)) break;
     }
     json_free(&j);

@@ -61,8 +61,8 @@ struct question *question_ask(struct inquiry *q, enum doubt doubt, char *text); 
 void question_offer(struct question *question, char *condition, char *rules);   /* takes over both texts */
 void question_confirm(struct question *question, const char *condition, const char *rules);
 
-#define SAMPLE_OPS 2000u       /* enough to see what a field is like; the import tests the rest */
-#define REMARK_OPS_MAX 100000u /* a mere remark must not slow down the check of a larger history */
+#define SAMPLE_OPS 2000u      /* enough to see what a field is like; the import tests the rest */
+#define REMARK_OPS_MAX 20000u /* a mere remark must not slow down the check of a larger history */
 uint32_t sample_size(const struct history *h);
 struct phrase name_in_file(const struct history *h, uint32_t op);
 /* Returns how many different values the field has in the invocations, or 0 if one of them lacks it. */

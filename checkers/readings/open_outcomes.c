@@ -118,9 +118,9 @@ void ask_about_refusals(struct inquiry *q) {
 /* How a field is spread over the operations that end ok. A read that returned a value has succeeded, whatever else it
  * says, so only the others can be suspects. */
 struct flags {
-    uint32_t all, trues, falses, empties; /* empty: absent, null, "" or false */
-    struct bytes success;                 /* a word such as "OK" that it has; data is NULL if none */
-    uint32_t first_false, first_other;    /* suspects with false, and with any word but that; NONE if there is none */
+    uint32_t all, trues, falses, successes, empties; /* empty: absent, null, "" or false */
+    struct bytes success;                            /* a word such as "OK" that it has; data is NULL if none */
+    uint32_t first_false, first_other; /* suspects with false, and with any word but that; NONE if there is none */
     bool in_changes, has_numbers;
 };
 
@@ -138,7 +138,8 @@ static struct flags flags_of(struct inquiry *q, const struct history *h, const c
         s.falses += is_false;
         s.empties += is_false || is_absent;
         s.in_changes |= !is_absent && h->f[op] != OP_READ;
-        s.has_numbers |= record_time(field, &(long double){0});
+        s.has_numbers |= !is_absent && word.data[0] >= '0' && word.data[0] <= '9';
+        s.successes += is_success;
         if (is_success) s.success = word;
         uint32_t *first = is_false ? &s.first_false : &s.first_other;
         if (is_suspect && !is_absent && !is_success && (*first == NONE || h->f[*first] == OP_READ)) *first = op;
@@ -167,7 +168,7 @@ static struct question *outcome_question(struct inquiry *q, struct suspects *all
     return all->last;
 }
 
-/* A field may be the outcome if it is mostly true and sometimes false, if it says "OK" and sometimes something else, if
+/* A field may be the outcome if it is mostly true and sometimes false, if it mostly says "OK" and sometimes something else, if
  * it is mostly empty, or if only a cas has it. `scope` is "", or the name of an operation and a dot. */
 static void offer_outcome(struct inquiry *q, struct suspects *all, const struct history *h, const char *scope,
                           const char *path) {
@@ -181,7 +182,7 @@ static void offer_outcome(struct inquiry *q, struct suspects *all, const struct 
     op = s.first_other;
     if (op == NONE || *scope) return;
     struct outcomes o = outcomes_of(q, h, path, false);
-    if (s.success.data) {
+    if (2 * s.successes >= s.all - s.empties && s.successes) {
         struct phrase word = show("%.*s", (int)s.success.size, (const char *)s.success.data);
         question_offer(outcome_question(q, all, op, path, true),
                        xformat("an operation may have failed unless its \"%s\" is %s", path, word.text),
@@ -212,7 +213,12 @@ void ask_for_outcomes(struct inquiry *q) {
     if (field_map_says(&q->h->origin->fields, RULE_OUTCOME, FIELD_NONE)) return;
     has_errors &= !field_map_says(&q->h->origin->fields, RULE_OUTCOME, "error");
     if (!q->h->origin->ignores_fields && !has_errors && declined == NONE) return;
-    const struct history *h = !q->h->origin->known_tool || q->h->count <= REMARK_OPS_MAX ? inquiry_records(q) : NULL;
+    bool may_doubt = false, seen[OP_CUSTOM + 256] = {false};
+    for (uint32_t op = 0; op < q->h->count && !q->h->origin->known_tool && !may_doubt; op++) {
+        may_doubt = !seen[q->h->f[op]] && !records_failures(q->h, q->h->f[op]);
+        seen[q->h->f[op]] = true;
+    }
+    const struct history *h = may_doubt || q->h->count <= REMARK_OPS_MAX ? inquiry_records(q) : NULL;
     if (!h) return;
 
     struct suspects all = {0};

@@ -228,6 +228,12 @@ void ask_for_values(struct inquiry *q) {
         const struct history *records = inquiry_records(q);
         bool is_result = needs_result(h, f);
         uint32_t op = u->first_ok != NONE ? u->first_ok : u->first;
+        if (!records && doubt >= DOUBT_IF_REVERSED) {
+            question_ask(
+                q, doubt,
+                xformat("the %s in line %u has no \"value\"", show_function(h, op).text, h->origin->ops[op].line));
+            return;
+        }
         if (!records || has_scoped_rule(records, op)) continue;
 
         const struct op_origin *o = &records->origin->ops[op];

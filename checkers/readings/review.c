@@ -286,7 +286,7 @@ void review_readings(const struct file_judge *judge, const struct history *h, ui
         conclude(&s, out, remedies);
     } else if (s.was_cut) {
         report_untried(&s, out);
-    } else if (q->verdict == VERDICT_INVALID) {
+    } else if (q->verdict == VERDICT_INVALID && h->count <= REMARK_OPS_MAX) {
         s.for_remarks = true;
         search_all(&s, 1);
         if (s.found.count) result_caveat(out, "the history is %s", show_remedy(&s.found.all[0]).text);

@@ -4,7 +4,7 @@
 #include "checkers/readings/internal.h"
 
 #define PATH_DEPTH_MAX 3u
-#define LIST_PARTS_MAX 3u /* a longer list is data, and not a tuple of fields */
+#define BEYOND_TUPLE "3" /* a list with an element at this index is data, and not a tuple of fields */
 
 struct record_text field_at(const struct history *h, uint32_t record, const char *path) {
     return record_find(origin_record(h, record), bytes_str(path));
@@ -44,7 +44,7 @@ const char *source_of_result(const struct history *h, uint32_t op) {
 
 static bool is_among(struct bytes name, const char *const *names, size_t count) {
     for (size_t i = 0; i < count; i++)
-        if (field_name_is(name, names[i])) return true;
+        if (name.size && (name.data[0] | 0x20) == names[i][0] && field_name_is(name, names[i])) return true;
     return false;
 }
 
@@ -74,9 +74,13 @@ static void add_path(struct paths *p, const char *path) {
 static bool visit_field(void *context, struct bytes name, struct record_text part) {
     const struct walk *w = context;
     char path[sizeof *w->paths->all];
-    int size =
-        snprintf(path, sizeof path, "%s%s%.*s", w->outer, w->depth ? "." : "", (int)name.size, (const char *)name.data);
-    if ((size_t)size >= sizeof path || !name.size || strpbrk(path, ",+\n\\")) return true; /* no rule could name it */
+    size_t outer = w->depth ? strlen(w->outer) + 1 : 0;
+    if (outer + name.size >= sizeof path || !name.size) return true;
+    memcpy(path, w->outer, outer);
+    if (outer) path[outer - 1] = '.';
+    memcpy(path + outer, name.data, name.size);
+    path[outer + name.size] = 0;
+    if (strpbrk(path, ",+\n\\")) return true; /* no rule could name it */
 
     struct walk inner = {w->paths, w->h, w->function, w->kinds, path, w->depth + 1};
     enum record_kind kind = record_kind(part);
@@ -89,7 +93,7 @@ static bool visit_field(void *context, struct bytes name, struct record_text par
                (kind == RECORD_SCALAR || (kind != RECORD_OBJECT && !(w->kinds & PATHS_SCALAR)))) {
         add_path(w->paths, path);
     }
-    bool is_tuple = kind == RECORD_LIST && !record_find(part, bytes_str(show("%u", LIST_PARTS_MAX).text)).raw.data;
+    bool is_tuple = kind == RECORD_LIST && !record_find(part, bytes_str(BEYOND_TUPLE)).raw.data;
     if (inner.depth < PATH_DEPTH_MAX && (kind == RECORD_OBJECT || is_tuple)) record_each(part, visit_field, &inner);
     return true;
 }

@@ -517,9 +517,7 @@ int command_convert(struct cli *c) {
         if (!c->quiet)
             fprintf(stderr, "%s: %s, %u operations%s%s\n", k.name, format_name(&k), h->count, h->caveats ? "; " : "",
                     h->caveats ? h->caveats : "");
-        const struct origin *o = h->origin;
-        if (o && ((o->ignores_fields && !o->known_tool) || o->lacks_starts || o->changed_line ||
-                  (o->disorder_line && !o->known_tool)))
+        if (h->origin && origin_has_doubts(h->origin))
             fprintf(stderr, "note: the output has only one reading of this file; `harrow check` on the original tells "
                             "whether the verdict depends on that\n");
         if (output ? export_to_file(h, to, output, &e) : history_export(h, to, stdout, &e))

@@ -9,7 +9,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -254,6 +256,20 @@ static void fields_can_be_mapped_and_a_missing_one_leaves_no_verdict(void **stat
     harrow_history_free(h);
 }
 
+static void a_file_with_extra_fields_may_be_deleted_after_its_import(void **state) {
+    static const char text[] = "{\"process\":0,\"type\":\"invoke\",\"f\":\"write\",\"value\":1,\"by\":3}\n"
+                               "{\"process\":0,\"type\":\"ok\",\"f\":\"write\",\"value\":1}\n";
+    char path[] = "/tmp/harrow-history-XXXXXX";
+    int fd = mkstemp(path);
+    assert_int_equal(write(fd, text, strlen(text)), strlen(text));
+    close(fd);
+    harrow_history *h = harrow_history_new();
+    assert_int_equal(harrow_history_import_file(h, path, NULL), 0);
+    assert_int_equal(unlink(path), 0);
+    expect_with_initial(h, "register", NULL, HARROW_VALID);
+    harrow_history_free(h);
+}
+
 static void a_register_may_hold_a_value_at_first(void **state) {
     static const char *const checks[] = {"register", "cas-register"};
     for (size_t i = 0; i < 2; i++) {
@@ -331,6 +347,7 @@ int main(void) {
         cmocka_unit_test(a_guess_looks_at_values_where_it_must),
         cmocka_unit_test(a_counterexample_is_there_as_data),
         cmocka_unit_test(a_register_may_hold_a_value_at_first),
+        cmocka_unit_test(a_file_with_extra_fields_may_be_deleted_after_its_import),
         cmocka_unit_test(an_initial_value_excuses_no_null_after_a_write),
         cmocka_unit_test(fields_can_be_mapped_and_a_missing_one_leaves_no_verdict),
         cmocka_unit_test(checks_answer_to_the_names_that_others_gave_them),

@@ -80,6 +80,8 @@ checked "and marked in a table" 1 'fail \(inferred; the file says ok\)'
 settled "a cas with an object" 'expects "value.from" and writes "value.to"' 0
 stale value ',"code":"OK"' | sed '2s/OK/TIMEOUT/' >history
 settled "a code that is not OK" 'unless its "code" is OK' 0
+stale value ',"id":0' | awk '{sub(/"id":0/, "\"id\":" 199 + NR)} 1' >history
+checked "a number that happens to be 200 is no code" 1 'returned 1, but 2'
 stale value ',"late":false' | sed '2s/false/true/' >history
 checked "a flag that is rarely set is a remark" 1 'valid if an operation may have failed when its "late" is set'
 sed -i 's/"ok"/"returned"/' history
