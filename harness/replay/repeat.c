@@ -28,7 +28,8 @@ static void warn_of_large_trace(void *ctx, double fraction, const struct history
     double written = (double)ftello(t->out);
     if (t->announced || written < TRACE_SAMPLE_BYTES || fraction <= 0 || written / fraction < LARGE_FILE_BYTES) return;
     t->announced = true;
-    fprintf(stderr, "note     the whole trace will take about %.1f GB; ^C stops it\n", written / fraction / 1e9);
+    fprintf(stderr, "note     the whole trace will take about %.1f GB, unless the run ends early; ^C stops it\n",
+            written / fraction / 1e9);
 }
 
 static void write_trace_line(void *ctx, const char *line) {

@@ -222,6 +222,8 @@ static int compare_runs(FILE *out, const struct run_info *info, const struct che
     bool cut_short = false; /* the stored run was interrupted, so its check "complete" is unknown */
     for (size_t i = 0; i < count; i++)
         cut_short |= strcmp(rows[i].name, "complete") == 0 && strcmp(rows[i].verdict, "unknown") == 0;
+    if (cut_short && !folder_has(folder, "interrupt.json")) /* --fail-fast stops a replay at the same time */
+        for (size_t i = 0; i < result->checks_count; i++) cut_short &= strcmp(result->checks[i].name, "complete") != 0;
     if (cut_short || strcmp(info->state, "done") != 0) {
         fprintf(out, "hash     %016lx; not compared, because the stored run is %s\n", result->trace_hash,
                 cut_short ? "interrupted" : info->state);

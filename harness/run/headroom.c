@@ -14,6 +14,7 @@
 
 #define MB UINT64_C(1000000)
 #define MEASURE_WALL_NS (100 * NS_PER_MS)
+#define MEASURE_OFTEN_NS (10 * NS_PER_MS)        /* once a few steps could use up the memory */
 #define FORECAST_FROM_BYTES MB                   /* of history; with less, what any history holds distorts the rate */
 #define CHECK_MEMORY_DEFAULT (UINT64_C(2) << 30) /* see check_options */
 
@@ -165,7 +166,7 @@ static void watch_supply(struct runner *r, const struct supply *s, struct first_
     first->has_warned = true;
     fflush(stdout);
     fprintf(stderr,
-            "warning: %lu MB of %s are left (%s); at this rate, that lasts for at most %lu of the run's %lu s. "
+            "warning: %lu MB of %s are left (%s); at this rate, that lasts for about %lu of the run's %lu s. "
             "harrow will then end the run and check what it has recorded\n",
             s->left / MB, s->name, s->limit, end_s, time_s);
 }
@@ -182,6 +183,11 @@ void headroom_watch(struct runner *r) {
     x->wall_next_ns = wall_ns + MEASURE_WALL_NS;
 
     struct supply memory = memory_supply(r);
+    uint64_t step = x->memory.is_taken ? excess(x->last_memory_left, memory.left) : memory.left;
+    if (memory.left < (uint64_t)need_after(&memory, 1) + 8 * MIN(step, MEMORY_STEP_MAX))
+        x->wall_next_ns = wall_ns + MEASURE_OFTEN_NS;
+    x->last_memory_left = memory.left;
+
     struct statfs fs;
     if (read_file_system(r, &fs)) {
         struct supply disk = disk_supply(r, &fs);

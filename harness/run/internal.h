@@ -221,7 +221,8 @@ struct headroom {          /* see headroom.c */
         bool is_taken, has_warned;
     } memory, disk;
     uint64_t first_data_bytes; /* as in struct memory_left */
-    char shortage[256];        /* what has ended the main phase, or "" */
+    uint64_t last_memory_left;
+    char shortage[256]; /* what has ended the main phase, or "" */
 };
 
 struct runner {

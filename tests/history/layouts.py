@@ -162,7 +162,7 @@ class Layout:
         fields = {self.process: op["client"], self.type: self.words["invoke"], self.f: self.names[op["f"]]}
         fields |= {self.key: op["key"]} if self.key else {}
         fields |= dict(zip(self.pair, op["arg"])) if op["f"] == "cas" and self.pair else {self.value: op["arg"]}
-        extras = {"host": f"h{op['client'] % 2}", "id": 1000 + op["n"]}
+        extras = {"host": f"h{op['client'] % 2}", "id": 190 + op["n"]}
         return fields | {name: value for name, value in extras.items() if name in self.extras}
 
     def finish(self, op):

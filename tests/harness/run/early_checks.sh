@@ -32,7 +32,7 @@ check_stop() {
     read -ra command < <(jq -r .replay out.txt)
     stop=$(sed -n 's/.*main phase after \([0-9.]*\) of.*/\1/p' err.txt)
     run replay last
-    expect_said "the stored run can be replayed" 1 "$first"
+    expect_said "the stored run can be replayed" 1 "$first, the same"
     run shrink last --runs 20 --write small.lua
     run run small.lua --mutant raft/leader-reads-locally --no-invariants --no-report
     expect_said "and shrunk" 1 '^why +linearizable'

@@ -15,7 +15,7 @@ limited() { # OPTION KILOBYTES ARGUMENTS...
 
 # expect_early_end WHAT RESOURCE LIMIT: of the last run, with --json.
 expect_early_end() {
-    expect_said "$1 is foreseen" 2 "^warning: [0-9]+ MB of $2 are left \\($3\\); .* at most [0-9]+ of the run's 36000 s"
+    expect_said "$1 is foreseen" 2 "^warning: [0-9]+ MB of $2 are left \\($3\\); .* about [0-9]+ of the run's 36000 s"
     expect_says "and ends the run" "$(field why <out.txt)" \
         "^complete: ended at [0-9.]+ s of 36000 s, because $2 was running out: [0-9]+ MB were left \\($3\\)"
     expect_same "whose checks of safety are decided" valid \
