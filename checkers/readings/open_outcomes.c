@@ -168,8 +168,8 @@ static struct question *outcome_question(struct inquiry *q, struct suspects *all
     return all->last;
 }
 
-/* A field may be the outcome if it is mostly true and sometimes false, if it mostly says "OK" and sometimes something else, if
- * it is mostly empty, or if only a cas has it. `scope` is "", or the name of an operation and a dot. */
+/* A field may be the outcome if it is mostly true and sometimes false, if it mostly says "OK" and sometimes something
+ * else, if it is mostly empty, or if only a cas has it. `scope` is "", or the name of an operation and a dot. */
 static void offer_outcome(struct inquiry *q, struct suspects *all, const struct history *h, const char *scope,
                           const char *path) {
     struct flags s = flags_of(q, h, path);
