@@ -36,6 +36,7 @@ struct rewriter *rewriter_new(struct events *ev, const struct import_options *o,
     *w = (struct rewriter){map,    ev->kinds != NULL, o->keeps_records, field_map_says(map, RULE_ORDER, "time"),
                            import, importer};
     w->h = ev->h;
+    buffer_reserve(&w->path, 1); /* a name may be empty */
     return w;
 }
 
