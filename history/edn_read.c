@@ -146,7 +146,7 @@ static bool is_nobodys(struct events *ev, const struct line *l) {
     if (events_began(ev)) return !events_is_open(ev, number);
     struct bytes value = l->raw[FIELD_VALUE];
     return !numbered && f.data &&
-           !line_looks_like_operation(l, f, process.data && (is_number(value) || (value.data && *value.data == '[')));
+           !line_looks_like_operation(l, f, is_number(value) || (process.data && value.data && *value.data == '['));
 }
 
 bool edn_understand(struct edn_importer *in) {

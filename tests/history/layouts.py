@@ -85,7 +85,7 @@ def is_linearizable(ops, knows_totals, knows_found):
             after, returned = apply(op, state)
             if op["f"] == "cas" and op["status"] == "ok" and not swapped(op):
                 after = state
-            if op["start"] < min(ends) and fits(op, returned) and search(left - {i}, after):
+            if op["start"] <= min(ends) and fits(op, returned) and search(left - {i}, after):
                 return True
         return False
 
@@ -120,6 +120,7 @@ class Layout:
         self.pair = pick(None, ("expected", "new"))
         self.has_code = "cas" not in self.kinds and r.random() < 0.15  # each completion is ok, whatever happened
         self.has_duration = self.unit != "seconds" and r.random() < 0.15
+        self.has_results = False  # lines() finds out
         self.totals = r.random() < 0.6
         self.omits_null = r.random() < 0.2
         self.extras = r.sample(["retries", "host", "id", "latency"], r.randint(0, 2))
@@ -127,7 +128,8 @@ class Layout:
     def rules(self):
         rules = [f"process={self.process}", f"f={self.f}", f"type={self.type}", f"key={self.key or 'none'}"]
         rules += [f"{ours}={theirs}" for ours, theirs in self.words.items()]
-        rules += [f"value={self.value}", "completion=reply", f"result={self.answer()},{self.result}"]
+        rules += [f"value={self.value}", "completion=reply"]
+        rules += [f"result={self.answer()},{self.result}"] if self.has_results else []
         if self.shape == "records":
             rules += [f"start={self.start}", f"end={self.end}"]
             if self.has_duration:
@@ -199,6 +201,7 @@ class Layout:
                 rows.append((op["start"], op["client"], self.begin(op) | {self.time: self.moment(op["start"])}))
                 rows.append((op["end"], op["client"], self.finish(op) | {self.time: self.moment(op["end"])}))
         rows.sort(key=lambda row: (row[1], row[0]) if self.order == "client" else row[0])
+        self.has_results = any(row[2].get(name) is not None for row in rows for name in (self.answer(), self.result))
         if self.order == "shuffled":
             self.r.shuffle(rows)
         return "".join((to_edn if self.edn else json.dumps)(self.nested(row[2])) + "\n" for row in rows)
@@ -235,8 +238,8 @@ def main():
         text = layout.lines(ops)
         counts["invalid histories"] += truth
 
-        # harrow's own model of a counter is weaker than linearizability.
-        model = ["--model", "kv"] if "incr" in layout.kinds else []
+        # harrow's own model of a counter is weaker than linearizability, and writes alone do not show their model.
+        model = ["--model", "kv"] if "incr" in layout.kinds or layout.kinds == {"write"} else []
         for name, rules in ("plain", []), ("partly mapped", layout.least_rules()), ("mapped", layout.rules()):
             options = [word for rule in rules for word in ("--field", rule)]
             command = [harrow, "check", "-", "-q", *model, *options]

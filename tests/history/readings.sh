@@ -122,6 +122,8 @@ settled "or the amount" 'really written' 0
 
 printf '{"type":"%s","f":"%s","value":%s}\n' ok write 1 info write 2 ok read 2 >history
 checked "an info without a process can be an operation" 0 '3 operations'
+printf '{:type :%s :f :%s :value %s}\n' ok put 1 info put 2 ok get 2 >history
+checked "also in EDN" 0 '3 operations'
 events write '"value":1' '"value":1' | sed '2s/"f":"write",//' >history
 checked "a completion needs no name" 0 '1 operation'
 { events put '"arg":1' '"got":0' && events get '"arg":0' '"got":9'; } | sed '2~2s/"f":"[a-z]*",//' >history
