@@ -112,6 +112,7 @@ static void try_chosen(struct search *s) {
     enum verdict v;
     s->attempts++;
     if (try_reading(s, buffer_text(&rules), forgives, &v)) {
+        s->was_cut |= v == VERDICT_UNKNOWN && budget_spent_now(&s->q->budget);
         bool counts = q->verdict != VERDICT_VALID || weakest >= DOUBT_IF_REVERSED;
         bool differs = s->has_no_verdict               ? true
                        : q->verdict == VERDICT_UNKNOWN ? v == VERDICT_VALID
@@ -156,7 +157,7 @@ static void search_all(struct search *s, uint32_t changes_max) {
         search_from(s, 0, changes);
 }
 
-/* Prints rules as options: " --field a=b --field c=d". */
+/* Prints rules as options: " (--field a=b --field c=d)". */
 static struct phrase show_options(const char *rules) {
     struct buffer text = {0};
     for (const char *at = rules; *at; at = strchr(at, '\n') + 1)
@@ -237,13 +238,15 @@ static void conclude(struct search *s, struct check_result *out, struct remedies
     free(questions);
 }
 
-/* The search found nothing. If it did not end, only guesses about ignored fields may be left untried. */
+/* The search ended early and found nothing. A slow machine must not give a verdict that a faster one would withhold. */
 static void report_untried(struct search *s, struct check_result *out) {
     struct inquiry *q = s->q;
     const char *why = *q->unreadable.text           ? q->unreadable.text
                       : s->attempts == ATTEMPTS_MAX ? "there are too many"
                                                     : "the time limit was reached";
     uint32_t open = questions_of(q, DOUBT_IF_REVERSED);
+    for (uint32_t i = 0; i < q->count && q->verdict == VERDICT_INVALID; i++)
+        if (q->questions[i].doubt == DOUBT_IF_CURED && q->questions[i].others_count) open |= 1u << i;
     if (q->verdict == VERDICT_UNKNOWN) return;
     if (open && s->attempts < ATTEMPTS_MAX)
         withhold(out, show("%s, and harrow could not check the other readings: %s",
