@@ -13,7 +13,7 @@
  *
  * A file may be compressed with gzip, and may be in UTF-16 or UTF-32. "-" is standard input. The manual describes how
  * events become operations. An error names the line that was refused. Files are streamed, so memory use depends on the
- * size of the history, not of the file. */
+ * size of the history. Only the rule order=time and the option keeps_records hold the whole text in memory. */
 #pragma once
 
 #include <stdio.h>
