@@ -72,7 +72,7 @@ static const struct schema_field mount_item = {.type = SCHEMA_TABLE, .fields = m
  *| @option directory string -- the working directory. By default, an entry point runs in the image's `WorkingDir`, and
  *|   any other command in `node.folder`. A relative path starts at `WorkingDir`, or at `node.folder` without an image
  *| @option stop_signal string|integer = the image's StopSignal, or SIGTERM -- the signal with which `process.terminate`
- *|   and operators stop the node
+ *|   and the `operator` functions stop the node
  *| @option stdin_open boolean = false -- makes standard input an empty pipe that stays open, instead of `/dev/null`
  *| @option mounts Mount[] -- up to 64 [volumes and mounts](images.md#volumes-and-mounts)
  *| @type NodeCommand

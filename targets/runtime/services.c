@@ -108,12 +108,12 @@ static const struct schema_field service_fields[] = {
      *| The host name that the node's programs see. Other nodes can resolve it, too. */
     {"hostname", SCHEMA_STRING, AT(service.hostname)},
     /*| @field Service.aliases string[]
-     *| Additional names of the service, such as `"db.internal"`. With several nodes, `ALIAS-2` names the second node.
-     */
+     *| Additional names of the service, such as `"db.internal"`. If the service has several nodes,
+     *| `db.internal-2` then names the second one. */
     {"aliases", WORDS(service.aliases)},
     /*| @field Service.addresses string[]
-     *| Fixed IPv4 addresses outside 10.77.0.0/24. They are assigned to the nodes in turn, up to four for each. A node's
-     *| first address becomes `node.address`, and its names resolve to that address. */
+     *| Fixed IPv4 addresses outside 10.77.0.0/24. The first goes to the first node, the second to the second node, and
+     *| so on, for up to four rounds. A node's names resolve to its first address, which is also `node.address`. */
     {"addresses", WORDS(service.addresses)},
     /*| @field Service.hosts table<string, string>
      *| Names that only this service can resolve, such as `{ ["api.example"] = "172.20.0.9" }`. */

@@ -1,6 +1,6 @@
 /* The check `tests`: no test command breaks an assertion, and each passes whenever it owes that. It owes that always if
  * it tolerates faults; otherwise before the first fault, and once the system has had time to start or to recover.
- * docs/reference/test-commands.md has the definition. */
+ * docs/internals/check-definitions.md has the definition. */
 #include "harness/run/judge/judge.h"
 
 #include <sys/param.h>

@@ -1,5 +1,5 @@
-/* The check `tests` agrees with its definition in docs/reference/test-commands.md on generated facts. The reference
- * counts in ticks of 0.1 s, so ties are frequent. */
+/* The check `tests` agrees with its definition in docs/internals/check-definitions.md on generated facts. The
+ * reference counts in ticks of 0.1 s, so ties are frequent. */
 /* Tier: check */
 #include <setjmp.h>
 #include <stdarg.h>
