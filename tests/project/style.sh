@@ -26,10 +26,8 @@ vague_member_pattern="^[[:space:]]+(unsigned )?${vague_type}[;,]"
     long_lines() { grep -EnH "^.{$((line_length_max + 1))}" "$@" | at 'line too long'; }
     tabs() { grep -nH $'\t' "$@" | at 'tab'; }
     stray_ends() { grep -EnH '[[:space:]]$' "$@" | at 'space at the end of the line'; }
-    long_files() { # the descriptions of the Lua API do not count
-        awk -v max="$file_lines_max" '!/^ *(--|\/?\*)\|/ && ++lines[FILENAME] == max + 1 {
-            print FILENAME ": more than " max " lines; split it"
-        }' "$@"
+    long_files() {
+        awk -v max="$file_lines_max" 'FNR == max + 1 {print FILENAME ": more than " max " lines; split it"}' "$@"
     }
     no_opening_comment() {
         awk 'FNR == 1 && !/^(\/\*|--)/ {print FILENAME ": does not start with a comment that says what it does"}' "$@"
