@@ -1,4 +1,17 @@
-/* Decides which third-party nodes are replicas of the same data, since a target file need not say so. */
+/* Decides which third-party nodes are replicas of the same data, since a target file need not say so.
+ *
+ * Only nodes with the same kind and `group` can be replicas. `recovers` needs no more to compare digests. It compares
+ * leaders and indices only if there is evidence of replication:
+ * - One of the nodes has been a follower, or has named a leader. A role that harrow does not know is no evidence.
+ * - The nodes report no roles, but their indices are equal most of the time.
+ * - The nodes report no roles, but share a `group` that other nodes are not in.
+ * A node that never reported a status is left out.
+ *
+ * If no node reports a `group`, the nodes are taken for shards in two cases:
+ * - Before the faults, several nodes took turns accepting writes, and each refused the keys of the others. No check
+ *   then compares the nodes.
+ * - No node reports a term or a leader, and at least two nodes have led without ever being followers or standbys (see
+ *   was_standby). `recovers` then does not compare their leaders and indices. */
 #include "harness/run/internal.h"
 
 static struct node_status status_of(const struct runner *r, uint32_t node) {

@@ -172,12 +172,13 @@ static char *find_in_image(lua_State *L, const struct container_image *image, in
 }
 
 /*| @function os.find(...) -> string|nil, string|nil [target-files/target-utilities]
- *| Looks for an installed file. Returns its path with all links resolved, or nil. The second result is the argument
- *| that matched.
+ *| Looks for a program or file under several possible names. Returns its path with all symbolic links resolved, and the
+ *| argument that matched. Returns nil if none matched.
  *|
- *| It first searches each directory of `PATH` for the arguments that have no slash. Then it tries the other arguments
- *| in order as shell patterns, and takes the match with the highest version number. It searches only this machine, even
- *| with `--hosts`. For a node that runs in an image, it searches the image and the image's `PATH`.
+ *| harrow first looks up plain names, such as `mydb`, in `PATH`. Then it tries the arguments that contain a slash, in
+ *| order, as shell patterns. If a pattern matches both `/opt/mydb-1` and `/opt/mydb-2`, the higher version wins. For a
+ *| node that runs in a container image, harrow searches the image. Otherwise it searches this machine, even with
+ *| `--hosts`.
  *| @arg ... string -- names of programs, or patterns for paths
  *| @example print(os.find("mydb", "/opt/mydb-[0-9]/bin/mydb")) */
 int os_find(lua_State *L) {

@@ -358,8 +358,8 @@ const struct schema_field target_fields[] = {
      *| @example logs = { failures = { "^FATAL" }, moments = { ["it sends a snapshot"] = "sending snapshot" } } */
     {"logs", SCHEMA_TABLE, AT(logs), .read = logs_read},
     /*| @field Target.known table<string, string> [target-files/target-hunts]
-     *| Up to 64 [known failures](many-runs.md#known-causes) that do not fail a hunt. Each entry maps a name to a part
-     *| of the cause that the hunt prints.
+     *| Up to 64 [known failures](many-runs.md#known-causes) that do not fail a hunt. Each entry has a name of your
+     *| choice, and a text to look for in the `cause` line of a failure.
      *| @example known = { ["stale reads"] = "linearizable: a read returned an old value" } */
     {"known", SCHEMA_MAP, SCHEMA_ITEMS(struct third_party_target, known.items), .item = &known_item,
      .count_offset = offsetof(struct third_party_target, known.count)},
@@ -372,8 +372,11 @@ const struct schema_field target_fields[] = {
      *| @example coverage = { libraries = { "libstorage.so*" }, exclude = { "*.pb.go" } } */
     {"coverage", SCHEMA_TABLE, AT(own_code), .fields = coverage_fields},
     /*| @field Target.sdk_in_command boolean = false [target-files/target-internals]
-     *| Declares that only the program in `install.command` can make [assertions](target-file.md#assertions). If that
-     *| program has no SDK, harrow does not set the SDK's environment variables.
+     *| Declares that only the program in `install.command` can make [assertions](target-file.md#assertions). harrow
+     *| then sets the Antithesis SDK's environment variables only if that program may contain the SDK.
+     *|
+     *| Setting the variables changes the run that a seed produces. harrow omits them if the program is a binary without
+     *| the text `ANTITHESIS_`, and does not run in a container image.
      *| @example sdk_in_command = true */
     {"sdk_in_command", SCHEMA_BOOLEAN},
     /*| @field Target.exact_terms boolean|(fun(settings: TargetSettings): boolean) = false
@@ -419,8 +422,8 @@ const struct schema_field target_fields[] = {
      *| end */
     {"list_members", SCHEMA_FUNCTION},
     /*| @field Target.add_member fun(cluster: TargetCluster, via: Node, node: Node, as_learner: boolean): Outcome
-     *| Asks the node `via` to add `node` to the cluster. Even if `as_learner` is false, it may add a learner for harrow
-     *| to promote.
+     *| Asks the node `via` to add `node` to the cluster. The function may add the node as a learner even if
+     *| `as_learner` is false. harrow then calls `promote_member`.
      *| @example add_member = function(cluster, via, node, as_learner)
      *|   local status, body = http.connect("http://" .. via.address):put("/members/" .. node.address, "")
      *|   return status == 200 and ok() or retry(body)

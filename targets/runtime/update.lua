@@ -6,8 +6,9 @@ end
 --| @function with_update(update, operations) -> Operations [target-files/target-utilities]
 --| Builds `cas`, `append`, `set-add` and `add` for a system that has only conditional writes.
 --|
---| `update` must read the key and write `change(value)`. If another client wrote in between, it must start again. If
---| `change` returns nil and an outcome, `update` must return that outcome without writing.
+--| Your function `update` must read the key, pass its value to `change`, and write the result back. The write must be
+--| conditional: if another client has written the key in between, start again or return `retry`. When there is nothing
+--| to write, as for a `cas` that does not match, `change` returns nil and the outcome that `update` should return.
 --| @arg update fun(connection: any, key: string, change: function): Outcome -- changes one value atomically
 --| @arg operations Operations -- your own operations, to which the missing ones are added
 --| @example operations = with_update(function(c, key, change)
