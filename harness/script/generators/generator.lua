@@ -209,7 +209,7 @@ function ask(g, ctx)
 end
 
 --| @function gen.update(g, ctx, event) -> Generator [generators/generator-reactions]
---| Returns g as it is after an event. Call it inside `gen.on_update` to let g continue normally.
+--| Passes an event to g, and returns the updated generator. Call it inside `gen.on_update` to let g continue normally.
 --| @arg g Generator -- the generator
 --| @arg ctx Context -- the state of the run
 --| @arg event Event -- what happened
@@ -229,7 +229,7 @@ function gen.sequence(...)
 end
 
 --| @function gen.synchronize(g) -> Generator
---| Waits until all clients are free, and then runs g. Events during the wait are not passed to g.
+--| Waits until all clients are free, and then runs g. Operations that complete during the wait are not reported to g.
 --| @arg g Generator -- the generator
 --| @example gen.sequence({ f = "write", key = "x", value = 1 }, gen.synchronize { f = "read", key = "x" })
 local Synchronize = class()

@@ -2,6 +2,11 @@
 --
 -- Unlike a generator, a schedule changes. So asking only looks at its next request, and marks the operation with the
 -- fields `schedule` and `origin`. The driver takes the request when it starts that operation.
+--
+-- Each origin of requests, such as a region, gets a fixed fraction of the rate, unless the inner generator chooses the
+-- clients itself, as each_client does. Before that generator ends or sleeps, a free client of any origin may send the
+-- requests that are still waiting. mix, weighted, flip_flop, repeated, react, stagger and delay refuse a gen.rate
+-- inside them, because they would hold back requests that are due.
 local core = ...
 local internal = core.import("harness/script/generators/generator.lua")
 local gen, PENDING, ask, wrap = internal.gen, internal.PENDING, internal.ask, internal.wrap

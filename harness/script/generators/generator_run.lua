@@ -17,7 +17,7 @@ core.sources = {} -- maps the generator of a library workload to the Lua call th
 --| @option time seconds = present -- the same time in seconds
 --| @option clients integer[] = present -- the numbers of the generator's clients
 --| @option free integer[] = present -- the clients that have no operation in progress
---| @option process integer[] = present -- the current process of each client
+--| @option process integer[] = present -- the current [process number](runs.md#client-numbers) of each client
 --|
 --| @type Event
 --| The invocation or completion of an operation, as a generator sees it.

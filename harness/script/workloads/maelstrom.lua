@@ -11,7 +11,7 @@ local CONVERGE_S = 10
 --| The options that all of Maelstrom's workloads share.
 --| @option clients integer = 10 -- the number of clients
 --| @option rate per_second = 20 -- the operations of all clients; it cannot be 0
---| @option nodes integer = 1 -- the number of nodes that the final reads must reach, even if there are fewer clients
+--| @option nodes integer = 1 -- set it to the size of the cluster, so that the final reads reach every node
 local function options(name, defaults, given)
   defaults.rate, defaults.nodes = 20, { 1, 1 }
   return common.require_rate("maelstrom." .. name, common.options("maelstrom." .. name, defaults, given))
@@ -119,7 +119,7 @@ end
 --| @function maelstrom.txn_list_append(options?) -> Workload
 --| Runs transactions that append to lists and read them. Its check is `list-append`.
 --| @option keys integer = 4 -- the number of keys in use at a time
---| @option writes_per_key integer = 16 -- the number of writes after which a new key replaces a key
+--| @option writes_per_key integer = 16 -- how often a key is written before a new key replaces it
 --| @option txn_length integer = 4 -- the largest number of steps in a transaction, up to 16
 --| @options MaelstromOptions
 --| @example maelstrom.txn_list_append { keys = 2 }
@@ -128,7 +128,7 @@ transactions("txn_list_append", "append", "list-append")
 --| @function maelstrom.txn_rw_register(options?) -> Workload
 --| Runs transactions that write and read registers. Its check is `rw-register`.
 --| @option keys integer = 4 -- the number of keys in use at a time
---| @option writes_per_key integer = 16 -- the number of writes after which a new key replaces a key
+--| @option writes_per_key integer = 16 -- how often a key is written before a new key replaces it
 --| @option txn_length integer = 4 -- the largest number of steps in a transaction, up to 16
 --| @options MaelstromOptions
 --| @example maelstrom.txn_rw_register { txn_length = 2 }
@@ -181,7 +181,7 @@ end
 --| @function maelstrom.kafka(options?) -> Workload
 --| Sends messages to logs, polls them, and commits offsets. Its check is `log`.
 --| @option keys integer = 4 -- the number of keys in use at a time
---| @option writes_per_key integer = 16 -- the number of writes after which a new key replaces a key
+--| @option writes_per_key integer = 16 -- how often a key is written before a new key replaces it
 --| @option converge seconds = 10 -- the wait before the final reads, up to 100
 --| @options MaelstromOptions
 --| @example(own) maelstrom.kafka { keys = 2 }

@@ -76,7 +76,7 @@ end
 --| Writes registers, and reads an old revision in the same transaction. If that revision has been compacted, the write
 --| must not happen. Its checks are `register` and `old-reads`.
 --| @option keys integer = 3 -- the number of keys
---| @option compact fraction = 0.05 -- the fraction of writes that compact first
+--| @option compact fraction = 0.05 -- the fraction of writes that first compact old revisions
 --| @option rate per_second = 60 -- the operations of all clients, or 0 for no limit
 --| @option clients integer = 10 -- the number of clients
 --| @example history { compact = 0.1 }

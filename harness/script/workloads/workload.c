@@ -57,7 +57,7 @@
  *| @option keys integer = 4 -- the number of keys in use at a time
  *| @option steps integer = 4 -- the largest number of steps in a transaction, up to 16
  *| @option lists boolean = true -- whether the keys are lists. Otherwise they are registers
- *| @option appends_per_key integer -- the number of writes after which a new key replaces a key. By default, all
+ *| @option appends_per_key integer -- how often a key is written before a new key replaces it. By default, all
  *|   keys are replaced after 100 writes in total
  *| @options KeyOptions
  *| @example transactions { keys = 8, steps = 6 } */
