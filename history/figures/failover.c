@@ -1,6 +1,6 @@
 /* Finds when the cluster served again after each fault. The clients may notice that late, because all of them can be
  * waiting for a node that never answers. Their single tries tell this wait from the cluster's own outage. See
- * docs/reference/many-runs.md, under "Downtime and failover". */
+ * docs/internals/metrics.md, under "Failover". */
 #include <stdlib.h>
 #include <sys/param.h>
 

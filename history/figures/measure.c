@@ -2,7 +2,7 @@
  * Reduces one run to numbers: throughput, availability, times to recover, latencies, and the cost of each operation.
  *
  * Availability: a wait without any answer is an outage if it is much longer than an operation normally takes. See
- * docs/reference/many-runs.md, under "Outages and failover".
+ * docs/reference/many-runs.md, under "Downtime and failover".
  */
 #include <math.h>
 #include <stdio.h>

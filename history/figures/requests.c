@@ -1,5 +1,5 @@
 /* Lists the requests of a run, sent or not, each with the range of its latency. docs/reference/many-runs.md has the
- * definitions, under "Latency".
+ * definitions, under "Latency", and docs/internals/metrics.md has their details.
  *
  * A request that waited for a client would have been faster with more clients, unless the system stood still. The
  * evidence for that is its stream: the operations of the same kind from the same origin. For example, a write is due at
