@@ -40,7 +40,7 @@ void checks_insert(struct check_list *c, size_t at, struct check_result result, 
  *| @term faults
  *| Checks that the [faults had an effect](checks.md#faults). It is never invalid.
  *| @term crashes
- *| Reports that harrow [spared nodes](checks.md#crashes) that would lose their state in a crash. It is never
+ *| Reports that harrow [skipped crashes](checks.md#crashes) that an in-memory target could not survive. It is never
  *| invalid.
  *| @term lateness
  *| Reports how far harrow [fell behind](worlds.md#when-harrow-or-the-machine-is-slow) in a real-time run.

@@ -208,7 +208,7 @@ static int new_lua_check(lua_State *L) {
  *| @example new_leader { within = 2 } */
 
 /*| @function stable_leader(options?) -> Check
- *| Checks that the leader does not change without need. It limits the number of elections after the first one.
+ *| Checks that the leader does not change unnecessarily. It limits the number of elections after the first one.
  *| @option elections integer = 0 -- how many elections are allowed
  *| @option per_fault integer = 0 -- how many more elections are allowed for each fault
  *| @option service string = each replicated service -- with services: the service to check
@@ -267,9 +267,10 @@ static int new_lua_check(lua_State *L) {
  *| @example success { at_least = 0.99, when = "before" } */
 
 /*| @function messages(options) -> Check
- *| Checks that [node programs](node-programs.md) and their services do not send too many messages per operation.
+ *| Checks that [node programs](node-programs.md) do not send too many messages per operation. Messages of Maelstrom's
+ *| services, such as `lin-kv`, count too.
  *|
- *| The verdict is unknown for any other kind of target.
+ *| harrow counts messages only for node programs, so do not use this check with any other kind of target.
  *| @option per_op number = required -- the highest allowed average number of messages per operation
  *| @options CheckOptions
  *| @example(own) messages { per_op = 30 } */

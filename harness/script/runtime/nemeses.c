@@ -244,7 +244,7 @@ static int evaluate_condition(lua_State *L, int status, lua_KContext context) {
 /*| @function expect(text, condition, within?) -> boolean [checks/nemesis-checks]
  *| States what must be true at this point of a nemesis, and returns whether it was. A failed expectation makes the
  *| run invalid, but does not stop it.
- *| @arg text string -- what you expect, in words for the result
+ *| @arg text string -- a description of what you expect, which harrow prints if it fails
  *| @arg condition any -- a value that must be true, or a function that must return true
  *| @arg within seconds = 0 -- how long to wait for the function to return true. harrow calls it every 10 ms
  *| @example expect("a leader is elected", function() return cluster:leader() ~= nil end, 2) */
@@ -293,7 +293,7 @@ void script_stop(struct script *s) {
  *| none of its runs reached.
  *|
  *| You can call it in a nemesis, a generator, a recipe or a check. It does not change the verdict of a run.
- *| @arg text string -- the name of the moment. Use a fixed text
+ *| @arg text string -- the name of the moment. Use the same text in every run
  *| @arg condition any = true -- whether the situation has occurred
  *| @example sometimes("there was no leader", cluster:leader() == nil) */
 static int record_moment(lua_State *L) {
