@@ -133,8 +133,8 @@ end
 --| @function churn(options?) -> Nemesis [faults/membership-changes]
 --| Keeps making random membership changes.
 --|
---| One in three removals takes the leader. The other removals prefer nodes that are down. Learners are later promoted
---| or removed.
+--| When `churn` removes a node, it picks the leader one time in three, and otherwise prefers a node that is down. When
+--| it adds a learner, it promotes or removes that learner in a later change.
 --| @option pause Range<seconds> = { 1, 4 } -- the wait before each change
 --| @option size integer[] -- the smallest and largest number of voters, as in `{ 3, 7 }`. By default, these are 3 (or
 --|   `nodes`, if that is less) and `nodes` + 2. During a replacement, the number can be outside this range

@@ -137,7 +137,7 @@ disk.read_error = fault("read_error", "read", 0.05, "read_error")
 disk.rot = fault("rot", "read", 0.01, "read_rot")
 
 --| @function disk.slow(who?, options?) -> Fault
---| Makes every read and write take longer. In simulated time, only the next sync is delayed instead.
+--| Makes every read and write take longer. In simulated time, it delays each sync instead.
 --| @arg who Who = "random" -- the nodes whose disk is slow
 --| @option by Range<seconds> = 0.01 -- the time added to each call
 --| @example disk.slow("leader", { by = 0.05 })

@@ -157,8 +157,8 @@ end
 
 --| @function Cluster:change(options) -> ChangeOutcome, string
 --| Adds, demotes and removes several nodes in one membership change. Returns the outcome and its reason.
---| @option add Who -- the vacant slots and learners that become voters
---| @option learners Who -- the vacant slots and voters that become learners
+--| @option add Who -- the new voters: learners to promote, or vacant slots in which to start a node
+--| @option learners Who -- the new learners: voters to demote, or vacant slots in which to start a node
 --| @option remove Who -- the members that leave
 --| @options ChangeOptions
 --| @example cluster:change { add = cluster:members().vacant[1], remove = 1 }
@@ -208,7 +208,8 @@ function methods.promote(cluster, who, options)
 end
 
 --| @function Cluster:remove(who, options?) -> ChangeOutcome, string
---| Removes members, or stops nodes that were removed but are still up. Returns the outcome and its reason.
+--| Removes members, and returns the outcome and its reason. If a node was already removed with `keep_running`, this
+--| call stops it.
 --| @arg who Who -- the nodes to remove
 --| @options ChangeOptions
 --| @example cluster:remove("leader", { keep_running = true })

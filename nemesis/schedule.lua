@@ -49,7 +49,8 @@ local function all_of(...) return combine("all_of", nil, { ... }) end
 --| Combines several faults into one, and starts them one after another. They also end one after another, in a random
 --| order.
 --|
---| If the main phase ends before all the faults have started, the `faults` check reports the rest as "left out".
+--| If the scenario's `time` runs out before all the faults have started, the `faults` check reports the remaining ones
+--| as "left out".
 --| @arg step Range<seconds> -- the time between two starts, and between two ends
 --| @arg ... Fault -- the faults to combine
 --| @example staggered({ 0.1, 0.5 }, process.kill(1), process.kill(2))
@@ -130,8 +131,9 @@ end
 --| Runs a random subset of the given faults concurrently (swarm testing). Each seed tests a few faults intensively, and
 --| many seeds cover their combinations.
 --|
---| Calm periods alternate with storms, and faults start only during a storm. A fault starts only if there is a leader.
---| A fault that had no effect is tried again, up to five times in all.
+--| The run alternates between calm periods and *storms*, in which `swarm` injects the faults. Before each fault, it
+--| waits for a leader, because there is little to disturb without one. If no leader appears or the fault has no effect,
+--| `swarm` tries up to four more times, even if the storm has ended.
 --| @option faults (Fault|(fun(cluster: Cluster): Fault|false|nil))[] = required -- the faults, or functions that return
 --|   one
 --| @option kinds integer = 6 -- the maximum number of different faults in one run

@@ -72,9 +72,11 @@ end
 --| @option [string] any -- the other fields of that kind of fault, such as `cut` or `loss`
 
 --| @function timeline(events) -> Nemesis
---| Injects faults at fixed times. [Shrinking](runs.md#shrinking) writes a failing run in this form.
+--| Injects faults at fixed times. When harrow [shrinks](runs.md#shrinking) a failing run, it writes the remaining
+--| faults as a timeline.
 --|
---| If an event finds nothing to act on, the verdict is unknown.
+--| Every event must have an effect, or the verdict is unknown. For example, cutting a link has no effect if no message
+--| is sent over it.
 --| @arg events TimelineEvent[] -- the events, sorted by time
 --| @example timeline {
 --|   { "kill", at = 1, lasts = 2, nodes = 3 },

@@ -49,7 +49,7 @@ local function anything(written)
 end
 
 --| @function drawn_faults(options)
---| Sets the nemeses that `anything {}` stands for, so that it generates none. `harrow draw` and shrinking put this call
+--| Makes `anything {}` use the given nemeses instead of generating its own. `harrow draw` and shrinking put this call
 --| at the top of a scenario.
 --| @option nemesis Nemesis[] = {} -- the nemeses
 --| @option time seconds -- the default for the scenario's `time`
