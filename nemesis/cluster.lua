@@ -104,7 +104,7 @@ function Cluster:inject(spec)
 end
 
 --| @function Cluster:lift(handle) -> integer|nil
---| Ends a primitive fault. Returns how often it had an effect, or nil if it had already ended.
+--| Ends a primitive fault. Returns how many packets, calls or processes it affected, or nil if it had already ended.
 --| @arg handle table -- the result of `cluster:inject`, or of a call such as `cluster:isolate` or `cluster:kill`
 --| @example local handle = cluster:inject { kind = "pause", name = "pause", nodes = { 1 } }
 --| sleep(1)
@@ -154,7 +154,7 @@ function Cluster:start(fault)
 end
 
 --| @function Cluster:stop(handle) -> integer|nil
---| Ends a fault. Returns how often it had an effect, if that is known.
+--| Ends a fault. Returns how many packets, calls or processes it affected, if that is known.
 --| @arg handle table -- the result of `cluster:start`
 --| @example local split = cluster:start(partition.halves())
 --| sleep(2)

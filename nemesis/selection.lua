@@ -197,7 +197,8 @@ function Cluster:await(moment, who)
 end
 
 --| @function Cluster:followers() -> integer[]
---| Returns all nodes except the leaders. If every node leads a shard, all but one count as followers.
+--| Returns all nodes except the leaders. In a sharded system in which every node is a leader, it omits only the node
+--| that `cluster:leader()` returns.
 --| @example for _, node in ipairs(cluster:followers()) do cluster:during(process.kill(node), 0.5) end
 function Cluster:followers()
   local group, several = group_of(self), shard_leaders(self)
