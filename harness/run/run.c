@@ -237,6 +237,8 @@ static struct script *load_script(const struct run_options *o, const char **unkn
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
                                 .unknown_key = unknown_key,
+                                .generated = o->generated,
+                                .only_printed = o->only_printed,
                                 .supports = supports_feature,
                                 .outline = outline_nodes,
                                 .use_settings = use_settings,

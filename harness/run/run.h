@@ -41,6 +41,8 @@ struct fault_choice { /* selects faults by their index in the history; all zero:
 struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;
+    const json_t *generated;             /* of a stored run; it belongs to this text, and to the seed and sets below */
+    bool only_printed;                   /* as in struct script_options */
     const char *target, *world, *mutant; /* for example "raft", "sim" and "" */
     struct hosts_options hosts;
     uint64_t seed;

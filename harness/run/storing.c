@@ -97,6 +97,7 @@ static char *options_json(const struct runner *r) {
         json_object_update_new(root, json_pack("{s:f, s:f}", "sync_min", ns_to_seconds(w->sync_min_ns), "sync_max",
                                                ns_to_seconds(w->sync_max_ns)));
     if (r->target->services.count) json_object_set_new(root, "services", services_json(&r->target->services));
+    if (r->scenario->generated) json_object_set(root, "generated", r->scenario->generated);
     if (o->fail_fast) json_object_set_new(root, "fail_fast", json_true());
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
     if (o->hosts.names) json_object_set_new(root, "hosts", json_text(o->hosts.names));
@@ -289,6 +290,7 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
     *o = (struct run_options){
         .scenario_name = info->scenario_path,
         .scenario_text = bytes_str(info->scenario_text),
+        .generated = json_object_get(root, "generated"),
         .target = info->target,
         .world = info->world,
         .mutant = info->mutant,

@@ -76,6 +76,7 @@ static void push_core_table(lua_State *L) {
     luaL_setfuncs(L, nemesis_core, 0);
     luaL_setfuncs(L, needs_core, 0);
     luaL_setfuncs(L, drawn_faults_core, 0);
+    luaL_setfuncs(L, generated_core, 0);
     luaL_setfuncs(L, generators_core, 0);
     luaL_setfuncs(L, schedules_core, 0);
     lua_pushvalue(L, -1);
@@ -221,6 +222,7 @@ void script_free(struct script *s) {
     allocator_close(s);
     arena_free(&s->arena);
     map64_free(&s->workload.step_ends);
+    json_decref(c->generated);
     json_decref(s->load.params);
     json_decref(s->load.own_params);
     free(s->load.betweens);

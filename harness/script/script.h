@@ -5,6 +5,7 @@
  * deterministic, and addresses cannot be printed. Instructions and memory are limited. Errors name file and line. */
 #pragma once
 
+#include "base/json.h"
 #include "checkers/checkers.h"
 #include "harness/script/workloads/generator.h"
 #include "harness/worlds/settings.h"
@@ -43,7 +44,9 @@ struct script_options {
     size_t messages_count;
     /* If the scenario is refused because it lacks a key of `sets`, that key is stored here. May be NULL. */
     const char **unknown_key;
-    bool prepares_disks; /* the world must know before the run whether there will be disk faults */
+    bool prepares_disks;     /* the world must know before the run whether there will be disk faults */
+    bool only_printed;       /* the scenario will not run, so the target need not support its workload */
+    const json_t *generated; /* scenario.generated of an earlier load with the same text and options; may be NULL */
 };
 
 enum service_kind {
@@ -134,6 +137,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     const char *drawn;                             /* the text that was passed to drawn(), or NULL */
     const char *drawn_faults;                      /* the text that anything {} has drawn, or NULL */
     uint32_t optional_nemeses;                     /* how many of the last nemeses come from anything {} */
+    json_t *generated;                             /* see loader/generated.c; NULL if nothing was generated */
     const char *choices_json;                      /* the choices of drawn() and anything {}, or NULL */
     bool ordered;                      /* the workload needs a total order of changes: ranges, revisions, leases */
     bool omits_cas;                    /* its workload has the default mix, but the target has no cas */

@@ -180,15 +180,20 @@ local function for_services(d, own_settings)
   return ("return {%s\n  workload = %s,\n  nemesis = anything {},\n}\n"):format(own_settings, workloads.write(d))
 end
 
+-- Returns the source text and the seed's choices.
+local function generate(only_printed)
+  local d = Draw.new()
+  if not d.bundled and supports "maelstrom" then return maelstrom.draw() end
+  d.only_printed, d.comment = only_printed, ""
+  d:read_fault_parameters()
+  local own_settings = settings.of_target(d)
+  local text = (d.stated.services and for_services or for_cluster)(d, own_settings)
+  return d.comment .. text, d.choices
+end
+
 --| @function drawn_scenario() -> Scenario [scenarios/generated-scenarios]
 --| Returns the scenario that [a hunt](many-runs.md) generates from this seed.
 --| @example return drawn_scenario()
-local function drawn_scenario()
-  local d = Draw.new()
-  if not d.bundled and supports "maelstrom" then return drawn(maelstrom.draw()) end
-  d:read_fault_parameters()
-  local own_settings = settings.of_target(d)
-  return drawn((d.stated.services and for_services or for_cluster)(d, own_settings), d.choices)
-end
+local function drawn_scenario() return drawn(core.generate_scenario(generate)) end
 
 return { drawn_scenario = drawn_scenario }

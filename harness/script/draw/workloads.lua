@@ -56,6 +56,15 @@ harrow has no workload for this target: it needs `read` and one of `write`, `app
 Give the target `tests`, or hunt with a scenario that sends its operations (docs/guides/hunt.md):
   return { workload = generator { ... }, checks = { ... }, nemesis = anything {} }]]
 
+-- No hunt can run without a workload. But a printed scenario is still a starting point for one that the user writes.
+local function allow_placeholder(d)
+  if not d.only_printed then error(NO_WORKLOAD, 0) end
+  d.comment = "-- The target does not support this workload. Replace it with a generator of the target's operations.\n"
+  for _, row in ipairs(rows) do
+    if row.name == "register" then row.needs = nil end
+  end
+end
+
 -- Returns the row whose turn it is.
 function workloads.choose(d)
   local sequential, closed_loop, has_any = supports "session_reads", tonumber(given "rate") == 0, false
@@ -63,7 +72,7 @@ function workloads.choose(d)
     has_any = has_any or d:allows(row)
     if sequential and not row.sequential or closed_loop and not row.closed_loop then row.forms = {} end
   end
-  if not has_any then error(NO_WORKLOAD, 0) end
+  if not has_any then allow_placeholder(d) end
   local offered = d:offered(rows, "workload")
   d.has_only_tests = #d.where(offered, function(row) return row.name ~= "tests" end) == 0
   if d.has_only_tests and given "rate" then error("--set rate: test commands have no rate; try --set clients", 0) end

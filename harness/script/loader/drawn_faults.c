@@ -11,7 +11,7 @@ static int note_use(lua_State *L) {
 
 const luaL_Reg drawn_faults_core[] = {{"uses_anything", note_use}, {NULL, NULL}};
 
-/* Pushes the text and the choices, or nil twice. The draw has its own random numbers, so that the rest of the scenario
+/* Pushes the text, or nil. The draw has its own random numbers, so that the rest of the scenario
  * gets the same ones when its text already has the result. */
 static void draw(lua_State *L, int table) {
     struct script *s = script_of(L);
@@ -23,7 +23,7 @@ static void draw(lua_State *L, int table) {
     lua_pushvalue(L, table);
     lua_pushinteger(L, script_default_world()->nodes);
     lua_pushnumber(L, ns_to_seconds(script_default_world()->election_timeout_ns));
-    lua_call(L, 3, 2);
+    generate_part(L, "faults", 3);
     s->load.prng = before;
 }
 
@@ -32,9 +32,8 @@ void drawn_faults_apply(lua_State *L, int table) {
     if (!s->load.uses_anything) return;
 
     draw(L, table);
-    if (lua_isstring(L, -2)) {
-        const char *text = s->scenario.drawn_faults = script_keep(s, lua_tostring(L, -2));
-        params_add_choices(L, lua_gettop(L));
+    if (lua_isstring(L, -1)) {
+        const char *text = s->scenario.drawn_faults = script_keep(s, lua_tostring(L, -1));
         source_add_hints(&s->load.needs.hints, bytes_str(text));
         if (luaL_loadbufferx(L, text, strlen(text), "=anything", "t") != LUA_OK) lua_error(L);
         lua_call(L, 0, 0);
@@ -44,5 +43,5 @@ void drawn_faults_apply(lua_State *L, int table) {
     lua_pushvalue(L, table);
     lua_call(L, 1, 1);
     s->scenario.optional_nemeses = (uint32_t)lua_tointeger(L, -1);
-    lua_pop(L, 3);
+    lua_pop(L, 2);
 }

@@ -311,7 +311,9 @@ static void pragma_write(const struct run_options *o, const struct script *drawn
 }
 
 bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e) {
-    struct script *s = run_load_script(o, e);
+    struct run_options printed = *o;
+    printed.only_printed = true;
+    struct script *s = run_load_script(&printed, e);
     if (!s) return false;
     struct bytes source = o->scenario_text;
     char *text = script_drawn_text(s, source);
@@ -333,6 +335,7 @@ bool draw_scenario(const struct run_options *o, struct buffer *out, struct error
 
 static struct run_options run_options_for(const struct plan *p, bool standalone) {
     struct run_options o = p->origin->options;
+    o.generated = NULL; /* the plan's text has it */
     o.seed = p->seed;
     o.time_ns = standalone ? 0 : p->time_ns;
     o.sets = p->origin->sets;

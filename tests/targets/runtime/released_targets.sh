@@ -11,11 +11,8 @@ for archive in "$source_tree"/tests/samples/targets*.tar.gz; do tar -xzf "$archi
 mkdir 8bd299f9-without-lib
 cp 8bd299f9/*.* 8bd299f9-without-lib
 
-# A hunt has no workload for a target such as Serf, so this scenario brings one.
-echo 'return { nodes = 3, workload = register {}, nemesis = anything {} }' >faults.lua
 for file in */*.lua; do
-    [[ $file == */serf.lua ]] && scenario=faults.lua || scenario=anything
-    run draw "$scenario" --target "./$file" --seed 1
+    run draw --target "./$file" --seed 1
     expect_says "$file loads without a warning" "$status $err" '^0 $'
 done
 can "released target files" 'local|programs' || finish

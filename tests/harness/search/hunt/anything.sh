@@ -67,6 +67,10 @@ expect_refused "and no smaller one" 'faults=destroy: ' draw --target ./t.lua --s
 
 target 'charge = serve'
 expect_refused "a hunt without a workload says how to go on" 'nemesis = anything' hunt --target ./t.lua --seeds 1..2
+for name in ./t.lua serf; do
+    run draw --target $name --seed 1
+    expect_said "but a scenario for $name is printed" 0 '^-- The target does not support this workload' 'nemesis = '
+done
 can "target check" 'local|programs' || finish
 run target check ./t.lua --world sim
 expect_said "a target with only its own operations passes" 0 '^ok +runs' '^ok +restart' 'nemesis = anything'
