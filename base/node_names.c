@@ -1,31 +1,19 @@
-/* Keeps the names of the current run's nodes. */
+/* Keeps the services of the current run, which give its nodes their names. */
 #include "base/node_names.h"
 
-#include <stdio.h>
+static struct services current;
 
-static struct node_label names[NODES_MAX], services[NODES_MAX];
-static uint32_t named_count;
-
-void node_names_reset(void) {
-    named_count = 0;
-}
-
-void node_names_add(const char *name, const char *service) {
-    assert(named_count < NODES_MAX);
-    snprintf(names[named_count].text, NODE_LABEL_BYTES, "%s", name);
-    snprintf(services[named_count++].text, NODE_LABEL_BYTES, "%s", service);
+void node_names_use(const struct services *all) {
+    current = *all;
 }
 
 struct node_label node_name(uint32_t node) {
-    if (node < named_count) return names[node];
-    struct node_label numbered;
-    snprintf(numbered.text, sizeof numbered.text, "n%u", node + 1);
-    return numbered;
+    return services_node_name(&current, node);
 }
 
 uint8_t node_named(struct bytes name) {
-    for (uint8_t node = 0; node < named_count; node++)
-        if (bytes_equal(name, bytes_str(names[node].text))) return node;
+    for (uint8_t node = 0; service_of_node(&current, node); node++)
+        if (bytes_equal(name, bytes_str(node_name(node).text))) return node;
 
     uint32_t number = 0;
     for (size_t i = 1; i < name.size; i++) {
@@ -36,13 +24,11 @@ uint8_t node_named(struct bytes name) {
 }
 
 const char *node_service_name(uint32_t node) {
-    return node < named_count ? services[node].text : "";
+    const struct service *s = service_of_node(&current, node);
+    return s ? s->name : "";
 }
 
 uint32_t node_siblings(uint32_t node) {
-    if (node >= named_count) return UINT32_MAX;
-    uint32_t mask = 0;
-    for (uint32_t other = 0; other < named_count; other++)
-        mask |= (uint32_t)(strcmp(services[other].text, services[node].text) == 0) << other;
-    return mask;
+    const struct service *s = service_of_node(&current, node);
+    return s ? s->nodes : UINT32_MAX;
 }

@@ -5,18 +5,12 @@
  * file names and pages: no verdict depends on them. */
 #pragma once
 
-#include "base/cluster.h"
+#include "base/services.h"
 
-#define NODE_LABEL_BYTES 48u
+void node_names_use(const struct services *all); /* keeps a copy */
 
-void node_names_reset(void);                                /* to n1, n2 and so on */
-void node_names_add(const char *name, const char *service); /* names the next node */
-
-struct node_label {
-    char text[NODE_LABEL_BYTES];
-};
-struct node_label node_name(uint32_t node);
-uint8_t node_named(struct bytes name); /* also accepts "n2" for a node with another name; NODE_NONE if unknown */
+struct node_label node_name(uint32_t node); /* services_node_name for those services */
+uint8_t node_named(struct bytes name);      /* also accepts "n2" for a node with another name; NODE_NONE if unknown */
 
 const char *node_service_name(uint32_t node); /* "" without services */
 uint32_t node_siblings(uint32_t node);        /* the mask of the nodes of its service; without services, of all */

@@ -15,9 +15,9 @@ uint32_t services_size(const struct services *all) {
     return size;
 }
 
-struct node_name services_node_name(const struct services *all, uint32_t node) {
+struct node_label services_node_name(const struct services *all, uint32_t node) {
     const struct service *s = service_of_node(all, node);
-    struct node_name name;
+    struct node_label name;
     if (!s)
         snprintf(name.text, sizeof name.text, "n%u", node + 1);
     else if (s->nodes == 1u << node)

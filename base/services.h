@@ -27,8 +27,10 @@ struct services {                      /* zeroed for a target without services *
 const struct service *service_of_node(const struct services *all, uint32_t node); /* or NULL; `all` may be NULL */
 uint32_t services_size(const struct services *all);                               /* the number of their nodes */
 
-struct node_name {
-    char text[SERVICE_NAME_BYTES + 12];
+#define NODE_LABEL_BYTES (SERVICE_NAME_BYTES + 16u)
+struct node_label {
+    char text[NODE_LABEL_BYTES];
 };
-/* Returns "db" for the only node of a service, "app-2" for one of several, and "n2" without services. */
-struct node_name services_node_name(const struct services *all, uint32_t node);
+/* Returns "db" for the only node of a service, "app-2" for one of several, and "n2" without services. For the
+ * services of the current run, base/node_names.h has a short form. */
+struct node_label services_node_name(const struct services *all, uint32_t node);

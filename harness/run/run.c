@@ -139,7 +139,7 @@ static int check_node_program(const struct runner *r, struct error *e) {
 
 static int choose_target(struct runner *r, const char *spec, struct error *e) {
     r->target = target_get(spec, e);
-    if (r->target) services_name_nodes(&r->target->services);
+    if (r->target) node_names_use(&r->target->services);
     const char *model = r->target ? r->target->promises.transactions : NULL;
     if (!model || !*model || consistency_known(model)) return model ? 0 : -1;
     return error_set(e, "%s: promises: there is no consistency model '%s'; `harrow models` lists them", r->target->spec,

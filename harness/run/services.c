@@ -1,14 +1,8 @@
-/* What a run does for a target with services: it names the nodes, refuses checks that cannot judge that target, and
+/* What a run does for a target with services: it refuses checks that cannot judge that target, and
  * describes the services in JSON. */
 #include "harness/run/services.h"
 
 #include "harness/run/judge/service/service.h"
-
-void services_name_nodes(const struct services *all) {
-    node_names_reset();
-    EACH_SERVICE(s, all)
-        EACH_PLACE(node, s->nodes) node_names_add(services_node_name(all, node).text, s->name);
-}
 
 int services_check_scenario(const struct services *all, const struct scenario *s, const char *name, struct error *e) {
     for (size_t i = 0; i < s->checks_count; i++) {
@@ -32,7 +26,7 @@ json_t *services_json(const struct services *all) {
     json_t *list = all->count ? json_array() : NULL;
     EACH_SERVICE(s, all) {
         json_t *nodes = json_array();
-        EACH_PLACE(node, s->nodes) json_array_append_new(nodes, json_text(services_node_name(all, node).text));
+        EACH_PLACE(node, s->nodes) json_array_append_new(nodes, json_text(node_name(node).text));
         json_array_append_new(list,
                               json_pack("{s:o, s:o, s:o, s:b, s:b}", "name", json_text(s->name), "nodes", nodes,
                                         "after", service_names_json(s->needs), "serves", s->serves, "once", s->once));

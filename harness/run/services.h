@@ -5,7 +5,6 @@
 #include "base/services.h"
 #include "harness/script/script.h"
 
-void services_name_nodes(const struct services *all); /* see base/node_names.h */
 /* Returns -1 with e set if a check of the scenario, which has this name, cannot judge these services. */
 int services_check_scenario(const struct services *all, const struct scenario *s, const char *name, struct error *e);
 

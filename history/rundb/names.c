@@ -6,21 +6,25 @@
 /* Names become parts of paths and of scripts for gnuplot, and a stored run may come from anywhere. */
 static bool is_plain_name(const char *name) {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.";
-    return name && *name && *name != '.' && !name[strspn(name, plain)];
+    return name && *name && *name != '.' && !name[strspn(name, plain)] && strlen(name) < SERVICE_NAME_BYTES;
+}
+
+static bool add_service(struct services *all, const json_t *stored) {
+    const char *name = json_string_at(stored, "name");
+    size_t first = services_size(all), count = json_array_size(json_object_get(stored, "nodes"));
+    if (!is_plain_name(name) || count == 0 || first + count > MEMBERS_MAX) return false;
+    struct service *s = &all->list[all->count++];
+    strcpy(s->name, name);
+    s->nodes = ((1u << count) - 1) << first;
+    return true;
 }
 
 void run_info_name_nodes(const struct run_info *r) {
-    json_t *options = json_loads(r->options_json ? r->options_json : "", 0, NULL), *service, *node;
-    size_t i, k, count = 0;
-    bool is_sound = true;
-    node_names_reset();
-    json_array_foreach(json_object_get(options, "services"), i, service) {
-        json_array_foreach(json_object_get(service, "nodes"), k, node) {
-            const char *name = json_string_value(node), *service_name = json_string_at(service, "name");
-            is_sound &= is_plain_name(name) && is_plain_name(service_name) && count++ < NODES_MAX;
-            if (is_sound) node_names_add(name, service_name);
-        }
-    }
-    if (!is_sound) node_names_reset();
+    json_t *options = json_loads(r->options_json ? r->options_json : "", 0, NULL);
+    const json_t *list = json_object_get(options, "services");
+    struct services all = {0};
+    while (add_service(&all, json_array_get(list, all.count))) continue;
+    if (all.count < json_array_size(list)) all.count = 0;
+    node_names_use(&all);
     json_decref(options);
 }

@@ -58,7 +58,7 @@ void service_names_read(const struct schema_reader *r, struct third_party_target
     assert(node == t->names->count);
     struct named_host *host = &t->names->node[t->names->count++];
 
-    struct node_name name = services_node_name(&t->services, node);
+    struct node_label name = services_node_name(&t->services, node);
     const char *hostname = given->hostname ? given->hostname : name.text;
     if ((size_t)snprintf(host->hostname, sizeof host->hostname, "%s", hostname) >= sizeof host->hostname)
         schema_fail(r, "hostname", "hostname can have at most %zu bytes", sizeof host->hostname - 1);

@@ -82,7 +82,7 @@ static int core_services(lua_State *L) {
 /* names(nodes): returns the names of the nodes as one string, such as "n1 n3" or "db app-2". */
 static int core_node_names(lua_State *L) {
     const struct target *t = application_of(L);
-    char text[NODES_MAX * sizeof(struct node_name)], *end = text;
+    char text[NODES_MAX * sizeof(struct node_label)], *end = text;
     lua_Integer size = list_size(L, 1);
     for (lua_Integer i = 1; i <= size; i++, lua_pop(L, 1)) {
         lua_rawgeti(L, 1, i);

@@ -254,7 +254,7 @@ static const char *why_unknown(const struct hunt *h, const json_t *untested) {
 
 static json_t *failures_json(const struct hunt *h) {
     json_t *array = json_array();
-    services_name_nodes(&target_of(h->options.target)->services); /* only the workers have made runs */
+    node_names_use(&target_of(h->options.target)->services); /* only the workers have made runs */
     for (const struct pool_report *f = h->failures; f && f < h->failures + h->failures_count; f++) {
         uint64_t seed = h->batch.seeds.first + f->index;
         json_array_append_new(array, json_pack("{s:I, s:o, s:o, s:o, s:o}", "seed", (json_int_t)seed, "check",

@@ -22,7 +22,7 @@ uint32_t tests_running(const struct cluster *c, uint32_t kinds) {
 
 /* Python and pytest would leave caches beside the user's files, so that the second run differed from the first. */
 static const char **make_environment(struct cluster *c, const struct test_command *command, const char *folder) {
-    char names[NODES_MAX * sizeof(struct node_name)] = "";
+    char names[NODES_MAX * sizeof(struct node_label)] = "";
     for (uint32_t node = 0; node < founders_count(c); node++)
         string_append(names, sizeof names, "%s%s", node ? " " : "", node_name(node).text);
     const char *const own[] = {tests_text(c, "ANTITHESIS_OUTPUT_DIR=%s", folder),
