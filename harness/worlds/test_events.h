@@ -25,6 +25,7 @@ struct test_execution { /* one execution of a command; its texts are interned, o
     uint8_t status;            /* of an exit; 128 + N after signal N */
     bool tolerates_faults;
     bool is_driver;        /* or a suite */
+    bool is_final_check;   /* a `finally` or an `eventually` */
     bool has_assertions;   /* it has evaluated one */
     uint32_t broken;       /* describes the first assertion that it broke */
     uint32_t summary_size; /* the bytes of that text before the assertion's details */

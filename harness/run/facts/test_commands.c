@@ -13,6 +13,7 @@ static const struct field execution_fields[] = {
     {FIELD(test_execution, end, AS_INTEGER), .below = TEST_NOT_STARTED + 1},
     {FIELD(test_execution, status, AS_INTEGER)},
     {FIELD(test_execution, tolerates_faults, AS_FLAG)},
+    {FIELD(test_execution, is_final_check, AS_FLAG)},
     {FIELD(test_execution, is_driver, AS_FLAG)},
     {FIELD(test_execution, has_assertions, AS_FLAG)},
     {FIELD(test_execution, broken, AS_INTERNED)},

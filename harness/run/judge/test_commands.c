@@ -11,16 +11,22 @@ static bool precedes_faults(const struct facts *f, const struct test_execution *
     return x->phase == TESTS_BEFORE || !f->history->faults_count || x->end_ns < f->history->faults[0].start_ns;
 }
 
+static bool began_in_recovery(const struct facts *f, const struct test_execution *x) {
+    return x->phase == TESTS_AFTER &&
+           time_between(&f->late, f->recovery.healed_ns, x->start_ns).least < f->recovery.limit_ns;
+}
+
 /* Returns the verdict if this execution has failed. */
 static enum verdict verdict_of_failure(const struct facts *f, const struct test_execution *x) {
-    uint64_t settle_ns = f->recovery.limit_ns;
     if (x->tolerates_faults) return VERDICT_INVALID;
     if (x->phase == TESTS_BEFORE)
         return x->start_ns >= f->tests.events.start_limit_ns ? VERDICT_INVALID : VERDICT_VALID;
     if (x->phase == TESTS_MAIN) return precedes_faults(f, x) ? VERDICT_INVALID : VERDICT_VALID;
     /* If harrow was late, it has tried again; or else the sequence is not finished, which makes the check unknown. */
-    return time_between(&f->late, f->recovery.healed_ns, x->start_ns).least >= settle_ns ? VERDICT_INVALID
-                                                                                         : VERDICT_VALID;
+    if (!began_in_recovery(f, x)) return VERDICT_INVALID;
+    /* The system may not have been ready, or the check may have seen real damage. A later pass does not tell which:
+     * the first try may have consumed or repaired what was wrong. */
+    return x->is_final_check ? VERDICT_UNKNOWN : VERDICT_VALID;
 }
 
 static bool broke_assertion(const struct facts *f, const struct test_execution *x) {
@@ -70,6 +76,14 @@ static void describe_end(const struct facts *f, const struct test_execution *x, 
     else
         detail_append(out, " exited with status %u", x->status);
     if (x->phase != TESTS_BEFORE) detail_append(out, " at %.1f s", ns_to_seconds(x->end_ns));
+    if (!hangs && x->is_final_check && began_in_recovery(f, x)) {
+        append_last_line(history_text(f->history, x->output), out);
+        detail_append(out, "; it began within `settle`, so the system may not have been ready. Let the command wait "
+                           "for the system, and use an assertion for what must never happen");
+        out->reason = "a final test command failed while the system could still be recovering";
+        return;
+    }
+
     if (precedes_faults(f, x))
         detail_append(out, ", before any fault");
     else if (x->phase == TESTS_AFTER)

@@ -30,6 +30,7 @@ static struct test_execution draw_execution(struct prng *r, uint32_t text) {
     x.status = prng_below(r, 3) == 0;
     x.tolerates_faults = x.phase != TESTS_BEFORE && prng_below(r, 3) == 0;
     x.is_driver = prng_below(r, 2);
+    x.is_final_check = x.phase == TESTS_AFTER && !x.tolerates_faults && !x.is_driver;
     x.has_assertions = prng_below(r, 2);
     x.broken = x.has_assertions && prng_below(r, 10) == 0 ? text : NO_STRING;
     x.unreadable = prng_below(r, 20) == 0 ? text : NO_STRING;
@@ -72,6 +73,7 @@ static enum verdict reference(const struct table *t) {
             unknown = true;
         }
         unknown |= x->end == TEST_NOT_STARTED && !(x->node == 0 && x->phase == TESTS_MAIN && t->had_fault[end]);
+        unknown |= x->is_final_check && (x->end == TEST_TIMED_OUT || (x->end == TEST_EXITED && x->status));
         unknown |= inside && x->unreadable != NO_STRING;
         bool counts =
             x->phase != TESTS_BEFORE && ((x->end == TEST_EXITED && !x->status) || (inside && x->has_assertions));

@@ -141,8 +141,10 @@ check_last_commands() {
 
     target 'tests = { { "rm", "/tmp/up", kind = "eventually" } }' '' 'sleep 3.9'
     go
-    expect_run "an eventually has a second try after settle" 0 'tests +valid +1 of 2 executions'
-    expect_run "and the result says so" 0 'note .*failed within `settle`'
+    expect_run "an eventually that passes only its second try is unknown" 2 'tests +unknown .*began within `settle`'
+    target 'tests = { { "false", kind = "finally" } }'
+    go
+    expect_run "a finally that also fails after settle is invalid" 1 'tests +invalid +false exited'
     script lost/finally_f "$(assertion 'nothing is lost' true false); false"
     target 'tests = "./lost"'
     go

@@ -182,6 +182,7 @@ bool test_start(struct cluster *c, struct test_command *command, uint32_t except
                                  .phase = (uint8_t)t->phase,
                                  .tolerates_faults = tolerates_faults(command),
                                  .is_driver = TEST_DRIVERS >> command->kind & 1,
+                                 .is_final_check = command->kind == TEST_FINALLY || command->kind == TEST_EVENTUALLY,
                                  .broken = NO_STRING,
                                  .unreadable = NO_STRING,
                                  .output = NO_STRING};

@@ -99,20 +99,10 @@ static void go_to_next_command(struct test_sequence *s) {
     s->failures = s->passed_nodes = 0;
 }
 
-/* Each try of a `finally` or `eventually` may change what the next one sees, and after a pass it may not be able to run
- * again. So it gets just one more try, when the system has settled. */
-static bool has_two_tries(const struct test_command *command) {
-    return command->kind == TEST_FINALLY || command->kind == TEST_EVENTUALLY;
-}
-
 static void accept_pass(struct cluster *c, const struct test_execution *x) {
-    static const char second_try[] =
-        "a `finally` or `eventually` command failed within `settle`, and passed after it; " TESTS_LOG_FILE
-        " has its output. Use an assertion for what must never happen";
     struct test_sequence *s = &tests_of(c)->sequence;
     struct test_command *command = s->list[s->done];
     s->due_ns = 0;
-    if (s->failures && has_two_tries(command)) world_warn(&c->world, second_try);
     if (*passes_owed(command, x)) return;
     if (x->node != NODE_NONE) s->passed_nodes |= 1u << x->node;
     if (x->phase == TESTS_BEFORE || s->passed_nodes == command->nodes) go_to_next_command(s);
@@ -129,7 +119,8 @@ static bool accept_result(struct cluster *c, const struct test_execution *x) {
 
     s->failures++;
     uint32_t doublings = x->phase == TESTS_BEFORE ? MIN(s->failures, RETRY_DOUBLINGS_MAX) : 2 * s->failures;
-    bool awaits_settle = has_two_tries(s->list[s->done]) || doublings > RETRY_DOUBLINGS_MAX;
+    /* No pass can clear a final check that has failed. It gets only the try that can prove the failure. */
+    bool awaits_settle = x->is_final_check || doublings > RETRY_DOUBLINGS_MAX;
     s->due_ns = awaits_settle ? UINT64_MAX : host_now_ns(c) + (RETRY_NS << doublings);
     bool broke_assertion = x->broken != NO_STRING && c->config.invariants;
     return !s->is_last_try && !broke_assertion && x->end != TEST_NOT_STARTED;
