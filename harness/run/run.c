@@ -12,6 +12,7 @@
 #include "harness/worlds/cluster/cluster_world.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "reports/reports.h"
+#include "targets/image/image.h"
 #include "targets/node/catalogue.h"
 #include "targets/runtime/target_file.h"
 
@@ -390,11 +391,18 @@ static void warn_of_idle_majority(const struct runner *r, struct run_result *out
                              "read could go unseen; use more clients or a longer partition");
 }
 
+static void warn_of_images(const struct target *t, struct run_result *out) {
+    const struct container_image *image;
+    if (target_image(t, &image, NULL) == 0 && image) run_result_warn(out, image->doubt);
+    for (uint32_t i = 0; i < t->services.count; i++) warn_of_images(&t->of_service[i], out);
+}
+
 /* These are stored with the run, and a batch of runs passes them on. */
 static void collect_warnings(const struct runner *r, struct run_result *out) {
     const struct world *w = r->world;
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         run_result_warn(out, third_party_warning(r->target->file, i));
+    warn_of_images(r->target, out);
     if (r->scenario->omits_cas)
         run_result_warn(out, "the target has no `cas`, so the workload used only reads and writes");
     for (size_t i = 0; script_warning(r->script, i); i++) run_result_warn(out, script_warning(r->script, i));

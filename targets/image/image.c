@@ -10,7 +10,7 @@
 #include "base/file.h"
 #include "base/program.h"
 
-static const struct container_image *loaded;
+static struct container_image *loaded;
 
 const struct container_image *images_loaded(void) {
     return loaded;
@@ -64,7 +64,7 @@ char *path_normalize(const char *path) {
     return out;
 }
 
-static const struct container_image *load_entry(const char *name, const char *entry, struct error *e) {
+static struct container_image *load_entry(const char *name, const char *entry, struct error *e) {
     struct container_image image = {.root = xformat("%s/root", entry), .next = loaded};
     char *path = xformat("%s/config.json", entry);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -102,10 +102,18 @@ const struct container_image *image_get_unpacked(const char *entry, struct error
 const struct container_image *image_get(const char *name, struct error *e) {
     if (find_loaded(name)) return find_loaded(name);
     struct error why;
-    char *origin = NULL, *entry = image_find_entry(name, &origin, &why);
-    const struct container_image *image = entry ? load_entry(name, entry, &why) : NULL;
-    if (image && origin) fprintf(stderr, "harrow: the image %s comes from %s\n", name, origin);
-    free(origin);
+    struct image_origin origin = {0};
+    char *entry = image_find_entry(name, &origin, &why);
+    struct container_image *image = entry ? load_entry(name, entry, &why) : NULL;
+    if (image && origin.place) fprintf(stderr, "harrow: the image %s comes from %s\n", name, origin.place);
+    if (image && origin.similar_name) {
+        make_printable(origin.similar_name);
+        image->doubt = xformat("harrow assumed that the image %s is the archive's %s; if so, use that name", name,
+                               origin.similar_name);
+        fprintf(stderr, "%s\n", image->doubt);
+    }
+    free(origin.place);
+    free(origin.similar_name);
     free(entry);
     if (image) return image;
     make_printable(why.text);

@@ -14,6 +14,7 @@ struct container_image {
     char *name;  /* as it was asked for */
     char *entry; /* its folder in the cache, which holds `root` and config.json */
     char *root;
+    char *doubt;                               /* a warning if it may not be the image that was meant; or NULL */
     char digest[IMAGE_DIGEST_BYTES];           /* of its configuration: the id that Docker shows */
     const json_t *config;                      /* the part of that for a container, with "Volumes" and the like */
     const char **entrypoint, **command, **env; /* each ends with NULL; `env` has PATH */

@@ -26,10 +26,21 @@ json_t *archive_read_indexes(int fd, struct error *e);
 /* Fills the empty folder `entry` with root/ and config.json. `source` is an archive or a folder. Without a `name`, it
  * must hold only one image. */
 int image_unpack(const char *source, const char *name, const char *entry, struct error *e);
-int image_is_listed(const char *source, const char *name, bool *out, struct error *e);
+/* Sets *out to a new list of the names in `source`. A digest is listed as "@sha256:...". */
+int image_read_names(const char *source, json_t **out, struct error *e);
+
+/* Two names are similar if only one has a registry. Engines add or omit their default registry when they save an image,
+ * so such names may mean the same image; but they need not. `listed` may be NULL. */
+enum name_match { NAME_DIFFERS, NAME_SIMILAR, NAME_SAME };
+enum name_match image_name_match(const char *listed, const char *name);
 char *image_full_name(const char *name); /* "redis" is redis:latest; the caller frees it */
-/* Returns the image's entry of the cache, or NULL. For a name, sets where it was found. The caller frees both. */
-char *image_find_entry(const char *name, char **origin, struct error *e);
+
+struct image_origin { /* of an image that was looked up by name; the caller frees the texts */
+    char *place;
+    char *similar_name; /* the image's name in its archive, or NULL if that is the wanted one */
+};
+/* Returns the image's entry of the cache, which the caller frees, or NULL. */
+char *image_find_entry(const char *name, struct image_origin *origin, struct error *e);
 int image_open_file(const struct container_image *image, const char *path, int flags);
 
 #define IMAGE_LIMIT_VARIABLE "HARROW_IMAGE_LIMIT"

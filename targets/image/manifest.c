@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -14,8 +15,6 @@
 
 #define INDEX_DEPTH_MAX 4
 #define BLOBS_FOLDER "blobs/sha256/"
-#define LOCAL_HOST "localhost/"
-#define OFFICIAL_PREFIX "library/" /* of a name without an owner */
 #define NAME_ANNOTATION "org.opencontainers.image.ref.name"
 #define SAVE_ADVICE "write one with `docker save NAME -o FILE`"
 
@@ -67,52 +66,30 @@ static bool fits_machine(const json_t *platform) {
     return (!architecture || !strcmp(architecture, own_architecture())) && (!system || !strcmp(system, "linux"));
 }
 
-char *image_full_name(const char *name) {
-    const char *last = strchr(name, '/') ? strrchr(name, '/') : name, *end = last + strcspn(last, ":@");
-    const char *version = strchr(end, '@') ? strchr(end, '@') : *end ? end : ":latest"; /* a digest overrides a tag */
-    return xformat("%.*s%s", (int)(end - name), name, version);
+/* Adds the names of an entry of Docker's manifest.json, or of a descriptor of index.json. */
+static void add_names(const json_t *item, json_t *names) {
+    const json_t *annotations = json_object_get(item, "annotations");
+    json_t *whole = json_object_get(annotations, "io.containerd.image.name"); /* then the other has only the tag */
+    json_array_extend(names, json_object_get(item, "RepoTags"));
+    json_array_append(names, whole ? whole : json_object_get(annotations, NAME_ANNOTATION));
+    if (json_string_at(item, "digest")) json_array_append_new(names, json_sprintf("@%s", json_text_at(item, "digest")));
 }
 
-/* Returns the registry at the start of a name, with its slash; or no text. */
-static struct bytes registry_of(const char *name) {
-    size_t first = strcspn(name, "/");
-    bool has_host = name[first] && (strcspn(name, ".:") < first || strncmp(name, LOCAL_HOST, strlen(LOCAL_HOST)) == 0);
-    return bytes_of(name, has_host ? first + 1 : 0);
+static enum name_match match_of(const json_t *item, const char *name) {
+    json_t *names = json_array();
+    enum name_match best = NAME_DIFFERS;
+    add_names(item, names);
+    for (size_t i = 0; i < json_array_size(names); i++)
+        best = MAX(best, image_name_match(json_string_value(json_array_get(names, i)), name));
+    json_decref(names);
+    return best;
 }
 
-static char *name_within_registry(const char *name) {
-    name += registry_of(name).size;
-    return image_full_name(strncmp(name, OFFICIAL_PREFIX, strlen(OFFICIAL_PREFIX)) ? name
-                                                                                   : name + strlen(OFFICIAL_PREFIX));
-}
-
-/* Each engine adds or omits its own default registry: Podman saves "app" as localhost/app. So registries count only
- * if both names have one. */
-static bool is_same_name(const char *listed, const char *name) {
-    if (!listed) return false;
-    struct bytes x = registry_of(listed), y = registry_of(name);
-    char *a = name_within_registry(listed), *b = name_within_registry(name);
-    bool is_same = strcmp(a, b) == 0 && (!x.size || !y.size || bytes_equal(x, y));
-    free(a);
-    free(b);
-    return is_same;
-}
-
-/* `item` is an entry of Docker's manifest.json, or a descriptor of index.json. */
-static bool has_name(const json_t *item, const char *name) {
-    const json_t *tags = json_object_get(item, "RepoTags"), *annotations = json_object_get(item, "annotations");
-    const char *digest = strchr(name, '@');
-    for (size_t i = 0; i < json_array_size(tags); i++)
-        if (is_same_name(json_string_value(json_array_get(tags, i)), name)) return true;
-    if (digest && strcmp(digest + 1, json_text_at(item, "digest")) == 0) return true;
-    const char *whole = json_string_at(annotations, "io.containerd.image.name"); /* then the other has only the tag */
-    return is_same_name(whole ? whole : json_string_at(annotations, NAME_ANNOTATION), name);
-}
-
-static bool lists_name(const json_t *items, const char *name) {
-    for (size_t i = 0; i < json_array_size(items); i++)
-        if (has_name(json_array_get(items, i), name)) return true;
-    return false;
+/* Returns how well an item must match: a similar name counts only if no item has the same one. */
+static enum name_match needed_match(const json_t *items, const char *name) {
+    for (size_t i = 0; name && i < json_array_size(items); i++)
+        if (match_of(json_array_get(items, i), name) == NAME_SAME) return NAME_SAME;
+    return NAME_SIMILAR;
 }
 
 static json_t *read_indexes(int layout) {
@@ -120,14 +97,17 @@ static json_t *read_indexes(int layout) {
                      "manifest.json", read_json(open_below(layout, "manifest.json", O_RDONLY | O_NONBLOCK)));
 }
 
-int image_is_listed(const char *source, const char *name, bool *out, struct error *e) {
+int image_read_names(const char *source, json_t **out, struct error *e) {
     int fd = open(source, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) return error_set(e, "%s", strerror(errno));
     json_t *indexes = is_folder(source) ? read_indexes(fd) : archive_read_indexes(fd, e);
     close(fd);
     if (!indexes) return -1;
-    *out = lists_name(json_object_get(indexes, "manifest.json"), name) ||
-           lists_name(json_object_get(json_object_get(indexes, "index.json"), "manifests"), name);
+    const json_t *docker = json_object_get(indexes, "manifest.json");
+    const json_t *descriptors = json_object_get(json_object_get(indexes, "index.json"), "manifests");
+    *out = json_array();
+    for (size_t i = 0; i < json_array_size(docker); i++) add_names(json_array_get(docker, i), *out);
+    for (size_t i = 0; i < json_array_size(descriptors); i++) add_names(json_array_get(descriptors, i), *out);
     json_decref(indexes);
     return 0;
 }
@@ -159,10 +139,12 @@ static int collect_images(int layout, const json_t *index, const char *name, int
     add_manifest(index, BLOBS_FOLDER, found);
     bool has_tags = false; /* then an image without one is left over from an earlier copy */
     for (size_t i = 0; i < json_array_size(descriptors); i++) has_tags |= is_tagged(json_array_get(descriptors, i));
+    enum name_match needed = needed_match(descriptors, name);
     int failed = 0;
     for (size_t i = 0; i < json_array_size(descriptors) && depth < INDEX_DEPTH_MAX && !failed; i++) {
         const json_t *descriptor = json_array_get(descriptors, i), *platform = json_object_get(descriptor, "platform");
-        if (!fits_machine(platform) || (name ? !has_name(descriptor, name) : has_tags && !is_tagged(descriptor)))
+        if (!fits_machine(platform) ||
+            (name ? match_of(descriptor, name) < needed : has_tags && !is_tagged(descriptor)))
             continue;
         json_t *path = blob_path(BLOBS_FOLDER, descriptor);
         int fd = open_checked(layout, json_string_value(path), NULL, e);
@@ -187,9 +169,10 @@ static json_t *read_manifest(int layout, const char *name, struct error *e) {
     if (docker && (failed || json_object_size(found) != 1)) {
         failed = json_object_clear(found);
         add_manifest(docker, "", found); /* in Podman's format docker-dir, the file is one manifest */
+        enum name_match needed = needed_match(docker, name);
         for (size_t i = 0; i < json_array_size(docker); i++) {
             json_t *item = json_array_get(docker, i);
-            if (!name || has_name(item, name)) json_object_set(found, json_text_at(item, "Config"), item);
+            if (!name || match_of(item, name) >= needed) json_object_set(found, json_text_at(item, "Config"), item);
         }
     }
     if (!failed && json_object_size(found) == 1)

@@ -4,8 +4,8 @@
  * image, or of its name in a registry. It is made under another name, with the cache locked, so an entry that exists is
  * complete.
  *
- * Hints are small files beside the cache that spare later commands work. One holds the entry for an archive with a
- * certain inode and times, so that the archive is not read again. Another holds the entry that a name last led to. */
+ * Hints are small files beside the cache that spare later commands work. Some hold the names in an archive with a
+ * certain inode and times, or its entry, so that the archive is not read again. Others hold what a name last led to. */
 #include "targets/image/internal.h"
 
 #include <ctype.h>
@@ -29,7 +29,6 @@
 #define REGISTRY_PREFIX "docker://"
 #define ARCHIVES_VARIABLE "HARROW_IMAGES"
 #define ARCHIVE_PATTERN "*.@(tar|tgz|tar.gz|tar.xz|tar.zst|tar.bz2)"
-#define NOT_IN_ARCHIVE 1u      /* in a hint, in place of an entry */
 #define ENGINE_ANSWER_MS 20000 /* a daemon that hangs must not make harrow hang */
 
 struct source {
@@ -73,20 +72,33 @@ static bool has_entry(uint64_t key) {
     return exists;
 }
 
+enum hint_kind { HINT_ENTRY, HINT_NAMES, HINT_SIMILAR_NAME };
+
+static char *read_hint_text(uint64_t about, enum hint_kind kind) {
+    char *path = path_in_cache(IMAGE_HINTS_FOLDER, about + kind), *text = file_read_text(path);
+    free(path);
+    return text;
+}
+
+/* A hint that is missing or cut off only costs time, so failures do not matter. */
+static void write_hint_text(uint64_t about, enum hint_kind kind, const char *text) {
+    char *path = path_in_cache(IMAGE_HINTS_FOLDER, about + kind), *old = file_read_text(path);
+    if (strcmp(old, text) != 0 && folder_make_parents(path) == 0) file_write(path, bytes_str(text));
+    free(old);
+    free(path);
+}
+
 static uint64_t read_hint(uint64_t about) {
-    char *path = path_in_cache(IMAGE_HINTS_FOLDER, about), *text = file_read_text(path);
+    char *text = read_hint_text(about, HINT_ENTRY);
     uint64_t key = strtoul(text, NULL, 16);
     free(text);
-    free(path);
     return key;
 }
 
-/* A hint that is missing or cut off names no entry, so failures do not matter. */
 static void write_hint(uint64_t about, uint64_t key) {
-    char *path = path_in_cache(IMAGE_HINTS_FOLDER, about), *text = xformat("%016lx\n", key);
-    if (read_hint(about) != key && folder_make_parents(path) == 0) file_write(path, bytes_str(text));
+    char *text = xformat("%016lx\n", key);
+    write_hint_text(about, HINT_ENTRY, text);
     free(text);
-    free(path);
 }
 
 /* Runs a tool in `folder`. With the descriptor `answer`, it is a question: the tool has little time, and its errors
@@ -176,53 +188,100 @@ static uint64_t archive_version(const char *path, const char *name) {
 static enum lookup find_in_file(const char *path, const char *name, uint64_t *key, struct error *e) {
     uint64_t version = archive_version(path, name);
     *key = read_hint(version);
-    if (*key == NOT_IN_ARCHIVE) return ABSENT;
     if (has_entry(*key)) return FOUND;
 
-    bool is_listed = true;
-    if (name && image_is_listed(path, name, &is_listed, e)) return LOOKUP_FAILED;
-    if (is_listed) {
-        if (hash_source(path, key, e)) return LOOKUP_FAILED;
-        if (name) *key = hash_bytes(bytes_str(name), *key);
-        if (provide_entry(&(struct source){FROM_FILE, path, name}, *key, e)) return LOOKUP_FAILED;
+    if (hash_source(path, key, e)) return LOOKUP_FAILED;
+    if (name) *key = hash_bytes(bytes_str(name), *key);
+    if (provide_entry(&(struct source){FROM_FILE, path, name}, *key, e)) return LOOKUP_FAILED;
+    if (version) write_hint(version, *key);
+    return FOUND;
+}
+
+static json_t *names_in_file(const char *path, struct error *e) {
+    uint64_t version = archive_version(path, NULL);
+    char *text = read_hint_text(version, HINT_NAMES);
+    json_t *names = json_loads(text, 0, NULL);
+    free(text);
+    if (names || image_read_names(path, &names, e) || !version) return names;
+
+    text = json_dumps(names, JSON_COMPACT);
+    write_hint_text(version, HINT_NAMES, text);
+    free(text);
+    return names;
+}
+
+struct archive_search {
+    const char *name;
+    enum name_match match; /* the best so far */
+    char *path, *listed;   /* the first archive with such a match, and the name there */
+    char *rival;           /* another similar name */
+};
+
+static int search_file(const char *path, struct archive_search *s, struct error *e) {
+    struct error why;
+    json_t *names = names_in_file(path, &why);
+    if (!names) return error_set(e, "%s in " ARCHIVES_VARIABLE ": %.700s", path, why.text);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *listed = json_string_value(json_array_get(names, i));
+        enum name_match match = image_name_match(listed, s->name);
+        if (match > s->match) {
+            free(s->path);
+            free(s->listed);
+            *s = (struct archive_search){s->name, match, xstrdup(path), xstrdup(listed), s->rival};
+        } else if (match == NAME_SIMILAR && !s->rival && image_name_match(listed, s->listed) != NAME_SAME) {
+            s->rival = xstrdup(listed);
+        }
     }
-    if (version) write_hint(version, is_listed ? *key : NOT_IN_ARCHIVE);
-    return is_listed ? FOUND : ABSENT;
+    json_decref(names);
+    return 0;
 }
 
 /* `path` is an archive, a layout, or a folder of archives. */
-static enum lookup find_in_path(const char *path, const char *name, uint64_t *key, char **origin, struct error *e) {
-    enum lookup result = ABSENT;
-    if (!is_folder(path) || is_layout(path)) {
-        struct error why;
-        result = find_in_file(path, name, key, &why);
-        if (result == LOOKUP_FAILED) error_set(e, "%s in " ARCHIVES_VARIABLE ": %.700s", path, why.text);
-        if (result == FOUND) *origin = xstrdup(path);
-        return result;
-    }
+static int search_path(const char *path, struct archive_search *s, struct error *e) {
+    if (s->match == NAME_SAME) return 0;
+    if (!is_folder(path) || is_layout(path)) return search_file(path, s, e);
     struct dirent **files = NULL;
+    int failed = 0;
     for (int count = scandir(path, &files, NULL, alphasort), i = 0; i < count; free(files[i++])) {
         char *file = xformat("%s/%s", path, files[i]->d_name);
-        if (result == ABSENT && fnmatch(ARCHIVE_PATTERN, files[i]->d_name, FNM_EXTMATCH) == 0)
-            result = find_in_path(file, name, key, origin, e);
+        if (!failed && fnmatch(ARCHIVE_PATTERN, files[i]->d_name, FNM_EXTMATCH) == 0) failed = search_path(file, s, e);
         free(file);
     }
     free(files);
-    return result;
+    return failed;
 }
 
-static enum lookup find_in_archives(const char *name, uint64_t *key, char **origin, struct error *e) {
+static enum lookup take_best_match(const struct archive_search *s, uint64_t *key, struct image_origin *origin,
+                                   struct error *e) {
+    struct error why;
+    if (s->match == NAME_DIFFERS) return ABSENT;
+    if (s->match == NAME_SIMILAR && s->rival)
+        return error_set(e, ARCHIVES_VARIABLE " has both %.200s and %.200s; write the name with its registry",
+                         s->listed, s->rival);
+    if (find_in_file(s->path, s->name, key, &why))
+        return error_set(e, "%s in " ARCHIVES_VARIABLE ": %.700s", s->path, why.text);
+    *origin = (struct image_origin){xstrdup(s->path), s->match == NAME_SIMILAR ? xstrdup(s->listed) : NULL};
+    return FOUND;
+}
+
+static enum lookup find_in_archives(const char *name, uint64_t *key, struct image_origin *origin, struct error *e) {
     const char *given = getenv(ARCHIVES_VARIABLE);
     char *list = xstrdup(given ? given : ""), *rest = list;
-    enum lookup result = ABSENT;
-    for (const char *path; result == ABSENT && (path = strsep(&rest, ":"));)
-        if (*path) result = find_in_path(path, name, key, origin, e);
+    struct archive_search s = {name};
+    int failed = 0;
+    for (const char *path; !failed && (path = strsep(&rest, ":"));)
+        if (*path) failed = search_path(path, &s, e);
+    enum lookup result = failed ? LOOKUP_FAILED : take_best_match(&s, key, origin, e);
+    free(s.path);
+    free(s.listed);
+    free(s.rival);
     free(list);
     return result;
 }
 
 /* Each command asks for the image's id, so that it notices a new build. */
-static enum lookup find_in_engine(const char *engine, const char *name, uint64_t *key, char **origin, struct error *e) {
+static enum lookup find_in_engine(const char *engine, const char *name, uint64_t *key, struct image_origin *origin,
+                                  struct error *e) {
     const char *const inspect[] = {engine, "image", "inspect", "--format", "{{.Id}}", name, NULL};
     char id[IMAGE_DIGEST_BYTES] = "";
     int answer = memfd_create("id", MFD_CLOEXEC);
@@ -232,7 +291,7 @@ static enum lookup find_in_engine(const char *engine, const char *name, uint64_t
     id[strcspn(id, "\n")] = 0;
     if (!answers || fnmatch("?(" IMAGE_DIGEST_PREFIX ")+([0-9a-f])", id, FNM_EXTMATCH) != 0) return ABSENT;
     *key = hash_bytes(bytes_str(id), 0);
-    *origin = xstrdup(engine);
+    origin->place = xstrdup(engine);
     return provide_entry(&(struct source){FROM_ENGINE, engine, name, id}, *key, e);
 }
 
@@ -241,32 +300,38 @@ static enum lookup find_in_registry(const char *url, uint64_t *key, struct error
     return provide_entry(&(struct source){FROM_REGISTRY, url}, *key, e);
 }
 
-static enum lookup find_by_name(const char *name, uint64_t *key, char **origin, struct error *e) {
+static enum lookup find_by_name(const char *name, uint64_t *key, struct image_origin *origin, struct error *e) {
     char *full = image_full_name(name), *url = xformat(REGISTRY_PREFIX "%s", full);
     uint64_t hint = hash_bytes(bytes_str(full), 0);
     enum lookup result = find_in_archives(name, key, origin, e);
     if (result == ABSENT) result = find_in_engine("docker", name, key, origin, e);
     if (result == ABSENT) result = find_in_engine("podman", name, key, origin, e);
     if (result == ABSENT && has_entry(*key = read_hint(hint))) {
-        *origin = xstrdup("harrow's cache, as it was last used");
+        origin->place = xstrdup("harrow's cache, as it was last used");
+        char *similar = read_hint_text(hint, HINT_SIMILAR_NAME);
+        origin->similar_name = *similar ? xstrdup(similar) : NULL;
+        free(similar);
         result = FOUND;
     }
     if (result == ABSENT) {
         struct error why;
-        *origin = xstrdup("its registry, through skopeo");
+        origin->place = xstrdup("its registry, through skopeo");
         if ((result = find_in_registry(url, key, &why)) != FOUND)
             error_set(e,
                       "there is no such file, neither Docker nor Podman has it, and %.400s. Build or pull it, or name "
                       "an archive that holds it with " ARCHIVES_VARIABLE "=FILE",
                       why.text);
     }
-    if (result == FOUND) write_hint(hint, *key);
+    if (result == FOUND) {
+        write_hint_text(hint, HINT_SIMILAR_NAME, origin->similar_name ? origin->similar_name : "");
+        write_hint(hint, *key);
+    }
     free(url);
     free(full);
     return result;
 }
 
-char *image_find_entry(const char *name, char **origin, struct error *e) {
+char *image_find_entry(const char *name, struct image_origin *origin, struct error *e) {
     uint64_t key = 0;
     char *cache = cache_path(IMAGES_FOLDER, e);
     if (!cache) return NULL;

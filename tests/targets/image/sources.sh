@@ -56,6 +56,25 @@ make_image app:1 archives/b.tar again
 HARROW_IMAGES=archives/a.tar.gz:archives/b.tar takes "a changed archive is noticed" hub.test/library/app:1 again
 HARROW_IMAGES=gone.tar expect_refused "a missing archive" 'gone.tar in HARROW_IMAGES: No such' target new x --image app
 
+make_image one.test/db:1 one.tar one
+make_image two.test/db:1 two.tar two
+make_image db:1 plain.tar plain
+guess="assumed that the image db:1 is the archive's one.test/db:1"
+HARROW_IMAGES=one.tar takes "a name that lacks only the registry is taken with a warning" db:1 one "$guess"
+mkdir away && mv docker.tar podman.tar away
+takes "which the cache repeats" db:1 one "$guess"
+mv away/* .
+HARROW_IMAGES=one.tar:two.tar expect_refused "two registries are ambiguous" 'both one.test/db:1 and two.test/db:1' \
+    target new x --image db:1
+HARROW_IMAGES=one.tar:two.tar:plain.tar takes "the same name in a later archive goes first" db:1 plain 'plain.tar$'
+if can "the warning in a result" 'local|programs'; then
+    "$tree/docs/examples/make-image.sh" one.test/db:1 one.tar --programs sleep
+    echo 'return { doc = "idle", services = { db = { image = "db:1", command = { "sleep", "99" } } } }' >db.lua
+    echo 'return { time = 1 }' >idle.lua
+    HARROW_IMAGES=one.tar run run idle.lua --target ./db.lua --seed 1 --no-report --json
+    expect_says "the result has the warning" "$(jq -r .warning out.txt)" "$guess"
+fi
+
 python3 - <<'END'
 import hashlib, json, pathlib, platform, shutil
 own = platform.machine().replace("x86_64", "amd64").replace("aarch64", "arm64")
