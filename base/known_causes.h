@@ -9,17 +9,21 @@
 struct known_cause {
     const char *name; /* such as the address of an issue */
     const char *text; /* occurs in the cause */
+    uint32_t nodes;   /* those of the service that has this entry; 0 for the whole target */
 };
 
 struct known_causes {
-    struct known_cause *items; /* sorted by name */
+    struct known_cause *items; /* sorted by name; those of each service follow */
     size_t count;
 };
 
-/* Returns the mask of the entries whose text occurs in the cause. */
-static inline uint64_t known_causes_matching(const struct known_causes *known, const char *cause) {
+/* Returns the mask of the entries whose text occurs in the cause. `location` has the nodes of the service in which
+ * the failure lies, or of those through which it was seen. */
+static inline uint64_t known_causes_matching(const struct known_causes *known, const char *cause, uint32_t location) {
     uint64_t mask = 0;
-    for (size_t i = 0; i < known->count && i < KNOWN_CAUSES_MAX; i++)
-        if (known->items[i].text && strstr(cause, known->items[i].text)) mask |= UINT64_C(1) << i;
+    for (size_t i = 0; i < known->count && i < KNOWN_CAUSES_MAX; i++) {
+        const struct known_cause *k = &known->items[i];
+        if (k->text && (!k->nodes || k->nodes == location) && strstr(cause, k->text)) mask |= UINT64_C(1) << i;
+    }
     return mask;
 }

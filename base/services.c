@@ -15,6 +15,13 @@ uint32_t services_size(const struct services *all) {
     return size;
 }
 
+uint32_t services_shipped_dependencies(const struct services *all) {
+    uint32_t nodes = 0;
+    for (const struct service *s = all->list; s < all->list + all->count; s++)
+        if (s->is_shipped && !s->serves) nodes |= s->nodes;
+    return nodes;
+}
+
 struct node_label services_node_name(const struct services *all, uint32_t node) {
     const struct service *s = service_of_node(all, node);
     struct node_label name;

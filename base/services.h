@@ -26,6 +26,8 @@ struct services {                      /* zeroed for a target without services *
 
 const struct service *service_of_node(const struct services *all, uint32_t node); /* or NULL; `all` may be NULL */
 uint32_t services_size(const struct services *all);                               /* the number of their nodes */
+/* Returns the nodes that run a shipped target for other services. Their code is not the application's. */
+uint32_t services_shipped_dependencies(const struct services *all);
 
 #define NODE_LABEL_BYTES (SERVICE_NAME_BYTES + 16u)
 struct node_label {

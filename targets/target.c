@@ -118,6 +118,7 @@ static int describe_services(struct target *t, struct error *e) {
 
     t->of_service = xcalloc(t->services.count, sizeof *t->of_service);
     t->several_leaders = false;
+    bool all_have_checksums = true; /* a fault may corrupt any link */
     for (uint32_t i = 0; i < t->services.count; i++) {
         struct target *own = &t->of_service[i];
         *own = (struct target){.spec = t->spec,
@@ -129,7 +130,9 @@ static int describe_services(struct target *t, struct error *e) {
         t->services.list[i].log_rules = own->promises.log_rules;
         t->promises.log_rules |= own->promises.log_rules;
         t->several_leaders |= own->several_leaders;
+        all_have_checksums &= own->checksums || t->services.list[i].once;
     }
+    t->checksums |= all_have_checksums;
     return 0;
 }
 

@@ -403,6 +403,7 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         run_result_warn(out, third_party_warning(r->target->file, i));
     warn_of_images(r->target, out);
+    services_warn(r->target, out);
     if (r->scenario->omits_cas)
         run_result_warn(out, "the target has no `cas`, so the workload used only reads and writes");
     for (size_t i = 0; script_warning(r->script, i); i++) run_result_warn(out, script_warning(r->script, i));
@@ -434,8 +435,9 @@ static void name_failed_start(const struct runner *r, struct run_result *out) {
     struct phrase location = location_prefix(&(struct check_result){.lies_in = 1u << r->seen.exits[0].node});
     format_cause(out->cause, sizeof out->cause, "%sstart: a node crashed: %s", location.text,
                  r->seen.exits[0].place.cause);
+    const struct service *service = service_of_node(&r->target->services, r->seen.exits[0].node);
     struct known_causes known = third_party_known_causes(r->target->file);
-    out->known.entries = known_causes_matching(&known, out->cause);
+    out->known.entries = known_causes_matching(&known, out->cause, service ? service->nodes : 0);
 }
 
 int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e) {

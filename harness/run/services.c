@@ -1,8 +1,10 @@
-/* What a run does for a target with services: it refuses checks that cannot judge that target, and
- * describes the services in JSON. */
+/* What a run does for a target with services: it refuses checks that cannot judge that target, says what it
+ * changed, and describes the services in JSON. */
 #include "harness/run/services.h"
 
 #include "harness/run/judge/service/service.h"
+#include "harness/run/run.h"
+#include "targets/target.h"
 
 int services_check_scenario(const struct services *all, const struct scenario *s, const char *name, struct error *e) {
     for (size_t i = 0; i < s->checks_count; i++) {
@@ -11,6 +13,20 @@ int services_check_scenario(const struct services *all, const struct scenario *s
             return error_set(e, "%s: %s: %s", name, s->checks[i].name, why.text);
     }
     return 0;
+}
+
+void services_warn(const struct target *t, struct run_result *out) {
+    struct buffer text = {0};
+    for (uint32_t i = 0; i < t->services.count; i++) {
+        uint64_t stated_ns = third_party_service(t->file, i)->ready_interval_ns;
+        uint64_t used_ns = third_party_ready_interval_ns(stated_ns);
+        if (!stated_ns || used_ns == stated_ns) continue;
+        buffer_printf(&text, "%s%s from %g s to %g s",
+                      text.size ? ", " : "harrow changed the interval of health checks: ", t->services.list[i].name,
+                      ns_to_seconds(stated_ns), ns_to_seconds(used_ns));
+    }
+    run_result_warn(out, (const char *)text.data);
+    buffer_free(&text);
 }
 
 static json_t *service_names_json(uint32_t nodes) {

@@ -7,6 +7,8 @@
 
 /* Returns -1 with e set if a check of the scenario, which has this name, cannot judge these services. */
 int services_check_scenario(const struct services *all, const struct scenario *s, const char *name, struct error *e);
+struct run_result;
+void services_warn(const struct target *t, struct run_result *out); /* of what harrow changed or ignored */
 
 /* These two need the names of the nodes. The masks are those of struct check_result. */
 json_t *services_json(const struct services *all); /* NULL without services */

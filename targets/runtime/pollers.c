@@ -10,7 +10,6 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#define READY_AGAIN_NS NS_PER_S /* how often to call ready() while it returns true; it may cost a round of consensus */
 #define ERRORS_BEFORE_REPORT 20 /* a bug in the target file is printed after this many polls in a row */
 
 struct poller {
@@ -265,6 +264,10 @@ static void store_answer(struct poller *po, struct third_party_node_state answer
     po->answer = answer;
 }
 
+uint64_t third_party_ready_interval_ns(uint64_t stated_ns) {
+    return MAX(READY_INTERVAL_NS_MIN, MIN(stated_ns, READY_INTERVAL_NS_MAX));
+}
+
 static void poll_once(struct poller *po) {
     struct third_party_pool *p = po->pool;
     struct error e;
@@ -275,8 +278,8 @@ static void poll_once(struct poller *po) {
     struct poll_query a = {.poller = po, .answer = blank_answer(&po->answer)};
     uint32_t starts = third_party_has(p->target, "started") && !polls_leader ? po->greeted : po->starts;
     uint32_t life = po->life;
-    a.answer.ready =
-        po->answer.ready && began_ns < po->ready_ns + MAX(READY_AGAIN_NS, service ? service->ready_interval_ns : 0);
+    a.answer.ready = po->answer.ready &&
+                     began_ns < po->ready_ns + third_party_ready_interval_ns(service ? service->ready_interval_ns : 0);
     pthread_mutex_unlock(&p->lock);
     state_begin(&po->state, began_ns + POLL_TIMEOUT_NS + (service && !a.answer.ready ? service->ready_timeout_ns : 0));
     if (state_protect(&po->state, poll_state, &a, &e)) {

@@ -12,14 +12,12 @@
 #define LIST_KEY "harrow.services" /* in the registry: the result of services.lua */
 #define FIELDS_MAX 128
 #define COUNT_OF(array) (sizeof array / sizeof *array)
-#define HEALTH_INTERVAL_NS_MAX (5 * NS_PER_S) /* a run waits for one result after the last fault */
 #define HEALTH_TIMEOUT_NS (10 * NS_PER_S)
 
 /* These fields are about a whole cluster, so a service cannot have them, and does not take them from its target. */
 static const char *const whole_file_fields[] = {
-    "services",          "kinds",           "upkeep",  "known",        "coverage",   "compute_limit", "checksums",
-    "takes_timeouts",    "transfer",        "restore", "list_members", "add_member", "remove_member", "promote_member",
-    "starts_before_add", "may_exit_joining"};
+    "services",     "kinds",      "upkeep",        "compute_limit",  "takes_timeouts",    "transfer",        "restore",
+    "list_members", "add_member", "remove_member", "promote_member", "starts_before_add", "may_exit_joining"};
 /* A file with services can have only these. */
 static const char *const application_fields[] = {
     "doc",      "services", "settings",    "open",          "close",     "operations", "client",
@@ -54,10 +52,9 @@ static void read_ready(const struct schema_reader *r, void *table) {
     if (lua_type(r->L, -1) == LUA_TNUMBER) {
         schema_read_value(r, &(struct schema_field){.type = SCHEMA_INTEGER, .low = 1, .high = UINT16_MAX}, table);
     } else if (lua_istable(r->L, -1)) {
-        s->ready_interval_ns = HEALTH_INTERVAL_NS_MAX;
+        s->ready_interval_ns = READY_INTERVAL_NS_MAX;
         s->ready_timeout_ns = HEALTH_TIMEOUT_NS;
         schema_read_value(r, &(struct schema_field){.type = SCHEMA_TABLE, .fields = fields}, table);
-        if (s->ready_interval_ns > HEALTH_INTERVAL_NS_MAX) s->ready_interval_ns = HEALTH_INTERVAL_NS_MAX;
     } else if (!lua_isfunction(r->L, -1)) {
         schema_fail(r, r->field, "ready must be the number of a TCP port, { command = { ... } }, or a function");
     }
@@ -315,6 +312,20 @@ static void add_log_patterns(const struct schema_reader *r, const struct service
     }
 }
 
+/* Likewise for its known causes. A known failure of one service must not hide the same failure of another. */
+static void add_known_causes(const struct schema_reader *r, const struct service *s, const struct known_causes *own,
+                             struct known_causes *all) {
+    if (!own->count) return;
+    struct known_cause *items = arena_alloc(r->memory, (all->count + own->count) * sizeof *items);
+    for (size_t i = 0; i < all->count; i++) items[i] = all->items[i];
+    for (size_t i = 0; i < own->count; i++, lua_pop(r->L, 1)) {
+        const char *name = lua_pushfstring(r->L, "%s: %s", s->name, own->items[i].name);
+        items[all->count++] =
+            (struct known_cause){arena_copy(r->memory, name, strlen(name) + 1), own->items[i].text, s->nodes};
+    }
+    all->items = items;
+}
+
 /* Reads the item of services.lua's list that is on top of the stack. */
 static void read_service(lua_State *L, struct third_party_target *t, uint32_t index) {
     int item = lua_gettop(L);
@@ -345,6 +356,7 @@ static void read_service(lua_State *L, struct third_party_target *t, uint32_t in
                           .may_exit = third_party_has(own, "may_exit")};
     strcpy(s->name, t->kinds[index].name);
     add_log_patterns(&r, s, &own->logs, &t->logs);
+    add_known_causes(&r, s, &own->known, &t->known);
 
     given.service.file = own;
     given.service.awaits = number_at(L, item, "awaits");

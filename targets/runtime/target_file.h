@@ -165,13 +165,19 @@ void log_matcher_free(struct log_matcher *m); /* accepts NULL */
 /* Sets *matches to the mask of the patterns that occur in the line. Returns -1 and sets e if Lua rejects a pattern. */
 int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matches, struct error *e);
 
-struct
-    third_party_service { /* what a driver needs of a service, besides its struct service; the target owns all of it */
+/* How often harrow calls ready() while it returns true. A call may cost a round of consensus or a process. But after
+ * the last fault, a run waits for one more result. */
+#define READY_INTERVAL_NS_MIN NS_PER_S
+#define READY_INTERVAL_NS_MAX (5 * NS_PER_S)
+uint64_t third_party_ready_interval_ns(uint64_t stated_ns); /* returns the nearest one within these limits */
+
+/* What a driver needs of a service, besides its struct service. The target owns all of it. */
+struct third_party_service {
     struct third_party_target *file; /* describes only this service; call the nodes' functions on the whole file */
     uint32_t awaits;                 /* the part of `needs` that must be ready at its start, and not only started */
     enum { RESTART_NO, RESTART_ON_FAILURE, RESTART_ALWAYS, RESTART_UNSTATED } restart;
     bool may_complete;                            /* an exit with status 0 means that its work is done */
-    uint64_t ready_interval_ns, ready_timeout_ns; /* of its health check; 0 if it has none */
+    uint64_t ready_interval_ns, ready_timeout_ns; /* as its health check states them; 0 if it has none */
     const char *hostname;                         /* may be NULL */
     const char **aliases, **addresses;            /* each is NULL, or ends with NULL */
     struct third_party_text *hosts;               /* NULL, or ends with a zeroed item */

@@ -40,6 +40,7 @@ static const struct field check_fields[] = {
 static const struct field known_cause_fields[] = {
     {FIELD(known_cause, name, AS_STRING)},
     {FIELD(known_cause, text, AS_STRING)},
+    {FIELD(known_cause, nodes, AS_INTEGER)},
     {0},
 };
 static const struct field known_fields[] = {

@@ -20,7 +20,7 @@ uint64_t known_entries_of(const struct facts *f, const struct check_result *c) {
     struct check_result located = *c;
     locate_violation(f, &located);
     cause_of_check(&located, cause);
-    return known_causes_matching(&f->setup.target.known, cause);
+    return known_causes_matching(&f->setup.target.known, cause, located.lies_in | located.seen_through);
 }
 
 static bool is_about(const struct check_result *c, uint8_t node, uint64_t time_ns) {

@@ -7,12 +7,44 @@
 
 #define LISTED_MAX 50u /* items of each list in the hunt's own result; the saved JSON has all */
 
+static bool is_measured(const struct target *t, uint32_t service) {
+    return !(t->services.list[service].nodes & services_shipped_dependencies(&t->services));
+}
+
+/* Returns the target or service whose field `coverage` applies. Its patterns select among the code of all nodes, so
+ * those of a service can apply only if no other service is measured. */
+static const struct target *selecting_target(const struct target *t) {
+    const struct target *only = t;
+    for (uint32_t i = 0; i < t->services.count; i++) {
+        if (!is_measured(t, i)) continue;
+        if (only != t || third_party_has(t->file, "coverage")) return t;
+        only = &t->of_service[i];
+    }
+    return only;
+}
+
+static void add_service_notes(const struct target *t, json_t *notes) {
+    struct buffer left_out = {0};
+    for (uint32_t i = 0; i < t->services.count; i++) {
+        const struct target *own = &t->of_service[i];
+        if (!is_measured(t, i))
+            buffer_printf(&left_out, "%s%s",
+                          left_out.size ? ", " : "shipped dependencies are not measured: ", own->title);
+        else if (third_party_has(own->file, "coverage") && selecting_target(t) != own)
+            json_array_append_new(
+                notes,
+                json_sprintf("the `coverage` of %s is ignored; only that at the top of the file applies", own->title));
+    }
+    if (left_out.size) json_array_append_new(notes, json_text((const char *)left_out.data));
+    buffer_free(&left_out);
+}
+
 int hunt_code_open(struct hunt *h, struct error *e) {
-    const struct target *t = target_of(h->options.target);
+    const struct target *t = target_of(h->options.target), *selecting = selecting_target(t);
     const struct shard *s = h->batch.shard;
     if (!h->with_code_coverage || !t->third_party) return 0;
     char *path = shard_is_part(s) ? xformat("%s/" COVERAGE_JOURNAL, s->folder) : NULL;
-    h->code = code_coverage_open(t->file ? third_party_own_code(t->file) : NULL, t->program, path, e);
+    h->code = code_coverage_open(t->file ? third_party_own_code(selecting->file) : NULL, t->program, path, e);
     free(path);
     for (size_t i = 0; h->code && s && i < s->merged_count; i++) {
         path = xformat("%.*s" COVERAGE_JOURNAL, (int)(basename(s->merged[i]) - s->merged[i]), s->merged[i]);
@@ -65,6 +97,7 @@ json_t *hunt_code_result(const struct hunt *h) {
     if (!h->code) return json_null();
     json_t *summary = summarize(h, &lcov), *notes = json_object_get(summary, "notes");
     if (h->batch.real_time) json_array_append_new(notes, json_string("harrow counts blocks only in simulated time"));
+    add_service_notes(target_of(h->options.target), notes);
     if (save(h, summary, &lcov, &e)) {
         json_array_append_new(notes, json_text(e.text));
         for (size_t i = 0; i < sizeof files / sizeof *files; i++) json_object_set_new(summary, files[i], json_null());

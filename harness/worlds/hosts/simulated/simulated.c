@@ -264,14 +264,6 @@ static void pin_to_one_processor(struct simulated *s) {
     sched_setaffinity(0, sizeof one, &one);
 }
 
-/* Returns the nodes that run a shipped target for other services. Their code is not the application's. */
-static uint32_t shipped_dependencies(const struct services *all) {
-    uint32_t nodes = 0;
-    for (const struct service *s = all->list; s < all->list + all->count; s++)
-        if (s->is_shipped && !s->serves) nodes |= s->nodes;
-    return nodes;
-}
-
 struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     const struct world_config *c = user->config;
     struct simulated *s = xcalloc(1, sizeof *s);
@@ -314,7 +306,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
                                .compute_limit_ns = user->target->compute_limit_ns,
                                .interrupts = observers->interrupts,
                                .coverage = observers->coverage,
-                               .uncovered = shipped_dependencies(&user->target->services),
+                               .uncovered = services_shipped_dependencies(&user->target->services),
                                .folder = SIMULATED_FOLDER "/devices",
                                .events = &s->events};
     bool failed = channels_open(s, e) || (c->output.pcap && !(o.capture = s->capture = world_capture_new(c, e)));
