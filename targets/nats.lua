@@ -230,7 +230,7 @@ return {
     return {
       term = term and math.tointeger(term),
       role = leads and "leader" or name and "follower" or "candidate",
-      leader = name and math.tointeger(name:match("%d+")),
+      leader = common.id_named(cluster, name),
       applied = last,
       last = last,
     }

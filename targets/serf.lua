@@ -52,19 +52,20 @@ local function call(socket, command, body)
   if reason ~= "" then error(reason, 0) end
 end
 
-local function open(_, node)
+local function open(cluster, node)
   local socket, word = tcp.connect(node.address, rpc_port)
   if not socket then return nil, word end
   local greeted, reason = pcall(call, socket, "handshake", "\x81\xa7Version\x01")
   if not greeted then return nil, reason end
-  return { socket = socket, id = node.id }
+  return { socket = socket, id = node.id, cluster = cluster }
 end
 
-local function alive(socket)
+local function alive(connection)
+  local socket = connection.socket
   call(socket, "members", "")
   local ids = {}
   for _, member in ipairs(decode(socket).Members) do
-    if member.Status == "alive" then ids[#ids + 1] = math.tointeger(member.Name:match("%d+")) end
+    if member.Status == "alive" then ids[#ids + 1] = common.id_named(connection.cluster, member.Name) end
   end
   table.sort(ids)
   return ids
@@ -92,7 +93,7 @@ return {
   ready = function(cluster, node)
     local connection, reason = open(cluster, node)
     if not connection then error(reason, 0) end
-    local answered, ids = pcall(alive, connection.socket)
+    local answered, ids = pcall(alive, connection)
     connection.socket:close()
     if not answered then error(ids, 0) end
     return #ids >= math.min(2, cluster.size)
@@ -106,7 +107,7 @@ return {
 
   operations = {
     members = function(connection)
-      local answered, ids = pcall(alive, connection.socket)
+      local answered, ids = pcall(alive, connection)
       return answered and ok({ connection.id, ids }) or fail(ids)
     end,
   },

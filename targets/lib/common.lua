@@ -91,4 +91,12 @@ function common.minor_of(version)
   return math.tointeger(tonumber((version or ""):match("^v?%d+%.(%d+)") or ""))
 end
 
+-- Returns the id of the node with this name, or nil. In a service, the digits in a name need not be the id.
+function common.id_named(cluster, name)
+  for _, node in ipairs(cluster.places) do
+    if node.name == name then return node.id end
+  end
+  return nil
+end
+
 return common

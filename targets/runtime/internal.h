@@ -166,6 +166,7 @@ int definition_line(const struct definition *all, const char *name); /* 0 if it 
 void report_at(lua_State *L, const char *place, const char *text, bool fatal); /* raises an error, or warns */
 extern const struct schema_field target_fields[];
 void target_fields_read(const struct schema_reader *r, struct third_party_target *t); /* from the top of the stack */
+void check_kinds(const struct schema_reader *r, const struct third_party_target *t);
 
 /* names.c. Adds the next node to t->names. */
 void service_names_read(const struct schema_reader *r, struct third_party_target *t, uint32_t node);

@@ -5,9 +5,9 @@ local file, core, services = ...
 
 local DEFAULTS = { start_limit = 60, recovery = 10 } -- as for any target file
 
-local of_node = {}
+local of_node = {} -- the functions of a target with kinds see the nodes of all its parts
 for _, service in ipairs(services) do
-  for id = service.first, service.first + service.count - 1 do of_node[id] = service end
+  for id = service.first, service.first + service.count - 1 do of_node[id] = service.whole end
 end
 
 local function settings_of(service, settings)
@@ -17,8 +17,20 @@ local function settings_of(service, settings)
   return own
 end
 
+-- Sets each node's kind as the service's target names it, and returns the nodes by kind.
+local function assign_kinds(service, nodes)
+  local kinds = {}
+  for _, part in ipairs(service.parts) do
+    local first = part.first - service.first + 1
+    kinds[part.kind] = { table.unpack(nodes, first, first + part.count - 1) }
+    for _, node in ipairs(kinds[part.kind]) do node.kind = part.kind end
+  end
+  return kinds
+end
+
 -- Returns the cluster as the service sees it. A Lua state has only one cluster, so the result can be kept.
 local function view(service, cluster)
+  service = service.whole
   if not service.view then
     local nodes = {}
     for id = 1, service.count do
@@ -28,6 +40,7 @@ local function view(service, cluster)
       nodes[id].id, nodes[id].number = id, number
     end
     service.view = setmetatable({ size = service.count, nodes = nodes, places = nodes, members = nodes,
+      kinds = service.target.kinds and assign_kinds(service, nodes),
       settings = settings_of(service, cluster.settings) }, { __index = cluster })
   end
 
@@ -112,7 +125,7 @@ local function description(service)
   for _, name in ipairs { "install", "promises", "rules", "exact_terms" } do
     local inner = fields[name]
     if type(inner) == "function" then
-      fields[name] = function(settings) return inner(settings_of(service, settings), service.count) end
+      fields[name] = function(settings) return inner(settings_of(service, settings), service.whole.count) end
     end
   end
   if type(fields.timeouts) == "function" then

@@ -190,6 +190,18 @@ static int check_service(lua_State *L) {
     return 0;
 }
 
+/* core.check_kinds(name, kinds) raises an error unless a target file could have these kinds. */
+static int check_kinds_of_target(lua_State *L) {
+    struct schema_reader r = service_reader(L, lua_tostring(L, 1), &state_of(L)->scratch);
+    struct third_party_target t = {0};
+    const struct schema_field *row = target_fields;
+    r.name = r.field = "kinds";
+    while (strcmp(row->name, r.name) != 0) row++;
+    schema_read_value(&r, row, &t);
+    check_kinds(&r, &t);
+    return 0;
+}
+
 /* core.fail(name, text) */
 static int fail_in_service(lua_State *L) {
     struct schema_reader r = service_reader(L, lua_tostring(L, 1), NULL);
@@ -221,11 +233,9 @@ static int access_shared(lua_State *L) {
 }
 
 static void push_core(lua_State *L) {
-    static const luaL_Reg functions[] = {{"check", check_service},
-                                         {"fail", fail_in_service},
-                                         {"shipped", compile_shipped},
-                                         {"shared", access_shared},
-                                         {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"check", check_service},  {"check_kinds", check_kinds_of_target},
+                                         {"fail", fail_in_service}, {"shipped", compile_shipped},
+                                         {"shared", access_shared}, {NULL, NULL}};
     luaL_newlib(L, functions);
     lua_pushinteger(L, MEMBERS_MAX);
     lua_setfield(L, -2, "nodes_max");

@@ -1,6 +1,8 @@
 -- Turns the field `services` of a target file into a list. Each item has the service's name, its nodes, its
 -- dependencies, and its `file`: the table of an ordinary target file that describes only this service.
 -- service_calls.lua then joins these files into one. services.c provides `core`.
+--
+-- A target with kinds gives several items, its `parts`. They share their `whole`. Any other item is its own whole.
 local file, core = ...
 
 local RETRY_SECONDS = 0.5 -- between the tries of a health check that fails; each one costs a process
@@ -36,9 +38,7 @@ local function inherited_fields(name, given)
       :format(target))
   end
   if type(target) ~= "table" then core.fail(name, "target must be the name of a shipped target, or a table") end
-  if target.kinds or target.services then
-    core.fail(name, "its target has several kinds of nodes; describe each kind as a service")
-  end
+  if target.services then core.fail(name, "its target has services itself; list them in this file") end
   local fields = copy(target)
   for _, field in ipairs(core.whole_file_fields) do fields[field] = nil end
   return fields, target
@@ -182,9 +182,14 @@ local function add(name, path)
     if condition == "ready" then service.awaits = service.awaits | nodes end
   end
 
-  service.first, service.nodes = size + 1, ((1 << service.count) - 1) << size
-  size = size + service.count
-  list[#list + 1], by_name[name], service.index = service, service, #list + 1
+  service.whole, service.first, service.index, service.nodes = service, size + 1, #list + 1, 0
+  service.parts = service.target.kinds and core.shipped("runtime/service_kinds", _G)(service, file, core) or { service }
+  for _, part in ipairs(service.parts) do
+    part.first, part.nodes = size + 1, ((1 << part.count) - 1) << size
+    if part.after then part.needs, part.awaits = part.needs | part.after.nodes, part.awaits | part.after.nodes end
+    list[#list + 1], size, service.nodes = part, size + part.count, service.nodes | part.nodes
+  end
+  by_name[name], service.count = service, size + 1 - service.first
   return service
 end
 

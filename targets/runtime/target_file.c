@@ -498,7 +498,7 @@ static size_t find_kind(const struct third_party_target *t, const char *name) {
     return i;
 }
 
-static void check_kinds(const struct schema_reader *r, const struct third_party_target *t) {
+void check_kinds(const struct schema_reader *r, const struct third_party_target *t) {
     size_t open = 0, serving = 0;
     for (size_t i = 0; i < t->kinds_count; i++) {
         const struct node_kind *kind = &t->kinds[i];

@@ -11,13 +11,18 @@ static bool is_measured(const struct target *t, uint32_t service) {
     return !(t->services.list[service].nodes & services_shipped_dependencies(&t->services));
 }
 
+static bool selects_code(const struct target *t) {
+    const struct own_code *c = third_party_own_code(t->file);
+    return c->programs_count || c->libraries_count || c->include_count || c->exclude_count;
+}
+
 /* Returns the target or service whose field `coverage` applies. Its patterns select among the code of all nodes, so
  * those of a service can apply only if no other service is measured. */
 static const struct target *selecting_target(const struct target *t) {
     const struct target *only = t;
     for (uint32_t i = 0; i < t->services.count; i++) {
         if (!is_measured(t, i)) continue;
-        if (only != t || third_party_has(t->file, "coverage")) return t;
+        if (only != t || selects_code(t)) return t;
         only = &t->of_service[i];
     }
     return only;
@@ -30,7 +35,7 @@ static void add_service_notes(const struct target *t, json_t *notes) {
         if (!is_measured(t, i))
             buffer_printf(&left_out, "%s%s",
                           left_out.size ? ", " : "shipped dependencies are not measured: ", own->title);
-        else if (third_party_has(own->file, "coverage") && selecting_target(t) != own)
+        else if (selects_code(own) && selecting_target(t) != own)
             json_array_append_new(
                 notes,
                 json_sprintf("the `coverage` of %s is ignored; only that at the top of the file applies", own->title));

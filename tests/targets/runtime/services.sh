@@ -110,6 +110,24 @@ run run roles.lua --target ./app.lua:pair_mode=safe --seed 1 --no-report
 expect_status "the numbers in its status count within the service" 0
 expect_says "the command line overrides its settings" "$(log_of pair-1)" '1 of 2 safe'
 
+cat >tiers.lua <<'LUA'
+return {
+  doc = "two front ends on some stores",
+  kinds = { { name = "store", serves = false }, { name = "front", nodes = 2, after = "store" } },
+  node = function(cluster, node)
+    local text = ("%s %d of %d on %s"):format(node.kind, node.id, cluster.size, cluster.kinds.store[2].name)
+    return { argv = { "sh", "-c", "date +%s%3N; echo " .. text .. "; sleep 1; touch up; exec sleep 1000" } }
+  end,
+  ready = function(_, node) return process.run({ "test", "-e", "up" }, { node = node }) == 0 end,
+}
+LUA
+try 'db = { target = require "tiers", count = 4 },
+  app = { command = sh "date +%s%3N; exec sleep 1000", after = "db" },'
+expect_same "a target with kinds sees all its nodes" "0 store 1 of 4 on db-store-2, front 4 of 4 on db-store-2" \
+    "$status $(log_of db-store-1 | tail -n 1), $(log_of db-2 | tail -n 1)"
+expect "its kinds start in their order" is_later db-1 db-store-2 900
+expect "and its dependents wait for all of them" is_later app db-2 900
+
 while IFS='|' read -r fields message; do
     application "$fields"
     expect_refused "refuses $fields" "app.lua:[0-9]+: .*$message" run calm.lua --target ./app.lua
@@ -126,6 +144,11 @@ a = { command = idle, status = 1 }|service a: status must be a function
 a = { command = idle, upkeep = {} }|about a whole cluster
 a = { command = idle, operations = {} }|add serves = true
 a = { command = idle, count = 2 }, ["a-1"] = { command = idle }|a node of a has this name
+a = { target = "kubernetes", count = 2 }|count must be at least 3
+a = { target = "kubernetes" }, ["a-etcd"] = { command = idle }|needs the name a-etcd
+a = { target = "kubernetes", leader = sh }|cannot have .leader
+a = { target = { node = sh, kinds = { { name = "x" }, { name = "y" } } } }|only one kind may leave out
+a = { target = { node = sh, kinds = { { name = "x" }, { name = "y", nodes = 1 } } } }|exactly one must serve
 a = { target = "etdc" }|no shipped target file "etdc"
 a = { target = "etcd", settings = { reads = "stale" } }|one of linearizable, serializable
 a = { target = "etcd", settings = { read = 1 } }|no setting 'read'
