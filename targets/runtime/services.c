@@ -109,8 +109,8 @@ static const struct schema_field service_fields[] = {
      *| `db.internal-2` then names the second one. */
     {"aliases", WORDS(service.aliases)},
     /*| @field Service.addresses string[]
-     *| Fixed IPv4 addresses outside 10.77.0.0/24. The first goes to the first node, the second to the second node, and
-     *| so on, for up to four rounds. A node's names resolve to its first address, which is also `node.address`. */
+     *| Fixed IPv4 addresses outside 10.77.0.0/24, assigned to the service's nodes in round-robin order. A node can have
+     *| up to four. A node's names resolve to its first address, which is also `node.address`. */
     {"addresses", WORDS(service.addresses)},
     /*| @field Service.hosts table<string, string>
      *| Names that only this service can resolve, such as `{ ["api.example"] = "172.20.0.9" }`. */
