@@ -60,7 +60,7 @@ static int make_store(void **state) {
                              cases[i].fields);
         struct run_options o = {"case.lua",
                                 bytes_str(text),
-                                "raft",
+                                .target = "raft",
                                 "sim",
                                 cases[i].mutant,
                                 .seed = 1,

@@ -41,6 +41,10 @@ for target in "$@"; do
     can "$target" "local|programs|$target" || continue
     # Neither the service's name nor its place after another one may be mistaken for the numbers of its nodes.
     for count in nil 3; do
+        if [ "$target $count" = "mariadb 3" ] && ! command -v rsync >/dev/null; then
+            skip "Galera: rsync is not installed"
+            continue
+        fi
         echo "return { doc = 'one line', services = { idle = { command = { 'sleep', '9999' }, serves = false },
           s9 = { target = '$target', count = $count } } }" >app.lua
         run run short.lua --target ./app.lua --set "system=$target" --seed 1 --no-report
