@@ -193,11 +193,13 @@ static uint64_t read_fields(const struct schema_reader *r, const struct schema_f
         present = UINT64_MAX;
         lua_pop(L, 1);
     }
+    struct schema_path key = {r->path};
     struct schema_reader inner = *r;
+    inner.path = &key;
     for (size_t i = 0; fields[i].name; i++) {
         assert(i < ROWS_MAX);
         if (!(present >> i & 1) && !fields[i].required) continue;
-        inner.name = inner.field = fields[i].name;
+        key.name = inner.name = inner.field = fields[i].name;
         if (lua_getfield(L, -1, inner.name) != LUA_TNIL) {
             schema_read_value(&inner, &fields[i], out);
             given |= UINT64_C(1) << i;
@@ -232,6 +234,8 @@ static void read_items(const struct schema_reader *r, const struct schema_field 
                        char *out) {
     char path[PATH_BYTES], *items = arena_alloc(r->memory, (count + 1) * row->item_size);
     struct schema_reader inner = *r;
+    struct schema_path key = {r->path};
+    inner.path = &key;
     inner.name = path;
     if (names && !r->outer) inner.outer = r->field;
     memset(items, 0, (count + 1) * row->item_size);
@@ -241,11 +245,12 @@ static void read_items(const struct schema_reader *r, const struct schema_field 
             char *name = arena_copy(r->memory, names[i], strlen(names[i]) + 1);
             memcpy(item, &name, sizeof name);
             snprintf(path, sizeof path, "%s.%s", r->name, name);
-            inner.field = name;
+            key.name = inner.field = name;
             lua_getfield(r->L, -1, name);
         } else {
             snprintf(path, sizeof path, "%s[%zu]", r->name, i + 1);
-            lua_rawgeti(r->L, -1, (lua_Integer)i + 1);
+            key.index = i + 1;
+            lua_rawgeti(r->L, -1, (lua_Integer)key.index);
         }
         schema_read_value(&inner, row->item, item);
     }

@@ -46,6 +46,12 @@ struct schema_field {
 /* Also stores the number of items in the size_t MEMBER_count, which must not begin the struct. */
 #define SCHEMA_COUNTED_ITEMS(type, member) SCHEMA_ITEMS(type, member), .count_offset = offsetof(type, member##_count)
 
+struct schema_path { /* the keys that lead to a value, from the last to the first */
+    const struct schema_path *parent;
+    const char *name; /* NULL for an element of a list */
+    size_t index;
+};
+
 struct schema_reader {
     lua_State *L;
     struct arena *memory; /* for strings and items */
@@ -59,6 +65,7 @@ struct schema_reader {
     const char *name;  /* of the current value, for messages: "argv[2]" */
     const char *field; /* the field that holds the current value: "argv" */
     const char *outer; /* in a nested table or a map, the outermost field that holds it; otherwise NULL */
+    const struct schema_path *path; /* of the current value; NULL for the one at which reading began */
 };
 
 /* Both read the value on top of the stack, and leave it there. schema_read returns the mask of the rows that the table

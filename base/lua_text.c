@@ -2,8 +2,6 @@
 #include "base/lua_text.h"
 
 #include <ctype.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 static char char_at(struct bytes text, size_t at) {
     return at < text.size ? (char)text.data[at] : 0;
@@ -77,72 +75,5 @@ size_t lua_text_field(struct bytes text, size_t from, const char *name) {
 uint32_t lua_text_line(struct bytes text, size_t at) {
     uint32_t line = 1;
     for (size_t i = 0; i < at; i++) line += text.data[i] == '\n';
-    return line;
-}
-
-/* Finds a field of the table that opens at `open`, and skips nested tables. */
-static size_t find_field_in_table(struct bytes code, size_t open, const char *name) {
-    size_t at = open, depth = 0;
-    for (size_t field = open; (field = lua_text_field(code, field, name)) != NOT_FOUND; field++) {
-        for (; at < field; at++) {
-            depth += code.data[at] == '(' || code.data[at] == '{';
-            depth -= code.data[at] == ')' || code.data[at] == '}';
-            if (depth == 0) return NOT_FOUND;
-        }
-        if (depth == 1) return field;
-    }
-    return NOT_FOUND;
-}
-
-size_t lua_text_result(struct bytes code) {
-    const uint8_t *last = memrchr(code.data, '}', code.size);
-    size_t at = last ? (size_t)(last - code.data) : 0, depth = last ? 1 : 0;
-    if (lua_text_word(code, at, "return") != NOT_FOUND) return NOT_FOUND;
-    while (at > 0 && depth > 0) {
-        at--;
-        depth += code.data[at] == '}';
-        depth -= code.data[at] == '{';
-    }
-    return last && depth == 0 ? at : NOT_FOUND;
-}
-
-/* Returns the offset of the last `target =`, or NOT_FOUND. */
-static size_t find_last_assignment(struct bytes code, const char *target) {
-    size_t last = NOT_FOUND;
-    for (size_t at = 0; (at = lua_text_word(code, at, target)) != NOT_FOUND; at++)
-        if (is_assigned(code, at + strlen(target))) last = at;
-    return last;
-}
-
-/* Finds a field of the table that follows `at` in the same line. */
-static size_t find_field_after(struct bytes code, size_t at, const char *name) {
-    while (at < code.size && !strchr("{,;\n", code.data[at])) at++;
-    return char_at(code, at) == '{' ? find_field_in_table(code, at, name) : NOT_FOUND;
-}
-
-/* Finds a field of the returned table. After `return t`, that is `t.name =`, or else a field of `local t = { ... }`. */
-static size_t find_returned_field(struct bytes code, const char *name) {
-    char target[128];
-    size_t at = lua_text_result(code), end = code.size, start;
-    if (at != NOT_FOUND) return find_field_in_table(code, at, name);
-    while (end > 0 && isspace(code.data[end - 1])) end--;
-    for (start = end; start > 0 && is_name_char(char_at(code, start - 1));) start--;
-    if (start == end) return NOT_FOUND;
-    snprintf(target, sizeof target, "%.*s.%s", (int)(end - start), (const char *)code.data + start, name);
-    if ((at = find_last_assignment(code, target)) != NOT_FOUND) return at;
-    snprintf(target, sizeof target, "\nlocal %.*s", (int)(end - start), (const char *)code.data + start);
-    at = find_last_assignment(code, target); /* not indented, so outside of all functions */
-    if (at != NOT_FOUND) return find_field_after(code, at + 1, name);
-    return lua_text_word(code, 0, target + 1) == 0 ? find_field_after(code, 0, name) : NOT_FOUND;
-}
-
-uint32_t lua_text_field_line(struct bytes text, const char *outer, const char *field) {
-    const char *first = outer ? outer : field;
-    if (!first || !*first) return 0;
-    struct bytes code = lua_text_code(text);
-    size_t at = find_returned_field(code, first);
-    size_t inner = outer && field && *field ? find_field_after(code, at, field) : NOT_FOUND;
-    uint32_t line = at == NOT_FOUND ? 0 : lua_text_line(code, inner == NOT_FOUND ? at : inner);
-    free((void *)(uintptr_t)code.data);
     return line;
 }

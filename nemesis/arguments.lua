@@ -76,7 +76,7 @@ local function options_of(what, given, defaults, example)
   if rawget(defaults, "nodes") then warn_of_nil_field(what, given) end
   for key, value in pairs(given) do
     if rawget(defaults, key) == nil then
-      core.fail(what .. ": unknown option '" .. tostring(key) .. "'; there are: " .. keys_of(defaults))
+      core.fail(what .. ": unknown option '" .. tostring(key) .. "'; there are: " .. keys_of(defaults), given, key)
     end
     out[key] = value
   end

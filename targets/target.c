@@ -369,6 +369,10 @@ const struct target *target_of(const char *spec) {
     return t ? t : &nothing;
 }
 
+/*| @term process [scenarios/set-keys]
+ *| `--set process=true` runs a bundled protocol as real `harrow node` processes, even in simulated time.
+ *| @term bin
+ *| `--set bin=PATH` runs the nodes of a bundled protocol with another build of harrow. */
 bool target_has_setting(const struct target *t, const char *name) {
     if (t->protocol) {
         for (size_t i = 0; i < PROTOCOL_SETTINGS_MAX && t->protocol->settings[i].name; i++)

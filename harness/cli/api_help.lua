@@ -96,7 +96,7 @@ local function print_topics(out)
     .. "also a command, write api/NAME.")
 end
 
-function help.explain(out, name)
+local function print_meanings(out, name)
   if name == "api" then return print_topics(out) end
   local found = lookup.find(name)
   if not found.exact[1] and not found.listed[1] and #found.related == 1 then
@@ -109,6 +109,30 @@ function help.explain(out, name)
     out:wrap("", ("`%s` is in the name or the options of: %s"):format(name:gsub("^api/", ""),
       table.concat(list.pluck(found.related, "name"), ", ")))
   end
+end
+
+-- `keys` are the settings of the shipped targets and the parameters of the shipped scenarios that have this name.
+local function print_keys(out, name, keys)
+  local scenarios = {}
+  for _, key in ipairs(keys) do
+    scenarios[#scenarios + 1] = key.scenario
+    if key.target then
+      start_paragraph(out)
+      local default = key.values[1] == "" and "empty" or key.values[1]
+      out:wrap("", ("--set %s=%s is a setting of the target %s (default: %s)%s. See `harrow targets %s`."):format(name,
+        key.values[2] and table.concat(key.values, "|") or "VALUE", key.target, default,
+        key.doc and ": " .. key.doc or "", key.target))
+    end
+  end
+  if not scenarios[1] then return end
+  start_paragraph(out)
+  out:wrap("", ("--set %s=VALUE is a parameter of %s%s. `harrow scenarios %s` shows how it is used."):format(name,
+    #scenarios == 1 and "the scenario " or #scenarios .. " scenarios, such as ", scenarios[1], scenarios[1]))
+end
+
+function help.explain(out, asked)
+  print_meanings(out, asked.name)
+  print_keys(out, asked.name, list.filter(asked.keys, function(key) return key.name == asked.name end))
 end
 
 -- Follows the help of a command.

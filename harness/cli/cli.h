@@ -97,6 +97,8 @@ struct rundb *cli_open_rundb(const struct cli *c, bool read_only, struct error *
 int cli_check_rundb(const struct cli *c, struct error *e); /* checks that it can be written */
 int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e);
 void cli_warn_if_rundb_large(const struct cli *c);
+/* Returns a row for each setting of a shipped target, and for each parameter of a shipped scenario. */
+json_t *cli_shipped_keys(void);
 json_t *cli_shipped_targets(void); /* the rows of `harrow targets` for the target files */
 json_t *cli_run_json(const struct run_info *r);
 
@@ -110,7 +112,8 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
 struct run_request cli_request(const struct cli *c);
 struct run_batch cli_batch(const struct cli *c);
 int cli_source_load(struct source *s, const char *argument, struct error *e);
-struct run_options cli_source_options(struct source *s, const struct cli *c); /* source_options, for cli_request */
+/* source_routed_options, for cli_request. `target` replaces --target, unless it is NULL. */
+struct run_options cli_source_options(struct source *s, const struct cli *c, const char *target);
 
 /* Appends the result of a hunt or a test to journal.jsonl, if there is a run database next to it, and frees `row`. That
  * has why and wall_seconds, and may have verdict, seeds, run, shrunk and figures. `o` is NULL if it could not run. */

@@ -348,9 +348,10 @@ struct run_batch cli_batch(const struct cli *c) {
                               .out = cli_out(c)};
 }
 
-struct run_options cli_source_options(struct source *s, const struct cli *c) {
+struct run_options cli_source_options(struct source *s, const struct cli *c, const char *target) {
     struct run_request r = cli_request(c);
-    return source_options(s, &r);
+    if (target) r.options.target = target;
+    return source_routed_options(s, &r);
 }
 
 static const struct command pragma = {

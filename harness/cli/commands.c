@@ -86,7 +86,9 @@ static json_t *help_names(const char *typed) {
 }
 
 static int explain_api(const struct cli *c, const char *typed) {
-    json_t *all = help_names(typed);
+    json_t *all = help_names(typed), *keys = strpbrk(typed, ".:/") ? json_array() : cli_shipped_keys();
+    for (size_t i = 0; i < json_array_size(keys); i++)
+        json_array_append(all, json_object_get(json_array_get(keys, i), "name"));
     size_t count = json_array_size(all);
     const char **names = xcalloc(count, sizeof *names);
     bool known = false;
@@ -103,7 +105,9 @@ static int explain_api(const struct cli *c, const char *typed) {
     }
     free(names);
     json_decref(all);
-    return known ? cli_print(c, "api_help.explain", json_text(typed)) : EXIT_USAGE;
+    if (known) return cli_print(c, "api_help.explain", json_pack("{s:o, s:o}", "name", json_text(typed), "keys", keys));
+    json_decref(keys);
+    return EXIT_USAGE;
 }
 
 int command_help(struct cli *c) {

@@ -99,6 +99,40 @@ int command_targets(struct cli *c) {
     return cli_usage(c, "harrow has no target \"%s\"; `harrow targets` lists them", c->arguments[0]);
 }
 
+/* Takes ownership of `settings`. */
+static void add_target_keys(json_t *keys, const char *target, json_t *settings) {
+    for (size_t i = 0; i < json_array_size(settings); i++)
+        json_object_set_new(json_array_get(settings, i), "target", json_string(target));
+    json_array_extend(keys, settings);
+    json_decref(settings);
+}
+
+static void add_scenario_keys(json_t *keys, const char *name, const struct embedded_file *file) {
+    struct script *s = script_load(file->name, bytes_of(file->text, file->size), NULL, NULL);
+    json_t *parameters = s ? json_loads(script_scenario(s)->options_json, 0, NULL) : NULL, *value;
+    const char *key;
+    json_object_foreach(parameters, key, value) {
+        json_array_append_new(keys, json_pack("{s:s, s:s}", "name", key, "scenario", name));
+    }
+    json_decref(parameters);
+    script_free(s);
+}
+
+json_t *cli_shipped_keys(void) {
+    json_t *keys = json_array();
+    const struct protocol *p;
+    for (size_t i = 0; (p = protocol_at(i)); i++) add_target_keys(keys, p->name, protocol_settings_json(p));
+    for (const struct embedded_file *file = embedded_files; file < embedded_files + embedded_files_count; file++) {
+        const char *base = basename(file->name);
+        char *name = xformat("%.*s", (int)strcspn(base, "."), base);
+        if (embedded_is_in(file, "scenarios")) add_scenario_keys(keys, name, file);
+        if (embedded_is_in(file, "targets") && target_of(name)->file)
+            add_target_keys(keys, name, settings_json(target_of(name)->file));
+        free(name);
+    }
+    return keys;
+}
+
 static json_t *model_options_json(const struct checker *model) {
     json_t *list = json_array();
     const struct model_option *o;
@@ -155,7 +189,11 @@ int command_models(struct cli *c) {
 int command_moments(struct cli *c) {
     const char *name = c->arguments_count ? c->arguments[0] : protocol_at(0)->name, *texts[MOMENTS_MAX] = {0};
     struct error e;
-    const struct target *t = target_get(name, &e);
+    struct source source; /* the values are those that a hunt accepts */
+    if (cli_source_load(&source, "anything", &e)) return cli_fail(EXIT_INTERNAL, c, &e);
+    struct run_options o = cli_source_options(&source, c, name);
+    const struct target *t = o.sets_count && scenario_check(&o, NULL, &e) ? NULL : target_get(o.target, &e);
+    scenario_source_free(&source);
     if (!t) return cli_usage(c, "%s", e.text);
     json_t *array = json_array();
     target_all_moments(t, true, texts);

@@ -76,6 +76,46 @@ static bool fits_filter(const struct cli *c, enum option option, const char *val
     return !c->given[option] || strcmp(c->given[option], value) == 0;
 }
 
+/* Returns an object with the values of these sets, and those after the target's name, which win. */
+static json_t *values_of(const char *target, const struct script_set *sets, size_t count) {
+    json_t *values = json_object();
+    for (size_t i = 0; i < count; i++) json_object_set_new_nocheck(values, sets[i].key, json_text(sets[i].value));
+    for (const char *at = target + third_party_name_size(target); *at++; at += third_party_name_size(at)) {
+        char *value = xformat("%.*s", (int)third_party_name_size(at), at), *key = strsep(&value, "=");
+        json_object_set_new_nocheck(values, key, json_text_or_null(value));
+        free(key);
+    }
+    return values;
+}
+
+static bool has_all(const json_t *all, json_t *some) {
+    const char *key;
+    json_t *value;
+    json_object_foreach(some, key, value) {
+        if (!json_equal(json_object_get(all, key), value)) return false;
+    }
+    return true;
+}
+
+/* A run stores each value on the side that used it, which need not be the side on which the user wrote it. */
+static bool fits_target_and_sets(const struct cli *c, const struct run_info *r) {
+    const char *target = c->given[OPTION_TARGET];
+    size_t size = third_party_name_size(r->target);
+    if (!c->sets_count && fits_filter(c, OPTION_TARGET, r->target)) return true;
+    if (target && (third_party_name_size(target) != size || strncmp(target, r->target, size) != 0)) return false;
+
+    struct run_options o = {0};
+    struct stored_options *stored = run_options_of(r, &o, NULL);
+    json_t *wanted = values_of(target ? target : "", c->sets, c->sets_count);
+    json_t *given = values_of(r->target, o.sets, stored ? o.sets_count : 0), *own = values_of(r->target, NULL, 0);
+    bool fits = has_all(given, wanted) && (!target || has_all(wanted, own));
+    json_decref(wanted);
+    json_decref(given);
+    json_decref(own);
+    stored_options_free(stored);
+    return fits;
+}
+
 static bool is_older_than(const struct run_info *r, uint64_t age_s) {
     struct tm started = {0};
     return strptime(r->started_at, "%FT%TZ", &started) && timegm(&started) + (time_t)age_s < time(NULL);
@@ -87,7 +127,7 @@ static size_t select_runs(const struct cli *c, struct run_info *runs, size_t cou
     for (size_t i = 0; i < count; i++) {
         struct run_info r = runs[i];
         if (!fits_filter(c, OPTION_SCENARIO, r.scenario) && !fits_filter(c, OPTION_SCENARIO, r.scenario_path)) continue;
-        if (!fits_filter(c, OPTION_TARGET, r.target) || !fits_filter(c, OPTION_WORLD, r.world) ||
+        if (!fits_target_and_sets(c, &r) || !fits_filter(c, OPTION_WORLD, r.world) ||
             !fits_filter(c, OPTION_VERDICT, run_outcome(&r)))
             continue;
         if (++matching <= c->number[OPTION_KEEP] || (pruning && strcmp(r.state, "running") == 0)) continue;

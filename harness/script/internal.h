@@ -114,6 +114,8 @@ struct script_loading {                    /* what loading takes and collects */
     json_t *own_params;                    /* those from before anything {} drew its faults, or NULL */
     bool uses_anything;                    /* the scenario has called anything {} or drawn_faults {} */
     struct needs needs;                    /* collects scenario.needs while the text is compiled and run */
+    bool wants_lines;                      /* an error is about a field, whose line only base/lua_lines.h can find */
+    bool finds_lines;                      /* this load repeats one that wanted lines */
     struct prng prng, between_prng;
     struct between *betweens; /* the results of between() */
     size_t betweens_count, betweens_capacity;
@@ -167,10 +169,12 @@ struct script {
     const char *error_name; /* what errors call the scenario */
     bool built_in;          /* the user has no file to open, so errors name no line of it */
     const char *short_name; /* the file name in Lua's messages, which shorten long names */
+    char raised_file[256];  /* the file that the latest error names, which need not be the one that is running */
     struct bytes text;      /* valid only while loading */
     struct arena arena;     /* holds the strings of the scenario */
     uint64_t seed;
-    struct prng *random; /* the stream that random numbers currently come from */
+    struct prng *random;              /* the stream that random numbers currently come from */
+    struct script_place value_origin; /* of the operation that C code is reading, for errors; script_enter resets it */
     bool loaded;
     struct scenario scenario;
 

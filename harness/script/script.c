@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/lua_bundle.h"
+#include "base/lua_lines.h"
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"
 
@@ -116,12 +117,19 @@ void modules_push_field(lua_State *L, const char *file, const char *field) {
     lua_remove(L, -2);
 }
 
+/* The lines of a generated text are not those of its file. */
+static bool is_users_code(lua_State *L, const char *source) {
+    const struct script *s = script_of(L);
+    return !s->scenario.drawn && script_owns_source(s, source);
+}
+
 /* Runs the file in a coroutine, because a coroutine keeps its stack after an error, so the line can be found. */
 bool script_run_file(lua_State *L) {
     struct error e;
     lua_State *co = lua_newthread(L);
     compile_cached(L, script_of(L)->text);
     lua_xmove(L, co, 1);
+    if (script_of(L)->load.finds_lines) lua_lines_watch(co, is_users_code);
     int count, status = lua_resume(co, L, 0, &count);
     if (status == LUA_YIELD) {
         lua_pushliteral(co, "coroutine.yield cannot be called while the file is being loaded");
@@ -168,12 +176,12 @@ static void open_globals(lua_State *L) {
     modules_push(L, "harness/script/globals.lua");
 }
 
-struct script *script_load_with(const char *name, struct bytes text, const struct script_options *o, lua_CFunction body,
-                                struct error *e) {
+/* If `finds_lines`, the load watches for the lines of fields. *wants_lines says whether its error needs them. */
+static struct script *load_once(const char *name, struct bytes text, const struct script_options *o, lua_CFunction body,
+                                bool finds_lines, bool *wants_lines, struct error *e) {
     static const struct script_options defaults = {0};
     struct script *s = xcalloc(1, sizeof *s);
-    struct error ignored;
-    if (!e) e = &ignored;
+    s->load.finds_lines = finds_lines;
     s->load.options = o ? o : &defaults;
     s->seed = s->load.options->seed;
     s->name = script_keep(s, name);
@@ -195,7 +203,22 @@ struct script *script_load_with(const char *name, struct bytes text, const struc
     s->text = (struct bytes){0};
     s->loaded = true;
     if (!failed) return s;
+    *wants_lines = s->load.wants_lines && !s->built_in;
     script_free(s);
+    return NULL;
+}
+
+struct script *script_load_with(const char *name, struct bytes text, const struct script_options *o, lua_CFunction body,
+                                struct error *e) {
+    struct error other;
+    bool wants_lines = false, is_same_error = false;
+    struct script *s = load_once(name, text, o, body, false, &wants_lines, e ? e : &other);
+    if (s || !e) return s;
+
+    /* Loading is deterministic, but watching takes memory, so the second load may fail earlier. */
+    if (wants_lines) script_free(load_once(name, text, o, body, true, &is_same_error, &other));
+    if (is_same_error) *e = other;
+    if (o) script_quote_sets(o->sets, o->sets_count, e);
     return NULL;
 }
 

@@ -21,6 +21,9 @@ struct script_set { /* --set K=V */
     const char *prefix; /* for errors: "raft:" if the user wrote raft:K=V, and otherwise NULL */
 };
 
+/* Messages write each value as "--set KEY". This changes those that have a prefix to the form that the user wrote. */
+void script_quote_sets(const struct script_set *sets, size_t count, struct error *e);
+
 struct script_options {
     uint64_t seed;
     const struct script_set *sets;

@@ -19,16 +19,6 @@
 #define COMPOSE_BYTES_MAX (512u << 10) /* so that the translation stays below the limit of a target file */
 #define ARGUMENTS_MAX 16
 
-bool is_compose_file(struct bytes path) {
-    static const char *const extensions[] = {".yaml", ".yml", ".json"};
-    for (size_t i = 0; i < sizeof extensions / sizeof *extensions; i++) {
-        size_t size = strlen(extensions[i]);
-        if (path.size >= size && strncasecmp((const char *)path.data + path.size - size, extensions[i], size) == 0)
-            return true;
-    }
-    return false;
-}
-
 static void push_and_free(lua_State *L, char *text) {
     lua_pushstring(L, text);
     free(text);

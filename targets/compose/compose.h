@@ -5,6 +5,5 @@
 
 #include "base/base.h"
 
-bool is_compose_file(struct bytes path); /* by its extension */
 /* Appends the target file to `out`. It loads the images, which may take minutes. A process translates a path once. */
 int compose_translate(const char *path, struct buffer *out, struct error *e);

@@ -116,6 +116,9 @@ int state_protect(struct state *s, lua_CFunction body, void *arg, struct error *
 /* The same in a new state, which is closed afterwards. */
 int state_run(const struct third_party_target *t, const struct third_party_cluster *c, const char *io_refusal,
               lua_CFunction body, void *arg, struct error *e);
+/* The same in an empty state, which has not run the file. Errors are ignored. */
+void state_run_bare(const struct third_party_target *t, lua_CFunction body, void *arg);
+void state_compile_file(lua_State *L); /* adds the globals to an empty state, and pushes the file's function */
 /* These push the table that the file returned, the cluster's table, and the table of a node (0-based). */
 void state_push_file(lua_State *L);
 void state_push_cluster(lua_State *L);
@@ -163,6 +166,9 @@ extern const struct schema_field word_item, text_item; /* for a list of char *, 
 void target_warn(lua_State *L, const char *place, const char *text); /* `place` is "FILE:LINE: " */
 int definition_line(const struct definition *all, const char *name); /* 0 if it is unknown */
 
+/* field_place.c. Pushes and returns "FILE:LINE: " for a field of the reader's current value, or "FILE: " if the line is
+ * unknown. `root` leads from the file's table to the one at which the reader began. This is slow. */
+const char *field_place(const struct schema_reader *r, const struct schema_path *root, const char *field);
 void report_at(lua_State *L, const char *place, const char *text, bool fatal); /* raises an error, or warns */
 extern const struct schema_field target_fields[];
 void target_fields_read(const struct schema_reader *r, struct third_party_target *t); /* from the top of the stack */

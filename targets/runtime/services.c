@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "base/embedded.h"
-#include "base/lua_text.h"
 
 #define LIST_KEY "harrow.services" /* in the registry: the result of services.lua */
 #define FIELDS_MAX 128
@@ -143,11 +142,10 @@ static bool is_among(const char *name, const char *const *names, size_t count) {
 
 /* The reader's context is the name of the service, or NULL for all of them. */
 static void report_in_service(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
-    const struct third_party_target *t = state_of(r->L)->target;
     const char *name = r->context;
-    int line = (int)lua_text_field_line(third_party_source(t), "services", name);
+    struct schema_path all = {.name = "services"}, one = {&all, name};
     text = name ? lua_pushfstring(r->L, "service %s: %s", name, text) : lua_pushfstring(r->L, "services: %s", text);
-    report_at(r->L, lua_pushfstring(r->L, line ? "%s:%d: " : "%s: ", t->file_name, line), text, fatal);
+    report_at(r->L, field_place(r, name ? &one : &all, field), text, fatal);
 }
 
 static struct schema_reader service_reader(lua_State *L, const char *name, struct arena *memory) {
@@ -157,8 +155,10 @@ static struct schema_reader service_reader(lua_State *L, const char *name, struc
 /* Reads the service_fields of the table on top of the stack. */
 static struct service_table read_service_fields(struct schema_reader r) {
     struct service_table out = {.service.restart = RESTART_UNSTATED, .has_faults = true};
+    struct schema_path key = {0};
+    r.path = &key;
     for (size_t i = 0; i < COUNT_OF(service_fields); i++, lua_pop(r.L, 1)) {
-        r.name = r.field = service_fields[i].name;
+        key.name = r.name = r.field = service_fields[i].name;
         if (lua_getfield(r.L, -1, r.name) != LUA_TNIL) schema_read_value(&r, &service_fields[i], &out);
     }
     return out;
@@ -175,7 +175,7 @@ static void refuse_unknown_fields(const struct schema_reader *r) {
     for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 2)) {
         const char *field = luaL_tolstring(r->L, -2, NULL);
         if (is_among(field, whole_file_fields, COUNT_OF(whole_file_fields)))
-            schema_fail(r, NULL, "'%s' is about a whole cluster, so a service cannot have it", field);
+            schema_fail(r, field, "'%s' is about a whole cluster, so a service cannot have it", field);
         if (!is_among(field, known, count)) schema_report_unknown(r, field, known, count);
     }
 }

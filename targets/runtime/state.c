@@ -305,7 +305,7 @@ void state_call(lua_State *L, const char *function, uint32_t node, int results) 
     lua_call(L, 2, results);
 }
 
-static int run_file(lua_State *L) {
+void state_compile_file(lua_State *L) {
     struct state *s = state_of(L);
     const struct third_party_target *t = s->target;
     make_held_table(L);
@@ -314,6 +314,11 @@ static int run_file(lua_State *L) {
     if (s->cluster) make_cluster(L, s->cluster);
     lua_pushfstring(L, "@%s", t->file_name);
     if (luaL_loadbufferx(L, (const char *)t->text.data, t->text.size, lua_tostring(L, -1), "t") != LUA_OK) lua_error(L);
+}
+
+static int run_file(lua_State *L) {
+    const struct third_party_target *t = state_of(L)->target;
+    state_compile_file(L);
     lua_call(L, 0, 1);
     if (!lua_istable(L, -1))
         luaL_error(L, "%s: the file must return a table, not a %s", t->file_name, luaL_typename(L, -1));
@@ -324,8 +329,8 @@ static int run_file(lua_State *L) {
     return 0;
 }
 
-int state_open(struct state *s, const struct third_party_target *t, const struct third_party_cluster *c, int cancel_fd,
-               struct error *e) {
+static int open_with(struct state *s, const struct third_party_target *t, const struct third_party_cluster *c,
+                     int cancel_fd, lua_CFunction load, void *arg, struct error *e) {
     /* `cancelled` is not reset, because another thread may have set it already. */
     s->target = t;
     s->io = c ? c->io : NULL;
@@ -342,10 +347,20 @@ int state_open(struct state *s, const struct third_party_target *t, const struct
     *(struct state **)lua_getextraspace(s->L) = s;
     s->io_refusal = NO_IO_WHILE_LOADING;
     state_begin(s, state_now(s) + THIRD_PARTY_LOAD_NS);
-    int result = state_protect(s, run_file, NULL, e);
+    int result = state_protect(s, load, arg, e);
     s->io_refusal = NULL;
     if (result) state_close(s);
     return result;
+}
+
+int state_open(struct state *s, const struct third_party_target *t, const struct third_party_cluster *c, int cancel_fd,
+               struct error *e) {
+    return open_with(s, t, c, cancel_fd, run_file, NULL, e);
+}
+
+void state_run_bare(const struct third_party_target *t, lua_CFunction body, void *arg) {
+    struct state s = {0};
+    if (open_with(&s, t, NULL, -1, body, arg, &(struct error){""}) == 0) state_close(&s);
 }
 
 void state_close(struct state *s) {

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/lua_bundle.h"
-#include "base/lua_text.h"
 
 #define DEFAULT_START_LIMIT_NS (60 * NS_PER_S)
 #define WARNINGS_MAX 64 /* a status() that passes on a whole answer could cause any number of them */
@@ -27,13 +26,25 @@ static struct warning {
 } warnings[WARNINGS_MAX];
 static size_t warnings_count;
 
+/* The caller holds the lock. */
+static bool takes_warning(uint64_t hash) {
+    for (size_t i = 0; i < warnings_count; i++)
+        if (warnings[i].hash == hash) return false;
+    return warnings_count < WARNINGS_MAX;
+}
+
+static bool is_old_warning(const struct third_party_target *t, const char *text) {
+    pthread_mutex_lock(&warnings_lock);
+    bool is_old = !takes_warning(hash_bytes(bytes_str(text), t->hash));
+    pthread_mutex_unlock(&warnings_lock);
+    return is_old;
+}
+
 void target_warn(lua_State *L, const char *place, const char *text) {
     uint64_t file = state_of(L)->target->hash, hash = hash_bytes(bytes_str(text), file);
-    size_t i = 0;
     pthread_mutex_lock(&warnings_lock);
-    while (i < warnings_count && warnings[i].hash != hash) i++;
-    if (i == warnings_count && i < WARNINGS_MAX) {
-        if (i == WARNINGS_MAX - 1) text = "the target file has more warnings, which harrow does not show";
+    if (takes_warning(hash)) {
+        if (warnings_count == WARNINGS_MAX - 1) text = "the target file has more warnings, which harrow does not show";
         warnings[warnings_count++] = (struct warning){file, hash, xformat("%s%s", place, text)};
         fprintf(stderr, "%swarning: %s\n", place, text);
     }
@@ -63,9 +74,14 @@ static void report_in_file(const struct schema_reader *r, const char *field, con
     const struct third_party_target *t = state_of(r->L)->target;
     const char *function = r->context;
     int line = function ? definition_line(t->fields, function) : 0;
-    if (!line) line = (int)lua_text_field_line(third_party_source(t), function ? function : r->outer, field);
     if (function) text = lua_pushfstring(r->L, "%s: %s", function, text);
-    report_at(r->L, lua_pushfstring(r->L, line ? "%s:%d: " : "%s: ", t->file_name, line), text, fatal);
+    if (!fatal && is_old_warning(t, text)) return; /* saves the search for its line */
+
+    struct schema_path root = {.name = function};
+    report_at(r->L,
+              line ? lua_pushfstring(r->L, "%s:%d: ", t->file_name, line)
+                   : field_place(r, function ? &root : NULL, field),
+              text, fatal);
 }
 
 static void report_at_caller(const struct schema_reader *r, const char *field, const char *text, bool fatal) {
@@ -566,6 +582,16 @@ static char *absolute_folder_of(const char *file_name) {
     free(absolute);
     free(copy);
     return result;
+}
+
+bool is_compose_file(struct bytes path) {
+    static const char *const extensions[] = {".yaml", ".yml", ".json"};
+    for (size_t i = 0; i < sizeof extensions / sizeof *extensions; i++) {
+        size_t size = strlen(extensions[i]);
+        if (path.size >= size && strncasecmp((const char *)path.data + path.size - size, extensions[i], size) == 0)
+            return true;
+    }
+    return false;
 }
 
 struct third_party_target *third_party_load(const char *file_name, struct bytes text, struct error *e) {

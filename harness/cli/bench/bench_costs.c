@@ -207,9 +207,17 @@ int bench_costs(struct cli *c) {
     struct node_cost all[LOADS * NODES];
     double costs[COSTS] = {0};
     const char *parent = getenv("TMPDIR"), *protocol = cli_text(c, OPTION_TARGET, script_default_world()->target);
+    char spec[1024]; /* there is no scenario, so all values go to the protocol; the last one counts */
+    int name_size = (int)third_party_name_size(protocol);
+    snprintf(spec, sizeof spec, "%.*s", name_size, protocol);
+    for (size_t i = 0; i < c->sets_count; i++)
+        string_append(spec, sizeof spec, ":%s=%s", c->sets[i].key, c->sets[i].value);
+    string_append(spec, sizeof spec, "%s", protocol + name_size);
+    protocol = spec;
+
     const struct protocol *p;
     const struct mutant *m;
-    if (target_find(protocol, "", &p, &m, &e)) return cli_fail(EXIT_USAGE, c, &e);
+    if (!target_get(protocol, &e) || target_find(protocol, "", &p, &m, &e)) return cli_fail(EXIT_USAGE, c, &e);
     struct cluster k = {0};
     snprintf(k.folder, sizeof k.folder, "%s/harrow-XXXXXX", parent && *parent ? parent : "/tmp");
     if (!mkdtemp(k.folder)) return cli_usage(c, "cannot create %s: %s", k.folder, strerror(errno));

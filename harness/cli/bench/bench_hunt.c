@@ -93,7 +93,7 @@ static bool is_selected(const struct cli *c, const struct mutant *m) {
     const struct target *t = target_of(target_for_mutant(protocol_of_mutant(m->id)->name, m->id));
     if (!t->runs_in_process && c->arguments_count == 1) return false;
     if (c->arguments_count > 1 || !c->given[OPTION_TARGET]) return cli_names_mutant(c, 1, m);
-    return strcmp(protocol_of_mutant(m->id)->name, target_of(c->given[OPTION_TARGET])->name) == 0;
+    return strcmp(protocol_of_mutant(m->id)->name, bench_target_name(c)) == 0;
 }
 
 /* Adds the key "mutants" and the medians to `result`. Returns an exit status. */
@@ -109,7 +109,9 @@ static int bench_planted_bugs(struct cli *c, json_t *result) {
     int status = EXIT_VALID;
     for (size_t i = 0; mutant_at(i) && !status && !interrupt_count; i++) {
         c->given[OPTION_MUTANT] = mutant_at(i)->id;
-        if (is_selected(c, mutant_at(i))) status = hunt_mutant(c, cli_source_options(&source, c), range, rows, &e);
+        if (!is_selected(c, mutant_at(i))) continue;
+        struct run_options o = cli_source_options(&source, c, NULL);
+        status = target_get(o.target, &e) ? hunt_mutant(c, o, range, rows, &e) : EXIT_USAGE;
     }
     c->given[OPTION_MUTANT] = NULL;
     json_object_set_new(result, "mutants", rows);
@@ -122,7 +124,7 @@ static int bench_planted_bugs(struct cli *c, json_t *result) {
 
 int bench_hunt(struct cli *c) {
     struct error e = {{0}};
-    const struct target *t = c->given[OPTION_TARGET] ? target_get(c->given[OPTION_TARGET], &e) : NULL;
+    const struct target *t = c->given[OPTION_TARGET] ? target_get(bench_target_name(c), &e) : NULL;
     if (c->given[OPTION_TARGET] && !t) return cli_fail(EXIT_USAGE, c, &e);
     bool planted = !t || t->runs_in_process, real = t ? !planted : c->arguments_count == 1;
     if (!planted && c->arguments_count > 2) return cli_usage(c, "the hunt of a real system takes at most one scenario");

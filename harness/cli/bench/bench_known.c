@@ -152,9 +152,9 @@ int bench_known_bugs(struct cli *c, const char *scenario, json_t *rows, struct e
     if (failed) return -1;
     for (const struct known_system *s = known_systems; s->target && !failed && !interrupt_count; s++) {
         const struct target *t = target_of(s->target);
-        if (chosen && strcmp(target_of(chosen)->name, t->name) != 0) continue;
-        struct run_options o = cli_source_options(&source, c);
-        char *spec = xformat("%s%s", s->target, chosen ? chosen + third_party_name_size(chosen) : "");
+        if (chosen && strcmp(bench_target_name(c), t->name) != 0) continue;
+        struct run_options o = cli_source_options(&source, c, chosen ? chosen : t->name);
+        char *spec = xformat("%s%s", s->target, o.target + third_party_name_size(o.target));
         t = target_get(spec, e); /* the user's settings come last, so they win */
         free(spec);
         if ((failed = t ? 0 : -1)) break;

@@ -25,21 +25,20 @@ static double cpu_now_seconds(void) {
 }
 
 /* Runs seeds 1, 2, ... until the time is over, and at least two. The first run is not counted, because it allocates the
- * memory that later runs reuse. */
+ * memory that later runs reuse. Returns an exit status. */
 static int run_seeds_for(struct cli *c, struct runner *r, const char *scenario, uint64_t wall_ns, struct run_totals *t,
                          struct error *e) {
     struct source source;
-    if (cli_source_load(&source, scenario, e)) return -1;
-    struct run_request request = cli_request(c);
-    struct run_options o = source_routed_options(&source, &request);
+    if (cli_source_load(&source, scenario, e)) return EXIT_INTERNAL;
+    struct run_options o = cli_source_options(&source, c, NULL);
     uint64_t start_ns = monotonic_ns(), now_ns = start_ns;
     o.output.skip_hash = true; /* a hunt skips the trace hash, too */
     double cpu_start = cpu_now_seconds();
-    int failed = 0;
-    for (o.seed = 1; !interrupt_count && (o.seed <= 2 || now_ns - start_ns < wall_ns); o.seed++) {
+    int status = !target_get(o.target, e) || scenario_check(&o, NULL, e) ? EXIT_USAGE : 0;
+    for (o.seed = 1; !status && !interrupt_count && (o.seed <= 2 || now_ns - start_ns < wall_ns); o.seed++) {
         struct run_result result;
-        failed = runner_run(r, &o, &result, e);
-        if (failed) break;
+        status = runner_run(r, &o, &result, e) ? EXIT_INTERNAL : 0;
+        if (status) break;
         now_ns = monotonic_ns();
         if (o.seed > 1) {
             add_to_totals(t, &result);
@@ -52,7 +51,7 @@ static int run_seeds_for(struct cli *c, struct runner *r, const char *scenario, 
     t->wall_seconds = (double)(now_ns - start_ns) / 1e9;
     t->cpu_seconds = cpu_now_seconds() - cpu_start;
     scenario_source_free(&source);
-    return failed;
+    return status;
 }
 
 static double per_second(const struct run_totals *t, uint64_t count) {
@@ -84,10 +83,10 @@ int bench_sim(struct cli *c) {
     struct run_totals flips = {0}, busy = {0};
     uint64_t wall_ns = cli_number(c, OPTION_FOR, DURATION_DEFAULT_NS);
     struct runner *r = runner_new();
-    int failed = run_seeds_for(c, r, "harness/cli/bench/link-flips.lua", wall_ns, &flips, &e);
-    if (!failed) failed = run_seeds_for(c, r, "harness/cli/bench/busy.lua", wall_ns, &busy, &e);
+    int status = run_seeds_for(c, r, "harness/cli/bench/link-flips.lua", wall_ns, &flips, &e);
+    if (!status) status = run_seeds_for(c, r, "harness/cli/bench/busy.lua", wall_ns, &busy, &e);
     runner_free(r);
-    if (failed) return cli_fail(EXIT_INTERNAL, c, &e);
+    if (status) return cli_fail(status, c, &e);
     FILE *out = cli_out(c);
     fprintf(out, "one CPU core; five simulated %s nodes with disks; history, invariants and checks are enabled\n",
             cli_text(c, OPTION_TARGET, "raft"));

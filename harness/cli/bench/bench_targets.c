@@ -43,10 +43,9 @@ static void count_events(struct trial *t, const struct history *h) {
 static int run_trial(struct cli *c, struct trial *t, struct error *e) {
     struct source source;
     if (cli_source_load(&source, t->scenario, e)) return -1;
-    struct run_options o = cli_source_options(&source, c);
+    struct run_options o = cli_source_options(&source, c, t->target);
     for (size_t i = 0; i < 2 && t->sets[i].key; i++) source.sets[o.sets_count++] = t->sets[i];
     o.world = t->world;
-    o.target = t->target;
     o.seed = 1;
     if (t->time_ns) o.time_ns = t->time_ns;
     struct run_result result = {0};

@@ -162,4 +162,35 @@ function Draw.field(name, default)
   return (tonumber(set) or set == "true" or set == "false") and set or text.quoted(set)
 end
 
+--| @term workload [scenarios/set-keys]
+--| With `--set workload=register,bank`, a [generated scenario](many-runs.md) chooses only among these workloads.
+--| @term faults
+--| With `--set faults=kill,late`, a [generated scenario](many-runs.md) chooses only among these faults.
+--| @term size
+--| With `--set size=long,heavy`, a [generated scenario](many-runs.md) chooses only among these run sizes. The third
+--| size is `small`.
+--| @term procedure
+--| With `--set procedure=restart,restore`, a [generated scenario](many-runs.md) chooses only among these operator
+--| procedures. `none` turns them off.
+--| @term members
+--| With `--set members=true`, a [generated scenario](many-runs.md) has membership changes. With `false`, it has none.
+--| @term min_voters
+--| With `--set min_voters=3`, a [generated scenario](many-runs.md) keeps at least three voters during membership
+--| changes.
+--| @term quorum
+--| With `--set quorum=true`, a [generated scenario](many-runs.md) heals only a quorum of the nodes after the main
+--| phase.
+--| @term elections
+--| With `--set elections=true`, a [generated scenario](many-runs.md) provokes many elections.
+--| @term power
+--| With `--set power=false`, a [generated scenario](many-runs.md) has no power losses.
+--| @term regions
+--| With `--set regions=true`, a [generated scenario](many-runs.md) spreads its nodes over regions.
+--| @term sided
+--| With `--set sided=true`, a [generated scenario](many-runs.md) sets `pinned = "side"` for its clients.
+--| @term settings
+--| With `--set settings=false`, a [generated scenario](many-runs.md) does not vary the target's own settings.
+--| @term upkeep
+--| With `--set upkeep=false`, a [generated scenario](many-runs.md) runs none of the target's maintenance tasks.
+
 return Draw

@@ -25,6 +25,7 @@ local POLL_NS = 1000000 -- how often gen.time_limit looks whether a schedule has
 local type, rawget, getmetatable, setmetatable = type, rawget, getmetatable, setmetatable
 local classes = {} -- the set of all generator classes
 local ask, update
+local asked_function -- the generator function whose result is being asked, for the line of an error
 
 -- Catches the common mistake of passing the generator first.
 local function check_argument_order(n, what)
@@ -53,10 +54,10 @@ local function copy_op(op)
 end
 
 -- A generator that holds operations back would make those of a schedule late, and the system would get the blame.
-local function unscheduled(op, what)
+local function unscheduled(op, what, holder)
   if op.schedule then
     core.fail("gen.rate cannot keep its schedule inside " .. what .. "; put gen.rate on the outside, or combine "
-      .. "several rates with gen.any or gen.reserve")
+      .. "several rates with gen.any or gen.reserve", holder)
   end
   return op
 end
@@ -167,11 +168,14 @@ local function ask_function(f, head, ctx)
       head = f(ctx)
       if head == nil then return nil end
     end
+    local outer = asked_function
+    asked_function = f
     local op, rest, wake = ask(head, ctx)
+    asked_function = outer
     if op then return op, rest == nil and f or wrap(FunctionCalls, rest, f), wake end
     head = nil
   end
-  core.fail("a generator function keeps returning generators that have no operations")
+  core.fail("a generator function keeps returning generators that have no operations", f)
 end
 
 function FunctionCalls:ask(ctx)
@@ -197,7 +201,7 @@ function ask(g, ctx)
   if kind == "function" then return ask_function(g, nil, ctx) end
   if kind == "table" then
     if rawget(g, "f") ~= nil then
-      local op = core.operation(g, ctx.senders or ctx.free, ctx.is_free, ctx.now)
+      local op = core.operation(g, ctx.senders or ctx.free, ctx.is_free, ctx.now, asked_function)
       if op then return op, nil end
       return PENDING, g
     end
@@ -205,7 +209,7 @@ function ask(g, ctx)
   end
   local descriptions = { table = "a table without f", userdata = "a workload" }
   core.fail("a generator must be an operation such as { f = \"read\", key = \"x\" }, a function that returns one, "
-    .. "a list, or the result of a gen function, not " .. (descriptions[kind] or "a " .. kind))
+    .. "a list, or the result of a gen function, not " .. (descriptions[kind] or "a " .. kind), asked_function or g)
 end
 
 --| @function gen.update(g, ctx, event) -> Generator [generators/generator-reactions]
@@ -270,7 +274,7 @@ function FlipFlop:ask(ctx)
   local op, rest, wake = ask(self.a, ctx)
   if op == nil then return nil end
   if op == PENDING then return PENDING, gen.flip_flop(rest, self.b), wake end
-  return unscheduled(op, "gen.flip_flop"), gen.flip_flop(self.b, rest)
+  return unscheduled(op, "gen.flip_flop", self), gen.flip_flop(self.b, rest)
 end
 
 function FlipFlop:update(ctx, event)
@@ -299,7 +303,7 @@ function Cycle:ask(ctx)
     if op then return op, wrap(Cycle, rest, self.config, left), wake end
     head, left = self.config, left and left - 1
   end
-  core.fail("gen.cycle: the generator has no operations")
+  core.fail("gen.cycle: the generator has no operations", self)
 end
 
 -- `config` is the time of the latest operation, if it had a schedule.
@@ -351,7 +355,7 @@ function gen.repeated(times, g)
 end
 
 function Repeated:pass(op)
-  return unscheduled(op, "gen.repeated"), self.state and wrap(Repeated, self.g, nil, self.state - 1) or self
+  return unscheduled(op, "gen.repeated", self), self.state and wrap(Repeated, self.g, nil, self.state - 1) or self
 end
 
 --| @function gen.time_limit(seconds, g) -> Generator
@@ -459,7 +463,7 @@ function Stagger:ask(ctx)
   if op == nil then return nil end
   local due = self.state or ctx.now + core.exponential_ns(self.config)
   if op == PENDING then return PENDING, wrap(Stagger, rest, self.config, due), wake end
-  op = not_before(unscheduled(op, "gen.stagger"), due)
+  op = not_before(unscheduled(op, "gen.stagger", self), due)
   return op, wrap(Stagger, rest, self.config, op.time + core.exponential_ns(self.config))
 end
 
@@ -475,7 +479,7 @@ function gen.delay(seconds, g)
 end
 
 function Delay:pass(op, rest)
-  op = not_before(unscheduled(op, "gen.delay"), self.state or op.time)
+  op = not_before(unscheduled(op, "gen.delay", self), self.state or op.time)
   return op, wrap(Delay, rest, self.config, op.time + self.config)
 end
 
@@ -573,7 +577,7 @@ function Weighted:ask(ctx)
   while true do
     local op, rest, wake = ask(entries[i][2], ctx)
     if op == PENDING then return PENDING, weighted(with_entry(entries, i, rest), i), wake end
-    if op then return unscheduled(op, "gen.mix or gen.weighted"), weighted(with_entry(entries, i, rest), nil) end
+    if op then return unscheduled(op, "gen.mix or gen.weighted", self), weighted(with_entry(entries, i, rest), nil) end
     entries = with_entry(entries, i, nil)
     if #entries == 0 then return nil end
     i = draw_entry(entries)
@@ -660,7 +664,9 @@ function Map:pass(op, rest, ctx)
   if not op.log then
     local time, client, schedule, origin = op.time, op.client, op.schedule, op.origin
     op = self.config(copy_op(op), ctx)
-    if not is_operation(op) then core.fail("gen.map: the function must return an operation, not a " .. type(op)) end
+    if not is_operation(op) then
+      core.fail("gen.map: the function must return an operation, not a " .. type(op), self.config)
+    end
     op.time, op.client = op.time or time, op.client or client
     op.schedule, op.origin = schedule, origin
   end
@@ -686,7 +692,7 @@ function Filter:ask(ctx)
     if op == PENDING or op.log or self.config(op, ctx) then return op, with_inner(self, rest), wake end
     current = rest
   end
-  core.fail("gen.filter: the function rejected " .. EMPTY_STEPS_MAX .. " operations in a row")
+  core.fail("gen.filter: the function rejected " .. EMPTY_STEPS_MAX .. " operations in a row", self.config)
 end
 
 --| @function gen.on_update(f, g) -> Generator
@@ -721,7 +727,7 @@ end
 function React:ask(ctx)
   if #ctx.free == 0 then return PENDING, self end
   local op, rest, wake = ask(self.config(self.state, ctx), ctx)
-  if op == PENDING then unscheduled({ schedule = schedules(rest, nil, {})[1] }, "gen.react") end
+  if op == PENDING then unscheduled({ schedule = schedules(rest, nil, {})[1] }, "gen.react", self) end
   return op, op and self, wake
 end
 

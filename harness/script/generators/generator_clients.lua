@@ -152,7 +152,7 @@ local function lazy_parts(make_parts)
 end
 
 function LazyParts:ask(ctx)
-  return self.config(ctx.clients):ask(ctx)
+  return self.config(ctx.clients, self):ask(ctx)
 end
 
 --| @function gen.reserve(...) -> Generator [generators/generator-clients]
@@ -163,12 +163,12 @@ end
 function gen.reserve(...)
   local arguments = table.pack(...)
   for i = 1, arguments.n - 1, 2 do count_arg(arguments[i], "gen.reserve") end
-  return lazy_parts(function(clients)
+  return lazy_parts(function(clients, self)
     local lists, gens, first = {}, {}, 1
     for i = 1, arguments.n - 1, 2 do
       local last = first + arguments[i] - 1
       if last > #clients then
-        core.fail("gen.reserve: " .. last .. " clients are needed, but there are only " .. #clients)
+        core.fail("gen.reserve: " .. last .. " clients are needed, but there are only " .. #clients, self)
       end
       lists[#lists + 1] = table.move(clients, first, last, 1, {})
       gens[#lists] = arguments[i + 1]
@@ -259,7 +259,7 @@ function SequentialKeys:ask(ctx)
     if op then return op, wrap(SequentialKeys, rest, self.config, n), wake end
     head = nil
   end
-  core.fail("gen.sequential_keys: the generators of the keys have no operations")
+  core.fail("gen.sequential_keys: the generators of the keys have no operations", self.config.f)
 end
 
 --| @function gen.concurrent_keys(n, keys, f) -> Generator
@@ -277,7 +277,7 @@ function gen.concurrent_keys(n, keys, f)
     local lists = {}
     for i = 1, #clients // n do lists[i] = table.move(clients, (i - 1) * n + 1, i * n, 1, {}) end
     if #lists == 0 then
-      core.fail("gen.concurrent_keys: " .. n .. " clients per key are needed, but there are only " .. #clients)
+      core.fail("gen.concurrent_keys: " .. n .. " clients per key are needed, but there are only " .. #clients, f)
     end
     return parts(lists, {}, function(next_key)
       local key = key_at(keys, next_key)

@@ -61,7 +61,7 @@ function Rate:ask(ctx)
   -- No requests are due while the inner generator sleeps.
   if op == PENDING and wake and wake > due then core.skip_arrivals(schedule, wake) end
   if op == PENDING or op.log then return op, successor, wake end
-  op = internal.copy_op(internal.unscheduled(op, "another gen.rate"))
+  op = internal.copy_op(internal.unscheduled(op, "another gen.rate", self))
   op.time, op.schedule, op.origin = math.max(op.time, due), schedule, origin
   return op, successor
 end

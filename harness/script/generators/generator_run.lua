@@ -195,6 +195,22 @@ function gen.simulate(g, given)
   end
 end
 
+-- Generators run when no line of the scenario does. So their errors name the call that first got the faulty table.
+local function note_origins(g, ...)
+  if core.note_origin(g) then
+    for i = 1, rawlen(g) do note_origins(rawget(g, i)) end
+  end
+  return g, ...
+end
+
+local public_gen = {}
+for name, make in pairs(gen) do
+  public_gen[name] = type(make) ~= "function" and make or function(...)
+    for i = 1, select("#", ...) do note_origins((select(i, ...))) end
+    return note_origins(make(...))
+  end
+end
+
 local Workload = { __name = "generator workload" }
 local workload_fields = { clients = true, final = true, recipes = true, checks = true, ordered = true }
 
@@ -208,7 +224,8 @@ local function check_recipes(recipes)
       core.fail("generator: a recipe needs the name of its operation, as in recipes = { acquire = acquire }")
     end
     if type(f) ~= "function" then
-      core.fail("generator: the recipe of '" .. name .. "' must be a function(store, op), not a " .. type(f))
+      core.fail("generator: the recipe of '" .. name .. "' must be a function(store, op), not a " .. type(f), recipes,
+        name)
     end
   end
 end
@@ -243,18 +260,19 @@ local function generator(given)
   for field in pairs(given) do
     if type(field) == "string" and not workload_fields[field] then
       core.fail("generator: unknown field '" .. field
-        .. "'; the fields are clients, final, recipes, checks and ordered")
+        .. "'; the fields are clients, final, recipes, checks and ordered", given, field)
     end
   end
   local clients = given.clients
   if clients ~= nil and (math.type(clients) ~= "integer" or clients < 1 or clients > 4096) then
-    core.fail("generator: clients must be a whole number from 1 to 4096, not " .. tostring(clients))
+    core.fail("generator: clients must be a whole number from 1 to 4096, not " .. tostring(clients), given, "clients")
   end
   if #given == 0 then
     core.fail("generator: the table contains no generator; write generator { clients = 10, gen.mix { ... } }")
   end
   if given.recipes ~= nil then check_recipes(given.recipes) end
   if given.checks ~= nil then check_names_of_checks(given.checks) end
+  note_origins(given)
   local body = #given == 1 and given[1] or copy_list(given)
   -- The final phase shares the memory of the processes.
   local recipes = given.recipes and { by_name = given.recipes, memory = {}, ordered = given.ordered }
@@ -274,5 +292,5 @@ local function prepare(workload, clients, clients_given)
   return workload, clients, nil
 end
 
-return { gen = gen, generator = generator, driver = driver, prepare = prepare,
+return { gen = public_gen, generator = generator, driver = driver, prepare = prepare,
   reserve_evenly = internal.reserve_evenly }

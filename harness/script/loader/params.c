@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "base/lua_bundle.h"
+#include "base/lua_text.h"
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
 
@@ -28,17 +29,30 @@ const char *params_take_override(struct script *s, const char *name) {
     return json_object_get(s->load.params, name) ? NULL : take_set_option(s, name);
 }
 
+void script_quote_sets(const struct script_set *sets, size_t count, struct error *e) {
+    static const char flag[] = "--set ";
+    for (const struct script_set *set = sets; count-- > 0; set++) {
+        if (!set->prefix) continue;
+        char *written = xformat("%s%s", flag, set->key);
+        for (size_t at = 0; (at = lua_text_word(bytes_str(e->text), at, written)) != NOT_FOUND;
+             at += strlen(set->prefix)) {
+            struct error old = *e;
+            error_set(e, "%.*s%s%s", (int)at, old.text, set->prefix, old.text + at + strlen(flag));
+        }
+        free(written);
+    }
+}
+
 /* Replaces the default at stack index 2 by the value of --set, converted to the type of the default. */
 static void override_param(lua_State *L, const char *name, const char *text) {
     switch (lua_type(L, 2)) {
     case LUA_TNUMBER:
-        if (!lua_stringtonumber(L, text)) script_fail(L, "%s%s=%s: expected a number", set_prefix(L, name), name, text);
-        if (!isfinite(lua_tonumber(L, -1)))
-            script_fail(L, "%s%s=%s: expected a finite number", set_prefix(L, name), name, text);
+        if (!lua_stringtonumber(L, text)) script_fail(L, "--set %s=%s: expected a number", name, text);
+        if (!isfinite(lua_tonumber(L, -1))) script_fail(L, "--set %s=%s: expected a finite number", name, text);
         break;
     case LUA_TBOOLEAN:
         if (strcmp(text, "true") != 0 && strcmp(text, "false") != 0) {
-            script_fail(L, "%s%s=%s: expected true or false", set_prefix(L, name), name, text);
+            script_fail(L, "--set %s=%s: expected true or false", name, text);
         }
         lua_pushboolean(L, strcmp(text, "true") == 0);
         break;
@@ -165,6 +179,9 @@ void params_override_settings(lua_State *L, int table) {
     }
 }
 
+/*| @term known_bugs [scenarios/set-keys]
+ *| `--set known_bugs=avoid` makes the shipped and generated scenarios leave out what triggers a target's [known
+ *| bugs](targets.md). The default is `find`. Every scenario accepts this key. */
 static void refuse_unused_set_options(lua_State *L) {
     struct script *s = script_of(L);
     const char *names[SETTINGS_COUNT + 256];

@@ -80,7 +80,7 @@ static void read_expectations(struct fields *outer, struct scenario *out) {
         struct expectation x = {"", "", ""};
         if (listed) lua_rawgeti(L, -1, (lua_Integer)i + 1);
         if (lua_istable(L, -1)) {
-            struct fields f = fields_within(outer, "expect", "expect");
+            struct fields f = fields_within(outer, "expect");
             fields_string(&f, "mutant", &x.mutant);
             fields_string(&f, "target", &x.target);
             fields_string(&f, "check", &x.check);

@@ -72,8 +72,7 @@ static void read_placement(struct fields *f, struct regions *r, uint32_t nodes, 
 
 /* Reads the table on top, which maps the names of regions to numbers of clients. */
 static void read_client_counts(struct fields *outer, struct regions *r, uint32_t clients) {
-    struct fields f = fields_within(outer, NULL, "network.regions.clients");
-    f.outer = "network";
+    struct fields f = fields_within(outer, "network.regions.clients");
     int64_t sum = 0;
     for (uint32_t i = 0; i < r->count; i++) {
         r->clients[i] = 0;
@@ -132,8 +131,7 @@ static void read_rtt(struct fields *f, struct regions *r) {
 /* The numbers of nodes and clients must already be set. */
 static void read_regions(struct fields *network, struct world_config *w) {
     if (!fields_table(network, "regions")) return;
-    struct fields f = fields_within(network, NULL, "network.regions");
-    f.outer = "network"; /* errors report the line of `network` */
+    struct fields f = fields_within(network, "network.regions");
     read_region_names(&f, &w->regions);
     if (w->nodes + w->regions.count > ENDPOINTS_MAX)
         fields_fail(&f, "names", "names: a run has at most %d nodes and regions in all, not %u nodes and %u regions",
@@ -274,15 +272,15 @@ static void read_setting(struct fields *f, const struct setting_row *row, struct
     }
 }
 
-/* Reads one table of settings, if the scenario has it. The result serves only for reporting errors. */
+/* Reads one table of settings, if the scenario has it. Leaves it or nil on the stack, for later errors. */
 static struct fields read_table(struct fields *scenario, const char *table, struct world_config *w) {
     bool present = fields_table(scenario, table);
-    struct fields f = fields_within(scenario, table, table);
+    if (!present) lua_pushnil(scenario->L);
+    struct fields f = fields_within(scenario, table);
     if (!present) return f;
     EACH_SETTING(row)
         if (setting_is_in(row, table)) read_setting(&f, row, w);
     fields_end(&f);
-    lua_pop(f.L, 1);
     return f;
 }
 
@@ -338,4 +336,5 @@ void world_settings_read(struct fields *scenario, struct world_config *w) {
     if (w->try_timeout_ns > w->op_timeout_ns)
         fields_fail(&client, "try_timeout", "try_timeout is longer than the timeout of the whole operation");
     refuse_latency_in_ms(&network, w);
+    lua_pop(scenario->L, 3);
 }

@@ -14,7 +14,7 @@ static void read_operation_mix(struct fields *f, struct workload_config *c) {
     if (!fields_table(f, "mix")) return;
     char what[64];
     snprintf(what, sizeof what, "%s: mix", f->what);
-    struct fields mix = fields_within(f, NULL, what);
+    struct fields mix = fields_within(f, what);
     uint32_t sum = 0;
     for (uint16_t op = 0; op < OP_CUSTOM; op++) {
         if (!(workload_kinds[c->kind].functions >> op & 1)) continue;
@@ -122,8 +122,8 @@ static bool read_set_number(lua_State *L, const char *name, double low, double h
     if (!text) return false;
     double value = lua_stringtonumber(L, text) ? lua_tonumber(L, -1) : NAN;
     if (!(value >= low && value <= high) || (whole && value != floor(value))) {
-        script_fail_at(L, 0, "%s%s=%s: expected a %snumber from %.14g to %.14g", set_prefix(L, name), name, text,
-                       whole ? "whole " : "", low, high);
+        script_fail_at(L, 0, "--set %s=%s: expected a %snumber from %.14g to %.14g", name, text, whole ? "whole " : "",
+                       low, high);
     }
     lua_pop(L, 1);
     *out = value;
@@ -142,7 +142,11 @@ static uint32_t read_clients_field(struct fields *f, bool *given) {
     return (uint32_t) override;
 }
 
-/* The other operations keep their proportions. If the mix has none, they get those of the default mix. */
+/*| @term read_share [scenarios/set-keys]
+ *| `--set read_share=0.9` makes 90 % of the operations reads, in the [workloads for single
+ *| keys](workloads.md#single-keys). The other operations keep their proportions. */
+
+/* If the mix has only reads, the other operations get the proportions of the default mix. */
 static void set_read_share(lua_State *L, struct workload_config *c, double share) {
     const struct workload_kind *kind = &workload_kinds[c->kind];
     double others = 0;

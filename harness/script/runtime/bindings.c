@@ -155,9 +155,13 @@ static int core_mark_of_service(lua_State *L) {
     return 1;
 }
 
-/* fail(message): raises an error at the line of the scenario, not that of the library. */
+/* fail(message, value?, field?): raises an error at the line of the value's field, or else of the value, or else at the
+ * line of the scenario that is running. */
 static int core_fail(lua_State *L) {
-    script_fail(L, "%s", text_of(L, 1));
+    lua_settop(L, 3);
+    bool has_field = lua_type(L, 3) == LUA_TSTRING;
+    struct script_place at = has_field ? script_field_place(L, 2, lua_tostring(L, 3)) : origin_of_value(L, 2);
+    script_fail_in(L, at, "%s", text_of(L, 1));
 }
 
 /* import(file): returns the table that another library file returns. */

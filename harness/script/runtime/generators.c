@@ -74,6 +74,28 @@ static int peek_protected(lua_State *L) {
     return 0;
 }
 
+/* In the registry: the latest table that core.operation got, and the generator function that was being asked. */
+static const char latest_operation_key, latest_function_key;
+
+/* Returns where the operation at `at` comes from. Generators copy and reorder operations, so that is known only if it
+ * equals the latest one. */
+static struct script_place operation_origin(lua_State *L, int at) {
+    static const char *const fields[] = {"f", "key", "value"};
+    int latest = lua_gettop(L) + 1;
+    luaL_checkstack(L, LUA_MINSTACK, NULL);
+    bool is_latest = lua_rawgetp(L, LUA_REGISTRYINDEX, &latest_operation_key) == LUA_TTABLE;
+    for (size_t i = 0; is_latest && i < sizeof fields / sizeof *fields; i++) {
+        lua_getfield(L, latest, fields[i]);
+        lua_getfield(L, at, fields[i]);
+        is_latest = lua_rawequal(L, -1, -2);
+    }
+    lua_rawgetp(L, LUA_REGISTRYINDEX, &latest_function_key);
+    struct script_place found = origin_find(L, latest);
+    if (!found.line) found = origin_of_value(L, -1);
+    lua_settop(L, latest - 1);
+    return is_latest ? found : (struct script_place){0};
+}
+
 static void read_operation(lua_State *L, int at, struct lua_generator *g, struct history *h, struct gen_op *op) {
     lua_getfield(L, at, "f");
     op->f = history_function(h, lua_tostring(L, -1));
@@ -86,8 +108,9 @@ static void read_operation(lua_State *L, int at, struct lua_generator *g, struct
         op->key = history_intern_bytes(h, bytes_of(key, size));
     }
     lua_getfield(L, at, "value");
+    if (!g->script->built_in) g->script->value_origin = operation_origin(L, at);
     op->argument = value_from_lua(L, -1, h, "the generator's operation");
-    const char *wrong = history_argument_wrong(op->f, op->argument); /* checked here, where the line is known */
+    const char *wrong = history_argument_wrong(op->f, op->argument);
     if (wrong)
         script_fail(L, "the generator returned the operation '%s', which %s", history_function_name(h, op->f), wrong);
     lua_getfield(L, at, "client");
@@ -296,18 +319,23 @@ _Noreturn static void fail_unknown_operation_field(lua_State *L, const char *con
         for (int k = 0; k < 5; k++) known = known || strcmp(text_of(L, -1), fields[k]) == 0;
         lua_settop(L, 7);
         if (!known)
-            script_fail(L, "an operation has no field '%s'; its fields are f, key, value, client and time",
-                        text_of(L, -1));
+            script_fail_in(L, operation_origin(L, 1),
+                           "an operation has no field '%s'; its fields are f, key, value, client and time",
+                           text_of(L, -1));
         lua_pop(L, 1);
     }
     abort();
 }
 
-/* operation(table, free, is_free, now): returns a copy of the operation with client and time filled in. Returns nothing
- * if the operation's client is busy, or if it names no client and all clients are busy. */
+/* operation(table, free, is_free, now, function): returns a copy of the operation with client and time filled in.
+ * Returns nothing if the operation's client is busy, or if it names no client and all clients are busy. */
 static int core_fill_operation(lua_State *L) {
     static const char *const fields[] = {"f", "key", "value", "client", "time"};
-    lua_settop(L, 4);
+    lua_settop(L, 5);
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &latest_function_key);
+    lua_pushvalue(L, 1);
+    lua_rawsetp(L, LUA_REGISTRYINDEX, &latest_operation_key);
+
     lua_createtable(L, 0, 5);
     int known = 0, count = 0;
     for (int i = 0; i < 5; i++) {
@@ -319,10 +347,11 @@ static int core_fill_operation(lua_State *L) {
     for (lua_pushnil(L); lua_next(L, 1); lua_pop(L, 1)) count++;
     if (count != known) fail_unknown_operation_field(L, fields);
     if (lua_getfield(L, 5, "f") != LUA_TSTRING)
-        script_fail(L, "an operation needs the field f, a string such as \"read\"");
+        script_fail_in(L, operation_origin(L, 1), "an operation needs the field f, a string such as \"read\"");
     int key = lua_getfield(L, 5, "key");
     if (key != LUA_TNIL && key != LUA_TSTRING && !lua_isinteger(L, -1)) {
-        script_fail(L, "the key of an operation must be a string or a whole number, not %s", describe_value(L, -1));
+        script_fail_in(L, operation_origin(L, 1), "the key of an operation must be a string or a whole number, not %s",
+                       describe_value(L, -1));
     }
     if (lua_getfield(L, 5, "client") == LUA_TNIL) {
         lua_Integer free = (lua_Integer)lua_rawlen(L, 2);
@@ -331,7 +360,8 @@ static int core_fill_operation(lua_State *L) {
         lua_setfield(L, 5, "client");
     } else {
         if (!lua_isinteger(L, -1))
-            script_fail(L, "the client of an operation must be a number, not %s", text_of(L, -1));
+            script_fail_in(L, operation_origin(L, 1), "the client of an operation must be a number, not %s",
+                           text_of(L, -1));
         lua_rawgeti(L, 3, lua_tointeger(L, -1));
         if (!lua_toboolean(L, -1)) return 0;
     }
@@ -339,7 +369,8 @@ static int core_fill_operation(lua_State *L) {
         lua_pushvalue(L, 4);
         lua_setfield(L, 5, "time");
     } else if (!lua_isinteger(L, -1)) {
-        script_fail(L, "the time of an operation must be a whole number of nanoseconds, not %s", text_of(L, -1));
+        script_fail_in(L, operation_origin(L, 1),
+                       "the time of an operation must be a whole number of nanoseconds, not %s", text_of(L, -1));
     }
     lua_settop(L, 5);
     return 1;
@@ -361,11 +392,17 @@ static int core_free_clients(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg generators_core[] = {{"nanoseconds", core_seconds_to_ns},
-                                    {"exponential_ns", core_draw_exponential},
-                                    {"operation", core_fill_operation},
-                                    {"free_clients", core_free_clients},
-                                    {NULL, NULL}};
+/* note_origin(table): remembers the running line for later errors. Returns true if that is its first line. */
+static int core_note_origin(lua_State *L) {
+    if (script_of(L)->loaded || script_of(L)->built_in || !lua_istable(L, 1) || origin_find(L, 1).line) return 0;
+    origin_record(L, 1);
+    lua_pushboolean(L, origin_find(L, 1).line);
+    return 1;
+}
+
+const luaL_Reg generators_core[] = {{"note_origin", core_note_origin},         {"nanoseconds", core_seconds_to_ns},
+                                    {"exponential_ns", core_draw_exponential}, {"operation", core_fill_operation},
+                                    {"free_clients", core_free_clients},       {NULL, NULL}};
 
 struct listed_op {
     uint64_t at_ns;
@@ -422,21 +459,23 @@ static int list_take(struct generator *g, const struct gen_context *c, struct ge
     return script_protect(l->script, &l->script->load.prng, list_take_protected, l, e);
 }
 
-static struct listed_op read_listed_op(struct fields *scenario, uint32_t number) {
+static struct listed_op read_listed_op(struct fields *scenario, uint32_t number, uint64_t previous_ns) {
     lua_State *L = scenario->L;
     struct listed_op op = {0};
     const char *text;
     int top = lua_gettop(L);
-    struct fields f = fields_of(L, top, "operations");
+    struct fields f = fields_of(L, top, "operations"), element = fields_within(scenario, scenario->what);
     if (!lua_istable(L, top) || !fields_seconds(&f, "at", 0, SECONDS_MAX, &op.at_ns) ||
         !fields_string(&f, "f", &text) ||
         !fields_count(&f, "client", 1, script_of(L)->scenario.world.clients, &op.client))
-        fields_fail(scenario, "operations",
+        fields_fail(lua_istable(L, top) ? &element : scenario, "operations",
                     "operation %u needs at, client and f, as in { at = 1, client = 1, f = \"read\", key = \"k0\" }",
                     number);
     fields_string(&f, "key", &text);
     fields_any(&f, "value");
     fields_end(&f);
+    if (op.at_ns < previous_ns)
+        fields_fail(&element, "at", "operation %u is earlier than the one before it; sort them by their time", number);
     lua_settop(L, top - 1);
     op.client--;
     return op;
@@ -463,10 +502,7 @@ void operations_read(struct fields *scenario) {
     l->ops = arena_alloc(&s->arena, (l->count + 1) * sizeof *l->ops);
     for (uint32_t i = 0; i < l->count; i++) {
         lua_rawgeti(L, -1, i + 1);
-        l->ops[i] = read_listed_op(scenario, i + 1);
-        if (i && l->ops[i].at_ns < l->ops[i - 1].at_ns)
-            fields_fail(scenario, "operations",
-                        "operation %u is earlier than the one before it; sort them by their time", i + 1);
+        l->ops[i] = read_listed_op(scenario, i + 1, i ? l->ops[i - 1].at_ns : 0);
     }
     l->list = luaL_ref(L, LUA_REGISTRYINDEX);
     s->workload.listed = &l->base;

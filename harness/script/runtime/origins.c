@@ -1,8 +1,8 @@
-/* Remembers the lines at which a scenario creates its faults and schedules. They run later, when no function of the
- * user is on the stack, so their errors name these lines instead. */
+/* Remembers the lines at which a scenario creates its faults, schedules and generators. They run later, when no
+ * function of the user is on the stack, so their errors name these lines instead. */
 #include "harness/script/runtime/runtime.h"
 
-#define ORIGINS "harrow.origins" /* in the registry: maps a fault or a nemesis to its script_place */
+#define ORIGINS "harrow.origins" /* in the registry: maps an object to its script_place */
 #define ORIGIN_FILES "harrow.origin-files"
 
 struct script_place origin_here(lua_State *L) {
@@ -41,4 +41,13 @@ void origin_record(lua_State *L, int at) {
     *(struct script_place *)lua_newuserdatauv(L, sizeof here, 0) = here;
     lua_rawset(L, -3);
     lua_pop(L, 1);
+}
+
+struct script_place origin_of_value(lua_State *L, int at) {
+    if (!lua_isfunction(L, at)) return origin_find(L, at);
+    lua_Debug function;
+    lua_pushvalue(L, at);
+    lua_getinfo(L, ">S", &function);
+    if (function.linedefined <= 0 || !script_owns_source(script_of(L), function.source)) return origin_find(L, at);
+    return (struct script_place){function.source + 1, function.linedefined};
 }

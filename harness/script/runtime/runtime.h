@@ -43,3 +43,5 @@ void nemesis_log_free(struct script_log *log);
 struct script_place origin_here(lua_State *L);
 void origin_record(lua_State *L, int at);
 struct script_place origin_find(lua_State *L, int at); /* the line is 0 if none was recorded */
+/* The same, but for a function of the user it returns the first line. Valid only as long as the value. */
+struct script_place origin_of_value(lua_State *L, int at);

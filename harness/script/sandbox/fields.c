@@ -1,8 +1,6 @@
 /* Gives a scenario's table to the schema reader one row at a time, since the range of a field may depend on earlier
- * fields. Messages name the line of the constructor's call; for the scenario's table, they name the field's line. */
+ * fields. Messages name the line of the field. */
 #include "harness/script/sandbox/sandbox.h"
-
-#include "base/lua_text.h"
 
 #define CHOICES_MAX 32
 #define LIST_SECONDS_MAX 3600.0
@@ -11,20 +9,9 @@ struct fields fields_of(lua_State *L, int at, const char *what) {
     return (struct fields){.L = L, .table = lua_absindex(L, at), .what = what};
 }
 
-struct fields fields_within(const struct fields *f, const char *outer, const char *what) {
-    return (struct fields){.L = f->L,
-                           .table = lua_gettop(f->L),
-                           .what = what,
-                           .outer = f->in_scenario && !f->outer ? outer : NULL,
-                           .in_scenario = f->in_scenario};
-}
-
-const char *set_prefix(lua_State *L, const char *key) {
-    const struct script_options *o = script_of(L)->load.options;
-    const char *prefix = NULL;
-    for (size_t i = 0; i < o->sets_count; i++)
-        if (strcmp(o->sets[i].key, key) == 0) prefix = o->sets[i].prefix;
-    return prefix ? prefix : "--set ";
+struct fields fields_within(const struct fields *f, const char *what) {
+    return (struct fields){
+        .L = f->L, .table = lua_gettop(f->L), .what = what, .in_scenario = f->in_scenario, .is_nested = true};
 }
 
 _Noreturn void fields_fail(const struct fields *f, const char *field, const char *format, ...) {
@@ -33,14 +20,16 @@ _Noreturn void fields_fail(const struct fields *f, const char *field, const char
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (!f->in_scenario) script_fail(f->L, "%s: %s", f->what, text);
     const struct script *s = script_of(f->L);
     EACH_SETTING(row) {
-        const char *value = s->load.overrides[row->id];
-        if (value && strcmp(row->name, field) == 0 && (f->outer ? setting_is_in(row, f->what) : !row->table))
-            script_fail_at(f->L, 0, "%s%s=%s: %s", set_prefix(f->L, field), field, value, text);
+        const char *value = f->in_scenario ? s->load.overrides[row->id] : NULL;
+        if (value && strcmp(row->name, field) == 0 && (f->is_nested ? setting_is_in(row, f->what) : !row->table))
+            script_fail_at(f->L, 0, "--set %s=%s: %s", field, value, text);
     }
-    script_fail_at(f->L, lua_text_field_line(s->text, f->outer, field), "%s: %s", f->what, text);
+
+    struct script_place at = script_field_place(f->L, f->table, field);
+    if (!at.line && f->is_nested) at = script_field_place(f->L, f->table, NULL);
+    script_fail_in(f->L, at, "%s: %s", f->what, text);
 }
 
 bool fields_any(struct fields *f, const char *field) {

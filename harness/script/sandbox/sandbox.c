@@ -5,6 +5,7 @@
 #include <lualib.h>
 
 #include "base/clock.h"
+#include "base/lua_lines.h"
 
 #define INSTRUCTIONS_MAX_DEFAULT UINT64_C(50000000)
 #define MEMORY_MAX_DEFAULT ((size_t)256 << 20)
@@ -31,7 +32,13 @@ struct script_place script_error_place(struct script *s, lua_State *L) {
         if (n->start && n->fault_origin.line) return n->fault_origin;
         if (n->origin.line) return n->origin;
     }
-    return at;
+    return at.line || !s->value_origin.line ? at : s->value_origin;
+}
+
+struct script_place script_field_place(lua_State *L, int at, const char *field) {
+    script_of(L)->load.wants_lines = true;
+    struct lua_line found = lua_lines_find(L, at, field);
+    return (struct script_place){found.file, found.line};
 }
 
 static struct script_place place_for_user(const struct script *s, struct script_place at) {
@@ -45,7 +52,8 @@ static bool starts_with_file(const char *message, const char *file) {
 /* Writes the message to `out`, prefixed with the full file name and, if known, the line. */
 static void format_error_with_line(struct script *s, lua_State *L, const char *message, char *out, size_t size) {
     struct script_place at = place_for_user(s, script_error_place(s, L));
-    if (starts_with_file(message, s->name) || starts_with_file(message, at.file)) {
+    if (starts_with_file(message, s->name) || (*s->raised_file && starts_with_file(message, s->raised_file)) ||
+        starts_with_file(message, at.file)) {
         snprintf(out, size, "%s", message);
     } else if (starts_with_file(message, s->short_name)) {
         snprintf(out, size, "%s%s", s->name, message + strlen(s->short_name));
@@ -120,6 +128,7 @@ _Noreturn static void raise_at(lua_State *L, struct script_place at, const char 
     char text[sizeof((struct error *)0)->text];
     vsnprintf(text, sizeof text, format, args);
     at = place_for_user(script_of(L), at);
+    snprintf(script_of(L)->raised_file, sizeof script_of(L)->raised_file, "%s", at.file);
     if (at.line) script_raise(L, lua_pushfstring(L, "%s:%d: %s", at.file, at.line, text));
     script_raise(L, lua_pushfstring(L, "%s: %s", at.file, text));
 }
@@ -135,6 +144,13 @@ _Noreturn void script_fail_at(lua_State *L, uint32_t line, const char *format, .
     va_list args;
     va_start(args, format);
     raise_at(L, (struct script_place){script_of(L)->name, (int)line}, format, args);
+    va_end(args);
+}
+
+_Noreturn void script_fail_in(lua_State *L, struct script_place at, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    raise_at(L, at.line ? at : script_error_place(script_of(L), L), format, args);
     va_end(args);
 }
 
@@ -178,6 +194,7 @@ void script_enter(struct script *s, struct prng *random) {
     s->limits.budget = (int64_t)s->limits.instructions_max;
     s->limits.exhausted = s->limits.memory_refused = s->limits.string_refused = false;
     s->random = random;
+    s->value_origin.line = 0;
     lua_sethook(s->L, instruction_count_hook, s->limits.shipped && !s->limits.deadline_ns ? 0 : LUA_MASKCOUNT,
                 INSTRUCTIONS_PER_HOOK);
 }

@@ -31,6 +31,11 @@ _Noreturn void script_raise(lua_State *L, const char *message); /* for a message
 _Noreturn void script_fail(lua_State *L, const char *format, ...) PRINTF_LIKE(2, 3);
 /* Raises an error at the given line. With line 0, the message names only the file. */
 _Noreturn void script_fail_at(lua_State *L, uint32_t line, const char *format, ...) PRINTF_LIKE(3, 4);
+/* Raises an error at this place, or like script_fail if its line is 0. */
+_Noreturn void script_fail_in(lua_State *L, struct script_place at, const char *format, ...) PRINTF_LIKE(3, 4);
+/* For an error: returns where the table at `at` got this field, or where it was created if `field` is NULL. The line
+ * is 0 during the first load; script_load_with then loads the file again to find it. */
+struct script_place script_field_place(lua_State *L, int at, const char *field);
 /* Returns the current line of the innermost function that is in the scenario or in a file that it requires. */
 struct script_place script_place(struct script *s, lua_State *L);
 /* The same; but in a nemesis without such a function, returns the line that created its current fault or itself. */
@@ -96,20 +101,18 @@ void set_closure(lua_State *L, const char *field, lua_CFunction function); /* fi
 /* Reads a Lua table field by field, and raises errors for wrong types, ranges and names. */
 struct fields {
     lua_State *L;
-    int table;         /* absolute stack index */
-    const char *what;  /* for messages: "register", "the scenario" */
-    bool in_scenario;  /* the table is part of the scenario's table, so errors find their line in the source */
-    const char *outer; /* name of the scenario's field in which this table is nested, or NULL */
+    int table;                     /* absolute stack index */
+    const char *what;              /* for messages: "register", "the scenario" */
+    bool in_scenario;              /* the table is part of the scenario's table, so --set may have changed it */
+    bool is_nested;                /* in another table that is being read */
     const char *known[FIELDS_MAX]; /* all fields that were asked for */
     size_t known_count;
 };
 struct fields fields_of(lua_State *L, int at, const char *what);
-struct fields fields_within(const struct fields *f, const char *outer, const char *what); /* reads the top table */
+struct fields fields_within(const struct fields *f, const char *what); /* reads the top table */
 /* Reads the only argument of a constructor, which is a table or nil. `example` shows a correct call. */
 struct fields fields_of_argument(lua_State *L, const char *what, const char *example);
 _Noreturn void fields_fail(const struct fields *f, const char *field, const char *format, ...) PRINTF_LIKE(3, 4);
-/* Returns what the user wrote before KEY=VALUE: "--set ", or a target's name and a colon. Only while loading. */
-const char *set_prefix(lua_State *L, const char *key);
 /* Each returns false and leaves *out unchanged if the field is nil. */
 bool fields_integer(struct fields *f, const char *field, int64_t low, int64_t high, int64_t *out);
 bool fields_count(struct fields *f, const char *field, uint32_t low, uint32_t high, uint32_t *out);

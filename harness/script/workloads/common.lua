@@ -1,7 +1,8 @@
 -- Helpers for the workloads: options, leases, retries.
 local core = ...
 local run = core.import("harness/script/generators/generator_run.lua")
-local common = { gen = run.gen, generator = run.generator, reserve = run.reserve_evenly }
+local gen = core.import("harness/script/generators/generator_clients.lua")
+local common = { gen = gen, generator = run.generator, reserve = run.reserve_evenly }
 
 local COUNT_MAX = 1000000
 local SECONDS_MAX = 100000000 -- small multiples of it still fit in 64 bits of nanoseconds
@@ -14,20 +15,20 @@ local limits = {
 }
 
 -- Validates an option. For an integer option, `default` is { default, minimum, maximum }.
-local function check_value(workload, field, value, default)
-  local what = workload .. ": " .. field
+local function check_value(workload, given, field, default)
+  local what, value = workload .. ": " .. field, given[field]
   if type(default) == "table" then
     local min, max = default[2], default[3] or COUNT_MAX
     if math.type(value) == "integer" and value >= min and value <= max then return end
-    core.fail(("%s must be a whole number from %d to %d, not %s"):format(what, min, max, tostring(value)))
+    core.fail(("%s must be a whole number from %d to %d, not %s"):format(what, min, max, tostring(value)), given, field)
   end
   if type(value) ~= type(default) then
-    core.fail(what .. " must be a " .. type(default) .. ", not a " .. type(value))
+    core.fail(what .. " must be a " .. type(default) .. ", not a " .. type(value), given, field)
   end
   if type(value) ~= "number" or (field == "rate" and value == 0) then return end
   local min, max = table.unpack(limits[field])
   if value >= min and value <= max then return end
-  core.fail(("%s must be a number from %g to %d, not %s"):format(what, min, max, tostring(value)))
+  core.fail(("%s must be a number from %g to %d, not %s"):format(what, min, max, tostring(value)), given, field)
 end
 
 -- Validates the table `given`, and returns it with defaults filled in. `example` shows a correct call.
@@ -46,9 +47,10 @@ function common.fields(name, defaults, given, example)
       local nearest = core.nearest(tostring(field), known)
       table.sort(known)
       core.fail(name .. ": unknown field '" .. tostring(field) .. "'; "
-        .. (nearest and "did you mean '" .. nearest .. "'?" or "the fields are " .. table.concat(known, ", ")))
+        .. (nearest and "did you mean '" .. nearest .. "'?" or "the fields are " .. table.concat(known, ", ")),
+        given, field)
     end
-    check_value(name, field, value, defaults[field])
+    check_value(name, given, field, defaults[field])
     options[field] = value
   end
   return options

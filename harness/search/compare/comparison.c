@@ -219,8 +219,39 @@ static void add_run(struct compare *k, uint32_t side, uint32_t number, struct co
         t->unknown++;
 }
 
+/* The other values of a sweep can send a value to the target that --set alone would give to the scenario. So the
+ * command for one point writes such a value after each target's name. */
+static char *point_command(const struct compare *k) {
+    struct run_options o = k->common;
+    struct script_set sets[2 * SETS_MAX];
+    struct buffer own = {0}, names = {0};
+    o.sets = sets;
+    o.sets_count = 0;
+    for (const struct script_set *set = k->sets; set < k->sets + k->common.sets_count; set++) {
+        bool is_swept = false, has_moved = false;
+        for (uint32_t a = 0; a < k->sweep->axes_count; a++) is_swept |= strcmp(k->sweep->axes[a].name, set->key) == 0;
+        for (const struct target_runs *t = k->sides; t < k->sides + k->sides_count; t++)
+            has_moved |= !sets_find(t->sets, t->options.sets_count, set->key);
+        if (is_swept && has_moved)
+            buffer_printf(&own, ":%s=%s", set->key, set->value);
+        else
+            sets[o.sets_count++] = *set;
+    }
+
+    buffer_append(&own, "", 1);
+    for (uint32_t i = 0; i < k->sides_count; i++)
+        buffer_printf(&names, "%s%s%s", i ? "," : "", k->sides[i].name, (char *)own.data);
+    buffer_append(&names, "", 1);
+    char *command = compare_command(o, (char *)names.data, k->seeds.last);
+    buffer_free(&own);
+    buffer_free(&names);
+    return command;
+}
+
 static char *repeating_command(const struct compare *k) {
     struct run_options o = k->common;
+    /* Only a sweep accepts a single target. */
+    if (k->sweep) return k->sides_count > 1 ? point_command(k) : xstrdup(k->sweep->command);
     if (!k->worlds) return compare_command(o, k->names, k->seeds.last);
     o.world = world_kinds[0].name; /* the default, which the command leaves out */
     char *plain = compare_command(o, k->names, k->seeds.last), *command = xformat("%s --worlds %s", plain, k->worlds);

@@ -368,6 +368,9 @@ static int prepare_point(struct grid *s, uint32_t index, struct error *e) {
         failed = compare_prepare(k, &cause);
     }
     if (!failed) return 0;
+
+    for (uint32_t a = 0; a < w->axes_count; a++)
+        script_quote_sets(&(struct script_set){swept[a].key, .prefix = "--sweep "}, 1, &cause);
     if (w->axes_count == 1) return error_set(e, "with %s=%s: %s", swept->key, swept->value, cause.text);
     return error_set(e, "with %s=%s and %s=%s: %s", swept->key, swept->value, swept[1].key, swept[1].value, cause.text);
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # --set KEY=VALUE and --target NAME:KEY=VALUE mean the same in every command that runs a scenario.
-# Tier: check
+# Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -89,6 +89,44 @@ return {
 }
 END
 expect_refused "target check takes both forms, too" 'nodes = 99 is out of range' target check ./own.lua:nodes=99
+for given in 'redis --set appendfsync=zz' redis:appendfsync=zz; do
+    read -ra words <<<"$given"
+    expect_refused "target check $given is bad usage" 'appendfsync.*zz' target check "${words[@]}"
+done
+
+for value in known_bugs=x faults=x workload=x; do
+    expect_refused "$value is quoted as it was written" ": raft:$value" draw --seed 1 --target raft:$value
+done
+expect_refused "each value of a conflict, too" 'raft:pinned=true and --set sided=true' \
+    draw --seed 1 --target raft:pinned=true --set sided=true
+expect_refused "and a swept one" ': --sweep nodes=99' compare s.lua --targets raft --sweep nodes=3,99
+
+for sweep in 'zab,zab:nodes=5 --sweep reads=sync,local' 'raft,vr --sweep nodes=3,5' 'vr --sweep disk=log,none'; do
+    read -ra words <<<"$sweep"
+    run compare s.lua --seed 1 --time 3 --json --targets "${words[@]}"
+    jq -r '.points[1] | .. | .replay? | strings' out.txt >point.txt
+    read -ra words < <(jq -r '.points[1] | .. | .again? | strings' out.txt)
+    run "${words[@]:1}" --json
+    expect_says "a point of $sweep has runs" "$(<point.txt)" '^harrow run'
+    expect_same "which its command repeats" \
+        "$(jq -r '.points[1] // . | .. | .replay? | strings' out.txt)" "$(<point.txt)"
+done
+
+for target in vr vr:nodes=5 vr:disk=none:nodes=5; do run run s.lua -s 1 --no-report --out few --target $target; done
+listed() { "$harrow" runs --out few --json "$@" | jq length; }
+expect_same "runs finds values in either form" "$(listed -t vr:nodes=5) $(listed -t vr --set nodes=5)" '1 1'
+expect_same "and order" "$(listed -t vr:nodes=5:disk=none) $(listed -t vr:nodes=5 --set disk=none)" '1 1'
+expect_same "but no others" "$(listed -t vr) $(listed --set nodes=5) $(listed -t vr:nodes=7)" '2 2 0'
+
+expect_same "moments takes both forms" "$("$harrow" moments raft:nodes=3 --set process=true --json)" \
+    "$("$harrow" moments raft:process=true --json)"
+expect_refused "and checks them" 'raft:nodes=x' moments raft:nodes=x
+for benchmark in sim hunt; do
+    expect_refused "bench $benchmark gives the scenario its values" 'raft:nodes=x' bench $benchmark -t raft:nodes=x
+done
+for benchmark in sim hunt costs; do
+    expect_refused "bench $benchmark gives vr its values" 'vr .*disk=x' bench $benchmark -t vr --set disk=x
+done
 
 expect_refused "a refusal names no line of a built-in scenario" 'geo-3.lua: network.regions: ' run geo-3 --set nodes=4
 expect_refused "nor of a generated one" 'draw: the generated scenario: cluster: reads must' draw -s 1 --set reads=all

@@ -299,23 +299,24 @@ static void a_failing_lua_generator_names_its_line(void **state) {
         const char *generator, *message;
     } cases[] = {
         {"function()\n  return nil + 1 end", "test.lua:2: attempt to perform arithmetic on a nil value"},
-        {"{ f = 'write', key = 'x' }", "test.lua: the generator returned the operation 'write', which needs a value"},
+        {"{ f = 'write', key = 'x' }", "test.lua:1: the generator returned the operation 'write', which needs a value"},
         {"{ f = 'cas', key = 'x', value = 1 }",
-         "test.lua: the generator returned the operation 'cas', which needs a pair { expected, new } as its value"},
+         "test.lua:1: the generator returned the operation 'cas', which needs a pair { expected, new } as its value"},
         {"{ f = 'append', key = 'x', value = 'a' }",
-         "test.lua: the generator returned the operation 'append', which needs a whole number as its value"},
+         "test.lua:1: the generator returned the operation 'append', which needs a whole number as its value"},
         {"{ f = 'write', value = 1.5 }",
-         "test.lua: the generator's operation: 1.5 cannot be a value: it is not a whole number"},
-        {"{ f = 'write', value = true }", "test.lua: the generator's operation: a boolean cannot be a value; use nil, "
-                                          "a whole number, a string or a list of these"},
+         "test.lua:1: the generator's operation: 1.5 cannot be a value: it is not a whole number"},
+        {"{ f = 'write', value = true }",
+         "test.lua:1: the generator's operation: a boolean cannot be a value; use nil, "
+         "a whole number, a string or a list of these"},
         {"{ f = 'read', kee = 'x' }",
-         "test.lua: an operation has no field 'kee'; its fields are f, key, value, client and time"},
-        {"{ f = 1 }", "test.lua: an operation needs the field f, a string such as \"read\""},
+         "test.lua:1: an operation has no field 'kee'; its fields are f, key, value, client and time"},
+        {"{ f = 1 }", "test.lua:1: an operation needs the field f, a string such as \"read\""},
         {"function() sleep(1) end", "test.lua:1: sleep can only be called while a nemesis runs"},
         {"function() while true do end end",
          "test.lua:1: executed more than 50000000 instructions without a pause; is this an endless loop?"},
         {"gen.concurrent_keys(9, 3, function() return { f = 'read' } end)",
-         "test.lua: gen.concurrent_keys: 9 clients per key are needed, but there are only 3"},
+         "test.lua:1: gen.concurrent_keys: 9 clients per key are needed, but there are only 3"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char *text = xformat("return { clients = 3, workload = generator { %s } }", cases[i].generator);

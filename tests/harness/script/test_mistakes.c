@@ -113,7 +113,7 @@ static void a_table_may_have_any_number_of_fields(void **state) {
     if (!s) fail_msg("%s", e.text);
     script_free(s);
     assert_null(script_load_with("x.lua", bytes_str("return { f3x = 1 }"), NULL, read_forty_fields, &e));
-    assert_string_equal(e.text, "x.lua: table: unknown field 'f3x'; did you mean 'f3'?");
+    assert_string_equal(e.text, "x.lua:1: table: unknown field 'f3x'; did you mean 'f3'?");
 }
 
 static void strings_instead_of_numbers(void **state) {

@@ -230,7 +230,7 @@ static void mistakes_are_explained(void **state) {
          "test.lua:2: network.regions: names: a cannot be the name of a region..."},
         {"return { nodes = 1, workload = register {},\n network = { regions = { names = { 'a' }, placement = { 'a' },\n"
          " clients = { a = 3 } } } }",
-         "test.lua:2: network.regions: clients: the scenario has 10 clients, but the regions have 3 in total"},
+         "test.lua:3: network.regions: clients: the scenario has 10 clients, but the regions have 3 in total"},
         {"return { workload = register { conflict = 0, keys = 20000 } }",
          "test.lua: 10 clients with 20000 keys each are too many; there can be 100000 keys in total"},
         {"return { workload = register { conflict = 1.5 } }",
