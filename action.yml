@@ -2,7 +2,7 @@ name: harrow
 description: Runs a suite of chaos scenarios, and publishes its JUnit file and the reports of its failures.
 inputs:
   path:
-    description: A scenario, or a folder of scenarios.
+    description: A scenario, or a directory of scenarios.
     required: true
   options:
     description: More options of `harrow test`, separated by spaces, such as "--for 10m". Quotes and $ have no effect.

@@ -79,7 +79,7 @@ char *cache_path(const char *part, struct error *e) {
     const char *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
     if (cache && *cache == '/') return xformat("%s/harrow/%s", cache, part);
     if (home && *home == '/') return xformat("%s/.cache/harrow/%s", home, part);
-    error_set(e, "there is no folder for the cache of %s; set HOME or XDG_CACHE_HOME", part);
+    error_set(e, "there is no directory for the cache of %s; set HOME or XDG_CACHE_HOME", part);
     return NULL;
 }
 

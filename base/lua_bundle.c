@@ -86,7 +86,7 @@ static const char *read_inside(const char *folder, const char *path, struct buff
     if (!realpath(folder, real_folder) || !realpath(path, real) || stat(real, &status)) return strerror(errno);
     size_t size = strlen(real_folder);
     if (size > 1 && (strncmp(real, real_folder, size) != 0 || real[size] != '/'))
-        return "a link leads out of the folder; copy the file instead";
+        return "a link leads out of the directory; copy the file instead";
     if (!S_ISREG(status.st_mode)) return "it is not a regular file";
     return file_read(real, BUNDLE_BYTES_MAX, out) ? strerror(errno) : NULL;
 }
@@ -189,8 +189,8 @@ int lua_bundle_require(lua_State *L, const char *path, struct bytes text, lua_bu
     const char *name = luaL_checklstring(L, 1, &size);
     char file[FILE_NAME_BYTES];
     if (!file_of_module(bytes_of(name, size), file))
-        return luaL_error(L, "cannot require '%s': name a file in the same folder or below, as in require \"lib.keys\"",
-                          name);
+        return luaL_error(
+            L, "cannot require '%s': name a file in the same directory or below, as in require \"lib.keys\"", name);
     lua_settop(L, 1);
     luaL_getsubtable(L, LUA_REGISTRYINDEX, "harrow.required");
     if (lua_getfield(L, 2, file) == LUA_TLIGHTUSERDATA)

@@ -31,7 +31,7 @@ static const struct resource {
     {RLIMIT_DATA, "data", "data", 'd', KIB, RLIM_INFINITY, RLIM_INFINITY, RLIM_INFINITY},
     {RLIMIT_RSS, "resident memory", "rss", 'm', KIB, RLIM_INFINITY, .own = RLIM_INFINITY},
     {RLIMIT_FSIZE, "the size of files", "fsize", 'f', KIB, RLIM_INFINITY, RLIM_INFINITY, RLIM_INFINITY},
-    {RLIMIT_CPU, "processor time", "cpu", 't', 1, RLIM_INFINITY, RLIM_INFINITY, RLIM_INFINITY},
+    {RLIMIT_CPU, "CPU time", "cpu", 't', 1, RLIM_INFINITY, RLIM_INFINITY, RLIM_INFINITY},
     {RLIMIT_LOCKS, "file locks", "locks", 'x', 1, RLIM_INFINITY, .own = RLIM_INFINITY},
     {RLIMIT_CORE, .node = 0},
     {RLIMIT_NICE, .node = 0},

@@ -15,8 +15,9 @@ static bool read_type(struct events *ev, struct line *l) {
     if (!line_has(l, FIELD_TYPE))
         return line_has(l, FIELD_F) || line_has(l, FIELD_PROCESS) || ev->rewriter
                    ? line_lacks(ev, FIELD_TYPE)
-                   : json_fail(&ev->json, ":type is missing; name its field with --field type=NAME. In the folder of a "
-                                          "Jepsen test, the events are in history.edn");
+                   : json_fail(&ev->json,
+                               ":type is missing; name its field with --field type=NAME. In the directory of a "
+                               "Jepsen test, the events are in history.edn");
     if (!line_name(ev, l, FIELD_TYPE, &name)) return false;
     return events_type(name, &l->event.type) || line_refuse_type(ev, name);
 }

@@ -148,7 +148,7 @@ int import_text(struct text *t, const struct import_options *o, struct history *
                          "first, for example with jq",
                          t->name);
     if (format == FORMAT_ETCD_REPORT || is_of_porcupine)
-        return error_set(e, "%s: a report of etcd's robustness tests is a folder; name the one that holds client-1",
+        return error_set(e, "%s: a report of etcd's robustness tests is a directory; name the one that holds client-1",
                          t->name);
     skip_title(t, t->at + beginning(t).size);
     if (format == FORMAT_GUESS) result->format = guess(beginning(t));

@@ -121,10 +121,10 @@ static int refuse_other(struct bytes begin, const char *name, struct error *e) {
          "is compressed with xz: unpack it first"},
         {"BZh", "is compressed with bzip2: unpack it first"},
         {"PK\x03\x04", "is a zip archive: unpack it first"},
-        {"SQLite format 3", "is a database; to read a run from a run database, name the run and add --out FOLDER"},
+        {"SQLite format 3", "is a database; to read a run from a run database, name the run and add --out DIR"},
         {"JEPSEN", "is in Jepsen's binary format, which harrow cannot read. Use the history.edn of the run. An aborted "
                    "run has none: name an older run, or write it in the REPL of the test with "
-                   "(jepsen.store/write-history! (jepsen.store/test \"FOLDER\"))"},
+                   "(jepsen.store/write-history! (jepsen.store/test \"DIR\"))"},
     };
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (text_begins_with(begin, bytes_str(others[i].magic))) return error_set(e, "%s %s", name, others[i].what);

@@ -101,7 +101,8 @@ local function draw(what, value, cluster)
   if type(value) ~= "table" then return value end
   local low, high = value[1], value[2]
   if low == -math.huge or high == math.huge or low - high > 1e-9 then -- uniform rounds to nine digits
-    core.fail(what .. ": cannot draw from { " .. low .. ", " .. high .. " }; give two finite numbers, the lower first")
+    core.fail(what .. ": cannot choose from { " .. low .. ", " .. high
+      .. " }; give two finite numbers, the lower first")
   end
   return uniform(low, high)
 end

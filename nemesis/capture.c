@@ -40,7 +40,7 @@ pcap_dumper_t *capture_file_open(const char *folder, uint32_t nodes, uint32_t en
     FILE *file = handle ? fopen(path, "we") : NULL;
     if (file && buffer) setvbuf(file, buffer, _IOFBF, CAPTURE_BUFFER_BYTES);
     pcap_dumper_t *dumper = file ? pcap_dump_fopen(handle, file) : NULL;
-    if (!dumper) error_set(e, "%s: %s; captures need a writable folder", path, strerror(errno));
+    if (!dumper) error_set(e, "%s: %s; captures need a writable directory", path, strerror(errno));
     if (handle) pcap_close(handle);
     free(path);
     return dumper;

@@ -105,7 +105,7 @@ local function read_options(given)
   lib.check_who(options.via)
   members.check_count("churn: at_once", options.at_once)
   if members.check_count("churn: concurrent", options.concurrent) > 15 then
-    core.fail("churn: concurrent can be at most 15, the most places of a cluster")
+    core.fail("churn: concurrent can be at most 15, the most slots of a cluster")
   end
   for _, key in ipairs { "timeout", "times", "after", "before" } do
     if options[key] ~= nil and type(options[key]) ~= "number" then
@@ -158,10 +158,10 @@ local function churn(given)
     options.size = options.size or { math.min(3, cluster.size), math.min(cluster.size + 2, places_count) }
     if options.size[2] > places_count then
       core.fail("churn: the largest size is " .. options.size[2] .. ", but the scenario has only " .. places_count
-        .. " places; raise `spares`, up to 15 places in all")
+        .. " slots; raise `spares`, up to 15 slots in all")
     end
     if places_count == cluster.size and cluster.size <= options.size[1] then
-      core.fail("churn: no place is vacant, and no node may leave; raise `spares`, or lower the smallest size")
+      core.fail("churn: no slot is vacant, and no node may leave; raise `spares`, or lower the smallest size")
     end
     local function keep_changing(own)
       sleep(math.max(0, options.after - now()))

@@ -117,7 +117,7 @@ local function take_places(what, cluster, count, region)
   local places = vacancies(cluster, region)
   if core.fixed() then core.fail(what .. ": this target has a fixed membership") end
   if #places < count then
-    core.fail(what .. ": " .. (#places == 0 and "no place is" or "only " .. #places .. " of " .. count .. " places are")
+    core.fail(what .. ": " .. (#places == 0 and "no slot is" or "only " .. #places .. " of " .. count .. " slots are")
       .. " vacant" .. (region and " in the region " .. region or "") .. "; "
       .. (#lib.everyone(cluster) < 15 and "raise `spares` in the scenario" or "a cluster has at most 15 nodes"))
   end
@@ -271,7 +271,7 @@ function methods.resize(cluster, size, options)
   if core.fixed() then core.fail("cluster:resize: this target has a fixed membership") end
   if size > places then
     core.fail("cluster:resize: " .. (size > 15 and "a cluster has at most 15 nodes"
-      or "the scenario has only " .. places .. " places; raise `spares` by " .. size - places))
+      or "the scenario has only " .. places .. " slots; raise `spares` by " .. size - places))
   end
   while true do
     local voters = core.members().voters

@@ -299,7 +299,7 @@ local function refuge(cluster, left)
       best = name
     end
   end
-  return best or core.fail("operator.evacuate: no other region has a vacant place; raise `spares` in the scenario")
+  return best or core.fail("operator.evacuate: no other region has a vacant slot; raise `spares` in the scenario")
 end
 
 local function evacuate(cluster, name, left, options)

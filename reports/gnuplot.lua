@@ -11,7 +11,7 @@ local DASHES = { "solid", "(9,4)", "(2,3)", "(10,3,2,3)", "(5,4)", "(14,4)", "(7
 local COLOURS = 8
 
 local START = [[
-# Draws $name.svg from $name.dat: run `gnuplot $name.gp` in this folder.
+# Draws $name.svg from $name.dat: run `gnuplot $name.gp` in this directory.
 set term svg size $width,$height fixed background "white" font "sans-serif,12" noenhanced name "$name"
 set encoding utf8
 set output "$name.svg"

@@ -24,7 +24,7 @@ static struct late_share late_share_of(const struct history *h, uint64_t main_ns
 }
 
 static const char *late_text(struct late_share share) {
-    return text_printf("harrow was late, or nodes waited for a processor, in %zu of %zu windows of 0.1 s", share.late,
+    return text_printf("harrow was late, or nodes waited for a CPU, in %zu of %zu windows of 0.1 s", share.late,
                        share.all);
 }
 

@@ -71,7 +71,8 @@ end
 
 -- The path of a hunt's default scenario means nothing to a reader.
 function text.scenario(path, of_one_run)
-  return path == "harness/hunt/anything.lua" and (of_one_run and "a drawn scenario" or "drawn scenarios") or path
+  return path == "harness/hunt/anything.lua" and (of_one_run and "a generated scenario" or "generated scenarios")
+    or path
 end
 
 function text.capital(sentence) return (sentence:gsub("^%l", string.upper)) end

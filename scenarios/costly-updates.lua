@@ -3,7 +3,7 @@
 local updates = math.floor(param("updates", 0.1) * 1000 + 0.5)
 assert(updates >= 0 and updates <= 1000, "updates is a share, from 0 to 1")
 return {
-  doc = "Three nodes with slow processors, and 25 clients that never pause: the busiest node limits the throughput.",
+  doc = "Three nodes with slow CPUs, and 25 clients that never pause: the busiest node limits the throughput.",
   nodes = 3,
   settle = 30,
   network = { latency = 0.001, jitter = 0 },

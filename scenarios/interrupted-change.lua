@@ -23,7 +23,7 @@ for _, moment in ipairs(moments "change") do
 end
 
 return {
-  doc = "The leader crashes or is cut off in the middle of changes of the members.",
+  doc = "The leader crashes or is cut off in the middle of membership changes.",
   nodes = 3,
   time = 30,
   workload = register { keys = 2, clients = 3, rate = 30 },

@@ -10,7 +10,7 @@ local no_delay = avoids and latency { p99 = 0.2, when = "during" } or check("lat
 end)
 
 return {
-  doc = "A follower behind a slow link, or short of processor time, must not slow the others down.",
+  doc = "A follower behind a slow link, or short of CPU time, must not slow the others down.",
   workload = counter { keys = 2, clients = 10, rate = 150 },
   cluster = { snapshot_entries = 200 },
   nemesis = every {

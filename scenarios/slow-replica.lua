@@ -10,7 +10,7 @@ local kinds = {
 }
 
 return {
-  doc = "One replica has a slow processor, disk or network: how much do the others wait for it?",
+  doc = "One replica has a slow CPU, disk or network: how much do the others wait for it?",
   time = 60,
   workload = register { keys = 8, clients = 60, rate = 150 },
   nemesis = function(cluster)

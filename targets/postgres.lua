@@ -112,7 +112,7 @@ return {
     local bin, server = find_bin(s), bin_of(s) .. "/postgres"
     return { package = "postgresql python3-psycopg2", command = server, version_command = { server, "--version" },
       also_needs = { bin and bin .. "/initdb" or "postgres" }, test_command = { python, "-Bc", "import psycopg2" },
-      hint = "the setting bin names the folder of initdb and postgres, as in --target postgres:bin=FOLDER" }
+      hint = "the setting bin names the directory of initdb and postgres, as in --target postgres:bin=DIR" }
   end,
   settings = common.with_options({
     bin = "default",

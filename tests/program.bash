@@ -55,7 +55,7 @@ expect_same_again() {
 # expect_valid WHAT: of the last run, in real time. If harrow or the nodes were late, the checks that depend on time are
 # unknown, and the case counts as skipped. All other checks must be valid even then.
 expect_valid() {
-    local undecided late='harrow itself was late|nodes waited for a processor'
+    local undecided late='harrow itself was late|nodes waited for a CPU'
     undecided=$(grep -E '^  [a-z_-]+ +unknown ' out.txt || true)
     if [ "$status" -eq 2 ] && [ -n "$undecided" ] && ! grep -Eqv "$late" <<<"$undecided"; then
         skip "$1: the machine stood still"

@@ -99,7 +99,7 @@ static void conclude_valid(struct watches *w) {
     result_left_out(w->out, w->gets_open, "gets", unseen);
     result_left_out(w->out, w->details_open, "states before a change", unseen);
     result_left_out(w->out, w->refusals_open, "refusals of a watch",
-                    "upkeep or the store itself may have compacted the revision");
+                    "maintenance or the store itself may have compacted the revision");
     if (w->events_count == 0 && w->recorded && agree + gets > 0) /* a run must test its watches, but a file need not */
         result_judged(w->out, agree + gets, "reads");
     else

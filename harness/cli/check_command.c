@@ -190,11 +190,11 @@ static int load_input(struct cli *c, struct check_state *k, struct error *e) {
     if (k->wants_own_checks && folder_has(path, RUNDB_RUN_FILE)) return load_run_folder(c, k, e);
     k->name = standard_input || !is_folder(path) ? xstrdup(path) : find_history(path);
     if (!k->name)
-        return error_set(
-            e,
-            "found no history.edn, history.jsonl or history.txt in the folder %s or its latest run; name the history "
-            "file itself",
-            path);
+        return error_set(e,
+                         "found no history.edn, history.jsonl or history.txt in the directory %s or its latest run; "
+                         "name the history "
+                         "file itself",
+                         path);
     if (harrow_history_import_file(k->history, k->name, c->given[OPTION_FORMAT]))
         return error_set(e, "%s", harrow_history_error(k->history));
     return 0;

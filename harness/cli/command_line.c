@@ -306,7 +306,7 @@ uint32_t cli_jobs(const struct cli *c) {
 
 void cli_machine(char *text, size_t size) {
     char *model = platform_cpu();
-    snprintf(text, size, "%s, %ld processors", model, processor_count());
+    snprintf(text, size, "%s, %ld CPUs", model, processor_count());
     free(model);
 }
 

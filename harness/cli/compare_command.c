@@ -51,7 +51,7 @@ static int make_output_folder(const char *path, struct error *e) {
     char *file = xformat("%s/compare.csv", path);
     int failed =
         folder_make_parents(file)
-            ? error_set(e, "cannot create the folder %s: %s; choose another one with --out", path, strerror(errno))
+            ? error_set(e, "cannot create the directory %s: %s; choose another one with --out", path, strerror(errno))
             : result_check_writable(file, e);
     free(file);
     return failed;
@@ -88,7 +88,7 @@ static int prepare_grid(struct grid *s, struct cli *c, struct error *e) {
     if (c->json && c->given[OPTION_CSV])
         return error_set(e, "--json and --csv both write to standard output; use only one of them");
     if (shard_is_part(c->shard) && (c->json || c->given[OPTION_CSV]))
-        return error_set(e, "a shard has only some of the figures; leave out --json and --csv, and merge the shards");
+        return error_set(e, "a shard has only some of the metrics; leave out --json and --csv, and merge the shards");
     if (s->worlds && c->given[OPTION_WORLD] && !c->given[OPTION_HOSTS])
         return error_set(e, "--world and --worlds both choose the world; use only one of them");
     if (grid_prepare(s, e)) return -1;

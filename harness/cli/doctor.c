@@ -217,14 +217,14 @@ static void check_output_folder(struct doctor *d, const char *path) {
     d->broken = access(folder, W_OK | X_OK);
     if (d->broken)
         report_feature(d, "store", "broken", text_printf("cannot write to %s: %s", path, strerror(errno)),
-                       "choose another folder with --out DIR");
+                       "choose another directory with --out DIR");
     else
         report_need(d, "store", text_printf("%s is writable", path), NULL);
     if (statvfs(folder, &fs) == 0) {
         uint64_t free_bytes = (uint64_t)fs.f_bavail * fs.f_frsize;
         bool low = free_bytes < LOW_DISK_SPACE_BYTES;
         report_feature(d, "disk", low ? "low" : "ok", text_printf("%lu MiB free", free_bytes >> 20),
-                       low ? "free some disk space, or choose another folder with --out DIR" : NULL);
+                       low ? "free some disk space, or choose another directory with --out DIR" : NULL);
     }
 }
 

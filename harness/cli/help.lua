@@ -20,7 +20,7 @@ local GROUPS = {
 }
 
 local ARGUMENTS = {
-  RUN = 'RUN is a stored run: its folder, even from another machine, its id or a prefix of that, or "last".\n\n',
+  RUN = 'RUN is a stored run: its directory, even from another machine, its id or a prefix of that, or "last".\n\n',
   SCENARIO = "SCENARIO is a Lua file, or a name that `harrow scenarios` lists.\n\n",
 }
 

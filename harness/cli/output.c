@@ -85,7 +85,7 @@ void print_sets(FILE *out, const struct script_set *sets, size_t count, uint64_t
 }
 
 void print_header(FILE *out, const struct run_options *o) {
-    const char *name = strcmp(o->scenario_name, "harness/hunt/anything.lua") ? o->scenario_name : "drawn scenarios";
+    const char *name = strcmp(o->scenario_name, "harness/hunt/anything.lua") ? o->scenario_name : "generated scenarios";
     fprintf(out, "%s on %s%s%s in the %s world", name, o->target, *o->mutant ? " with mutant " : "", o->mutant,
             o->world);
     print_sets(out, o->sets, o->sets_count, o->time_ns);

@@ -271,7 +271,7 @@ static int read_debug_options(const struct cli *c, struct debug_options *s, cons
     script_free(script);
     if (parse_node(s, node ? node : "auto", nodes, e) || parse_until(given[OPTION_UNTIL], &s->until, e)) return -1;
     if (is_bundled && (given[OPTION_SHELL] || *s->process))
-        return error_set(e, "the nodes of %s have no processes and no folders; use --debug with a node", o->target);
+        return error_set(e, "the nodes of %s have no processes and no directories; use --debug with a node", o->target);
     if (!is_bundled && s->until.kind == AT_LINE)
         return error_set(
             e, "line:N works only for bundled protocols without processes; name the time of that line instead");

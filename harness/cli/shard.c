@@ -119,7 +119,7 @@ static int parse_job(struct cli *job, struct arena *memory, struct merge *m, con
         return error_set(e, "the shards are from harrow %s, but this is harrow %s; merge them with their own build",
                          build, harrow_build);
     if (json_integer_at(m->header, "format") != SHARD_FORMAT)
-        return error_set(e, "the records of the shards have another format; run the shards again in a new folder");
+        return error_set(e, "the records of the shards have another format; run the shards again in a new directory");
     size_t count = json_array_size(words);
     char **argv = xcalloc(count, sizeof *argv);
     for (size_t i = 0; i < count; i++) argv[i] = read_word(json_array_get(words, i), memory);
@@ -128,7 +128,8 @@ static int parse_job(struct cli *job, struct arena *memory, struct merge *m, con
     int failed = !k || !(k->options & OPTION_BIT(OPTION_SHARD)) ||
                  options_parse(job, (int)count - 1, argv + 1, &help_asked, e) || help_asked;
     free(argv);
-    if (failed) return error_set(e, "the command in " SHARD_FILE " is damaged; run the shards again in a new folder");
+    if (failed)
+        return error_set(e, "the command in " SHARD_FILE " is damaged; run the shards again in a new directory");
     option_mask usable = k->options | (k->run == command_hunt ? OPTION_BIT(OPTION_JUNIT) : 0);
     for (int i = 0; i < OPTIONS_COUNT; i++) {
         if (c->given[i] && !(usable & OPTION_BIT(i)))
@@ -148,7 +149,7 @@ static int parse_job(struct cli *job, struct arena *memory, struct merge *m, con
 
 static int check_outputs(const struct cli *c, struct error *e) {
     if (folder_has(cli_rundb_path(c), SHARD_FILE))
-        return error_set(e, "%s is the store of a shard; choose another folder (--out)", cli_rundb_path(c));
+        return error_set(e, "%s is the store of a shard; choose another directory (--out)", cli_rundb_path(c));
     return c->given[OPTION_JUNIT] ? result_check_writable(c->given[OPTION_JUNIT], e) : 0;
 }
 

@@ -19,15 +19,14 @@ static struct rundb *open_folder(char *folder, bool read_only, char real[PATH_MA
     *run = "last";
     if (folder_has(folder, RUNDB_RUN_FILE)) return rundb_open_folder(folder, e);
     if (!realpath(folder, real)) {
-        error_set(e, "cannot open the folder %s: %s", folder, strerror(errno));
+        error_set(e, "cannot open the directory %s: %s", folder, strerror(errno));
     } else if (folder_has(folder, "harrow.db")) {
-        error_set(e, "%s is a store of runs; name the folder of one run in it, which `harrow runs --out %s` lists",
+        error_set(e, "%s is a store of runs; name the directory of one run in it, which `harrow runs --out %s` lists",
                   folder, folder);
     } else if (!folder_has(folder, "../harrow.db")) {
-        error_set(e,
-                  "%s is not the complete folder of a run: it has no " RUNDB_RUN_FILE
-                  ", and there is no harrow.db beside it",
-                  folder);
+        error_set(
+            e, "%s is not a complete run directory: it has no " RUNDB_RUN_FILE ", and there is no harrow.db beside it",
+            folder);
     } else {
         char *slash = strrchr(real, '/');
         *slash = 0;

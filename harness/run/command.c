@@ -81,7 +81,7 @@ int result_check_writable(const char *path, struct error *e) {
     struct stat info;
     bool exists = lstat(path, &info) == 0;
     FILE *out = fopen(path, "a");
-    if (!out) return error_set(e, "cannot write %s: %s; choose a file in an existing folder", path, strerror(errno));
+    if (!out) return error_set(e, "cannot write %s: %s; choose a file in an existing directory", path, strerror(errno));
     fclose(out);
     if (!exists) unlink(path);
     return 0;

@@ -111,7 +111,7 @@ static int check_membership(const struct runner *r, struct error *e) {
     bool changes = certain_needs(r) >> FAULT_MEMBERS & 1;
     if (t->changes_members || (!changes && !r->scenario->world.spares)) return 0;
     return error_set(e, "%s %s, but %s has a fixed membership: %s", r->options->scenario_name,
-                     changes ? "changes the members" : "has spare places", t->name, t->why_fixed);
+                     changes ? "changes the membership" : "has spare slots", t->name, t->why_fixed);
 }
 
 static int check_test_commands(const struct runner *r, struct error *e) {
@@ -169,7 +169,8 @@ static int make_folder(struct runner *r, struct error *e) {
     record_begin(r);
     if (r->record.failure.text[0]) return error_set(e, "%s", r->record.failure.text);
     if (!r->record.info.run)
-        return error_set(e, "the local world needs a run database, whose folder takes the data and logs of its nodes");
+        return error_set(e,
+                         "the local world needs a run database, whose directory takes the data and logs of its nodes");
     if (rundb_run_folder(r->options->rundb, r->record.info.run, path, sizeof path, e)) return -1;
     char *absolute = realpath(path, NULL);
     r->folder = absolute ? absolute : xstrdup(path);

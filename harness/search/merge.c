@@ -63,8 +63,9 @@ static int find_records(struct merge *m, const char *folder, struct error *e) {
         fts_set(tree, f, FTS_SKIP);
     }
     if (tree) fts_close(tree);
-    return error ? error_set(e, "cannot read %s: %s; name the folders that hold the shards", folder, strerror(error))
-                 : 0;
+    return error
+               ? error_set(e, "cannot read %s: %s; name the directories that hold the shards", folder, strerror(error))
+               : 0;
 }
 
 /* Returns a record of the job that has the most records, or NULL. This build wins a tie, and another format loses. */
@@ -135,9 +136,10 @@ int merge_find(struct merge *m, const char *const *folders, size_t count, struct
         if (find_records(m, folders[i], e)) return -1;
     if (!m->count)
         return error_set(e, "found no " SHARD_FILE " in %s%s; hunt, test and compare write it with --shard I/N",
-                         folders[0], count > 1 ? " or the other folders" : "");
+                         folders[0], count > 1 ? " or the other directories" : "");
     const struct record *model = most_common_job(m);
-    if (!model) return error_set(e, "%s is damaged; remove its folder, and run that shard again", m->records[0].path);
+    if (!model)
+        return error_set(e, "%s is damaged; remove its directory, and run that shard again", m->records[0].path);
     m->header = model->header;
     m->shards = (uint64_t)json_integer_at(m->header, "shards");
     m->chosen = xcalloc(m->shards, sizeof *m->chosen);

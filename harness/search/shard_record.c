@@ -10,7 +10,7 @@
 #include "harness/run/fields.h"
 
 #define CUT_MARK " (cut)\n"
-#define RESUME_CURE "remove its folder, or choose another --out"
+#define RESUME_CURE "remove its directory, or choose another --out"
 #define MERGE_CURE "merge with the files that the shards had"
 
 static const struct field report_fields[] = {
@@ -351,7 +351,7 @@ int shard_open(struct shard *s, FILE *out, struct error *e) {
     struct flock lock = {.l_type = F_WRLCK}; /* workers do not inherit it, so it ends with this process */
     int failed;
     if (folder_make_parents(path) || !(s->record = fopen(path, "a+e")))
-        failed = error_set(e, "cannot write %s: %s; choose another folder with --out", path, strerror(errno));
+        failed = error_set(e, "cannot write %s: %s; choose another directory with --out", path, strerror(errno));
     else if (fcntl(fileno(s->record), F_SETLK, &lock) && (errno == EAGAIN || errno == EACCES))
         failed = error_set(e, "shard %lu/%lu is already running in %s", s->number, s->count, s->folder);
     else
@@ -368,7 +368,7 @@ static void handle_damage(struct shard *s, const char *name, uint64_t number, bo
     s->repairs = s->record && !timed;
     if (s->repairs) return;
     char *text = xformat("damaged: %s has lost or unreadable lines; %sstart shard %lu again", name,
-                         timed ? "remove the shard's folder, and " : "", number);
+                         timed ? "remove the shard's directory, and " : "", number);
     fprintf(s->out, "    %s\n", text);
     buffer_printf(&s->gaps, "%s%s", s->gaps.size ? "; " : "", text);
     json_array_append_new(json_object_get(s->summary, "damaged"), json_integer((json_int_t)number));

@@ -37,7 +37,7 @@ int rundb_export(const struct rundb *s, const char *run, struct error *e) {
     char *begin =
         sqlite3_mprintf("PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; ATTACH %Q AS store; BEGIN", s->path);
     struct rundb copy = {.dir = s->dir, .path = fresh};
-    static const char what[] = "copying the run into its folder";
+    static const char what[] = "copying the run into its directory";
     unlink(fresh);
     int failed = sqlite3_open(fresh, &copy.db) || sqlite3_busy_timeout(copy.db, BUSY_TIMEOUT_MS) ||
                          sqlite3_exec(copy.db, begin, NULL, NULL, NULL) || copy_tables(copy.db, run)

@@ -36,18 +36,20 @@ int rundb_fail(const struct rundb *s, struct error *e, const char *action) {
     if ((code & 0xff) == SQLITE_IOERR && system_errno == ENOSPC) code = SQLITE_FULL;
     switch (code & 0xff) {
     case SQLITE_FULL:
-        return error_set(e, "%s: no space left for %s; free some space, or choose another folder (--out)", action,
+        return error_set(e, "%s: no space left for %s; free some space, or choose another directory (--out)", action,
                          path);
     case SQLITE_NOTADB:
         return error_set(
-            e, "%s: %s is not a run database (not an SQLite database); move it away, or choose another folder (--out)",
+            e,
+            "%s: %s is not a run database (not an SQLite database); move it away, or choose another directory (--out)",
             action, path);
     case SQLITE_CORRUPT:
         return error_set(
             e, "%s: %s is damaged (%s); move it away; `sqlite3 %s .recover` prints the data that can be recovered",
             action, path, sqlite_message, path);
     case SQLITE_READONLY:
-        return error_set(e, "%s: no permission to write %s; change the permissions, or choose another folder (--out)",
+        return error_set(e,
+                         "%s: no permission to write %s; change the permissions, or choose another directory (--out)",
                          action, path);
     case SQLITE_BUSY:
         return error_set(e, "%s: another process has locked %s for more than %d s; wait for it or stop it", action,
@@ -55,8 +57,8 @@ int rundb_fail(const struct rundb *s, struct error *e, const char *action) {
     case SQLITE_CANTOPEN:
         if (is_too_long(path))
             return error_set(e, "%s: the path %s is too long; choose a shorter one with --out", action, path);
-        return error_set(e, "%s: cannot open %s: %s; check its permissions, or choose another folder (--out)", action,
-                         path, system_errno ? strerror(system_errno) : sqlite_message);
+        return error_set(e, "%s: cannot open %s: %s; check its permissions, or choose another directory (--out)",
+                         action, path, system_errno ? strerror(system_errno) : sqlite_message);
     case SQLITE_IOERR:
         return error_set(e, "%s: cannot read or write %s: %s", action, path,
                          system_errno ? strerror(system_errno) : sqlite_message);
@@ -98,12 +100,12 @@ static int read_format_version(struct rundb *s, int *version, struct error *e) {
     if (rc != SQLITE_ROW) return rc;
     if (empty && *version == 0) return 0;
     if (application != RUNDB_APPLICATION_ID)
-        return error_set(e, "%s is the database of another program, not a run database; choose another folder (--out)",
-                         s->path);
+        return error_set(
+            e, "%s is the database of another program, not a run database; choose another directory (--out)", s->path);
     if (*version > RUNDB_VERSION)
         return error_set(e,
                          "%s was written by a newer version of harrow (format %d; this version supports up to %d); "
-                         "use the newer version, or choose another folder (--out)",
+                         "use the newer version, or choose another directory (--out)",
                          s->path, *version, RUNDB_VERSION);
     return 0;
 }
@@ -145,7 +147,7 @@ static int make_folders(const char *dir, struct error *e) {
         char separator = *at;
         *at = 0;
         if (mkdir(path, 0777) && errno != EEXIST && errno != EROFS)
-            rc = error_set(e, "cannot create the folder %s: %s; choose another one (--out)", path, strerror(errno));
+            rc = error_set(e, "cannot create the directory %s: %s; choose another one (--out)", path, strerror(errno));
         *at = separator;
         if (!separator) break;
     }
@@ -161,7 +163,7 @@ static int open_for_writing(struct rundb *s, struct error *e) {
     sqlite3_busy_timeout(s->db, BUSY_TIMEOUT_MS);
     if (read_format_version(s, &version, e)) return -1;
     if (sqlite3_db_readonly(s->db, "main"))
-        return error_set(e, "no permission to write %s; change the permissions, or choose another folder (--out)",
+        return error_set(e, "no permission to write %s; change the permissions, or choose another directory (--out)",
                          s->path);
     if (enable_wal(s, e)) return -1;
     if (rundb_sql(s, "PRAGMA synchronous=NORMAL; PRAGMA foreign_keys=ON", opening_action, e)) return -1;

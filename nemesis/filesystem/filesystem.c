@@ -267,7 +267,7 @@ struct filesystem *filesystem_mount(const char *mountpoint, const char *backing,
     if (!error) error = open_trash(f);
     if (!error) error = node_open_root(f);
     if (error) {
-        error_set(e, "%s over %s: %s; both must be folders, the second one writable", mountpoint, backing,
+        error_set(e, "%s over %s: %s; both must be directories, the second one writable", mountpoint, backing,
                   strerror(error));
     } else {
         f->volatile_backing = st.f_type == TMPFS_MAGIC;

@@ -354,7 +354,8 @@ void confinement_await(struct confinement *c, bool exits) {
 
 const char *confinement_exec_failure(const struct confinement *c, const char *program, int error) {
     if (c && !c->view && *program != '/' && error == ENOENT)
-        return "it is not in the folder where it starts, or lacks its interpreter; for a file in your own folder, "
+        return "it is not in the directory where it starts, or lacks its interpreter; for a file in your own "
+               "directory, "
                "give an absolute path";
     if (!c || !c->view) return program_exec_failure(program, error);
     char *path = xformat("/proc/%d/root/%s", c->guard, program);

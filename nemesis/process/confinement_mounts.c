@@ -242,7 +242,7 @@ static int enter_image(int image, int machine, struct setup_result *r) {
     static const char *const replaced[] = {"/etc/hosts", "/etc/hostname", "/etc/resolv.conf"};
     if (mkdir(STAGE "/root", 0755) || bind_descriptor(image, STAGE "/root", r)) return record_failure(r, "the image");
     if (chdir(STAGE "/root") || mount(".", "/", NULL, MS_MOVE, NULL) || chroot("."))
-        return record_failure(r, "the image as the root folder");
+        return record_failure(r, "the image as the root directory");
     if (fchdir(machine)) return record_failure(r, "/");
     for (size_t i = 0; i < sizeof taken_over / sizeof *taken_over; i++) {
         char to[8];

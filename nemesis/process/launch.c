@@ -122,7 +122,7 @@ static int describe_failure(const struct launch *l, struct launch_failure r, str
         return error_set(e, "%s: cannot enter its network namespace: %s; run it inside namespaces, or as root", program,
                          why);
     case STEP_CONFINE: return error_set(e, "%s: cannot confine it: %s; %s", program, why, confinement_advice(r.error));
-    case STEP_DIRECTORY: return error_set(e, "%s: folder %s: %s", program, l->options->directory, why);
+    case STEP_DIRECTORY: return error_set(e, "%s: directory %s: %s", program, l->options->directory, why);
     case STEP_OUTPUT: return error_set(e, "%s: cannot set up its file descriptors: %s", program, why);
     case STEP_SYNCS:
         return error_set(

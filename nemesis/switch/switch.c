@@ -245,7 +245,7 @@ static int start_switch(struct net_switch *s, struct error *e) {
     for (uint8_t i = 0; i < s->options.endpoints; i++)
         if (!is_remote(s, i) && port_open(s, i, e)) return -1;
     if (log && !(s->log = fopen(log, "we")))
-        return error_set(e, "%s: %s; the log of the switch needs a writable folder", log, strerror(errno));
+        return error_set(e, "%s: %s; the log of the switch needs a writable directory", log, strerror(errno));
     if (capture_open(s, e)) return -1;
     int status = thread_start(&s->thread, run_switch_thread, s);
     if (status) return error_set(e, "cannot start the thread of the switch: %s", strerror(status));

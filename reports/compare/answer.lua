@@ -122,8 +122,8 @@ function answer.of(c)
   local conditions = figure.conditions(c)
   local a = { conditions = conditions, topics = rank_topics(c, conditions), claims = {}, method = {} }
   if list.find(c.targets, function(t) return t.verdicts.valid < c.seeds_count end) then
-    a.notes = { c.interrupted and "The comparison was interrupted, so its figures are incomplete."
-      or "Some runs are not valid, so their figures are not comparable." }
+    a.notes = { c.interrupted and "The comparison was interrupted, so its metrics are incomplete."
+      or "Some runs are not valid, so their metrics are not comparable." }
   elseif c.agreement then
     a.notes = list.present(list.flat { describe_agreement(c),
       { conditions.too_few_clients and describe_too_few_clients(c) },

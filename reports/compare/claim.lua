@@ -7,7 +7,7 @@ local text = require "reports.text"
 local UNEXPLAINED = 0.5 -- the share of a difference by which the sum of its parts may miss it
 local SECOND_CAUSE_SHARE = 0.25 -- of a difference; a smaller second part is not named
 local QUEUE, UNSENT = 3, 5 -- places in the parts of a run
-local PLACES = { "on the network", "waiting for disks", "queued for a processor or a round",
+local PLACES = { "on the network", "waiting for disks", "queued for a CPU or a round",
   "waiting for a leader or a retry" }
 
 local claim = {}
@@ -136,7 +136,7 @@ function claim.make(row, r, best)
   caveat(unclear[1] and ("The difference from %s (%s) may be noise.")
     :format(figure.names(unclear), figure.medians(unclear, row)))
   caveat(figure.text(figure.of(r.first, row)):find "%+"
-    and ("But the figure of %s is only a lower bound, since some operations got no answer."):format(r.first.name))
+    and ("But the value of %s is only a lower bound, since some operations got no answer."):format(r.first.name))
   if row.metric:find "latency" then
     cause(explain_latency(row, next.first, r.first))
     cause(worst[1] and explain_latency(row, figure.rank(worst, row).first, r.first))

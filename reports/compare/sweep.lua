@@ -9,7 +9,8 @@ local LEADING_MAX = 3
 local KEY_METRICS = { "throughput", "latency_p50", "latency_p99", "failover_median", "messages_per_op" }
 local NAMES = { -- of the figures that may lead
   failover_median = "failover", latency_p50 = "the median latency", latency_p99 = "the p99", throughput = "throughput",
-  availability = "availability", fast_path = "the share of the fast path", unanswered = "the share without an answer",
+  availability = "availability", fast_path = "the fraction on the fast path",
+  unanswered = "the fraction without an answer",
   messages_per_op = "the number of messages", syncs_per_op = "the number of disk syncs",
 }
 local PARTS = { time_network = "on the network", time_disk = "waiting for disks", time_queue = "in queues",
@@ -106,7 +107,7 @@ end
 -- The headline names a winner only if it wins at every value.
 local function answer_by_change(s)
   local first = sweep.leading(s)[1]
-  if not first then return ("No main figure changes clearly with %s"):format(s.sweep[1]) end
+  if not first then return ("No main metric changes clearly with %s"):format(s.sweep[1]) end
   local row, change = first.row, first.change
   local name = NAMES[row.metric] .. (row.operation and " of " .. row.operation .. "s" or "")
   local panel = change.panel.key ~= "" and " at " .. change.panel.key or ""
@@ -128,7 +129,7 @@ local function rate_text(per_second)
 end
 
 local function knee_text(curve)
-  local said = curve.highest_throughput == 0 and "no figures"
+  local said = curve.highest_throughput == 0 and "no metrics"
     or curve.throughput == 0 and "overloaded at every value; peak %s ops/s"
     or curve.has_knee and ("knee at %s ops/s with a p50 of %s ms; peak %%s ops/s")
       :format(rate_text(curve.throughput), text.figure(curve.latency_p50))

@@ -35,13 +35,13 @@ local function judge(study, question, e)
   e.title = e.row and e.row.unit ~= "1/op" and e.label .. ", " .. e.row.unit or e.label
   local r = e.row and figure.is_apt(figure.conditions(c), e.row) and figure.rank(e.protocols, e.row)
   if not c.all_valid then
-    e.why = "some runs are not valid, so the figures are not comparable."
+    e.why = "some runs are not valid, so the metrics are not comparable."
   elseif figure.conditions(c).too_few_clients then
     e.why = "there are too few clients to name a winner."
   elseif not e.need then
     e.why = nil -- the figure is only shown
   elseif not r then
-    e.why = "these runs cannot tell the protocols apart by this figure."
+    e.why = "these runs cannot tell the protocols apart by this metric."
   elseif c.seeds_count < figure.RUNS_MIN then
     e.why = ("it takes at least %d seeds to tell a difference from noise."):format(figure.RUNS_MIN)
   elseif not r.worse[1] then
@@ -116,7 +116,7 @@ local function headline_of(evidence)
   wins = list.sorted(wins, function(group) return -#group end)
   local leaders = list.pluck(list.filter(wins, function(group) return #group == #wins[1] end), "key")
   local count = ("%s %s among the best at %d of the %s that tell the protocols apart.")
-    :format(text.list(leaders), leaders[2] and "are" or "is", #wins[1], text.plural(#decided, "figure"))
+    :format(text.list(leaders), leaders[2] and "are" or "is", #wins[1], text.plural(#decided, "metric"))
   if #wins[1] == #decided then return text.list(leaders) .. " cannot be beaten in these runs", count end
   return "No protocol is best at everything", count
 end
@@ -136,7 +136,7 @@ end
 function tradeoffs.brief(study)
   local evidence = all_evidence(study)
   local lines = list.map(advice(evidence), function(a)
-    local sentence = a.wins[1] and "Choose %s if you need %s." or "No figure favours %s."
+    local sentence = a.wins[1] and "Choose %s if you need %s." or "No metric favours %s."
     local choose = sentence:format(text.list(a.names), a.choose)
     return text.wrap(choose .. (a.avoid ~= "" and (" Not if you need %s."):format(a.avoid) or ""))
   end)

@@ -21,10 +21,10 @@ local QUANTILE_TICKS = { { 0.30103, "p50" }, { 1, "p90" }, { 2, "p99" }, { 3, "p
 local LINK_TITLES = { over_rate = "over rate", damaged = "bad checksum" }
 
 local ON_TIME = [[No. harrow issued all operations and forwarded all frames on time, the kernel dropped none, and no
-node waited long for a processor. Any delay in this run was caused by the system under test.]]
-local LATE = [[A window counts if harrow was late, or if a node waited for a processor. harrow does not count this time
+node waited long for a CPU. Any delay in this run was caused by the system under test.]]
+local LATE = [[A window counts if harrow was late, or if a node waited for a CPU. harrow does not count this time
 against the system: if a check exceeds its time limit only because of it, the verdict is unknown instead of invalid.]]
-local LINK_FILES = [[The folder of this page also contains switch.jsonl (every change of a link, with its time), and for
+local LINK_FILES = [[The run directory also contains switch.jsonl (every change of a link, with its time), and for
 each node its log ($n/log) and its disk ($n/disk). With --pcap, it contains $n.pcap and so on, for tcpdump and
 Wireshark; with --record, $n/recording-1, for harrow replay --node.]]
 

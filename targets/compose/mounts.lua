@@ -19,7 +19,7 @@ local function bind_mount(service, key, given, may_create)
   elseif core.file_type(source) then
     return { type = "bind", source = source, target = given.target, read_only = given.read_only }
   elseif may_create then -- Docker would create the folder, but harrow changes none of the user's files
-    findings.note("%s does not exist, so %s gets an empty folder", source, service.name)
+    findings.note("%s does not exist, so %s gets an empty directory", source, service.name)
     return { type = "volume", target = given.target }
   else
     findings.refuse(service.place, key, "%s does not exist", source)

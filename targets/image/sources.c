@@ -155,7 +155,7 @@ static enum lookup provide_entry(const struct source *s, uint64_t key, struct er
     char *cache = cache_path(IMAGES_FOLDER, NULL), *entry = path_in_cache(IMAGES_FOLDER, key);
     int lock = -1, failed = 0;
     if (!is_folder(entry) && (folder_make_parents(entry) || (lock = open(cache, O_RDONLY | O_CLOEXEC)) < 0))
-        failed = error_set(e, "cannot use %s: %s; XDG_CACHE_HOME can name another folder", cache, strerror(errno));
+        failed = error_set(e, "cannot use %s: %s; XDG_CACHE_HOME can name another directory", cache, strerror(errno));
     if (lock >= 0) flock(lock, LOCK_EX);
     if (!failed && !is_folder(entry)) failed = make_entry(s, cache, entry, e);
     if (lock >= 0) close(lock);
@@ -171,7 +171,7 @@ static int hash_source(const char *source, uint64_t *hash, struct error *e) {
     free(path);
     if (!error) return 0;
     if (error == EINVAL) return error_set(e, "it is empty, or no regular file");
-    if (error == ENOENT && *index) return error_set(e, "the folder has no index.json, so it is no image");
+    if (error == ENOENT && *index) return error_set(e, "the directory has no index.json, so it is no image");
     if (error == ENOENT) return error_set(e, "there is no such file");
     return *index ? error_set(e, "its file %s: %s", index + 1, strerror(error)) : error_set(e, "%s", strerror(error));
 }

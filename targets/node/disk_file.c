@@ -225,26 +225,27 @@ int disk_file_open(struct disk_file *d, const char *path, uv_loop_t *loop,
     *d = (struct disk_file){.base = {&operations}, .loop = loop, .lock = -1, .on_synced = on_synced, .ctx = ctx};
     if (mkdir(path, 0755) && errno != EEXIST) {
         d->folder = -1;
-        return error_set(e, "data folder %s: %s", path, strerror(errno));
+        return error_set(e, "data directory %s: %s", path, strerror(errno));
     }
     d->folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (d->folder < 0) return error_set(e, "data folder %s: %s", path, strerror(errno));
+    if (d->folder < 0) return error_set(e, "data directory %s: %s", path, strerror(errno));
 
     /* The lock follows the sync, so this also covers a folder that the user or an interrupted start has made. */
     int error = faccessat(d->folder, LOCK_NAME, F_OK, 0) ? sync_parent(d->folder) : 0;
     if (error) {
         disk_file_close(d);
-        return error_set(e, "data folder %s: cannot sync its parent: %s", path, strerror(error));
+        return error_set(e, "data directory %s: cannot sync its parent: %s", path, strerror(error));
     }
 
     d->lock = openat(d->folder, LOCK_NAME, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     d->has_member = d->lock < 0 && errno == EISDIR;
     if (d->lock < 0 && !d->has_member) {
-        error_set(e, "data folder %s: file %s: %s", path, LOCK_NAME, strerror(errno));
+        error_set(e, "data directory %s: file %s: %s", path, LOCK_NAME, strerror(errno));
     } else if ((d->lock >= 0 && flock(d->lock, LOCK_EX | LOCK_NB)) || flock(d->folder, LOCK_EX | LOCK_NB)) {
-        error_set(
-            e, "data folder %s is used by another process; stop that process, or choose another folder for this node",
-            path);
+        error_set(e,
+                  "data directory %s is used by another process; stop that process, or choose another directory for "
+                  "this node",
+                  path);
     } else {
         d->path = xstrdup(path);
         return 0;

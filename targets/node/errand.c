@@ -61,7 +61,7 @@ static bool plan_addition(struct errand *e) {
         conclude(e, ERRAND_REFUSED, "the new node must have the same --cluster and --protocol as the other nodes");
     else if (added->has_joined && !is_member)
         conclude(e, ERRAND_REFUSED,
-                 "that node was removed, or belongs to another cluster; start it with --listen and an empty folder");
+                 "that node was removed, or belongs to another cluster; start it with --listen and an empty directory");
     e->change.id[e->place] = added->id;
     if (e->as_learner && !(is_member && m->voters & bit))
         e->change.learners = bit;

@@ -196,7 +196,7 @@ static void serve(struct http_connection *c, const struct http_request *r) {
     if (strcmp(r->method, changes ? "POST" : "GET") != 0)
         answer_text(c, "405 Method Not Allowed", changes ? "only POST is supported" : "only GET is supported");
     else if (changes && r->from_web_page) /* Any page in a user's browser can send requests to loopback. */
-        answer_text(c, "403 Forbidden", "a web page may not change the members");
+        answer_text(c, "403 Forbidden", "a web page may not change the membership");
     else if (changes)
         start_change(c, r->body, joins ? ERRAND_ADD : ERRAND_REMOVE);
     else if (strcmp(r->path, "/metrics") == 0)

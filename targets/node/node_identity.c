@@ -13,7 +13,7 @@ int identity_save(struct node *n, struct error *e) {
     wire_append(&frame, WIRE_MEMBERS, &(struct bytes){payload, wire_members_encode(&n->known, payload)}, 1);
     int error = disk_file_save_member(&n->disk, bytes_of(frame.data, frame.size));
     buffer_free(&frame);
-    if (error) return error_set(e, "data folder %s: file %s: %s", n->o->data, DISK_MEMBER_NAME, strerror(-error));
+    if (error) return error_set(e, "data directory %s: file %s: %s", n->o->data, DISK_MEMBER_NAME, strerror(-error));
     n->changed = true;
     return 0;
 }
@@ -27,10 +27,11 @@ static struct member_id identity_from_options(const struct node_options *o, uint
 static int create(struct node *n, struct error *e) {
     uint32_t *incarnation = &n->known.id.incarnation;
     if (!n->o->incarnation && n->disk.base.ops->list(&n->disk.base, NULL, 0) != 0)
-        return error_set(e,
-                         "data folder %s is not empty; start a node that founded the cluster with --peers as before, "
-                         "or give a new node an empty folder",
-                         n->o->data);
+        return error_set(
+            e,
+            "data directory %s is not empty; start a node that founded the cluster with --peers as before, "
+            "or give a new node an empty directory",
+            n->o->data);
     for (*incarnation = n->o->incarnation; *incarnation == 0;)
         if (getrandom(incarnation, sizeof *incarnation, 0) < 0) return error_set(e, "getrandom: %s", strerror(errno));
     return identity_save(n, e);
@@ -38,21 +39,21 @@ static int create(struct node *n, struct error *e) {
 
 static int adopt(struct node *n, const struct wire_members *saved, struct error *e) {
     const struct wire_members *own = &n->known;
-    const char *data = n->o->data, *advice = "start the node as before, or give a new node an empty folder";
+    const char *data = n->o->data, *advice = "start the node as before, or give a new node an empty directory";
     struct sockaddr_in peer = member_peer_address(&saved->id);
     struct member_id id = own->id;
     char at[ADDRESS_TEXT_MAX];
     id.incarnation = saved->id.incarnation;
     if (saved->from != own->from)
-        return error_set(e, "data folder %s belongs to the node with --id %u; %s", data, saved->from + 1u, advice);
+        return error_set(e, "data directory %s belongs to the node with --id %u; %s", data, saved->from + 1u, advice);
     if (saved->cluster != own->cluster || strcmp(saved->protocol, own->protocol) != 0)
-        return error_set(e, "data folder %s belongs to a cluster with another --cluster or --protocol; %s", data,
+        return error_set(e, "data directory %s belongs to a cluster with another --cluster or --protocol; %s", data,
                          advice);
     if (!id.incarnation && !n->o->nodes)
-        return error_set(e, "data folder %s belongs to a node that founded the cluster, with --peers; %s", data,
+        return error_set(e, "data directory %s belongs to a node that founded the cluster, with --peers; %s", data,
                          advice);
     if (id.incarnation && memcmp(&id, &saved->id, sizeof id) != 0)
-        return error_set(e, "data folder %s belongs to the node that listens on %s, and on port %u for clients; %s",
+        return error_set(e, "data directory %s belongs to the node that listens on %s, and on port %u for clients; %s",
                          data, address_text(&peer, at), saved->id.client_port, advice);
     n->known = *saved;
     n->known.id = id;
@@ -81,7 +82,7 @@ int identity_open(struct node *n, struct error *e) {
         if (create(n, e)) return -1;
     } else if (size <= 0 || wire_parse(bytes_of(frame, (size_t)size), &type, &payload, NULL) != size ||
                !wire_members_decode(payload, &saved)) {
-        error_set(e, "data folder %s: file %s: %s", o->data, DISK_MEMBER_NAME,
+        error_set(e, "data directory %s: file %s: %s", o->data, DISK_MEMBER_NAME,
                   size < 0 ? strerror(-size) : "it is damaged");
         return identity_advise_replacement(n, e);
     } else if (adopt(n, &saved, e)) {

@@ -159,7 +159,7 @@ static void trace_input(struct replay *r, const struct record *input) {
         print_trace(r, "input %llu: leadership to n%u", n, input->node == NODE_NONE ? 0u : input->node + 1u);
         break;
     case RECORD_CHANGE:
-        print_trace(r, "input %llu: request %llu to change the members", n, (unsigned long long)input->number);
+        print_trace(r, "input %llu: request %llu to change the membership", n, (unsigned long long)input->number);
         break;
     case RECORD_TURN: print_trace(r, "input %llu: the turn ends", n); break;
     default: break;

@@ -160,7 +160,7 @@ static void make_paths_relative(const struct schema_reader *r, const struct resu
         struct third_party_text *f = &result->files[i];
         if (strncmp(f->name, folder, size) == 0 && f->name[size] == '/') f->name += size + 1;
         if (*f->name == '/' || !*f->name || strstr(f->name, ".."))
-            schema_fail(r, "files", "files: '%s' is not below the node's folder %s", f->name, folder);
+            schema_fail(r, "files", "files: '%s' is not below the node's directory %s", f->name, folder);
     }
 }
 

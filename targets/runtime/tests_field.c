@@ -94,7 +94,7 @@ void tests_field_read(const struct schema_reader *r, void *field) {
         schema_read_value(r, &(struct schema_field){NULL, FOLDER}, out);
     } else if (!lua_istable(r->L, -1)) {
         schema_fail(r, r->field,
-                    "tests must be a folder, such as \"./tests\", or commands, such as { { \"pytest\" } }");
+                    "tests must be a directory, such as \"./tests\", or commands, such as { { \"pytest\" } }");
     } else if (first_item_type(r->L) == LUA_TSTRING) {
         out->commands = arena_copy(r->memory, &(struct listed_test){0}, sizeof *out->commands);
         out->commands_count = 1;

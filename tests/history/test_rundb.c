@@ -527,7 +527,7 @@ static void a_folder_that_may_only_be_read_can_be_read(void **state) {
 static void a_folder_that_cannot_be_made_is_named(void **state) {
     struct error e = {0};
     assert_null(rundb_open("/proc/nowhere/store", false, &e));
-    assert_non_null(strstr(e.text, "cannot create the folder /proc/nowhere"));
+    assert_non_null(strstr(e.text, "cannot create the directory /proc/nowhere"));
     assert_null(rundb_open("/nonexistent/store", true, &e));
     assert_string_equal(e.text, "no runs are stored in /nonexistent/store: there is no /nonexistent/store/harrow.db");
 }

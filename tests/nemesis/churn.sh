@@ -91,9 +91,9 @@ run run s.lua --seed 1
 expect_says "the summary counts the changes" "$out" 'members +valid +2 changes: 2 done; .* n5 n6 n7$'
 expect_says "the report shows the members" "$(grep '"members":' store/*/report.html)" '"voter"\}\],"name":"n6"'
 
-refused "no vacant place" 'cluster:add: no place is vacant; raise .spares.' 'spares = 0,' \
+refused "no vacant place" 'cluster:add: no slot is vacant; raise .spares.' 'spares = 0,' \
     'function(cluster) cluster:add() end'
-refused "a size without places" 'cluster:resize: .*only 7 places; raise .spares. by 2' '' \
+refused "a size without places" 'cluster:resize: .*only 7 slots; raise .spares. by 2' '' \
     'function(cluster) cluster:resize(9) end'
 refused "the last voter" 'cluster:remove: no voter would be left' '' 'function(cluster) cluster:remove("all") end'
 refused "no node to remove" 'cluster:remove: say which node' '' 'function(cluster) cluster:remove() end'
@@ -104,5 +104,5 @@ refused "an unknown kind of change" 'churn: changes must be a list of some of: a
 refused "limits in the wrong order" 'churn: size must be the smallest and the largest' '' 'churn { size = { 5, 3 } }'
 refused "churn as a fault" 'churn \{\} is a nemesis, not a fault' '' 'swarm { faults = { churn {} } }'
 scenario 'spares = 0,' 'churn {}'
-expect_refused "churn without room" 'churn: no place is vacant, and no node may leave' run s.lua --no-report
+expect_refused "churn without room" 'churn: no slot is vacant, and no node may leave' run s.lua --no-report
 finish

@@ -60,6 +60,6 @@ try 'c:during(process.kill(1), math.huge)'
 expect_run "an endless duration names during" 254 's.lua:2: during: .*cluster:start'
 for range in '1, math.huge' '2, 1'; do
     try "c:start(disk.stall(1, { by = { $range } }))"
-    expect_run "the range $range names its fault" 254 's.lua:2: .*stall.*cannot draw'
+    expect_run "the range $range names its fault" 254 's.lua:2: .*stall.*cannot choose'
 done
 finish

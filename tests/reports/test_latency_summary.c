@@ -65,9 +65,9 @@ static void much_lateness_makes_the_figures_worthless(void **state) {
     struct history *h = calm_until(10000);
     mark_late(h, 10);
     expect_first(h, "x: x on x");
-    expect_says(h, "may be too high: harrow was late, or nodes waited for a processor, in 10 of 100 windows");
+    expect_says(h, "may be too high: harrow was late, or nodes waited for a CPU, in 10 of 100 windows");
     mark_late(h, 11);
-    expect_first(h, "The latencies of x are worthless: harrow was late, or nodes waited for a processor, in 11 of 100");
+    expect_first(h, "The latencies of x are worthless: harrow was late, or nodes waited for a CPU, in 11 of 100");
     history_free(h);
 }
 

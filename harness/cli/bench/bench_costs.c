@@ -181,7 +181,7 @@ static void print_costs(const struct cli *c, const struct node_cost *all, const 
     FILE *out = cli_out(c);
     json_t *figures = json_object();
     double error_s = 0, total_s = 0;
-    fprintf(out, "processor time of each node, in ms: measured / according to the costs\n");
+    fprintf(out, "CPU time of each node, in ms: measured / according to the costs\n");
     for (const struct load *l = loads; l < loads + LOADS; l++) {
         fprintf(out, "%s %4u bytes %3u clients", l->mix == KV_LOAD_PUT ? "put" : "get", l->value_bytes, l->clients);
         for (size_t i = 0; i < NODES; i++, all++) {

@@ -126,7 +126,7 @@ static int measure_round_trips(struct test_network *bridge, struct test_network 
             if (sched_setaffinity(0, sizeof *pins, &pins[0]) ||
                 pthread_setaffinity_np(bridge->echo_thread, sizeof *server_fd, server_fd) ||
                 pthread_setaffinity_np(switched->echo_thread, sizeof *server_fd, server_fd))
-                failed = error_set(e, "cannot pin a thread to a processor");
+                failed = error_set(e, "cannot pin a thread to a CPU");
             if (!failed) failed = measure_pings(bridge, p, e) || measure_pings(switched, p, e) ? -1 : 0;
         }
     }
@@ -237,7 +237,7 @@ static int measure_networks(struct test_network *bridge, struct test_network *sw
     if (measure_round_trips(bridge, switched, &two, e) || measure_flood(switched, s, &f, e) ||
         measure_delay(switched, s, &late, e))
         return -1;
-    json_object_set_new(figures, "placement", json_string("ends pinned to one processor, switch free"));
+    json_object_set_new(figures, "placement", json_string("ends pinned to one CPU, switch free"));
     add_rtt_figures(figures, bridge, switched, ONE_PROCESSOR, "");
     if (two) add_rtt_figures(figures, bridge, switched, TWO_PROCESSORS, "two_processors_");
     set_figure(figures, "", "frames_per_s", (double)f.received / f.seconds);
@@ -276,7 +276,7 @@ int bench_switch(struct cli *c) {
     json_t *value;
     FILE *out = cli_out(c);
     fprintf(out, "Two endpoints, connected by a kernel bridge or by harrow's switch.\n"
-                 "round trips: one byte over TCP; both endpoints run on one processor (two_processors: on one each)\n"
+                 "round trips: one byte over TCP; both endpoints run on one CPU (two_processors: on one each)\n"
                  "flood: UDP frames of 64 bytes, sent as fast as possible to a receiver that polls every millisecond\n"
                  "delay: frames that the switch delays by 2 ms\n");
     json_object_foreach(figures, key, value) {

@@ -128,8 +128,8 @@ elseif step == "members" then
     local new = { cluster.size + 1 }
     sleep(1)
     local _ = change("a node joins", { add = new }) and change("it leaves", { remove = new })
-      and (not learners or change("a learner joins in its place", { learners = new }))
-      and change("its place gets a voter again", { add = new })
+      and (not learners or change("a learner joins in its slot", { learners = new }))
+      and change("its slot gets a voter again", { add = new })
   end
 end
 

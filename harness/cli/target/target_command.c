@@ -67,7 +67,7 @@ static const struct step idle_restart = {
     "A node starts again with the files that it has written, so its command must also work with them."};
 static const struct step restart = {
     "restart", NULL, "a killed node is ready again, and no write is lost",
-    "`node` is called again with the old folder, so its command must also work there. Keep all data in\n"
+    "`node` is called again with the old directory, so its command must also work there. Keep all data in\n"
     "node.folder. A write without an answer must return info. If all that holds, the system may have a bug."};
 static const struct step leader = {
     "leader", NULL, "harrow finds the leader",
@@ -266,7 +266,7 @@ static void try_all_steps(struct trial *t) {
     try_step(t, &leader, leader.name, leads ? NULL : "without `leader` or `status`, no fault can aim at the leader");
     if (!t->target->services.count)
         try_step(t, &members, members.name,
-                 t->target->changes_members ? NULL : "without `list_members`, no scenario can change the members");
+                 t->target->changes_members ? NULL : "without `list_members`, no scenario can change the membership");
     if (!has_stopped(t)) report_rules(t);
 }
 

@@ -44,7 +44,7 @@ static void print_arguments(FILE *out, const struct container_image *image) {
         fputc('\n', out);
     }
     print_list(out, "      -- `args` follow the image's entry point, ", image->entrypoint, "");
-    print_list(out, "      args = ", image->command, ", -- EDIT: add its address, peers and folder");
+    print_list(out, "      args = ", image->command, ", -- EDIT: add its address, peers and directory");
 }
 
 static bool begins_with(const char *line, const char *text) {

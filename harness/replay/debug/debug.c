@@ -117,7 +117,8 @@ static void stop_cluster(struct session *s, uint8_t node, const char *why) {
     if (s->until.node == NODE_NONE) s->until.node = node;
     printf("stopped  at %.6f s%s\n", (double)world_now_ns(s->stops.host->user.world) / 1e9, why);
     if (s->how->action == DEBUG_WITH_SHELL)
-        printf("shell    the nodes' disks are the folders n1, n2 and so on; `exit` ends the replay and deletes them\n");
+        printf("shell    the nodes' disks are the directories n1, n2 and so on; `exit` ends the replay and deletes "
+               "them\n");
     end_run(s, s->how->action == DEBUG_WITH_SHELL ? shell_run(SIMULATED_FOLDER) : hand_over_process(s));
 }
 

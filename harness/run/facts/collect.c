@@ -18,8 +18,7 @@ struct lateness find_late_windows(const struct runner *r) {
         ARRAY_ROOM(l.start_ns, l.count, capacity);
         l.start_ns[l.count++] = s->time_ns;
     }
-    if (starved)
-        l.cause = late ? "harrow itself was late or nodes waited for a processor" : "nodes waited for a processor";
+    if (starved) l.cause = late ? "harrow itself was late or nodes waited for a CPU" : "nodes waited for a CPU";
     if (l.count) qsort(l.start_ns, l.count, sizeof *l.start_ns, order_u64);
     size_t kept = 0; /* a window is recorded again when its delay grows */
     for (size_t i = 0; i < l.count; i++)

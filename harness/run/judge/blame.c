@@ -118,7 +118,7 @@ static void blame_slowness(const struct facts *f, struct check_list *c) {
         if (busy_ns[node] > busy_ns[busiest]) busiest = node;
     if (busy_ns[busiest] > f->setup.after_main_ns / 2)
         BLAME_SETTING(c, 0,
-                      "the processor of %s was still busy after the main phase; use lower costs, longer timeouts or a "
+                      "the CPU of %s was still busy after the main phase; use lower costs, longer timeouts or a "
                       "longer settle",
                       node_name(busiest).text);
     else if (s->bandwidth && (double)s->bandwidth * ns_to_seconds(s->heartbeat_ns) < (double)s->message_bytes)

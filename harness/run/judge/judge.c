@@ -63,7 +63,7 @@ static struct check_result lateness_check(const struct machine_facts *m) {
         detail_append(&out, " in %lu window%s of 0.1 s, by up to %.0f ms", m->late_windows, plural(m->late_windows),
                       (double)m->late_worst_ns / 1e6);
     if (m->starved_windows)
-        detail_append(&out, "; this machine was overloaded, and nodes waited for a processor in %lu window%s of 0.1 s",
+        detail_append(&out, "; this machine was overloaded, and nodes waited for a CPU in %lu window%s of 0.1 s",
                       m->starved_windows, plural(m->starved_windows));
     return out;
 }

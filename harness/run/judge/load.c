@@ -96,7 +96,7 @@ static void describe_unserved(const struct facts *f, const struct load_counts *c
 
 static void note_overload(const struct facts *f, struct check_result *out) {
     if (f->load.busy_ns && f->load.elapsed_ns)
-        detail_append(out, "; %s had the busiest processor, at %.0f %%", node_name(f->load.busiest_node).text,
+        detail_append(out, "; %s had the busiest CPU, at %.0f %%", node_name(f->load.busiest_node).text,
                       100.0 * (double)f->load.busy_ns / (double)f->load.elapsed_ns);
     uint64_t unsent = latency_unsent(f->history, f->end_ns);
     if (unsent) detail_append(out, "; the clients were too busy to start %lu more", unsent);

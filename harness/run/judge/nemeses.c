@@ -303,7 +303,7 @@ struct check_result faults_check(const struct facts *f) {
 
     describe_effects(&j, kinds);
     for (enum fault_test test = BY_INVARIANTS; test < FAULT_TESTS; test++) name_faults(&j, test);
-    result_left_out(&j.out, idle_nemeses, "schedules of faults", "drawn, but without an effect in this run");
+    result_left_out(&j.out, idle_nemeses, "schedules of faults", "generated, but without an effect in this run");
     result_left_out(&j.out, f->nemeses.log.parts_waiting, "parts of a staggered fault",
                     "never begun, because the time for faults was over");
     name_unused_faults(&j);

@@ -37,7 +37,7 @@ end
 --| @example anything { faults = { "kill", "cut" } }
 local function anything(written)
   if type(written) == "table" and getmetatable(written) then core.fail(MISPLACED) end -- it was called as a nemesis
-  if options then core.fail("anything {} can be used only once; it draws several nemeses") end
+  if options then core.fail("anything {} can be used only once; it generates several nemeses") end
   core.uses_anything()
   options = args.options_of("anything", written, { faults = args.none, services = args.none, outlast = args.none },
     'anything { faults = { "kill", "cut" } }')

@@ -116,7 +116,7 @@ end
 local function exposed_services(d)
   local is_keyword, by_name, names = core.import("nemesis/cluster.lua").is_keyword, {}, {}
   local exposed = where(d.stated.services, function(service) return not (service.once or service.spared) end)
-  if #exposed == 0 then error("no fault can be drawn: each service has `once = true` or `faults = false`", 0) end
+  if #exposed == 0 then error("no fault can be generated: each service has `once = true` or `faults = false`", 0) end
   for _, service in ipairs(d.stated.services) do
     by_name[service.name] = service
     service.selector = (is_keyword(service.name) and "{ service = %q }" or "%q"):format(service.name)

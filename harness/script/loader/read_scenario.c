@@ -125,7 +125,7 @@ static void read_spares(struct fields *f, struct world_config *w) {
     bool can_change = !s->load.options->supports || s->load.options->supports(s->load.options->target, "membership");
     if (can_change && s->scenario.needs >> FAULT_MEMBERS & 1) w->spares = room < SPARES_DEFAULT ? room : SPARES_DEFAULT;
     if (fields_count(f, "spares", 0, MEMBERS_MAX - 1, &w->spares) && w->spares > room)
-        fields_fail(f, "spares", "spares: there are %d places, so %u nodes leave room for at most %u spares",
+        fields_fail(f, "spares", "spares: there are %d slots, so %u nodes leave room for at most %u spares",
                     MEMBERS_MAX, w->nodes, room);
     w->nodes += w->spares;
 }

@@ -468,7 +468,7 @@ static int core_change(lua_State *L) {
     enum change_outcome outcome = OUTCOME_REFUSED;
     const char *reason = "--without skips it";
     bool known = c->membership && membership_outcome(c->membership, (uint32_t)fault, &outcome, &reason);
-    if (!known && !c->skips_changes) script_fail(L, "this fault is not a change of the members");
+    if (!known && !c->skips_changes) script_fail(L, "this fault is not a membership change");
     if (outcome == OUTCOME_PENDING) return 0;
     lua_pushstring(L, change_outcome_names[outcome]);
     lua_pushstring(L, reason);

@@ -81,7 +81,7 @@ static int core_changes_members(lua_State *L) {
     s->nemeses.asked |= NEEDS_MEMBERS;
     if (!t || t->changes_members || !s->cluster || s->cluster->skips_changes) return 0;
     s->nemeses.refused = NEEDS_MEMBERS;
-    script_fail(L, "this nemesis changes the members, but %s has a fixed membership: %s", t->name, t->why_fixed);
+    script_fail(L, "this nemesis changes the membership, but %s has a fixed membership: %s", t->name, t->why_fixed);
 }
 
 const luaL_Reg needs_core[] = {

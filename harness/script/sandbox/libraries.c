@@ -275,7 +275,7 @@ static int refuse_randomseed(lua_State *L) {
 
 /* Raises an error in place of a math function whose result depends on the processor. Upvalue 1 is its name. */
 static int refuse_inexact_function(lua_State *L) {
-    script_fail(L, "math.%s cannot be used in a scenario: its result differs between processors",
+    script_fail(L, "math.%s cannot be used in a scenario: its result differs between CPUs",
                 lua_tostring(L, lua_upvalueindex(1)));
 }
 

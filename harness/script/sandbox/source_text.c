@@ -6,7 +6,7 @@
 int source_check(const char *name, struct bytes text, struct error *e) {
     static const struct {
         const char *word, *why;
-    } refused[] = {{"^", "its result differs between processors; use multiplication"},
+    } refused[] = {{"^", "its result differs between CPUs; use multiplication"},
                    {"__mode", "its effect depends on when memory is freed"},
                    {"__gc", "its effect depends on when memory is freed"}};
     if (text.size > SCRIPT_SOURCE_BYTES_MAX) {

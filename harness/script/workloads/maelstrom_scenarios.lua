@@ -92,7 +92,7 @@ function maelstrom.stable_latency()
 end
 
 local function availability(share)
-  if share < 0 or share > 1 then core.fail("--set availability=" .. share .. ": expected a share from 0 to 1") end
+  if share < 0 or share > 1 then core.fail("--set availability=" .. share .. ": expected a fraction from 0 to 1") end
   return core.of_service(check("availability", function(history)
     if #history == 0 then
       history:judged(0)

@@ -285,11 +285,11 @@ static void print_chosen(struct buffer *out, const char *before, struct chosen c
 static char *choices_text(const struct choices *c) {
     struct buffer out = {0};
     if (c->preset)
-        buffer_printf(&out, "Each node has one processor with the preset costs=" PRESET ", which was measured with "
+        buffer_printf(&out, "Each node has one CPU with the preset costs=" PRESET ", which was measured with "
                             "harrow node. To change it, use --set costs=none or a cost such as message_cost.\n");
     if (c->free_steps)
-        buffer_printf(&out, "Processor time is not simulated, so no node runs out of it. For bundled protocols, --set "
-                            "costs=" PRESET " gives each node a processor.\n");
+        buffer_printf(&out, "CPU time is not simulated, so no node runs out of it. For bundled protocols, --set "
+                            "costs=" PRESET " gives each node a CPU.\n");
     if (c->closed_loop)
         buffer_printf(&out, "Each client starts an operation as soon as its last one has ended (--set rate).\n");
     print_chosen(&out, "To keep up with the rate, the sweep uses more clients than the scenario: ", c->clients,

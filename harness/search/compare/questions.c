@@ -101,7 +101,7 @@ static const struct question questions[] = {
          {"longest outage of writes to one key", "longest_outage", "leader-kill",
           {LOST_LEADERS, {"keys", "1"}, WRITES}, "short outages on a hot key"}}},
     {"A slow replica", "Do writing clients notice one slow node?",
-     "One of five nodes has a slow processor, then a slow disk, then slow links, for 6 s each.",
+     "One of five nodes has a slow CPU, then a slow disk, then slow links, for 6 s each.",
      {{waits_for_all, "a write waits for every node"},
       {is_leaderless, "there is no leader, so a random node is slow in both cases; it gets a fifth of the requests, "
                       "and they set the p99"}},
@@ -114,7 +114,7 @@ static const struct question questions[] = {
           "a low p99 with a slow leader", .warmup_s = 3}}},
     {"Messages for each operation", "How much do the nodes say to each other?",
      "Five nodes, one client and rare heartbeats, so that each message serves one operation. Reads use no lease. At "
-     "full load, the figure shows only the size of the batches.",
+     "full load, the metric shows only the size of the batches.",
      {{has_leases, "a read could use a lease, and would then need no message"}},
      .evidence = {
          {"messages for a write", "messages_per_op", "saturation", {ONE_CLIENT}, "few messages for a write"},

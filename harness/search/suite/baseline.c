@@ -385,7 +385,7 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
     uint32_t worse = 0; /* a bit for each key figure */
     if (!shares_a_figure(known, t)) {
         t->baseline = VERDICT_UNKNOWN;
-        buffer_printf(&t->compared, "nothing was compared: the file has none of the figures of this test; "
+        buffer_printf(&t->compared, "nothing was compared: the file has none of the metrics of this test; "
                                     "--update-baseline records them\n");
         return;
     }
@@ -398,7 +398,7 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
     }
     t->baseline = verdict_merge(t->baseline, compare_kinds(known, t, tolerance));
     if (!worse && t->baseline != VERDICT_VALID) worse = ALL_FIGURES;
-    if (!t->compared.size) buffer_printf(&t->compared, "no figure is more than %lu %% worse\n", tolerance);
+    if (!t->compared.size) buffer_printf(&t->compared, "no metric is more than %lu %% worse\n", tolerance);
     name_uncompared(known, t);
     name_too_few_clients(t);
     if (worse && !is_of_this_model(known))
@@ -436,7 +436,7 @@ static void compare_or_record_test(struct suite *s, struct test *t, const char *
         compare_test(s, t, known);
     } else if (!valid || !json_object_size(t->figures)) {
         t->uncompared = true;
-        buffer_printf(&t->compared, "nothing was compared: no valid run has measured a figure\n");
+        buffer_printf(&t->compared, "nothing was compared: no valid run has measured a metric\n");
     } else if (!s->baseline_unrelated) {
         t->uncompared = true;
         s->recorded++;

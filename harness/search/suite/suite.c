@@ -197,7 +197,7 @@ static void add_folder(struct suite *s, const char *path) {
                            folder_has(entry->fts_path, RUNDB_RUN_FILE);
             if (entry->fts_level > 0 && skipped) fts_set(tree, entry, FTS_SKIP);
         } else if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR) {
-            error_set(&e, "cannot read the folder %s: %s", entry->fts_path, strerror(entry->fts_errno));
+            error_set(&e, "cannot read the directory %s: %s", entry->fts_path, strerror(entry->fts_errno));
             add_test(s, entry->fts_path, e.text);
         } else if (entry->fts_info != FTS_DP && fnmatch("*.lua", entry->fts_name, FNM_PERIOD) == 0) {
             add_file(s, entry->fts_path, false, &required);
@@ -206,7 +206,7 @@ static void add_folder(struct suite *s, const char *path) {
     if (tree) fts_close(tree);
     if (required.size) leave_out_required(s, before, (const char *)required.data);
     buffer_free(&required);
-    error_set(&e, "the folder %s contains no scenario (*.lua)", path);
+    error_set(&e, "the directory %s contains no scenario (*.lua)", path);
     if (s->count == before) add_test(s, path, e.text);
 }
 

@@ -25,7 +25,7 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
 
 int host_make_folder(const char *path, struct error *e) {
     if (mkdir(path, 0755) == 0 || errno == EEXIST) return 0;
-    return error_set(e, "cannot create the folder %s: %s", path, strerror(errno));
+    return error_set(e, "cannot create the directory %s: %s", path, strerror(errno));
 }
 
 int host_open_log_file(struct host_log *log, char *path, struct error *e) {

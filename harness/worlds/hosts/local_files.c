@@ -14,7 +14,7 @@ static int make_data_folder(const struct host *h, uint8_t node, struct error *e)
     if (!h->user.target->has_data_folder) return 0;
     char *path = xformat("%s/data", disk_of(h, node));
     bool failed = mkdir(path, 0700) && errno != EEXIST;
-    if (failed) error_set(e, "cannot create the folder %s: %s", path, strerror(errno));
+    if (failed) error_set(e, "cannot create the directory %s: %s", path, strerror(errno));
     free(path);
     return failed ? -1 : 0;
 }
@@ -33,7 +33,7 @@ static int erase_node(struct host *h, uint8_t node, struct error *e) {
     if (h->node[node].filesystem) {
         if (filesystem_erase(h->node[node].filesystem, e)) return -1;
     } else if (*folder && folder_empty(folder)) {
-        return error_set(e, "cannot empty the folder %s: %s", folder, strerror(errno));
+        return error_set(e, "cannot empty the directory %s: %s", folder, strerror(errno));
     }
     if (make_data_folder(h, node, e)) return -1;
     return h->confinement[node] ? host_reboot(h, node, false, e) : 0;

@@ -61,12 +61,12 @@ static void inspect_file(struct inspection *s, const char *path, const struct st
     if (is_below(path, "/dev/shm")) confinement_each_process(h->confinement[s->node], find_mapping, s);
     if (s->mapped) return;
     snprintf(h->stray_data, sizeof h->stray_data,
-             "%s wrote %.300s outside its folder, where disk faults do not reach and syncs are not tested; make it "
+             "%s wrote %.300s outside its directory, where disk faults do not reach and syncs are not tested; make it "
              "keep its data in %s",
              node_name(s->node).text, path,
              h->node[s->node].layer_of         ? "a volume"
              : h->user.target->has_data_folder ? "node.folder"
-                                               : "its working folder");
+                                               : "its working directory");
     for (char *at = h->stray_data; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f) *at = '?';
     world_warn(h->user.world, h->stray_data);

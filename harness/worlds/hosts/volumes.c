@@ -109,7 +109,7 @@ static int find_bound(const struct container_mount *m, struct arena *memory, cha
     if (!real || stat(*out = arena_take(memory, real), &st))
         return error_set(e, "cannot mount %s at %s: %s", m->source, m->target, strerror(errno));
     if (!strcmp(*out, "/") || !(S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)))
-        return error_set(e, "cannot mount %s at %s: it must be a file, or a folder below /", m->source, m->target);
+        return error_set(e, "cannot mount %s at %s: it must be a file, or a directory below /", m->source, m->target);
     return 0;
 }
 

@@ -207,11 +207,11 @@ static void ask(struct membership *m, struct change *c) {
     } else if (safety == UNSAFE_NOW) {
         set_reason(c, "it might lose the quorum, given the open changes and the nodes that are down or cut off");
     } else if (!c->asked && wanted & ~(all | m->joining | m->removed | m->world->activity.vacant) && !is_confirmed(m)) {
-        set_reason(c, "the place has a node whose removal is not proven yet");
+        set_reason(c, "the slot has a node whose removal is not proven yet");
     } else if (via == NODE_NONE) {
         set_reason(c, "no voter is running");
     } else if (m->world->activity.vacant >> via & 1) {
-        refuse(m, c, 1u << via, "cannot be asked: its place is vacant");
+        refuse(m, c, 1u << via, "cannot be asked: its slot is vacant");
     } else {
         if (!c->asked) enlist_newcomers(m, c);
         if (!c->asked) set_reason(c, "n%u has not answered", via + 1u);

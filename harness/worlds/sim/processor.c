@@ -130,7 +130,7 @@ void processor_enqueue(struct sim_node *n, struct heap_item item) {
     if ((item.payload & 0xff) == EV_FRAME) {
         uint32_t frame = (uint32_t)(item.payload >> 16);
         if (p->queued_bytes >= QUEUE_BYTES_MAX) {
-            world_warn(&n->sim->world, "the queue of an overloaded processor was full, so messages were lost");
+            world_warn(&n->sim->world, "the queue of an overloaded CPU was full, so messages were lost");
             if (world_is_traced(&n->sim->world)) trace_arrival(n->sim, &n->sim->frames[frame], "DROPS (queue full)");
             frame_release(n->sim, frame);
             return;

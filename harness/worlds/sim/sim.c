@@ -271,7 +271,7 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
         return error_set(e, "a cluster can have 1 to %d nodes, not %u", MEMBERS_MAX, c->nodes);
     if (c->spares >= c->nodes) return error_set(e, "a cluster needs at least one node besides its spares");
     if (c->spares && !p->members)
-        return error_set(e, "the membership of %s is fixed; to change the members, use raft or multipaxos", p->name);
+        return error_set(e, "the membership of %s is fixed; to change the membership, use raft or multipaxos", p->name);
     if (s->protocol != p || s->mutant != m || s->nodes != c->nodes ||
         memcmp(s->settings, settings, sizeof settings) != 0 || node_log_entries(c) != node_log_entries(&s->config)) {
         free_nodes(s);

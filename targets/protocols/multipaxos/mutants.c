@@ -32,7 +32,7 @@ const struct mutant multipaxos_mutants[] = {
     {"multipaxos/old-accept-counted", "P15", "anything", "counts an acceptance at an earlier ballot",
      "cf. nats-server#7955", .rules = BROKEN(counts_old_accepts)},
     {"multipaxos/wiped-acceptor", "P11", "anything",
-     "takes a node with an empty disk for the member that had its place before", "cf. scylla#5251",
+     "takes a node with an empty disk for the member that had its slot before", "cf. scylla#5251",
      .rules = BROKEN(ignores_incarnations)},
     {"multipaxos/no-new-phase-1", "P18", "anything",
      "a leader keeps its ballot in a new configuration, without promises from the new voters",

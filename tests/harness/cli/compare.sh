@@ -138,7 +138,7 @@ expect "noise is called noise" says "$out" '^These runs show no clear winner in 
 expect_refused "too many runs are refused" 'at most' compare cut.lua --targets raft,epaxos --seeds 1..1000000
 expect_refused "JSON and CSV at once are refused" 'one of them' compare "${two[@]}" --json --csv
 touch file
-expect_refused "a folder that cannot be created is refused before the runs" 'cannot create the folder file/x' \
+expect_refused "a folder that cannot be created is refused before the runs" 'cannot create the directory file/x' \
     compare "${two[@]}" --out file/x
 expect_refused "a file as --out is refused" 'cannot write file' compare "${two[@]}" --out file
 mkdir full

@@ -23,7 +23,7 @@ cp -r "$stored" ../desk/renamed
 rm "$stored/run.db"
 run replay "$stored"
 expect_says "a folder of an earlier release replays inside its store" "$out" '^hash .*the same as in the stored run'
-expect_refused "a store is not the folder of a run" 'name the folder of one run' replay "./my results"
+expect_refused "a store is not the folder of a run" 'name the directory of one run' replay "./my results"
 mv "$stored" ../desk/incomplete
 cd ../desk
 rm -r ../job
@@ -48,7 +48,7 @@ expect "shrink takes a folder" [ -s renamed/shrunk.lua ]
 run test . --seeds 1
 expect_none "a suite does not take it for a folder of scenarios" "$(grep -h renamed/ out.txt err.txt || true)"
 expect_refused "a folder without its run" 'it has no run.db' replay ./incomplete
-expect_refused "a folder that is not there" 'cannot open the folder' replay no/such
+expect_refused "a folder that is not there" 'cannot open the directory' replay no/such
 echo damaged >renamed/run.db
 expect_refused "a damaged folder" 'run.db is not a run database' replay renamed
 finish

@@ -133,8 +133,9 @@ expect "one invalid byte does not spoil the other letters" grep -q 'café ?' byt
 run hunt follower.lua --seeds 1..2 --set min_ops=99999 --out bytes
 expect "a hunt's headline counts its unknown seeds" grep -q 'no verdict for 2 of 2 seeds' bytes/hunt.html
 run hunt --seeds 1..1 --shard 2/2 --out empty
-expect_said "a hunt without seeds has no verdict" 2 '^drawn scenarios on raft' '^why +no run was completed'
-expect_says "and its page says so" "$(tr -d '\n' <empty/shard-2-of-2/hunt.html)" 'drawn scenarios.* No seed was run<'
+expect_said "a hunt without seeds has no verdict" 2 '^generated scenarios on raft' '^why +no run was completed'
+expect_says "and its page says so" "$(tr -d '\n' <empty/shard-2-of-2/hunt.html)" \
+    'generated scenarios.* No seed was run<'
 run run calm --seed 1 --time 3 --set rate=2000 --set clients=1
 expect_says "an overloaded run says that its latencies are worthless" "$out" '^note .* worthless: the clients were'
 run report --latency last

@@ -226,7 +226,7 @@ check_starvation() {
     write_scenario 'checks = { available { within = 0.5 } },'
     go s.lua --target ./store.lua --world local --time 2
     expect_run "nodes that starve make a timed check unknown" 2 \
-        'why +available: .*nodes waited for a processor.*use a less busy machine'
+        'why +available: .*nodes waited for a CPU.*use a less busy machine'
     echo 'exec sleep 1000' >node.sh
     go s.lua --target ./store.lua --time 2
     expect_run "in simulated time, where nothing starves, the same outage is invalid" 1 'why +available'

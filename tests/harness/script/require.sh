@@ -40,9 +40,9 @@ refused() { # WHAT PATTERN TEXT-OF-THE-FILE [TEXT-OF-part.lua]
     expect_refused "target: $1" "$2" run calm --target own/main.lua
 }
 refused "a missing file" 'own/main.lua:2: .*no file own/absent.lua' 'require "absent"'
-refused "a name that leaves the folder" 'own/main.lua:2: .*same folder' 'require "../outside"'
-refused "an absolute name" 'own/main.lua:2: .*same folder' "require '$PWD/outside'"
-refused "a link that leaves the folder" 'own/main.lua:2: .*out of the folder' 'require "link"'
+refused "a name that leaves the folder" 'own/main.lua:2: .*same directory' 'require "../outside"'
+refused "an absolute name" 'own/main.lua:2: .*same directory' "require '$PWD/outside'"
+refused "a link that leaves the folder" 'own/main.lua:2: .*out of the directory' 'require "link"'
 refused "a computed name" 'own/main.lua:2: .*in quotes' 'local name = "part"; require(name)'
 refused "a circle" 'own/part.lua:3: .*requires itself' 'require "part"' 'require "part"'
 refused "a syntax error" 'own/part.lua:3: ' 'require "part"' 'local = 1'

@@ -230,9 +230,8 @@ static void addresses_are_never_shown(void **state) {
 }
 
 static void the_power_operator_is_refused_at_load(void **state) {
-    expect_error(
-        "local x = 1\nlocal y = x ^ 2",
-        "test.lua:2: '^' cannot be used in a scenario: its result differs between processors; use multiplication");
+    expect_error("local x = 1\nlocal y = x ^ 2",
+                 "test.lua:2: '^' cannot be used in a scenario: its result differs between CPUs; use multiplication");
     expect_error("-- a ^ b\nlocal s = '^' .. \"^\" .. [[ ^ ]] .. [==[ ^ ]] ]==]\n--[[ ^\n ^ ]] local z = 2^3",
                  "test.lua:4: '^' ...");
     expect_loads("local s = ('a^b'):find('^a') --[==[ x ^ ]] y ^ ]==] local t = '\\'^' .. \"\\\"^\"");
@@ -247,7 +246,7 @@ static void math_is_exact_everywhere(void **state) {
         "assert(math.max(1, 2) == 2 and math.min(1, 2) == 1 and math.abs(-1) == 1 and math.type(1) == 'integer')\n"
         "assert(math.tointeger(3.0) == 3 and math.ult(1, -1) and math.huge > math.maxinteger)");
     expect_error("\nlocal x = math.exp(1)",
-                 "test.lua:2: math.exp cannot be used in a scenario: its result differs between processors");
+                 "test.lua:2: math.exp cannot be used in a scenario: its result differs between CPUs");
 }
 
 static void draws_come_from_the_seed(void **state) {

@@ -76,7 +76,7 @@ expect_says "even beside one that has an effect" "$out" 'faults +unknown.*effect
 perform 'upkeep("mistaken")'
 expect_says "a bug in a task is reported" "$out$err" 'store.lua:12: attempt to index'
 perform 'upkeep("tidey")'
-expect_says "an unknown task is refused" "$err" "no task 'tidey'; its upkeep is mistaken, refused, tidy"
+expect_says "an unknown task is refused" "$err" "no task 'tidey'; its maintenance tasks are mistaken, refused, tidy"
 expect_refused "and so is upkeep on a protocol" 'needs upkeep' run s.lua
 
 perform 'upkeep("tidy")' 'settings = { small = 1, other = "b" }'

@@ -39,7 +39,7 @@ struct cached_disk {
 };
 
 static int cache_error(const struct cached_disk *d, struct error *e) {
-    return error_set(e, "cannot use the cache of prepared disks at %s: %s; XDG_CACHE_HOME can name another folder",
+    return error_set(e, "cannot use the cache of prepared disks at %s: %s; XDG_CACHE_HOME can name another directory",
                      d->entry, strerror(errno));
 }
 

@@ -25,7 +25,7 @@ static const char *find_task(const struct target *t, const char *name, struct er
     for (size_t i = 0; target_task(t, i); i++)
         if (strcmp(target_task(t, i), name) == 0) return target_task(t, i);
     for (size_t i = 0; target_task(t, i); i++) buffer_printf(&names, "%s%s", i ? ", " : "", target_task(t, i));
-    error_set(e, "%s has no task '%s'; its upkeep is %s", t->name, name, (const char *)names.data);
+    error_set(e, "%s has no task '%s'; its maintenance tasks are %s", t->name, name, (const char *)names.data);
     buffer_free(&names);
     return NULL;
 }

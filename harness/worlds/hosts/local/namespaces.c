@@ -76,7 +76,7 @@ static int set_up_namespaces(bool map, uid_t uid, gid_t gid, struct error *e) {
                          privilege_advice(uid));
     int failed = mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL);
     if (failed && errno == EINVAL)
-        return error_set(e, "the root folder of this process is not a mount point; before the chroot, make it one "
+        return error_set(e, "the root directory of this process is not a mount point; before the chroot, make it one "
                             "(mount --bind DIR DIR)");
     if (failed)
         return error_set(

@@ -200,7 +200,7 @@ static void need_program(struct agent *a, const struct link_message *m) {
     char *name = message_text(m), *path = program_find_file(name);
     if (!path)
         machine_fail(&a->machine, "n%u needs %s, which is not there%s", node_of(a, m) + 1u, name,
-                     strchr(name, '/') ? "; copy it to the same path" : "; install it in a folder of PATH");
+                     strchr(name, '/') ? "; copy it to the same path" : "; install it in a directory of PATH");
     free(path);
     free(name);
 }
@@ -626,7 +626,7 @@ struct link *agent_begin(const char **folder, struct error *e) {
         return NULL;
     }
     if (!mkdtemp(name) || !realpath(name, path) || start_cleaner(path)) {
-        error_set(e, "cannot make a folder for the run: %s", strerror(errno));
+        error_set(e, "cannot make a directory for the run: %s", strerror(errno));
         return NULL;
     }
     *folder = path;

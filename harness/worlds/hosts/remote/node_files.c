@@ -50,7 +50,7 @@ static void supply_entry(struct peer *p, const char *name) {
     struct error e;
     char *path = xformat("%s/%s", here, name);
     if (strcmp(name, "..") == 0)
-        remote_problem(p, "cannot get %s: only files below the folder of the target file are copied", path);
+        remote_problem(p, "cannot get %s: only files below the directory of the target file are copied", path);
     else if (folder_bytes(path) > SUPPLY_BYTES_MAX)
         remote_problem(p, "cannot get %s, which has more than %u MiB; install it there", path, SUPPLY_BYTES_MAX >> 20);
     else if (tree_read(here, *name ? name : "[!.]*", send_target_piece, p->link, &e))
@@ -93,7 +93,7 @@ static void send_piece(void *delivery, struct bytes piece) {
 static int move_files(struct delivery d, struct error *e) {
     const char *folder = d.host->layout.nodes[d.node].disk;
     if (tree_read(folder, "*", send_piece, &d, e)) return -1;
-    return folder_empty(folder) ? error_set(e, "cannot empty the folder %s: %s", folder, strerror(errno)) : 0;
+    return folder_empty(folder) ? error_set(e, "cannot empty the directory %s: %s", folder, strerror(errno)) : 0;
 }
 
 /* Sends the node's machine an image, unless it has kept it from an earlier run. Waits. */

@@ -109,7 +109,7 @@ static void on_ready(struct peer *p, const struct link_message *m) {
     p->folder = message_text(m);
     h->capabilities &= (uint32_t)message_number(m, "capabilities");
     if (~h->capabilities & FAULT_FUSE)
-        h->user.world->no_fuse = "a host lacks it; `harrow doctor --hosts` names the host and the cure";
+        h->user.world->no_fuse = "a host lacks it; `harrow doctor --hosts` names the host and the fix";
     const char *shortage = json_string_at(m->json, "shortage");
     if (shortage && *shortage) fprintf(stderr, "harrow: host %s: %s\n", p->name, shortage);
 }

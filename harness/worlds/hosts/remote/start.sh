@@ -13,7 +13,7 @@ case $folder in
 [!/]*) folder=./$folder ;;
 esac
 { mkdir -p "$folder" && cd "$folder" && [ -w . ]; } ||
-    fail "cannot write to $folder; name another folder after the host in a file of hosts"
+    fail "cannot write to $folder; name another directory after the host in a file of hosts"
 
 if [ -O "$copy" ] && is_same "./$copy"; then
     program=$PWD/$copy
@@ -33,7 +33,7 @@ else
         needs=$(unmet_needs "$part")
         [ -z "$needs" ] || fail "harrow needs $needs, or build $build there and put it in its PATH"
         fail "the copy of harrow does not run there ($("$part" --build 2>&1 </dev/null | head -n 1));" \
-            "name a folder that allows programs, or put a build of $build in its PATH"
+            "name a directory that allows programs, or put a build of $build in its PATH"
     fi
     mv -f "$part" "$program" || exit
 fi

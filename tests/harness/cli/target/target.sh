@@ -116,5 +116,5 @@ sed -i 's|argv = { "python3", cluster.here .. "/store.py"|files = { ["s.py"] = S
     store.lua
 { echo 'local SERVER = [==[' && cat store.py && echo ']==]' && cat store.lua; } >both.lua
 run target check both.lua --set nodes=1
-expect_says "the last step is in real time" "$out" '^(ok +local |unknown +local .*(was late|waited for a processor))'
+expect_says "the last step is in real time" "$out" '^(ok +local |unknown +local .*(was late|waited for a CPU))'
 finish

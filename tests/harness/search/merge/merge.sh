@@ -78,7 +78,7 @@ for command in hunt test; do
         sed "$damage" whole.jsonl >$record
         expect_unknown "$command --for, $damage" 'damaged: timed/shard-1-of-1' timed
         run "${timed[@]}"
-        expect_said "nor is it valid when it resumes" 2 "remove the shard's folder"
+        expect_said "nor is it valid when it resumes" 2 "remove the shard's directory"
     done
 done
 echo nonsense >copy/shard-1-of-4/shard.jsonl

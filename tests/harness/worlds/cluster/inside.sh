@@ -125,7 +125,7 @@ check_assertions() {
         $(assertion reachability false false false declared); $(assertion sometimes true true true full)
         $(assertion sometimes true true false empty); $(assertion reachability true false false rare); } >$sdk"
     expect_run "declarations and assertions that hold are valid" 0 'assertions +valid'
-    expect_none "their file is no stray data" "$(grep 'outside its folder' <<<"$out$err")"
+    expect_none "their file is no stray data" "$(grep 'outside its directory' <<<"$out$err")"
     run hunt s.lua --target ./store.lua --seeds 1..2 --json
     expect "\"sometimes\" and \"reachable\" are moments of a hunt" \
         [ "$(grep -cE '"(full": 2|empty": 0|rare": 0|declared)' <<<"$out")" = 3 ]

@@ -123,7 +123,7 @@ check_background() {
     target 'tests = "./late"'
     go
     expect_run "a program in the background can print, and its assertion counts" 1 'first_a broke an assertion: "it is'
-    expect "$world: its files are not the node's data" test -z "$(grep -rs 'outside its folder' "$(last_folder)" |
+    expect "$world: its files are not the node's data" test -z "$(grep -rs 'outside its directory' "$(last_folder)" |
         grep -v ' wrote /tmp/')"
 }
 
@@ -208,8 +208,8 @@ check_declarations() {
         go
         expect_run "tests = $tests is refused" 254 "$error"
     done <<'END'
-7|tests must be a folder
-"./nowhere"|cannot read the folder
+7|tests must be a directory
+"./nowhere"|cannot read the directory
 "./plain"|has no test command.*test.sh \(no known prefix\)
 { "no-such-program" }|no such program
 { { "true", kind = "finaly" } }|finally

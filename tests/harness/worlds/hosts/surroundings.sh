@@ -122,15 +122,16 @@ check_machine() { # who, world
     expect "$in: a kill keeps /tmp and shared memory" [ "$(said n2 start)" = $'fresh, process 2\nused' ]
     expect "$in: nothing stays on the machine" \
         [ ! -e /tmp/harrow.pid -a ! -e /dev/shm/harrow.pid -a "$(wc -l </proc/sysvipc/shm)" = "$segments" ]
-    expect_none "$in: a pid file is no cause for a warning" "$(grep -h 'outside its folder' out.txt err.txt || true)"
+    expect_none "$in: a pid file is no cause for a warning" "$(grep -h 'outside its directory' out.txt err.txt || true)"
     expect_says "$in: a run records what a script executes" "$(cat "$folder/program.txt")" "$installed/bin/uname"
 }
 
 check_warnings() { # world
     run_node idle.lua :store=tmp --world "$1"
-    expect_says "$1 world: data in /tmp gets a warning" "$out$err" 'n1 wrote /tmp/harrow-store/value outside its folder'
+    expect_says "$1 world: data in /tmp gets a warning" "$out$err" \
+        'n1 wrote /tmp/harrow-store/value outside its directory'
     run_node idle.lua :store=outside --world "$1"
-    expect_says "$1 world: data elsewhere gets a warning" "$out$err" "n1 wrote $(pwd -P)/value outside its folder"
+    expect_says "$1 world: data elsewhere gets a warning" "$out$err" "n1 wrote $(pwd -P)/value outside its directory"
     [ "$1" = sim ] || return 0
     run_node idle.lua :store=briefly
     expect_says "sim world: so does a file that is closed again" "$out$err" "n1 wrote $(pwd -P)/value outside"

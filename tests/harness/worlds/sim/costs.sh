@@ -48,7 +48,7 @@ expect_times "a pause interrupts the work" '120 140' 'read read' "$(fault '"paus
 expect_times "a slow node works for a part of the time" 62 read \
     "$(fault '"slow", at = 1.5, lasts = 3, percent = 30')" --set read_cost=0.2
 timed 'read read read' '' --set read_cost=0.2 --set settle=0.1
-expect_says "the run names the busiest processor" "$out" 'n1 had the busiest processor, at 10 %'
+expect_says "the run names the busiest CPU" "$out" 'n1 had the busiest processor, at 10 %'
 
 # Prints the number of operations of a saturated cluster.
 throughput() {
@@ -71,8 +71,8 @@ done
 flood=(--seed 1 --no-report --time 1.5 --set nodes=1 --set clients=1000 --set rate=0 --set try_timeout=0.005
     --set timeout=0.5 --set settle=0.5)
 run run calm "${flood[@]}" --set message_cost=0.01
-expect_says "a full queue of a processor is reported" "$out$err" 'queue of an overloaded processor was full'
-expect_says "and the cluster is not blamed for the backlog" "$out" 'processor of n1 was still busy'
+expect_says "a full queue of a processor is reported" "$out$err" 'queue of an overloaded CPU was full'
+expect_says "and the cluster is not blamed for the backlog" "$out" 'CPU of n1 was still busy'
 run run calm "${flood[@]}" --set bandwidth=10000
 expect_says "a full queue of a link is reported" "$out$err" 'queue of an overloaded link was full'
 expect_says "and the cluster is not blamed for the link" "$out" 'with a bandwidth of 10000 bytes per second'

@@ -120,7 +120,7 @@ static int add_folder(struct search *s, const char *path, const char *template) 
     int folder = open_folder(s, path), failed = 0;
     int count = folder < 0 ? -1 : scandirat(folder, ".", &entries, is_visible, order_by_name);
     if (count < 0)
-        failed = error_set(s->e, "tests: cannot read the folder %s: %s%s", path, strerror(errno),
+        failed = error_set(s->e, "tests: cannot read the directory %s: %s%s", path, strerror(errno),
                            errno == ENOTDIR ? "; write a command as a list of its words" : "");
 
     for (int i = 0; i < count; free(entries[i++])) {

@@ -48,7 +48,7 @@ expect_says "prepare runs on the node's host, with its input" "$(cat "$folder/n1
 expect_says "a prepared disk is copied to another host" "$(cat "$folder/n2/log")" \
     '^n2 in /tmp/h2: beside /tmp/h1 typed second;'
 expect_says "only named files leave the target's folder" "$(cat "$folder/n2/log")" '; extra the node.sh$'
-expect_none "what prepare leaves in /tmp is gone" "$(grep 'outside its folder' <<<"$out$err")"
+expect_none "what prepare leaves in /tmp is gone" "$(grep 'outside its directory' <<<"$out$err")"
 expect "--keep-disks brings the disks back" [ "$(cat "$folder/n2/disk/link")" = /tmp/h1 ]
 
 # The hosts' monotonic clocks are behind, so a line would seem to precede the run if nobody corrected its time.
@@ -74,7 +74,7 @@ expect_run "on an unused disk it has no effect" 2 'has not written any file'
 
 try 'echo data >file; echo data >/tmp/stray; [ $1 = n1 ] || echo "panic: planted"'
 expect_run "a line of a log is a failure" '[12]' 'logs .*panic: planted \(n2'
-expect_run "data outside the folder is noticed" '[12]' 'wrote /tmp/stray outside its folder'
+expect_run "data outside the folder is noticed" '[12]' 'wrote /tmp/stray outside its directory'
 expect "the disks of a failed run come back" [ "$(cat "$folder/n2/disk/file")" = data ]
 try 'printf "{\"antithesis_assert\": {\"assert_type\": \"always\", \"must_hit\": true, " >$ANTITHESIS_SDK_LOCAL_OUTPUT
     sleep 0.2; echo "\"hit\": true, \"condition\": false, \"message\": \"planted\"}}" >>$ANTITHESIS_SDK_LOCAL_OUTPUT'
