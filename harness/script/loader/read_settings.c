@@ -122,8 +122,8 @@ static void read_rtt(struct fields *f, struct regions *r) {
 /*| @type Regions [scenarios/regions]
  *| Where the nodes and clients are, and how far apart.
  *| @option names string[] = required -- the names of the regions, made of letters, digits, `-` and `_`
- *| @option placement (string|integer)[] = required -- the region of each node, by name or by number from 1. Spare
- *|   slots that are left out repeat the regions of the first nodes
+ *| @option placement (string|integer)[] = required -- the region of each node, by name or by number from 1. If
+ *|   the list omits the spare slots, the first spare is in the region of node 1, and so on
  *| @option clients table<string, integer>|string|integer = spread evenly -- the number of clients in each region, or
  *|   the one region that has all clients
  *| @option rtt seconds[][] = required -- the round-trip times, with one row and one column for each region */

@@ -61,8 +61,8 @@ static uint32_t rate_to_millihertz(lua_State *L, double rate) {
  *|   6, write = 3, cas = 1 }`. Operations that are left out do not run
  *| @option keys_by "uniform"|"zipf" = "uniform" -- the distribution from which clients choose keys
  *| @option zipf number = 0.99 -- the exponent for `keys_by = "zipf"`
- *| @option conflict fraction -- the fraction of operations that go to one common key. For the rest, each client has
- *|   `keys` keys of its own */
+ *| @option conflict fraction -- the fraction of operations that go to one common key. The other operations go to
+ *|   keys that only one client uses, and `keys` is then the number of keys per client */
 
 /* The constructor of a workload in C. Upvalue 1 is its index in workload_kinds. */
 static int new_workload(lua_State *L) {

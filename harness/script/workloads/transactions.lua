@@ -110,8 +110,8 @@ local function insert(store, op)
 end
 
 --| @function write_skew(options?) -> Workload
---| Inserts a key into one of two tables if neither has it. Snapshot isolation can let both inserts succeed. Its check
---| is `write-skew`.
+--| Runs pairs of transactions that insert the same key into different tables, provided that neither table has it yet.
+--| Only one may succeed, but snapshot isolation can let both succeed. Its check is `write-skew`.
 --| @option rate per_second = 100 -- the operations of all clients, or 0 for no limit
 --| @option clients integer = 10 -- the number of clients
 --| @example write_skew { rate = 200 }
