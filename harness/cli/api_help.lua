@@ -121,7 +121,7 @@ local function print_keys(out, name, keys)
       local default = key.values[1] == "" and "empty" or key.values[1]
       out:wrap("", ("--set %s=%s is a setting of the target %s (default: %s)%s. See `harrow targets %s`."):format(name,
         key.values[2] and table.concat(key.values, "|") or "VALUE", key.target, default,
-        key.doc and ": " .. key.doc or "", key.target))
+        key.doc and ". " .. key.doc:gsub("%.$", "") or "", key.target))
     end
   end
   if not scenarios[1] then return end
