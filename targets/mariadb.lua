@@ -149,6 +149,8 @@ return {
   user = true,
 
   prepare = function(cluster, node)
+    -- Otherwise a node that has fallen behind could not rejoin, and would be blamed for it.
+    if cluster.size > 1 and not os.find("rsync") then error("Galera needs the command rsync; install it", 0) end
     local files = cluster.size > 1 and galera_state(cluster, node) or {}
     if node.id > 1 then return { copy = 1, files = files } end
     files["schema.sql"] = schema

@@ -43,6 +43,10 @@ check_mariadb() { # tests/docs/real_bugs.sh has more
     expect_said "mariadb: serializable is valid on one node" 0 "$valid"
     run_once calm --target mariadb --set nodes=1 --time 3 --set clients=4 --set min_ops=100
     expect_said "mariadb: single keys are linearizable" 0 'linearizable +valid'
+    mkdir without-rsync
+    ln -s "$(command -v mariadb)" "$(command -v mariadb-install-db)" without-rsync
+    expect_says "mariadb: Galera is refused if a node could not rejoin" \
+        "$(PATH=$PWD/without-rsync "$harrow" run calm --target mariadb 2>&1)" 'Galera needs the command rsync'
     can "mariadb: a power loss" fuse || return 0
     run_once isolation --target mariadb --set nodes=3 --set fault=power --set consistency=read-committed --time 6
     expect_said "mariadb: Galera keeps what it has flushed" 0 "$valid"
