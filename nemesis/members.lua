@@ -203,7 +203,7 @@ function methods.promote(cluster, who, options)
   options = options_of("cluster:promote", options, {})
   local nodes = pick("cluster:promote", cluster, who)
   local strangers = without(nodes, cluster.nodes)
-  if strangers[1] then return "refused", names(strangers) .. " is no member" end
+  if strangers[1] then return "refused", names(strangers) .. " is not a member" end
   return carry_out(cluster, options, { add = nodes })
 end
 
@@ -234,7 +234,7 @@ function methods.replace(cluster, who, options)
   options = options_of("cluster:replace", options, { at_once = false, region = none })
   local old = pick("cluster:replace", cluster, who)
   if #old > 1 then core.fail("cluster:replace: select one node, not " .. names(old)) end
-  if not contains(cluster.nodes, old[1]) then return "refused", nil, names(old) .. " is no member" end
+  if not contains(cluster.nodes, old[1]) then return "refused", nil, names(old) .. " is not a member" end
   local role = contains(core.members().learners, old[1]) and "learners" or "add"
   local status, region = cluster:status(old[1]), region_of(cluster, old[1])
   local remove_first = not options.at_once and (status.paused or not status.up)

@@ -143,7 +143,7 @@ static void judge_bank(const void *what, const struct history *h, const struct c
     if (read && b.read_by) {
         judge(&b, out);
         if (what && out->verdict == VERDICT_VALID)
-            result_left_out(out, b.partial, "reads", "an account is missing, or its balance is no integer");
+            result_left_out(out, b.partial, "reads", "an account is missing, or its balance is not an integer");
     } else {
         tables_unknown(&t, out);
     }

@@ -127,11 +127,11 @@ static int check_test_commands(const struct runner *r, struct error *e) {
 static int check_node_program(const struct runner *r, struct error *e) {
     const struct run_options *o = r->options;
     const char *why = o->hosts.names     ? "its nodes run on one machine; remove --hosts"
-                      : o->output.pcap   ? "its messages are no packets; remove --pcap, and see them with --trace"
+                      : o->output.pcap   ? "its messages are not packets; remove --pcap, and see them with --trace"
                       : o->output.record ? "only bundled targets can be recorded; remove --record"
                       : *o->mutant       ? "only bundled targets have mutants; remove --mutant"
                       : certain_needs(r) & FAULT_LINK_FILTERS
-                          ? "its messages are no packets, so a fault cannot have a `filter`"
+                          ? "its messages are not packets, so a fault cannot have a `filter`"
                       : certain_needs(r) & FAULT_CORRUPTION
                           ? "its messages have no checksums, so network.corrupt and network.storm cannot be used"
                           : NULL;

@@ -165,7 +165,7 @@ static json_t *read_manifest(int layout, const char *name, struct error *e) {
     int failed =
         json_object_size(indexes)
             ? collect_images(layout, json_object_get(indexes, "index.json"), name, 0, found, e)
-            : error_set(e, "it has neither index.json nor Docker's manifest.json, so it is no image; " SAVE_ADVICE);
+            : error_set(e, "it has neither index.json nor Docker's manifest.json, so it is not an image; " SAVE_ADVICE);
     if (docker && (failed || json_object_size(found) != 1)) {
         failed = json_object_clear(found);
         add_manifest(docker, "", found); /* in Podman's format docker-dir, the file is one manifest */

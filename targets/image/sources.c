@@ -171,7 +171,7 @@ static int hash_source(const char *source, uint64_t *hash, struct error *e) {
     free(path);
     if (!error) return 0;
     if (error == EINVAL) return error_set(e, "it is empty, or no regular file");
-    if (error == ENOENT && *index) return error_set(e, "the directory has no index.json, so it is no image");
+    if (error == ENOENT && *index) return error_set(e, "the directory has no index.json, so it is not an image");
     if (error == ENOENT) return error_set(e, "there is no such file");
     return *index ? error_set(e, "its file %s: %s", index + 1, strerror(error)) : error_set(e, "%s", strerror(error));
 }

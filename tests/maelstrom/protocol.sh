@@ -27,7 +27,7 @@ try repeated "$echoes"
 expect_says "a repeated reply is ignored" "$result" '^0 .*10 operations ok, 0 failed, 0 with unknown outcome'
 try unknown "$echoes"
 expect_says "an unknown in_reply_to is named" "$result" \
-    '^[12] .*timeout, after a message whose in_reply_to is no msg_id'
+    '^[12] .*timeout, after a message whose in_reply_to is not a msg_id'
 try unnamed "$echoes"
 expect_says "a missing in_reply_to is named" "$result" '^[12] .*n1 sent a client a message without in_reply_to'
 try wrong-type "$echoes"

@@ -86,7 +86,7 @@ cp node echo
 run_node echo ./echo --time 1
 expect_status "a program does not hide the scenario of the same name" 0
 
-expect_refused "--pcap is refused" 'no packets' run fault.lua --target ./node --pcap
+expect_refused "--pcap is refused" 'not packets' run fault.lua --target ./node --pcap
 expect_refused "--hosts is refused" "one machine" run fault.lua --target ./node --world local --hosts a --connect false
 write_scenario 'network.corrupt {}'
 expect_refused "corruption is refused" 'no checksums' run fault.lua --target ./node

@@ -10,8 +10,8 @@ static const char *const why_left_out[FAULT_TESTS] = {
     [NO_EFFECT] = "no effect",
     [NO_MESSAGES] = "the nodes sent each other no messages, and still reached the services; use another kind of fault, "
                     "or add :idle_links=ok to the target",
-    [TOO_LATE] = "no later operation was served; set a longer --time",
-    [NODES_IDLE] = "the affected nodes served no later operation; set a longer --time"};
+    [TOO_LATE] = "no later operation was served",
+    [NODES_IDLE] = "the affected nodes served no later operation"};
 
 struct evidence { /* for a kind of fault, a nemesis, or the whole run */
     uint32_t started, skipped;
@@ -29,6 +29,7 @@ struct judgement {
 };
 
 const char *cure_of_short_run(const struct facts *f) {
+    if (f->recovery.stopped) return "the run was stopped early"; /* more time would not have helped */
     return f->nemeses.workload_ended ? "let the workload last longer" : "set a longer --time";
 }
 
@@ -278,6 +279,7 @@ static void name_faults(struct judgement *j, enum fault_test test) {
         result_caveat(&j->out, "only the invariants were checked after %s", (char *)names.data);
     } else {
         buffer_printf(&names, ": %s", why_left_out[test]);
+        if (test == TOO_LATE || test == NODES_IDLE) buffer_printf(&names, "; %s", cure_of_short_run(j->facts));
         result_left_out(&j->out, count, test == NO_MESSAGES ? "faults between nodes" : "faults", (char *)names.data);
     }
     buffer_free(&names);

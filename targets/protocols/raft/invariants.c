@@ -241,7 +241,7 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
 }
 
 static const char *quorum_note(const struct members *m) {
-    return m->outgoing ? ", which is no quorum of its joint configuration" : "";
+    return m->outgoing ? ", which is not a quorum of its joint configuration" : "";
 }
 
 static void check_votes(struct observer *o, uint8_t node, uint64_t term) {

@@ -136,6 +136,10 @@ for nodes in 1 2; do
     expect_said "of $nodes: a kill after which its node serves nothing is not tested" 2 \
         '^why +faults: nothing could be checked.*left out: 1 fault .*set a longer --time'
 done
+echo 'return { time = 10, workload = register {}, nemesis = { function(c) sleep(2) c:during(disk.wipe(1), 0) end,
+  function(c) sleep(8) c:kill(2) end } }' >stopped.lua
+run run stopped.lua --seed 1 --no-report
+expect_said "a run that a broken invariant ends gets no advice to run longer" 1 'faults .*the run was stopped early'
 ids ./ids 1 'nemesis = function(c) sleep(0.5) c:during(process.pause(1), 0.1) sleep(0.5) c:kill(1) end'
 expect_said "one tested fault suffices, and the other is named" 0 'faults +valid .*left out: 1 fault \([a-z]+ at 1.1 s'
 ids ./ids 2 "$(once 'partition.halves()' 1)"

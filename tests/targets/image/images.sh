@@ -104,7 +104,7 @@ head -c 100000 first.tar >cut.tar
 refuses "so is half an archive" 'cannot use the image cut.tar: .*[Tt]runcated' cut.tar
 sed 's/BusyBox v/BusyBox w/' first.tar >damaged.tar
 refuses "a damaged one" 'layer 1: .*does not match its digest' damaged.tar
-refuses "a plain archive of files" 'so it is no image' layer.tar
+refuses "a plain archive of files" 'so it is not an image' layer.tar
 refuses "a missing file" 'no such file' missing.tar
 cp -r one mainframe && umoci config --image mainframe:v --architecture s390x
 refuses "and an image for another machine" 'is for linux/s390x|holds 0 images' mainframe

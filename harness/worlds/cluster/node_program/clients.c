@@ -98,8 +98,9 @@ void rpc_clients_on_timer(struct node_programs *np, uint32_t slot) {
 
 /* Maelstrom ignores such a message, so it must not change the verdict. But it is the likely cause of a timeout. */
 static void note_stray_message(struct node_programs *np, struct rpc_client *client, const struct message *message) {
-    const char *what = json_object_get(message->body, "in_reply_to") ? "whose in_reply_to is no msg_id of that client"
-                                                                     : "without in_reply_to";
+    const char *what = json_object_get(message->body, "in_reply_to")
+                           ? "whose in_reply_to is not a msg_id of that client"
+                           : "without in_reply_to";
     if (client && client->waiting) error_set(&client->outcome.reason, "timeout, after a message %s", what);
     if (np->stray_notice) return;
     char *body = unquote_big_numbers(json_dumps(message->body, JSON_ENSURE_ASCII));

@@ -93,7 +93,7 @@ static char *describe_bad_json(struct bytes line) {
     if (text_begins_with(line, bytes_str("\357\273\277")))
         return xstrdup("printed a byte order mark; write standard output as UTF-8 without one");
     if (*text != '{')
-        return xstrdup("printed a line that is no message; standard output is only for messages, so print debug "
+        return xstrdup("printed a line that is not a message; standard output is only for messages, so print debug "
                        "output to standard error");
     if (json_error_code(&why) == json_error_premature_end_of_input)
         return xstrdup("printed incomplete JSON; a message must be on one line, without indentation");

@@ -51,8 +51,8 @@ files() {
 }
 
 lines() {
-    try "a debug print" 1 'n1 printed a line that is no message.*standard error.*got init' 'echo got init; answer'
-    try "a debug print after init" 1 'no message.*: 42' 'answer; read -r line; echo 42'
+    try "a debug print" 1 'n1 printed a line that is not a message.*standard error.*got init' 'echo got init; answer'
+    try "a debug print after init" 1 'not a message.*: 42' 'answer; read -r line; echo 42'
     try "an empty line" 1 'printed an empty line' 'answer; echo'
     try "a byte order mark" 1 'printed a byte order mark' 'printf "\357\273\277"; answer'
     try "broken JSON" 1 'broken JSON.*column 2' "echo \"{'src': 'n1'}\""
