@@ -114,7 +114,7 @@ static void a_scenario_can_pin_its_run_and_the_command_line_overrides_it(void **
     struct error e = {{0}};
     assert_int_equal(load_source(&s, text, &e), 0);
     struct cli c = {.command = command_find("run"), .sets = {{"clients", "9"}}, .sets_count = 1};
-    struct run_options o = cli_source_options(&s, &c);
+    struct run_options o = cli_source_options(&s, &c, NULL);
     assert_true(s.seed_known);
     assert_int_equal(o.seed, 7);
     assert_int_equal(o.time_ns, 2500 * NS_PER_MS);
@@ -124,7 +124,7 @@ static void a_scenario_can_pin_its_run_and_the_command_line_overrides_it(void **
     assert_string_equal(o.sets[1].value, "9");
     c.given[OPTION_SEED] = "8";
     c.number[OPTION_SEED] = 8;
-    o = cli_source_options(&s, &c);
+    o = cli_source_options(&s, &c, NULL);
     assert_int_equal(o.seed, 8);
     scenario_source_free(&s);
 }
