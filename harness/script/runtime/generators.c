@@ -108,7 +108,7 @@ static void read_operation(lua_State *L, int at, struct lua_generator *g, struct
         op->key = history_intern_bytes(h, bytes_of(key, size));
     }
     lua_getfield(L, at, "value");
-    if (!g->script->built_in) g->script->value_origin = operation_origin(L, at);
+    if (!script_of(L)->built_in) script_of(L)->value_origin = operation_origin(L, at);
     op->argument = value_from_lua(L, -1, h, "the generator's operation");
     const char *wrong = history_argument_wrong(op->f, op->argument);
     if (wrong)
