@@ -20,6 +20,13 @@
 
 static struct target *loaded;
 
+/* A setting with a malformed name counts as part of the path. */
+static int refuse_path(const char *path, const char *why, struct error *e) {
+    bool has_setting = strchr(path, ':') && strchr(strchr(path, ':'), '=');
+    return error_set(e, "cannot read the target %s: %s%s", path, why,
+                     has_setting ? ". The name of a setting has only letters, digits and _, so write _ for -" : "");
+}
+
 static int read_file(const char *path, struct bytes *out, struct error *e) {
     struct buffer text = {0};
     if (is_compose_file(bytes_str(path))) {
@@ -29,7 +36,7 @@ static int read_file(const char *path, struct bytes *out, struct error *e) {
     }
     const char *why = file_read(path, FILE_BYTES_MAX, &text) ? strerror(errno) : NULL;
     if (!why && text.size > FILE_BYTES_MAX) why = "the file is larger than 1 MiB or is not text";
-    int failed = why ? error_set(e, "cannot read the target %s: %s", path, why) : lua_bundle(path, &text, e);
+    int failed = why ? refuse_path(path, why, e) : lua_bundle(path, &text, e);
     *out = bytes_of(text.data, text.size);
     return failed;
 }
@@ -271,7 +278,7 @@ static int apply_program_setting(struct target *t, const char *setting, struct e
 static int describe_node_program(struct target *t, struct error *e) {
     static const char no_cache[] = "PYTHONDONTWRITEBYTECODE=1"; /* or the first run would differ from the second */
     char *path = realpath(t->name, NULL);
-    if (!path) return error_set(e, "cannot read the target %s: %s", t->name, strerror(errno));
+    if (!path) return refuse_path(t->name, strerror(errno), e);
     add_word(&t->argv, path, strlen(path));
     add_word(&t->env, no_cache, strlen(no_cache));
     t->compute_limit_ns = PROGRAM_COMPUTE_LIMIT_NS;

@@ -96,6 +96,24 @@ local function print_topics(out)
     .. "also a command, write api/NAME.")
 end
 
+-- Explains the options with this name. Entries that describe theirs alike share a paragraph.
+local function print_options(out, name, entries)
+  local uses = {}
+  for _, entry in ipairs(entries) do
+    local use = { name = entry.name, text = plain(entry.text) }
+    for _, option in ipairs(entry.options) do
+      if option.name == name:match("[^./]*$") then
+        use.text = ("%s (%s): %s"):format(option.name, type_and_default(option), plain(option.text))
+      end
+    end
+    uses[#uses + 1] = use
+  end
+  for _, group in ipairs(list.groups(uses, function(use) return use.text end)) do
+    out:wrap("  ", table.concat(list.pluck(group, "name"), ", "))
+    out:wrap("      ", group.key)
+  end
+end
+
 local function print_meanings(out, name)
   if name == "api" then return print_topics(out) end
   local found = lookup.find(name)
@@ -104,19 +122,25 @@ local function print_meanings(out, name)
   end
   if list.without(found.listed, found.exact)[1] then print_list(out, found.listed) end
   for _, entry in ipairs(found.exact) do print_entry(out, entry) end
-  if found.related[1] then
+  if found.related[1] and not found.exact[1] and not found.listed[1] then
+    out:line("`%s` has several meanings:\n", name)
+    print_options(out, name, found.related)
+  elseif found.related[1] then
     start_paragraph(out)
     out:wrap("", ("`%s` is in the name or the options of: %s"):format(name:gsub("^api/", ""),
       table.concat(list.pluck(found.related, "name"), ", ")))
   end
 end
 
--- `keys` are the settings of the shipped targets and the parameters of the shipped scenarios that have this name.
+-- `keys` are the shipped targets and scenarios, and their settings and parameters, that have this name.
 local function print_keys(out, name, keys)
   local scenarios = {}
   for _, key in ipairs(keys) do
     scenarios[#scenarios + 1] = key.scenario
-    if key.target then
+    if key.shipped then
+      start_paragraph(out)
+      out:wrap("", ("%s is a shipped %s. `harrow %ss %s` shows it."):format(name, key.shipped, key.shipped, name))
+    elseif key.target then
       start_paragraph(out)
       local default = key.values[1] == "" and "empty" or key.values[1]
       out:wrap("", ("--set %s=%s is a setting of the target %s (default: %s)%s. See `harrow targets %s`."):format(name,

@@ -97,7 +97,7 @@ struct rundb *cli_open_rundb(const struct cli *c, bool read_only, struct error *
 int cli_check_rundb(const struct cli *c, struct error *e); /* checks that it can be written */
 int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e);
 void cli_warn_if_rundb_large(const struct cli *c);
-/* Returns a row for each setting of a shipped target, and for each parameter of a shipped scenario. */
+/* Returns a row for each shipped target and scenario, and for each of their settings and parameters. */
 json_t *cli_shipped_keys(void);
 json_t *cli_shipped_targets(void); /* the rows of `harrow targets` for the target files */
 json_t *cli_run_json(const struct run_info *r);

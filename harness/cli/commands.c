@@ -85,6 +85,14 @@ static json_t *help_names(const char *typed) {
     return names;
 }
 
+/* Returns the command whose usage has this subcommand, such as `runs` for "prune"; or NULL. */
+static const struct command *command_with_verb(const char *verb) {
+    for (const struct command *k = commands; k->name; k++)
+        for (char *rest = strdupa(k->arguments), *word; (word = strsep(&rest, " |[]"));)
+            if (*word >= 'a' && *word <= 'z' && strcmp(word, verb) == 0) return k;
+    return NULL;
+}
+
 static int explain_api(const struct cli *c, const char *typed) {
     json_t *all = help_names(typed), *keys = strpbrk(typed, ".:/") ? json_array() : cli_shipped_keys();
     for (size_t i = 0; i < json_array_size(keys); i++)
@@ -97,7 +105,8 @@ static int explain_api(const struct cli *c, const char *typed) {
         if (strcmp(names[i], typed) == 0) known = true;
     }
 
-    if (!known) {
+    const struct command *owner = command_with_verb(typed);
+    if (!known && !owner) {
         const char *near = nearest_name(typed, names, count);
         fprintf(stderr, "harrow: there is no help for \"%s\"%s\n", typed,
                 near ? text_printf("; did you mean \"%s\"?", near) : "");
@@ -107,12 +116,13 @@ static int explain_api(const struct cli *c, const char *typed) {
     json_decref(all);
     if (known) return cli_print(c, "api_help.explain", json_pack("{s:o, s:o}", "name", json_text(typed), "keys", keys));
     json_decref(keys);
-    return EXIT_USAGE;
+    return owner ? cli_print(c, "help.command", command_json(owner)) : EXIT_USAGE;
 }
 
 int command_help(struct cli *c) {
     if (c->arguments_count == 0) return cli_print(c, "help.overview", all_commands_json());
     const struct command *k = command_find(c->arguments[0]);
+    if (!k && c->arguments_count > 1) return cli_usage(c, "give one name, or a command and its subcommand");
     if (!k) return explain_api(c, c->arguments[0]);
     cli_print(c, "help.command", command_json(k));
     return cli_print(c, "api_help.mention", json_string(k->name));

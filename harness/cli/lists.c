@@ -104,6 +104,7 @@ static void add_target_keys(json_t *keys, const char *target, json_t *settings) 
     for (size_t i = 0; i < json_array_size(settings); i++)
         json_object_set_new(json_array_get(settings, i), "target", json_string(target));
     json_array_extend(keys, settings);
+    json_array_append_new(keys, json_pack("{s:s, s:s}", "name", target, "shipped", "target"));
     json_decref(settings);
 }
 
@@ -114,6 +115,7 @@ static void add_scenario_keys(json_t *keys, const char *name, const struct embed
     json_object_foreach(parameters, key, value) {
         json_array_append_new(keys, json_pack("{s:s, s:s}", "name", key, "scenario", name));
     }
+    json_array_append_new(keys, json_pack("{s:s, s:s}", "name", name, "shipped", "scenario"));
     json_decref(parameters);
     script_free(s);
 }

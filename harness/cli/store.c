@@ -76,6 +76,13 @@ static bool fits_filter(const struct cli *c, enum option option, const char *val
     return !c->given[option] || strcmp(c->given[option], value) == 0;
 }
 
+/* ./a.lua and a.lua are the same file, but ./raft is not raft. */
+static struct bytes name_of(const char *target) {
+    size_t size = third_party_name_size(target);
+    size_t skipped = strncmp(target, "./", 2) == 0 && strcspn(target + 2, "./") < size - 2 ? 2 : 0;
+    return bytes_of(target + skipped, size - skipped);
+}
+
 /* Returns an object with the values of these sets, and those after the target's name, which win. */
 static json_t *values_of(const char *target, const struct script_set *sets, size_t count) {
     json_t *values = json_object();
@@ -100,9 +107,8 @@ static bool has_all(const json_t *all, json_t *some) {
 /* A run stores each value on the side that used it, which need not be the side on which the user wrote it. */
 static bool fits_target_and_sets(const struct cli *c, const struct run_info *r) {
     const char *target = c->given[OPTION_TARGET];
-    size_t size = third_party_name_size(r->target);
     if (!c->sets_count && fits_filter(c, OPTION_TARGET, r->target)) return true;
-    if (target && (third_party_name_size(target) != size || strncmp(target, r->target, size) != 0)) return false;
+    if (target && !bytes_equal(name_of(target), name_of(r->target))) return false;
 
     struct run_options o = {0};
     struct stored_options *stored = run_options_of(r, &o, NULL);

@@ -121,10 +121,11 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
     bool failed = recv(channel[0], &failure, sizeof failure, MSG_DONTWAIT) == (ssize_t)sizeof failure;
     close(channel[0]);
     if (!executed) {
-        const char *why = !failed ? ""
-                          : strcmp(failure.step, "exec") == 0
-                              ? confinement_exec_failure(kernel_confinement(k, host), p->path, failure.error)
-                              : strerror(failure.error);
+        const char *why =
+            !failed ? ""
+            : strcmp(failure.step, "exec") == 0
+                ? confinement_exec_failure(kernel_confinement(k, host), p->directory, p->path, failure.error)
+                : strerror(failure.error);
         bool has_cure = failed && strcmp(failure.step, CONFINE_STEP) == 0;
         error_set(e, "cannot start %s: %s: %s%s%s", p->path, failed ? failure.step : "it died", why,
                   has_cure ? "; " : "", has_cure ? confinement_advice(failure.error) : "");

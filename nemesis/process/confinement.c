@@ -352,14 +352,14 @@ void confinement_await(struct confinement *c, bool exits) {
     pthread_mutex_unlock(&c->lock);
 }
 
-const char *confinement_exec_failure(const struct confinement *c, const char *program, int error) {
-    if (c && !c->view && *program != '/' && error == ENOENT)
-        return "it is not in the directory where it starts, or lacks its interpreter; for a file in your own "
-               "directory, "
-               "give an absolute path";
-    if (!c || !c->view) return program_exec_failure(program, error);
-    char *path = xformat("/proc/%d/root/%s", c->guard, program);
+const char *confinement_exec_failure(const struct confinement *c, const char *directory, const char *program,
+                                     int error) {
+    if (!c || (!c->view && *program == '/')) return program_exec_failure(program, error);
+    char *path = xformat("/proc/%d/root/%s/%s", c->guard, directory && *program != '/' ? directory : "", program);
     const char *why = program_exec_failure(path, error);
+    if (!c->view && error == ENOENT && access(path, F_OK))
+        why = "it is not in the directory where it starts, or lacks its interpreter; for a file in your own "
+              "directory, give an absolute path";
     free(path);
     return why;
 }

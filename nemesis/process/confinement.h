@@ -87,7 +87,8 @@ void confinement_each_process(const struct confinement *c, folder_visitor *visit
 /* Visits the subfolders of `parent` whose names are numbers from `first` on, and closes `parent`, which may be -1. */
 void visit_numbered_folders(int parent, long first, folder_visitor *visit, void *ctx);
 /* Like program_exec_failure, for a program in the confinement, which may be NULL. */
-const char *confinement_exec_failure(const struct confinement *c, const char *program, int error);
+const char *confinement_exec_failure(const struct confinement *c, const char *directory, const char *program,
+                                     int error);
 /* Opens the folder that programs see at this absolute path. Returns its descriptor, or -1. */
 int confinement_open_folder(const struct confinement *c, const char *path);
 

@@ -131,7 +131,7 @@ static int describe_failure(const struct launch *l, struct launch_failure r, str
     case STEP_EXEC: break;
     }
     return error_set(e, "%s: cannot execute it: %s", l->program,
-                     confinement_exec_failure(l->options->confinement, l->program, r.error));
+                     confinement_exec_failure(l->options->confinement, l->options->directory, l->program, r.error));
 }
 
 /* Reads the channel to its end, and returns 0 if exec succeeded. Starts to serve the listener that the child sends. */

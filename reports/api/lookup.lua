@@ -29,6 +29,7 @@ end
 
 function WAYS.related(entry)
   local names = { entry.key }
+  for value in (entry.kind == "type" and entry.type or ""):gmatch('"([%w_]+)"') do names[#names + 1] = value end
   for _, option in ipairs(entry.options) do
     if option.name:find("^%a") then
       names[#names + 1] = option.name
@@ -39,7 +40,8 @@ function WAYS.related(entry)
 end
 
 -- Returns the entries that have this name (`exact`), that are in a topic, group or library of this name (`listed`), and
--- whose name ends in it or that have it as an option (`related`). "api/" before the name sets it apart from a command.
+-- whose name ends in it or that have it as an option or a value (`related`).
+-- "api/" before the name sets it apart from a command.
 function lookup.find(typed)
   local name, found = typed:gsub("^api/", ""), {}
   for way, names_of in pairs(WAYS) do

@@ -30,12 +30,22 @@ static void follow(lua_State *L, const struct schema_path *path, struct search *
     lua_remove(L, -2);
 }
 
+/* Replaces the service on top by its `target` if the path begins with a field that the service takes from there. */
+static void follow_inherited(lua_State *L, const struct schema_path *path, struct search *s) {
+    while (path && path->parent) path = path->parent;
+    if (!path || !path->name || !lua_istable(L, -1)) return;
+    bool is_own = lua_getfield(L, -1, path->name) != LUA_TNIL;
+    lua_pop(L, 1);
+    if (!is_own) follow(L, &(struct schema_path){.name = "target"}, s);
+}
+
 static int search_file(lua_State *L) {
     struct search *s = lua_touserdata(L, 1);
     state_compile_file(L);
     lua_lines_watch(L, is_users_code);
     lua_call(L, 0, 1);
     follow(L, s->root, s);
+    if (s->root && s->root->parent) follow_inherited(L, s->path, s); /* the root is services.NAME */
     follow(L, s->path, s);
     return 0;
 }

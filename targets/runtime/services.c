@@ -202,10 +202,12 @@ static int check_kinds_of_target(lua_State *L) {
     return 0;
 }
 
-/* core.fail(name, text) */
+/* core.fail(name, text, field?, key?) raises an error at the line of the service, its field, or a key in that. */
 static int fail_in_service(lua_State *L) {
     struct schema_reader r = service_reader(L, lua_tostring(L, 1), NULL);
-    schema_fail(&r, NULL, "%s", luaL_checkstring(L, 2));
+    struct schema_path field = {.name = lua_tostring(L, 3)};
+    if (field.name) r.path = &field;
+    schema_fail(&r, lua_tostring(L, 4), "%s", luaL_checkstring(L, 2));
 }
 
 /* Pushes the function of the embedded file targets/NAME.lua, if there is one. */

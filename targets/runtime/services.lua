@@ -33,12 +33,14 @@ end
 local function inherited_fields(name, given)
   local target = given.target or {}
   if type(target) == "string" then
-    target = load_shipped(target) or core.fail(name, ("there is no shipped target file \"%s\"; `harrow targets` lists "
-      .. "them. Give its settings as settings = { NAME = VALUE }, and your own file as target = require \"NAME\"")
-      :format(target))
+    target = load_shipped(target) or core.fail(name, ("there is no shipped target file \"%s\"; a service can be a "
+      .. "server from `harrow targets`, such as etcd, but not a bundled protocol, such as raft. Give its settings as "
+      .. "settings = { NAME = VALUE }, and your own file as target = require \"NAME\""):format(target), "target")
   end
-  if type(target) ~= "table" then core.fail(name, "target must be the name of a shipped target, or a table") end
-  if target.services then core.fail(name, "its target has services itself; list them in this file") end
+  if type(target) ~= "table" then
+    core.fail(name, "target must be the name of a shipped target, or a table", "target")
+  end
+  if target.services then core.fail(name, "its target has services itself; list them in this file", "target") end
   local fields = copy(target)
   for _, field in ipairs(core.whole_file_fields) do fields[field] = nil end
   return fields, target
@@ -49,7 +51,9 @@ end
 local function declare_settings(name, declared, values)
   local names = {}
   for setting in pairs(values) do
-    if declared[setting] == nil then core.fail(name, ("its target has no setting '%s'"):format(setting)) end
+    if declared[setting] == nil then
+      core.fail(name, ("its target has no setting '%s'"):format(setting), "settings", setting)
+    end
   end
   for setting, declaration in pairs(declared) do
     local allowed = type(declaration) == "table" and { table.unpack(declaration) } or { declaration }
@@ -60,7 +64,7 @@ local function declare_settings(name, declared, values)
       allowed[1] = tostring(value)
     elseif value ~= nil then
       local at = texts[tostring(value)] or core.fail(name, ("the setting %s cannot be \"%s\"; it is one of %s")
-        :format(setting, value, table.concat(texts, ", ")))
+        :format(setting, value, table.concat(texts, ", ")), "settings", setting)
       table.insert(allowed, 1, table.remove(allowed, at))
     end
 
@@ -134,7 +138,8 @@ end
 local function describe(name, given)
   local own, target = inherited_fields(name, given)
   if given.settings and not given.target then
-    core.fail(name, "settings are the values for its `target`; declare your own settings at the top of the file")
+    core.fail(name, "settings are the values for its `target`; declare your own settings at the top of the file",
+      "settings")
   end
   local settings = given.target and declare_settings(name, own.settings or {}, given.settings or {})
   for field, value in pairs(given) do
@@ -158,9 +163,11 @@ local function dependencies(name, after)
   for key, value in pairs(type(after) == "table" and after or { after }) do
     local other, condition = key, value
     if type(key) == "number" then other, condition = value, "ready" end
-    if not file.services[other] then core.fail(name, ("after: there is no service '%s'"):format(other)) end
+    if not file.services[other] then
+      core.fail(name, ("after: there is no service '%s'"):format(other), "after", key)
+    end
     if condition ~= "ready" and condition ~= "started" then
-      core.fail(name, ("after: %s must be \"ready\" or \"started\""):format(other))
+      core.fail(name, ("after: %s must be \"ready\" or \"started\""):format(other), "after", key)
     end
     conditions[other] = condition
   end
@@ -172,7 +179,7 @@ local list, by_name, size = {}, {}, 0
 -- Appends a service after those that it depends on. `path` is the chain of dependencies that has led to it.
 local function add(name, path)
   if by_name[name] then return by_name[name] end
-  if by_name[name] == false then core.fail(name, "the dependencies form a cycle: " .. path) end
+  if by_name[name] == false then core.fail(name, "the dependencies form a cycle: " .. path, "after") end
   by_name[name] = false
   local service = describe(name, file.services[name])
   service.needs, service.awaits = 0, 0

@@ -694,7 +694,9 @@ int third_party_kinds(const struct third_party_target *t, uint32_t size, struct 
         open += t->kinds[i].nodes == 0;
     }
     if (t->kinds_count && (open ? size <= fixed : size != fixed))
-        return error_set(e, "the %s of %s need %s%u node%s, not %u; add --set nodes=%u",
+        return error_set(e,
+                         "the %s of %s need %s%u node%s, not %u; give nodes=%u with --set, or after the target's name, "
+                         "which overrides --set",
                          t->services.count ? "services" : "kinds", t->name, open ? "at least " : "", fixed + open,
                          plural(fixed + open), size, fixed + open);
     for (size_t i = 0; i < t->kinds_count; i++) {

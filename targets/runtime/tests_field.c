@@ -5,6 +5,10 @@
 
 /*| @type TestKind = "suite"|"first"|"anytime"|"eventually"|"finally"|DriverKind [target-files/target-basics]
  *| Says [when a test command runs](test-commands.md#kinds-of-commands), and whether it must pass during faults.
+ *|
+ *| `first` runs before the faults. `anytime` runs during them, and must pass. `finally` and then `eventually` run after
+ *| the recovery, but `finally` is skipped if harrow had to kill a driver or a suite. A `suite` runs before, during and
+ *| after the faults, and may fail during them.
  *| @type DriverKind = "parallel_driver"|"serial_driver"|"singleton_driver"
  *| The kinds of test commands that generate load during faults. */
 const char *const test_kind_names[TEST_KINDS + 1] = {

@@ -18,7 +18,8 @@ local function names_of(option, value)
   local is_list = type(value) == "table" and #value > 0
   for _, name in pairs(is_list and value or {}) do is_list = is_list and type(name) == "string" end
   if not is_list then
-    core.fail(('anything: %s must be a list of names, as in { "a", "b" } or { "-a" }'):format(option))
+    core.fail(('anything: %s must be a list of names, as in { "a", "b" } or { "-a" }'):format(option),
+      options.written, option)
   end
   return table.concat(value, ",")
 end
@@ -41,9 +42,10 @@ local function anything(written)
   core.uses_anything()
   options = args.options_of("anything", written, { faults = args.none, services = args.none, outlast = args.none },
     'anything { faults = { "kill", "cut" } }')
+  options.written = written
   options.faults, options.services = names_of("faults", options.faults), names_of("services", options.services)
   if options.outlast ~= nil and type(options.outlast) ~= "number" then
-    core.fail("anything: outlast must be a number of seconds")
+    core.fail("anything: outlast must be a number of seconds", written, "outlast")
   end
   return placeholder
 end
@@ -103,7 +105,8 @@ local function draw(scenario, default_nodes, default_timeout)
   if d.stated.services then
     core.import("harness/script/draw/services.lua").add_faults(d)
   elseif options.services or options.outlast then
-    core.fail("anything: `services` and `outlast` need a target with services")
+    core.fail("anything: `services` and `outlast` need a target with services", options.written,
+      options.services and "services" or "outlast")
   elseif supports "maelstrom" and not d.bundled then
     add_node_program_faults(d)
   else

@@ -16,7 +16,7 @@ local text = core.import("harness/script/draw/code.lua")
 local Draw = {}
 Draw.__index = Draw
 
--- `defaults` replaces the defaults of some parameters.
+-- `defaults` replaces the defaults of some parameters. Its field `written` is the user's table, for error lines.
 function Draw.new(defaults)
   local d = setmetatable({ defaults = defaults or {}, conditions = {}, words = {}, nemeses = {} }, Draw)
   -- The names of the rows that this seed uses, by parameter. The hunt compares those of the seeds that fail alike.
@@ -96,7 +96,8 @@ function Draw:offered(rows, parameter, optional)
   end
 
   local function refuse(message)
-    error((given(parameter) and "--set " or "anything: ") .. parameter .. "=" .. message, 0)
+    if given(parameter) then error("--set " .. parameter .. "=" .. message, 0) end
+    core.fail("anything: " .. parameter .. "=" .. message, self.defaults.written, parameter)
   end
   for _, name in ipairs(named) do
     local means_none = optional and name == "none" and #named == 1

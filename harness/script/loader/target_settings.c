@@ -4,8 +4,8 @@
 
 #include "targets/target.h"
 
-/* Pops a table of settings. `f` is for errors. */
-static void pop_settings(const struct fields *f, struct target_settings *out) {
+/* Reads the table of settings on top of the stack. `f` is for errors. */
+static void read_pairs(const struct fields *f, struct target_settings *out) {
     lua_State *L = f->L;
     *out = (struct target_settings){.given = true};
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
@@ -20,7 +20,6 @@ static void pop_settings(const struct fields *f, struct target_settings *out) {
         out->items[out->count++] =
             (struct script_set){script_keep(script_of(L), name), script_keep(script_of(L), value)};
     }
-    lua_pop(L, 1);
     qsort(out->items, out->count, sizeof *out->items, order_strings);
 }
 
@@ -40,8 +39,16 @@ static int choose_target(struct script *s, const struct target_settings *setting
 
 static void take_settings(const struct fields *f, struct target_settings *out) {
     struct error e;
-    pop_settings(f, out);
-    if (choose_target(script_of(f->L), out, &e)) fields_fail(f, "settings", "settings: %s", e.text);
+    struct fields table = fields_of(f->L, -1, f->what);
+    read_pairs(f, out);
+    if (choose_target(script_of(f->L), out, &e)) {
+        /* The refused setting is the last one of the shortest list that fails. */
+        const char *refused = "";
+        for (; out->count && choose_target(script_of(f->L), out, &e); out->count--)
+            refused = out->items[out->count - 1].key;
+        fields_fail(&table, refused, "settings: %s", e.text);
+    }
+    lua_pop(f->L, 1);
 }
 
 void target_settings_forget(lua_State *L) {

@@ -57,6 +57,10 @@ void script_log(struct script *s, struct bytes line) {
         (struct sample){.time_ns = world_now_ns(s->world), .kind = SAMPLE_LOG, .node = NODE_NONE, .text = text});
 }
 
+/*| @term require [scenarios/lua-functions]
+ *| `require "lib.faults"` [runs the file](scenarios.md#sharing-code) `lib/faults.lua` in the directory of the scenario
+ *| or target file, and returns its result. The name must be a string literal. */
+
 /*| @function print(...) [scenarios/lua-functions]
  *| Writes a line of at most 1,000 bytes into the history. A run can print 10,000 lines.
  *| @arg ... any -- the values to print

@@ -85,17 +85,24 @@ static void explain_unknown_method(const char *name, char *text, size_t size) {
 }
 
 /* Lua reports its own errors only as text. If Lua rewords one, only the hint is lost. */
-void mistakes_explain(char *text, size_t size) {
+static void write_hint(const char *text, char *hint, size_t size) {
     static const char no_method[] = "attempt to call a nil value (method '";
     const char *method = strstr(text, no_method), *brace = strstr(text, "'}' expected");
     if (method && methods_count)
-        explain_unknown_method(method + sizeof no_method - 1, text, size);
+        explain_unknown_method(method + sizeof no_method - 1, hint, size);
     else if (strstr(text, "assertion failed!"))
-        string_append(text, size, "; to make the run invalid instead, write expect(\"text\", condition) in a nemesis");
+        string_append(hint, size, "; to make the run invalid instead, write expect(\"text\", condition) in a nemesis");
     else if (strstr(text, "unexpected symbol near '{'"))
-        string_append(text, size, "; is 'return' missing before it?");
+        string_append(hint, size, "; is 'return' missing before it?");
     else if (brace && strstr(brace, "near ':'"))
-        string_append(text, size, "; write fields as NAME = VALUE");
+        string_append(hint, size, "; write fields as NAME = VALUE");
     else if (brace && !strstr(brace, "near <eof>"))
-        string_append(text, size, "; is a comma missing before it?");
+        string_append(hint, size, "; is a comma missing before it?");
+}
+
+/* An error that is raised again already has its hint. */
+void mistakes_explain(char *text, size_t size) {
+    struct error hint = {""};
+    write_hint(text, hint.text, sizeof hint.text);
+    if (!strstr(text, hint.text)) string_append(text, size, "%s", hint.text);
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `harrow help` finds every key that --set takes.
+# `harrow help` finds every key that --set takes, and the other words that users meet.
 # Tier: ci
 root=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../../..")
 # shellcheck source=tests/program.bash
@@ -12,6 +12,24 @@ expect_said "a setting of a target" 0 'everysec' redis
 run help largest
 expect_said "a parameter of a scenario" 0 'scenario resize'
 expect_refused "a misspelt key" 'did you mean "appendfsync"' help apendfsync
+
+while IFS='|' read -r name text; do
+    read -ra words <<<"$name"
+    run help "${words[@]}"
+    expect_said "help $name" 0 "$text"
+done <<'END'
+eventually|^TestKind
+suite|^TestKind
+require|lib/faults.lua
+prune|^harrow runs
+runs prune|^harrow runs
+target check|^harrow target
+leader-kill|harrow scenarios leader-kill
+etcd|harrow targets etcd
+rate|operations of all clients
+keys|the number of locks
+END
+expect_refused "two names" 'give one name' help rate keys
 
 # The refusal of an unknown key lists the known ones. Generated scenarios declare some only for some seeds.
 run run calm --set no_such_key=1

@@ -132,4 +132,18 @@ expect_refused "a refusal names no line of a built-in scenario" 'geo-3.lua: netw
 expect_refused "nor of a generated one" 'draw: the generated scenario: cluster: reads must' draw -s 1 --set reads=all
 "$harrow" scenarios geo-3 >mine.lua
 expect_refused "but the line of the user's copy" 'mine.lua:[0-9]+: network.regions: ' run mine.lua --set nodes=4
+
+cat >app.lua <<'END'
+local db = { settings = { mode = { "a", "b" } }, node = function() return { argv = { "sleep", "100" } } end }
+return { doc = "x", services = { ["my-db"] = { target = db } }, tests = { "./crlf.sh" } }
+END
+echo 'return { time = 1 }' >short.lua
+printf '#!/bin/sh\r\n' >crlf.sh
+chmod +x crlf.sh
+expect_refused "a hyphen in a setting" 'write _ for -' run short.lua -t ./app.lua:my-db_mode=b
+expect_refused "or after --set" 'my_db_mode' run short.lua -t ./app.lua --set my-db_mode=b
+expect_refused "the advice says which value wins" 'overrides --set' run short.lua -t ./app.lua:nodes=3 --set nodes=1
+run run short.lua -s 1 --no-report --out few -t ./app.lua:my_db_mode=b
+expect_said "a script with CRLF" 254 'crlf.sh: .*ends with CRLF'
+expect_same "runs ignores ./ only before a file" "$(listed -t app.lua:my_db_mode=b) $(listed -t ./vr)" '1 0'
 finish
