@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/lua_inherit.h"
+
 #define ROWS_MAX 64
 #define PATH_BYTES 128 /* of a name such as "programs[2].argv" in a message; a longer one is cut */
 #define STACK_SLOTS 12 /* that one level of nesting uses at most */
@@ -107,10 +109,22 @@ static double read_number(const struct schema_reader *r, const struct schema_fie
                 row->high);
 }
 
+const char *schema_push_text(lua_State *L, int at, size_t *size) {
+    int is_whole = 0;
+    lua_Integer whole = lua_type(L, at) == LUA_TNUMBER ? lua_tointegerx(L, at, &is_whole) : 0;
+    if (!is_whole) return luaL_tolstring(L, at, size);
+    lua_pushinteger(L, whole);
+    return lua_tolstring(L, -1, size);
+}
+
+int schema_text_for_lua(lua_State *L) {
+    schema_push_text(L, 1, NULL);
+    return 1;
+}
+
 static struct bytes read_text(const struct schema_reader *r) {
     size_t size;
-    lua_pushvalue(r->L, -1); /* lua_tolstring converts a number in place */
-    const char *text = lua_tolstring(r->L, -1, &size);
+    const char *text = schema_push_text(r->L, -1, &size);
     return bytes_of(arena_copy(r->memory, text, size + 1), size);
 }
 
@@ -281,6 +295,7 @@ static void read_list(const struct schema_reader *r, const struct schema_field *
 
 static void read_map(const struct schema_reader *r, const struct schema_field *row, void *out) {
     size_t names_count, keys_count;
+    inherit_keys(r->L, -1, row->item->type == SCHEMA_FUNCTION || row->item->or_function ? INHERIT_ALL : INHERIT_DATA);
     const char **names = sorted_names(r, &names_count, &keys_count);
     if (keys_count > names_count) schema_fail(r, r->field, "%s must be %s, not a list", r->name, type_names[row->type]);
     read_items(r, row, names, names_count, out);
@@ -298,6 +313,7 @@ void schema_read_value(const struct schema_reader *r, const struct schema_field 
     if (row->or_function && lua_isfunction(L, -1)) return;
     luaL_checkstack(L, STACK_SLOTS, NULL);
     check_type(r, row->type, row->or_function);
+    inherit_keys(L, -1, INHERIT_ELEMENTS);
     switch (row->type) {
     case SCHEMA_ANY:
     case SCHEMA_FUNCTION: break;

@@ -42,7 +42,7 @@ end
 
 local function copy(given)
   local out = {}
-  for key, value in pairs(given) do out[key] = value end
+  for key, value in pairs(core.with_inherited(given, true)) do out[key] = value end
   return out
 end
 
@@ -79,6 +79,10 @@ local function options_of(what, given, defaults, example)
       core.fail(what .. ": unknown option '" .. tostring(key) .. "'; there are: " .. keys_of(defaults), given, key)
     end
     out[key] = value
+  end
+  if getmetatable(given) == nil then return out end
+  for key in pairs(defaults) do -- it may inherit options
+    if given[key] ~= nil then out[key] = given[key] end
   end
   return out
 end

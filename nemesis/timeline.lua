@@ -18,7 +18,9 @@ local function describe_links(cluster, spec)
   local between, from, to = take(spec, "between"), take(spec, "from"), take(spec, "to")
   if type(spec.links) == "table" and core.services() then -- senders and receivers may be names
     local links = {}
-    for sender, receivers in pairs(spec.links) do lib.directed(endpoints { sender }, endpoints(receivers), links) end
+    for sender, receivers in pairs(core.with_inherited(spec.links)) do
+      lib.directed(endpoints { sender }, endpoints(receivers), links)
+    end
     spec.links = links
   end
   if spec.links then return end

@@ -27,9 +27,12 @@ static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
             s->faults, plural(s->faults), ops, plural(ops));
     if (s->final_reads) fprintf(out, " (and %lu final read%s)", s->final_reads, plural(s->final_reads));
     fprintf(out, ", found with %lu run%s in %.1f s\n", s->runs, plural(s->runs), s->wall_seconds);
-    const char *text = (char *)s->text.data, *table = strstr(text, "\nreturn {");
-    if (table && !c->verbose) text = table + 1; /* the comments above it repeat the result */
+    const char *text = (char *)s->text.data;
+    while (!c->verbose && strncmp(text, "--", 2) == 0) text = strchr(text, '\n') + 1; /* these repeat the result */
     if (!c->quiet && s->text.size <= PRINTED_SCENARIO_BYTES_MAX) print_excerpt(c, text, "", SCREEN_LINES * 2 / 3);
+    if (s->crashes)
+        fprintf(out, "warning: harrow itself failed in %lu of these runs, so a smaller scenario may exist (%s)\n",
+                s->crashes, s->first_crash.text);
     if (*s->undecided) fprintf(out, "note     this scenario may not pass once the bug is fixed (%s)\n", s->undecided);
 }
 
@@ -90,6 +93,7 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
                      json_text_or_null(stored.run_id), "report", json_text_or_null(stored.report_path), "nodes",
                      (json_int_t)s.nodes, "faults", (json_int_t)s.faults, "operations", (json_int_t)s.ops, "runs",
                      (json_int_t)s.runs, "stopped_early", s.stopped_early, "undecided", json_text_or_null(s.undecided));
+    json_object_set_new(*out, "crashes", json_integer((json_int_t)s.crashes));
     run_result_free(&stored);
     free(command);
     free(path);

@@ -28,10 +28,15 @@ const char *sets_find(const struct script_set *sets, size_t count, const char *k
     return NULL;
 }
 
+/* --time and --set time both set the length of a run, so either one replaces both in the file. */
+static bool request_sets(const struct run_request *r, const char *key) {
+    return sets_find(r->sets, r->sets_count, key) || (r->options.time_ns && strcmp(key, "time") == 0);
+}
+
 static size_t merge_sets(struct source *s, const struct run_request *r) {
     size_t count = 0;
     for (const struct script_set *set = s->pinned.sets; set < s->pinned.sets + s->pinned.sets_count; set++)
-        if (!sets_find(r->sets, r->sets_count, set->key)) s->sets[count++] = *set;
+        if (!request_sets(r, set->key)) s->sets[count++] = *set;
     memcpy(s->sets + count, r->sets, r->sets_count * sizeof *r->sets);
     return count + r->sets_count;
 }
@@ -41,7 +46,7 @@ struct run_options source_options(struct source *s, const struct run_request *r)
     struct run_options o = r->options;
     if (!o.mutant) o.mutant = pinned->mutant ? pinned->mutant : "";
     if (!o.target) o.target = pinned->target ? pinned->target : target_of_mutant(o.mutant);
-    if (!o.time_ns) o.time_ns = pinned->time_ns;
+    if (!request_sets(r, "time")) o.time_ns = pinned->time_ns;
     if (!r->has_seed) o.seed = pinned->seed;
     o.target = target_for_mutant(o.target, o.mutant);
     o.without |= pinned->without;

@@ -114,6 +114,8 @@ struct shrunk {
     uint64_t nodes, faults, ops; /* ops includes the final reads */
     uint64_t final_reads;        /* the operations beyond those that the file lists; 0 if it has no list */
     uint64_t runs;               /* the number of runs that the search needed */
+    uint64_t crashes;            /* those of them in which harrow itself failed */
+    struct error first_crash;
     bool stopped_early;
     bool passes_now;     /* shrink has failed because the run is no longer invalid */
     bool interrupted;    /* or because it was interrupted before it had a plan; there is no message then */

@@ -36,7 +36,9 @@ struct test_execution { /* one execution of a command; its texts are interned, o
 struct test_events {
     struct test_execution *list; /* in the order of their ends; the world owns it */
     size_t count;
-    const char *template;     /* NULL unless the commands are in templates; the history owns it */
+    const char *template; /* NULL unless the commands are in templates; the history owns it */
+    const char **names;   /* of the commands that any seed could use; the world owns them */
+    size_t names_count;
     uint64_t start_limit_ns;  /* for so long, a command may fail in TESTS_BEFORE */
     uint32_t commands;        /* how many this run could use */
     uint32_t finally_skipped; /* because harrow had killed a driver */

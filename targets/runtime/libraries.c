@@ -9,6 +9,7 @@
 
 #include "base/embedded.h"
 #include "base/lua_bundle.h"
+#include "base/lua_inherit.h"
 #include "base/lua_order.h"
 
 static int raise_undeclared_global(lua_State *L) {
@@ -217,7 +218,9 @@ void client_program_open(lua_State *L) {
         lua_pushcfunction(L, seconds_left);
         lua_pushinteger(L, client.linedefined);
         lua_pushcclosure(L, raise_mistake, 1);
-        lua_call(L, 3, 1);
+        lua_pushcfunction(L, inherit_keys_for_lua);
+        lua_pushcfunction(L, schema_text_for_lua);
+        lua_call(L, 5, 1);
         lua_setfield(L, LUA_REGISTRYINDEX, "harrow.start_client");
     }
     lua_settop(L, file);

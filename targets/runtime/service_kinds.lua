@@ -8,7 +8,7 @@ local serving_fields = { hostname = true, aliases = true, addresses = true, test
 
 local function copy(from, except)
   local to = {}
-  for key, value in pairs(from) do
+  for key, value in pairs(core.with_inherited(from, true)) do
     if not (except and except[key]) then to[key] = value end
   end
   return to

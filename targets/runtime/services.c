@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/embedded.h"
+#include "base/lua_inherit.h"
 
 #define LIST_KEY "harrow.services" /* in the registry: the result of services.lua */
 #define FIELDS_MAX 128
@@ -235,9 +236,14 @@ static int access_shared(lua_State *L) {
 }
 
 static void push_core(lua_State *L) {
-    static const luaL_Reg functions[] = {{"check", check_service},  {"check_kinds", check_kinds_of_target},
-                                         {"fail", fail_in_service}, {"shipped", compile_shipped},
-                                         {"shared", access_shared}, {NULL, NULL}};
+    static const luaL_Reg functions[] = {{"check", check_service},
+                                         {"check_kinds", check_kinds_of_target},
+                                         {"fail", fail_in_service},
+                                         {"shipped", compile_shipped},
+                                         {"shared", access_shared},
+                                         {"text", schema_text_for_lua},
+                                         {"with_inherited", inherit_keys_for_lua},
+                                         {NULL, NULL}};
     luaL_newlib(L, functions);
     lua_pushinteger(L, MEMBERS_MAX);
     lua_setfield(L, -2, "nodes_max");

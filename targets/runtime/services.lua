@@ -11,9 +11,9 @@ local RETRY_SECONDS = 0.5 -- between the tries of a health check that fails; eac
 local node_fields = { command = "argv", args = "args", env = "env", files = "files", directory = "directory",
   mounts = "mounts", stop_signal = "stop_signal", stdin_open = "stdin_open" }
 
-local function copy(from)
+local function copy(from, with_functions)
   local to = {}
-  for key, value in pairs(from or {}) do to[key] = value end
+  for key, value in pairs(core.with_inherited(from or {}, with_functions)) do to[key] = value end
   return to
 end
 
@@ -41,7 +41,7 @@ local function inherited_fields(name, given)
     core.fail(name, "target must be the name of a shipped target, or a table", "target")
   end
   if target.services then core.fail(name, "its target has services itself; list them in this file", "target") end
-  local fields = copy(target)
+  local fields = copy(target, true)
   for _, field in ipairs(core.whole_file_fields) do fields[field] = nil end
   return fields, target
 end
@@ -50,21 +50,22 @@ end
 -- A hunt does not vary them: it tests the application as it is configured. Returns the file's name for each setting.
 local function declare_settings(name, declared, values)
   local names = {}
-  for setting in pairs(values) do
+  for setting in pairs(copy(values)) do
     if declared[setting] == nil then
       core.fail(name, ("its target has no setting '%s'"):format(setting), "settings", setting)
     end
   end
-  for setting, declaration in pairs(declared) do
+  for setting, declaration in pairs(copy(declared)) do
     local allowed = type(declaration) == "table" and { table.unpack(declaration) } or { declaration }
     if type(allowed[1]) == "boolean" and #allowed == 1 then allowed[2] = not allowed[1] end
     local value, texts = values[setting], {}
-    for i, other in ipairs(allowed) do texts[i], texts[tostring(other)] = tostring(other), i end
+    for i, other in ipairs(allowed) do texts[i], texts[core.text(other)] = core.text(other), i end
     if value ~= nil and #allowed == 1 then
-      allowed[1] = tostring(value)
+      allowed[1] = core.text(value)
     elseif value ~= nil then
-      local at = texts[tostring(value)] or core.fail(name, ("the setting %s cannot be \"%s\"; it is one of %s")
-        :format(setting, value, table.concat(texts, ", ")), "settings", setting)
+      local at = texts[tostring(value)] or texts[core.text(value):gsub("%.0$", "")]
+        or core.fail(name, ("the setting %s cannot be \"%s\"; it is one of %s")
+          :format(setting, value, table.concat(texts, ", ")), "settings", setting)
       table.insert(allowed, 1, table.remove(allowed, at))
     end
 
@@ -96,7 +97,7 @@ local function node_function(given, inner, image)
     for field, key in pairs(node_fields) do
       if given[field] and (field == "env" or field == "files") then
         result[key] = copy(result[key])
-        for name, value in pairs(given[field]) do result[key][name] = value end
+        for name, value in pairs(copy(given[field])) do result[key][name] = value end
       elseif given[field] then
         result[key] = field == "command" and resolve_paths(cluster, given.command, image) or given[field]
       end
@@ -142,7 +143,7 @@ local function describe(name, given)
       "settings")
   end
   local settings = given.target and declare_settings(name, own.settings or {}, given.settings or {})
-  for field, value in pairs(given) do
+  for field, value in pairs(copy(given, true)) do
     if not core.service_fields[field] then own[field] = value end
   end
   if not (own.node or given.command or own.image) then core.fail(name, "it needs a command, an image or a target") end
@@ -160,7 +161,7 @@ end
 -- Returns a map from the name of each dependency to "ready" or "started".
 local function dependencies(name, after)
   local conditions = {}
-  for key, value in pairs(type(after) == "table" and after or { after }) do
+  for key, value in pairs(type(after) == "table" and copy(after) or { after }) do
     local other, condition = key, value
     if type(key) == "number" then other, condition = value, "ready" end
     if not file.services[other] then
@@ -217,6 +218,7 @@ local function choose_serving()
   if not any then core.fail(nil, "at least one service must keep running and serve clients") end
 end
 
+file.services = core.with_inherited(file.services)
 if type(file.services) ~= "table" or next(file.services) == nil or file.services[1] ~= nil then
   core.fail(nil, "write a table indexed by name, such as { db = { target = \"postgres\" } }")
 end

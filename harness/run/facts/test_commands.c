@@ -25,6 +25,7 @@ static const struct field execution_fields[] = {
 static const struct field events_fields[] = {
     {FIELD_LIST(test_events, list, count, AS_OBJECT), execution_fields},
     {FIELD(test_events, template, AS_STRING)},
+    {FIELD_LIST(test_events, names, names_count, AS_STRING)},
     {FIELD(test_events, start_limit_ns, AS_INTEGER)},
     {FIELD(test_events, commands, AS_INTEGER)},
     {FIELD(test_events, finally_skipped, AS_INTEGER)},

@@ -160,6 +160,15 @@ bool tests_have_evidence_after(const struct facts *f, uint64_t time_ns) {
     return !t->commands;
 }
 
+/* One run need not start every command, but the seeds of a suite together must. */
+static void list_exercises(const struct facts *f, struct check_result *out) {
+    const struct test_events *t = &f->tests.events;
+    for (size_t i = 0; i < t->names_count; i++)
+        if (t->names[i]) result_exercise(out, t->names[i], false);
+    for (size_t i = 0; i < t->count; i++)
+        result_exercise(out, history_text(f->history, t->list[i].name), t->list[i].end != TEST_NOT_STARTED);
+}
+
 static struct check_result summarize(const struct facts *f) {
     const struct test_events *t = &f->tests.events;
     uint64_t passed = 0, killed = 0, evidence = 0;
@@ -188,6 +197,12 @@ static struct check_result summarize(const struct facts *f) {
         out.reason = "no driver passed or evaluated an assertion";
         out.not_exercised = true;
         detail_append(&out, ", but %s; if one is just slow, raise `timeout` in the field `tests`", out.reason);
+    } else if (t->finally_skipped && !f->history->faults_count) {
+        out.reason = "no `finally` command ran, because a driver did not end";
+        out.not_exercised = true;
+        detail_append(&out, ", but %s; raise `timeout` in the field `tests`, or use the kind `eventually`", out.reason);
+    } else {
+        list_exercises(f, &out);
     }
     if (out.reason) out.verdict = VERDICT_UNKNOWN;
 

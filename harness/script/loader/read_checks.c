@@ -2,6 +2,7 @@
  * service, such as new_leader { within = 2 }. */
 #include "harness/script/loader/loader.h"
 
+#include "base/lua_inherit.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/script/checks/checks.h"
 
@@ -317,7 +318,9 @@ static double percent_of_field(const char *name) {
 
 static void read_percentiles(struct fields *f, struct service_check *check) {
     lua_State *L = f->L;
-    for (lua_pushnil(L); lua_next(L, f->table); lua_pop(L, 1)) {
+    lua_pushvalue(L, f->table);
+    inherit_keys(L, -1, INHERIT_DATA);
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
         const char *name = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "";
         struct latency_limit limit = {percent_of_field(name)};
         if (limit.percent == 0 && name[0] == 'p' && strspn(name + 1, "0123456789"))
@@ -329,6 +332,7 @@ static void read_percentiles(struct fields *f, struct service_check *check) {
         check->percentiles[check->percentiles_count++] = limit;
         if (limit.ns > check->limit_ns) check->limit_ns = limit.ns;
     }
+    lua_pop(L, 1);
     qsort(check->percentiles, check->percentiles_count, sizeof *check->percentiles, order_double);
 }
 

@@ -6,6 +6,7 @@
  * region. */
 #include "harness/script/runtime/runtime.h"
 
+#include "base/lua_inherit.h"
 #include "targets/target.h"
 
 #define WARNINGS_MAX 8 /* a mistake in a loop may come with ever new texts */
@@ -522,6 +523,7 @@ void core_open(lua_State *L) {
                                          {"warn_of_nil", core_warn_of_nil},
                                          {"import", core_import},
                                          {"nearest", core_nearest_name},
+                                         {"with_inherited", inherit_keys_for_lua},
                                          {"parameters", core_parameter_names},
                                          {NULL, NULL}};
     luaL_setfuncs(L, functions, 0);

@@ -2,6 +2,8 @@
  * operations. Clients are numbered from 1 in Lua and from 0 in C. */
 #include "harness/script/runtime/runtime.h"
 
+#include "base/lua_inherit.h"
+
 struct generator_call { /* arguments and results of one protected call */
     struct lua_generator *g;
     const struct gen_context *context;
@@ -336,12 +338,19 @@ static int core_fill_operation(lua_State *L) {
     lua_pushvalue(L, 1);
     lua_rawsetp(L, LUA_REGISTRYINDEX, &latest_operation_key);
 
+    bool may_inherit = lua_getmetatable(L, 1);
+    lua_pop(L, may_inherit);
     lua_createtable(L, 0, 5);
     int known = 0, count = 0;
     for (int i = 0; i < 5; i++) {
         lua_pushstring(L, fields[i]);
         lua_pushvalue(L, -1);
-        if (lua_rawget(L, 1) != LUA_TNIL) known++;
+        if (lua_rawget(L, 1) != LUA_TNIL) {
+            known++;
+        } else if (may_inherit) {
+            lua_pop(L, 1);
+            inherit_field(L, 1, fields[i]);
+        }
         lua_rawset(L, 5);
     }
     for (lua_pushnil(L); lua_next(L, 1); lua_pop(L, 1)) count++;

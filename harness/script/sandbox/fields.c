@@ -2,6 +2,8 @@
  * fields. Messages name the line of the field. */
 #include "harness/script/sandbox/sandbox.h"
 
+#include "base/lua_inherit.h"
+
 #define CHOICES_MAX 32
 #define LIST_SECONDS_MAX 3600.0
 
@@ -37,8 +39,8 @@ bool fields_any(struct fields *f, const char *field) {
         assert(f->known_count < FIELDS_MAX);
         f->known[f->known_count++] = field;
     }
-    lua_pushstring(f->L, field);
-    bool given = lua_rawget(f->L, f->table) != LUA_TNIL;
+    bool given = inherit_field(f->L, f->table, field) != LUA_TNIL;
+    inherit_keys(f->L, -1, INHERIT_ELEMENTS);
     lua_pop(f->L, !given);
     return given;
 }

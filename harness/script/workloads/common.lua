@@ -31,6 +31,15 @@ local function check_value(workload, given, field, default)
   core.fail(("%s must be a number from %g to %d, not %s"):format(what, min, max, tostring(value)), given, field)
 end
 
+-- Returns the fields of `given`, with those that it inherits if they are keys of `known`.
+local function given_fields(given, known)
+  if getmetatable(given) == nil then return given or {} end
+  local all = {}
+  for field in pairs(known or {}) do all[field] = given[field] end
+  for field, value in pairs(given) do all[field] = value end
+  return all
+end
+
 -- Validates the table `given`, and returns it with defaults filled in. `example` shows a correct call.
 function common.fields(name, defaults, given, example)
   given = given or {}
@@ -42,7 +51,7 @@ function common.fields(name, defaults, given, example)
     options[field] = type(default) == "table" and default[1] or default
     known[#known + 1] = field
   end
-  for field, value in pairs(given) do
+  for field, value in pairs(given_fields(given, defaults)) do
     if defaults[field] == nil then
       local nearest = core.nearest(tostring(field), known)
       table.sort(known)
@@ -107,16 +116,17 @@ function common.library(workloads, prefix)
       built_options = nil
       local workload, fields = make(given), {}
       local own_options, is_unchanged = built_options, nil
+      given = given_fields(given, own_options)
       function workload.options() return is_unchanged() and own_options or {} end
       function workload.with(option, number)
         if option == "clients" and number == own_options.watchers then return workload end -- all of them watch
         local changed = {}
-        for field, value in pairs(given or {}) do changed[field] = value end
+        for field, value in pairs(given) do changed[field] = value end
         changed[option] = math.tointeger(number) or number
         return out[name](changed)
       end
       is_unchanged = watch_fields(workload, workload.checks or {}, workload.recipes and workload.recipes.by_name)
-      for field, value in pairs(given or {}) do fields[#fields + 1] = " " .. field .. " = " .. tostring(value) end
+      for field, value in pairs(given) do fields[#fields + 1] = " " .. field .. " = " .. tostring(value) end
       local options = " {" .. table.concat(fields, ",") .. (#fields > 0 and " }" or "}")
       core.sources[workload.body] = (prefix or "") .. name .. options
       return workload

@@ -26,6 +26,8 @@ struct search {
     uint32_t budget_sixths; /* how much of the limit may be spent by the end of the current stage */
     bool expensive;         /* the nodes are real programs */
     bool stopped_early;
+    uint64_t crashes;
+    struct error first_crash;
     struct plan best;
     struct pool_report result; /* the best plan's result; unknown_checks is estimated for a run without the bug */
     bool deciding;             /* if true, an edit is kept only if it gives an unknown check a verdict */
@@ -68,9 +70,9 @@ static void run_attempt(void *ctx, uint64_t index, const volatile sig_atomic_t *
     bool same = out->verdict == VERDICT_INVALID && strcmp(out->cause, s->cause) == 0;
     if (same && s->expensive) out->end_ns = violation_ns(worker_last_result(), h) + SLACK_NS;
     if (same) find_unknown_checks(&p, o, interrupted, out);
-    if (!same || *interrupted || out->unknown_checks & ~s->result.unknown_checks ||
-        (s->deciding && out->unknown_checks == s->result.unknown_checks))
-        *out = (struct pool_report){.index = index};
+    bool is_better = same && !(out->unknown_checks & ~s->result.unknown_checks) &&
+                     !(s->deciding && out->unknown_checks == s->result.unknown_checks);
+    if (*interrupted || !(is_better || out->crashed)) *out = (struct pool_report){.index = index};
     buffer_free(&text);
     plan_free(&p);
 }
@@ -98,7 +100,7 @@ static uint64_t affordable_runs(const struct search *s) {
 }
 
 /* Tries the changes of one edit, starting with number *next. Returns true if it kept a change. */
-static bool try_edit(struct search *s, const struct edit *edit, uint32_t *next, uint32_t seeds) {
+static bool try_round(struct search *s, const struct edit *edit, uint32_t *next, uint32_t seeds) {
     uint32_t all = edit->count(&s->best);
     uint64_t affordable = affordable_runs(s);
     s->edit = edit;
@@ -132,6 +134,16 @@ static bool try_edit(struct search *s, const struct edit *edit, uint32_t *next, 
     }
     s->spent.runs += runs;
     return kept;
+}
+
+/* Like try_round, but goes on after a change with which harrow has crashed. */
+static bool try_edit(struct search *s, const struct edit *edit, uint32_t *next, uint32_t seeds) {
+    while (!try_round(s, edit, next, seeds)) {
+        if (!s->lowest.crashed) return false;
+        if (s->crashes++ == 0) error_set(&s->first_crash, "%s", s->lowest.why);
+        *next = s->numbers[s->lowest.index % s->count] + 1;
+    }
+    return true;
 }
 
 static bool try_edit_list(struct search *s, const struct edit *edits, uint32_t seeds) {
@@ -237,6 +249,8 @@ static void fill_shrink_result(const struct search *s, const struct run_options 
     out->final_reads = p->has_ops && out->ops > p->ops_count ? out->ops - p->ops_count : 0;
     out->faults = p->has_timeline ? p->events_count : p->origin->history->faults_count;
     out->runs = s->spent.runs;
+    out->crashes = s->crashes;
+    out->first_crash = s->first_crash;
     out->stopped_early = s->stopped_early;
     snprintf(out->undecided, sizeof out->undecided, "%s", s->result.unknown_checks ? s->result.undecided : "");
     buffer_printf(&out->text, "-- Found by harrow%s%s:\n-- %.*s\n", *o->mutant ? " with the mutant " : "", o->mutant,

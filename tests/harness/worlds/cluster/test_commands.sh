@@ -145,6 +145,13 @@ check_last_commands() {
     target 'tests = { { "false", kind = "finally" } }'
     go
     expect_run "a finally that also fails after settle is invalid" 1 'tests +invalid +false exited'
+    target 'tests = { timeout = 1, { "true", kind = "parallel_driver" }, { "sleep", "1000", kind = "parallel_driver" },
+        { "false", kind = "finally" } }'
+    run target check app.lua --world sim
+    expect_run "target check notices a finally that cannot run" 2 'unknown +tests .*no `finally` command ran'
+    echo "return { time = 3, settle = 2, $kill_once }" >s.lua
+    run test s.lua --target ./app.lua --seeds 1..2
+    expect_run "a command that no seed ran is not exercised" 2 'no seed exercised `tests: false`'
     script lost/finally_f "$(assertion 'nothing is lost' true false); false"
     target 'tests = "./lost"'
     go

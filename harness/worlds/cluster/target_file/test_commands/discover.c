@@ -251,6 +251,14 @@ static void choose_alternatives(struct test_commands *t, struct prng *random) {
     }
 }
 
+static void record_names(struct cluster *c) {
+    struct test_commands *t = tests_of(c);
+    struct test_events *events = &c->world.activity.tests;
+    events->names = arena_alloc(&t->memory, (t->count + 1) * sizeof *events->names);
+    events->names_count = t->count;
+    for (size_t i = 0; i < t->count; i++) events->names[i] = t->list[i].name;
+}
+
 int tests_discover(struct cluster *c, struct error *e) {
     struct test_commands *t = tests_of(c);
     struct search s = {c, .e = e};
@@ -262,7 +270,9 @@ int tests_discover(struct cluster *c, struct error *e) {
     for (size_t i = 0; i < t->count; i++) test_count_moment(c, &t->list[i], 0);
 
     prng_seed(&random, c->seed, TESTS_STREAM);
+    record_names(c);
     if (choose_template(c, &random, e)) return -1;
+    if (*c->config.tests.template) record_names(c); /* no seed can use the other templates */
     choose_alternatives(t, &random);
     c->world.activity.tests.commands = (uint32_t)t->count;
     return 0;

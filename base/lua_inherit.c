@@ -1,0 +1,87 @@
+/* Reads inherited fields; see the header. */
+#include "base/lua_inherit.h"
+
+#include <lauxlib.h>
+
+#include "base/base.h"
+
+#define PARENTS_MAX 100 /* ends the walk if a table is its own ancestor */
+
+/* Judges the key and the value on top of the stack. */
+static bool is_wanted(lua_State *L, enum inherited what) {
+    if (lua_type(L, -2) != LUA_TSTRING) return lua_isinteger(L, -2);
+    if (strncmp(lua_tostring(L, -2), "__", 2) == 0) return false; /* a class is its own metatable */
+    return what == INHERIT_ALL || (what == INHERIT_DATA && !lua_isfunction(L, -1));
+}
+
+static bool has_key(lua_State *L, int table, int key) {
+    lua_pushvalue(L, key);
+    bool found = lua_rawget(L, table) != LUA_TNIL;
+    lua_pop(L, 1);
+    return found;
+}
+
+/* Stores the key and the value on top of the stack, and leaves them there. */
+static void store_pair(lua_State *L, int table) {
+    lua_pushvalue(L, -2);
+    lua_pushvalue(L, -2);
+    lua_rawset(L, table);
+}
+
+static void replace_with_copy(lua_State *L, int at) {
+    lua_newtable(L);
+    int copy = lua_gettop(L);
+    for (lua_pushnil(L); lua_next(L, at); lua_pop(L, 1)) store_pair(L, copy);
+    if (lua_getmetatable(L, at)) lua_setmetatable(L, copy);
+    lua_replace(L, at);
+}
+
+void inherit_keys(lua_State *L, int at, enum inherited what) {
+    if (!lua_istable(L, at)) return;
+    int parent = lua_gettop(L) + 1;
+    bool is_copy = false;
+    at = lua_absindex(L, at);
+    luaL_checkstack(L, 8, NULL);
+
+    lua_pushvalue(L, at);
+    for (int i = 0; i < PARENTS_MAX && luaL_getmetafield(L, parent, "__index") == LUA_TTABLE; i++) {
+        lua_replace(L, parent);
+        for (lua_pushnil(L); lua_next(L, parent); lua_pop(L, 1)) {
+            if (!is_wanted(L, what) || has_key(L, at, -2)) continue;
+            if (!is_copy) replace_with_copy(L, at);
+            is_copy = true;
+            store_pair(L, at);
+        }
+    }
+    lua_settop(L, parent - 1);
+}
+
+int inherit_keys_for_lua(lua_State *L) {
+    inherit_keys(L, 1, lua_toboolean(L, 2) ? INHERIT_ALL : INHERIT_DATA);
+    lua_settop(L, 1);
+    return 1;
+}
+
+static int index_table(lua_State *L) {
+    lua_gettable(L, 1);
+    return 1;
+}
+
+int inherit_field(lua_State *L, int at, const char *name) {
+    at = lua_absindex(L, at);
+    if (!lua_getmetatable(L, at)) return lua_getfield(L, at, name);
+    lua_pop(L, 1);
+
+    luaL_checkstack(L, 4, NULL);
+    lua_getglobal(L, "pcall"); /* unlike lua_pcall, a sandbox's version does not catch an exceeded limit */
+    lua_pushcfunction(L, index_table);
+    lua_pushvalue(L, at);
+    lua_pushstring(L, name);
+    lua_call(L, 3, 2);
+    if (!lua_toboolean(L, -2)) {
+        lua_pop(L, 1);
+        lua_pushnil(L);
+    }
+    lua_remove(L, -2);
+    return lua_type(L, -1);
+}
