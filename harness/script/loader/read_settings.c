@@ -112,9 +112,10 @@ static void read_rtt(struct fields *f, struct regions *r) {
         if (!lua_istable(L, -1) || lua_rawlen(L, -1) != r->count) {
             fields_fail(f, "rtt", "rtt: row %u must have %u numbers", from + 1, r->count);
         }
+        const char *name = lua_pushfstring(L, "rtt: row %d", (int)from + 1);
         for (uint32_t to = 0; to < r->count; to++)
-            r->one_way_ns[from][to] = fields_list_seconds(f, "rtt", lua_gettop(L), to + 1) / 2;
-        lua_pop(L, 1);
+            r->one_way_ns[from][to] = fields_list_seconds(f, "rtt", name, at + 1, to + 1) / 2;
+        lua_pop(L, 2);
     }
     lua_pop(L, 1);
 }
@@ -176,8 +177,8 @@ static void read_sync_time(struct fields *f, struct world_config *w) {
     if (!lua_istable(f->L, at) || lua_rawlen(f->L, at) != 2) {
         fields_fail(f, "sync", "sync must be a number of seconds, or a range { minimum, maximum }");
     }
-    w->sync_min_ns = fields_list_seconds(f, "sync", at, 1);
-    w->sync_max_ns = fields_list_seconds(f, "sync", at, 2);
+    w->sync_min_ns = fields_list_seconds(f, "sync", "sync", at, 1);
+    w->sync_max_ns = fields_list_seconds(f, "sync", "sync", at, 2);
     if (w->sync_min_ns > w->sync_max_ns) fields_fail(f, "sync", "sync: the first number is greater than the second");
     lua_pop(f->L, 1);
 }

@@ -125,7 +125,7 @@ bool fields_any(struct fields *f, const char *field);   /* pushes the value unle
 int fields_type(struct fields *f, const char *field);   /* the field may be read next */
 bool fields_table(struct fields *f, const char *field); /* pushes the table unless it is nil */
 /* Returns element i of the list of seconds at `at`, in nanoseconds. `field` names the list in errors. */
-uint64_t fields_list_seconds(const struct fields *f, const char *field, int at, lua_Integer i);
+uint64_t fields_list_seconds(const struct fields *f, const char *field, const char *label, int at, lua_Integer i);
 /* Returns the length of the top list. Raises an error that shows `example` if the list also has named fields. */
 lua_Integer fields_list_length(const struct fields *f, const char *field, const char *example);
 size_t fields_unread(const struct fields *f); /* counts the keys that were not asked for */

@@ -31,12 +31,19 @@ done
 fails "an option of a schedule" mn "return { $w nemesis = every {" 'mn = 1, -- here' 'fault = process.kill(1) } }'
 fails "a listed operation" earlier "return { $w operations = {" '{ at = 2, client = 1, f = "read" },' \
     '{ at = 1, client = 1, f = "read" }, -- here' '} }'
+fails "a fault of anything" kil "return { $w nemesis = anything {" 'faults = { "kil" }, -- here' '} }'
+fails "a setting of the target" zz "return { $w settings = {" 'process = false,' 'zz = 1, -- here' 'zzz = 1 } }'
+regions="return { $w nodes = 2, network = { regions = { names = { 'a', 'b' }, placement = { 'a', 'b' },"
+fails "a matrix" 'one row for each' "$regions" 'rtt = { -- here' '{ 0, 1 },' '} } } }'
+fails "a row of a matrix" 'row 2: element 1' "$regions" 'rtt = { -- here' '{ 0, 1 },' '{ "x", 0 },' '} } } }'
 fails "generated text has no line" 99 "return drawn('\\n\\nreturn { $w nodes = 99 }')"
 fails "nor has a file that runs long" 99 "local s = { $w nodes = 3 }" 'for _ = 1, 1e6 do end' 's.nodes = 99' 'return s'
 
 printf '%s\n' "return { $w" 'nodes = 99 }' >other.lua
 echo 'return require "other"' >s.lua
 expect_refused "a required file" 'run: [./]*other.lua:2: ' "${command[@]}"
+echo 'return { a = 1 b = 2 }' >other.lua
+expect_refused "whose hint is printed once" "near 'b'; is a comma missing before it.$" "${command[@]}"
 
 for result in '{ f = "read", kye = 1 }' '{ { f = "read", key = {} } }' '{ f = "cas", key = 1, value = 1 }' 7; do
     fails "a generator function that returns $result" operation '' "local function g() return $result end -- here" \
@@ -54,4 +61,13 @@ fails "a target in a local table" failover "local a = { $t" '["failover"] = "x" 
 fails "an element of a target's list" nodes "return { $t kinds = {" '{ name = "a", nodes = 1 },' '{ name = "b",' \
     'nodes = "x" }, -- here' '} }'
 fails "a service" count 'local db = { target = "etcd",' 'count = "x" } -- here' 'return { services = { db = db } }'
+db='return { doc = "x", services = { db = {'
+fails "a service's target" 'not a bundled protocol' "$db" 'target = "raft", -- here' '} } }'
+fails "its dependency" 'no service' "$db target = 'redis'," 'after = { "x" }, -- here' '} } }'
+for key in appendfsync fsnc; do
+    fails "its setting $key" $key "$db target = 'redis', settings = {" "$key = 'x', -- here" '} } } }'
+done
+printf '%s\n' "return { $t" 'failover = "x" }' >other.lua
+echo "$db target = require 'other' } } }" >s.lua
+expect_refused "a field that it takes from a required file" 'other.lua:2: service db: failover' "${command[@]}"
 finish
