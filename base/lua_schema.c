@@ -109,22 +109,10 @@ static double read_number(const struct schema_reader *r, const struct schema_fie
                 row->high);
 }
 
-const char *schema_push_text(lua_State *L, int at, size_t *size) {
-    int is_whole = 0;
-    lua_Integer whole = lua_type(L, at) == LUA_TNUMBER ? lua_tointegerx(L, at, &is_whole) : 0;
-    if (!is_whole) return luaL_tolstring(L, at, size);
-    lua_pushinteger(L, whole);
-    return lua_tolstring(L, -1, size);
-}
-
-int schema_text_for_lua(lua_State *L) {
-    schema_push_text(L, 1, NULL);
-    return 1;
-}
-
 static struct bytes read_text(const struct schema_reader *r) {
     size_t size;
-    const char *text = schema_push_text(r->L, -1, &size);
+    lua_pushvalue(r->L, -1); /* lua_tolstring converts a number in place */
+    const char *text = lua_tolstring(r->L, -1, &size);
     return bytes_of(arena_copy(r->memory, text, size + 1), size);
 }
 

@@ -81,6 +81,3 @@ const char *did_you_mean(lua_State *L, const char *typed, const char *const *nam
 
 /* Returns whether the only keys of the table are 1 to `size` and `other` (may be NULL). If not, pushes an extra key. */
 bool lua_list_is_whole(lua_State *L, int at, size_t size, const char *other);
-/* Like luaL_tolstring, but a whole number has no fraction: programs that expect 1000 refuse Lua's "1000.0" for 1e3. */
-const char *schema_push_text(lua_State *L, int at, size_t *size);
-int schema_text_for_lua(lua_State *L); /* the same for Lua: text(value) */

@@ -2,7 +2,7 @@
 -- program, as docs/reference/target-file.md describes. Each client has its own Lua state, and so its own program.
 -- Returns the function that starts the program, which harrow calls before the workload and after each operation that
 -- failed.
-local file, seconds_left, mistake, with_inherited, text_of = ...
+local file, seconds_left, mistake, with_inherited = ...
 
 local START_SECONDS = 30 -- a program that is not ready after this time is started again
 local REJECTIONS_MAX = 3 -- the first wrong line makes the run unknown, and more starts would only take time
@@ -48,7 +48,7 @@ local function command_of(cluster)
   end
   if given.base64 then encode, decode = json.pack, json.unpack end
   if type(given.env or {}) ~= "table" then mistake("client: env must be a table of strings, indexed by name") end
-  for name, value in pairs(with_inherited(given.env or {})) do argv[#argv + 1] = name .. "=" .. text_of(value) end
+  for name, value in pairs(with_inherited(given.env or {})) do argv[#argv + 1] = ("%s=%s"):format(name, value) end
   table.sort(argv)
   if #argv > 0 then table.insert(argv, 1, "env") end
   return table.move(given.argv, 1, #given.argv, #argv + 1, argv)

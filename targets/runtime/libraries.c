@@ -219,8 +219,7 @@ void client_program_open(lua_State *L) {
         lua_pushinteger(L, client.linedefined);
         lua_pushcclosure(L, raise_mistake, 1);
         lua_pushcfunction(L, inherit_keys_for_lua);
-        lua_pushcfunction(L, schema_text_for_lua);
-        lua_call(L, 5, 1);
+        lua_call(L, 4, 1);
         lua_setfield(L, LUA_REGISTRYINDEX, "harrow.start_client");
     }
     lua_settop(L, file);

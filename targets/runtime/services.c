@@ -241,7 +241,6 @@ static void push_core(lua_State *L) {
                                          {"fail", fail_in_service},
                                          {"shipped", compile_shipped},
                                          {"shared", access_shared},
-                                         {"text", schema_text_for_lua},
                                          {"with_inherited", inherit_keys_for_lua},
                                          {NULL, NULL}};
     luaL_newlib(L, functions);

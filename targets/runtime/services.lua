@@ -59,13 +59,12 @@ local function declare_settings(name, declared, values)
     local allowed = type(declaration) == "table" and { table.unpack(declaration) } or { declaration }
     if type(allowed[1]) == "boolean" and #allowed == 1 then allowed[2] = not allowed[1] end
     local value, texts = values[setting], {}
-    for i, other in ipairs(allowed) do texts[i], texts[core.text(other)] = core.text(other), i end
+    for i, other in ipairs(allowed) do texts[i], texts[tostring(other)] = tostring(other), i end
     if value ~= nil and #allowed == 1 then
-      allowed[1] = core.text(value)
+      allowed[1] = tostring(value)
     elseif value ~= nil then
-      local at = texts[tostring(value)] or texts[core.text(value):gsub("%.0$", "")]
-        or core.fail(name, ("the setting %s cannot be \"%s\"; it is one of %s")
-          :format(setting, value, table.concat(texts, ", ")), "settings", setting)
+      local at = texts[tostring(value)] or core.fail(name, ("the setting %s cannot be \"%s\"; it is one of %s")
+        :format(setting, value, table.concat(texts, ", ")), "settings", setting)
       table.insert(allowed, 1, table.remove(allowed, at))
     end
 

@@ -155,19 +155,6 @@ static int check_setting_value(const struct third_party_target *t, const struct 
     return -1;
 }
 
-static bool adds_zero_fraction(const char *longer, const char *whole) {
-    return strncmp(longer, whole, strlen(whole)) == 0 && strcmp(longer + strlen(whole), ".0") == 0;
-}
-
-/* The Lua number 3.0 has the text "3", so either spelling selects a listed value. */
-static void use_listed_spelling(const struct third_party_setting *s, char **value) {
-    for (size_t i = 0; i < s->values_count && !accepts(s, *value); i++) {
-        if (!adds_zero_fraction(s->values[i], *value) && !adds_zero_fraction(*value, s->values[i])) continue;
-        free(*value);
-        *value = xstrdup(s->values[i]);
-    }
-}
-
 /* Parses one NAME=VALUE of `size` bytes, and stores the value in `settings`. */
 static int parse_setting(const struct third_party_target *t, const char *text, size_t size, char **settings,
                          struct error *e) {
@@ -179,7 +166,6 @@ static int parse_setting(const struct third_party_target *t, const char *text, s
     size_t at = 2 * (size_t)(s - t->settings) + 1;
     free(settings[at]);
     settings[at] = xformat("%.*s", (int)(size - name_size - 1), equals + 1);
-    use_listed_spelling(s, &settings[at]);
     return check_setting_value(t, s, settings[at], e);
 }
 

@@ -13,7 +13,7 @@ static void read_pairs(const struct fields *f, struct target_settings *out) {
     for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 2)) {
         if (lua_type(L, -2) != LUA_TSTRING || !(lua_isstring(L, -1) || lua_isboolean(L, -1)))
             fields_fail(f, "settings", "settings: expected names with values, as in { snapshot_count = 20 }");
-        const char *name = lua_tostring(L, -2), *value = schema_push_text(L, -1, NULL);
+        const char *name = lua_tostring(L, -2), *value = luaL_tolstring(L, -1, NULL);
         if (!third_party_is_setting_name(name, strlen(name)) || strchr(value, ':'))
             fields_fail(f, "settings", "settings: %s=%s: a name has only letters, digits and _, and a value no colon",
                         name, value);

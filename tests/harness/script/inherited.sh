@@ -52,8 +52,8 @@ return { doc = "a test", tests = { "true" }, settings = { own = 1, level = { 1.0
     return s.own == "1" and {} or error(table.concat({ s.db_count, s.db_version, s.own, s.level }, ",") .. ";")
   end,
   services = from { db = from { target = from(db), command = { "true" },
-    settings = from { count = 1e3, version = 3.0 } } } }
+    settings = from { count = 1000, version = 3.0 } } } }
 LUA
-go '{ settings = { own = 2e3 } }' --target ./app.lua:level=2.0
-expect_run "services inherit, and whole numbers have no fraction" 254 '1000,3\.0,2000,2;'
+go '{ settings = { own = 4.0 } }' --target ./app.lua:level=2.0
+expect_run "services inherit, and numbers are written as Lua writes them" 254 '1000,3\.0,4\.0,2\.0;'
 finish
