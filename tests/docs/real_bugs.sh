@@ -70,6 +70,13 @@ check_recognition() { # REPORT WORDS_OF_THE_HUNT...
     fi
 }
 
+# Prints the reason of the seed that has just failed. The reason of an outage lacks the errors that the clients got.
+describe_failure() {
+    sed -n 's/^  seed [0-9][^:]*: //p' "$temporary/out.txt"
+    grep -q 'cause: available' "$temporary/out.txt" || return 0
+    "$harrow" show last --out "$temporary/store" | grep '^ *failed: ' || true
+}
+
 check_row() { # a row of the table
     # shellcheck disable=SC2016 # the backquotes are Markdown
     local pattern='^\| ([A-Za-z/]+) ([0-9.]+), ([^[|]*\[([^]]+)\])?[^|]*\| `harrow (hunt [^`]*)`' status=0 words
@@ -89,7 +96,7 @@ check_row() { # a row of the table
     # The first seed fails, so a second worker would only waste a run.
     "$harrow" "${words[@]}" -j 1 --no-shrink --no-report --out "$temporary/store" >"$temporary/out.txt" 2>&1 ||
         status=$?
-    if [ "$status" -eq 1 ] && grep -E "^  seed [0-9][^:]*: .*($symptom)" "$temporary/out.txt"; then
+    if [ "$status" -eq 1 ] && describe_failure | grep -E "$symptom"; then
         ok "$what"
         if grep -q "BUG([A-Z]*, ${report#\#}," harness/cli/bench/known_bugs.def; then
             check_recognition "$report" "${words[@]}"
