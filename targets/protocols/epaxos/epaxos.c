@@ -2,12 +2,17 @@
 #include "targets/protocols/epaxos/epaxos_internal.h"
 
 /* The replica that drives an instance resends after half a timeout. The others wait one to two timeouts, doubled after
- * each failed recovery, so that one of several competing recoveries succeeds. */
+ * each failed recovery, so that one of several competing recoveries succeeds.
+ *
+ * Most repeats carry a command, or are answered with one. If the open commands are large, the repeats alone can fill a
+ * slow link, so that every answer stays late. All waits for an instance then double each time that one has run out. */
 void epaxos_set_due(struct epaxos *e, struct instance *i) {
     uint64_t timeout = e->c.election_timeout_ns;
-    uint32_t doublings = i->attempts < ATTEMPTS_MAX ? i->attempts : ATTEMPTS_MAX;
+    uint32_t failures = i->attempts < ATTEMPTS_MAX ? i->attempts : ATTEMPTS_MAX;
     bool drives = i->p.phase != PHASE_IDLE;
-    i->due_ns = e->now + (drives ? timeout / 2 : (timeout + prng_below(&e->prng, timeout)) << (doublings / 2));
+    uint32_t doublings = drives ? 0 : failures / 2;
+    if (e->open_bytes > OPEN_BYTES_SMALL && doublings < i->timeouts) doublings = i->timeouts;
+    i->due_ns = e->now + ((drives ? timeout / 2 : timeout + prng_below(&e->prng, timeout)) << doublings);
 }
 
 static bool executed_elsewhere(const struct epaxos *e, struct epaxos_id id) {
@@ -30,6 +35,7 @@ static bool work_on(struct epaxos *e, struct instance *i, struct effects *fx) {
     } else {
         recovery_on_due(e, i, fx);
     }
+    if (i->timeouts < BACKOFF_DOUBLINGS_MAX) i->timeouts++;
     return true;
 }
 
@@ -41,10 +47,18 @@ static void open_dependencies(struct epaxos *e) {
         epaxos_open(e, e->instances[slot].waits_for);
 }
 
+static uint32_t count_open_bytes(const struct epaxos *e) {
+    uint32_t bytes = 0;
+    for (uint32_t slot = e->open.first; slot != NO_SLOT; slot = e->instances[slot].list_next)
+        bytes += (uint32_t)epaxos_command(e, &e->instances[slot]).size;
+    return bytes;
+}
+
 static void on_tick(struct epaxos *e, struct effects *fx) {
     effect_timer(EPAXOS_TIMER_TICK, e->c.heartbeat_ns, fx);
     catchup_on_tick(e, fx);
     if (e->ticks % STATE_EVERY_TICKS == 0) open_dependencies(e);
+    e->open_bytes = OLD_RECORDING(e) ? 0 : count_open_bytes(e);
     uint32_t work = 0;
     for (uint32_t slot = e->open.first; slot != NO_SLOT && work < TICK_WORK_MAX;) {
         struct instance *i = &e->instances[slot];

@@ -21,6 +21,7 @@ enum {
     PATIENT_ROUNDS = 6,    /* recovery rounds that wait for a replica that still has the instance */
     STATE_EVERY_TICKS = 10 /* between STATE messages of an idle replica */
 };
+enum { OPEN_BYTES_SMALL = 64 << 10 }; /* uncommitted commands that are cheap to repeat; see epaxos_set_due */
 #define NO_SLOT UINT32_MAX
 
 enum epaxos_phase { PHASE_IDLE, PHASE_PREACCEPT, PHASE_ACCEPT, PHASE_PREPARE, PHASE_TRY };
@@ -47,6 +48,7 @@ struct instance { /* the fields that list scans read come first, for the cache *
     bool has_command;
     bool knows_leader; /* leader_deps are known */
     uint8_t attempts;
+    uint8_t timeouts;                  /* how often due_ns has passed, up to BACKOFF_DOUBLINGS_MAX */
     uint8_t postponed;                 /* how often a Prepare of another replica has delayed its recovery here */
     uint8_t given_up;                  /* earlier instances of its command that became no-ops */
     uint8_t waiting;                   /* what a recovery of this one reported in WAITING; 0: none */
@@ -114,6 +116,7 @@ struct epaxos {
     struct row rows[NODES_MAX];
     uint64_t applied;             /* how many instances are executed */
     struct list open, waiting;    /* uncommitted instances; committed ones that are not executed */
+    uint32_t open_bytes;          /* of the uncommitted commands, at the last tick */
     uint64_t last_commit_written; /* the greatest commit_written */
 
     uint32_t unsure; /* before its restart, this replica may have led instances up to here and lost their records */

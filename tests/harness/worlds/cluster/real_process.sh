@@ -53,9 +53,20 @@ check_data_folder() {
     expect_said "a new data folder survives a power loss, unless its parent is not synced" 0 "$bug"
 }
 
+# Large values fill the links. Repeated messages must not keep them full after the load has ended.
+check_overload() { # PROTOCOL
+    echo 'return { nodes = 3, time = 4, settle = 42, min_ops = 1, client = { timeout = 3 },
+      network = { latency = 0.01, bandwidth = 1e6 },
+      workload = register { clients = 40, rate = 200, mix = { write = 1 }, value_bytes = 65000 },
+      nemesis = function(cluster) sleep(1) cluster:during(network.delay { by = 0.3 }, 2) end }' >s.lua
+    run run s.lua --target "$1:process=true" --seed 1 --no-report
+    expect_says "$1 recovers from overloaded links" "$out" 'recovers +valid'
+}
+
 hunt_each_protocol() {
     local protocol first=1 valid=0 seeds=30
     for protocol in $("$harrow" targets --json | jq -r '.[] | select(.bundled).name'); do
+        check_overload "$protocol"
         run hunt --target "$protocol:process=true" --seeds "$first..$((first + seeds - 1))" --no-shrink --json
         expect_same "no seed of $protocol fails" "$(jq -c '[.seeds_run, .seeds_failed]' out.txt)" "[$seeds,0]"
         valid=$((valid + $(jq '.seeds_run - .seeds_unknown' out.txt))) first=$((first + seeds))
@@ -75,6 +86,7 @@ if [ "${1:-}" = hunt ]; then
     hunt_each_protocol
 else
     check_runs
+    check_overload epaxos
     if can "a new data folder" fuse; then check_data_folder; fi
 fi
 finish
