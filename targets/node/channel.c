@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 enum { READ_BYTES = 256 << 10, KEPT_BYTES = 64 << 10, KEPT_BYTES_OF_MANY = 8 << 10, MANY = 256 };
+enum { RATE_KNOWN_AFTER_MS = 250 }; /* a socket that is full for less time may just have got a burst */
 
 struct channel {
     uv_poll_t poll;
@@ -22,6 +23,7 @@ struct channel {
     struct buffer in; /* the beginning of a frame */
     struct buffer out;
     size_t out_sent, out_bytes_max, held_bytes;
+    uint64_t blocked_since_ms, written_since_blocked;
     struct channel *next, **link; /* in the list of dirty ones; link NULL: not there */
 };
 
@@ -94,6 +96,7 @@ static void write_out(struct channel *c) {
     }
     if (n > 0) {
         c->out_sent += (size_t)n;
+        c->written_since_blocked += (uint64_t)n;
         c->hub->bytes_out += (uint64_t)n;
     }
     if (c->out_sent == c->out.size) {
@@ -107,6 +110,8 @@ static void write_out(struct channel *c) {
     account(c, c->in.size + c->out.size);
     if (c->blocked == (c->out.size > 0)) return;
     c->blocked = !c->blocked;
+    c->blocked_since_ms = uv_now(c->hub->loop);
+    c->written_since_blocked = 0;
     watch(c);
 }
 
@@ -288,6 +293,11 @@ bool channel_got_bad_frame(const struct channel *c) {
 
 size_t channel_queued_bytes(const struct channel *c) {
     return c->out.size - c->out_sent;
+}
+
+uint64_t channel_rate_bytes_per_s(const struct channel *c) {
+    uint64_t full_ms = uv_now(c->hub->loop) - c->blocked_since_ms;
+    return c->blocked && full_ms >= RATE_KNOWN_AFTER_MS ? c->written_since_blocked * 1000 / full_ms : UINT64_MAX;
 }
 
 size_t channel_held_bytes(const struct channel *c) {

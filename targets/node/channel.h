@@ -55,6 +55,8 @@ int channel_fd(const struct channel *c); /* for socket options; the channel stil
 bool channel_connected(const struct channel *c);
 bool channel_got_bad_frame(const struct channel *c); /* for on_close: whether that is why it ended */
 size_t channel_queued_bytes(const struct channel *c);
+/* How fast the queue has drained since the socket became full. UINT64_MAX while the connection keeps up. */
+uint64_t channel_rate_bytes_per_s(const struct channel *c);
 size_t channel_held_bytes(const struct channel *c); /* its share of the hub's held_bytes */
 /* Discards queued data. No event follows, and the channel is freed in the next iteration of the loop. */
 void channel_close(struct channel *c);

@@ -13,6 +13,7 @@
 
 enum { BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 500, CONNECT_TIMEOUT_MS = 500, UNACKNOWLEDGED_MAX_MS = 1000 };
 enum { ACCEPTS_PER_TURN = 64, LISTEN_BACKLOG = 4096 };
+enum { SLOW_QUEUE_BYTES_MIN = 32 << 10, KERNEL_UNSENT_BYTES = 128 << 10 }; /* see is_congested */
 #define PEER_QUEUE_BYTES ((size_t)16 << 20)
 #define LINGER_NS (2 * NS_PER_S) /* A removed node stays connected for this time, to get its last messages. */
 
@@ -74,8 +75,9 @@ static void try_later(struct peer_link *p, uint64_t now) {
 
 static void on_connect(void *ctx, struct channel *c) {
     struct peer_link *p = ctx;
-    unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS;
+    unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS, unsent_bytes = KERNEL_UNSENT_BYTES;
     setsockopt(channel_fd(c), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+    setsockopt(channel_fd(c), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
     p->connecting_since_ns = p->backoff_ns = 0;
     node_log_stranger(p->node, LOG_INFO, "peer_connected", json_pack("{s:i}", "peer", p->place + 1));
 }
@@ -213,13 +215,22 @@ static struct peer_link *recipient(struct node *n, uint8_t to) {
     return answers && last->in ? last : other;
 }
 
+/* A slow connection queues what it can send in a second, like a link of the simulator, and the kernel holds little
+ * more. Protocols repeat what is not answered in time. In a longer queue, every answer would be late, so the repeats
+ * would keep the queue full forever. */
+static bool is_congested(const struct channel *c, size_t size) {
+    size_t queued = channel_queued_bytes(c) + size;
+    return queued > SLOW_QUEUE_BYTES_MIN && queued > channel_rate_bytes_per_s(c);
+}
+
 void peers_send(void *node, uint8_t to, uint8_t message_kind, struct bytes message) {
     struct node *n = node;
     struct peer_link *p = recipient(n, to);
     n->metrics.messages++;
     n->metrics.message_bytes += message.size;
     /* Messages are not queued while connecting, because they would be stale by then. */
-    if (!p->out || !channel_connected(p->out) || !channel_send(p->out, WIRE_MESSAGE, &message, 1))
+    if (!p->out || !channel_connected(p->out) || is_congested(p->out, message.size) ||
+        !channel_send(p->out, WIRE_MESSAGE, &message, 1))
         n->peers[to].dropped++;
 }
 

@@ -87,6 +87,7 @@ if [ "${1:-}" = hunt ]; then
 else
     check_runs
     check_overload epaxos
+    check_overload paxos
     if can "a new data folder" fuse; then check_data_folder; fi
 fi
 finish
