@@ -174,8 +174,10 @@ struct check_list judge_facts(const struct judge *j) {
     known_causes_set_aside(j->facts, &c);
     for (size_t i = 0; i < c.count; i++)
         if (!(c.items[i].traits & TRAIT_OF_NEMESES)) locate_violation(j->facts, &c.items[i].result);
-    for (size_t i = 0; i < c.count; i++)
-        if (c.items[i].result.verdict == VERDICT_INVALID) append_node_states(j->facts, &c.items[i].result);
+    for (struct listed_check *k = c.items; k < c.items + c.count; k++) {
+        bool is_stored = !j->script && k->source && is_lua_check(k->source); /* its explanation is complete */
+        if (k->result.verdict == VERDICT_INVALID && !is_stored) append_node_states(j->facts, &k->result);
+    }
     return c;
 }
 
