@@ -138,7 +138,7 @@ static enum field_role type_of(const struct field_map *m, enum field_role field,
     enum event_type own;
     bool is_own = events_type(word, &own);
     enum field_role role = field_map_word(m, field, word, !is_own);
-    return role == FIELD_ROLES && is_own ? (enum field_role)(RULE_INVOKE + own) : role;
+    return role == FIELD_ROLES && is_own ? (enum field_role)(RULE_INVOKE + (int)own) : role;
 }
 
 /* Returns what the fields of the rules outcome= say. A certain failure overrides an unknown outcome. */

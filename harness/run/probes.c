@@ -118,7 +118,7 @@ static struct world_op make_request(struct prober *p, const struct request_kind 
 
 /* Returns the first of the nodes from this one on. */
 static uint8_t node_from(uint32_t nodes, uint32_t node) {
-    uint32_t later = nodes & ~mask_of_first(node);
+    uint32_t later = nodes & ~first_nodes(node);
     return (uint8_t)__builtin_ctz(later ? later : nodes);
 }
 

@@ -142,7 +142,7 @@ static void measure_large_store(struct cli *c, json_t *all) {
     double memory = json_number_at(json_object_get(all, "raft_many_keys"), "peak_memory_bytes");
     if (puts > 0)
         fprintf(out, "raft with a million keys: %.2f times its puts with a thousand; memory is %.1f times the data\n",
-                puts, memory / MANY_KEYS / KEY_AND_VALUE_BYTES);
+                puts, memory / (double)MANY_KEYS / (double)KEY_AND_VALUE_BYTES);
 }
 
 int bench_local(struct cli *c) {

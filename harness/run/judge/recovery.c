@@ -303,7 +303,7 @@ struct digest_problem digest_problem(const struct recovery_facts *v) {
     for (uint32_t node = 0; node < NODES_MAX && v->digest_wait.began; node++) {
         const struct digest_view *d = &v->digests[node];
         if (d->missing) p = (struct digest_problem){DIGESTS_INCOMPLETE, node, node};
-        EACH_PLACE(other, d->known ? d->group & mask_of_first(node) : 0) {
+        EACH_PLACE(other, d->known ? d->group & first_nodes(node) : 0) {
             if (!v->digests[other].known) continue;
             if (strcmp(or_empty(v->digests[other].version), or_empty(d->version)) != 0)
                 p = (struct digest_problem){DIGESTS_OF_TWO_VERSIONS, other, node};

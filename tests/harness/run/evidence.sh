@@ -136,6 +136,10 @@ for nodes in 1 2; do
     expect_said "of $nodes: a kill after which its node serves nothing is not tested" 2 \
         '^why +faults: nothing could be checked.*left out: 1 fault .*set a longer --time'
 done
+sed "/|| continue/a [ \$me = '\"n19\"' ] || [ \$n -lt 3 ] || continue" ids >only-n19
+chmod +x only-n19
+ids ./only-n19 20 "$(once 'process.pause(1)' 0.1)"
+expect_says "probes reach all nodes of a large cluster" "$out" 'recovers +valid .*some node serves'
 echo 'return { time = 10, workload = register {}, nemesis = { function(c) sleep(2) c:during(disk.wipe(1), 0) end,
   function(c) sleep(8) c:kill(2) end } }' >stopped.lua
 run run stopped.lua --seed 1 --no-report

@@ -122,7 +122,7 @@ static void a_save_costs_what_has_changed_and_the_disk_stays_bounded(void **stat
 /* Each part repeats them, so small slices would fill the disk with their copies. */
 static void changes_for_watches_do_not_multiply_on_disk(void **state) {
     struct store *s = store_new(1);
-    for (uint64_t key = 0; key < 5000; key++) run(s, key == 4500 ? KV_GRANT : OP_WRITE, key, false);
+    for (uint64_t key = 0; key < 5000; key++) run(s, key == 4500 ? (uint8_t)KV_GRANT : (uint8_t)OP_WRITE, key, false);
     size_t whole = save(s), needed = 0;
     while (s->count < 100) save(s);
     for (uint32_t i = s->first; i < s->count; i++) needed += s->saves[i].size;

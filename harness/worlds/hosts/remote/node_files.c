@@ -349,7 +349,7 @@ void files_close(struct remote *r) {
     struct error e;
     if (!f) return;
     f->closing = true;
-    r->ops.kill(r->host, (uint32_t)mask_of_first(r->host->layout.size), ALL_PROGRAMS);
+    r->ops.kill(r->host, first_nodes(r->host->layout.size), ALL_PROGRAMS);
     for (uint8_t node = 0; node < r->host->layout.size; node++)
         if (!r->node[node].peer->lost && bring_back(f, node, &e)) fprintf(stderr, "harrow: %s\n", e.text);
     for (size_t node = 0; node < NODES_MAX; node++)
