@@ -29,6 +29,11 @@ run_case() { # TARGET ROUND
         ! grep -E '^  [a-z_-]+ +unknown ' out.txt | grep -v 'linearizable .*promises' >/dev/null; then
         status=0
     fi
+    # A real bug of that library (docs/reference/targets.md). All other checks must still be valid.
+    if [ "$target $fault $status" = "hashicorp-raft pause 1" ] &&
+        ! grep -E '^  [a-z_-]+ +(invalid|unknown) ' out.txt | grep -v 'log_rules .*the term of n. fell' >/dev/null; then
+        status=0
+    fi
     expect_said "harrow run tests/trust/shipped.lua ${options[*]}" 0 'recovers +valid'
 }
 
