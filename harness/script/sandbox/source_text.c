@@ -47,16 +47,24 @@ static bool mentions(struct bytes text, const char *word) {
     return false;
 }
 
+/* Whether the word is a name in the code, or begins a string, as in cluster["add"]. Prose such as "leaders change"
+ * does not count, because the rehearsal that follows can cost more than a short run. */
+static bool may_use(struct bytes text, struct bytes code, const char *word) {
+    for (size_t at = 0; (at = lua_text_word(text, at, word)) != NOT_FOUND; at++)
+        if (at > 0 && strchr("\"'[", text.data[at - 1])) return true;
+    return mentions(code, word);
+}
+
 void source_add_hints(struct source_hints *hints, struct bytes text) {
     static const char *const disks[] = {"disk.", ":power_loss", ".power_loss", "operator.restore"};
     struct bytes code = lua_text_code(text);
     for (size_t i = 0; i < sizeof disks / sizeof *disks; i++) hints->disks |= mentions(code, disks[i]);
     for (size_t i = 0; i < CHANGES; i++) {
-        if (!mentions(text, changes[i].name)) continue; /* also in a string, as in cluster["add"] */
+        if (!may_use(text, code, changes[i].name)) continue;
         hints->may_change = true;
         if (mentions(code, changes[i].written)) hints->changes |= 1u << i;
     }
-    hints->may_change |= mentions(text, "members");
+    hints->may_change |= may_use(text, code, "members");
     hints->is_shrunk |= mentions(code, "for field, value in pairs(changes) do scenario[field] = value end");
     hints->may_expect |= mentions(code, "expect");
     free((void *)(uintptr_t)code.data);
