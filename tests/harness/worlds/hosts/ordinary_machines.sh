@@ -81,7 +81,7 @@ check_hard_limits() {
     in_shell 'ulimit -f 20000' run idle.lua --target ./writer.lua --seed 1 --no-report
     expect_run "a node that a hard limit ends is not blamed" 2 \
         'why +machine: n1 exited, perhaps .*size of files is 20000'
-    in_shell 'ulimit -d 16000' run calm --seed 1 --no-report
+    in_shell 'ulimit -d 26000' run calm --seed 1 --no-report # loading the libraries of Debian 13 takes over 16,000
     expect_run "a lack of memory names the limit" 255 'out of memory.*ulimit -Hd'
     in_shell 'ulimit -n 64 -s 512' run calm --seed 1 --no-report
     expect_run "the simulator of the bundled protocols needs no high limits" 0
