@@ -223,22 +223,31 @@ static bool of_one_start(const struct node_state *a, const struct node_state *b)
     return a->node == b->node && a->life == b->life;
 }
 
-static bool neighbour_agrees(const struct model *m, const struct node_state *x, int direction) {
-    for (ptrdiff_t i = x - m->states + direction; i >= 0 && i < REPORTS_MAX; i += direction)
-        if (of_one_start(&m->states[i], x)) return m->states[i].term == x->term && m->states[i].role == x->role;
-    return false;
+/* Whether that many answers after it, or before it if the count is negative, have its term and role. */
+static bool neighbours_agree(const struct model *m, const struct node_state *x, int count) {
+    int direction = count < 0 ? -1 : 1;
+    for (ptrdiff_t i = x - m->states + direction; count && i >= 0 && i < REPORTS_MAX; i += direction) {
+        if (!of_one_start(&m->states[i], x)) continue;
+        if (m->states[i].term != x->term || m->states[i].role != x->role) return false;
+        count -= direction;
+    }
+    return count == 0;
 }
 
 struct known { /* what the definitions say about one report */
-    bool is_steady, has_led, has_lost_term;
+    bool is_steady, has_led, leads_throughout, has_lost_term;
     uint64_t committed; /* by the node, before it read the fields */
 };
 
-static struct known know(const struct model *m, const struct node_state *x) {
-    struct known k = {x->is_logged || (neighbour_agrees(m, x, -1) && neighbour_agrees(m, x, 1))};
-    k.has_led = x->role == ROLE_LEADER && (x->is_logged || neighbour_agrees(m, x, -1));
+static struct known know(const struct model *m, const struct node_state *x, const struct known *earlier) {
+    struct known k = {x->is_logged || (neighbours_agree(m, x, -1) && neighbours_agree(m, x, 1))};
+    k.has_led = x->role == ROLE_LEADER && (x->is_logged || neighbours_agree(m, x, -1));
     for (const struct node_state *a = m->states; a < x + x->is_logged; a++)
         if (of_one_start(a, x)) k.committed = MAX(k.committed, MAX(a->commit, a->applied));
+    for (const struct node_state *a = m->states; a < x; a++)
+        if (a->node == x->node && a->life < x->life)
+            k.committed = MAX(k.committed, MIN(a->durable_last, earlier[a - m->states].committed));
+    k.leads_throughout = k.has_led && (x->is_logged || (neighbours_agree(m, x, -2) && neighbours_agree(m, x, 2)));
     k.has_lost_term = x->term < x->commit_term;
     for (const struct node_state *a = m->states; a < x; a++) k.has_lost_term |= a->node == x->node && a->term > x->term;
     return k;
@@ -278,10 +287,9 @@ static uint32_t broken_by_pair(const struct model *m, const struct node_state *a
         [RULE_MONOTONIC_TERM] = (follows && b->term < a->term) || (has_restarted && b->term < a->durable_term),
         [RULE_MONOTONIC_APPLIED] = follows && b->applied < a->applied,
         [RULE_MONOTONIC_COMMIT] = follows && b->commit < a->commit,
-        [RULE_COMMITTED_SURVIVE] = b->last < kb.committed ||
-                                   (has_restarted && b->last < MIN(a->durable_last, ka.committed)) ||
-                                   (are_steady && b->role == ROLE_LEADER && a->term && a->term < b->term &&
-                                    !ka.has_lost_term && !kb.has_lost_term && b->last < MAX(a->commit, a->applied)),
+        [RULE_COMMITTED_SURVIVE] =
+            b->last < kb.committed || (are_steady && b->role == ROLE_LEADER && a->term && a->term < b->term &&
+                                       !ka.has_lost_term && !kb.has_lost_term && b->last < MAX(a->commit, a->applied)),
         [RULE_ONE_VOTE] =
             votes && ((follows && state_has(a, STATE_BIT(VOTE)) && a->term == b->term && a->vote != b->vote) ||
                       (has_restarted && state_has(a, STATE_BIT(DURABLE_VOTE)) && a->durable_term == b->term &&
@@ -291,14 +299,14 @@ static uint32_t broken_by_pair(const struct model *m, const struct node_state *a
     };
     uint32_t mask = 0;
     for (uint32_t rule = 0; rule < LOG_RULES; rule++) mask |= (uint32_t)broken[rule] << rule;
-    bool one_reign = are_steady && a->role == ROLE_LEADER && b->role == ROLE_LEADER && a->term == b->term;
+    bool one_reign = ka.leads_throughout && kb.leads_throughout && a->term == b->term;
     return mask | (one_reign && (follows || a == b) ? broken_by_leader(m, a, b) : 0);
 }
 
 static uint32_t broken_by_reference(const struct model *m) {
     struct known known[REPORTS_MAX];
     uint32_t broken = 0;
-    for (int i = 0; i < REPORTS_MAX; i++) known[i] = know(m, &m->states[i]);
+    for (int i = 0; i < REPORTS_MAX; i++) known[i] = know(m, &m->states[i], known);
     for (int i = 0; i < REPORTS_MAX; i++)
         for (int j = 0; j < REPORTS_MAX; j++)
             broken |= broken_by_pair(m, &m->states[i], known[i], &m->states[j], known[j]);

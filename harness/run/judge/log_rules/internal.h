@@ -17,7 +17,8 @@ struct rule_search {
     struct state_context {
         const struct node_state *previous; /* in its series, or NULL */
         uint32_t series;                   /* the reports of one source about one log, between two starts of a node */
-        bool is_steady;                    /* the node had this term and role while it read the other fields */
+        bool is_steady;                    /* the node had this term while it read the other fields */
+        bool is_role_certain;              /* and also this role */
         /* The highest index that the node knew to be committed before it read the fields; own_rules.c sets it. */
         uint64_t committed;
     } * contexts; /* one for each state */

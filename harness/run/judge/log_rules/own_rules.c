@@ -177,7 +177,7 @@ static void test_report(struct walk *w, const struct node_state *x, const struct
         test_monotonic(s, RULE_MONOTONIC_APPLIED, "applied index", &m->indices.applied, x, x->applied);
     test_last(s, &m->own.committed, x);
     if (context->is_steady && state_has(x, STATE_BIT(TERM) | STATE_BIT(VOTE))) test_vote(s, &m->own.vote, x);
-    if (context->is_steady && is_leading(x)) test_leader(w, &m->indices, x);
+    if (context->is_role_certain && is_leading(x)) test_leader(w, &m->indices, x);
     note_durable(w, x, context);
 }
 

@@ -2,13 +2,28 @@
  *
  * A node may read the fields of an answer at different times. It may say "leader" and then, after it has stepped down,
  * read the next term and its vote in that term. But a term never comes back. So if the answers before and after it have
- * the same term and role, the node had both all the time. If one answer came twice, each of its fields was read once
- * between two equal readings of the term, since a program reads them in the same order each time. */
+ * the same term and role, the node had that term all the time. If one answer came twice, each of its fields was read
+ * once between two equal readings of the term, since a program reads them in the same order each time.
+ *
+ * A role does come back. The answer before may have read "leader" in term 4, and then term 5 as a candidate, so that
+ * this one still has the match indices of term 4. The role is certain if the answers on both sides are steady, too. */
 #include "harness/run/judge/log_rules/internal.h"
 
 static bool agree(const struct node_state *a, const struct node_state *b) {
     const uint32_t office = STATE_BIT(ROLE) | STATE_BIT(TERM);
     return a && (a->given & office) == (b->given & office) && a->role == b->role && a->term == b->term;
+}
+
+static void find_certain_roles(struct rule_search *s) {
+    for (size_t i = 0; i < s->count; i++) {
+        struct state_context *next = &s->contexts[i];
+        next->is_role_certain = s->states[i].is_logged || s->states[i].is_repeated;
+        if (!next->is_steady || !agree(next->previous, &s->states[i])) continue;
+
+        struct state_context *middle = &s->contexts[next->previous - s->states];
+        if (agree(middle->previous, next->previous) && s->contexts[middle->previous - s->states].is_steady)
+            middle->is_role_certain = true;
+    }
 }
 
 void find_series(struct rule_search *s) {
@@ -30,4 +45,5 @@ void find_series(struct rule_search *s) {
         *before = i;
     }
     map64_free(&latest);
+    find_certain_roles(s);
 }
