@@ -223,15 +223,15 @@ static bool of_one_start(const struct node_state *a, const struct node_state *b)
     return a->node == b->node && a->life == b->life;
 }
 
-/* Whether that many answers after it, or before it if the count is negative, have its term and role. */
-static bool neighbours_agree(const struct model *m, const struct node_state *x, int count) {
-    int direction = count < 0 ? -1 : 1;
-    for (ptrdiff_t i = x - m->states + direction; count && i >= 0 && i < REPORTS_MAX; i += direction) {
+/* Whether that many answers after it, or before it if the distance is negative, have its term and role. */
+static bool neighbours_agree(const struct model *m, const struct node_state *x, int distance) {
+    int direction = distance < 0 ? -1 : 1;
+    for (ptrdiff_t i = x - m->states + direction; distance && i >= 0 && i < REPORTS_MAX; i += direction) {
         if (!of_one_start(&m->states[i], x)) continue;
         if (m->states[i].term != x->term || m->states[i].role != x->role) return false;
-        count -= direction;
+        distance -= direction;
     }
-    return count == 0;
+    return distance == 0;
 }
 
 struct known { /* what the definitions say about one report */
