@@ -280,13 +280,19 @@ struct successes {
     double offered; /* the requests that could succeed, unlike a comparison that does not match */
 };
 
+/* The start usually ends with an answer, which still belongs to it. */
+static bool counts_answer(const struct spans *spans, uint64_t start_ns, uint64_t time_ns) {
+    return time_ns > start_ns && spans_contain(spans, time_ns);
+}
+
 static struct successes count_successes(const struct timeline *t, const struct due_operations *d,
-                                        const struct spans *spans) {
+                                        const struct spans *spans, uint64_t start_ns) {
     struct successes n = {0};
     for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
         bool ok = r->answered && t->facts->history->status[r->op] == OP_OK, untried = r->op == UNSENT && !r->hopeless;
-        if (ok && spans_contain(spans, r->due_ns + r->latency_ns)) n.seen++;
-        if ((ok || untried) && spans_contain(spans, r->due_ns + r->least_ns)) n.with_enough_clients += r->count;
+        if (ok && counts_answer(spans, start_ns, r->due_ns + r->latency_ns)) n.seen++;
+        if ((ok || untried) && counts_answer(spans, start_ns, r->due_ns + r->least_ns))
+            n.with_enough_clients += r->count;
         if ((ok || !r->answered) && spans_contain(spans, r->due_ns)) n.offered += r->count;
     }
     if (t->facts->history->loops ==
@@ -369,7 +375,7 @@ void judge_throughput(const struct timeline *t, const struct service_check *k, s
     struct spans spans = spans_of(t, k, start_ns), with_start = spans_of(t, k, 0);
     struct due_operations d = requests_of(t);
     if (spans.total_ns)
-        judge_rate(t, k, count_successes(t, &d, &spans), &spans, out);
+        judge_rate(t, k, count_successes(t, &d, &spans, start_ns), &spans, out);
     else
         service_not_exercised(out, "the run had no time %s%s", describe_time(k).text,
                               with_start.total_ns ? BUT_IN_START : "");
