@@ -194,7 +194,7 @@ static int check_service(lua_State *L) {
 /* core.check_kinds(name, kinds) raises an error unless a target file could have these kinds. */
 static int check_kinds_of_target(lua_State *L) {
     struct schema_reader r = service_reader(L, lua_tostring(L, 1), &state_of(L)->scratch);
-    struct third_party_target t = {0};
+    struct third_party_target t = {.kinds_count = 0};
     const struct schema_field *row = target_fields;
     r.name = r.field = "kinds";
     while (strcmp(row->name, r.name) != 0) row++;
