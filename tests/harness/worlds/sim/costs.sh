@@ -48,7 +48,7 @@ expect_times "a pause interrupts the work" '120 140' 'read read' "$(fault '"paus
 expect_times "a slow node works for a part of the time" 62 read \
     "$(fault '"slow", at = 1.5, lasts = 3, percent = 30')" --set read_cost=0.2
 timed 'read read read' '' --set read_cost=0.2 --set settle=0.1
-expect_says "the run names the busiest CPU" "$out" 'n1 had the busiest processor, at 10 %'
+expect_says "the run names the busiest CPU" "$out" 'n1 had the busiest CPU, at 10 %'
 
 # Prints the number of operations of a saturated cluster.
 throughput() {
