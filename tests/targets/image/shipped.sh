@@ -21,7 +21,7 @@ make_image zookeeper --copy mock:/usr/bin/java --copy mock:/apache/bin/zkServer.
     --copy mock:/apache/lib/zookeeper-3.9.2.jar --config '{"Env": ["PATH=/usr/bin:/apache/bin"]}'
 go zookeeper
 expect_says "zookeeper takes the jars of the image" "$(cat store/*/n*/log)" ' -cp /apache/lib/\*:'
-make_image mariadb --copy mock:/usr/bin/mariadbd --copy mock:/usr/bin/mariadb-install-db
+make_image mariadb --copy mock:/usr/bin/mariadbd --copy mock:/usr/bin/mariadb-install-db --copy mock:/usr/bin/rsync
 go mariadb
 expect_says "mariadb finds Galera's position without Python" "$(cat store/*/n*/log)" ' --wsrep-start-position=id:7$'
 
