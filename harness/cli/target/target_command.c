@@ -333,8 +333,6 @@ static void add_sets(struct trial *t) {
 static int try_target(struct trial *t, struct source *source, const char *spec, struct error *e) {
     t->options = cli_source_options(source, t->cli, spec);
     t->target = target_get(t->options.target, e);
-    if (!t->target && target_get(text_printf("%.*s", (int)third_party_name_size(spec), spec), &(struct error){""}))
-        return -1; /* the file loads without the settings, so they are wrong */
     if (t->target && target_need_file(t->target, e)) return -1;
     const char *problem = t->target ? target_missing(t->target) : e->text;
     if (problem) {

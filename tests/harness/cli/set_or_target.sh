@@ -91,7 +91,8 @@ END
 expect_refused "target check takes both forms, too" 'nodes = 99 is out of range' target check ./own.lua:nodes=99
 for given in 'redis --set appendfsync=zz' redis:appendfsync=zz; do
     read -ra words <<<"$given"
-    expect_refused "target check $given is bad usage" 'appendfsync.*zz' target check "${words[@]}"
+    run target check "${words[@]}"
+    expect_said "target check $given fails to load the file" 1 'appendfsync.*zz'
 done
 
 for value in known_bugs=x faults=x workload=x; do
