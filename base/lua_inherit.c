@@ -6,6 +6,7 @@
 #include "base/base.h"
 
 #define PARENTS_MAX 100 /* ends the walk if a table is its own ancestor */
+#define PROXY_ELEMENTS_MAX 10000
 
 /* Judges the key and the value on top of the stack. */
 static bool is_wanted(lua_State *L, enum inherited what) {
@@ -36,6 +37,45 @@ static void replace_with_copy(lua_State *L, int at) {
     lua_replace(L, at);
 }
 
+static int index_table(lua_State *L) {
+    lua_gettable(L, 1);
+    return 1;
+}
+
+/* Like lua_gettable, but gives nil if __index raises an error. */
+static int get_or_nil(lua_State *L, int at) {
+    luaL_checkstack(L, 4, NULL);
+    lua_getglobal(L, "pcall"); /* unlike lua_pcall, a sandbox's version does not catch an exceeded limit */
+    lua_pushcfunction(L, index_table);
+    lua_pushvalue(L, at);
+    lua_rotate(L, -4, -1);
+    lua_call(L, 3, 2);
+    if (!lua_toboolean(L, -2)) {
+        lua_pop(L, 1);
+        lua_pushnil(L);
+    }
+    lua_remove(L, -2);
+    return lua_type(L, -1);
+}
+
+/* Adds the elements that ipairs would get from an __index function. One that never returns nil provides a default
+ * value, and not a list. */
+static void inherit_from_function(lua_State *L, int at) {
+    lua_pushvalue(L, at);
+    int copy = lua_gettop(L);
+    replace_with_copy(L, copy);
+    lua_Integer first = (lua_Integer)lua_rawlen(L, at) + 1;
+    for (lua_Integer i = first; i <= first + PROXY_ELEMENTS_MAX; i++) {
+        lua_pushinteger(L, i);
+        if (get_or_nil(L, copy) == LUA_TNIL) {
+            if (i > first) lua_copy(L, copy, at);
+            break;
+        }
+        lua_rawseti(L, copy, i);
+    }
+    lua_settop(L, copy - 1);
+}
+
 void inherit_keys(lua_State *L, int at, enum inherited what) {
     if (!lua_istable(L, at)) return;
     int parent = lua_gettop(L) + 1;
@@ -53,6 +93,7 @@ void inherit_keys(lua_State *L, int at, enum inherited what) {
             store_pair(L, at);
         }
     }
+    if (lua_isfunction(L, -1) && !lua_iscfunction(L, -1)) inherit_from_function(L, at);
     lua_settop(L, parent - 1);
 }
 
@@ -62,26 +103,10 @@ int inherit_keys_for_lua(lua_State *L) {
     return 1;
 }
 
-static int index_table(lua_State *L) {
-    lua_gettable(L, 1);
-    return 1;
-}
-
 int inherit_field(lua_State *L, int at, const char *name) {
     at = lua_absindex(L, at);
     if (!lua_getmetatable(L, at)) return lua_getfield(L, at, name);
     lua_pop(L, 1);
-
-    luaL_checkstack(L, 4, NULL);
-    lua_getglobal(L, "pcall"); /* unlike lua_pcall, a sandbox's version does not catch an exceeded limit */
-    lua_pushcfunction(L, index_table);
-    lua_pushvalue(L, at);
     lua_pushstring(L, name);
-    lua_call(L, 3, 2);
-    if (!lua_toboolean(L, -2)) {
-        lua_pop(L, 1);
-        lua_pushnil(L);
-    }
-    lua_remove(L, -2);
-    return lua_type(L, -1);
+    return get_or_nil(L, at);
 }

@@ -11,7 +11,7 @@ enum inherited {
 };
 
 /* Prepares the value at `at` for lua_next and raw access. If it is a table that inherits such keys from other tables,
- * replaces it with a copy that has them itself. The keys of an __index function cannot be listed. */
+ * replaces it with a copy that has them itself. An __index function provides only the elements of a list. */
 void inherit_keys(lua_State *L, int at, enum inherited what);
 /* The same for Lua: with_inherited(value, with_functions) returns the value or its copy. */
 int inherit_keys_for_lua(lua_State *L);

@@ -17,6 +17,10 @@ go "from(from { checks = from { $never }, helper = print }, { $small })"
 expect_run "a check is inherited over two levels, beside a helper" 1 'never +invalid'
 go "from(function(_, key) return key == 'checks' and { $never } or nil end, { $small })"
 expect_run "__index can be a function" 1 'never +invalid'
+go "{ $small, checks = from(function(_, key) return ({ linearizable(), $never })[key] end) }"
+expect_run "also for the elements of a list" 1 'never +invalid'
+go "{ $small, checks = from(function() return false end, { $never }) }"
+expect_run "unless it has a default for every key" 1 'never +invalid'
 go "{ $small, workload = register(from(function() error('no such field') end, { rate = 30 })) }"
 expect_status "a strict table works" 0
 go "{ $small, operations = { from { at = 0.9, client = 1, f = 'read', key = 'a' } } }"
