@@ -45,6 +45,7 @@ static void add_cause(struct check_list *c, struct check_result cause, enum chec
 struct duration_setting {
     const char *name; /* NULL if there is none */
     uint64_t ns, limit_ns, since_ns;
+    bool is_queue; /* the user wrote a rate, from which this duration followed */
 };
 
 /* Finds a fault that delays for longer than a recovery may take, and still held something back when that began. */
@@ -56,7 +57,8 @@ static struct duration_setting find_overlong_delay(const struct facts *f) {
         uint64_t shown_ns = ns < NS_PER_S ? ns : ns - ns % (100 * NS_PER_MS); /* without a small jitter */
         if (f->scopes[i].destroys || !lingers_ns) continue;
         if (ns > f->recovery.limit_ns && (fault->end_ns >= healed_ns || lingers_ns > healed_ns - fault->end_ns))
-            return (struct duration_setting){"a delay", shown_ns, .since_ns = fault->start_ns};
+            return (struct duration_setting){"a delay", shown_ns, .since_ns = fault->start_ns,
+                                             .is_queue = f->scopes[i].queues};
     }
     return (struct duration_setting){0};
 }
@@ -104,7 +106,12 @@ static void blame_round_trips(const struct facts *f, struct check_list *c) {
 /* A cluster may fail to recover only because a setting makes its work or its messages take too long. */
 static void blame_slowness(const struct facts *f, struct check_list *c) {
     struct duration_setting d = find_overlong_setting(f);
-    if (d.name)
+    if (d.is_queue)
+        BLAME_SETTING(c, d.since_ns,
+                      "messages were still queued %g seconds after a rate limit ended; raise bytes_per_s, or set a "
+                      "longer settle",
+                      ns_to_seconds(d.ns));
+    else if (d.name)
         BLAME_SETTING(c, d.since_ns,
                       "the cluster cannot recover in time with %s of %g seconds; write %g if you meant milliseconds",
                       d.name, ns_to_seconds(d.ns), (double)d.ns / 1e12);

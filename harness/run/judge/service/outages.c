@@ -375,6 +375,18 @@ static uint64_t longest_blind_ns(const struct facts *f, const struct interval *o
     return longest_ns;
 }
 
+/* Returns the longest part of the run in which a fault that had ended still delayed messages or a disk. */
+static uint64_t longest_lingering_ns(const struct facts *f) {
+    uint64_t longest_ns = 0;
+    for (uint32_t i = 0; i < f->history->faults_count; i++) {
+        const struct fault_scope *scope = &f->scopes[i];
+        uint64_t end_ns = f->history->faults[i].end_ns;
+        if (end_ns < f->end_ns && !scope->destroys && scope->severity != SEVERITY_SLIGHT)
+            longest_ns = MAX(longest_ns, MIN(scope->lingers_ns, f->end_ns - end_ns));
+    }
+    return longest_ns;
+}
+
 static void describe_outage(const struct owed_wait *w, const char *who, uint64_t limit_ns, struct check_result *out) {
     service_describe(out, "%s served no %s from %.3f s to %.3f s, an outage of %s; the limit is %.14g s", who,
                      class_names[w->class], ns_to_seconds(w->from_ns), ns_to_seconds(w->to_ns),
@@ -418,6 +430,10 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
                       "not counted: up to %.1f s after a fault in which the clients only waited for earlier requests; "
                       "more clients or a shorter timeout would test that time",
                       ns_to_seconds(blind_ns));
+    uint64_t lingering_ns = longest_lingering_ns(t->facts);
+    if (out->verdict == VERDICT_VALID && !k->during && lingering_ns > k->limit_ns)
+        result_caveat(out, "not checked: up to %.1f s after a fault in which it still delayed messages or a disk",
+                      ns_to_seconds(lingering_ns));
     if (out->verdict == VERDICT_VALID)
         result_left_out(out, count - e.served, "periods", "no request was both sent and served");
 }
