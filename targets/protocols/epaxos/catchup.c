@@ -303,12 +303,13 @@ bool catchup_will_bring(const struct epaxos *e, struct epaxos_id id) {
 }
 
 /* Asks for the commits that a peer has executed. A leader may also have commits that it cannot execute, because it
- * lacks one of this replica's. So if execution has waited for a row since the last tick, its leader is asked. */
+ * lacks one of this replica's. So if execution has waited for a row since the last tick, its leader is asked. The
+ * answer repeats the later commits of the row, so on congested links this is left to recovery. */
 static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
     struct row *row = &e->rows[replica];
     uint16_t from = executed_by(e, (struct epaxos_id){replica, row->committed + 1});
     bool open = row->committed < row->high, stuck = open && row->first_open == row->committed + 1;
-    if (!from && stuck && e->waiting.count > 0) from = (uint16_t)(1u << replica & epaxos_others(e));
+    if (!from && stuck && e->waiting.count > 0 && !e->congestion) from = (uint16_t)(1u << replica & epaxos_others(e));
     row->first_open = open ? row->committed + 1 : 0;
     if (awaits_fetch(e, replica)) return;
     row->fetched = 0;

@@ -286,7 +286,10 @@ void commit_on_accept(struct epaxos *e, uint8_t from, const struct epaxos_messag
 
 void commit_on_commit(struct epaxos *e, const struct epaxos_message *m, struct effects *fx) {
     struct instance *i = epaxos_open(e, m->id);
-    if (!i || i->status >= EPAXOS_COMMITTED) return;
+    if (!i || i->status >= EPAXOS_COMMITTED) {
+        e->stale_answers++;
+        return;
+    }
     if (m->entry_kind == ENTRY_COMMAND && !epaxos_keep_command(e, i, m->data)) return;
     commit(e, i, m->entry_kind, &m->at, fx);
     committed(e, i, fx);

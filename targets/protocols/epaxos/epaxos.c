@@ -22,7 +22,8 @@ static bool executed_elsewhere(const struct epaxos *e, struct epaxos_id id) {
 }
 
 static bool work_on(struct epaxos *e, struct instance *i, struct effects *fx) {
-    if (i->status >= EPAXOS_COMMITTED || i->due_ns > e->now) return false;
+    uint64_t extra_ns = (e->c.election_timeout_ns << e->congestion) - e->c.election_timeout_ns;
+    if (i->status >= EPAXOS_COMMITTED || i->due_ns + extra_ns > e->now) return false;
     if (i->p.phase == PHASE_PREACCEPT || i->p.phase == PHASE_ACCEPT) {
         commit_on_due(e, i, fx);
     } else if (catchup_will_bring(e, i->id)) {
@@ -54,10 +55,23 @@ static uint32_t count_open_bytes(const struct epaxos *e) {
     return bytes;
 }
 
+/* Many small repeats can fill a slow link, too. Unlike a partition, this shows in answers that arrive but are no longer
+ * needed. While they far outnumber the executed commands, the waits double; otherwise they halve again. */
+static void update_congestion(struct epaxos *e) {
+    bool is_wasteful = e->stale_answers > STALE_ANSWERS_FEW * (1 + e->applied - e->applied_before);
+    if (is_wasteful && e->congestion < BACKOFF_DOUBLINGS_MAX && !OLD_RECORDING(e)) e->congestion++;
+    if (!is_wasteful && e->congestion > 0) e->congestion--;
+    e->stale_answers = 0;
+    e->applied_before = e->applied;
+}
+
 static void on_tick(struct epaxos *e, struct effects *fx) {
     effect_timer(EPAXOS_TIMER_TICK, e->c.heartbeat_ns, fx);
     catchup_on_tick(e, fx);
-    if (e->ticks % STATE_EVERY_TICKS == 0) open_dependencies(e);
+    if (e->ticks % STATE_EVERY_TICKS == 0) {
+        open_dependencies(e);
+        update_congestion(e);
+    }
     e->open_bytes = OLD_RECORDING(e) ? 0 : count_open_bytes(e);
     uint32_t work = 0;
     for (uint32_t slot = e->open.first; slot != NO_SLOT && work < TICK_WORK_MAX;) {

@@ -22,6 +22,7 @@ enum {
     STATE_EVERY_TICKS = 10 /* between STATE messages of an idle replica */
 };
 enum { OPEN_BYTES_SMALL = 64 << 10 }; /* uncommitted commands that are cheap to repeat; see epaxos_set_due */
+enum { STALE_ANSWERS_FEW = 32 };      /* for each executed command; see update_congestion */
 #define NO_SLOT UINT32_MAX
 
 enum epaxos_phase { PHASE_IDLE, PHASE_PREACCEPT, PHASE_ACCEPT, PHASE_PREPARE, PHASE_TRY };
@@ -118,6 +119,10 @@ struct epaxos {
     struct list open, waiting;    /* uncommitted instances; committed ones that are not executed */
     uint32_t open_bytes;          /* of the uncommitted commands, at the last tick */
     uint64_t last_commit_written; /* the greatest commit_written */
+
+    uint32_t congestion;     /* how often the waits for open instances have been doubled */
+    uint64_t stale_answers;  /* commits and answers to Prepare that were not needed, since congestion was updated */
+    uint64_t applied_before; /* `applied` at that time */
 
     uint32_t unsure; /* before its restart, this replica may have led instances up to here and lost their records */
     bool rejoining;  /* it has restarted, and not yet asked for what it missed */

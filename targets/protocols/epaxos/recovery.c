@@ -238,7 +238,10 @@ void recovery_on_prepare(struct epaxos *e, uint8_t from, const struct epaxos_mes
 
 void recovery_on_prepare_reply(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
     struct instance *i = epaxos_get(e, m->id);
-    if (!is_mine(i, m, PHASE_PREPARE)) return;
+    if (!is_mine(i, m, PHASE_PREPARE)) {
+        e->stale_answers++;
+        return;
+    }
     if (m->refused) {
         commit_give_way(e, i, m->ballot);
         return;

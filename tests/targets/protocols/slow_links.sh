@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Slow links: a protocol's repeated messages must not keep them full, and results must say what their queues hid.
+#
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+
+run_with() { # a fault that lasts from 2 s to 17 s, options
+    echo "return { min_ops = 1, workload = register { rate = 50, keys = 2 }, checks = { available { within = 10 } },
+      nemesis = function(cluster) sleep(2) cluster:during($1, 15) end }" >s.lua
+    run run s.lua --no-report --verbose "${@:2}"
+}
+
+for protocol in $(protocols); do
+    for seed in 1 2 3; do
+        run_with 'network.delay { by = 2 }' --target "$protocol" --seed $seed --time 40 --set bandwidth=50000
+        expect_said "$protocol serves again after a delay, seed $seed" 0 'available +valid' 'every kind took effect'
+    done
+done
+
+run_with 'network.rate { bytes_per_s = 2000 }' --target paxos --seed 1 --time 30
+expect_said "available names the time in which a queue drained" 0 'not checked: up to 13.0 s after a fault'
+run_with 'network.rate { bytes_per_s = 500 }' --target paxos --seed 1 --time 30
+expect_said "a queue that outlasts the run is blamed on the rate" 2 'settings .* still queued .*raise bytes_per_s'
+finish
