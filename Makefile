@@ -136,6 +136,7 @@ $(test_library): $(filter-out $(main_object),$(objects)) $(call object_of,$(test
 	$(call say,AR)
 	$(archive)
 
+$(BUILD)/tests/targets/node/test_dissector: | $(dissector)
 $(unit_tests): $(BUILD)/%: $(BUILD)/obj/%.o $(test_library)
 	$(call say,LD)
 	$(Q)mkdir -p $(@D) && $(link_test) -o $@ $^ $(libs) -lcmocka

@@ -109,18 +109,19 @@ static char *dissector_path(void) {
     return xformat("%.*s/wireshark.lua", (int)size, path);
 }
 
-/* What tshark prints for the filter, up to the size of `out`; false if there is no tshark or no dissector. */
+/* What tshark prints for the filter, up to the size of `out`; false if there is no tshark. */
 static bool dissects(const char *capture, const char *filter, const char *fields, char *out, size_t size) {
+    if (system("command -v tshark >/dev/null") != 0) return false;
     char *dissector = dissector_path();
-    char *command = xformat("command -v tshark >/dev/null && [ -f '%s' ] && "
-                            "tshark -r '%s' -X lua_script:'%s' -Y '%s' -T fields -e %s 2>/dev/null",
-                            dissector, capture, dissector, filter, fields);
+    char *command = xformat("tshark -r '%s' -X lua_script:'%s' -Y '%s' -T fields -e %s 2>/dev/null", capture, dissector,
+                            filter, fields);
     FILE *output = popen(command, "r");
     assert_non_null(output);
     out[fread(out, 1, size - 1, output)] = 0;
     free(command);
     free(dissector);
-    return pclose(output) == 0;
+    assert_int_equal(pclose(output), 0);
+    return true;
 }
 
 #define OP(function, ...)                                                                                              \
