@@ -206,9 +206,18 @@ static bool lost_power_between(const struct history *h, uint64_t from_ns, uint64
     return false;
 }
 
+/* Whether a power loss came before the outage, and NATS then said that the stream is gone and never served again. */
+static bool outage_shows_lost_stream(const struct failed_run *run) {
+    const struct history *h = run->history;
+    EACH_OP(op, h)
+    if (h->status[op] == OP_OK && h->invoke_ns[op] > run->check->from_ns) return false;
+    return history_find_string(h, "stream not found") != NO_STRING && lost_power_between(h, 0, run->check->from_ns);
+}
+
 /* A power loss took the whole stream, or a change that no race can have overwritten. */
 static bool power_loss_took_data(const struct failed_run *run) {
     const struct history *h = run->history;
+    if (strcmp(run->check->name, "available") == 0) return outage_shows_lost_stream(run);
     if (run->check->ops_count && !has_raced(h, run->check->ops[0]))
         return lost_power_between(h, h->complete_ns[run->check->ops[0]], lost_by_ns(run));
     return !run->check->ops_count && history_find_string(h, "stream not found") != NO_STRING &&
