@@ -269,7 +269,7 @@ static bool understand_missing(struct events *ev, struct line *l, uint32_t missi
         event->f = bytes_str("txn");
         missing &= ~(1u << FIELD_F);
     }
-    if (missing >> FIELD_F & 1 && line_has(l, FIELD_TYPE) && event->type != EVENT_INVOKE &&
+    if (missing >> FIELD_F & 1 && line_has(l, FIELD_TYPE) && event->type != EVENT_INVOKE && !l->nemesis &&
         events_open_function(ev, line_has(l, FIELD_PROCESS) ? event->process : ev->nameless, &event->f))
         missing &= ~(1u << FIELD_F);
     if (!l->seen && ev->ignored.count == 1)

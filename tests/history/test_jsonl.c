@@ -283,6 +283,7 @@ static const struct {
      ":2: this event has no process, and the operation in line 1, which also has none, is still open; name the field"},
     {"{\"process\":0,\"f\":\"read\"}\n", ":1: \"type\" is missing"},
     {"{\"process\":0,\"type\":\"invoke\"}\n", ":1: \"f\" is missing"},
+    {INVOKE(0, read, "null", 3) "{\"process\":\"nemesis\",\"type\":\"info\",\"time\":4}\n", ":2: \"f\" is missing"},
     {"{}\n", ":1: \"type\" is missing"},
     {"{\"process\":0,\"type\":\"okay\"}\n", ":1: the type must be"},
     {"{\"process\":\"\"}\n", ":1: \"process\": process must be a number or a name"},
