@@ -5,8 +5,8 @@
 
 #include "base/base.h"
 
-#define PARENTS_MAX 100 /* ends the walk if a table is its own ancestor */
-#define PROXY_ELEMENTS_MAX 10000
+#define PARENTS_MAX 100          /* ends the walk if a table is its own ancestor */
+#define PROXY_ELEMENTS_MAX 10000 /* an __index function with more elements counts as endless */
 
 /* Judges the key and the value on top of the stack. */
 static bool is_wanted(lua_State *L, enum inherited what) {

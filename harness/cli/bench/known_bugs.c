@@ -206,11 +206,12 @@ static bool lost_power_between(const struct history *h, uint64_t from_ns, uint64
     return false;
 }
 
-/* Whether a power loss came before the outage, and NATS then said that the stream is gone and never served again. */
+/* Whether a power loss came before the outage, NATS never served again, and a client got "stream not found". */
 static bool outage_shows_lost_stream(const struct failed_run *run) {
     const struct history *h = run->history;
-    EACH_OP(op, h)
-    if (h->status[op] == OP_OK && h->invoke_ns[op] > run->check->from_ns) return false;
+    EACH_OP(op, h) {
+        if (h->status[op] == OP_OK && h->invoke_ns[op] > run->check->from_ns) return false;
+    }
     return history_find_string(h, "stream not found") != NO_STRING && lost_power_between(h, 0, run->check->from_ns);
 }
 
