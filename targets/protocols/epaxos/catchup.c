@@ -309,7 +309,8 @@ static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
     struct row *row = &e->rows[replica];
     uint16_t from = executed_by(e, (struct epaxos_id){replica, row->committed + 1});
     bool open = row->committed < row->high, stuck = open && row->first_open == row->committed + 1;
-    if (!from && stuck && e->waiting.count > 0 && !e->congestion) from = (uint16_t)(1u << replica & epaxos_others(e));
+    if (!from && stuck && e->waiting.count > 0 && !e->congestion_window)
+        from = (uint16_t)(1u << replica & epaxos_others(e));
     row->first_open = open ? row->committed + 1 : 0;
     if (awaits_fetch(e, replica)) return;
     row->fetched = 0;
@@ -356,7 +357,7 @@ static void send_commits(struct epaxos *e, uint8_t from, const struct epaxos_mes
 void catchup_on_fetch(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
     send_commits(e, from, m, fx);
     if (m->id.replica != e->c.self || m->count < FETCH_MAX) return; /* a single instance is asked of all replicas */
-    commit_resend_to(e, from, m->id.number, fx);
+    if (!e->congestion_window) commit_resend_to(e, from, m->id.number, fx);
     stability_report_to(e, (uint16_t)(1u << from), fx);
 }
 

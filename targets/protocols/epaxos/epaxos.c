@@ -22,8 +22,7 @@ static bool executed_elsewhere(const struct epaxos *e, struct epaxos_id id) {
 }
 
 static bool work_on(struct epaxos *e, struct instance *i, struct effects *fx) {
-    uint64_t extra_ns = (e->c.election_timeout_ns << e->congestion) - e->c.election_timeout_ns;
-    if (i->status >= EPAXOS_COMMITTED || i->due_ns + extra_ns > e->now) return false;
+    if (i->status >= EPAXOS_COMMITTED || i->due_ns > e->now) return false;
     if (i->p.phase == PHASE_PREACCEPT || i->p.phase == PHASE_ACCEPT) {
         commit_on_due(e, i, fx);
     } else if (catchup_will_bring(e, i->id)) {
@@ -56,11 +55,16 @@ static uint32_t count_open_bytes(const struct epaxos *e) {
 }
 
 /* Many small repeats can fill a slow link, too. Unlike a partition, this shows in answers that arrive but are no longer
- * needed. While they far outnumber the executed commands, the waits double; otherwise they halve again. */
+ * needed. While they far outnumber the executed commands, each tick works on one instance only, the oldest that is due.
+ * The window then grows slowly, as in TCP, until it covers all open instances. */
 static void update_congestion(struct epaxos *e) {
     bool is_wasteful = e->stale_answers > STALE_ANSWERS_FEW * (1 + e->applied - e->applied_before);
-    if (is_wasteful && e->congestion < BACKOFF_DOUBLINGS_MAX && !OLD_RECORDING(e)) e->congestion++;
-    if (!is_wasteful && e->congestion > 0) e->congestion--;
+    if (is_wasteful && !OLD_RECORDING(e))
+        e->congestion_window = 1;
+    else if (e->congestion_window >= e->open.count || e->congestion_window == TICK_WORK_MAX)
+        e->congestion_window = 0;
+    else if (e->congestion_window)
+        e->congestion_window++;
     e->stale_answers = 0;
     e->applied_before = e->applied;
 }
@@ -73,8 +77,8 @@ static void on_tick(struct epaxos *e, struct effects *fx) {
         update_congestion(e);
     }
     e->open_bytes = OLD_RECORDING(e) ? 0 : count_open_bytes(e);
-    uint32_t work = 0;
-    for (uint32_t slot = e->open.first; slot != NO_SLOT && work < TICK_WORK_MAX;) {
+    uint32_t work = 0, work_max = e->congestion_window ? e->congestion_window : TICK_WORK_MAX;
+    for (uint32_t slot = e->open.first; slot != NO_SLOT && work < work_max;) {
         struct instance *i = &e->instances[slot];
         slot = i->list_next;
         if (!work_on(e, i, fx)) continue;

@@ -120,9 +120,9 @@ struct epaxos {
     uint32_t open_bytes;          /* of the uncommitted commands, at the last tick */
     uint64_t last_commit_written; /* the greatest commit_written */
 
-    uint32_t congestion;     /* how often the waits for open instances have been doubled */
-    uint64_t stale_answers;  /* commits and answers to Prepare that were not needed, since congestion was updated */
-    uint64_t applied_before; /* `applied` at that time */
+    uint32_t congestion_window; /* replaces TICK_WORK_MAX while the links are congested; otherwise 0 */
+    uint64_t stale_answers;     /* commits and answers to Prepare that were not needed, since its last update */
+    uint64_t applied_before;    /* `applied` at that time */
 
     uint32_t unsure; /* before its restart, this replica may have led instances up to here and lost their records */
     bool rejoining;  /* it has restarted, and not yet asked for what it missed */

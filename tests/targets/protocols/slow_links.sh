@@ -13,7 +13,7 @@ run_with() { # a fault that lasts from 2 s to 17 s, options
 
 for protocol in $(protocols); do
     for seed in 1 2 3; do
-        run_with 'network.delay { by = 2 }' --target "$protocol" --seed $seed --time 40 --set bandwidth=50000
+        run_with 'network.delay { by = 2 }' --target "$protocol" --seed $seed --time 40 --set bandwidth=20000
         expect_said "$protocol serves again after a delay, seed $seed" 0 'available +valid' 'every kind took effect'
     done
 done
