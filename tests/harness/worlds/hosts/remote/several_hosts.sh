@@ -170,7 +170,9 @@ for part in "${@:-check}"; do
     etcd)
         if command -v etcd >/dev/null; then
             check_observer
-            check_target etcd cut-off-follower.lua --target etcd:reads=serializable
+            # The scenarios allow an outage of 3 s. With its defaults, etcd 3.4 can exceed that: each election takes a
+            # second or more, and without pre-votes a restarted node can disrupt several in a row.
+            check_target etcd:pre_vote=true:election=500 cut-off-follower.lua --target etcd:reads=serializable
         else
             skip "etcd on several hosts: it is not installed"
         fi
