@@ -302,6 +302,15 @@ bool catchup_will_bring(const struct epaxos *e, struct epaxos_id id) {
     return e->now < e->catching_up_until_ns && executed_by(e, id);
 }
 
+/* Whether fetches have been filling this replica's links for a whole tick. Answers to its proposals would queue behind
+ * them, and the commands of all replicas would wait for those proposals. */
+bool catchup_is_slow(const struct epaxos *e) {
+    if (e->now >= e->catching_up_until_ns) return false;
+    for (uint8_t r = 0; r < e->c.nodes; r++)
+        if (e->rows[r].behind_ticks > 1) return true;
+    return false;
+}
+
 /* Asks for the commits that a peer has executed. A leader may also have commits that it cannot execute, because it
  * lacks one of this replica's. So if execution has waited for a row since the last tick, its leader is asked. The
  * answer repeats the later commits of the row, so on congested links this is left to recovery. */
@@ -311,6 +320,7 @@ static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
     bool open = row->committed < row->high, stuck = open && row->first_open == row->committed + 1;
     if (!from && stuck && e->waiting.count > 0 && !e->congestion_window)
         from = (uint16_t)(1u << replica & epaxos_others(e));
+    row->behind_ticks = is_far_behind(e, replica) ? row->behind_ticks + 1 : 0;
     row->first_open = open ? row->committed + 1 : 0;
     if (awaits_fetch(e, replica)) return;
     row->fetched = 0;
@@ -325,6 +335,7 @@ void catchup_on_commit(struct epaxos *e, uint8_t from, struct epaxos_id id, stru
         row->answered_ns = e->now;
         if (is_far_behind(e, id.replica)) e->catching_up_until_ns = e->now + e->c.election_timeout_ns;
     }
+    if (row->behind_ticks && !is_far_behind(e, id.replica)) row->behind_ticks = 0;
 
     if (row->fetched == 0 || row->committed < row->fetched) return;
     row->fetched = 0;

@@ -73,7 +73,8 @@ bool commit_lead(struct epaxos *e, uint64_t token, struct bytes command, struct 
     const struct row *row = &e->rows[e->c.self];
     if (row->high - row->stable >= e->row_size / 2) stability_update(e);
     struct epaxos_id id = {e->c.self, row->high + 1};
-    struct instance *i = e->now >= e->unheard_until_ns && may_lead(e, command.size) ? epaxos_open(e, id) : NULL;
+    bool is_ready = e->now >= e->unheard_until_ns && !catchup_is_slow(e);
+    struct instance *i = is_ready && may_lead(e, command.size) ? epaxos_open(e, id) : NULL;
     if (!i || !epaxos_keep_command(e, i, command)) return false;
     epaxos_choose_attributes(e, i);
     i->status = EPAXOS_PREACCEPTED;

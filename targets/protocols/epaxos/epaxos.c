@@ -55,11 +55,17 @@ static uint32_t count_open_bytes(const struct epaxos *e) {
 }
 
 /* Many small repeats can fill a slow link, too. Unlike a partition, this shows in answers that arrive but are no longer
- * needed. While they far outnumber the executed commands, each tick works on one instance only, the oldest that is due.
- * The window then grows slowly, as in TCP, until it covers all open instances. */
+ * needed. If they outnumber the executed commands for several periods, each tick works on one instance only, the oldest
+ * that is due. The window then grows slowly, as in TCP, until it covers all open instances. */
 static void update_congestion(struct epaxos *e) {
-    bool is_wasteful = e->stale_answers > STALE_ANSWERS_FEW * (1 + e->applied - e->applied_before);
-    if (is_wasteful && !OLD_RECORDING(e))
+    bool is_wasteful =
+        e->stale_answers > STALE_ANSWERS_FEW + STALE_ANSWERS_PER_COMMAND * (e->applied - e->applied_before);
+    if (is_wasteful)
+        e->wasteful_periods++;
+    else if (!e->congestion_window)
+        e->wasteful_periods = 0;
+
+    if (is_wasteful && e->wasteful_periods >= WASTEFUL_PERIODS_MIN && !OLD_RECORDING(e))
         e->congestion_window = 1;
     else if (e->congestion_window >= e->open.count || e->congestion_window == TICK_WORK_MAX)
         e->congestion_window = 0;

@@ -22,7 +22,11 @@ enum {
     STATE_EVERY_TICKS = 10 /* between STATE messages of an idle replica */
 };
 enum { OPEN_BYTES_SMALL = 64 << 10 }; /* uncommitted commands that are cheap to repeat; see epaxos_set_due */
-enum { STALE_ANSWERS_FEW = 32 };      /* for each executed command; see update_congestion */
+enum {
+    STALE_ANSWERS_FEW = 32,        /* in one period; see update_congestion */
+    STALE_ANSWERS_PER_COMMAND = 2, /* further ones that are normal for each executed command */
+    WASTEFUL_PERIODS_MIN = 6,      /* in a row, which show congestion */
+};
 #define NO_SLOT UINT32_MAX
 
 enum epaxos_phase { PHASE_IDLE, PHASE_PREACCEPT, PHASE_ACCEPT, PHASE_PREPARE, PHASE_TRY };
@@ -81,6 +85,7 @@ struct row {                /* the instances of one leader: numbers base..base +
     uint32_t floor;         /* attributes up to here may be forgotten, so new commands depend on them */
     uint32_t noop;          /* a committed no-op on which all new commands depend; see merge_row */
     uint32_t first_open;    /* at the last tick; 0: none */
+    uint32_t behind_ticks;  /* at which this replica was far behind, without catching up in between */
     struct backoff backoff; /* of fetches */
     uint64_t answered_ns;   /* when the latest commit of the present fetch came, or 0 */
     uint32_t fetched;       /* the last instance that the pending fetch asks for; 0: none */
@@ -121,6 +126,7 @@ struct epaxos {
     uint64_t last_commit_written; /* the greatest commit_written */
 
     uint32_t congestion_window; /* replaces TICK_WORK_MAX while the links are congested; otherwise 0 */
+    uint32_t wasteful_periods;  /* since the last normal one without a window */
     uint64_t stale_answers;     /* commits and answers to Prepare that were not needed, since its last update */
     uint64_t applied_before;    /* `applied` at that time */
 
@@ -278,6 +284,7 @@ void stability_on_executed(struct epaxos *e, struct effects *fx);
 void stability_on_state(struct epaxos *e, uint8_t from, const struct epaxos_message *m);
 
 /* catchup.c */
+bool catchup_is_slow(const struct epaxos *e);
 void catchup_on_tick(struct epaxos *e, struct effects *fx);
 void catchup_rejoin(struct epaxos *e, struct effects *fx);
 void catchup_on_commit(struct epaxos *e, uint8_t from, struct epaxos_id id, struct effects *fx);
