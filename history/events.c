@@ -304,7 +304,7 @@ bool events_other_time(struct events *ev, bool given, uint64_t *time_ns) {
     if (given != (ev->times != TIMES_ABSENT))
         return json_fail(&ev->json,
                          given ? "this event has a time, but earlier events have none; give all events a time, or none"
-                               : "\"time\" is missing, but earlier events have one");
+                               : "\"time\" is missing, but earlier events have one; give all events a time, or none");
     if (!given) *time_ns = ev->time_ns + 1;
     if (*time_ns == UINT64_MAX) return json_fail(&ev->json, "\"time\" is too large");
     if (*time_ns < ev->time_ns)

@@ -190,7 +190,7 @@ static void print_evidence(const struct counterexample *ce, const struct partiti
     buffer_printf(text, "\n");
     result_mark_table(out, text);
     if (ce->least.count == 1) {
-        buffer_printf(text, "It is impossible, whatever the other %u operations did:\n", others);
+        buffer_printf(text, "It is impossible, whatever the other %u operation%s did:\n", others, plural(others));
     } else if (for_all) {
         buffer_printf(text, "These %u operations have no valid order, whatever the other %u did:\n", ce->least.count,
                       others);

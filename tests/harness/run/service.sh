@@ -71,6 +71,17 @@ expect_check "a leader that was never lost is unknown" new_leader unknown 'no le
 judge raft "$(once 'process.kill("majority")'), checks = { majority_serves {} }"
 expect_check "without a healthy majority there is nothing to check" \
     majority_serves unknown 'no fault left a healthy majority'
+judge raft "checks = { majority_serves {} }"
+expect_check "nor is there without a fault" majority_serves unknown 'no fault happened'
+judge raft "$(once 'process.kill("all")'), checks = { throughput { at_least = 300, when = 'after' } }"
+expect_check "a backlog that does not count is named" throughput unknown 'left out: [0-9]+ operations .a backlog'
+judge raft "checks = { throughput { at_least = 1, from = 5, to = 12 } }" --verbose
+served=$(sed -nE 's/^  throughput .*\(([0-9]+) in 7.0 s.*/\1/p' <<<"$out")
+for offset in -1e-5 +1e-5; do
+    judge raft "checks = { throughput { at_least = $served / 7 $offset, from = 5, to = 12 } }" --verbose
+    expect_same "rounding keeps a rate on its side of a minimum that is $offset away" "${offset:0:1}" \
+        "$(awk -F 'minimum is ' '/^  throughput/ {split($1, w, " "); print w[3] < $2 + 0 ? "+" : "-"}' <<<"$out")"
+done
 judge epaxos "$(once 'process.kill("leader")'), checks = { new_leader {} }"
 expect_check "a protocol without a leader says so" new_leader valid 'not checked: this protocol has no leader'
 judge raft "checks = { latency { p99 = 1, when = 'during' }, throughput { at_least = 1, when = 'after' } }"

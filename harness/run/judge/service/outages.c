@@ -463,12 +463,13 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
             "the clients asked it too rarely to tell, or turned to another node, such as a lost primary; use more "
             "clients, a higher rate, or client = { pinned = \"side\" }",
             out);
+    if (t->facts->history->faults_count == 0) service_not_exercised(out, "no fault happened");
     if (count == 0) service_not_exercised(out, "no fault left a healthy majority; use more nodes, or faults on fewer");
     if (e.served == 0)
         service_not_exercised(
             out,
             "the majority served no %s during a fault, but got too few or had less than %.14g s; use longer "
-            "faults, or client = { pinned = \"side\" }",
+            "faults, more load during them, or client = { pinned = \"side\" }",
             class_names[required], ns_to_seconds(k->limit_ns));
 
     report_wrong_clocks(t, out);

@@ -278,6 +278,7 @@ void judge_latency(const struct timeline *t, const struct service_check *k, stru
 struct successes {
     double seen, with_enough_clients;
     double offered; /* the requests that could succeed, unlike a comparison that does not match */
+    double backlog; /* successes beyond the offered ones, which `seen` leaves out */
 };
 
 /* The start usually ends with an answer, which still belongs to it. */
@@ -297,7 +298,8 @@ static struct successes count_successes(const struct timeline *t, const struct d
     }
     if (t->facts->history->loops ==
         LOOP_OPEN) { /* a backlog from an earlier time shows no rate that the system can sustain */
-        n.seen = MIN(n.seen, n.offered);
+        n.backlog = MAX(n.seen - n.offered, 0);
+        n.seen -= n.backlog;
         n.with_enough_clients = MIN(n.with_enough_clients, n.offered);
     }
     return n;
@@ -338,6 +340,12 @@ static double idle_fraction(const struct facts *f, const struct spans *spans) {
     return clients ? 1 - busy_ns / (double)clients / (double)spans->total_ns : 1;
 }
 
+/* Shows more digits if rounding would move the rate to the other side of its minimum. */
+static struct phrase show_rate(double rate, double minimum) {
+    bool misleads = (round(10 * rate) / 10 < minimum) != (rate < minimum);
+    return misleads ? show("%.9g", rate) : show("%.1f", rate);
+}
+
 static void judge_rate(const struct timeline *t, const struct service_check *k, struct successes n,
                        const struct spans *spans, struct check_result *out) {
     double seconds = ns_to_seconds(spans->total_ns), needed = k->least * seconds;
@@ -356,8 +364,10 @@ static void judge_rate(const struct timeline *t, const struct service_check *k, 
         too_slow || !working_ns ? (double)INFINITY : MAX(n.seen, n.with_enough_clients) / ns_to_seconds(working_ns);
     service_decide(out,
                    (struct measurement){"operations per second", n.seen / seconds, most, k->least, .is_minimum = true});
-    service_describe(out, "%.1f operations a second succeeded %s (%.0f in %.1f s); the minimum is %.14g",
-                     n.seen / seconds, describe_time(k).text, n.seen, seconds, k->least);
+    service_describe(out, "%s operations a second succeeded %s (%.0f in %.1f s); the minimum is %.14g",
+                     show_rate(n.seen / seconds, k->least).text, describe_time(k).text, n.seen, seconds, k->least);
+    if (out->verdict != VERDICT_VALID)
+        result_left_out(out, (uint64_t)n.backlog, "operations", "a backlog from an earlier time");
     if (out->verdict != VERDICT_UNKNOWN) return;
 
     if (n.with_enough_clients >= needed) {
