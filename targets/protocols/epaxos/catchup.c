@@ -302,8 +302,8 @@ bool catchup_will_bring(const struct epaxos *e, struct epaxos_id id) {
     return e->now < e->catching_up_until_ns && executed_by(e, id);
 }
 
-/* Whether fetches have been filling this replica's links for a whole tick. Answers to its proposals would queue behind
- * them, and the commands of all replicas would wait for those proposals. */
+/* Whether this replica has been far behind for a whole tick, and still fetches commits. Answers to its proposals would
+ * queue behind those, and the commands of all replicas would wait for the proposals. */
 bool catchup_is_slow(const struct epaxos *e) {
     if (e->now >= e->catching_up_until_ns) return false;
     for (uint8_t r = 0; r < e->c.nodes; r++)

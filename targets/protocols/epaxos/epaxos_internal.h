@@ -23,9 +23,9 @@ enum {
 };
 enum { OPEN_BYTES_SMALL = 64 << 10 }; /* uncommitted commands that are cheap to repeat; see epaxos_set_due */
 enum {
-    STALE_ANSWERS_FEW = 32,        /* in one period; see update_congestion */
+    STALE_ANSWERS_FEW = 32,        /* normal in a period of STATE_EVERY_TICKS; see update_congestion */
     STALE_ANSWERS_PER_COMMAND = 2, /* further ones that are normal for each executed command */
-    WASTEFUL_PERIODS_MIN = 6,      /* in a row, which show congestion */
+    WASTEFUL_PERIODS_MIN = 6,      /* this many periods in a row with more stale answers mean congestion */
 };
 #define NO_SLOT UINT32_MAX
 
@@ -85,7 +85,7 @@ struct row {                /* the instances of one leader: numbers base..base +
     uint32_t floor;         /* attributes up to here may be forgotten, so new commands depend on them */
     uint32_t noop;          /* a committed no-op on which all new commands depend; see merge_row */
     uint32_t first_open;    /* at the last tick; 0: none */
-    uint32_t behind_ticks;  /* at which this replica was far behind, without catching up in between */
+    uint32_t behind_ticks;  /* for how many ticks this replica has stayed far behind */
     struct backoff backoff; /* of fetches */
     uint64_t answered_ns;   /* when the latest commit of the present fetch came, or 0 */
     uint32_t fetched;       /* the last instance that the pending fetch asks for; 0: none */
@@ -126,9 +126,9 @@ struct epaxos {
     uint64_t last_commit_written; /* the greatest commit_written */
 
     uint32_t congestion_window; /* replaces TICK_WORK_MAX while the links are congested; otherwise 0 */
-    uint32_t wasteful_periods;  /* since the last normal one without a window */
-    uint64_t stale_answers;     /* commits and answers to Prepare that were not needed, since its last update */
-    uint64_t applied_before;    /* `applied` at that time */
+    uint32_t wasteful_periods;  /* periods with too many stale answers; not reset during congestion */
+    uint64_t stale_answers;     /* commits and answers to Prepare that were not needed, in this period */
+    uint64_t applied_before;    /* `applied` at the start of this period */
 
     uint32_t unsure; /* before its restart, this replica may have led instances up to here and lost their records */
     bool rejoining;  /* it has restarted, and not yet asked for what it missed */
