@@ -95,8 +95,7 @@ static void blame_round_trips(const struct facts *f, struct check_list *c) {
     uint64_t request_ns = retries ? f->service.retry_ns : f->service.timeout_ns;
     if (trip_ns == 0) return;
     if (f->setup.target.bundled && trip_ns >= s->election_timeout_ns)
-        BLAME_SETTING(c, 0,
-                      "a round trip of %g s leaves no time for an election; set a longer election_timeout than %g s",
+        BLAME_SETTING(c, 0, "nodes time out before a round trip of %g s ends; set a longer election_timeout than %g s",
                       ns_to_seconds(trip_ns), ns_to_seconds(s->election_timeout_ns));
     else if (2 * trip_ns >= request_ns)
         BLAME_SETTING(c, 0, "a request needs two round trips of %g s, but clients wait only %g s; set a longer %s",

@@ -205,7 +205,8 @@ static void refuse_unused_set_options(lua_State *L) {
     }
     for (size_t i = 0; i < s->load.options->sets_count; i++) {
         if (s->load.sets_used[i]) continue;
-        const char *key = s->load.options->sets[i].key, *nearest = nearest_name(key, names, count);
+        const char *key = s->load.options->sets[i].key, *dot = strrchr(key, '.');
+        const char *nearest = nearest_name(dot ? dot + 1 : key, names, count); /* network.latency is set as latency */
         const char *list = join_names(L, names, count);
         if (s->load.options->unknown_key) *s->load.options->unknown_key = key;
         if (nearest) {

@@ -238,6 +238,8 @@ static void wrong_sets_are_refused(void **state) {
     expect_set_error(text, "paws", "1",
                      "test.lua: --set paws: there is no such parameter; did you mean 'pause'? The parameters are: "
                      "pause, nodes, spares, time, ");
+    expect_set_error(text, "network.latency", "1",
+                     "test.lua: --set network.latency: there is no such parameter; did you mean 'latency'?");
     expect_set_error(text, "zzzzzz", "1", "test.lua: --set zzzzzz: there is no such parameter. The parameters are: ");
     expect_set_error(text, "pause", "soon", "test.lua:1: --set pause=soon: expected a number");
     expect_set_error(text, "rate", "x", "test.lua: --set rate=x: expected a number from 0 to 1000000");
