@@ -302,10 +302,12 @@ bool catchup_will_bring(const struct epaxos *e, struct epaxos_id id) {
     return e->now < e->catching_up_until_ns && executed_by(e, id);
 }
 
-/* Whether this replica has been far behind for a whole tick, and still fetches commits. Answers to its proposals would
- * queue behind those, and the commands of all replicas would wait for the proposals. */
+/* Whether this replica has been far behind for a whole tick, and the fetched commits fill a link. Answers to its
+ * proposals would queue behind those, and the commands of all replicas would wait for the proposals. Being behind is
+ * not enough: a replica that gets a leader's commits through a distant peer is always behind, although its links are
+ * free. */
 bool catchup_is_slow(const struct epaxos *e) {
-    if (e->now >= e->catching_up_until_ns) return false;
+    if (e->now >= e->link_full_until_ns) return false;
     for (uint8_t r = 0; r < e->c.nodes; r++)
         if (e->rows[r].behind_ticks > 1) return true;
     return false;
@@ -327,14 +329,24 @@ static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
     fetch(e, from, replica, fx);
 }
 
+/* The commits of one answer are sent together. Latency delays them all alike, but a slow link spreads them out. */
+static void note_fetched_commit(struct epaxos *e, uint8_t replica) {
+    struct row *row = &e->rows[replica];
+    if (!row->answered_ns) {
+        backoff_on_answer(&row->backoff);
+        row->answer_start_ns = e->now;
+    }
+    row->answered_ns = e->now;
+    if (!is_far_behind(e, replica)) return;
+
+    e->catching_up_until_ns = e->now + e->c.election_timeout_ns;
+    if (e->now - row->answer_start_ns > e->c.heartbeat_ns) e->link_full_until_ns = e->catching_up_until_ns;
+}
+
 /* Once a fetch has brought all that it could, the next one does not wait for a tick. */
 void catchup_on_commit(struct epaxos *e, uint8_t from, struct epaxos_id id, struct effects *fx) {
     struct row *row = &e->rows[id.replica];
-    if (id.number <= row->fetched && id.number + FETCH_MAX > row->fetched) {
-        if (!row->answered_ns) backoff_on_answer(&row->backoff);
-        row->answered_ns = e->now;
-        if (is_far_behind(e, id.replica)) e->catching_up_until_ns = e->now + e->c.election_timeout_ns;
-    }
+    if (id.number <= row->fetched && id.number + FETCH_MAX > row->fetched) note_fetched_commit(e, id.replica);
     if (row->behind_ticks && !is_far_behind(e, id.replica)) row->behind_ticks = 0;
 
     if (row->fetched == 0 || row->committed < row->fetched) return;

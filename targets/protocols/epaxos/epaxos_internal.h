@@ -75,20 +75,21 @@ struct instance { /* the fields that list scans read come first, for the cache *
     struct proposal p;              /* while its phase is IDLE, the other fields are unused */
 };
 
-struct row {                /* the instances of one leader: numbers base..base + instances - 1 have a place */
-    uint32_t base;          /* lower instances are executed and dropped */
-    uint32_t high;          /* the highest number heard of */
-    uint32_t frontier;      /* executed up to here */
-    uint32_t stable;        /* may be forgotten up to here; see stability.c */
-    uint32_t ceiling;       /* the highest executed */
-    uint32_t committed;     /* committed up to here */
-    uint32_t floor;         /* attributes up to here may be forgotten, so new commands depend on them */
-    uint32_t noop;          /* a committed no-op on which all new commands depend; see merge_row */
-    uint32_t first_open;    /* at the last tick; 0: none */
-    uint32_t behind_ticks;  /* for how many ticks this replica has stayed far behind */
-    struct backoff backoff; /* of fetches */
-    uint64_t answered_ns;   /* when the latest commit of the present fetch came, or 0 */
-    uint32_t fetched;       /* the last instance that the pending fetch asks for; 0: none */
+struct row {                  /* the instances of one leader: numbers base..base + instances - 1 have a place */
+    uint32_t base;            /* lower instances are executed and dropped */
+    uint32_t high;            /* the highest number heard of */
+    uint32_t frontier;        /* executed up to here */
+    uint32_t stable;          /* may be forgotten up to here; see stability.c */
+    uint32_t ceiling;         /* the highest executed */
+    uint32_t committed;       /* committed up to here */
+    uint32_t floor;           /* attributes up to here may be forgotten, so new commands depend on them */
+    uint32_t noop;            /* a committed no-op on which all new commands depend; see merge_row */
+    uint32_t first_open;      /* at the last tick; 0: none */
+    uint32_t behind_ticks;    /* for how many ticks this replica has stayed far behind */
+    struct backoff backoff;   /* of fetches */
+    uint64_t answered_ns;     /* when the latest commit of the present fetch came, or 0 */
+    uint64_t answer_start_ns; /* when its first commit came */
+    uint32_t fetched;         /* the last instance that the pending fetch asks for; 0: none */
 };
 
 struct touched { /* the highest instances that touched a key in one bucket */
@@ -149,6 +150,7 @@ struct epaxos {
     uint64_t unreported_bytes; /* of the commands executed since the last report */
     uint32_t ticks, fetch_from;
     uint64_t catching_up_until_ns; /* it is far behind, and its fetches are being answered */
+    uint64_t link_full_until_ns;   /* see catchup_is_slow */
 
     bool receiving, installing;
     uint8_t receive_from;

@@ -38,6 +38,15 @@ END
 run test lossy.lua --target epaxos --seeds 1..3
 expect_status "epaxos does not take loss and a short delay for congestion" 0
 
+# n1 and n2 get each other's commits through n3, so they are always behind, although no link is full.
+cat >distant.lua <<'END'
+return { nodes = 3, time = 20, network = { latency = 0.06 }, client = { pinned = true },
+  workload = register { keys = 500, clients = 200, rate = 600 }, checks = { success { at_least = 1 } },
+  nemesis = every { fault = partition.link(1, 2), min = 2, max = 2, duration = 17, times = 1 } }
+END
+run run distant.lua --target epaxos --seed 1 --no-report
+expect_said "epaxos does not take latency for a full link" 0 'success +valid'
+
 run_with 'network.rate { bytes_per_s = 2000 }' --target paxos --seed 1 --time 30
 expect_said "available names the time in which a queue drained" 0 'not checked: up to 13.0 s after a fault'
 run_with 'network.rate { bytes_per_s = 500 }' --target paxos --seed 1 --time 30
