@@ -258,8 +258,7 @@ valgrind) plan='' ;;
 fuzz) plan='' goals=() timeout_s=$((fuzz_seconds + 120)) ;;
 lint)
     goals=()
-    plan=$(plan_tiers 'check|ci' tests/project/{format,layers,style,wording}.sh)
-    plan+=$'\n'$(plan_tiers nightly tests/project/lint.sh)
+    plan=$(plan_tiers 'check|ci|nightly' tests/project/{lint,format,layers,style,wording}.sh)
     ;;
 esac
 if [[ $part =~ ^(check|chosen)$ && -z $plan ]]; then

@@ -3,13 +3,14 @@
 #
 #     tests/project/lint.sh            the files of the current work (see changes.bash)
 #     tests/project/lint.sh others     all other scripts, and the other C files that changed since the last release
-#     tests/project/lint.sh all        the whole tree; cppcheck takes a minute and a half for it
+#     tests/project/lint.sh released   the remaining C files
+#     tests/project/lint.sh all        the whole tree, which takes several minutes
 #     tests/project/lint.sh FILE...    these files
 #
 # Each release of a linter has other findings, so only the one that the tree is checked with may judge.
 # Tier: ci
 # Tier: ci others
-# Tier: nightly all
+# Tier: nightly released
 # shellcheck disable=SC2317
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . tests/project/changes.bash
@@ -69,6 +70,7 @@ unreleased_files() {
 case ${1:-} in
 "") mapfile -t files < <(current_files) ;;
 others) mapfile -t files < <(unreleased_files | without_current_files) ;;
+released) mapfile -t files < <(tree_files | grep -vxFf <(unreleased_files) | without_current_files) ;;
 all) mapfile -t files < <(tree_files) ;;
 *) files=("$@") ;;
 esac
