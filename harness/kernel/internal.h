@@ -11,6 +11,7 @@
  *   pace.c          makes time pass for threads that do not wait
  *   runtimes.c      spares Go programs useless wake-ups, and lets the compiler threads of Java finish
  *   watchdog.c      waits for the running thread, and ends a run in which simulated time stands still
+ *   pinning.c       keeps all threads on one real CPU
  *   spin.c          holds threads that wait in a loop without system calls
  *   symbols.c       names the function at an address
  *   crashes.c       reports crashes, with their stacks
@@ -28,6 +29,7 @@
 
 #include <dirent.h>
 #include <poll.h>
+#include <sched.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -305,6 +307,11 @@ struct kernel {
     struct confinement *confinements[KERNEL_HOSTS_MAX];
     struct watchdog *watchdog;
     struct inodes *inodes;
+    struct pinning {
+        cpu_set_t allowed;       /* the CPUs that harrow could use before it was pinned */
+        int cpu;                 /* the one that all threads are on, or -1 */
+        uint64_t next_choice_ns; /* in real time */
+    } pinning;
 
     bool halted; /* a FINDING_STANDSTILL has ended the run */
     struct kernel_finding *findings;
@@ -370,6 +377,11 @@ bool thread_on_deadline(struct kernel *k, uint64_t payload); /* returns false if
 void thread_change_deadline(struct thread *t, struct deadline deadline);
 void thread_close_copies(struct thread *t);
 void waits_reschedule(struct kernel *k, uint8_t host); /* call it when a host's clock has changed */
+
+/* pinning.c */
+void pinning_begin(struct kernel *k);
+void pinning_update(struct kernel *k); /* call it often, while no thread runs; it may move all of them */
+void pinning_end(const struct kernel *k);
 
 /* tracer.c */
 int64_t syscall_result(const struct thread *t);

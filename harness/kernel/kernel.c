@@ -65,6 +65,7 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
         prng_seed(&h->cost_prng, o->seed, 2 * KERNEL_HOSTS_MAX + i + 1);
         h->wall_ns = (int64_t)prng_below(&k->prng, WALL_CLOCK_SKEW_MAX_NS);
     }
+    pinning_begin(k);
     if ((k->net = net_new(e)) && (k->watchdog = watchdog_new(e)) && (k->inodes = inodes_new(e)) &&
         clocks_prepare(k, e) == 0 && namespaces_prepare(k, e) == 0)
         return k;
@@ -75,6 +76,7 @@ struct kernel *kernel_new(const struct kernel_options *o, struct error *e) {
 void kernel_free(struct kernel *k) {
     if (!k) return;
     for (uint8_t i = 0; i < k->options.hosts; i++) programs_kill(k, i, ALL_PROGRAMS);
+    pinning_end(k);
     net_free(k->net);
     for (uint8_t i = 0; i < k->options.hosts; i++) atomics_free(&k->hosts[i]);
     namespaces_free(k);

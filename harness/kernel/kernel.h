@@ -7,7 +7,7 @@
  * it connects to the others and runs tools.
  *
  * Time advances only in kernel_run, when every thread of every program waits. Call all functions from one thread, which
- * becomes the parent of the programs.
+ * becomes the parent of the programs. While a kernel exists, it pins all threads of this process to one CPU.
  */
 #pragma once
 

@@ -144,6 +144,7 @@ void threads_run(struct kernel *k) {
                           t->program->stopped;
             if (t->deferred) continue;
             k->caller_has_work |= t->program->is_tool && !is_caller_host(k, host);
+            pinning_update(k);
             thread_run(t);
             inodes_update(k, host);
         }

@@ -1,6 +1,6 @@
 /*
- * The only part of the kernel that looks at real time. It changes nothing in a run that repeats: it finds threads that
- * spin (spin.c) or sleep in a call that was not intercepted. And it ends the run if simulated time stands still for too
+ * Watches the running thread in real time. This changes nothing in a run that repeats: it finds threads that spin
+ * (spin.c) or sleep in a call that was not intercepted. And it ends the run if simulated time stands still for too
  * long, or if the user has asked for that. Before that, it preempts a thread that computes, in case it needs another.
  *
  * A timer ticks while threads run. Its signal restarts the calls that it interrupts, so the caller's code does not

@@ -221,7 +221,6 @@ static void free_host(struct host *h) {
     programs_free(&s->written);
     nodes_close(s);
     conditions_end(s);
-    if (CPU_COUNT(&s->processors)) sched_setaffinity(0, sizeof s->processors, &s->processors);
     free(s);
 }
 
@@ -248,21 +247,6 @@ static const struct host_ops simulated_ops = {
     .check_machine = check_machine,
     .add_final_samples = add_findings,
 };
-
-/* Pins this process to one processor, where a context switch is several times cheaper than across two. Workers
- * choose by their process id, so that those forked one after another get different processors. The main process has the
- * same id in every run's PID namespace, so it stays where Linux has put it. */
-static void pin_to_one_processor(struct simulated *s) {
-    cpu_set_t one;
-    CPU_ZERO(&one);
-    if (sched_getaffinity(0, sizeof s->processors, &s->processors)) return;
-    size_t skip = (size_t)getpid() % (size_t)CPU_COUNT(&s->processors), cpu = 0;
-    while (!CPU_ISSET(cpu, &s->processors) || skip-- > 0) cpu++;
-    int current = sched_getcpu();
-    if (getppid() == 1 && current >= 0) cpu = (size_t)current;
-    CPU_SET(cpu, &one);
-    sched_setaffinity(0, sizeof one, &one);
-}
 
 struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     const struct world_config *c = user->config;
@@ -297,7 +281,6 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     prng_seed(&h->client_prng, c->seed, 3);
     for (uint32_t i = 0; i < c->nodes; i++) h->node[i].start_ns = prng_below(&s->sync_prng, START_SPREAD_NS);
     conditions_begin(s);
-    pin_to_one_processor(s);
     struct kernel_options o = {.seed = c->seed,
                                .hosts = s->endpoints,
                                .names = user->target->names,

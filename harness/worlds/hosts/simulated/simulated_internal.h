@@ -6,8 +6,6 @@
  *   channels.c   the connections to `harrow node` */
 #pragma once
 
-#include <sched.h>
-
 #include "harness/kernel/kernel.h"
 #include "harness/worlds/hosts/host.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
@@ -58,7 +56,6 @@ struct simulated {
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */
     struct simulated_node node[NODES_MAX];
     struct world_counters counters;
-    cpu_set_t processors; /* the processors that the process could use before it was pinned */
     bool target_kept;     /* the target file has been saved in the run's folder */
     struct third_party_io io;
     struct stacks *stacks;
