@@ -86,8 +86,8 @@ say = @printf '  %-5s %s\n' $(1) $@
 
 .DELETE_ON_ERROR:
 .SECONDARY:
-.PHONY: all program libraries deps demo check check-ci check-all test bench install uninstall format lint fuzz \
-	fuzz-smoke valgrind dist deb clean help check-systems objects unit-tests fuzzers variants FORCE
+.PHONY: all program libraries deps demo check check-changed check-ci check-all test bench install uninstall format \
+	lint fuzz fuzz-smoke valgrind dist deb clean help check-systems objects unit-tests fuzzers variants FORCE
 
 all: $(program) $(check_library) $(check_shared) $(dissector) $(man_page) ## build program and libraries (the default)
 all: $(definitions)
@@ -223,6 +223,9 @@ demo: ## build harrow, run a scenario that holds and one that does not, leave th
 
 check: deps ## the tests for each commit; tests/run.sh PATH runs one test or folder
 	$(call run_tests,) check
+
+check-changed: deps ## the tests of the directories that the current work touches, also the longer ones
+	$(call run_tests,) changed
 
 check-ci: ## what CI runs after `make check`: the longer tests, linters, sanitizers and fuzzers
 	@.ci/deps ci

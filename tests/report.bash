@@ -1,4 +1,4 @@
-# What tests/run.sh prints: the progress of a build, a report for each test program, and the summary.
+# What tests/run.sh prints and records: the progress of a build, a report for each test program, and the summary.
 #
 # A program reports its cases in TAP, "ok ..." and "not ok ..." (cmocka does so when asked), or says
 # "skip WHAT: REASON". One that reports none is one case, judged by its status.
@@ -6,8 +6,15 @@
 
 results=$logs/results # "PASSED FAILED SKIPPED" for each program
 skips=$logs/skips     # "PROGRAM: TEXT" for each skip
+times=$logs/times     # "VARIANT PROGRAM CPU_SECONDS WALL_SECONDS" for each program
 : >"$results"
+: >"$times"
 : >"$skips"
+
+latest_times=build/check/times.txt # of all runs in this tree
+
+# Prints the latest times of each program. A fresh clone has only those of tests/times.txt.
+known_times() { cat "$times" $latest_times tests/times.txt 2>/dev/null | sort -s -u -k 1,2 || true; }
 
 # Prints how far a build is, until it is killed.
 show_progress() { # variant, log
@@ -47,7 +54,7 @@ refuse_skips() { # variant, name, log
     [ -z "$refused" ] || printf '%s\n' "$refused" | sed "s|^|not ok a skip that is not allowed: |" >>"$3"
 }
 
-# Sets `cpu` to the processor time of the finished children of this shell, in seconds.
+# Sets `cpu` to the CPU time of the finished children of this shell, in seconds.
 measure_children() {
     local file=$logs/times.$BASHPID
     times >"$file"
@@ -73,6 +80,7 @@ report() { # variant, name, status, microseconds, log
     {
         flock 9
         echo "$passed $failed $skipped" >&9
+        echo "$variant $name ${cpu%.*} $((us / 1000000))" >>"$times"
         [ "$failed" -eq 0 ] || echo "$name ($log)" >>"$logs/failed"
         printf '%-4s %4d.%02d s %7s s CPU  %-9s %-28s %s\n' \
             "$word" $((us / 1000000)) $((us % 1000000 / 10000)) "$cpu" "$variant" "$name" "$note"
@@ -101,6 +109,17 @@ skips_by_reason() {
         }' skips="$skips" tests/skip-reasons.txt "$skips"
 }
 
+# Keeps the times for the next run. The order of short programs does not matter, so they are left out.
+save_times() {
+    known_times | awk '$3 >= 3 || $4 >= 10' >"$logs/all-times"
+    mv "$logs/all-times" $latest_times
+}
+
+print_slowest() {
+    echo "The slowest programs ($times lists all):"
+    sort -k 4,4nr -k 3,3nr "$times" | awk 'NR <= 10 {printf "%9d s %7d s CPU  %-9s %s\n", $4, $3, $1, $2}'
+}
+
 # Prints the last lines. Fails if a case has failed, or if none has run.
 summarize() {
     local totals cpu
@@ -109,11 +128,13 @@ summarize() {
     if [ -n "${GITHUB_STEP_SUMMARY:-}" ]; then
         { echo "### $part: $totals" && echo && sed 's/^/- /' "$skips"; } >>"$GITHUB_STEP_SUMMARY" || true
     fi
+    save_times
+    [ "$(wc -l <"$times")" -le 10 ] || { echo && print_slowest; }
     [ ! -s "$skips" ] || { echo && echo "Skipped, by reason ($skips lists each):" && skips_by_reason; }
     [ ! -s "$logs/failed" ] || { echo && echo "Failed:" && sed 's/^/      /' "$logs/failed"; }
     measure_children
     echo
-    echo "$SECONDS s, ${cpu%.*} s of processor time; the logs are in $logs"
+    echo "$SECONDS s, ${cpu%.*} s of CPU time; the logs are in $logs"
     echo "$totals"
     [[ $totals == *", 0 failed, "* && $totals != "0 passed, "* ]]
 }

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# Builds harrow and runs its tests (docs/internals/testing.md). Prints a line for each test program, a summary of the
-# skips, and a last line "N passed, N failed, N skipped" that counts test cases. The status is 0 if none failed.
+# Builds harrow and runs its tests (docs/internals/testing.md). Prints a line for each test program, the slowest ones,
+# the skips, and a last line "N passed, N failed, N skipped" that counts test cases. The status is 0 if none failed.
 #
 #     tests/run.sh [PART] [PATH...]    PATH is a test or a folder of tests; without one, all tests
 #
 #     check        the tier check
 #     check-ci     what CI runs after that: the tier ci, the sanitizers and the fuzzers
 #     check-all    all tiers, and also valgrind, the other compilers, and longer fuzzing
+#     changed      the tiers check and ci of the directories that the current work touches (project/changes.bash)
 #     unit | valgrind | fuzz | lint
 #     (no PART)    the tiers check and ci without sanitizers, or else whatever is in PATH
 #
@@ -20,17 +21,27 @@ refuse() {
 }
 
 tree=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
+parts='check, check-ci, check-all, changed, unit, valgrind, fuzz, lint'
 part=chosen
 case ${1:-} in
-check | check-ci | check-all | unit | valgrind | fuzz | lint) part=$1 && shift ;;
+check | check-ci | check-all | changed | unit | valgrind | fuzz | lint) part=$1 && shift ;;
 "") part=check ;;
 esac
 paths=()
 for path; do
-    [ -e "$path" ] || refuse "'$path' is no file, and none of check, check-ci, check-all, unit, valgrind, fuzz, lint"
+    [ -e "$path" ] || refuse "'$path' is no file, and none of $parts"
     paths+=("$(realpath --relative-to="$tree" "$path")")
 done
 cd "$tree"
+
+if [ "$part" = changed ]; then
+    # shellcheck source=tests/project/changes.bash
+    . tests/project/changes.bash
+    git rev-parse --verify --quiet HEAD~ >/dev/null || refuse "'changed' needs git and a clone with history"
+    mapfile -t -O ${#paths[@]} paths < <(current_files | tests_of_files)
+    echo "testing ${paths[*]}" | fmt -w 120
+    part=chosen
+fi
 
 jobs=${HARROW_JOBS:-$(nproc)}
 real_time_jobs=$((jobs + 2)) # these tests mostly wait
@@ -61,11 +72,7 @@ mkdir -p "$logs"
 # shellcheck source=tests/report.bash
 . tests/report.bash
 
-# The chosen files that match a pattern, the largest first: they tend to take longest.
-files_named() {
-    find "${paths[@]-tests}" -name "$1" -path 'tests/*/*' ! -path '*/servers/*' -printf '%s %p\n' |
-        sort -k 1,1nr -k 2 -u | cut -d ' ' -f 2
-}
+files_named() { find "${paths[@]-tests}" -name "$1" -path 'tests/*/*' ! -path '*/servers/*' | sort -u; }
 mapfile -t scripts < <(files_named '*.sh')
 mapfile -t unit_tests < <(files_named 'test_*.c')
 mapfile -t fuzzers < <(files_named 'fuzz_*.c')
@@ -174,28 +181,35 @@ run_program() { # variant, name, command...
     return "$status"
 }
 
-# What only computes gets the processor time that the tests in real time leave, so that harrow is not late in them.
-low_priority=(nice -n 19)
-if chrt --idle 0 true 2>/dev/null; then low_priority=(chrt --idle 0); fi
+# Prints the lines of one queue of a plan, the longest first, so that no long program runs alone at the end. The wall
+# time of a program that computes depends on what ran beside it, so its CPU time counts instead.
+longest_first() { # queue, plan
+    awk -v queue="$1" '
+        FILENAME != "-" { seconds[$1, $2] = queue == "computing" ? $3 : $4; next }
+        $1 == queue { print seconds[$2, $3] + 0, $0 }' <(known_times) - <<<"$2" | sort -s -k 1,1nr | cut -d ' ' -f 2-
+}
+
+# Prints the niceness for a program that only computes. While tests run in real time, it gets a third of their weight,
+# so that harrow is not late in them. A lower priority would starve it on a machine that has other work.
+niceness() { if [ -e "$logs/real-time-runs" ]; then echo 5; else echo 0; fi; }
 
 # Runs the programs of one queue of a plan, several at a time. Called in a shell of its own.
 run_queue() { # queue, plan
     local words width=$real_time_jobs priority=()
     trap 'stop_jobs; exit 143' TERM
-    [ "$1" = real-time ] || width=$((jobs + 1)) priority=("${low_priority[@]}")
+    [ "$1" = real-time ] || width=$((jobs + 1))
     while read -ra words; do
-        [ "${words[0]:-}" = "$1" ] || continue
         while [ "$(jobs -rp | wc -l)" -ge "$width" ]; do wait -n || true; done
+        [ "$1" = real-time ] || priority=(nice -n "$(niceness)")
         { run_program "${words[@]:1:2}" "${priority[@]}" "${words[@]:3}" || true; } &
-    done <<<"$2"
+    done < <(longest_first "$1" "$2")
     wait
 }
 
 build() { # variant, arguments of make...
-    local builder built=true priority=()
-    [ "$1" = gcc-O2 ] || priority=("${low_priority[@]}") # tests run beside the other builds
+    local builder built=true
     : >"$logs/$1-build.log"
-    run_program "$1" build "${priority[@]}" "${make[@]}" --no-print-directory -j"$jobs" "${@:2}" &
+    run_program "$1" build nice -n "$(niceness)" "${make[@]}" --no-print-directory -j"$jobs" "${@:2}" &
     builder=$!
     show_progress "$1" "$logs/$1-build.log" &
     wait "$builder" || built=false
@@ -216,12 +230,15 @@ build_variant() { # variant, sources of the test programs to build...
 # That function adds to `later`.
 run_plan() { # plan
     local real_time later=''
+    : >"$logs/real-time-runs"
     run_queue real-time "$1" &
     real_time=$!
     more_plans
     run_queue computing "$1"$'\n'"$later" &
     wait "$real_time"
     run_queue real-time "$later" &
+    wait $!
+    rm "$logs/real-time-runs"
     wait
 }
 

@@ -1,8 +1,25 @@
 #!/usr/bin/env bash
-# The linters read what is new or changed, and not what has only moved.
+# The linters read what is new or changed, and not what has only moved. `tests/run.sh changed` runs the nearest tests.
 # Tier: ci
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . tests/project/changes.bash
+
+while read -r file wanted; do
+    expect_found "a change of $file selects $wanted" "^$wanted\$" "$(tests_of_file "$file" | xargs)"
+done <<'END'
+checkers/linearizability/search.c tests/checkers
+harness/kernel/tcp/new.c tests/harness/kernel/tcp
+harness/run/judge/judge.c tests/trust/judge tests/harness/run
+targets/etcd.lua tests/targets/runtime
+targets/compose/keys.lua tests/targets/compose
+README.md tests/docs
+tests/history/layouts.py tests/history
+tests/history/layouts.sh tests/history/layouts.sh
+tests/harness/kernel/servers/test_x.c tests/harness/kernel
+END
+expect_none "no file of the product selects all tests" "$(
+    tree_files | grep -v '^tests/' | awk -F / '!seen[$1 "/" (NF > 2 ? $2 : "")]++' | tests_of_files | grep -x tests || true
+)"
 
 command -v git >/dev/null || { skip "changed files: git is not installed"; finish; }
 export GIT_CONFIG_GLOBAL=/dev/null GIT_AUTHOR_NAME=test GIT_COMMITTER_NAME=test EMAIL=test@example.invalid

@@ -1,4 +1,5 @@
-# Which files the formatter and the linters must read. A file that has only moved needs no second look.
+# Which files the current work changes, for the formatter, the linters and `tests/run.sh changed`. A file that has only
+# moved needs no second look.
 # shellcheck shell=bash
 
 # The files that are new or changed since a commit, apart from their names and the paths of their includes. All files
@@ -18,3 +19,35 @@ changed_files() { # commit
 current_files() { changed_files "$(git merge-base HEAD~ '@{upstream}' 2>/dev/null || echo HEAD~)"; }
 
 without_current_files() { grep -vxFf <(current_files) || true; }
+
+# Prints the tests that are nearest to a file of the tree. tests/ mirrors the source tree, so these are usually the
+# tests of its directory, or else of the first one above it that has tests.
+tests_of_file() {
+    local directory=tests/${1#tests/}
+    case $1 in
+    tests/*/servers/*) ;;
+    tests/*/test_*.c | tests/*/*.sh) echo "$1" && return ;;
+    tests/run.sh | tests/report.bash | tests/times.txt) echo tests/project/driver.sh && return ;;
+    scenarios/* | tests/traces.txt) echo tests/harness/worlds/sim/test_traces.c && return ;;
+    tests/corpus/*) return ;; # only the fuzzers read these
+    tests/inputs/*) directory=tests/history ;;
+    tests/regressions/*) directory=tests/harness/search/hunt ;;
+    tests/toy/*) directory=tests/targets/protocols ;;
+    harness/run/judge/*) echo tests/trust/judge ;; # besides the tests of harness/run
+    targets/compose/* | targets/protocols/* | targets/node/*) ;;
+    targets/*.lua) directory=tests/targets/runtime ;;
+    tests/samples/* | .* | packaging/* | Makefile | compiler.mk | action.yml | LICENSE) directory=tests/project ;;
+    *.md) directory=tests/docs ;;
+    esac
+    until [ -d "$directory" ] && grep -rqsE '^(#|/\*) Tier: ' "$directory"; do directory=${directory%/*}; done
+    echo "$directory"
+}
+
+# The same for the files on standard input, and the tests that read every file.
+tests_of_files() {
+    local file
+    {
+        while read -r file; do tests_of_file "$file"; done
+        printf '%s\n' tests/project/{layers,names,style,wording}.sh
+    } | sort -u
+}

@@ -103,6 +103,25 @@ expect_runs 'clang-O2,late,parts,parts 1,parts two words,sanitize,unit' check-al
 expect_runs 'parts,parts two words' tests/b
 expect_runs 'unit' tests/a/test_unit.c
 expect_runs 'late' tests/b/late.sh
-driver "refuses a path that is not there" "unit, valgrind, fuzz, lint" 254 tests/c
+
+rm -rf tests/*/ build
+for name in {a..l}; do executable "tests/c/$name.sh" $'# Tier: check\n'"echo $name >>ran"; done
+# Two programs run at a time. The first waits for all others, which therefore run one after another.
+printf 'gcc-O2 %s\n' 'k 90 10' 'c 80 10' 'h 70 10' 'b 5 500' >tests/times.txt
+executable tests/c/k.sh $'# Tier: check\nuntil [ "$(wc -l <ran)" = 11 ]; do sleep 0.1; done'
+: >ran
+HARROW_MAKE=true HARROW_JOBS=1 tests/run.sh >output
+expect_found "driver: starts the programs with the most CPU time first" '^c h b a d ' "$(xargs <ran)"
+expect_found "driver: prints the ten slowest" '^10$' "$(grep -cE '^ +[0-9]+ s +[0-9]+ s CPU  gcc-O2' output)"
+expect_found "driver: records the times of each, and of the build" '^13$' \
+    "$(grep -cE '^gcc-O2 [a-z]+ [0-9]+ [0-9]+$' build/check/check/times)"
+expect_none "driver: and keeps them instead of the stored ones" "$(grep ' c 80 ' build/check/times.txt || true)"
+
+executable tests/d/computes.sh $'# Tier: check\nnice >niceness'
+executable tests/d/waits.sh $'# Tier: check real-time\nuntil [ -s niceness ]; do sleep 0.1; done'
+HARROW_MAKE=true tests/run.sh tests/d >/dev/null
+expect_found "driver: tests in real time come first, but starve no other" "^$(nice -n 5 nice)\$" "$(<niceness)"
+
+driver "refuses a path that is not there" "unit, valgrind, fuzz, lint" 254 tests/e
 driver "refuses a path without tests" "no test of this part is in tests/report.bash" 254 tests/report.bash
 finish
