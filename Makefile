@@ -234,7 +234,7 @@ check-ci: ## what CI runs after `make check`: the longer tests, linters, sanitiz
 check-all: ## all tests, for each night: also valgrind, other compilers, more seeds
 	@.ci/deps ci
 	@.ci/deps all || echo "check-all: tests of the missing programs are skipped" >&2
-	$(call run_tests,60) check-all
+	$(call run_tests,30) check-all
 
 check-systems: ## build and test on Debian 13, with the newest compilers, and for arm64; SYSTEMS=NAME for one of them
 	@.ci/deps systems

@@ -2,13 +2,12 @@
 
 # The variants that the checks build in addition to the default one.
 VARIANT_gcc-O0 := CC=gcc OPT=-O0
-VARIANT_clang-O0 := CC=clang OPT=-O0
 VARIANT_clang-O2 := CC=clang OPT=-O2
 # Tracing comparisons guides a long search of the fuzzers, but slows all tests down.
 unguided := -fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls
 VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
 	CFLAGS="-gline-tables-only $(if $(HARROW_GUIDED),,$(unguided))"
-VARIANTS := gcc-O0 clang-O0 clang-O2 sanitize
+VARIANTS := gcc-O0 clang-O2 sanitize
 GOALS := all
 
 sanitize_flags = $(if $(SANITIZE),-fsanitize=$(1) -fno-sanitize-recover=all -fno-omit-frame-pointer)

@@ -58,6 +58,10 @@ export CCACHE_DEPEND=1 # it takes the headers from the .d files instead of prepr
 # shellcheck source=tests/unpacked.bash
 . tests/unpacked.bash
 
+# The wrapper of a version manager, such as pyenv, takes ten times as long to start as Python itself.
+python=$(python3 -c 'import sys; print(sys.executable)' 2>/dev/null) || true
+[[ -z $python || $python == "$(command -v python3)" ]] || PATH=${python%/*}:$PATH
+
 export LC_ALL=C.UTF-8
 export HARROW_GUIDED=$fuzz_seconds
 export CMOCKA_MESSAGE_OUTPUT=TAP
@@ -98,16 +102,25 @@ name_of() {
 
 # A plan has a line for each program to run: "QUEUE VARIANT NAME COMMAND...". QUEUE is real-time or computing.
 
-# Plans one run for each line of the tiers, on the default build.
+# Prints the lines of the chosen tiers, except those whose cases a line with `includes-lower` runs anyway.
+lines_to_run() { # pattern of tiers, files...
+    tier_lines "${@:2}" | awk -v tiers="^($1)$" '
+        BEGIN { rank["check"] = 1; rank["ci"] = 2; rank["nightly"] = 3 }
+        $2 !~ tiers { next }
+        { line[++count] = $0; file[count] = $1; tier[count] = rank[$2] }
+        / includes-lower( |$)/ { least[$1] = rank[$2] }
+        END { for (i = 1; i <= count; i++) if (tier[i] >= least[file[i]]) print line[i] }'
+}
+
+# Plans one run for each of those lines, on the default build.
 plan_tiers() { # pattern of tiers, files...
     local file tier words word queue name settings arguments
-    tier_lines "${@:2}" | while read -r file tier words; do
-        [[ $tier =~ ^($1)$ ]] || continue
+    lines_to_run "$@" | while read -r file tier words; do
         queue=computing name=$(name_of "$file") settings='' arguments=''
         for word in $words; do
             case $word in
             real-time) queue=real-time ;;
-            no-valgrind) ;;
+            no-valgrind | includes-lower) ;;
             *=*) settings+=" $word" name+=-$tier ;;
             *) arguments+=" $word" name+=-$word ;;
             esac
@@ -118,7 +131,7 @@ plan_tiers() { # pattern of tiers, files...
 }
 
 # Plans one short run of each unit test in a slow variant.
-plan_variant() { # variant, folder of its build, a command to run the tests under...
+plan_variant() { # variant, folder of its build, settings, and a command to run the tests under...
     local file words queue name
     tier_lines "${unit_tests[@]}" | awk '!seen[$1]++' | while read -r file words; do
         queue=computing name=$(name_of "$file")
@@ -128,10 +141,11 @@ plan_variant() { # variant, folder of its build, a command to run the tests unde
     done
 }
 
+# Valgrind is the slowest variant by far, but only it finds the use of uninitialized memory.
 plan_valgrind() {
     if command -v valgrind >/dev/null; then
-        plan_variant valgrind build valgrind -q --error-exitcode=99 --leak-check=full --errors-for-leak-kinds=definite \
-            --child-silent-after-fork=yes
+        plan_variant valgrind build HARROW_TEST_BRIEF=1 valgrind -q --error-exitcode=99 --leak-check=full \
+            --errors-for-leak-kinds=definite --child-silent-after-fork=yes
     else
         echo "computing valgrind unit-tests echo skip valgrind is not installed"
     fi
@@ -243,15 +257,14 @@ run_plan() { # plan
 }
 
 more_plans() {
+    local brief=(HARROW_TEST_BRIEF=1)
+    [ "$part" != check-all ] || brief=()
     case $part in
     check-ci | check-all)
         ! build_variant sanitize "${unit_tests[@]}" "${fuzzers[@]}" ||
-            later+=$(plan_fuzzers && plan_variant sanitize build/sanitize)$'\n'
+            later+=$(plan_fuzzers && plan_variant sanitize build/sanitize "${brief[@]}")$'\n'
         ;;&
-    check-all)
-        ! build_variant clang-O2 "${unit_tests[@]}" || later+=$(plan_variant clang-O2 build/clang-O2)$'\n'
-        build O0 variant-gcc-O0 variant-clang-O0 GOALS=program || true
-        ;;&
+    check-all) build others variant-gcc-O0 variant-clang-O2 GOALS=program || true ;;& # for determinism.sh
     check-all | valgrind) later=$(plan_valgrind)$'\n'$later ;;
     fuzz) ! build_variant sanitize "${fuzzers[@]}" || later=$(plan_fuzzers) ;;
     esac
@@ -268,7 +281,7 @@ chosen)
     ;;
 check-all)
     export HARROW_TEST_FULL=1
-    plan=$(for tier in nightly ci check; do plan_tiers $tier "${scripts[@]}" "${unit_tests[@]}"; done)
+    plan=$(plan_tiers 'check|ci|nightly' "${scripts[@]}" "${unit_tests[@]}")
     ;;
 unit) plan=$(plan_tiers 'check|ci' "${unit_tests[@]}") ;;
 valgrind) plan='' ;;

@@ -3,12 +3,16 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 
 #include "base/file.h"
 
 /* Skips the running test. tests/run.sh sums up the skips by their reasons. */
 #define skip_because(reason) (print_skip_reason(reason), skip())
 void print_skip_reason(const char *reason);
+/* Starts a case that takes seconds even in the default build. It is skipped with HARROW_TEST_BRIEF, which is set under
+ * valgrind, and with the sanitizers except at night. */
+#define skip_if_brief() (getenv("HARROW_TEST_BRIEF") ? skip_because("it takes too long in a slow variant") : (void)0)
 
 /* Reads one line, without its newline, into line[size]; fails the test if it does not come in time. */
 void read_line(int fd, char *line, size_t size);

@@ -1,7 +1,7 @@
 /* check_linearizable against a brute-force oracle on small random histories, against histories that are valid by
  * construction, against the classic violations by hand, and against its budget. */
 /* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci */
+/* Tier: ci includes-lower */
 #include "base/clock.h"
 #include "checkers/checkers.h"
 #include "checkers/work_clock.h"

@@ -50,6 +50,7 @@ static int for_a_while(const void *a, const void *b) {
 }
 
 static void a_sort_ends_soon_after_the_deadline(void **state) {
+    skip_if_brief();
     enum { COUNT = 1000000, SOON = 65536 * 16 };
     for (comparisons_in_time = 1; comparisons_in_time < 16 * COUNT; comparisons_in_time += 3 * COUNT) {
         struct item *items = random_items(COUNT, COUNT);

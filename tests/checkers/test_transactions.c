@@ -1,7 +1,7 @@
 /* check_transactions against histories by hand, one for each anomaly, and against the oracle on small random ones.
  * HARROW_TEST_LONG=1 tries a million of these. */
 /* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci */
+/* Tier: ci includes-lower */
 #include "checkers/work_clock.h"
 #include "harness/cli/bench/histories.h"
 #include "history/import.h"

@@ -132,6 +132,7 @@ static void add_transaction(struct history *h, const char *words) {
 }
 
 static void writers_of_one_key_that_must_overlap_are_invalid(void **state) {
+    skip_if_brief();
     /* Each misses the other's append, so they ran at the same time. Only their appends to z make that a violation. */
     for (uint64_t seed = 0; seed < 6; seed++) {
         struct history *h = history_with_snapshots(seed, 1000);

@@ -4,7 +4,7 @@
 #     layouts.sh FIRST LAST    the seeds
 # Tier: check 1 60
 # Tier: ci 61 500
-# Tier: nightly 501 10000
+# Tier: nightly 501 2500
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 

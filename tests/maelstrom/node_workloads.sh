@@ -2,7 +2,7 @@
 # The scenarios of Maelstrom's workloads accept the correct node.py, and each of their checks rejects a planted bug.
 #     node_workloads.sh [check-all]    check-all adds faults for the correct node, and hunts that find and shrink bugs
 # Tier: check
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 node=$tree/tests/maelstrom/node.py

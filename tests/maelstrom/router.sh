@@ -2,7 +2,7 @@
 # harrow as the network of node programs: a node in C sees each fault, a seed gives one hash, and awkward programs do
 # not hang harrow. With the argument check-all, each fault is also tested in real time.
 # Tier: ci real-time
-# Tier: nightly real-time check-all
+# Tier: nightly real-time includes-lower check-all
 # shellcheck source=tests/program.bash
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"

@@ -7,7 +7,7 @@
 mkdir -p "$temporary/a tree/tests"
 cp tests/{run.sh,report.bash,unpacked.bash,skip-reasons.txt} "$temporary/a tree/tests/"
 cd "$temporary/a tree"
-unset HARROW_ALLOWED_SKIPS GITHUB_STEP_SUMMARY FUZZ_SECONDS HARROW_TEST_FULL
+unset HARROW_ALLOWED_SKIPS GITHUB_STEP_SUMMARY FUZZ_SECONDS HARROW_TEST_FULL HARROW_TEST_BRIEF
 
 executable() { # path, shell text
     mkdir -p "${1%/*}"
@@ -87,7 +87,8 @@ driver "refuses an unknown tier" "is missing or wrong in tests/a/test_misspelt.c
         $'# Tier: check\n# Tier: ci real-time two words\n# Tier: nightly X=1\necho parts $* $X >>ran'
     executable tests/b/late.sh $'# Tier: nightly\necho late >>ran'
     unit_test unit 'echo unit >>ran' 'check no-valgrind'
-    for variant in sanitize clang-O2; do executable "build/$variant/tests/a/test_unit" "echo $variant >>ran"; done
+    executable build/sanitize/tests/a/test_unit 'echo sanitize $HARROW_TEST_BRIEF >>ran'
+    executable tests/c/grows.sh $'# Tier: check few\n# Tier: nightly includes-lower many\necho $* >>ran'
 }
 keep=yes
 expect_runs() { # the sorted lines of `ran`, arguments...
@@ -97,9 +98,9 @@ expect_runs() { # the sorted lines of `ran`, arguments...
 }
 executable bin/valgrind 'echo valgrind >>ran'
 PATH=$PWD/bin:$PATH
-expect_runs 'parts,unit' check
-expect_runs 'parts two words,sanitize' check-ci
-expect_runs 'clang-O2,late,parts,parts 1,parts two words,sanitize,unit' check-all
+expect_runs 'few,parts,unit' check
+expect_runs 'parts two words,sanitize 1' check-ci
+expect_runs 'late,many,parts,parts 1,parts two words,sanitize,unit' check-all
 expect_runs 'parts,parts two words' tests/b
 expect_runs 'unit' tests/a/test_unit.c
 expect_runs 'late' tests/b/late.sh

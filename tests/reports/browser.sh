@@ -2,7 +2,7 @@
 # The pages of runs in Chromium, which runs in a network namespace of its own and so can call nobody.
 #     browser.sh [check-all]
 # Tier: check
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
 . "$here/../program.bash"

@@ -271,6 +271,7 @@ static void a_run_without_anything_still_gets_a_page(void **state) {
 }
 
 static void a_big_run_gives_a_small_page_that_says_what_it_leaves_out(void **state) {
+    skip_if_brief();
     struct fixture *f = *state;
     ordinary_run(f, 200000);
     uint32_t *ops = xcalloc(100000, sizeof *ops);

@@ -1,6 +1,7 @@
 /* The data of the timeline: what it holds, and its limits. */
 /* Tier: check */
 #include "tests/reports/fixture.h"
+#include "tests/support.h"
 
 static void the_timeline_has_a_bar_for_each_fault_with_its_links(void **state) {
     struct fixture *f = *state;
@@ -59,6 +60,7 @@ static void faults_are_named_as_a_person_would(void **state) {
 }
 
 static void long_values_and_logs_of_100000_operations_fit_into_10_mb(void **state) {
+    skip_if_brief();
     struct fixture *f = *state;
     ordinary_run(f, 100000);
     char text[300] = "";

@@ -2,7 +2,7 @@
 # harrow maelstrom: what Maelstrom's flags become, and the notes about those that do not fit.
 #     maelstrom_flags.sh [check-all]    check-all adds the command lines of the Gossip Glomers, with a shorter time
 # Tier: check
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 program=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../maelstrom" && pwd)/node.py
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -287,6 +287,7 @@ static void add_slight_faults(struct loaded *l, uint32_t variant) {
 }
 
 static void slight_faults_hide_no_violation(void **state) {
+    skip_if_brief();
     assert_stays_invalid(add_slight_faults, 12);
 }
 

@@ -1,7 +1,7 @@
 /* Models in Lua. They agree with the built-in models on random histories, and with a brute-force oracle for a queue.
  * They name the first operation that cannot be linearized, and a faulty model gets a clear error. */
 /* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci */
+/* Tier: ci includes-lower */
 #include "checkers/work_clock.h"
 #include "harness/script/script.h"
 #include "tests/checkers/check_histories.h"
@@ -466,6 +466,7 @@ static void expect_unknown(const char *text, const struct check_options *o, cons
 static const struct check_options long_deadline = {.deadline_ms = 600000};
 
 static void an_error_in_a_model_gives_unknown_with_file_and_line(void **state) {
+    skip_if_brief();
     expect_unknown(STEP("return true, state + nil"), NULL, "model.lua:3: attempt to perform arithmetic on a nil value");
     expect_unknown(STEP("error('no such thing')"), NULL,
                    "model.lua:3: no such thing (asked about operation 0, write 1)");

@@ -2,6 +2,7 @@
  * There is one test per property. */
 /* Tier: check */
 #include "tests/harness/script/script_support.h"
+#include "tests/support.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -38,6 +39,7 @@ static void endless_loops_end(void **state) {
 }
 
 static void pcall_does_not_swallow_the_budget(void **state) {
+    skip_if_brief();
     expect_small_error("while true do pcall(function() while true do end end) end", "test.lua:1" SPENT);
     expect_small_error("pcall(function() while true do end end)", "test.lua:1" SPENT);
     expect_small_error("pcall(pcall, pcall, function() while true do end end)\nlocal x = 1", "test.lua:1" SPENT);

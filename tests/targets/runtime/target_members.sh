@@ -2,7 +2,7 @@
 # Changes of the members through a target file (docs/reference/target-file.md). The nodes are shell scripts, and a file
 # of the test holds the list of members. With the argument "check", it leaves out the local world.
 # Tier: ci real-time
-# Tier: nightly real-time check-all
+# Tier: nightly real-time includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

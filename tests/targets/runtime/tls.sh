@@ -2,7 +2,7 @@
 # TLS for `http` and `tcp`, against a server that demands a client's certificate, in both worlds.
 # With the argument "check", it runs only the first cases.
 # Tier: check
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

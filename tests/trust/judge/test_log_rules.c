@@ -14,6 +14,7 @@
 #include <cmocka.h>
 
 #include "harness/run/judge/log_rules/log_rules.h"
+#include "tests/support.h"
 #include "tests/trust/judge/judgement.h"
 
 enum { NODES = 3, ENTRIES_MAX = 48, MESSAGES_MAX = 12, REPORTS_MAX = 300 };
@@ -350,6 +351,7 @@ static void a_correct_raft_breaks_no_rule(void **state) {
 
 /* After one rule is broken, harrow may have forgotten what a second one would need, such as a vote in a lost term. */
 static void the_judge_finds_planted_bugs_as_the_reference_does(void **state) {
+    skip_if_brief();
     static struct model m;
     const uint32_t all_bugs = (1u << BUGS) - 2, all_rules = log_rules_named("raft");
     uint32_t bugs = 0, rules = 0;

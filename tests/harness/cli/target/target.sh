@@ -2,7 +2,7 @@
 # harrow target new and check: the template works, and each planted mistake fails at its own step.
 # With the argument "check", it plants only the first mistakes.
 # Tier: check
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 manual=$tree/docs/guides/your-own-system.md

@@ -3,7 +3,7 @@
 # protobuf definitions and the importer of Chrome's DevTools read the files, if NODE_PATH has them:
 #     npm install @opentelemetry/otlp-transformer@0.208.0 @paulirish/trace_engine@0.0.65
 # Tier: check
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 # shellcheck source=tests/program.bash
 . "$here/../../../program.bash"

@@ -9,6 +9,7 @@
 
 #include "tests/harness/run/run_bench.h"
 #include "tests/harness/script/script_support.h"
+#include "tests/support.h"
 
 static struct runner *r;
 
@@ -294,6 +295,7 @@ static void a_step_that_the_store_cannot_carry_out_is_a_mistake_in_the_scenario(
 }
 
 static void recipes_that_never_wait_end_the_run(void **state) {
+    skip_if_brief();
     struct error e = {""};
     r = runner_new();
     const char *text = "return { workload = generator { recipes = { go = function(store) store:fail('no') end },\n"

@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "harness/run/internal.h"
 #include "harness/search/search.h"
+#include "tests/support.h"
 
 #define ANYTHING "harness/search/hunt/anything.lua"
 
@@ -83,6 +84,7 @@ static void expect_all_runnable(const char *path, const char *target) {
 }
 
 static void shipped_targets_can_run_what_they_are_offered(void **state) {
+    skip_if_brief();
     glob_t files;
     assert_int_equal(glob("targets/*.lua", 0, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {

@@ -2,7 +2,7 @@
 # Nodes with several programs, in both worlds: their order of start, logs, restarts and faults.
 # With the argument `check`, it only kills a program in each world.
 # Tier: check
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

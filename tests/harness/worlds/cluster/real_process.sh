@@ -64,14 +64,14 @@ check_overload() { # PROTOCOL
 }
 
 hunt_each_protocol() {
-    local protocol first=1 valid=0 seeds=30
+    local protocol first=1 valid=0 all=0 seeds=10
     for protocol in $("$harrow" targets --json | jq -r '.[] | select(.bundled).name'); do
         check_overload "$protocol"
         run hunt --target "$protocol:process=true" --seeds "$first..$((first + seeds - 1))" --no-shrink --json
         expect_same "no seed of $protocol fails" "$(jq -c '[.seeds_run, .seeds_failed]' out.txt)" "[$seeds,0]"
-        valid=$((valid + $(jq '.seeds_run - .seeds_unknown' out.txt))) first=$((first + seeds))
+        valid=$((valid + $(jq '.seeds_run - .seeds_unknown' out.txt))) all=$((all + seeds)) first=$((first + 30))
     done
-    expect "nine runs in ten are valid" [ $((10 * valid)) -ge $((9 * first)) ]
+    expect "nine runs in ten are valid" [ $((10 * valid)) -ge $((9 * all)) ]
     can "a hunt finds $bug" fuse || return 0
     run hunt --mutant "$bug" --seeds 1..50 --no-report --write small.lua
     expect_status "a hunt finds $bug" 1

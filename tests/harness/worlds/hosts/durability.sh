@@ -3,7 +3,7 @@
 # durability/store.py syncs in every way. With the argument check-all, each way also has to serve clients through power
 # losses.
 # Tier: check real-time
-# Tier: nightly real-time check-all
+# Tier: nightly real-time includes-lower check-all
 store=$(realpath "$(dirname "${BASH_SOURCE[0]}")/durability/store.lua")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -2,7 +2,7 @@
 # Preemption finds a race in a small server, and the watchdog ends runs in which simulated time stands still. With the
 # argument check-all, the server in Go is tested, too.
 # Tier: ci
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 # shellcheck disable=SC2016 # the nodes expand these
 # shellcheck source=tests/program.bash
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)

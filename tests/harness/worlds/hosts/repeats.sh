@@ -3,7 +3,7 @@
 # and the first event in which two runs of one seed differ. HARROW names the program.
 # With the argument check-all, it interrupts more commands.
 # Tier: ci
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

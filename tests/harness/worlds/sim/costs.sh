@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Processors and bandwidth in the simulator: the times that they cause, and how faults, replay and shrinking treat them.
 # Tier: ci
-# Tier: nightly real-time check-all
+# Tier: nightly real-time includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

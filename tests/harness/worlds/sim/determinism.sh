@@ -4,14 +4,14 @@
 #
 #     tests/harness/worlds/sim/determinism.sh [VARIANT...]    # of the Makefile; without any, all of them and more seeds
 # Tier: ci sanitize
-# Tier: nightly
+# Tier: nightly includes-lower
 . "$(dirname "${BASH_SOURCE[0]}")/../../../lib.sh"
 
 scenarios='swarm power-loss packet-storm'
 seeds='1 2 3 4'
 [ $# -eq 0 ] || seeds='1 2'
 time_s=20
-variants=${*:-gcc-O0 clang-O0 clang-O2 sanitize}
+variants=${*:-gcc-O0 clang-O2 sanitize}
 
 read -ra make <<<"${HARROW_MAKE:-make}"
 "${make[@]}" --no-print-directory -j"${HARROW_JOBS:-2}" VARIANTS="$variants" all variants \

@@ -3,7 +3,7 @@
  * default seed 1 is run, and only the first protocol runs every scenario. HARROW_TEST_LONG=1 runs everything, and
  * HARROW_TEST_QUICK=1 only a few scenarios. */
 /* Tier: check */
-/* Tier: nightly HARROW_TEST_LONG=1 */
+/* Tier: nightly includes-lower HARROW_TEST_LONG=1 */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
