@@ -114,7 +114,11 @@ check_baseline() { # sample, its median of latency_p50, pattern of its row in a 
     cp speed/baseline.json before.json
     run test speed --baseline speed/baseline.json --tolerance 50
     expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
-    expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
+    if [ "${4:-0}" -lt 5 ]; then
+        expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
+    else
+        expect_none "$1: all its metrics are compared" "$(grep 'not compared' out.txt || true)"
+    fi
     run test speed --baseline speed/baseline.json --tolerance 50 --set latency_ms=10
     expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"
     if grep -qx "#define FIGURES_MODEL ${4:-none}" "$source_tree/history/figures/figures.h"; then
@@ -261,6 +265,7 @@ fi
 check_baseline baseline '4\.353' '- +- +4\.3'
 check_baseline baseline-3 '4\.262' '- +- +4\.2'
 check_baseline baseline-model-4 '4\.268' '225 +0 +4\.27 +5\.30 +8\.38' 4
+check_baseline baseline-model-5 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 5
 check_shard_of_format_1
 check_shard_of_format_2
 unpack members

@@ -162,11 +162,26 @@ static void recordings_of_nodes_replay(void **state) {
                  {"recordings-4-bugs/chain-n3", 1904, 0xadc9bba7c94cab24, true},
                  {"recordings-4-bugs/paxos-n3", 1273, 0xe9aafdc121cbf40d, true},
                  {"recordings-4-bugs/epaxos-n2", 96, 0x76be2a0864309917, true},
-                 {"recordings-4-bugs/epaxos-n3", 1103, 0xeb661ae66c86c4e8, true}};
+                 {"recordings-4-bugs/epaxos-n3", 1103, 0xeb661ae66c86c4e8, true},
+                 {"recordings-5/raft-n1-2", 80, 0x74da54a76870be18, true},
+                 {"recordings-5/raft-n2-1", 394, 0x74da54a76870be18, true},
+                 {"recordings-5/multipaxos-n1-2", 81, 0x4e68c50c1ec7f24c},
+                 {"recordings-5/multipaxos-n2-1", 384, 0x4e68c50c1ec7f24c, true},
+                 {"recordings-5/paxos-n1-2", 262, 0xd6fe3ac913974dc2, true},
+                 {"recordings-5/paxos-n2-1", 593, 0xd6fe3ac913974dc2},
+                 {"recordings-5/epaxos-n1-2", 277, 0xc3b997458ee82a52, true},
+                 {"recordings-5/epaxos-n2-1", 579, 0xc3b997458ee82a52},
+                 {"recordings-5/vr-n1-2", 99, 0xdb418418da49c109},
+                 {"recordings-5/vr-n2-1", 503, 0xdb418418da49c109, true},
+                 {"recordings-5/zab-n1-2", 141, 0x0e80bc209033a5e9},
+                 {"recordings-5/zab-n2-1", 611, 0x0e80bc209033a5e9},
+                 {"recordings-5/chain-n1-2", 181, 0xf81d0a7505ccb52b},
+                 {"recordings-5/chain-n2-1", 546, 0xf81d0a7505ccb52b, true}};
     unpack("recordings");
     unpack("recordings-3");
     unpack("recordings-4");
     unpack("recordings-4-bugs");
+    unpack("recordings-5");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct replay_report report;
         struct error e = {0};
@@ -210,22 +225,45 @@ static void assert_values(struct live_node *l) {
     buffer_free(&memory);
 }
 
+/* Each of these keys has its number as a value, padded with zeros. */
+static void assert_large_values(struct live_node *l) {
+    struct buffer memory = {0};
+    for (int i = 10; i < 60; i++) {
+        char *key = xformat("key%d", i), *value = xformat("%060000d", i);
+        struct kv_value v = value_of(l, key, &memory);
+        assert_true(v.kind == KV_BYTES && bytes_equal(v.bytes, bytes_str(value)));
+        free(key);
+        free(value);
+    }
+    buffer_free(&memory);
+}
+
+static void assert_restarts(const char *sample, const char *protocol, bool has_large_values) {
+    struct live_node l;
+    live_prepare(&l, 1);
+    snprintf(l.data, sizeof l.data, "%s/%s/%s", folder, sample, protocol);
+    l.o.cluster = "harrow";
+    l.o.protocol = protocol_find(protocol);
+    live_start(&l);
+    assert_values(&l);
+    if (has_large_values) assert_large_values(&l);
+    live_serves(&l);
+    assert_int_equal(live_stop(&l), 0);
+    live_clean(&l);
+}
+
 static void nodes_restart_from_their_data(void **state) {
     static const char *const protocols[] = {"raft", "multipaxos", "paxos", "epaxos", "vr", "zab", "chain"};
     unpack("nodes");
     unpack("nodes-537e766");
-    for (size_t i = 0; i < sizeof protocols / sizeof *protocols; i++) {
-        struct live_node l;
-        live_prepare(&l, 1);
-        snprintf(l.data, sizeof l.data, "%s/nodes/%s", folder, protocols[i]);
-        l.o.cluster = "harrow";
-        l.o.protocol = protocol_find(protocols[i]);
-        live_start(&l);
-        assert_values(&l);
-        live_serves(&l);
-        assert_int_equal(live_stop(&l), 0);
-        live_clean(&l);
-    }
+    for (size_t i = 0; i < sizeof protocols / sizeof *protocols; i++) assert_restarts("nodes", protocols[i], false);
+}
+
+static void nodes_restart_from_incremental_snapshots(void **state) {
+    static const char *const protocols[] = {"raft", "multipaxos", "epaxos"};
+    unpack("incremental");
+    for (size_t i = 0; i < sizeof protocols / sizeof *protocols; i++)
+        assert_restarts("incremental", protocols[i], true);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_folder, remove_folder)
@@ -240,6 +278,7 @@ int main(void) {
         STORE_TEST(a_store_that_was_opened_for_writing_has_lost_nothing, format_3),
         TEST(recordings_of_nodes_replay),
         TEST(nodes_restart_from_their_data),
+        TEST(nodes_restart_from_incremental_snapshots),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
