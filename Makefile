@@ -24,6 +24,7 @@ DESTDIR :=
 JOBS := $(shell nproc 2>/dev/null || echo 2)
 FUZZ_SECONDS := 300
 BENCH :=
+REFERENCE :=
 SYSTEMS :=
 V :=
 
@@ -87,7 +88,8 @@ say = @printf '  %-5s %s\n' $(1) $@
 .DELETE_ON_ERROR:
 .SECONDARY:
 .PHONY: all program libraries deps demo check check-changed check-ci check-all test bench install uninstall format \
-	lint fuzz fuzz-smoke valgrind dist deb clean help check-systems objects unit-tests fuzzers variants FORCE
+	lint fuzz fuzz-smoke valgrind dist deb clean help check-systems objects unit-tests fuzzers variants bench-compare \
+	FORCE
 
 all: $(program) $(check_library) $(check_shared) $(dissector) $(man_page) ## build program and libraries (the default)
 all: $(definitions)
@@ -254,6 +256,9 @@ fuzz-smoke: ## every fuzzer with the inputs that CI tries
 
 bench: all ## measure; BENCH=NAME for one of them
 	@$(program) bench $(BENCH)
+
+bench-compare: $(program) ## compare the speed with the last release, or with REFERENCE=COMMIT or REFERENCE=PROGRAM
+	@packaging/compare-speed.sh $(program) $(REFERENCE)
 
 format: ## format the C code in place
 	@tests/project/format.sh fix

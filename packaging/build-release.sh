@@ -1,11 +1,13 @@
 #!/usr/bin/env bash
-# Prints the path of the program of a release in packaging/releases, for the tests of upgrades. The first call builds it
-# from git's history, without optimization. Prints nothing if the history lacks the release.
+# Prints the path of the program of a commit, such as a release in packaging/releases. The first call builds it from
+# git's history. Prints nothing if the history lacks the commit.
 #
-#     packaging/build-release.sh COMMIT
+#     packaging/build-release.sh COMMIT              without optimization, which is quicker, for the tests of upgrades
+#     packaging/build-release.sh COMMIT optimized    as `make` builds it, for measurements
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-commit=$1 folder=$PWD/build/releases/$1
+commit=$1 folder=$PWD/build/releases/$1 settings=(OPT=-O0 CFLAGS=-g0)
+[ "${2:-}" != optimized ] || folder+=-optimized settings=()
 
 mkdir -p "$folder"
 exec 9<"$folder"
@@ -14,7 +16,7 @@ if [ ! -x "$folder/harrow" ]; then
     git cat-file -e "$commit^{commit}" 2>/dev/null || exit 0
     rm -rf "$folder/tree"
     git archive --prefix=tree/ "$commit" | tar -x -C "$folder"
-    MAKEFLAGS='' make -s -C "$folder/tree" -j"$(nproc)" OPT=-O0 CFLAGS=-g0 WERROR= build/harrow >/dev/null
+    MAKEFLAGS='' make -s -C "$folder/tree" -j"$(nproc)" "${settings[@]}" WERROR= build/harrow >/dev/null
     mv "$folder/tree/build/harrow" "$folder"
     rm -rf "$folder/tree"
 fi

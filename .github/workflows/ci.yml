@@ -3,7 +3,7 @@ on:
   push:
   pull_request:
   schedule:
-    - cron: "17 3 * * *" # nightly: check-all and check-systems
+    - cron: "17 3 * * *" # nightly: check-all, check-systems and bench-compare
 
 jobs:
   check:
@@ -57,3 +57,20 @@ jobs:
           [ ! -e $setting ] || echo 0 >$setting
       - name: Check other systems
         run: make check-systems
+
+  speed:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    container:
+      image: debian:12
+    timeout-minutes: 45
+    steps:
+      - name: Install make, git and jq
+        run: apt-get -qq update && apt-get -qq -y --no-install-recommends install make git jq ca-certificates
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # the last release is built from the history
+      - name: Trust the checkout, which belongs to another user
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Compare the speed with the last release
+        run: .ci/deps build && make -j"$(nproc)" bench-compare
