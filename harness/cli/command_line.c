@@ -40,10 +40,9 @@ static uint64_t unit_seconds(const char *unit) {
 }
 
 int parse_seconds(const char *text, uint64_t *ns) {
-    const uint64_t seconds_max = UINT64_C(1000000);
     const char *at = NULL;
     uint64_t seconds = 0;
-    if (parse_u64(text, seconds_max, &seconds, &at)) return -1;
+    if (parse_u64(text, TIME_MAX_S, &seconds, &at)) return -1;
     *ns = seconds * NS_PER_S;
     if (*at == '.') {
         uint64_t unit = NS_PER_S / 10;
@@ -52,7 +51,7 @@ int parse_seconds(const char *text, uint64_t *ns) {
     if (strcmp(at, "ms") == 0) return (*ns /= 1000) ? 0 : -1;
     if (unit_seconds(at) > 3600) return -1;
     if (*at) *ns *= unit_seconds(at);
-    return *ns == 0 || *ns / NS_PER_S > seconds_max ? -1 : 0;
+    return *ns == 0 || *ns > TIME_MAX_S * NS_PER_S ? -1 : 0;
 }
 
 /* Parses an age such as 30d. The unit is required, or "--older 30" would prune all but the last 30 seconds. */
@@ -241,6 +240,7 @@ static int parse_option(struct cli *c, int argc, char **argv, int *at, struct er
                        (c->given[OPTION_TARGET] || (c->given[OPTION_TARGETS] && strncmp(word, "--targets", 9) != 0));
     if (adds_target && accepts_option(c->command, OPTION_TARGETS))
         fprintf(stderr, "harrow: %s replaces the earlier targets; name all in one option: --targets A,B\n", word);
+    if (row == &rows[OPTION_TARGET]) c->given[OPTION_TARGETS] = NULL;
     if (!row->value)
         c->given[option] = "";
     else if (parse_value(c, option, value))

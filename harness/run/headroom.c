@@ -159,6 +159,7 @@ static void watch_supply(struct runner *r, const struct supply *s, struct first_
         return;
     }
 
+    if (r->options->ends_by_itself) return;
     if (first->has_warned || !r->record.info.run || history_bytes(r->history) < FORECAST_FROM_BYTES) return;
     double now_s = ns_to_seconds(now_ns(r));
     uint64_t time_s = r->time_ns / NS_PER_S, end_s = forecast_end_s(s, first, now_s, time_s);

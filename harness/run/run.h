@@ -46,10 +46,12 @@ struct run_options {
     const char *target, *world, *mutant; /* for example "raft", "sim" and "" */
     struct hosts_options hosts;
     uint64_t seed;
-    uint64_t time_ns;   /* the length of the main phase; 0: use the scenario's time */
-    uint64_t warmup_ns; /* the world's counters start at this time */
-    bool measured;      /* keep the tries; if warmup_ns is 0, the warm-up is the start (see history_start_ns) */
-    bool keeps_tries;   /* also in a run that is neither measured nor stored */
+    uint64_t time_ns;        /* the length of the main phase; 0: use the scenario's time */
+    uint64_t warmup_ns;      /* the world's counters start at this time */
+    bool measured;           /* keep the tries; if warmup_ns is 0, the warm-up is the start (see history_start_ns) */
+    bool keeps_tries;        /* also in a run that is neither measured nor stored */
+    bool tolerates_slowness; /* the caller reads run_result.only_speed, so a missed limit on speed stops no check */
+    bool ends_by_itself;     /* the workload ends long before the time is over, so the time predicts nothing */
     const struct script_set *sets;
     size_t sets_count;
     bool invariants;  /* check invariants during the run; --no-invariants clears it */
@@ -128,8 +130,13 @@ bool runner_has_sent(const struct runner *r, uint16_t f);     /* and whether it 
 /* Returns 0 if the run has a verdict. Otherwise sets e, and returns 254 for a bad scenario or option, or 255 for an
  * internal error. */
 int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e);
-/* Calls runner_run with a temporary runner. `out` and `e` may be NULL. */
+/* Calls runner_run with a temporary runner. `e` may be NULL. If `out` is NULL, only the observers see the run, and no
+ * check runs. */
 int run_once(const struct run_options *o, struct run_result *out, struct error *e);
+/* A check that was stopped might have become the cause of its run. So if one of two runs has such a check, they may
+ * have failed in the same way although their causes differ. It then suffices that the other has the same violation. */
+bool run_has_stopped_check(const struct run_result *r);
+bool run_has_violation(const struct run_result *r, const char *cause); /* in any check */
 /* Loads the scenario as runner_run does. Returns NULL with e set on failure. */
 struct script *run_load_script(const struct run_options *o, struct error *e);
 bool run_script_loads(const struct run_options *o, const char **unknown_key); /* see script_options.unknown_key */

@@ -19,6 +19,7 @@ struct trial { /* one run of a scenario of this folder */
     const char *scenario, *world, *target;
     struct script_set sets[2];
     uint64_t time_ns;           /* 0: as usual */
+    bool ends_by_itself;        /* as in struct run_options */
     uint16_t f;                 /* the operation whose latency is measured */
     struct quantiles latency;   /* run_trial sets this and the rest */
     uint64_t nodes_ns, used_ns; /* the CPU time of the nodes under load, and of the whole run */
@@ -47,6 +48,7 @@ static int run_trial(struct cli *c, struct trial *t, struct error *e) {
     for (size_t i = 0; i < 2 && t->sets[i].key; i++) source.sets[o.sets_count++] = t->sets[i];
     o.world = t->world;
     o.seed = 1;
+    o.ends_by_itself = t->ends_by_itself;
     if (t->time_ns) o.time_ns = t->time_ns;
     struct run_result result = {0};
     int failed = prepare_process(&o, e) || !(o.rundb = cli_open_rundb(c, false, e));
@@ -89,7 +91,7 @@ static json_t *measure_load(struct cli *c, const char *target, const char *mix, 
                       target,
                       {{"clients", clients}, {"mix", mix}},
                       cli_number(c, OPTION_FOR, CASE_DEFAULT_NS),
-                      strcmp(mix, "put") == 0 ? OP_WRITE : OP_READ};
+                      .f = strcmp(mix, "put") == 0 ? OP_WRITE : OP_READ};
     struct error e = {{0}};
     int failed = run_trial(c, &t, &e);
     fprintf(cli_out(c), "%-6s %-4s %3s clients  ", target, mix, clients);
@@ -107,8 +109,8 @@ static json_t *measure_with_keys(struct cli *c, const char *target, uint32_t key
     char count[16], seconds[32];
     snprintf(count, sizeof count, "%u", keys);
     snprintf(seconds, sizeof seconds, "%g", ns_to_seconds(time_ns));
-    struct trial t = {
-        "harness/cli/bench/data.lua", "local", target, {{"count", count}, {"seconds", seconds}}, .f = OP_WRITE};
+    struct trial t = {"harness/cli/bench/data.lua", "local",      target, {{"count", count}, {"seconds", seconds}},
+                      .ends_by_itself = true,       .f = OP_WRITE};
     struct error e = {{0}};
     fflush(cli_out(c));
     int failed = interrupt_count ? error_set(&e, "interrupted") : run_trial(c, &t, &e);

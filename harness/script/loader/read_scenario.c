@@ -3,7 +3,8 @@
 #include "harness/script/runtime/runtime.h"
 #include "targets/target.h"
 
-#define TIME_MAX_S 86400.0
+#define TIME_MIN_S 1e-9 /* like --time, it may be anything but 0 */
+#define SETTLE_MAX_S 86400.0
 #define SPARES_DEFAULT 4u
 
 /* Replaces a fault on top by a nemesis that repeats the fault. Returns whether the top is now a function. */
@@ -171,8 +172,8 @@ void scenario_read(lua_State *L) {
     fields_string(&f, "needs", &out->operation);
     target_settings_read(&f);
     read_nodes(&f, &out->world);
-    fields_seconds(&f, "time", 0.1, TIME_MAX_S, &out->time_ns);
-    fields_seconds(&f, "settle", 0.1, TIME_MAX_S, &out->settle_ns);
+    fields_seconds(&f, "time", TIME_MIN_S, TIME_MAX_S, &out->time_ns);
+    fields_seconds(&f, "settle", 0.1, SETTLE_MAX_S, &out->settle_ns);
     fields_count(&f, "min_ops", 0, 1000000000, &out->min_ops);
     workload_read(&f);
     operations_read(&f);

@@ -217,7 +217,7 @@ static void mistakes_are_explained(void **state) {
         {"return {\n workload = register {},\n nodes = 99 }",
          "test.lua:3: the scenario: nodes = 99 is out of range; it must be from 1 to 15"},
         {"return {\n workload = register {},\n time = -1 }",
-         "test.lua:3: the scenario: time = -1 is out of range; it must be from 0.1 to 86400"},
+         "test.lua:3: the scenario: time = -1 is out of range; it must be from 1e-09 to 1000000"},
         {"return { workload = register {},\n cluster = {\n  reads = 'fast' } }",
          "test.lua:3: cluster: reads must be \"log\", \"index\", \"lease\" or \"local\", not \"fast\""},
         {"return { workload = register {},\n cluster = { heartbeat = 2 } }",
