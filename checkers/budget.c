@@ -61,6 +61,29 @@ static bool is_interrupted(void) {
     return watch.expired;
 }
 
+static _Thread_local struct allowance {
+    bool applies;
+    uint64_t ticks, ticks_max;
+} allowance;
+
+void checks_allow_work(uint64_t work_ns) {
+    allowance = (struct allowance){.applies = true, .ticks_max = work_ns / WORK_TICK_NS};
+}
+
+static bool exceeds_allowance(void) {
+    return allowance.applies && allowance.ticks > allowance.ticks_max;
+}
+
+bool checks_end_allowance(void) {
+    bool exceeded = exceeds_allowance();
+    allowance = (struct allowance){0};
+    return exceeded;
+}
+
+static bool must_stop(void) {
+    return exceeds_allowance() || is_interrupted();
+}
+
 static uint64_t now_ns(clockid_t clock) {
     return work_clock_ns ? work_clock_ns : clock_ns(clock);
 }
@@ -83,7 +106,7 @@ struct budget budget_of(const struct check_options *o) {
 struct budget budget_share(const struct budget *whole, uint64_t limit_ns) {
     struct budget share = *whole;
     share.start_ns = budget_now_ns();
-    share.state = share.start_ns < whole->deadline_ns && !is_interrupted() ? BUDGET_LEFT : BUDGET_TIME_SPENT;
+    share.state = share.start_ns < whole->deadline_ns && !must_stop() ? BUDGET_LEFT : BUDGET_TIME_SPENT;
     share.ticks = 0;
     if (share.state == BUDGET_LEFT && limit_ns < share.deadline_ns - share.start_ns)
         share.deadline_ns = share.start_ns + limit_ns;
@@ -122,8 +145,8 @@ struct check_options budget_left_as_options(const struct budget *b, const struct
 
 bool budget_spent_now(struct budget *b) {
     work_clock_ns += work_tick_ns;
-    if (b->state == BUDGET_LEFT && (budget_now_ns() >= b->deadline_ns || is_interrupted()))
-        b->state = BUDGET_TIME_SPENT;
+    allowance.ticks++;
+    if (b->state == BUDGET_LEFT && (budget_now_ns() >= b->deadline_ns || must_stop())) b->state = BUDGET_TIME_SPENT;
     return b->state != BUDGET_LEFT;
 }
 

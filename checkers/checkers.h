@@ -125,6 +125,7 @@ struct check_result { /* every check initialises this itself */
     struct measurement measured;
     bool not_exercised; /* the verdict is unknown only because the run did not test this; else it is undecided */
     bool lacks_input; /* with not_exercised: the run gave the check nothing to judge, and another check may know why */
+    bool stopped;     /* it ended early, because another check had found a violation; if invalid, it was explaining */
     struct exercise *exercises; /* owned; without any, the check as a whole is its only part */
     uint32_t exercises_count;
     char rule[64];       /* the name of the invariant that is broken, or "" */

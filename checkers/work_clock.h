@@ -22,3 +22,8 @@ void checks_restore_clock(struct work_clock saved);
 void checks_watch_interrupts(const volatile sig_atomic_t *interrupts);
 /* Ends the watch. Returns whether a check ran out of that second. */
 bool checks_end_watch(void);
+/* Until checks_end_allowance, the checks of the calling thread may do so much work in all, as the work clock counts it.
+ * After that, all their time limits count as reached. Unlike a short deadline, this does not change how a check divides
+ * its time, so a check that needs less work gives the same result as without an allowance. */
+void checks_allow_work(uint64_t work_ns);
+bool checks_end_allowance(void); /* returns whether a check wanted more */

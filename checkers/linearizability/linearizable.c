@@ -131,12 +131,13 @@ bool decide_all(struct linearizability *l, const struct history *by) {
 
 void report_undecided(struct linearizability *l, const char *which, const char *things) {
     const struct undecided *u = &l->undecided;
+    uint64_t now_ns = budget_now_ns(), spent_ns = now_ns > l->budget.start_ns ? now_ns - l->budget.start_ns : 0;
     result_set(l->out, VERDICT_UNKNOWN,
                "%s: the %s limit was reached (%s, %u MiB at most) after %u of %u completed operations had been "
                "ordered; %u of %u %s are linearizable, %u undecided",
-               which, u->state == BUDGET_MEMORY_SPENT ? "memory" : "time",
-               show_duration(monotonic_ns() - l->budget.start_ns).text, (unsigned)(l->budget.memory_bytes_max >> 20),
-               u->progress, u->returns, l->valid_count, l->groups.count, things, u->count);
+               which, u->state == BUDGET_MEMORY_SPENT ? "memory" : "time", show_duration(spent_ns).text,
+               (unsigned)(l->budget.memory_bytes_max >> 20), u->progress, u->returns, l->valid_count, l->groups.count,
+               things, u->count);
 }
 
 static void conclude(struct linearizability *l) {

@@ -43,6 +43,7 @@ const struct field check_result_fields[] = {
     {FIELD(check_result, seen_through, AS_NODES)},
     {FIELD(check_result, not_exercised, AS_FLAG)},
     {FIELD(check_result, lacks_input, AS_FLAG)},
+    {FIELD(check_result, stopped, AS_FLAG)},
     {FIELD(check_result, rule, AS_TEXT)},
     {FIELD(check_result, table_line, AS_INTEGER)},
     {FIELD(check_result, measured, AS_OBJECT), measurement_fields},

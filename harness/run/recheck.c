@@ -40,6 +40,7 @@ static void repeat_history_checks(struct script *script, const struct target *ta
     const struct scenario *s = script_scenario(script);
     struct facts f = {.history = h};
     struct check_list c = {0};
+    const struct judge j = {.facts = &f, .limits = limits};
     const char *own_rule = NULL;
     collect_scenario(s, s->target ? s->target : target, &f);
     buffer_printf(note, "; not repeated: ");
@@ -49,8 +50,9 @@ static void repeat_history_checks(struct script *script, const struct target *ta
         if (is_lua_check(k) || k->kind == CHECK_SERVICE)
             buffer_printf(note, "%s, ", k->name);
         else
-            add_scenario_check(&(struct judge){.facts = &f, .limits = limits}, k, &c);
+            list_scenario_check(&j, k, &c);
     }
+    run_searches(&j, &c);
     buffer_printf(note, "the checks that harrow adds");
 
     /* A guessed model could ask for more than the scenario's own rule does. */

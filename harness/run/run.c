@@ -441,7 +441,8 @@ static void name_failed_start(const struct runner *r, struct run_result *out) {
     out->known.entries = known_causes_matching(&known, out->cause, service ? service->nodes : 0);
 }
 
-int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e) {
+static int run_and_judge(struct runner *r, const struct run_options *o, bool judges, struct run_result *out,
+                         struct error *e) {
     *out = (struct run_result){0};
     free(r->folder);
     r->folder = NULL;
@@ -464,22 +465,28 @@ int runner_run(struct runner *r, const struct run_options *o, struct run_result 
     }
     if (r->world->ops->add_final_samples) r->world->ops->add_final_samples(r->world);
     if (o->progress) o->progress(o->progress_ctx, 1, r->history);
+    status = 0;
+    if (!judges) goto out;
+
     judge_run(r, out);
     out->wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
     collect_warnings(r, out);
     record_finish(r, out);
     add_own_warnings(r, out);
-    status = 0;
 out:
     if (status) record_failed(r, e->text);
     clean_up_run(r, status || out->verdict == VERDICT_INVALID);
     return status;
 }
 
+int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e) {
+    return run_and_judge(r, o, true, out, e);
+}
+
 int run_once(const struct run_options *o, struct run_result *out, struct error *e) {
     struct runner *r = runner_new();
     struct run_result unused = {0};
-    int status = runner_run(r, o, out ? out : &unused, e ? e : &(struct error){""});
+    int status = run_and_judge(r, o, out || o->rundb, out ? out : &unused, e ? e : &(struct error){""});
     run_result_free(&unused);
     runner_free(r);
     return status;

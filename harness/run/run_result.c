@@ -159,6 +159,7 @@ static void add_result_fields(json_t *check, const struct check_result *c) {
     json_object_set_new(check, "period", period);
     json_object_set_new(check, "measured", measurement_json(&c->measured));
     json_object_set_new(check, "not_exercised", json_boolean(c->verdict == VERDICT_UNKNOWN && c->not_exercised));
+    json_object_set_new(check, "stopped", json_boolean(c->stopped));
     json_object_set_new(check, "exercises", exercises);
 }
 

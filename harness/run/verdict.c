@@ -9,6 +9,21 @@ const struct check_result *run_deciding_check(const struct run_result *r) {
     return deciding_check(r->checks, r->checks_count);
 }
 
+bool run_has_stopped_check(const struct run_result *r) {
+    for (size_t i = 0; i < r->checks_count; i++)
+        if (r->checks[i].stopped) return true;
+    return false;
+}
+
+bool run_has_violation(const struct run_result *r, const char *cause) {
+    for (size_t i = 0; i < r->checks_count; i++) {
+        char own[CAUSE_BYTES];
+        cause_of_check(&r->checks[i], own);
+        if (r->checks[i].verdict == VERDICT_INVALID && strcmp(own, cause) == 0) return true;
+    }
+    return false;
+}
+
 /* Returns the summary line of a valid run, with the details of TRAIT_IN_SUMMARY checks. A hunt shows only this line. */
 static char *summarize_valid_run(const struct run_result *out, const struct check_list *c) {
     struct buffer text = {0};
@@ -56,12 +71,28 @@ static void keep_lua_results(const struct check_list *list, struct facts *f) {
         if (c->source && is_lua_check(c->source)) s->lua_results[c->source - s->checks] = c->result;
 }
 
+/* Returns the check in which the scenario expects this run to fail, or NULL. A suite needs the result of that check. */
+static const char *expected_check(const struct runner *r) {
+    const char *mutant = r->options->mutant ? r->options->mutant : "";
+    for (size_t i = 0; i < r->scenario->expectations_count; i++) {
+        const struct expectation *x = &r->scenario->expectations[i];
+        /* The planted bug may add settings to the name of the target. */
+        bool applies = *mutant || !*x->target || strcmp(x->target, r->options->target) == 0;
+        if (*x->check && applies && strcmp(x->mutant, mutant) == 0) return x->check;
+    }
+    return NULL;
+}
+
 void judge_run(struct runner *r, struct run_result *out) {
     struct facts f;
     facts_collect(r, &f);
     collect_settings(r, &f);
-    struct check_options limits = {.memory_bytes_max = headroom_for_checks(r)};
-    struct check_list c = judge_facts(&(struct judge){&f, r->script, r->options->observers.interrupts, limits});
+    struct check_list c = judge_facts(&(struct judge){.facts = &f,
+                                                      .script = r->script,
+                                                      .interrupts = r->options->observers.interrupts,
+                                                      .limits.memory_bytes_max = headroom_for_checks(r),
+                                                      .expected_check = expected_check(r),
+                                                      .tolerates_slowness = r->options->tolerates_slowness});
 
     result_summarize(r, out);
     out->state_fields = states_fields(&f.states.reported);

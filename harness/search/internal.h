@@ -16,6 +16,8 @@ enum pool_turn { TURN_LATER, TURN_NOW, TURN_CANCELLED };
 enum pool_turn pool_await_turn(void);
 bool pool_is_overdue(void); /* the deadline has interrupted this worker's run */
 void worker_describe(const struct run_result *r, struct pool_report *out);
+/* Whether both runs are invalid for the same cause, or might have been if no check had been stopped. */
+bool fails_alike(const struct run_result *a, const struct run_result *b);
 /* Forgets the runner and the run database that a new worker inherited; they belong to its parent. */
 void worker_reset(void);
 
@@ -40,8 +42,9 @@ struct plan_origin { /* the failing run from which all plans are derived */
     char *check, *why;   /* the check that failed, and its message */
     char cause[CAUSE_BYTES];
     uint64_t events, violation_ns;
-    bool liveness;        /* the failure is one of liveness, which a change of settings alone could cause */
-    bool broke_invariant; /* an invariant failed, which ends a run at once */
+    bool has_stopped_check; /* see run_has_stopped_check */
+    bool liveness;          /* the failure is one of liveness, which a change of settings alone could cause */
+    bool broke_invariant;   /* an invariant failed, which ends a run at once */
 };
 
 struct plan {

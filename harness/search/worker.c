@@ -116,7 +116,7 @@ void warnings_report(FILE *out, json_t *result) {
 static void record_unknown_checks(const struct run_result *r, struct pool_report *out) {
     const struct check_result *first = NULL;
     for (const struct check_result *c = r->checks; c < r->checks + r->checks_count; c++) {
-        if (c->verdict != VERDICT_UNKNOWN) continue;
+        if (c->verdict != VERDICT_UNKNOWN || c->stopped) continue; /* without the violation, it would go on */
         if (!first || (first->not_exercised && !c->not_exercised)) first = c;
         out->unknown_checks |= UINT64_C(1) << hash_bytes(bytes_str(c->name), 0) % 63;
     }
@@ -124,6 +124,12 @@ static void record_unknown_checks(const struct run_result *r, struct pool_report
     if (first)
         snprintf(out->undecided, sizeof out->undecided, "%s%s%s", first->name, first->reason ? ": " : "",
                  first->reason ? first->reason : "");
+}
+
+bool fails_alike(const struct run_result *a, const struct run_result *b) {
+    if (a->verdict != VERDICT_INVALID || b->verdict != VERDICT_INVALID) return false;
+    return strcmp(a->cause, b->cause) == 0 || (run_has_stopped_check(a) && run_has_violation(b, a->cause)) ||
+           (run_has_stopped_check(b) && run_has_violation(a, b->cause));
 }
 
 static void keep_result(const struct run_result *r) {

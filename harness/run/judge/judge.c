@@ -111,7 +111,7 @@ static void run_checks(const struct judge *j, struct check_list *c) {
     for (size_t i = 0; i < f->setup.checks_count; i++) {
         const struct scenario_check *k = &f->setup.checks[i];
         first_timed += first_timed == c->count && !is_timed_check(k);
-        add_scenario_check(j, k, c);
+        list_scenario_check(j, k, c);
     }
     add_check(c, expectations_check(f),
               TRAIT_OF_NEMESES | TRAIT_NEEDS_MACHINE | TRAIT_NEEDS_ANSWERS | TRAIT_NEEDS_WHOLE_RUN);
@@ -149,7 +149,7 @@ static void run_checks_after_mistake(const struct judge *j, struct check_list *c
     add_check(c, assertions_check(f), TRAIT_NEEDS_MACHINE);
     for (size_t i = 0; i < f->setup.checks_count && f->history->count; i++)
         if (!(scenario_check_traits(&f->setup.checks[i]) & (TRAIT_NEEDS_WHOLE_RUN | TRAIT_OF_SERVICE)))
-            add_scenario_check(j, &f->setup.checks[i], c);
+            list_scenario_check(j, &f->setup.checks[i], c);
     add_check(c, logs_check(f), TRAIT_NEEDS_MACHINE);
 }
 
@@ -158,6 +158,12 @@ static void run_checks_of_first_commands(const struct facts *f, struct check_lis
     add_check(c, assertions_check(f), TRAIT_NEEDS_MACHINE);
     add_check(c, tests_check(f), TRAIT_NEEDS_MACHINE);
     add_crash_checks(f, c, 0);
+}
+
+void excuse_violations(const struct judge *j, struct check_list *c) {
+    known_causes_find(j->facts, c);
+    check_outside_causes(j, c);
+    known_causes_set_aside(j->facts, c);
 }
 
 struct check_list judge_facts(const struct judge *j) {
@@ -169,9 +175,8 @@ struct check_list judge_facts(const struct judge *j) {
     else
         run_checks(j, &c);
     for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
-    known_causes_find(j->facts, &c);
-    check_outside_causes(j, &c);
-    known_causes_set_aside(j->facts, &c);
+    run_searches(j, &c);
+    excuse_violations(j, &c);
     for (size_t i = 0; i < c.count; i++)
         if (!(c.items[i].traits & TRAIT_OF_NEMESES)) locate_violation(j->facts, &c.items[i].result);
     for (struct listed_check *k = c.items; k < c.items + c.count; k++) {

@@ -3,6 +3,7 @@
  *
  *   judge.c            lists all checks in their order
  *   scenario_checks.c  runs the checks that the scenario lists, against what the target promises
+ *   searches.c         gives those that search the history less time once the run is certain to be invalid
  *   service/           those of them that are about leaders, outages, lag and speed
  *   log_rules/         checks what third-party nodes report about their replicated log
  *   blame.c            finds causes outside the system, and makes the violations that they explain unknown
@@ -25,6 +26,8 @@ struct judge {
     struct script *script;                   /* runs the checks in Lua; if it is NULL, their results are in the facts */
     const volatile sig_atomic_t *interrupts; /* shortens long searches; may be NULL */
     struct check_options limits;             /* of each check of the history; zero for the defaults */
+    const char *expected_check;              /* only its violation stops other checks; NULL for any check */
+    bool tolerates_slowness;                 /* the violation of a timed check stops no other check */
 };
 
 /* The first five say which outside causes can make a check fail. None of those makes a system return wrong values. */
@@ -49,7 +52,8 @@ struct check_list {
         uint32_t traits;                     /* mask of enum check_trait */
         const struct scenario_check *source; /* NULL for a built-in check */
         struct known_violations known;
-        bool is_known; /* the check has found no other violation */
+        bool is_known;   /* the check has found no other violation */
+        bool is_pending; /* it waits for run_searches */
     } * items;
     size_t count, capacity;
     bool known_has_consequences; /* a check is unknown, because its violation may follow from a known one */
@@ -67,6 +71,11 @@ bool nodes_have_failed(const struct judge *j);
 
 void checks_insert(struct check_list *c, size_t at, struct check_result result, uint32_t traits);
 void add_scenario_check(const struct judge *j, const struct scenario_check *k, struct check_list *c);
+/* Like add_scenario_check, but a check that may search for long stays pending until run_searches. */
+void list_scenario_check(const struct judge *j, const struct scenario_check *k, struct check_list *c);
+void run_searches(const struct judge *j, struct check_list *c); /* once all other checks are listed */
+/* Sets the violations aside that are known, and makes those unknown that something else explains. */
+void excuse_violations(const struct judge *j, struct check_list *c);
 void check_outside_causes(const struct judge *j, struct check_list *c);
 bool violation_ended_before(const struct listed_check *k, uint64_t time_ns);
 

@@ -64,7 +64,7 @@ static bool lacks_its_faults(const struct contrast *c, const struct history *h) 
 /* Only the check that failed counts. Others may be unknown just because a fault is missing or the run is short. */
 static enum neighbour_outcome outcome_of(const struct run_result *r, const struct run_result *failure) {
     const char *name = run_deciding_check(failure)->name;
-    if (r->verdict == VERDICT_INVALID) return strcmp(r->cause, failure->cause) == 0 ? FAILS : NOT_COUNTED;
+    if (r->verdict == VERDICT_INVALID) return fails_alike(r, failure) ? FAILS : NOT_COUNTED;
     for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++)
         if (strcmp(k->name, name) == 0 && k->verdict != VERDICT_VALID) return NOT_COUNTED;
     return PASSES;

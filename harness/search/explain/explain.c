@@ -11,7 +11,7 @@ enum { INITIAL_POINTS = 5, POINTS_MAX = 28, SEEDS_MIN = 6, SEEDS_MAX = 40 };
 
 struct failure_curve {
     struct run_options options;
-    const char *cause;
+    const struct run_result *failure;
     uint32_t seeds, count;
     struct point {
         uint64_t time_ns;
@@ -25,13 +25,14 @@ static void run_continuation(void *ctx, uint64_t index, const volatile sig_atomi
     struct run_options o = c->options;
     o.branch_ns = c->points[c->count].time_ns;
     o.branch_seed = hash_mix(o.seed, index) | 1;
-    worker_run(NULL, &o, o.seed, interrupted, out, NULL);
+    if (worker_run(NULL, &o, o.seed, interrupted, out, NULL) && fails_alike(worker_last_result(), c->failure))
+        memcpy(out->cause, c->failure->cause, sizeof out->cause);
 }
 
 static void on_report(void *ctx, const struct pool_report *r) {
     struct failure_curve *c = ctx;
     c->points[c->count].tried++;
-    c->points[c->count].failed += r->verdict == VERDICT_INVALID && strcmp(r->cause, c->cause) == 0;
+    c->points[c->count].failed += r->verdict == VERDICT_INVALID && strcmp(r->cause, c->failure->cause) == 0;
 }
 
 /* Chooses the next time to sample. Returns false if the curve is flat or precise enough. */
@@ -75,7 +76,7 @@ static json_t *time_json(const struct point *p) {
 static json_t *build_explanation(const struct run_options *o, const struct run_result *r, const struct history *h,
                                  uint64_t runs, struct pool pool) {
     struct failure_curve c = {.options = options_with_fixed_end(*o, r),
-                              .cause = r->cause,
+                              .failure = r,
                               .seeds = runs / POINTS_MAX > SEEDS_MAX ? SEEDS_MAX : (uint32_t)(runs / POINTS_MAX)};
     uint64_t failure_ns = graph_failure_ns(r, h);
     c.options.report = false;

@@ -76,6 +76,7 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     origin->history = runner_history(origin->runner);
     origin->text = script_drawn_text(origin->script, o->scenario_text);
     if (!origin->text) origin->text = xformat("%.*s", (int)o->scenario_text.size, o->scenario_text.data);
+    origin->has_stopped_check = run_has_stopped_check(&result);
     origin->broke_invariant = strcmp(check, "invariants") == 0;
     origin->liveness = strcmp(check, "recovers") == 0 || depends_on_timing(origin->scenario, check);
     origin->check = xstrdup(check);

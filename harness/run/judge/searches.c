@@ -1,0 +1,147 @@
+/* Runs the checks that may search a history for long, after all others. Once a violation has decided the verdict, such
+ * a search cannot change it, and gets only a small allowance of work.
+ *
+ * The order in the scenario must not matter: in `linearizable(), counter()`, the quick check comes second. So each
+ * search first gets the allowance, and one that needs more starts again if the verdict is still open. The search that
+ * is likely to take longest goes last and skips that first attempt, so a valid run seldom does any work twice.
+ *
+ * The allowance counts work instead of time, so the same checks stop on every machine. */
+#include "harness/run/judge/judge.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "checkers/work_clock.h"
+
+/* Simulating an operation takes about as long, so a check that is stopped costs no more than its run did. A check that
+ * makes a few passes over the history needs far less. */
+#define ALLOWANCE_NS_PER_OP (25 * NS_PER_US)
+#define ALLOWANCE_NS_MIN (25 * NS_PER_MS)
+
+static bool is_search(const struct judge *j, const struct scenario_check *k) {
+    if (j->limits.deadline_ms) return false; /* the user has said how long each check may take */
+    /* A known violation of a check that depends on time can excuse other violations, so that check must finish. */
+    if (k->kind == CHECK_NAMED) return !scenario_check_traits(k) || !j->facts->setup.target.known.count;
+    return k->kind == CHECK_LINEARIZABLE || (k->kind == CHECK_MODEL && j->script);
+}
+
+void list_scenario_check(const struct judge *j, const struct scenario_check *k, struct check_list *c) {
+    if (!is_search(j, k)) {
+        add_scenario_check(j, k, c);
+        return;
+    }
+    checks_insert(c, c->count, check_result_new("pending", VERDICT_UNKNOWN, "not run yet"), scenario_check_traits(k));
+    c->items[c->count - 1].source = k;
+    c->items[c->count - 1].is_pending = true;
+}
+
+static bool decides_verdict(const struct judge *j, const struct listed_check *k) {
+    if (k->result.verdict != VERDICT_INVALID || k->is_known) return false;
+    if (j->tolerates_slowness && k->source && is_timed_check(k->source)) return false;
+    return !j->expected_check || strcmp(k->result.name, j->expected_check) == 0;
+}
+
+/* Finds a check whose violation will stand, among those that were stopped or among those that were not. An excuse
+ * changes the results, so this works on a copy of them. */
+static struct listed_check *find_violation(const struct judge *j, struct check_list *c, bool stopped) {
+    struct listed_check *found = NULL;
+    bool any = false;
+    for (size_t i = 0; i < c->count; i++) any |= decides_verdict(j, &c->items[i]);
+    if (!any) return NULL;
+
+    struct check_list copy = {0};
+    for (const struct listed_check *k = c->items; k < c->items + c->count; k++) {
+        checks_insert(&copy, copy.count, check_result_restore(&k->result), k->traits);
+        copy.items[copy.count - 1].source = k->source;
+        copy.items[copy.count - 1].result.picture = NULL;
+    }
+    excuse_violations(j, &copy);
+
+    for (struct listed_check *x = copy.items; x < copy.items + copy.count; x++) {
+        bool counts = x->result.stopped == stopped && decides_verdict(j, x);
+        for (struct listed_check *k = c->items; counts && !found && k < c->items + c->count; k++)
+            if (k->source == x->source && strcmp(k->result.name, x->result.name) == 0) found = k;
+        check_result_free(&x->result);
+    }
+    free(copy.items);
+    return found;
+}
+
+/* The check's own time limits count work, too. Only real time can limit a call of a model in Lua. */
+static struct check_result judge_briefly(const struct judge *j, const struct scenario_check *k) {
+    struct work_clock saved = checks_save_clock();
+    if (k->kind != CHECK_MODEL) checks_use_work_clock(true);
+    checks_allow_work(ALLOWANCE_NS_MIN + j->facts->history->count * ALLOWANCE_NS_PER_OP);
+    struct check_result out = scenario_check_judge(j, k);
+    out.stopped = checks_end_allowance();
+    checks_restore_clock(saved);
+    return out;
+}
+
+static void search(const struct judge *j, struct listed_check *k, bool briefly) {
+    check_result_free(&k->result);
+    k->result = briefly ? judge_briefly(j, k->source) : scenario_check_judge(j, k->source);
+    result_require_evidence(&k->result);
+    k->is_pending = false;
+}
+
+/* The named checks are mostly a few passes over the history. A model in Lua is slower than a built-in one. */
+static int likely_cost(const struct scenario_check *k) {
+    return k->kind == CHECK_MODEL ? 2 : k->kind == CHECK_LINEARIZABLE;
+}
+
+static struct listed_check *longest_search(struct check_list *c) {
+    struct listed_check *longest = NULL;
+    for (struct listed_check *k = c->items; k < c->items + c->count; k++)
+        if (k->is_pending && (!longest || likely_cost(k->source) >= likely_cost(longest->source))) longest = k;
+    return longest;
+}
+
+static struct listed_check *first_stopped(struct check_list *c) {
+    for (struct listed_check *k = c->items; k < c->items + c->count; k++)
+        if (k->result.stopped) return k;
+    return NULL;
+}
+
+/* What the check said about its time limit is wrong, and depends on the machine. */
+static void say_why_stopped(struct check_result *r, const char *other) {
+    if (r->verdict == VERDICT_INVALID) {
+        result_caveat(r, "stopped looking for a smaller counterexample, because `%s` had found a violation", other);
+        return;
+    }
+    struct check_result stopped =
+        check_result_new(r->name, VERDICT_UNKNOWN, "stopped early, because `%s` had found a violation", other);
+    stopped.reason = "another check had found a violation";
+    stopped.stopped = true;
+    check_result_free(r);
+    *r = stopped;
+}
+
+/* The first violation becomes the cause of the run, and shrinking keeps only its check. Of two checks of safety, that
+ * should be the one that has finished: it is quick, and its counterexample is minimal. */
+static void list_before_stopped(struct check_list *c, struct listed_check *violation) {
+    struct listed_check moved = *violation, *at = c->items;
+    if (!moved.source || moved.traits) return;
+    while (at < violation && !(at->result.stopped && at->result.verdict == VERDICT_INVALID)) at++;
+    memmove(at + 1, at, (size_t)(violation - at) * sizeof *at);
+    *at = moved;
+}
+
+void run_searches(const struct judge *j, struct check_list *c) {
+    struct listed_check *last = longest_search(c);
+    if (!last) return;
+    for (struct listed_check *k = c->items; k < c->items + c->count; k++)
+        if (k->is_pending && k != last) search(j, k, true);
+    search(j, last, find_violation(j, c, false) || find_violation(j, c, true));
+
+    /* One violation gets its full explanation. Without a violation, every check gets its full time. */
+    struct listed_check *violation = NULL;
+    while (first_stopped(c) && !(violation = find_violation(j, c, false))) {
+        struct listed_check *unexplained = find_violation(j, c, true);
+        search(j, unexplained ? unexplained : first_stopped(c), false);
+    }
+    if (!violation) return;
+    for (struct listed_check *k = c->items; k < c->items + c->count; k++)
+        if (k->result.stopped) say_why_stopped(&k->result, violation->result.name);
+    list_before_stopped(c, violation);
+}
