@@ -106,8 +106,10 @@ json_t *cli_run_json(const struct run_info *r);
  * status. */
 typedef int repeat_function(struct cli *c, struct replay *r);
 int cli_repeat_run(struct cli *c, repeat_function *repeat);
-/* Shrinks a failure; prints and saves the result. `folder` is the run's, or NULL. Sets *out even if saving fails. */
-int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, json_t **out, struct error *e);
+/* Shrinks a failure; prints and saves the result. `folder` is the run's, or NULL. Sets *out even if saving fails.
+ * The deadline is 0 for none. */
+int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, uint64_t deadline_wall_ns,
+               json_t **out, struct error *e);
 
 struct run_request cli_request(const struct cli *c);
 struct run_batch cli_batch(const struct cli *c);

@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "base/clock.h"
+
 #define PRINTED_SCENARIO_BYTES_MAX 4096u /* a larger scenario is not printed */
 
 /* Runs the shrunk scenario and stores the run. If that fails, out->run_id stays empty. */
@@ -47,9 +49,11 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
         repeat_to_find_difference(out, &s->options, NULL);
     }
     if (!s->stopped_early) return;
-    fprintf(out, "note     shrinking stopped early, %s", interrupt_count ? "when it was interrupted" : "at its limit");
+    const char *when = s->out_of_time ? "at the limit of --for" : "at its limit";
+    fprintf(out, "note     shrinking stopped early, %s", interrupt_count ? "when it was interrupted" : when);
     struct buffer command = {0};
-    buffer_printf(&command, "harrow shrink %s --runs %lu", stored->run_id, 2 * s->runs + 100);
+    buffer_printf(&command, "harrow shrink %s", stored->run_id);
+    if (!s->out_of_time && !interrupt_count) buffer_printf(&command, " --runs %lu", 2 * s->runs + 100);
     if (folder) run_add_option(&command, "--out", folder);
     if (*stored->run_id) fprintf(out, "; to go on: %.*s", (int)command.size, (char *)command.data);
     buffer_free(&command);
@@ -66,16 +70,21 @@ static char *replay_command_for(const char *path, const struct run_options *o) {
                                                     .invariants = o->invariants});
 }
 
-static void show_progress(void *unused, uint64_t runs, uint32_t faults, uint64_t ops) {
-    progress_show("shrinking: %lu runs; %u faults and %lu operations are left", runs, faults, ops);
+static void show_progress(const struct shrink_progress *p) {
+    char estimate[48] = "";
+    uint64_t left_s = p->left_ns / NS_PER_S + 1;
+    if (p->left_ns) snprintf(estimate, sizeof estimate, ", up to %lu:%02lu more", left_s / 60, left_s % 60);
+    progress_show("shrinking: %lu runs%s; %lu faults and %lu operations left", p->runs, estimate, p->faults, p->ops);
 }
 
-int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, json_t **out, struct error *e) {
+int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, uint64_t deadline_wall_ns,
+               json_t **out, struct error *e) {
     struct shrunk s;
     struct run_result stored = {0};
     const char *write_path = c->given[OPTION_WRITE];
     fflush(cli_out(c));
-    int failed = shrink(o, &(struct shrink_options){cli_jobs(c), c->number[OPTION_RUNS], show_progress}, &s, e);
+    const struct shrink_options how = {cli_jobs(c), c->number[OPTION_RUNS], deadline_wall_ns, show_progress};
+    int failed = shrink(o, &how, &s, e);
     if (s.passes_now && !target_of(o->target)->runs_in_process) repeat_to_find_difference(cli_out(c), o, NULL);
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
@@ -94,6 +103,7 @@ int cli_shrink(const struct cli *c, const struct run_options *o, const char *fol
                      (json_int_t)s.nodes, "faults", (json_int_t)s.faults, "operations", (json_int_t)s.ops, "runs",
                      (json_int_t)s.runs, "stopped_early", s.stopped_early, "undecided", json_text_or_null(s.undecided));
     json_object_set_new(*out, "crashes", json_integer((json_int_t)s.crashes));
+    json_object_set_new(*out, "out_of_time", json_boolean(s.out_of_time));
     run_result_free(&stored);
     free(command);
     free(path);
@@ -121,7 +131,8 @@ static int shrink_stored_run(struct cli *c, struct replay *r) {
     if (check_invalid(c, &r->info, &e) || cli_check_write_option(c, &r->options, &e))
         return cli_fail(EXIT_USAGE, c, &e);
     if (!c->quiet) print_header(cli_out(c), &r->options);
-    int failed = cli_shrink(c, &r->options, r->folder, &result, &e);
+    uint64_t deadline_wall_ns = c->given[OPTION_FOR] ? monotonic_ns() + c->number[OPTION_FOR] : 0;
+    int failed = cli_shrink(c, &r->options, r->folder, deadline_wall_ns, &result, &e);
     if (result) cli_print_json(c, result);
     return failed ? cli_fail(EXIT_USAGE, c, &e) : interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
 }

@@ -5,13 +5,18 @@
 #include "harness/cli/cli.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/program_output.h"
 #include "harness/search/hunt/hunt.h"
 #include "harness/worlds/test_events.h"
 #include "nemesis/filesystem/filesystem.h"
+
+/* A hunt with --keep-going uses up --for. Most failures of a bundled protocol still shrink a lot in this time. */
+#define SHRINK_NS_MIN (5 * NS_PER_S)
 
 static struct run_options failing_options(const struct hunt *h) {
     struct run_options o = h->options;
@@ -117,6 +122,13 @@ static void show_failure(const struct cli *c, const struct hunt *h, struct run_r
         fprintf(out, "trace    %s/%s/" TRACE_FILE " (%lu lines)\n", cli_rundb_path(c), f->run, f->trace_lines);
 }
 
+/* Shrinking gets the rest of --for, of which the earlier starts of a shard have used a part. */
+static uint64_t shrink_deadline_ns(const struct cli *c, const struct run_batch *b) {
+    if (has_time(c)) return 0;
+    uint64_t used_ns = c->shard ? MIN(c->shard->spent_ns, b->for_ns) : 0;
+    return MAX(b->start_wall_ns + b->for_ns - used_ns, monotonic_ns() + SHRINK_NS_MIN);
+}
+
 /* Prints the lowest failure, and shrinks it. Returns -1 and sets e if a file cannot be written. */
 static int finish_failure(const struct cli *c, const struct hunt *h, struct run_result *stored, json_t **shrunk,
                           struct error *e) {
@@ -130,7 +142,8 @@ static int finish_failure(const struct cli *c, const struct hunt *h, struct run_
 
     char *folder = *f->run ? xformat("%s/%s", cli_rundb_path(c), f->run) : NULL;
     if (f->differs) find_difference(c, &o, folder);
-    int failed = shrinks && !f->differs && !interrupt_count ? cli_shrink(c, &o, folder, shrunk, e) : 0;
+    shrinks &= !f->differs && !interrupt_count;
+    int failed = shrinks ? cli_shrink(c, &o, folder, shrink_deadline_ns(c, &h->batch), shrunk, e) : 0;
     free(folder);
     return failed;
 }

@@ -66,12 +66,16 @@ static json_int_t undecided_runs(const json_t *test) {
     return json_integer_at(test, "unknown") - json_integer_at(test, "not_exercised");
 }
 
+static int name_width(const json_t *test) {
+    return json_object_get(test, "target") ? 50 : 36;
+}
+
 static void print_test(FILE *out, const json_t *test, bool verbose) {
     const json_t *more = json_object_get(test, UNPRINTED);
     json_int_t seeds = json_integer_at(test, "seeds");
     json_int_t invalid = json_integer_at(test, "invalid"), undecided = undecided_runs(test);
     json_int_t broken = json_integer_at(more, "not_completed");
-    fprintf(out, "%-36s %4lld seed%-1s  %6lld ops/run  %6.1f s  %s", json_text_at(more, "name"), seeds,
+    fprintf(out, "%-*s %4lld seed%-1s  %6lld ops/run  %6.1f s  %s", name_width(test), json_text_at(more, "name"), seeds,
             plural((uint64_t)seeds), json_integer_at(more, "ops_ok_mean"), json_number_at(test, "seconds"),
             cli_verdict_text(cli_parse_verdict(json_text_at(test, "verdict")), out));
     if (json_string_at(more, "as_expected")) fprintf(out, " (%s)", json_string_at(more, "as_expected"));
@@ -99,7 +103,7 @@ static void on_test(void *ctx, const struct test *t) {
     FILE *out = cli_out(k->c);
     json_t *test = test_json(&k->suite, t, false);
     if (t->error)
-        fprintf(out, "%-36s cannot be run\n", t->name);
+        fprintf(out, "%-*s cannot be run\n", name_width(test), t->name);
     else if (!cli_is_brief(k->c) || k->suite.count <= TESTS_ON_SCREEN || has_news(test))
         print_test(out, test, k->c->verbose);
     fflush(out);
@@ -266,12 +270,24 @@ static int run_suite(const struct cli *c, struct suite *s) {
     return write_failed ? cli_write_failed(status, c, &e) : status;
 }
 
+/* Returns the list if the command names several targets, and otherwise passes the only one on as --target. The
+ * settings of one target may contain a comma, so --target is a list only if it cannot be a single target. */
+static const char *several_targets(struct cli *c) {
+    const char *list = c->given[OPTION_TARGETS], *one = c->given[OPTION_TARGET];
+    if (!list) return one && strchr(one, ',') && !target_exists(one) ? one : NULL;
+    if (strchr(list, ',')) return list;
+    c->given[OPTION_TARGET] = list;
+    return NULL;
+}
+
 static int test_scenarios(struct cli *c) {
     struct error e = {{0}};
     const char *junit = c->given[OPTION_JUNIT], *summary = c->given[OPTION_SUMMARY];
     if (junit && result_check_writable(junit, &e)) return cli_fail(EXIT_USAGE, c, &e);
     struct test_command k = {c};
+    const char *targets = several_targets(c);
     k.suite = (struct suite){.batch = cli_batch(c),
+                             .targets = targets,
                              .stores = c->given[OPTION_OUT],
                              .verbose = c->verbose,
                              .has_unknown_max = c->given[OPTION_MAX_UNKNOWN],

@@ -135,6 +135,18 @@ int prepare_process(const struct run_options *o, struct error *e) {
     return kernel_check_cpu(e) ? -1 : prepare_for_programs(e);
 }
 
+int target_list_parse(const char *text, struct arena *memory, struct target_list *out, struct error *e) {
+    size_t size = strlen(text) + 1;
+    char *rest = arena_copy(memory, text, size);
+    *out = (struct target_list){.names = arena_alloc(memory, size * sizeof *out->names)};
+    for (const char *name; (name = strsep(&rest, ",")); out->names[out->count++] = name) {
+        if (!*name) return error_set(e, "--targets contains an empty name; write a list such as raft,epaxos");
+        for (size_t i = 0; i < out->count; i++)
+            if (strcmp(out->names[i], name) == 0) return error_set(e, "--targets contains %s twice", name);
+    }
+    return 0;
+}
+
 double batch_seconds(const struct run_batch *b) {
     return (double)(monotonic_ns() - b->start_wall_ns) / 1e9;
 }

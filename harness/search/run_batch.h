@@ -41,6 +41,13 @@ const char *scenario_size_warning(const struct scenario *s, const char *target);
  * that the parent must not share. */
 int prepare_process(const struct run_options *o, struct error *e);
 
+struct target_list {
+    const char **names;
+    size_t count;
+};
+/* Splits the value of --targets, and refuses an empty or a repeated name. The list lives in `memory`. */
+int target_list_parse(const char *text, struct arena *memory, struct target_list *out, struct error *e);
+
 struct run_batch {
     struct run_request request;
     struct seed_range seeds;

@@ -101,11 +101,15 @@ const volatile sig_atomic_t *repetition_interrupts(const struct run_options *o);
 /* Replaces fail_fast with the time at which it ended the run, so that variations of the run end there, too. */
 struct run_options options_with_fixed_end(struct run_options o, const struct run_result *r);
 
+struct shrink_progress {
+    uint64_t runs, faults, ops;
+    uint64_t left_ns; /* estimates when the search reaches one of its limits; 0 before it can tell */
+};
 struct shrink_options {
     uint32_t jobs;
-    uint64_t runs_max;                                                         /* 0: the default */
-    void (*progress)(void *ctx, uint64_t runs, uint32_t faults, uint64_t ops); /* optional */
-    void *progress_ctx;
+    uint64_t runs_max;                                 /* 0: the default */
+    uint64_t deadline_wall_ns;                         /* 0: none */
+    void (*progress)(const struct shrink_progress *p); /* optional */
 };
 struct shrunk {
     struct buffer text;         /* the scenario; the caller frees it */
@@ -117,6 +121,7 @@ struct shrunk {
     uint64_t crashes;            /* those of them in which harrow itself failed */
     struct error first_crash;
     bool stopped_early;
+    bool out_of_time;    /* it stopped early because of the deadline */
     bool passes_now;     /* shrink has failed because the run is no longer invalid */
     bool interrupted;    /* or because it was interrupted before it had a plan; there is no message then */
     char undecided[128]; /* why the scenario may not pass once the bug is fixed, or "" */

@@ -80,20 +80,14 @@ static int parse_worlds(struct compare *k, const char *worlds[2], struct error *
     return error_set(e, "--worlds takes two different worlds, as in --worlds sim,local");
 }
 
-static int check_name(const struct compare *k, const char *name, struct error *e) {
-    if (!*name) return error_set(e, "--targets contains an empty name; write a list such as raft,epaxos");
-    for (uint32_t i = 0; i < k->sides_count; i++)
-        if (strcmp(k->sides[i].plain_name, name) == 0) return error_set(e, "--targets contains %s twice", name);
-    return 0;
-}
-
 static int add_sides(struct compare *k, struct error *e) {
-    char *rest = arena_copy(&k->memory, k->names, strlen(k->names) + 1);
+    struct target_list list;
     const char *worlds[2] = {k->request.options.world};
     if (k->worlds && parse_worlds(k, worlds, e)) return -1;
-    for (const char *name; (name = strsep(&rest, ","));) {
-        if (check_name(k, name, e) || add_side(k, name, worlds[0], e)) return -1;
-        if (worlds[1] && add_side(k, name, worlds[1], e)) return -1;
+    if (target_list_parse(k->names, &k->memory, &list, e)) return -1;
+    for (size_t i = 0; i < list.count; i++) {
+        if (add_side(k, list.names[i], worlds[0], e)) return -1;
+        if (worlds[1] && add_side(k, list.names[i], worlds[1], e)) return -1;
     }
     if (k->sides_count < 2 && !k->sweep)
         return error_set(e, "--targets needs at least two targets to compare, such as --targets raft,%s",
@@ -151,6 +145,7 @@ static void run_target(void *ctx, uint64_t index, const volatile sig_atomic_t *i
     struct run_options o = k->sides[index % k->sides_count].options;
     o.seed = k->seeds.first + index / k->sides_count;
     o.report = world_is_real_time(o.world);
+    o.tolerates_slowness = k->sweep != NULL;
     worker_measure(k->batch->store, &o, interrupted, out, &k->results[index].measured);
     if (k->batch->shard) k->batch->shard->detail = measured_to_json(&k->results[index].measured);
 }

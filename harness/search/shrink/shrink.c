@@ -2,8 +2,10 @@
  * fails for the same cause. An edit also changes the timing, so later rounds try each edit with more seeds.
  *
  * The result does not depend on the number of workers or on the machine: the failing attempt with the lowest index
- * wins, effort is counted in runs, and the checks count work instead of time. */
+ * wins, effort is counted in runs, and the checks count work instead of time. Only a deadline changes that. */
 #include "harness/search/internal.h"
+
+#include <sys/param.h>
 
 #include "base/clock.h"
 #include "checkers/work_clock.h"
@@ -25,7 +27,8 @@ struct search {
     struct search_cost spent, limit;
     uint32_t budget_sixths; /* how much of the limit may be spent by the end of the current stage */
     bool expensive;         /* the nodes are real programs */
-    bool stopped_early;
+    bool stopped_early, out_of_time;
+    uint64_t start_wall_ns;
     uint64_t crashes;
     struct error first_crash;
     struct plan best;
@@ -35,6 +38,7 @@ struct search {
     const struct edit *edit;
     uint32_t *numbers, count;
     struct pool_report lowest;
+    struct pool_totals round; /* of the runs that have ended in this round */
 };
 
 static struct plan candidate_plan(const struct search *s, uint64_t index) {
@@ -68,6 +72,8 @@ static void run_attempt(void *ctx, uint64_t index, const volatile sig_atomic_t *
     struct run_options o = plan_write(&p, &text);
     const struct history *h = worker_run(NULL, &o, o.seed, interrupted, out, NULL);
     bool same = out->verdict == VERDICT_INVALID && strcmp(out->cause, s->cause) == 0;
+    /* In a smaller run, a check that was stopped may finish, and then name the cause. */
+    if (h && p.origin->has_stopped_check) same = run_has_violation(worker_last_result(), s->cause);
     if (same && s->expensive) out->end_ns = violation_ns(worker_last_result(), h) + SLACK_NS;
     if (same) find_unknown_checks(&p, o, interrupted, out);
     bool is_better = same && !(out->unknown_checks & ~s->result.unknown_checks) &&
@@ -83,9 +89,30 @@ static void on_report(void *ctx, const struct pool_report *r) {
     if (pool_failed(r) && r->index < s->lowest.index) s->lowest = *r;
 }
 
+/* Assumes that the rest of the runs or events, whichever will run out first, goes at the pace so far. */
+static uint64_t estimate_time_left_ns(const struct search *s) {
+    uint64_t now_ns = monotonic_ns(), deadline_ns = s->how->deadline_wall_ns;
+    double used = MAX((double)(s->spent.runs + s->round.done) / (double)s->limit.runs,
+                      (double)(s->spent.events + s->round.done * s->result.events) / (double)s->limit.events);
+    if (used == 0) return 0;
+    double left_ns = (double)(now_ns - s->start_wall_ns) * (1 - used) / used;
+    if (deadline_ns) left_ns = MIN(left_ns, (double)deadline_ns - (double)now_ns);
+    return (uint64_t)MAX(1, MIN(left_ns, (double)(TIME_MAX_S * NS_PER_S)));
+}
+
 static void on_tick(void *ctx) {
     const struct search *s = ctx;
-    if (s->how->progress) s->how->progress(s->how->progress_ctx, s->spent.runs, s->best.events_count, s->result.ops);
+    if (!s->how->progress) return;
+    s->how->progress(&(struct shrink_progress){s->spent.runs + s->round.done, s->best.events_count, s->result.ops,
+                                               estimate_time_left_ns(s)});
+}
+
+/* With this callback, the deadline interrupts attempts that take long. They count as attempts that did not fail. */
+static void on_overdue(void *ctx, uint64_t index) {
+}
+
+static bool is_past_deadline(const struct search *s) {
+    return s->how->deadline_wall_ns && monotonic_ns() >= s->how->deadline_wall_ns;
 }
 
 static uint64_t budget_left(uint64_t limit, uint32_t budget_sixths, uint64_t spent) {
@@ -96,7 +123,7 @@ static uint64_t budget_left(uint64_t limit, uint32_t budget_sixths, uint64_t spe
 static uint64_t affordable_runs(const struct search *s) {
     uint64_t runs = budget_left(s->limit.runs, s->budget_sixths, s->spent.runs),
              events = budget_left(s->limit.events, s->budget_sixths, s->spent.events) / (s->result.events + 1);
-    return interrupt_count ? 0 : runs < events ? runs : events;
+    return interrupt_count || is_past_deadline(s) ? 0 : runs < events ? runs : events;
 }
 
 /* Tries the changes of one edit, starting with number *next. Returns true if it kept a change. */
@@ -114,15 +141,22 @@ static bool try_round(struct search *s, const struct edit *edit, uint32_t *next,
     uint64_t wanted = (uint64_t)s->count * seeds;
     struct pool pool = {.jobs = s->how->jobs,
                         .count = wanted < affordable ? wanted : affordable,
+                        .deadline_wall_ns = s->how->deadline_wall_ns,
                         .stop_at_failure = true,
                         .work = run_attempt,
                         .on_report = on_report,
                         .on_tick = on_tick,
+                        .on_overdue = on_overdue,
+                        .totals = &s->round,
                         .ctx = s};
     s->lowest = (struct pool_report){.index = pool.count};
     bool broken = pool.count && pool_run(&pool, NULL), kept = !broken && s->lowest.verdict == VERDICT_INVALID;
     uint64_t runs = s->lowest.index < pool.count ? s->lowest.index + 1 : pool.count;
-    s->stopped_early |= broken || interrupt_count || (!kept && pool.count < wanted);
+    bool late = is_past_deadline(s) && s->round.done < wanted;
+    if (late || interrupt_count) runs = MIN(runs, s->round.done);
+    s->round = (struct pool_totals){0};
+    s->out_of_time |= late;
+    s->stopped_early |= broken || late || interrupt_count || (!kept && pool.count < wanted);
     s->spent.events += runs * s->result.events;
     if (kept) {
         struct plan p = candidate_plan(s, s->lowest.index);
@@ -252,6 +286,7 @@ static void fill_shrink_result(const struct search *s, const struct run_options 
     out->crashes = s->crashes;
     out->first_crash = s->first_crash;
     out->stopped_early = s->stopped_early;
+    out->out_of_time = s->out_of_time;
     snprintf(out->undecided, sizeof out->undecided, "%s", s->result.unknown_checks ? s->result.undecided : "");
     buffer_printf(&out->text, "-- Found by harrow%s%s:\n-- %.*s\n", *o->mutant ? " with the mutant " : "", o->mutant,
                   (int)strcspn(s->result.why, "\r\n"), s->result.why);
@@ -282,7 +317,7 @@ static int record_and_search(struct search *s, const struct run_options *o, bool
 int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e) {
     struct search s = {
         .how = how, .limit = {how->runs_max, UINT64_MAX}, .expensive = !target_of(o->target)->runs_in_process};
-    uint64_t start_ns = monotonic_ns();
+    s.start_wall_ns = monotonic_ns();
     bool again = true;
     *out = (struct shrunk){0};
     if (o->sets_count > sizeof out->sets / sizeof *out->sets) return error_set(e, "the run has too many --set options");
@@ -290,7 +325,7 @@ int shrink(const struct run_options *o, const struct shrink_options *how, struct
     if (!how->runs_max && !s.expensive) s.limit = (struct search_cost){RUNS_DEFAULT, EVENTS_DEFAULT};
     checks_use_work_clock(true);
     int failed = record_and_search(&s, o, &again, out, e);
-    if (!failed && again) {
+    if (!failed && again && !s.out_of_time) {
         struct shrunk shorter = *out;
         shorter.options.sets = shorter.sets;
         *out = (struct shrunk){0};
@@ -308,7 +343,7 @@ int shrink(const struct run_options *o, const struct shrink_options *how, struct
     out->interrupted = failed == PLAN_INTERRUPTED;
     out->passes_now = failed == PLAN_RUN_PASSES;
     checks_use_work_clock(false);
-    out->wall_seconds = (double)(monotonic_ns() - start_ns) / 1e9;
+    out->wall_seconds = (double)(monotonic_ns() - s.start_wall_ns) / 1e9;
     free(s.numbers);
     return failed;
 }

@@ -19,6 +19,7 @@
 #define EXERCISES_BYTES (16u << 20) /* for about 250,000 checks and parts of all tests */
 #define SEEDS_REHEARSED_MAX 100u    /* before a scenario is left out; --for has endless seeds */
 #define TEST_WEIGHT_MAX 4u
+#define SHORT_RUN_S 3.0           /* of real time; a user who has pressed ^C can wait this long */
 #define TIMED_REPORTS_MAX 10u     /* with --for, later failures of a test are listed, but get no report */
 #define TIMED_BROKEN_RUNS_MAX 10u /* with --for, a test stops after this many refused or crashed runs */
 
@@ -26,6 +27,7 @@ static struct test *add_test(struct suite *s, const char *file, const char *erro
     struct test *t = xmalloc(sizeof *t);
     *t = (struct test){.file = xstrdup(file),
                        .name = xstrdup(file),
+                       .target = s->loading_for,
                        .error = error ? xstrdup(error) : NULL,
                        .weight = 1,
                        .figures = json_object(),
@@ -139,8 +141,18 @@ static bool later_seed_can_run(const struct test *t) {
 }
 
 static void leave_out(struct test *t, const char *need) {
-    fprintf(stderr, "left out %s: it needs %s\n", t->file, need);
+    fprintf(stderr, "left out %s%s%s: it needs %s\n", t->file, t->target ? " on " : "", t->target ? t->target : "",
+            need);
     test_free(t);
+}
+
+/* A regression test may pin a mutant. With several targets, it is meant for those that have the mutant. */
+static bool lacks_pinned_mutant(const struct test *t) {
+    const struct protocol *p;
+    const struct mutant *m;
+    const char *mutant = t->source.pinned.options.mutant;
+    return t->target && mutant_find(mutant ? mutant : "") && strcmp(mutant, t->options.mutant) == 0 &&
+           target_find(t->target, mutant, &p, &m, NULL);
 }
 
 /* A collection of scenarios serves all targets. So unless a scenario was named, an unmet need is no reason to fail.
@@ -148,6 +160,11 @@ static void leave_out(struct test *t, const char *need) {
 static void add_file(struct suite *s, const char *file, bool is_named, struct buffer *required) {
     struct script *script = NULL;
     struct test *t = load_test(s, file, &s->batch.request, &script);
+    if (!is_named && lacks_pinned_mutant(t)) {
+        leave_out(s->tests[--s->count], "the mutant that it pins");
+        script_free(script);
+        return;
+    }
     char *need = is_named || t->error ? NULL : unmet_need(t, script);
     if (required && !t->error) lua_bundle_list(file, t->source.text, required);
     if (need && !later_seed_can_run(t)) {
@@ -226,6 +243,42 @@ static void add_argument(struct suite *s, const char *argument) {
         add_file(s, argument, true, NULL);
 }
 
+static void add_arguments(struct suite *s, const char *const *paths, size_t count) {
+    for (size_t i = 0; i < count; i++) add_argument(s, paths[i]);
+    if (count == 0) add_builtin_scenarios(s);
+}
+
+/* Reports a bad target once, instead of once for each scenario. */
+static int check_target(const struct suite *s, const char *name, struct error *e) {
+    const struct protocol *p;
+    const struct mutant *m;
+    const char *mutant = s->batch.request.options.mutant;
+    if (mutant_find(name)) return error_set(e, "%s is a mutant, not a target; use --mutant", name);
+    if (!target_exists(name) && !target_get(name, e)) return -1;
+    if (mutant && target_find(name, mutant, &p, &m, NULL))
+        return error_set(e, "there is no mutant \"%s\" of %s; `harrow mutants` lists them", mutant, name);
+    return 0;
+}
+
+/* Each target gets the tests that it would get from --target. */
+static int add_arguments_for_each_target(struct suite *s, const char *const *paths, size_t count, struct error *e) {
+    struct target_list list;
+    if (target_list_parse(s->targets, &s->memory, &list, e)) return -1;
+    for (size_t i = 0; i < list.count; i++)
+        if (check_target(s, list.names[i], e)) return -1;
+
+    for (size_t i = 0; i < list.count; i++) {
+        s->batch.request.options.target = s->loading_for = list.names[i];
+        add_arguments(s, paths, count);
+    }
+    for (struct test **t = s->tests; t < s->tests + s->count; t++) {
+        char *name = xformat("%s on %s", (*t)->name, (*t)->target);
+        free((*t)->name);
+        (*t)->name = name;
+    }
+    return 0;
+}
+
 /* Raises each test's weight, which is its share of the --for time, by one for each stored failure of its scenario. */
 static void set_weights(struct suite *s) {
     struct run_info *runs = NULL;
@@ -244,8 +297,10 @@ int suite_load(struct suite *s, const char *const *paths, size_t count) {
     if (!s->batch.for_ns && b->seeds.last - b->seeds.first >= SEEDS_MAX)
         return error_set(e,
                          "--seeds needs both limits and at most a billion seeds, as in --seeds 1..300; or add --for");
-    for (size_t i = 0; i < count; i++) add_argument(s, paths[i]);
-    if (count == 0) add_builtin_scenarios(s);
+    if (!s->targets)
+        add_arguments(s, paths, count);
+    else if (add_arguments_for_each_target(s, paths, count, e))
+        return -1;
     for (size_t i = 0; i < s->count; i++)
         if (!s->tests[i]->error && prepare_process(&s->tests[i]->options, e)) return -1;
     for (size_t i = 0; i < s->count; i++) {
@@ -263,6 +318,7 @@ void suite_free(struct suite *s) {
     json_decref(s->baseline);
     for (size_t i = 0; i < s->count; i++) test_free(s->tests[i]);
     free(s->tests);
+    arena_free(&s->memory);
     tally_free(s->exercises);
     if (s->progress) munmap(s->progress, (s->capacity + 1) * sizeof *s->progress);
 }
@@ -302,6 +358,21 @@ static enum outcome outcome_of(const struct test *t, const struct pool_report *r
     return t->expected && (!*t->expected || strcmp(t->expected, r->check) == 0) ? OUTCOME_EXPECTED : OUTCOME_INVALID;
 }
 
+/* Runs a failing seed again, to store it with its report. After the first signal, that is still done for a short run,
+ * unless the signal has cut it short: the whole run might take long. */
+static void store_failure(const struct suite *s, struct run_options o, const volatile sig_atomic_t *interrupted,
+                          struct pool_report *failure) {
+    const struct run_result *first = worker_last_result();
+    bool is_whole = !*interrupted || first->main_ns >= first->time_ns || *first->invariant;
+    bool is_short = is_whole && failure->wall_seconds < SHORT_RUN_S;
+    if (*interrupted > is_short) return;
+
+    struct pool_report stored = {0};
+    o.report = true;
+    worker_run(s->batch.store, &o, o.seed, is_short ? NULL : interrupted, &stored, NULL);
+    if (stored.verdict == VERDICT_INVALID) memcpy(failure->run, stored.run, sizeof failure->run);
+}
+
 static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
     const struct suite *s = ctx;
     const struct test *t = s->tests[index >> 32];
@@ -318,13 +389,9 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     if (out->measured) baseline_share_run(t, (uint32_t)index, &measured);
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
-    bool needs_report = s->stores && !o.report && !*interrupted && outcome_of(t, out) == OUTCOME_INVALID;
-    if (needs_report && (!s->batch.for_ns || t->progress->reports++ < TIMED_REPORTS_MAX)) {
-        struct pool_report stored = {0};
-        o.report = true;
-        worker_run(s->batch.store, &o, o.seed, interrupted, &stored, NULL);
-        if (stored.verdict == VERDICT_INVALID) memcpy(out->run, stored.run, sizeof out->run);
-    }
+    bool needs_report = s->stores && !o.report && outcome_of(t, out) == OUTCOME_INVALID;
+    if (needs_report && (!s->batch.for_ns || t->progress->reports++ < TIMED_REPORTS_MAX))
+        store_failure(s, o, interrupted, out);
     t->progress->running--;
 }
 
@@ -375,7 +442,8 @@ static void leave_out_refused(struct suite *s) {
     size_t kept = 0;
     for (size_t i = 0; i < s->count; i++) {
         struct test *t = s->tests[i];
-        bool is_last = kept == 0 && i + 1 == s->count; /* a suite without tests must not pass */
+        bool is_last = (kept == 0 || s->tests[kept - 1]->target != t->target) &&
+                       (i + 1 == s->count || s->tests[i + 1]->target != t->target); /* no target passes untested */
         if (t->lacks && !t->counts[OUTCOME_INVALID] && !t->counts[OUTCOME_CRASHED] && !is_last) {
             s->batch.totals.done -= t->done;
             s->batch.totals.refused -= t->counts[OUTCOME_REFUSED];

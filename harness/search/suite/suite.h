@@ -36,8 +36,9 @@ struct test_progress { /* the counters of a test, in memory that is shared with 
 
 struct test { /* a scenario with its options */
     char *file, *name;
-    char *error;      /* why the test cannot run, or NULL */
-    const char *note; /* a warning about its scenario, or NULL */
+    const char *target; /* as suite.targets names it; NULL in a suite with one target */
+    char *error;        /* why the test cannot run, or NULL */
+    const char *note;   /* a warning about its scenario, or NULL */
     struct source source;
     struct run_options options; /* options.seed is the first seed */
     uint64_t seeds, weight;
@@ -61,7 +62,8 @@ struct test { /* a scenario with its options */
 
 struct suite {
     struct run_batch batch;
-    bool stores; /* keep the run and the report of each failure */
+    const char *targets; /* a list of several, as for --targets; NULL to use the target of the request */
+    bool stores;         /* keep the run and the report of each failure */
     bool verbose;
     bool has_unknown_max; /* then that limit alone says whether unknown tests fail the suite */
     uint64_t unknown_max_percent;
@@ -73,6 +75,8 @@ struct suite {
     void *ctx;
 
     /* The functions below set the remaining members. */
+    struct arena memory;
+    const char *loading_for; /* the target whose tests are being added, or NULL */
     struct test **tests;
     size_t count, capacity;
     struct test_progress *progress; /* of each test */

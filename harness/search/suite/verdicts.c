@@ -240,6 +240,7 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     const char *run = NULL;
     uint64_t unknown = t->counts[OUTCOME_UNDECIDED] + t->counts[OUTCOME_NOT_EXERCISED];
     json_t *o = json_pack("{s:o, s:s}", "scenario", result_text(t->file), "verdict", verdict_name(test_verdict(s, t)));
+    if (t->target) json_object_set_new(o, "target", result_text(t->target));
     json_object_set_new(o, "mutant", json_text_or_null(t->options.mutant));
     json_object_set_new(o, "error", result_text(t->error));
     json_object_set_new(o, "seeds", json_integer((json_int_t)t->done));
