@@ -77,7 +77,8 @@ static void inherit_from_function(lua_State *L, int at) {
 }
 
 void inherit_keys(lua_State *L, int at, enum inherited what) {
-    if (!lua_istable(L, at)) return;
+    if (!lua_istable(L, at) || !lua_getmetatable(L, at)) return;
+    lua_pop(L, 1);
     int parent = lua_gettop(L) + 1;
     bool is_copy = false;
     at = lua_absindex(L, at);

@@ -176,6 +176,13 @@ static void open_globals(lua_State *L) {
     modules_push(L, "harness/script/globals.lua");
 }
 
+/* For the default scenario, whose every seed needs the modules of the draw. Loading them only defines functions and
+ * tables, so the saved state can have them. */
+static void open_globals_with_draw(lua_State *L) {
+    open_globals(L);
+    modules_push(L, "harness/script/draw/scenario.lua");
+}
+
 /* If `finds_lines`, the load watches for the lines of fields. *wants_lines says whether its error needs them. */
 static struct script *load_once(const char *name, struct bytes text, const struct script_options *o, lua_CFunction body,
                                 bool finds_lines, bool *wants_lines, struct error *e) {
@@ -188,7 +195,8 @@ static struct script *load_once(const char *name, struct bytes text, const struc
     s->scenario.name = s->name;
     s->text = text;
     s->built_in = is_shipped(name, text);
-    s->error_name = s->built_in && strcmp(name, DEFAULT_SCENARIO) == 0 ? "the generated scenario" : s->name;
+    bool is_default = s->built_in && strcmp(name, DEFAULT_SCENARIO) == 0;
+    s->error_name = is_default ? "the generated scenario" : s->name;
     s->limits.shipped = s->built_in && s->load.options->sets_count == 0;
     s->load.params = json_object();
     s->load.sets_used = xcalloc(s->load.options->sets_count + 1, sizeof *s->load.sets_used);
@@ -196,7 +204,8 @@ static struct script *load_once(const char *name, struct bytes text, const struc
     prng_seed(&s->load.between_prng, s->seed, STREAM_BETWEEN);
     struct error encoding;
     int failed = lua_source(&s->text, &encoding) ? error_set(e, "%s %s", name, encoding.text) : 0;
-    failed = failed || sandbox_open(s, open_globals, e) || script_protect(s, &s->load.prng, body, NULL, e);
+    failed = failed || sandbox_open(s, is_default ? open_globals_with_draw : open_globals, e) ||
+             script_protect(s, &s->load.prng, body, NULL, e);
     free(s->load.sets_used);
     s->load.sets_used = NULL;
     s->load.options = NULL;

@@ -139,6 +139,13 @@ static void warn_of_cut_off(struct script *s, const char *kind) {
     free(text);
 }
 
+/* Whether anything but the nemeses runs Lua code. If not, nothing reads the Lua state after they have stopped. */
+static bool has_other_code(const struct script *s) {
+    for (size_t i = 0; i < s->scenario.checks_count; i++)
+        if (s->scenario.checks[i].kind == CHECK_LUA || s->scenario.checks[i].kind == CHECK_MODEL) return true;
+    return s->workload.is_lua || s->workload.listed;
+}
+
 /* Returns the capabilities that the nemeses asked for. After a run, it also adds to the log. */
 static uint32_t rehearse(struct script *s) {
     static const struct membership_ops changeable = {0};
@@ -147,9 +154,9 @@ static uint32_t rehearse(struct script *s) {
                                          .wake_at_moment = wake_at_moment,
                                          .leader = leader,
                                          .node_status = node_status};
-    bool after_run = s->world != NULL;
+    bool after_run = s->world != NULL, needs_state = !after_run || has_other_code(s);
     struct script *saved = xmalloc(sizeof *saved);
-    struct buffer heap = allocator_copy(s);
+    struct buffer heap = needs_state ? allocator_copy(s) : (struct buffer){0};
     *saved = *s;
 
     struct rehearsal r = {{.ops = &ops, .membership = &changeable, .capabilities = UINT32_MAX}, .script = s};
@@ -175,7 +182,10 @@ static uint32_t rehearse(struct script *s) {
     saved->log = s->log;
     *s = *saved;
     free(saved);
-    allocator_restore(s, &heap);
+    if (needs_state)
+        allocator_restore(s, &heap);
+    else
+        s->L = NULL;
     if (r.cut_off && !s->scenario.drawn) warn_of_cut_off(s, r.cut_off);
     return asked;
 }

@@ -31,7 +31,8 @@ struct allocator {
     struct heap_usage usage;
     lua_State *L;
     struct heap_usage snapshot_usage;
-    struct buffer snapshot; /* empty until allocator_save is called */
+    struct buffer snapshot;
+    globals_opener *snapshot_opener; /* NULL until allocator_save is called */
 };
 
 static struct allocator *cached_allocator; /* the allocator of the last script, kept for the next one */
@@ -53,7 +54,7 @@ static void grow_mapping(struct allocator *a, size_t size) {
     a->mapped = size;
 }
 
-static void *block_alloc(struct allocator *a, size_t class) {
+static inline void *block_alloc(struct allocator *a, size_t class) {
     uint8_t **list = &a->usage.free_lists[class];
     if (*list) {
         uint8_t *block = *list;
@@ -73,16 +74,10 @@ static void block_free(struct allocator *a, void *block, size_t class) {
     a->usage.free_lists[class] = block;
 }
 
-/* Checks the memory limits and charges the instruction budget. For a new object, Lua passes the type as old_size. The
- * buffer of an unfinished string has no type, so the limit on strings does not apply to that buffer. */
-static bool charge_allocation(struct script *s, const void *old, size_t old_size, size_t old_bytes, size_t size) {
-    if (size <= old_bytes) return true;
-    if (!old && old_size == LUA_TSTRING && size > SCRIPT_STRING_BYTES_MAX + 64) {
-        s->limits.string_refused = true;
-        return false;
-    }
-    if (s->limits.memory_max < s->limits.allocator->usage.memory_used ||
-        size - old_bytes > s->limits.memory_max - s->limits.allocator->usage.memory_used) {
+/* For a block that grows: checks the memory limit, and charges the instruction budget. */
+static bool charge_allocation(struct script *s, size_t old_bytes, size_t size) {
+    size_t used = s->limits.allocator->usage.memory_used;
+    if (s->limits.memory_max < used || size - old_bytes > s->limits.memory_max - used) {
         s->limits.memory_refused = true;
         return false;
     }
@@ -90,32 +85,51 @@ static bool charge_allocation(struct script *s, const void *old, size_t old_size
     return true;
 }
 
-static void *allocate_for_lua(void *context, void *old, size_t old_size, size_t size) {
-    struct script *s = context;
+/* The buffer of an unfinished string has no type, so the limit on strings does not apply to that buffer. */
+static void *allocate_new(struct script *s, size_t type, size_t size) {
     struct allocator *a = s->limits.allocator;
-    size_t old_bytes = old ? old_size : 0;
-    if (size == 0) {
-        if (old_bytes) block_free(a, old, size_class_of(old_bytes));
-        a->usage.memory_used -= old_bytes;
+    if (size > SCRIPT_STRING_BYTES_MAX + 64 && type == LUA_TSTRING) {
+        s->limits.string_refused = true;
         return NULL;
     }
-    if (!charge_allocation(s, old, old_size, old_bytes, size)) return NULL;
-    size_t class = size_class_of(size);
+    if (!charge_allocation(s, 0, size)) return NULL;
+
+    void *block = block_alloc(a, size_class_of(size));
+    if (block)
+        a->usage.memory_used += size;
+    else
+        s->limits.memory_refused = true;
+    return block;
+}
+
+/* Not inlined, because it is rare, and would make every call of allocate_for_lua save its registers. */
+__attribute__((noinline)) static void *resize(struct script *s, void *old, size_t old_size, size_t size) {
+    struct allocator *a = s->limits.allocator;
+    if (size > old_size && !charge_allocation(s, old_size, size)) return NULL;
+
     void *block = old;
-    if (!old_bytes || size_class_of(old_bytes) != class) {
-        block = block_alloc(a, class);
+    if (size_class_of(old_size) != size_class_of(size)) {
+        block = block_alloc(a, size_class_of(size));
         if (!block) {
-            if (size <= old_bytes) return old; /* Lua relies on shrinking to succeed */
+            if (size <= old_size) return old; /* Lua relies on shrinking to succeed */
             s->limits.memory_refused = true;
             return NULL;
         }
-        if (old_bytes) {
-            memcpy(block, old, old_bytes < size ? old_bytes : size);
-            block_free(a, old, size_class_of(old_bytes));
-        }
+        memcpy(block, old, old_size < size ? old_size : size);
+        block_free(a, old, size_class_of(old_size));
     }
-    a->usage.memory_used = a->usage.memory_used - old_bytes + size;
+    a->usage.memory_used = a->usage.memory_used - old_size + size;
     return block;
+}
+
+/* For a new object, Lua passes its type as old_size. */
+static void *allocate_for_lua(void *context, void *old, size_t old_size, size_t size) {
+    struct script *s = context;
+    if (!old) return size ? allocate_new(s, old_size, size) : NULL;
+    if (size) return resize(s, old, old_size, size);
+    block_free(s->limits.allocator, old, size_class_of(old_size));
+    s->limits.allocator->usage.memory_used -= old_size;
+    return NULL;
 }
 
 static void *map_at(void *wanted, size_t size) {
@@ -156,14 +170,14 @@ static void allocator_free(struct allocator *a) {
     free(a);
 }
 
-lua_State *allocator_open(struct script *s) {
+lua_State *allocator_open(struct script *s, globals_opener *opener) {
     /* Reserve twice the limit, because rounding up to a size class can almost double a block. */
     size_t reserved = 2 * s->limits.memory_max + MAPPING_SLACK_BYTES;
     struct allocator *a =
         cached_allocator && cached_allocator->reserved >= reserved ? cached_allocator : allocator_new(reserved);
     if (a == cached_allocator) cached_allocator = NULL;
     s->limits.allocator = a;
-    if (a->snapshot.size && a->snapshot_usage.memory_used <= s->limits.memory_max) {
+    if (a->snapshot_opener == opener && a->snapshot_usage.memory_used <= s->limits.memory_max) {
         memcpy(a->base, a->snapshot.data, a->snapshot.size);
         a->usage = a->snapshot_usage;
         lua_setallocf(a->L, allocate_for_lua, s);
@@ -179,8 +193,9 @@ lua_State *allocator_open(struct script *s) {
     return a->L;
 }
 
-void allocator_save(struct script *s) {
+void allocator_save(struct script *s, globals_opener *opener) {
     struct allocator *a = s->limits.allocator;
+    a->snapshot_opener = opener;
     a->snapshot_usage = a->usage;
     a->snapshot.size = 0;
     buffer_append(&a->snapshot, a->base, a->usage.high_water);

@@ -137,7 +137,7 @@ static bool is_known_field(const struct fields *f, int at) {
     if (lua_type(f->L, at) != LUA_TSTRING) return false;
     const char *field = lua_tostring(f->L, at);
     for (size_t k = 0; k < f->known_count; k++)
-        if (strcmp(f->known[k], field) == 0) return true;
+        if (*f->known[k] == *field && strcmp(f->known[k], field) == 0) return true;
     return false;
 }
 

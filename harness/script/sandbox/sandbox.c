@@ -220,18 +220,17 @@ void script_restrict_fields(lua_State *L, const struct record_type *type) {
     lua_setmetatable(L, -2);
 }
 
+/* Its upvalues are the names of the two fields that it refuses. */
 static int guarded_setmetatable(lua_State *L) {
     luaL_checktype(L, 1, LUA_TTABLE);
     if (lua_istable(L, 2)) {
-        static const char *const refused[] = {"__gc", "__mode"};
-        for (size_t i = 0; i < 2; i++) {
-            lua_pushstring(L, refused[i]);
+        for (int i = 1; i <= 2; i++) {
+            lua_pushvalue(L, lua_upvalueindex(i));
             if (lua_rawget(L, 2) != LUA_TNIL) {
                 script_fail(
                     L, "a metatable in a scenario cannot have %s, because its effect depends on when memory is freed",
-                    refused[i]);
+                    lua_tostring(L, lua_upvalueindex(i)));
             }
-            lua_pop(L, 1);
         }
     } else if (!lua_isnil(L, 2)) {
         luaL_typeerror(L, 2, "nil or table");
@@ -311,19 +310,22 @@ static void open_base_library(lua_State *L) {
         lua_pushnil(L);
         lua_setfield(L, -2, refused[i]);
     }
-    static const luaL_Reg guarded[] = {
-        {"setmetatable", guarded_setmetatable}, {"pcall", guarded_pcall}, {"xpcall", guarded_xpcall}, {NULL, NULL}};
+    static const luaL_Reg guarded[] = {{"pcall", guarded_pcall}, {"xpcall", guarded_xpcall}, {NULL, NULL}};
     luaL_setfuncs(L, guarded, 0);
+    lua_pushliteral(L, "__gc");
+    lua_pushliteral(L, "__mode");
+    lua_pushcclosure(L, guarded_setmetatable, 2);
+    lua_setfield(L, -2, "setmetatable");
 }
 
 static int open_all_libraries(lua_State *L) {
-    void (**open_globals)(lua_State *) = lua_touserdata(L, 1);
+    globals_opener **open_globals = lua_touserdata(L, 1);
     open_base_library(L);
     sandbox_open_libraries(L);
     (*open_globals)(L);
     lua_settop(L, 0);
-    lua_gc(L, LUA_GCCOLLECT);
     lua_gc(L, LUA_GCINC, GC_PAUSE_PERCENT, 0, 0);
+    lua_gc(L, LUA_GCCOLLECT); /* the pause applies from the end of a collection */
     return 0;
 }
 
@@ -341,7 +343,7 @@ static const char *shorten_file_name(struct script *s, const char *name) {
     return shown;
 }
 
-int sandbox_open(struct script *s, void (*open_globals)(lua_State *L), struct error *e) {
+int sandbox_open(struct script *s, globals_opener *open_globals, struct error *e) {
     const struct script_options *o = s->load.options;
     s->limits.instructions_max = o->instructions_max ? o->instructions_max : INSTRUCTIONS_MAX_DEFAULT;
     s->limits.memory_max = o->memory_bytes_max ? o->memory_bytes_max : MEMORY_MAX_DEFAULT;
@@ -349,14 +351,14 @@ int sandbox_open(struct script *s, void (*open_globals)(lua_State *L), struct er
     sprintf(chunk, "@%s", s->name);
     s->chunk = chunk;
     s->short_name = shorten_file_name(s, s->name);
-    s->L = allocator_open(s);
+    s->L = allocator_open(s, open_globals);
     if (!s->L) return error_set(e, "%s: a script needs more than %zu bytes of memory", s->name, s->limits.memory_max);
     *(struct script **)lua_getextraspace(s->L) = s;
     if (s->limits.restored) return 0;
     lua_atpanic(s->L, on_panic);
     if (script_protect(s, &s->load.prng, open_all_libraries, &open_globals, e)) return -1;
     static bool compiled; /* save from the second state on: the first contains garbage from compiling the modules */
-    if (compiled) allocator_save(s);
+    if (compiled) allocator_save(s, open_globals);
     compiled = true;
     return 0;
 }

@@ -18,8 +18,10 @@
 #define WORKLOAD_TYPE "harrow.workload"
 #define CHECK_TYPE "harrow.check"
 
-/* Creates s->L. open_globals adds harrow's own functions to the top table; all scripts must pass the same one. */
-int sandbox_open(struct script *s, void (*open_globals)(lua_State *L), struct error *e);
+/* Adds harrow's own functions to the top table. Later scripts get a copy of the result, so it must not depend on the
+ * script. */
+typedef void globals_opener(lua_State *L);
+int sandbox_open(struct script *s, globals_opener *open_globals, struct error *e); /* creates s->L */
 /* Resets the instruction budget and selects the stream of random numbers. Must precede each entry into Lua. */
 void script_enter(struct script *s, struct prng *random);
 /* Calls `body` in protected mode, with `arg` as a light userdata. Returns 0, or -1 with e set. */
@@ -52,9 +54,10 @@ struct record_type {
 /* Makes reading an unknown field of the top table an error. Otherwise a misspelt field could make a check pass. */
 void script_restrict_fields(lua_State *L, const struct record_type *type);
 
-/* Returns the saved state and sets s->limits.restored, or else an empty state. Returns NULL if memory is short. */
-lua_State *allocator_open(struct script *s);
-void allocator_save(struct script *s);                         /* takes the snapshot that allocator_open restores */
+/* Returns the saved state and sets s->limits.restored, if that state has the same opener. Otherwise returns an empty
+ * state, or NULL if memory is short. */
+lua_State *allocator_open(struct script *s, globals_opener *opener);
+void allocator_save(struct script *s, globals_opener *opener); /* takes the snapshot that allocator_open restores */
 struct buffer allocator_copy(const struct script *s);          /* of the whole Lua state, while no Lua code runs */
 void allocator_restore(struct script *s, struct buffer *copy); /* returns to that state, and frees the copy */
 void allocator_close(struct script *s); /* discards the state without lua_close: no object has a finalizer */

@@ -49,14 +49,16 @@ void value_to_lua(lua_State *L, const struct history *h, struct value v) {
     switch ((enum value_kind)v.kind) {
     case VALUE_INT: lua_pushinteger(L, v.integer); return;
     case VALUE_STRING: text_to_lua(L, h, v.string); return;
-    case VALUE_LIST:
-        lua_createtable(L, (int)v.size, 0);
+    case VALUE_LIST: {
+        bool ends_with_nil = v.size && h->pool[v.first + v.size - 1].kind == VALUE_NIL;
+        lua_createtable(L, (int)v.size, ends_with_nil);
         for (uint32_t i = 0; i < v.size; i++) {
             value_to_lua(L, h, h->pool[v.first + i]);
             lua_rawseti(L, -2, i + 1);
         }
-        if (v.size && h->pool[v.first + v.size - 1].kind == VALUE_NIL) set_integer(L, "n", v.size);
+        if (ends_with_nil) set_integer(L, "n", v.size);
         return;
+    }
     case VALUE_NIL: break;
     }
     lua_pushnil(L);
@@ -138,7 +140,7 @@ int64_t seconds_argument(lua_State *L, int at, const char *what, double low) {
 }
 
 void nodes_to_lua(lua_State *L, uint32_t mask) {
-    lua_newtable(L);
+    lua_createtable(L, __builtin_popcount(mask), 0);
     for (lua_Integer count = 0; mask; mask &= mask - 1) {
         lua_pushinteger(L, __builtin_ctz(mask) + 1);
         lua_rawseti(L, -2, ++count);
