@@ -25,11 +25,8 @@ end
 
 -- Computes a field of the cluster object that depends on the members.
 local function field(_, key)
-  if key == "nodes" or key == "size" then
-    local members = core.members()
-    local nodes = union(members.voters, members.outgoing, members.learners)
-    return key == "size" and #nodes or nodes
-  end
+  if key == "nodes" then return core.member_nodes() end
+  if key == "size" then return #core.member_nodes() end
   if key == "majority" then return #core.members().voters // 2 + 1 end
   if key == "minority" then return (#core.members().voters - 1) // 2 end
 end

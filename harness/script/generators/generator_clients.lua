@@ -5,7 +5,7 @@ local gen, PENDING, EMPTY_STEPS_MAX = internal.gen, internal.PENDING, internal.E
 local ask, update, class, wrap = internal.ask, internal.update, internal.class, internal.wrap
 local with_inner, count_arg, function_arg = internal.with_inner, internal.count_arg, internal.function_arg
 local NEVER, WIDTH = math.huge, 16
-local unpack = table.unpack
+local setmetatable = setmetatable
 
 -- The parts of a generator are the leaves of a persistent tree: a change copies only the path to its leaf, so earlier
 -- values of the generator stay valid. A node is a list of up to WIDTH children, each of which covers `span` parts. A
@@ -29,7 +29,7 @@ local function leaf_at(node, span, offset)
 end
 
 local function uncached_copy(node)
-  return { due = false, expires = false, active = false, unpack(node) }
+  return core.copy_elements(node, 3) -- with room for due, expires and active
 end
 
 -- Changes `node` itself, but copies the nodes below it.
@@ -41,16 +41,8 @@ end
 
 -- Returns a context that contains only these clients.
 local function restrict(ctx, clients)
-  local free, count, is_free = {}, 0, ctx.is_free
-  for i = 1, #clients do
-    local client = clients[i]
-    if is_free[client] then
-      count = count + 1
-      free[count] = client
-    end
-  end
-  return { now = ctx.now, time = ctx.time, process = ctx.process, is_free = is_free, clients = clients, free = free,
-    resume = ctx.resume }
+  return { now = ctx.now, time = ctx.time, process = ctx.process, is_free = ctx.is_free, clients = clients,
+    free = core.free_clients(ctx.is_free, clients), resume = ctx.resume }
 end
 
 -- Runs several generators, each on its own clients: part i has the clients lists[i] and starts as gens[i]. A part's
@@ -89,34 +81,54 @@ function Parts:ask_part(i, g, ctx)
   core.fail("gen.concurrent_keys: the generators of the keys have no operations")
 end
 
+-- Returns the node in which a search may replace children. The root is never shared.
+function Parts:writable(node)
+  return node == self.tree and node or uncached_copy(node)
+end
+
+-- Like Parts:search, for a node whose children are leaves.
+function Parts:search_leaves(node, first, ctx, best)
+  local refreshed, now, best_time, due, expires, active = node, ctx.now, best.time, NEVER, NEVER, false
+  for at = 1, #node do
+    local leaf = node[at]
+    local leaf_expires = leaf.expires
+    if not leaf_expires or leaf_expires <= now then
+      leaf = self:ask_part(first + at - 1, leaf.g, ctx)
+      if refreshed == node then refreshed = self:writable(node) end
+      refreshed[at], leaf_expires = leaf, leaf.expires
+    end
+    if leaf_expires < expires then expires = leaf_expires end
+
+    local op = leaf.op
+    if op then
+      local time = op.time
+      if time <= best_time then
+        best_time, best.ties = time, time == best_time and best.ties + 1 or 1
+        if best.ties == 1 or random(best.ties) == 1 then best.part, best.leaf = first + at - 1, leaf end
+      end
+      if time < due then due = time end
+    end
+    active = active or op ~= nil or leaf.active
+  end
+  best.time, refreshed.due, refreshed.expires, refreshed.active = best_time, due, expires, active
+  return refreshed
+end
+
 -- Visits the parts in order, refreshes expired answers, and stores the earliest operation in `best`, breaking ties at
 -- random. Skips subtrees that have neither. Returns the node with the refreshed answers.
 function Parts:search(node, span, first, ctx, best)
+  if span == 1 then return self:search_leaves(node, first, ctx, best) end
   local refreshed, now, due, expires, active = node, ctx.now, NEVER, NEVER, false
   for at = 1, #node do
-    local known = node[at]
-    local child, i, expired = known, first + (at - 1) * span, (known.expires or now) <= now
-    local time
-    if span > 1 then
-      if expired or (child.due <= best.time and child.due < NEVER) then
-        child = self:search(child, span // WIDTH, i, ctx, best)
-      end
-      time = child.due
-    else
-      if expired then child = self:ask_part(i, child.g, ctx) end
-      time = child.op and child.op.time
-      if time and time <= best.time then
-        best.time, best.ties = time, time == best.time and best.ties + 1 or 1
-        if best.ties == 1 or random(best.ties) == 1 then best.part, best.leaf = i, child end
-      end
-    end
-    if child ~= known then
-      if refreshed == node and node ~= self.tree then refreshed = uncached_copy(node) end -- the root is never shared
+    local child = node[at]
+    if (child.expires or now) <= now or (child.due <= best.time and child.due < NEVER) then
+      child = self:search(child, span // WIDTH, first + (at - 1) * span, ctx, best)
+      if child ~= node[at] and refreshed == node then refreshed = self:writable(node) end
       refreshed[at] = child
     end
-    if time and time < due then due = time end
+    if child.due < due then due = child.due end
     if child.expires < expires then expires = child.expires end
-    active = active or child.active or child.op ~= nil
+    active = active or child.active
   end
   refreshed.due, refreshed.expires, refreshed.active = due, expires, active
   return refreshed

@@ -476,13 +476,24 @@ static int core_change(lua_State *L) {
     return 2;
 }
 
-/* members(): returns the lists of struct places. */
-static int core_members(lua_State *L) {
-    const struct script *s = script_of(L);
+static struct places places_of(const struct script *s) {
+    if (s->cluster && s->cluster->membership) return membership_places(s->cluster->membership);
     const struct world_config *c = &s->scenario.world;
     struct places p = {.voters = first_nodes(c->nodes - c->spares), .dead = s->world ? s->world->roster.dead : 0};
     p.vacant = first_nodes(c->nodes) & ~p.voters;
-    if (s->cluster && s->cluster->membership) p = membership_places(s->cluster->membership);
+    return p;
+}
+
+/* member_nodes(): returns the voters, the outgoing voters and the learners as one sorted list. */
+static int core_member_nodes(lua_State *L) {
+    struct places p = places_of(script_of(L));
+    nodes_to_lua(L, p.voters | p.outgoing | p.learners);
+    return 1;
+}
+
+/* members(): returns the lists of struct places. */
+static int core_members(lua_State *L) {
+    struct places p = places_of(script_of(L));
     lua_createtable(L, 0, 6);
     set_nodes(L, "voters", p.voters);
     set_nodes(L, "outgoing", p.outgoing);
@@ -510,6 +521,7 @@ void core_open(lua_State *L) {
                                          {"leaders", core_leaders},
                                          {"change", core_change},
                                          {"members", core_members},
+                                         {"member_nodes", core_member_nodes},
                                          {"fixed", core_fixed},
                                          {"contains", core_list_contains},
                                          {"without", core_list_without},

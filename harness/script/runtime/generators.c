@@ -385,18 +385,34 @@ static int core_fill_operation(lua_State *L) {
     return 1;
 }
 
-/* free_clients(is_free): returns the numbers of the free clients, in ascending order. */
+/* free_clients(is_free, clients?): returns the free ones in the list of clients, or of all in ascending order. */
 static int core_free_clients(lua_State *L) {
     luaL_checktype(L, 1, LUA_TTABLE);
-    lua_Integer clients = (lua_Integer)lua_rawlen(L, 1), count = 0;
+    bool has_list = lua_istable(L, 2);
+    lua_Integer clients = (lua_Integer)lua_rawlen(L, has_list ? 2 : 1), count = 0;
     lua_createtable(L, (int)clients, 0);
-    for (lua_Integer client = 1; client <= clients; client++) {
+    for (lua_Integer i = 1; i <= clients; i++) {
+        if (has_list) lua_rawgeti(L, 2, i);
+        lua_Integer client = has_list ? lua_tointeger(L, -1) : i;
         lua_rawgeti(L, 1, client);
         bool is_free = lua_toboolean(L, -1);
-        lua_pop(L, 1);
+        lua_pop(L, 1 + has_list);
         if (!is_free) continue;
         lua_pushinteger(L, client);
         lua_rawseti(L, -2, ++count);
+    }
+    return 1;
+}
+
+/* copy_elements(list, fields): returns a copy of the list alone, with room for this many named fields. Lua cannot
+ * create a table with room, and growing one costs several times as much as the copy. */
+static int core_copy_elements(lua_State *L) {
+    luaL_checktype(L, 1, LUA_TTABLE);
+    lua_Integer count = (lua_Integer)lua_rawlen(L, 1);
+    lua_createtable(L, (int)count, (int)lua_tointeger(L, 2));
+    for (lua_Integer i = 1; i <= count; i++) {
+        lua_rawgeti(L, 1, i);
+        lua_rawseti(L, -2, i);
     }
     return 1;
 }
@@ -411,7 +427,7 @@ static int core_note_origin(lua_State *L) {
 
 const luaL_Reg generators_core[] = {{"note_origin", core_note_origin},         {"nanoseconds", core_seconds_to_ns},
                                     {"exponential_ns", core_draw_exponential}, {"operation", core_fill_operation},
-                                    {"free_clients", core_free_clients},       {NULL, NULL}};
+                                    {"free_clients", core_free_clients}, {"copy_elements", core_copy_elements}, {NULL, NULL}};
 
 struct listed_op {
     uint64_t at_ns;
