@@ -15,7 +15,7 @@
 
 extern char **environ;
 
-static int spawn_gnuplot(const char *folder, const char *script, int complaints, pid_t *pid) {
+static int spawn_gnuplot(const char *folder, const char *const *arguments, int complaints, pid_t *pid) {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t how;
     posix_spawn_file_actions_init(&files);
@@ -33,8 +33,7 @@ static int spawn_gnuplot(const char *folder, const char *script, int complaints,
     posix_spawnattr_setsigdefault(&how, &usual);
     posix_spawnattr_setpgroup(&how, 0);
     posix_spawnattr_setflags(&how, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    char *const arguments[] = {"gnuplot", "-d", (char *)(uintptr_t)script, NULL};
-    int failed = posix_spawnp(pid, "gnuplot", &files, &how, arguments, environ);
+    int failed = posix_spawnp(pid, "gnuplot", &files, &how, (char *const *)(uintptr_t)arguments, environ);
     posix_spawnattr_destroy(&how);
     posix_spawn_file_actions_destroy(&files);
     return failed;
@@ -68,17 +67,32 @@ static void first_complaint(int complaints, char *line, size_t line_size) {
         at += strspn(at, " \t^");
         if (*at == 0) continue;
         snprintf(line, line_size, "%s", at);
-        if (strstr(at, "line ")) break;
+        if (strstr(at, "line ") && !strstr(at, "warning:")) break; /* an earlier script may have caused a warning */
     }
 }
 
-int gnuplot_run(const char *folder, const char *script, uint64_t timeout_ms, struct error *e) {
+/* Returns the script at which gnuplot has stopped: the last one that has opened its output, or else the first. */
+static const char *last_script(const char *folder, const char *const *names, size_t count) {
+    while (count > 1 && access(text_printf("%s/%s.svg", folder, names[count - 1]), F_OK) != 0) count--;
+    return text_printf("%s.gp", names[count - 1]);
+}
+
+int gnuplot_run(const char *folder, const char *const *names, size_t count, uint64_t timeout_ms, struct error *e) {
+    const char *arguments[3 + 3 * GNUPLOT_PLOTS_MAX] = {"gnuplot", "-d"}, **next = arguments + 2;
+    assert(count >= 1 && count <= GNUPLOT_PLOTS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        *next++ = text_printf("%s.gp", names[i]);
+        *next++ = "-e";
+        *next++ = "unset output; reset";
+    }
+
     int complaints = memfd_create("gnuplot", MFD_CLOEXEC);
     if (complaints < 0) return error_set(e, "cannot run gnuplot: %s", strerror(errno));
     pid_t pid;
     int status = 0, result = 0;
-    int failed = spawn_gnuplot(folder, script, complaints, &pid);
+    int failed = spawn_gnuplot(folder, arguments, complaints, &pid);
     bool in_time = failed || wait_until(pid, timeout_ms, &status);
+    const char *script = last_script(folder, names, count);
     /* 127: the child found nothing to execute, which not every system can tell its parent in time. */
     if (failed == ENOENT || (!failed && in_time && WIFEXITED(status) && WEXITSTATUS(status) == 127)) {
         result = error_set(e, "gnuplot is not installed (apt-get install gnuplot-nox)");

@@ -46,9 +46,8 @@ function gnuplot.latency_axis(name, least_ms, most_ms)
   return axis_settings(name, axis.of({ least_ms, most_ms }, { log = true, format = axis.milliseconds }))
 end
 
--- `plot` has a name (letters, digits and _), lists of settings and curves in gnuplot's language, and the text of its
--- data. It may have a width, a height, timeout_ms, and `png` to get NAME.png, too. Returns why it failed, or nil.
-function gnuplot.save(folder, plot)
+-- Returns why it failed, or nil.
+local function write_files(folder, plot)
   local path = folder .. "/" .. plot.name
   local width, height = plot.width or 900, plot.height or 360
   local script = START:gsub("$(%a+)", {
@@ -57,10 +56,24 @@ function gnuplot.save(folder, plot)
   script = script .. table.concat(plot.settings, "\n") .. "\nplot " .. table.concat(plot.curves, ", \\\n     ") .. "\n"
   if plot.png then script = script .. PNG:format(2 * width, 2 * height, plot.name) end
   os.remove(path .. ".svg") -- a plot of an earlier report must not pass for this one
-  local unwritten = native.write(path .. ".gp", script) or native.write(path .. ".dat", plot.data)
-  failure = failure or unwritten or native.gnuplot(folder, plot.name .. ".gp", plot.timeout_ms or TIMEOUT_MS)
-  local drawn <close> = io.open(path .. ".svg")
-  failure = failure or not drawn and ("gnuplot left no usable %s.svg"):format(path) or nil
+  return native.write(path .. ".gp", script) or native.write(path .. ".dat", plot.data)
+end
+
+-- A plot has a name (letters, digits and _), lists of settings and curves in gnuplot's language, and the text of its
+-- data. It may have a width, a height, and `png` to get NAME.png, too. One process draws all the plots, because
+-- starting gnuplot takes far longer than drawing a small plot. Returns why it failed, or nil.
+function gnuplot.save(folder, plots, timeout_ms)
+  local names = {}
+  for i, plot in ipairs(plots) do
+    local unwritten = write_files(folder, plot)
+    names[i], failure = plot.name, failure or unwritten
+  end
+  failure = failure or names[1] and native.gnuplot(folder, timeout_ms or TIMEOUT_MS, table.unpack(names))
+
+  for _, name in ipairs(names) do
+    local drawn <close> = io.open(("%s/%s.svg"):format(folder, name))
+    failure = failure or not drawn and ("gnuplot left no usable %s/%s.svg"):format(folder, name) or nil
+  end
   return failure
 end
 
@@ -97,13 +110,14 @@ function gnuplot.save_charts(folder, charts)
     local shades = list.map(chart.shades, function(shade)
       return SHADE:format(shade.from, shade.to, gnuplot.colour(shade.colour), shade.opacity)
     end)
-    gnuplot.save(folder, {
+    local plot = {
       name = chart.name,
       png = chart.png,
       settings = { axis_settings("x", chart.x), axis_settings("y", chart.y), table.concat(shades, "\n") },
       curves = list.map(chart.series, function(series, i) return curves_of(chart, series, i) end),
       data = "# x y low high hollow ring; one block for each curve\n" .. table.concat(list.map(chart.series, data_of)),
-    })
+    }
+    gnuplot.save(folder, { plot }) -- a chart may have millions of points, so each gets the whole timeout
   end
   return failure and ("the plots in %s are missing: %s"):format(folder, failure)
 end

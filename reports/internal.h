@@ -46,5 +46,7 @@ json_t *latency_curve_json(const struct latencies *l);
 bool latency_is_supported(uint64_t operations, uint32_t permille);
 json_t *latency_notes(struct run_requests *r, const struct measured *m); /* an array of sentences */
 
-/* Runs `gnuplot -d script` in the folder, and kills it after the timeout. */
-int gnuplot_run(const char *folder, const char *script, uint64_t timeout_ms, struct error *e);
+#define GNUPLOT_PLOTS_MAX 8u
+/* Runs one gnuplot in the folder for all the scripts NAME.gp, and kills it after the timeout. Each script must draw
+ * NAME.svg, which must not exist yet. */
+int gnuplot_run(const char *folder, const char *const *names, size_t count, uint64_t timeout_ms, struct error *e);

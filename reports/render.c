@@ -104,10 +104,16 @@ static int native_write(lua_State *L) {
     return failed ? push_text(L, e.text) : 0;
 }
 
-/* gnuplot(folder, script, timeout_ms) returns why it failed, or nothing. */
+/* gnuplot(folder, timeout_ms, names...) returns why it failed, or nothing. */
 static int native_gnuplot(lua_State *L) {
+    const char *names[GNUPLOT_PLOTS_MAX];
+    size_t count = 0;
     struct error e;
-    int failed = gnuplot_run(luaL_checkstring(L, 1), luaL_checkstring(L, 2), (uint64_t)luaL_checkinteger(L, 3), &e);
+    for (int at = 3; at <= lua_gettop(L); at++) {
+        luaL_argcheck(L, count < GNUPLOT_PLOTS_MAX, at, "too many plots");
+        names[count++] = luaL_checkstring(L, at);
+    }
+    int failed = gnuplot_run(luaL_checkstring(L, 1), names, count, (uint64_t)luaL_checkinteger(L, 2), &e);
     return failed ? push_text(L, e.text) : 0;
 }
 

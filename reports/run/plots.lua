@@ -142,13 +142,13 @@ end
 function plots.save(data)
   if #data.plots.blocks == 0 then return "no operation was completed: there is nothing to plot" end
   data.culprit = data.checks[data.culprit]
+  local drawn = {}
   for _, make in ipairs { throughput, latency, lag, quantiles } do
     local plot = make(data)
-    plot.width, plot.timeout_ms = WIDTH, data.plot_timeout_ms
-    local why = #plot.curves > 0 and gnuplot.save(data.folder, plot)
-    if why then return why end
+    plot.width = WIDTH
+    if #plot.curves > 0 then drawn[#drawn + 1] = plot end
   end
-  return ""
+  return gnuplot.save(data.folder, drawn, data.plot_timeout_ms) or ""
 end
 
 local function text_row(label, content)

@@ -246,7 +246,7 @@ static void hostile_text_stays_text(void **state) {
     static const char *const scripts[] = {"latency.gp", "throughput.gp", "quantiles.gp"};
     for (size_t i = 0; i < 3; i++) {
         char *script = folder_text(f, scripts[i]);
-        if (!script) continue; /* no gnuplot: the later ones are not even prepared */
+        assert_non_null(script);
         assert_false(has(script, "touch owned`"));
         assert_false(has(script, "alert(1)"));
         assert_clean_utf8(script);
@@ -519,6 +519,10 @@ static void a_failing_gnuplot_is_quoted(void **state) {
     folder = fake_gnuplot(f, "exit 0"); /* says it went well, and left nothing */
     report(f);
     assert_true(has(f->warning.text, "no usable"));
+    free(folder);
+    folder = fake_gnuplot(f, ": >throughput.svg; : >latency.svg; exit 1"); /* stops at the second plot */
+    report(f);
+    assert_true(has(f->warning.text, "latency.gp"));
     free(folder);
 }
 
