@@ -53,7 +53,7 @@ end
 
 function Draw:holds(needs)
   if not needs then return true end
-  for name in needs:gmatch("%S+") do
+  for _, name in ipairs(core.words(needs)) do
     if self.conditions[name] == false or self.conditions[name] == nil and not supports(name) then return false end
   end
   return true
@@ -63,7 +63,7 @@ local part_needs = { kill = "restarts", stop = "restarts", power = "restarts syn
 
 function Draw:may_use(parts)
   if not parts then return true end
-  for name in parts:gmatch("%S+") do
+  for _, name in ipairs(core.words(parts)) do
     if self.excluded_faults[name] or not self:holds(part_needs[name]) then return false end
   end
   return true
@@ -114,7 +114,7 @@ end
 -- Notes that this seed uses the row, and returns it.
 function Draw:use(row)
   if row.parameter then self.choices[row.parameter][row.name] = true end
-  for part in (row.uses or ""):gmatch("%S+") do self.choices.faults[part] = true end
+  for _, part in ipairs(core.words(row.uses or "")) do self.choices.faults[part] = true end
   return row
 end
 

@@ -139,7 +139,7 @@ local function offer_faults(d)
   d.conditions.restarts = true -- each service says that for itself
   for _, row in ipairs(rows) do
     row.services = where(services, function(service)
-      for trait in (row.of_service or ""):gmatch("%S+") do
+      for _, trait in ipairs(core.words(row.of_service or "")) do
         if not service.traits[trait] then return false end
       end
       return true

@@ -54,6 +54,17 @@ static int core_list_without(lua_State *L) {
     return 1;
 }
 
+/* words(text): returns the list of the words between its spaces. string.gmatch takes several times as long. */
+static int core_words(lua_State *L) {
+    const char *at = luaL_checkstring(L, 1);
+    lua_createtable(L, 4, 0);
+    for (size_t size; at += strspn(at, " "), (size = strcspn(at, " ")) > 0; at += size) {
+        lua_pushlstring(L, at, size);
+        append_top(L);
+    }
+    return 1;
+}
+
 /* Returns the target if it has services, or else NULL. */
 static const struct target *application_of(lua_State *L) {
     const struct script *s = script_of(L);
@@ -525,6 +536,7 @@ void core_open(lua_State *L) {
                                          {"fixed", core_fixed},
                                          {"contains", core_list_contains},
                                          {"without", core_list_without},
+                                         {"words", core_words},
                                          {"names", core_node_names},
                                          {"services", core_services},
                                          {"guarded", core_guard_function},
