@@ -5,7 +5,6 @@ local gen, PENDING, EMPTY_STEPS_MAX = internal.gen, internal.PENDING, internal.E
 local ask, update, class, wrap = internal.ask, internal.update, internal.class, internal.wrap
 local with_inner, count_arg, function_arg = internal.with_inner, internal.count_arg, internal.function_arg
 local NEVER, WIDTH = math.huge, 16
-local setmetatable = setmetatable
 
 -- The parts of a generator are the leaves of a persistent tree: a change copies only the path to its leaf, so earlier
 -- values of the generator stay valid. A node is a list of up to WIDTH children, each of which covers `span` parts. A

@@ -425,9 +425,13 @@ static int core_note_origin(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg generators_core[] = {{"note_origin", core_note_origin},         {"nanoseconds", core_seconds_to_ns},
-                                    {"exponential_ns", core_draw_exponential}, {"operation", core_fill_operation},
-                                    {"free_clients", core_free_clients}, {"copy_elements", core_copy_elements}, {NULL, NULL}};
+const luaL_Reg generators_core[] = {{"note_origin", core_note_origin},
+                                    {"nanoseconds", core_seconds_to_ns},
+                                    {"exponential_ns", core_draw_exponential},
+                                    {"operation", core_fill_operation},
+                                    {"free_clients", core_free_clients},
+                                    {"copy_elements", core_copy_elements},
+                                    {NULL, NULL}};
 
 struct listed_op {
     uint64_t at_ns;

@@ -1,7 +1,7 @@
 /* A rehearsal shows what the scenario's own functions are going to do, by running them on a made-up cluster on which
  * nothing takes time and no fault has an effect. Before a run, that tells which faults to prepare for. After it, that
  * tells which faults and expectations the end of the run has cut off. Afterwards, the Lua state is restored from a
- * copy, so a rehearsal leaves no trace.
+ * copy if any code will still use it, so a rehearsal leaves no trace.
  *
  * Each round resumes each nemesis once, on a clock of its own. A nemesis often polls until something changes, so the
  * leader, the term and the indices change in each round. An error only ends its nemesis. */

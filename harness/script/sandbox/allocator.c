@@ -102,8 +102,7 @@ static void *allocate_new(struct script *s, size_t type, size_t size) {
     return block;
 }
 
-/* Not inlined, because it is rare, and would make every call of allocate_for_lua save its registers. */
-__attribute__((noinline)) static void *resize(struct script *s, void *old, size_t old_size, size_t size) {
+static void *resize(struct script *s, void *old, size_t old_size, size_t size) {
     struct allocator *a = s->limits.allocator;
     if (size > old_size && !charge_allocation(s, old_size, size)) return NULL;
 
