@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
 # Every setting of a scenario, in both worlds and on both kinds of target: it has an effect, or the run says that it was
 # not applied. A new setting fails this test until it has a row below.
-# Tier: ci real-time
+#
+#     settings.sh PLACE...    the numbers of the `places` below. Place 3 only combines the code of places 1 and 2
+# Tier: ci real-time 0 1 2
+# Tier: nightly real-time includes-lower 0 1 2 3
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -196,7 +199,8 @@ END
 }
 
 jobs=()
-for place in "${!places[@]}"; do
+[ $# -gt 0 ] || set -- "${!places[@]}"
+for place; do
     needs='sim'
     [[ ${places[place]} != *local ]] || needs+='|local|network|libpcap'
     [[ ${places[place]} != redis* ]] || needs+='|local|redis'

@@ -5,7 +5,8 @@
 # Tier: check real-time settings bundled
 # Tier: ci real-time store corruption
 # Tier: ci real-time etcd
-# Tier: ci real-time redis nats zookeeper
+# Tier: ci real-time redis
+# Tier: nightly real-time nats zookeeper
 # Tier: nightly real-time replacement
 # shellcheck disable=SC2317 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Third-party programs in simulated time: etcd is judged, and the same seed gives the same run wherever it happens;
 # programs that crash, hang or print without end get a clear verdict; nothing is left behind. HARROW names the program.
+# With the argument `servers`, it runs NATS and ZooKeeper instead.
 # Tier: ci
+# Tier: nightly servers
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
@@ -243,12 +245,15 @@ END
     expect_none "any replica of NATS can answer reads" "$(grep -h 'mistake in' out.txt err.txt)"
 }
 
+if [ "${1:-}" = servers ]; then
+    check_repeats nats:expect=stream
+    check_repeats zookeeper
+    check_known_bug
+    finish
+fi
 check_etcd
 check_tools
 check_repeats redis
-check_repeats nats:expect=stream
-check_repeats zookeeper
-check_known_bug
 check_misbehaviour
 check_interrupt
 check_refusals
