@@ -12,12 +12,12 @@ GOALS := all
 
 sanitize_flags = $(if $(SANITIZE),-fsanitize=$(1) -fno-sanitize-recover=all -fno-omit-frame-pointer)
 warning_flags := -Wall -Wextra -Wno-missing-field-initializers -Wno-unused-parameter -Wshadow -Wconversion $(WERROR)
-# gcc clears a structure with "rep stos", which is slower than memset for small sizes.
-clear_flags := $(shell $(CC) -mmemset-strategy=libcall:-1:noalign -E -x c /dev/null >/dev/null 2>&1 && \
-	echo -mmemset-strategy=libcall:-1:noalign)
+# gcc clears and copies with "rep stos" and "rep movs", which are slower than memset and memcpy for small sizes.
+copy_flags := $(shell $(CC) -mstringop-strategy=libcall -E -x c /dev/null >/dev/null 2>&1 && \
+	echo -mstringop-strategy=libcall)
 # The same arithmetic on every CPU. On arm64, char would be unsigned, and clang would round a * b + c only once.
 language_flags := -std=c17 -D_GNU_SOURCE -fsigned-char -ffp-contract=off
-compile = $(CC) $(language_flags) $(OPT) -g -pthread -fno-plt $(warning_flags) $(clear_flags) \
+compile = $(CC) $(language_flags) $(OPT) -g -pthread -fno-plt $(warning_flags) $(copy_flags) \
 	$(call sanitize_flags,$(SANITIZE)) -I. $(PACKAGES_CFLAGS) $(CFLAGS) $(object_flags)
 link = $(CC) $(OPT) -g -pthread $(call sanitize_flags,$(SANITIZE)) $(LDFLAGS)
 # There are a hundred test programs, and lld links each in a fraction of the time.
@@ -38,6 +38,7 @@ ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --versi
 hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% targets/node/replica.c targets/kv/% targets/wal/% \
 	targets/protocols/% base/operations.c base/members.c \
 	harness/worlds/regions.c harness/run/loop.c harness/script/workloads/workload.c \
+	harness/script/workloads/arrivals.c \
 	$(addprefix history/,events.c history.c jsonl.c jsonl_fast_path.c line.c) \
 	nemesis/disk.c nemesis/disk_faults.c nemesis/active.c \
 	base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))

@@ -8,11 +8,16 @@ const struct operation known_operations[OP_CUSTOM] = {
 #undef OPERATION
 };
 
+/* The simulator looks up each step of a transaction, and most names differ in their first letter. */
+static bool is_name(const char *known, const char *name) {
+    return known && *known == *name && strcmp(known, name) == 0;
+}
+
 uint16_t operation_named(const char *name) {
     uint16_t f = 0;
     for (; f < OP_CUSTOM; f++) {
         const struct operation *o = &known_operations[f];
-        if (strcmp(o->name, name) == 0 || (o->alias && strcmp(o->alias, name) == 0)) break;
+        if (is_name(o->name, name) || is_name(o->alias, name)) break;
     }
     return f;
 }
