@@ -56,6 +56,7 @@ struct kv_entry kv_table_get(const struct kv_table *t, struct bytes key);
 void kv_table_set(struct kv_table *t, const struct kv_entry *e);
 /* The same, for a caller that knows what the key holds now. */
 void kv_table_replace(struct kv_table *t, const struct kv_entry *old, const struct kv_entry *e);
+void kv_table_count(struct kv_table *t, const struct kv_entry *e); /* adds it to the sums, but does not store it */
 bool kv_table_first_of_lease(const struct kv_table *t, uint64_t lease, struct kv_key *out); /* false if it has no key */
 void kv_table_clear(struct kv_table *t);                                                    /* also frees its memory */
 
@@ -183,6 +184,7 @@ void kv_put_snapshot_tail(const struct kv *kv, struct buffer *out);
 enum kv_rows_use {
     KV_ROWS_OF_WHOLE, /* they are sorted, and fill an empty table */
     KV_ROWS_TO_CHECK, /* the same, but they are not stored */
+    KV_ROWS_TO_HASH,  /* they are not stored either, but count in the hash */
     KV_ROWS_OF_PART,  /* they replace or delete entries, in any order */
 };
 int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use, struct error *e); /* -1 leaves kv empty */

@@ -234,6 +234,8 @@ uint64_t kv_hash(const struct kv *kv);                                 /* of key
 void kv_snapshot(const struct kv *kv, struct buffer *out);             /* appends; equal states give equal bytes */
 int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e); /* -1 leaves kv empty */
 bool kv_can_restore(const struct kv *kv, struct bytes snapshot);
+/* Returns the kv_hash that `trial` would have after kv_restore, or 0 if that would fail. Leaves `trial` empty. */
+uint64_t kv_snapshot_hash(struct kv *trial, struct bytes snapshot);
 
 /* Saving to disk. A store with rows of up to this many bytes is saved whole, and a larger one in parts, each in
  * proportion to the changes since the last (snapshot_parts.c). With the default, 0, every store is saved whole. */

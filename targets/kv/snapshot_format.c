@@ -65,14 +65,19 @@ static void put_sessions(struct buffer *out, const struct kv_sessions *s, bool f
     put_u64(out, s->clock);
     put_u32(out, forget ? 0 : s->count);
     if (forget) return;
+
+    size_t size = s->count * (3 * sizeof(uint64_t) + sizeof(uint32_t)) + s->results_bytes;
+    buffer_reserve(out, size);
+    struct writer w = {.data = out->data + out->size, .capacity = size};
     for (uint16_t slot = s->oldest; slot; slot = s->slots[slot - 1].newer) {
         const struct kv_session *session = &s->slots[slot - 1];
-        put_u64(out, session->id);
-        put_u64(out, session->sequence);
-        put_u64(out, session->used_at);
-        put_u32(out, (uint32_t)session->result.size);
-        buffer_append(out, session->result.data, session->result.size);
+        write_u64(&w, session->id);
+        write_u64(&w, session->sequence);
+        write_u64(&w, session->used_at);
+        write_bytes(&w, bytes_of(session->result.data, session->result.size));
     }
+    assert(!w.failed && w.size == size);
+    out->size += size;
 }
 
 void kv_put_snapshot_head(const struct kv *kv, struct buffer *out) {
@@ -113,6 +118,10 @@ static void store_row(struct kv *kv, const struct kv_row *row, enum kv_rows_use 
     struct kv_entry e = {*row, kv_value_hash(&row->value)};
     if (kv->planted.forget_created_in_snapshot) e.row.created = row->changed;
     if (kv->planted.forget_leases_in_snapshot) e.row.lease = 0;
+    if (use == KV_ROWS_TO_HASH) {
+        kv_table_count(&kv->table, &e);
+        return;
+    }
     struct kv_entry old = use == KV_ROWS_OF_PART ? kv_table_get(&kv->table, row->key) : kv_absent(row->key);
     kv_table_replace(&kv->table, &old, &e);
 }
@@ -236,6 +245,15 @@ bool kv_can_restore(const struct kv *kv, struct bytes snapshot) {
     int failed = kv_read_snapshot(trial, &c, KV_ROWS_TO_CHECK, NULL);
     kv_free(trial);
     return !failed;
+}
+
+/* kv_hash reads only the table's sums, so the tree need not be built. */
+uint64_t kv_snapshot_hash(struct kv *trial, struct bytes snapshot) {
+    struct codec c = codec_reader(snapshot);
+    assert(trial->table.count == 0);
+    uint64_t hash = kv_read_snapshot(trial, &c, KV_ROWS_TO_HASH, NULL) ? 0 : kv_hash(trial);
+    kv_clear(trial);
+    return hash;
 }
 
 /* A planted bug: adds a key that the snapshot lacks. */

@@ -92,6 +92,10 @@ void kv_table_set(struct kv_table *t, const struct kv_entry *e) {
     kv_table_replace(t, &old, e);
 }
 
+void kv_table_count(struct kv_table *t, const struct kv_entry *e) {
+    add_to_totals(t, e, kv_key_hash(e->row.key), 1);
+}
+
 static bool take_first_key(void *ctx, struct bytes key, struct bytes value) {
     *(struct bytes *)ctx = key;
     return false;

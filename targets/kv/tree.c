@@ -12,7 +12,8 @@
 
 enum {
     ITEMS_MAX = 32,
-    LEAF_BYTES = 2048, /* a larger leaf is split, because the first change after a copy duplicates all of it */
+    LEAF_BYTES = 2048,  /* a larger leaf is split, because the first change after a copy duplicates all of it */
+    GROWTH_BYTES = 128, /* nodes grow and shrink by this much, so that few changes call realloc */
 };
 
 struct tree_node {
@@ -84,8 +85,12 @@ bool tree_walk(const struct tree *t, struct bytes from, tree_visitor *visit, voi
     return !t->root || walk(t->root, from, visit, ctx);
 }
 
+static size_t node_bytes(size_t data_size) {
+    return (sizeof(struct tree_node) + data_size + GROWTH_BYTES - 1) / GROWTH_BYTES * GROWTH_BYTES;
+}
+
 static struct tree_node *node_new(bool is_leaf, size_t data_size) {
-    struct tree_node *n = xmalloc(sizeof *n + data_size);
+    struct tree_node *n = xmalloc(node_bytes(data_size));
     *n = (struct tree_node){.references = 1, .is_leaf = is_leaf};
     return n;
 }
@@ -114,9 +119,10 @@ static struct tree_node *resize_item(struct tree_node *n, uint32_t i, size_t siz
     uint32_t old_end = n->start[i + 1], end = n->start[i] + (uint32_t)size, rest = n->start[n->count] - old_end;
     if (end == old_end) return n;
 
-    if (end > old_end) n = xrealloc(n, sizeof *n + end + rest);
+    size_t old_bytes = node_bytes(old_end + rest), bytes = node_bytes(end + rest);
+    if (bytes > old_bytes) n = xrealloc(n, bytes);
     memmove(n->data + end, n->data + old_end, rest);
-    if (end < old_end) n = xrealloc(n, sizeof *n + end + rest);
+    if (bytes < old_bytes) n = xrealloc(n, bytes);
     for (uint32_t later = i + 1; later <= n->count; later++) n->start[later] = n->start[later] - old_end + end;
     return n;
 }
@@ -156,7 +162,7 @@ static struct tree_node *split_child(struct tree_node *n, uint32_t i) {
     struct tree_node *left = unshare(child_at(n, i));
     const struct tree_node *right = copy_items(left, left->count / 2u);
     left->count /= 2;
-    set_child(n, i, xrealloc(left, sizeof *left + left->start[left->count]));
+    set_child(n, i, xrealloc(left, node_bytes(left->start[left->count])));
     return insert_child(n, i + 1, right);
 }
 

@@ -39,6 +39,7 @@ struct replica {
     struct replica_env env;
     void *state;
     struct effects fx;
+    size_t state_bytes, effects_bytes, scratch_bytes; /* allocated for `state`, fx.items and fx.scratch */
     struct kv *kv;
     struct wal *wal;
     bool running, session_reads;
@@ -67,16 +68,30 @@ static const struct kv_rules *kv_rules_of(const struct replica *r) {
     return r->mutant && r->mutant->kv_rules ? r->mutant->kv_rules : &correct;
 }
 
+/* Does not keep the contents. */
+static void *at_least(void *memory, size_t *allocated_bytes, size_t bytes) {
+    if (memory && bytes <= *allocated_bytes) return memory;
+    free(memory);
+    *allocated_bytes = bytes;
+    return xmalloc_large(bytes);
+}
+
+void replica_resize(struct replica *r, const struct config *c) {
+    const struct protocol *p = r->protocol;
+    replica_stop(r);
+    r->config = *c;
+    r->fx.capacity = p->effects_needed(c);
+    r->fx.scratch_capacity = p->scratch_needed(c);
+    r->state = at_least(r->state, &r->state_bytes, p->state_size(c));
+    r->fx.items = at_least(r->fx.items, &r->effects_bytes, r->fx.capacity * sizeof *r->fx.items);
+    r->fx.scratch = at_least(r->fx.scratch, &r->scratch_bytes, r->fx.scratch_capacity);
+}
+
 struct replica *replica_new(const struct protocol *p, const struct mutant *m, const struct config *c) {
     struct replica *r = xcalloc(1, sizeof *r);
     r->protocol = p;
     r->mutant = m;
-    r->config = *c;
-    r->fx.capacity = p->effects_needed(c);
-    r->fx.scratch_capacity = p->scratch_needed(c);
-    r->state = xmalloc_large(p->state_size(c));
-    r->fx.items = xmalloc_large(r->fx.capacity * sizeof *r->fx.items);
-    r->fx.scratch = xmalloc_large(r->fx.scratch_capacity);
+    replica_resize(r, c);
     r->fx.backlog = p->orders_all ? &r->backlog : NULL;
     r->kv = kv_new(kv_rules_of(r));
     r->leases.expires_at_failover = kv_rules_of(r)->expire_at_failover;
@@ -507,6 +522,7 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
     buffer_append(&pending->command, command.data, command.size);
     struct event ev = {.kind = EVENT_READ, .now_ns = now_ns, .read = {.token = READ_TOKEN | slot}};
     if (r->session_reads) ev.read.seen_index = c.sequence;
+    if (r->env.before_read) r->env.before_read(r->env.ctx, ev.read.token);
     step(r, &ev);
 }
 
@@ -599,12 +615,10 @@ uint64_t replica_state_hash(const struct replica *r) {
     return kv_hash(r->kv);
 }
 
-uint64_t replica_snapshot_hash(const struct replica *r) {
-    struct kv *kv = kv_new(kv_rules_of(r));
-    kv_set_partial_order(kv, !r->protocol->orders_all);
-    uint64_t hash = kv_restore(kv, snapshot_store(&r->taken.content), NULL) ? 0 : kv_hash(kv);
-    kv_free(kv);
-    return hash;
+uint64_t replica_snapshot_hash(const struct replica *r, struct kv **trial) {
+    if (!*trial) *trial = kv_new(kv_rules_of(r));
+    kv_set_partial_order(*trial, !r->protocol->orders_all);
+    return kv_snapshot_hash(*trial, snapshot_store(&r->taken.content));
 }
 
 void replica_visit(const struct replica *r, const struct visitor *v) {

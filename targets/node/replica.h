@@ -24,6 +24,7 @@ struct replica_env {
      * effects. */
     void (*moment)(void *ctx, uint8_t number);
     const uint64_t *timeout_random;
+    void (*before_read)(void *ctx, uint64_t token); /* optional; gets the token of each EVENT_READ */
     void (*before_step)(void *ctx, const void *state, const struct event *ev); /* only for a debugger */
     struct effect_set unobserved; /* effects that are not passed to `observe` */
     uint32_t segment_bytes;       /* as in struct wal_options */
@@ -37,6 +38,8 @@ struct replica_env {
 struct replica;
 
 struct replica *replica_new(const struct protocol *p, const struct mutant *m, const struct config *c);
+/* Stops the replica, and prepares it for a cluster of another size. Keeps its memory if that is large enough. */
+void replica_resize(struct replica *r, const struct config *c);
 void replica_free(struct replica *r);
 
 /* Boots from the disk. Copies c and env. Returns -1 and sets e if the log is corrupt or unreadable. */
@@ -66,7 +69,9 @@ uint64_t replica_counter(const struct replica *r, const struct protocol_counter 
 uint32_t replica_withheld(const struct replica *r);        /* messages that wait for the disk */
 size_t replica_snapshot_received(const struct replica *r); /* the bytes of a snapshot that is still arriving */
 uint64_t replica_state_hash(const struct replica *r);
-uint64_t replica_snapshot_hash(const struct replica *r); /* of the state in the snapshot that the last step took */
+/* Returns the hash of the state in the snapshot that the last step took. Needs a store for its work, which it creates
+ * in *trial if that is NULL. The caller frees it, and may pass it again for any replica of the same cluster. */
+uint64_t replica_snapshot_hash(const struct replica *r, struct kv **trial);
 void replica_visit(const struct replica *r, const struct visitor *v); /* the protocol's own state, once started */
 const char *replica_check(const struct replica *r);                   /* local invariants; NULL if they hold */
 /* The log entries, meta block and snapshot that replica_start found on disk, for the invariants. */

@@ -190,7 +190,7 @@ void reads_observe_step(struct reads_observed *r, uint8_t node, const struct pro
     uint64_t term_before = n->term; /* a leader can commit and then begin an election in one step */
     if (voters_wait && p->term > n->term) check_loyalty(r, node, p->term);
     if (p->term != n->term) enter_term(n, p->term);
-    if (members_voting(r->members(r->ctx, node)) == 1u << node) count_confirmations(r, node);
+    if (r->observer->node[node].voting == 1u << node) count_confirmations(r, node);
     if (!r->leases) return;
 
     if (p->lease_end_ns != n->lease_end_ns) count_confirmations(r, node); /* the voters may be fewer by now */

@@ -163,11 +163,15 @@ static void env_durable(void *ctx, uint64_t written) {
     if (world_is_traced(&n->sim->world)) trace_durable(n, written);
 }
 
+static void env_before_read(void *ctx, uint64_t token) {
+    const struct sim_node *n = ctx;
+    if (checks_reads(n->sim)) reads_observe_arrival(&n->sim->reads, n->id, token);
+}
+
 static void env_before_step(void *ctx, const void *state, const struct event *ev) {
     const struct sim_node *n = ctx;
     struct sim *s = n->sim;
     const struct stops *stops = s->world.caller.observers.stops;
-    if (ev->kind == EVENT_READ && checks_reads(s)) reads_observe_arrival(&s->reads, n->id, ev->read.token);
     if (stops && stops->on_step)
         stops->on_step(stops->ctx, &(struct replica_step){n->id, s->now_ns, (uintptr_t)s->protocol->step, state, ev});
 }
@@ -227,6 +231,10 @@ void node_init(struct sim *s, uint8_t id) {
     n->id = id;
     struct config c = replica_config(s, id);
     c.limits = replica_limits(MESSAGE_BYTES_MAX, node_log_entries(&s->config));
+    if (n->replica) {
+        replica_resize(n->replica, &c);
+        return;
+    }
     n->replica = replica_new(s->protocol, s->mutant, &c);
     sim_disk_init(&n->disk, &n->disk_prng, on_disk_sync, n);
 }
@@ -295,11 +303,12 @@ void node_boot(struct sim_node *n) {
                               .observe = n->has_costs ? env_observe_with_costs : env_observe,
                               .durable = env_durable,
                               .moment = sim_on_moment,
+                              .before_read = env_before_read,
                               .timeout_random = &n->timeout_random};
     if (s->protocol->invariants && !world_is_traced(&s->world)) env.unobserved = s->protocol->invariants->ignored;
     env.unobserved.kinds &= ~(1u << EFFECT_ROLE);
     const struct stops *stops = s->world.caller.observers.stops;
-    if (checks_reads(s) || (stops && stops->on_step)) env.before_step = env_before_step;
+    if (stops && stops->on_step) env.before_step = env_before_step;
     if (checks_reads(s)) env.unobserved.kinds &= ~(1u << EFFECT_READ_READY);
     if (n->has_costs) env.unobserved.kinds &= ~(1u << EFFECT_APPLY | 1u << EFFECT_READ_READY);
     struct config c = replica_config(s, n->id);

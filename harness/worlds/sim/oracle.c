@@ -17,6 +17,7 @@ struct oracle {
     bool elected; /* the present step made the node a leader */
     /* The index of a snapshot that the present step took, or 0, and that of the last one checked. */
     uint64_t snapshot, snapshot_checked;
+    struct kv *trial;  /* for replica_snapshot_hash */
     uint64_t *hash_at; /* state hash per applied index; 0: not seen */
     size_t hash_capacity, hash_used;
     uint64_t answered, answered_checked; /* the highest index answered to a client, and the highest one checked */
@@ -39,6 +40,7 @@ static void choose_protocol(struct oracle *o, const struct protocol *p) {
 void oracle_free(struct oracle *o) {
     if (!o) return;
     choose_protocol(o, NULL);
+    kv_free(o->trial);
     free(o->hash_at);
     map64_free(&o->sessions);
     free(o);
@@ -57,6 +59,8 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, ui
     map64_clear(&o->sessions);
     memset(o->repeats, 0, nodes * sizeof *o->repeats);
     o->answered = o->answered_checked = o->snapshot = o->snapshot_checked = 0;
+    kv_free(o->trial); /* the next run may have other planted bugs */
+    o->trial = NULL;
     o->elected = false;
     o->observer.broken[0] = o->observer.text[0] = 0;
     if (o->invariants) o->invariants->reset(&o->observer);
@@ -166,7 +170,7 @@ static void check_snapshot(struct oracle *o, uint8_t node, uint64_t applied, con
     if (index == applied) expected = replica_state_hash(r) | 1;
     if (!expected) return;
     o->snapshot_checked = index;
-    if (expected != (replica_snapshot_hash(r) | 1))
+    if (expected != (replica_snapshot_hash(r, &o->trial) | 1))
         invariant_broken(&o->observer, "snapshots hold their state",
                          "n%u took a snapshot at index %llu that does not restore the state at that index", node + 1u,
                          U(index));
@@ -204,6 +208,7 @@ NEVER_INLINE static void check_change(struct oracle *o, uint8_t node, const stru
     n->last = p->last_index;
     n->commit = p->commit_index;
     n->applied = p->applied_index;
+    n->voting = members_voting(o->observer.members); /* they change only with the log, or with what is applied */
     o->changed = false;
 }
 

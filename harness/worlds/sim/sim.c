@@ -203,7 +203,7 @@ static const char *first_violation(const struct world *w, const char **invariant
 }
 
 static void free_nodes(struct sim *s) {
-    for (uint32_t i = 0; i < s->nodes; i++) node_free(&s->node[i]);
+    for (uint32_t i = 0; i < NODES_MAX; i++) node_free(&s->node[i]);
     s->nodes = 0;
 }
 
@@ -272,14 +272,16 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
     if (c->spares >= c->nodes) return error_set(e, "a cluster needs at least one node besides its spares");
     if (c->spares && !p->members)
         return error_set(e, "the membership of %s is fixed; to change the membership, use raft or multipaxos", p->name);
-    if (s->protocol != p || s->mutant != m || s->nodes != c->nodes ||
-        memcmp(s->settings, settings, sizeof settings) != 0 || node_log_entries(c) != node_log_entries(&s->config)) {
+    if (s->protocol != p || s->mutant != m || memcmp(s->settings, settings, sizeof settings) != 0 ||
+        node_log_entries(c) != node_log_entries(&s->config)) {
         free_nodes(s);
         s->protocol = p;
         s->mutant = m;
         memcpy(s->settings, settings, sizeof settings);
         s->variant = variant_properties(p, settings);
         protocol_moments(p, s->moments);
+    }
+    if (s->nodes != c->nodes) { /* as in most runs of a hunt, so the nodes keep their memory */
         s->nodes = c->nodes;
         s->config = *c;
         for (uint8_t i = 0; i < s->nodes; i++) node_init(s, i);

@@ -80,6 +80,8 @@ static void assert_restores_with(const struct kv *kv, bool partial_order) {
     struct kv *copy = kv_new(NULL);
     kv_set_partial_order(copy, partial_order);
     kv_snapshot(kv, &first);
+    for (int use = 0; use < 2; use++) /* the first must leave nothing behind */
+        assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size)) == kv_hash(kv));
     if (kv_restore(copy, bytes_of(first.data, first.size), &e)) fail_msg("%s", e.text);
     kv_snapshot(copy, &second);
     assert_true(bytes_equal(bytes_of(first.data, first.size), bytes_of(second.data, second.size)));
