@@ -433,8 +433,7 @@ int sim_disk_sync_done(struct sim_disk *d, uint32_t file, uint64_t cookie) {
     while (at < s->syncs_count && (s->syncs[at].file != file || s->syncs[at].cookie != cookie)) at++;
     if (at == s->syncs_count) return -ECANCELED;
     struct sync_request request = s->syncs[at];
-    s->syncs_count--;
-    memmove(&s->syncs[at], &s->syncs[at + 1], (s->syncs_count - at) * sizeof *s->syncs);
+    for (s->syncs_count--; at < s->syncs_count; at++) s->syncs[at] = s->syncs[at + 1];
     return sync_finish(d, &request);
 }
 

@@ -455,11 +455,8 @@ bool target_is_change_moment(const struct target *t, const char *name) {
     const struct log_patterns *logs = third_party_log_patterns(t->file);
     for (const struct log_pattern *p = logs->items; p < logs->items + logs->count; p++)
         if (p->moment && strcmp(p->moment, name) == 0) return p->of_change;
-    const char *names[MOMENTS_MAX] = {0};
-    if (t->protocol) protocol_moments(t->protocol, names);
-    for (size_t i = 0; i < MOMENTS_MAX; i++)
-        if (names[i] && strcmp(names[i], name) == 0) return __start_harrow_moments[i]->of_change;
-    return false;
+    const struct moment *m = t->protocol ? protocol_moment_named(t->protocol, name) : NULL;
+    return m && m->of_change;
 }
 
 const char *const *target_message_names(const struct target *t) {

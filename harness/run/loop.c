@@ -96,14 +96,14 @@ static bool is_extra_client(const struct runner *r, uint32_t client) {
 }
 
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
-    bool anywhere = r->loop.final_phase && !is_for_one_node(r, key);
-    struct world_op w = {.op = op, .f = f, .key = key, .argument = argument, .anywhere = anywhere};
-    if (r->loop.through) w = (struct world_op){op, f, key, argument, .through = r->loop.through, .only = true};
+    struct world_op w = {op, f, key, argument, .through = r->loop.through};
     if (is_extra_client(r, client)) {
-        w = (struct world_op){op, f, key, argument, .through = (uint8_t)(client - r->loop.clients + 1), .only = true};
+        w.through = (uint8_t)(client - r->loop.clients + 1);
         /* A node may ignore one read and answer the next. But a client program that times out has to start again. */
         if (!r->target->has_client_program) w.timeout_ns = r->scenario->world.try_timeout_ns;
     }
+    w.only = w.through != 0;
+    w.anywhere = !w.only && r->loop.final_phase && !is_for_one_node(r, key);
     uint8_t node = r->world->ops->submit(r->world, client, &w);
     if (!w.only) requests_sent(r, client, &w, node);
     if (r->history->node[op] == NODE_NONE) r->history->node[op] = node;

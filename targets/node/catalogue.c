@@ -76,15 +76,26 @@ int target_find(const char *protocol, const char *mutant, const struct protocol 
     return 0;
 }
 
+static bool can_reach(const struct protocol *p, const struct moment *m) {
+    const char *folder = strstr(m->file, "protocols/");
+    if (!folder) return true;
+    folder += strlen("protocols/");
+    return strncmp(folder, p->name, strlen(p->name)) == 0 && folder[strlen(p->name)] == '/';
+}
+
+const struct moment *protocol_moment_named(const struct protocol *p, const char *text) {
+    for (const struct moment *const *m = __start_harrow_moments; m < __stop_harrow_moments; m++)
+        if (strcmp((*m)->text, text) == 0 && can_reach(p, *m)) return *m;
+    return NULL;
+}
+
 void protocol_moments(const struct protocol *p, const char *texts[MOMENTS_MAX]) {
     size_t count = (size_t)(__stop_harrow_moments - __start_harrow_moments);
-    char folder[64];
     assert(count <= MOMENTS_MAX);
-    snprintf(folder, sizeof folder, "protocols/%s/", p->name);
     memset(texts, 0, MOMENTS_MAX * sizeof *texts);
     for (size_t i = 0; i < count; i++) {
         const struct moment *m = __start_harrow_moments[i];
-        if (strstr(m->file, folder) || !strstr(m->file, "protocols/")) texts[i] = m->text;
+        if (can_reach(p, m)) texts[i] = m->text;
     }
 }
 

@@ -19,6 +19,7 @@ int target_find(const char *protocol, const char *mutant, const struct protocol 
 
 /* The text of each moment that a replica of this protocol can reach, by its number; NULL for the others. */
 void protocol_moments(const struct protocol *p, const char *texts[MOMENTS_MAX]);
+const struct moment *protocol_moment_named(const struct protocol *p, const char *text); /* one of those, or NULL */
 
 #define VARIANT_TEXT_MAX 128
 

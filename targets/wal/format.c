@@ -1,8 +1,6 @@
 /* Coding of the log's files and the transitions of its state; see internal.h. */
 #include "targets/wal/internal.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/codec.h"
@@ -186,7 +184,10 @@ bool wal_record_decode(struct reader *r, struct wal_record *record) {
 }
 
 void wal_file_name(const char *prefix, uint64_t number, char out[DISK_NAME_MAX + 1]) {
-    snprintf(out, DISK_NAME_MAX + 1, "%s%016" PRIx64, prefix, number);
+    assert(strlen(prefix) + 16 <= DISK_NAME_MAX);
+    char *digit = stpcpy(out, prefix);
+    for (int shift = 60; shift >= 0; shift -= 4) *digit++ = "0123456789abcdef"[number >> shift & 15];
+    *digit = 0;
 }
 
 bool wal_file_number(const char *prefix, const char *name, uint64_t *number) {

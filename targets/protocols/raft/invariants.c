@@ -330,7 +330,7 @@ static void step(struct observer *o, uint8_t node, const struct probe *p) {
 
 static struct meaning meaning(struct bytes message) {
     struct raft_message m;
-    if (!raft_message_decode(message, &m)) return (struct meaning){MEANS_NOTHING};
+    if (!raft_message_parse(message, &m)) return (struct meaning){MEANS_NOTHING};
     switch (m.kind) {
     case RAFT_APPEND_REQUEST: return (struct meaning){MEANS_QUESTION, m.term};
     case RAFT_APPEND_REPLY:

@@ -21,13 +21,17 @@ size_t raft_message_encode(const struct raft_message *m, uint8_t *out, size_t ca
 }
 
 /* Inlined, because the invariants decode each message again and need only a few of its fields. */
-ALWAYS_INLINE bool raft_message_decode(struct bytes b, struct raft_message *m) {
+ALWAYS_INLINE bool raft_message_parse(struct bytes b, struct raft_message *m) {
     struct codec c = codec_reader(b);
     memset(m, 0, sizeof *m);
     code(&c, m);
+    return codec_read_all(&c);
+}
+
+ALWAYS_INLINE bool raft_message_decode(struct bytes b, struct raft_message *m) {
+    if (!raft_message_parse(b, m)) return false;
     uint64_t all = m->term | m->index | m->log_term | m->commit | m->round | m->rejected | m->offset;
     if (m->term == 0 || all > UINT64_MAX >> 2) return false; /* no run reaches 2^62 of anything */
-    if (!codec_read_all(&c)) return false;
     if (m->kind == RAFT_SNAPSHOT_REQUEST) return m->index > 0 && m->log_term > 0 && m->log_term <= m->term;
     if (m->kind != RAFT_APPEND_REQUEST) return true;
     struct batch batch = raft_batch(m);

@@ -41,6 +41,8 @@ static inline bool raft_reply_accepts_term(const struct raft_message *m) {
 size_t raft_message_encode(const struct raft_message *m, uint8_t *out, size_t capacity);
 /* Returns false for an unknown kind, a wrong length or malformed entries. Entries have the indices prev + 1 and up. */
 bool raft_message_decode(struct bytes b, struct raft_message *m);
+/* The same for a message that this process has encoded: checks neither its numbers nor its entries. */
+bool raft_message_parse(struct bytes b, struct raft_message *m);
 
 struct raft_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool counts_duplicate_votes, counts_old_votes, needs_every_vote, votes_for_any_log, forgets_vote,
