@@ -15,8 +15,8 @@ home=$temporary/home
 commands_of() { # page, pattern
     awk '/^```/ {code = !code} !code && sub(/^    /, "") {sub(/ +#.*/, ""); print}' "$tree/$1" | grep -E "$2"
 }
-run_in() { # folder, command
-    capture "${as[@]}" env -i -C "$1" HOME="$home" TMPDIR="$temporary" \
+run_in() { # folder, command. With another value of WERROR, make would compile all files again
+    capture "${as[@]}" env -i -C "$1" HOME="$home" TMPDIR="$temporary" WERROR="${WERROR:-}" \
         PATH="$home/.local/bin:/usr/bin:/bin" bash -c "$2"
 }
 

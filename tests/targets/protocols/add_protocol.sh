@@ -8,13 +8,15 @@
 copy=$temporary/tree
 mkdir -p "$copy/build"
 cp -a Makefile ./*.mk base checkers harness history nemesis reports scenarios targets "$copy"
-for part in obj gen flags files; do # what is built already need not be built again
+for part in obj gen flags files hot-files; do # what is built already need not be built again
     [ ! -e "build/$part" ] || cp -a "build/$part" "$copy/build"
 done
 cp -r tests/toy "$copy/targets/protocols/toy"
 echo 'PROTOCOL(toy)' >>"$copy/targets/protocols/protocols.def"
 
 read -ra make <<<"${HARROW_MAKE:-make}"
+# The toy stays out of the code that gcc optimizes as one unit (compiler.mk), because that step takes a minute.
+[ ! -s build/hot-files ] || make+=("hot_sources=$(<build/hot-files)")
 if ! "${make[@]}" -C "$copy" --no-print-directory build/harrow build/wireshark.lua >"$temporary/log" 2>&1; then
     not_ok "add protocol: a folder and a line are enough to build it" "$(tail -n 20 "$temporary/log")"
     finish

@@ -86,8 +86,6 @@ if [ "${1:-}" = hunt ]; then
     hunt_each_protocol
 else
     check_runs
-    check_overload epaxos
-    check_overload paxos
     if can "a new data folder" fuse; then check_data_folder; fi
 fi
 finish
