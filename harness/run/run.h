@@ -46,6 +46,7 @@ struct run_options {
     const char *target, *world, *mutant; /* for example "raft", "sim" and "" */
     struct hosts_options hosts;
     uint64_t seed;
+    uint64_t earlier_seeds;  /* of this scenario in a hunt or a suite */
     uint64_t time_ns;        /* the length of the main phase; 0: use the scenario's time */
     uint64_t warmup_ns;      /* the world's counters start at this time */
     bool measured;           /* keep the tries; if warmup_ns is 0, the warm-up is the start (see history_start_ns) */

@@ -176,6 +176,7 @@ struct script {
     struct prng *random;              /* the stream that random numbers currently come from */
     struct script_place value_origin; /* of the operation that C code is reading, for errors; script_enter resets it */
     bool loaded;
+    bool ignores_cut_off; /* as in script_options */
     struct scenario scenario;
 
     struct script_limits limits;

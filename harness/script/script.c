@@ -194,6 +194,7 @@ static struct script *load_once(const char *name, struct bytes text, const struc
     s->name = script_keep(s, name);
     s->scenario.name = s->name;
     s->text = text;
+    s->ignores_cut_off = s->load.options->ignores_cut_off;
     s->built_in = is_shipped(name, text);
     bool is_default = s->built_in && strcmp(name, DEFAULT_SCENARIO) == 0;
     s->error_name = is_default ? "the generated scenario" : s->name;

@@ -52,6 +52,7 @@ struct script_options {
     /* If the scenario is refused because it lacks a key of `sets`, that key is stored here. May be NULL. */
     const char **unknown_key;
     bool prepares_disks;     /* the world must know before the run whether there will be disk faults */
+    bool ignores_cut_off;    /* do not warn of a kind of fault that the end of the run has cut off */
     bool only_printed;       /* the scenario will not run, so the target need not support its workload */
     const json_t *generated; /* scenario.generated of an earlier load with the same text and options; may be NULL */
 };

@@ -44,6 +44,10 @@ done
 pause='c:during(process.pause(1), 1)'
 try "$pause sleep(30) c:kill(1)"
 expect_run "a kind of fault after the end is named" 0 'ended before the fault "kill" began'
+for command in hunt test; do
+    run $command s.lua --seeds 101..125 --json
+    expect_says "$command names it, too" "$(jq -r '.warnings[]' out.txt)" 'the fault "kill"'
+done
 is_fine "a repetition is not" "for _ = 1, 5 do $pause sleep(2) end"
 is_fine "nor is the rest of an endless nemesis" "while true do $pause sleep(30) c:kill(1) end"
 

@@ -1,7 +1,7 @@
 /* A rehearsal shows what the scenario's own functions are going to do, by running them on a made-up cluster on which
  * nothing takes time and no fault has an effect. Before a run, that tells which faults to prepare for. After it, that
  * tells which faults and expectations the end of the run has cut off. Afterwards, the Lua state is restored from a
- * copy if any code will still use it, so a rehearsal leaves no trace.
+ * copy, so a rehearsal leaves no trace.
  *
  * Each round resumes each nemesis once, on a clock of its own. A nemesis often polls until something changes, so the
  * leader, the term and the indices change in each round. An error only ends its nemesis. */
@@ -90,10 +90,14 @@ static bool runs_own_code(const struct script *s, const struct nemesis *n) {
     return n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses && s->log.needs[n->listed] & NEEDS_OWN_CODE;
 }
 
+static bool looks_for_cut_off(const struct script *s) {
+    return !s->scenario.drawn && !s->ignores_cut_off;
+}
+
 /* Whether a further round can show anything new. After a run, that is an expectation, the first fault of a
  * nemesis, or a new kind of fault. */
 static bool can_learn(const struct script *s, bool after_run, uint32_t round) {
-    bool from_any = !after_run || s->load.needs.hints.may_expect || (round < ROUNDS_FOR_KINDS && !s->scenario.drawn);
+    bool from_any = !after_run || s->load.needs.hints.may_expect || (round < ROUNDS_FOR_KINDS && looks_for_cut_off(s));
     for (const struct nemesis *n = s->nemeses.slots; n < s->nemeses.slots + s->nemeses.count; n++)
         if (runs_own_code(s, n) && (from_any || !s->log.all.nemeses[n->listed].has_faults)) return true;
     return false;
@@ -139,13 +143,6 @@ static void warn_of_cut_off(struct script *s, const char *kind) {
     free(text);
 }
 
-/* Whether anything but the nemeses runs Lua code. If not, nothing reads the Lua state after they have stopped. */
-static bool has_other_code(const struct script *s) {
-    for (size_t i = 0; i < s->scenario.checks_count; i++)
-        if (s->scenario.checks[i].kind == CHECK_LUA || s->scenario.checks[i].kind == CHECK_MODEL) return true;
-    return s->workload.is_lua || s->workload.listed;
-}
-
 /* Returns the capabilities that the nemeses asked for. After a run, it also adds to the log. */
 static uint32_t rehearse(struct script *s) {
     static const struct membership_ops changeable = {0};
@@ -154,9 +151,9 @@ static uint32_t rehearse(struct script *s) {
                                          .wake_at_moment = wake_at_moment,
                                          .leader = leader,
                                          .node_status = node_status};
-    bool after_run = s->world != NULL, needs_state = !after_run || has_other_code(s);
+    bool after_run = s->world != NULL;
     struct script *saved = xmalloc(sizeof *saved);
-    struct buffer heap = needs_state ? allocator_copy(s) : (struct buffer){0};
+    struct buffer heap = allocator_copy(s);
     *saved = *s;
 
     struct rehearsal r = {{.ops = &ops, .membership = &changeable, .capabilities = UINT32_MAX}, .script = s};
@@ -182,11 +179,8 @@ static uint32_t rehearse(struct script *s) {
     saved->log = s->log;
     *s = *saved;
     free(saved);
-    if (needs_state)
-        allocator_restore(s, &heap);
-    else
-        s->L = NULL;
-    if (r.cut_off && !s->scenario.drawn) warn_of_cut_off(s, r.cut_off);
+    allocator_restore(s, &heap);
+    if (r.cut_off && looks_for_cut_off(s)) warn_of_cut_off(s, r.cut_off);
     return asked;
 }
 

@@ -379,7 +379,8 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     uint64_t start_ns = monotonic_ns();
     struct run_options o = t->options;
     struct measured measured;
-    o.seed += (uint32_t)index;
+    o.earlier_seeds = (uint32_t)index;
+    o.seed += o.earlier_seeds;
     o.report = s->stores && s->batch.real_time;
     if (s->stores || s->baseline)
         worker_measure(s->batch.store, &o, interrupted, out, &measured);
