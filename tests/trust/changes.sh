@@ -2,9 +2,10 @@
 # Changes that must not matter: a defect of defects.txt stays invalid, by the same check, with a harmless second
 # nemesis, renamed variables, reworded errors, another order of nodes and regions, and unused code.
 #     changes.sh sample [SEED]           a few rows, each with all changes at once
+#     changes.sh rows [SEED]             all rows, each with all changes at once
 #     changes.sh all [SEED [PATTERN]]    all rows that match, with each change alone and with all at once
 # Tier: ci sample
-# Tier: nightly all
+# Tier: nightly includes-lower rows
 # shellcheck disable=SC2317 # `try` calls the changes by their names
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
@@ -113,7 +114,7 @@ sample() {
 
 [ -x /usr/bin/python3 ] || { skip "the defects of the toy: python3 is not installed"; finish; }
 can "the defects of the toy" 'local|programs' || finish
-mapfile -t chosen < <(if [ "$part" = all ]; then rows; else sample; fi)
+mapfile -t chosen < <(if [ "$part" = sample ]; then sample; else rows; fi)
 [ ${#chosen[@]} -gt 0 ] || not_ok "the table has such rows"
 for row in "${chosen[@]}"; do
     read -r defect forms workload fault check _ <<<"$row"

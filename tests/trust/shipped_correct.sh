@@ -5,7 +5,7 @@
 #     tests/trust/shipped_correct.sh FIRST LAST [TARGET...]
 #
 # Tier: ci 7 7 etcd redis
-# Tier: nightly 1 8
+# Tier: nightly includes-lower 1 8
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

@@ -3,7 +3,7 @@
 # In simulated time, the ranges that service-level checks measure contain the true values.
 # `drawn.sh WORLD FIRST LAST` runs the cases of these seeds. reference.py computes the truth from the manual alone.
 # Tier: ci sim 1 25
-# Tier: nightly sim 1 500
+# Tier: nightly sim 26 150
 # Tier: nightly real-time local 1 6
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

@@ -2,7 +2,7 @@
 # At a fixed rate, once no request waits for a client, neither ten times the clients nor another order of the regions
 # changes a metric beyond the spread of seeds. `spare_clients.sh TARGETS WORKLOAD...` tests others.
 # Tier: ci raft,epaxos register
-# Tier: nightly raft,multipaxos,epaxos,vr,zab,chain register config
+# Tier: nightly includes-lower raft,multipaxos,epaxos,vr,zab,chain register config
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

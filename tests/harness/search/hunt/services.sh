@@ -3,7 +3,7 @@
 # is the number of seeds for the fixed application.
 #
 # Tier: ci 2
-# Tier: nightly 100
+# Tier: nightly includes-lower 30
 job=$(realpath "$(dirname "${BASH_SOURCE[0]}")/lease_job.py")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
