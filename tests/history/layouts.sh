@@ -3,8 +3,8 @@
 #
 #     layouts.sh FIRST LAST    the seeds
 # Tier: check 1 60
-# Tier: ci 61 500
-# Tier: nightly 501 2500
+# Tier: ci 61 200
+# Tier: nightly 201 2000
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 

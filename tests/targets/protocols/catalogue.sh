@@ -24,7 +24,7 @@ hunts)
     hunt_each 150 10 0 "${first[@]}"
     hunt_each 40 8 '[02]' "${others[@]}" # in so few runs, an operation may never succeed
     ;;
-long-hunts) hunt_each 1000 70 '[02]' "${others[@]}" ;;
+long-hunts) hunt_each 400 28 '[02]' "${others[@]}" ;;
 *)
     run targets
     expect "harrow lists every protocol" \

@@ -3,11 +3,15 @@
 # first failure, so the wide ranges of seeds cost nothing. tests/harness/script/workloads/workloads.sh hunts the store's
 # bugs.
 #
-# Tier: ci
+#     planted_hunts.sh [EVERY]    hunts only one bug in so many; planted.sh runs a stored scenario for each
+# Tier: ci 8
+# Tier: nightly includes-lower
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
+every=${1:-1} bugs=0
 finds() { # scenario, bug
+    [ $((bugs++ % every)) -eq 0 ] || return 0
     run hunt "$1" --mutant "$2" --seeds "1..$seeds" -j 1 --no-shrink --no-report
     expect_status "$1 finds $2" 1
 }
