@@ -21,7 +21,7 @@ struct report_input {
     const char *doc;            /* the scenario's description; may be NULL */
     const char *replay_command; /* the exact command that replays the run */
     const char *folder;         /* where report.html, plots and their data go */
-    uint32_t plot_timeout_ms;   /* per plot; 0 means 60,000. After a timeout the other plots are skipped */
+    uint32_t plot_timeout_ms;   /* for all plots together; 0 means 60,000 */
     struct span span;           /* if set, the page has only the charts of this interval */
     uint64_t main_ns;           /* the length of the main phase; with 0, it ends with its last operation */
 };

@@ -20,6 +20,7 @@ struct inference {
     struct memory memory;
     struct reverse r;
     uint32_t *marks, search, *way;
+    uint32_t visits;   /* calls of go_back_to that the budget has not yet been charged for */
     uint32_t *earlier; /* by transaction: the one before it in its process, if only that order counts; NONE */
     struct pairs news;
     uint32_t *news_of, *news_next; /* by transaction: the first of news with its version as the later; by pair */
@@ -91,6 +92,7 @@ static void infer(struct inference *s, uint32_t from, uint32_t to) {
 }
 
 static void go_back_to(struct inference *s, uint32_t txn, uint32_t slot, uint32_t *count) {
+    s->visits++;
     if (s->marks[slot] == s->search) return;
     if (slot < s->t->count && s->order >= ORDER_REALTIME && s->t->after[slot] <= txn) return; /* tells nothing new */
     s->marks[slot] = s->search;
@@ -135,7 +137,8 @@ static void infer_by_data(struct inference *s) {
         s->search++;
         s->marks[txn] = s->search;
         go_back(s, txn, txn, &count);
-        for (uint32_t i = 0; i < count && i < steps; i++) {
+        for (uint32_t i = 0; i < count && i < steps && !budget_spent_by(t->budget, s->visits); i++) {
+            s->visits = 0;
             if (s->way[i] < t->count) compare_versions(s, s->way[i], txn);
             go_back(s, txn, s->way[i], &count);
         }

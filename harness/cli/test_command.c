@@ -210,10 +210,22 @@ static void add_test_cases(json_t *cases, const json_t *test) {
     add_case(cases, test, " baseline", 0, json_integer_at(more, "baseline"), compared, NULL);
 }
 
+/* With several targets, a reader would otherwise assume that each scenario ran on all of them. */
+static void add_left_out_case(json_t *cases, const json_t *left_out) {
+    const char *file = json_text_at(left_out, "scenario");
+    char *name = xformat("%s on %s", file, json_text_at(left_out, "target"));
+    char *detail = xformat("left out: it needs %s", json_text_at(left_out, "needs"));
+    json_array_append_new(cases, test_case_json(file, name, 0, CASE_SKIPPED, detail));
+    free(detail);
+    free(name);
+}
+
 static json_t *collect_cases(const struct suite *s) {
     json_t *cases = json_array(), *suite = suite_json(s, true);
     const char *problem = json_string_at(json_object_get(suite, UNPRINTED), "problem");
     for (size_t i = 0; i < s->count; i++) add_test_cases(cases, json_array_get(json_object_get(suite, "scenarios"), i));
+    for (size_t i = 0; s->targets && i < json_array_size(s->left_out); i++)
+        add_left_out_case(cases, json_array_get(s->left_out, i));
     if (problem) json_array_append_new(cases, test_case_json("", "the suite", 0, CASE_ERROR, problem));
     json_decref(suite);
     return cases;

@@ -89,9 +89,14 @@ static char *baseline_folder(const char *path, json_t *baseline) {
     return best;
 }
 
+/* A setting in a list of targets may go to the scenario, as in raft,raft:reads=lease. The two still need two keys. */
+static const char *target_in_key(const struct test *t) {
+    return t->target && strchr(t->target, ':') ? t->target : t->options.target;
+}
+
 /* Returns the key of a test with this path. A JSON key must be UTF-8; if the path is not, its key is ASCII. */
 static char *format_key(const char *path, const struct test *t) {
-    char *key = xformat("%s on %s in the %s world", path, t->options.target, t->options.world);
+    char *key = xformat("%s on %s in the %s world", path, target_in_key(t), t->options.world);
     json_t *utf8 = json_string(key);
     for (char *c = key; *c && !utf8; c++)
         if ((unsigned char)*c >= 0x80) *c = '?';
@@ -103,7 +108,7 @@ static char *format_key(const char *path, const struct test *t) {
 static char *find_key(json_t *tests, const char *path, const struct test *t) {
     char *key = format_key(path, t);
     size_t start = strlen(path) + strlen(" on ");
-    const char *ending = key + start + strlen(t->options.target);
+    const char *ending = key + start + strlen(target_in_key(t));
     if (json_object_get(tests, key)) return key;
 
     for (void *at = json_object_iter(tests); at; at = json_object_iter_next(tests, at)) {
@@ -111,7 +116,7 @@ static char *find_key(json_t *tests, const char *path, const struct test *t) {
         if (strncmp(other, key, start) != 0 || strlen(other) < start + strlen(ending)) continue;
         size_t end = strlen(other) - strlen(ending);
         char *spec = xformat("%.*s", (int)(end - start), other + start);
-        bool matches = strcmp(other + end, ending) == 0 && target_specs_equal(spec, t->options.target);
+        bool matches = strcmp(other + end, ending) == 0 && target_specs_equal(spec, target_in_key(t));
         free(spec);
         if (!matches) continue;
         free(key);

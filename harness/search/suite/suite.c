@@ -140,7 +140,11 @@ static bool later_seed_can_run(const struct test *t) {
     return can_run;
 }
 
-static void leave_out(struct test *t, const char *need) {
+static void leave_out(struct suite *s, struct test *t, const char *need) {
+    if (!s->left_out) s->left_out = json_array();
+    json_array_append_new(s->left_out, json_pack("{s:o, s:o, s:o}", "scenario", result_text(t->file), "target",
+                                                 result_text(t->target ? t->target : t->options.target), "needs",
+                                                 result_text(need)));
     fprintf(stderr, "left out %s%s%s: it needs %s\n", t->file, t->target ? " on " : "", t->target ? t->target : "",
             need);
     test_free(t);
@@ -161,14 +165,14 @@ static void add_file(struct suite *s, const char *file, bool is_named, struct bu
     struct script *script = NULL;
     struct test *t = load_test(s, file, &s->batch.request, &script);
     if (!is_named && lacks_pinned_mutant(t)) {
-        leave_out(s->tests[--s->count], "the mutant that it pins");
+        leave_out(s, s->tests[--s->count], "the mutant that it pins");
         script_free(script);
         return;
     }
     char *need = is_named || t->error ? NULL : unmet_need(t, script);
     if (required && !t->error) lua_bundle_list(file, t->source.text, required);
     if (need && !later_seed_can_run(t)) {
-        leave_out(s->tests[--s->count], need);
+        leave_out(s, s->tests[--s->count], need);
         free(need);
         script_free(script);
         return;
@@ -316,6 +320,7 @@ int suite_load(struct suite *s, const char *const *paths, size_t count) {
 
 void suite_free(struct suite *s) {
     json_decref(s->baseline);
+    json_decref(s->left_out);
     for (size_t i = 0; i < s->count; i++) test_free(s->tests[i]);
     free(s->tests);
     arena_free(&s->memory);
@@ -448,7 +453,7 @@ static void leave_out_refused(struct suite *s) {
         if (t->lacks && !t->counts[OUTCOME_INVALID] && !t->counts[OUTCOME_CRASHED] && !is_last) {
             s->batch.totals.done -= t->done;
             s->batch.totals.refused -= t->counts[OUTCOME_REFUSED];
-            leave_out(t, t->lacks);
+            leave_out(s, t, t->lacks);
         } else {
             s->tests[kept++] = t;
         }

@@ -77,6 +77,7 @@ struct suite {
     /* The functions below set the remaining members. */
     struct arena memory;
     const char *loading_for; /* the target whose tests are being added, or NULL */
+    json_t *left_out;        /* the scenarios that need something that their target lacks, or NULL */
     struct test **tests;
     size_t count, capacity;
     struct test_progress *progress; /* of each test */

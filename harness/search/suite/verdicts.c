@@ -295,6 +295,7 @@ json_t *suite_json(const struct suite *s, bool with_runs) {
     for (size_t i = 0; i < s->count; i++) json_array_append_new(tests, test_json(s, s->tests[i], with_runs));
     json_t *root = json_pack("{s:s, s:o, s:f}", "verdict", verdict_name(suite_verdict(s)), "scenarios", tests,
                              "wall_seconds", batch_seconds(&s->batch));
+    if (s->left_out) json_object_set(root, "left_out", s->left_out);
     if (s->baseline)
         json_object_set_new(
             root, "baseline",

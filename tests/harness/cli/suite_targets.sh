@@ -18,7 +18,9 @@ echo '-- harrow: --target raft --mutant raft/forget-vote' >>suite/pinned.lua
 all='suite/a.lua raft valid, suite/members.lua raft valid, suite/pinned.lua raft valid, suite/a.lua epaxos valid'
 run test suite --targets raft,epaxos --seeds 1..2 --json --junit junit.xml
 expect_same "each target runs the scenarios that it can" "0 $all" "$status $(tests)"
-expect_says "the others are named" "$err" 'left out suite/members.lua on epaxos'
+expect_same "the others are named" 'suite/members.lua epaxos suite/pinned.lua epaxos' \
+    "$(jq -r '.left_out[] | .scenario, .target' out.txt | xargs)"
+expect_says "also in JUnit" "$(tr -d '\n' <junit.xml)" 'name="suite/members.lua on epaxos"[^<]*<skipped'
 expect_same "JUnit tells the targets apart" 4 "$(grep -Ec 'name="suite/a.lua on (raft|epaxos) seed [12]"' junit.xml)"
 
 for shard in 1 2; do run test suite --targets raft,epaxos --seeds 1..2 --shard $shard/2 --out shards; done
@@ -33,6 +35,8 @@ expect_same "--target takes a list, too, and --out keeps a report for each" '1 2
 run test suite/a.lua --target raft --seeds 1 --baseline baseline.json
 run test suite/a.lua --targets raft,epaxos --seeds 1 --baseline baseline.json --json
 expect_same "a baseline has an entry for each target" '{"compared":1,"recorded":1}' "$(jq -c .baseline out.txt)"
+run test suite/a.lua --targets raft:reads=lease,raft --seeds 1 --baseline baseline.json --json
+expect_same "and for each variant of one" '0 {"compared":1,"recorded":1}' "$status $(jq -c .baseline out.txt)"
 
 run test suite/a.lua --targets epaxos --seeds 1 --json
 expect_same "a list of one is like --target" '0 suite/a.lua null valid' "$status $(tests)"

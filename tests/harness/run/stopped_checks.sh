@@ -62,4 +62,12 @@ done
 expect_same_again "harrow check stops at the same point"
 run check last --deadline 0.2 --json
 expect_same "but not with --deadline" false "$(jq '[.checks[].stopped] | any' out.txt)"
+
+# One step of the search for the order of versions can follow thousands of edges. All of them count as work.
+echo 'return { nodes = 5, time = 20, client = { timeout = 1 }, cluster = { snapshot_entries = 20 },
+  workload = register { keys = 1, clients = 20, rate = 200 },
+  nemesis = every { min = 1, max = 2, duration = 2, fault = partition.isolate("leader") },
+  checks = { linearizable(), check("rw-register", { consistency = "sequential" }) } }' >r.lua
+run run r.lua --seed 1 --mutant store/sessions-not-in-snapshot --no-invariants --no-report --json
+expect_says "a check of transactions stops, too" "$(results rw-register)" '^invalid, [a-z]+ stopped$'
 finish
