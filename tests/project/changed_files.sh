@@ -18,7 +18,8 @@ tests/history/layouts.sh tests/history/layouts.sh
 tests/harness/kernel/servers/test_x.c tests/harness/kernel
 END
 expect_none "no file of the product selects all tests" "$(
-    tree_files | grep -v '^tests/' | awk -F / '!seen[$1 "/" (NF > 2 ? $2 : "")]++' | tests_of_files | grep -x tests || true
+    tree_files | grep -v '^tests/' | awk -F / '!seen[$1 "/" (NF > 2 ? $2 : "")]++' |
+        tests_of_files | grep -x tests || true
 )"
 
 command -v git >/dev/null || { skip "changed files: git is not installed"; finish; }

@@ -30,7 +30,7 @@ void list_scenario_check(const struct judge *j, const struct scenario_check *k, 
         add_scenario_check(j, k, c);
         return;
     }
-    checks_insert(c, c->count, check_result_new("pending", VERDICT_UNKNOWN, "not run yet"), scenario_check_traits(k));
+    checks_insert(c, c->count, check_result_new("", VERDICT_UNKNOWN, "not run yet"), scenario_check_traits(k));
     c->items[c->count - 1].source = k;
     c->items[c->count - 1].is_pending = true;
 }
@@ -109,8 +109,9 @@ static void say_why_stopped(struct check_result *r, const char *other) {
         result_caveat(r, "stopped looking for a smaller counterexample, because `%s` had found a violation", other);
         return;
     }
+    const char *name = r->name;
     struct check_result stopped =
-        check_result_new(r->name, VERDICT_UNKNOWN, "stopped early, because `%s` had found a violation", other);
+        check_result_new(name, VERDICT_UNKNOWN, "stopped early, because `%s` had found a violation", other);
     stopped.reason = "another check had found a violation";
     stopped.stopped = true;
     check_result_free(r);
