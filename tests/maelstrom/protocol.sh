@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Whole runs of a node program: which replies the clients accept, the services, topologies, and the counts of messages.
+# With the argument check-all, a hunt also tries all workloads in vain.
 # Tier: ci
+# Tier: nightly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 node=$tree/tests/maelstrom/servers/replies.py
@@ -40,8 +42,10 @@ expect_says "integers beyond 64 bits stay exact, as do odd strings" "$result" '^
 try 9 "$ids"
 expect_says "and equal ones are found" "$result" '^1 .*-1267650600228229401496703205377'
 
-run hunt --target "$node:mode=hub" --seeds 1..1
-expect_says "a hunt that finds no workload quotes the best try" "$status $err" '^254 .*best try was .*:first_id=0'
+if [ "${1:-}" = check-all ]; then
+    run hunt --target "$node:mode=hub" --seeds 1..1
+    expect_says "a hunt that finds no workload quotes the best try" "$status $err" '^254 .*best try was .*:first_id=0'
+fi
 cp "$node" unique-ids.py
 run hunt --target ./unique-ids.py:mode=index --seeds 1..1
 expect_says "a hunt names first_id=0 if a node crashes without it" "$status $err" \

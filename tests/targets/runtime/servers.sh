@@ -7,7 +7,7 @@
 # Tier: ci real-time etcd
 # Tier: ci real-time redis
 # Tier: nightly real-time nats zookeeper
-# Tier: nightly real-time replacement
+# Tier: nightly real-time etcd_workloads replacement
 # shellcheck disable=SC2317 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
@@ -147,10 +147,14 @@ check_etcd() {
     expect_output "etcd: a heartbeat that is cut is reported" 'not applied.*: heartbeat .*80 ms'
     run_local "$scenarios/calm.lua" --target etcd:heartbeat=100 --set nodes=1 --time 1 --set election_timeout=0.4
     expect_output "etcd: so is a timeout that its settings replace" 'not applied.*: election_timeout .*replace it'
+    check_steps etcd
+}
+
+check_etcd_workloads() {
+    can "etcd's workloads in real time" etcd || return 0
     echo 'return { nodes = 3, time = 5, min_ops = 100, workload = set {}, checks = { set(), linearizable() } }' >set.lua
     run_local set.lua --target etcd
     expect_valid "etcd: a set holds what was added to it"
-    check_steps etcd
     workload etcd queue
     workload etcd transactions
     run_local "$tree/tests/harness/worlds/hosts/cut-off-follower.lua" --target etcd:reads=serializable
@@ -217,6 +221,6 @@ check_bundled() { check_steps raft; }
 can "third-party systems in real time" 'local|network|libpcap' || finish
 echo "$conflicts" >conflicts.lua
 echo "$lost_leader" >lost-leader.lua
-[ $# -gt 0 ] || set -- settings bundled store corruption etcd replacement redis nats zookeeper
+[ $# -gt 0 ] || set -- settings bundled store corruption etcd etcd_workloads replacement redis nats zookeeper
 for part; do "check_$part"; done
 finish

@@ -56,7 +56,7 @@ struct simulated {
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */
     struct simulated_node node[NODES_MAX];
     struct world_counters counters;
-    bool target_kept;     /* the target file has been saved in the run's folder */
+    bool target_kept; /* the target file has been saved in the run's folder */
     struct third_party_io io;
     struct stacks *stacks;
     uint8_t calling_from; /* the endpoint of the calls that start now */

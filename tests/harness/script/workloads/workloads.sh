@@ -5,7 +5,7 @@
 #
 #     tests/harness/script/workloads/workloads.sh [check | check-all]
 # Tier: ci
-# Tier: nightly check-all
+# Tier: nightly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
@@ -24,7 +24,7 @@ done
 expect "there are scenarios of the workloads" [ ${#ordered[@]} -ge 15 ]
 
 short=(--time 20 --set min_ops=30 -j 1)
-targets=(raft multipaxos paxos)
+targets=(raft)
 [ "${1:-check}" = check ] || mapfile -t targets < <(protocols | grep -vx epaxos)
 length=("${short[@]}")
 [ "${1:-check}" = check ] || length=(-j 1) # a short run may end before each kind of operation has been answered

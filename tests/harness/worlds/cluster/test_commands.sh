@@ -94,7 +94,7 @@ check_suites() {
     target 'tests = { { command = { "./suite.sh" }, name = "read" } }'
     go "$quick $kill_once"
     expect_run "it must pass after the recovery" 1 'read exited with status 1.*s after all faults had ended'
-    run shrink last
+    run shrink last --runs 8 --no-report
     expect "the shrunk scenario keeps the workload" grep -rq 'workload = tests { pause = 0.05 }' store \
         --include='*min*.lua' --include='*shr*.lua'
 

@@ -82,17 +82,14 @@ os.truncate("leased", 0)]]'
     expect_says "so does a thread that sleeps in Linux" "$status ${out//$'\n'/}" \
         '^2 .*stood still: python3 on n1 .*thread [0-9]+ \(python3\) slept in truncate'
 
-    target counts 'compute_limit = 86400,' "${counts/sleep 1/echo counting}"
+    target counts 'compute_limit = 86400,' "${counts/sleep 1/touch \'$PWD/begun\'}"
     "$harrow" run short.lua --target ./counts.lua --out stopped --no-report >out.txt 2>&1 </dev/null &
     child=$! status=0
-    await has_begun || true
+    await test -e begun || not_ok "the node begins to compute"
     kill "$child"
     wait "$child" || status=$?
     expect_says "one SIGTERM ends a run whose node computes" "$status $(tr -d '\n' <out.txt)" '^2 .*interrupted'
 }
-
-# shellcheck disable=SC2317 # await calls it
-has_begun() { grep -qs counting stopped/*/n1/log; }
 
 echo 'return { nodes = 1, time = 2, settle = 1, min_ops = 1,
   workload = counter { clients = 1, rate = 10, mix = { read = 0, add = 1 } } }' >short.lua

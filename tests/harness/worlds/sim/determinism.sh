@@ -14,7 +14,7 @@ time_s=20
 variants=${*:-gcc-O0 clang-O2 sanitize}
 
 read -ra make <<<"${HARROW_MAKE:-make}"
-"${make[@]}" --no-print-directory -j"${HARROW_JOBS:-2}" VARIANTS="$variants" all variants \
+"${make[@]}" --no-print-directory -j"${HARROW_JOBS:-2}" VARIANTS="$variants" GOALS=program program variants \
     >"$temporary/make.log" 2>&1 || {
     not_ok "determinism: the variants build" "$(tail -n 20 "$temporary/make.log")"
     finish
@@ -25,7 +25,7 @@ fingerprint() { # program, scenario, seed, target if it is not the default
     local out=$temporary/run status=0
     rm -rf "$out"
     "$1" run "$PWD/scenarios/$2.lua" --world sim --target "${4:-raft}" --seed "$3" --time $time_s --json --out "$out" \
-        >"$temporary/json" 2>"$temporary/stderr" || status=$?
+        --no-report >"$temporary/json" 2>"$temporary/stderr" || status=$?
     if [ "$status" -gt 2 ]; then
         echo "status $status: $(tail -n 1 "$temporary/stderr")"
         return
