@@ -2,8 +2,8 @@
 # Runs cppcheck, shellcheck, luacheck, mypy and eslint, and checks that each finds a planted mistake.
 #
 #     tests/project/lint.sh            the files of the current work (see changes.bash)
-#     tests/project/lint.sh others     all other scripts, and the other C files that changed since the last release
-#     tests/project/lint.sh released   the remaining C files
+#     tests/project/lint.sh others     the other files that changed since the last release
+#     tests/project/lint.sh released   the remaining files
 #     tests/project/lint.sh all        the whole tree, which takes several minutes
 #     tests/project/lint.sh FILE...    these files
 #
@@ -62,10 +62,7 @@ lint() { # linter, its version, pattern of its files, name and text of a file wi
         expect_none "lint: $linter accepts the files (${#chosen[@]})" "$(findings "$linter" "${chosen[@]}")"
 }
 
-unreleased_files() {
-    tree_files | grep -v '\.c$'
-    changed_files "$(tail -n 1 packaging/releases | cut -d ' ' -f 1)" | grep '\.c$' || true
-}
+unreleased_files() { changed_files "$(tail -n 1 packaging/releases | cut -d ' ' -f 1)"; }
 
 case ${1:-} in
 "") mapfile -t files < <(current_files) ;;
