@@ -1,7 +1,7 @@
 /* The checks of collections: against the oracle on small random histories, and by hand. HARROW_TEST_LONG=1 tries a
  * million histories and more. */
 /* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci includes-lower */
+/* Tier: nightly includes-lower */
 #include "checkers/collections/collections.h"
 #include "checkers/coordination/coordination.h"
 

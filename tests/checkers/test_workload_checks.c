@@ -1,7 +1,7 @@
 /* The checks without a search: append and counter against the oracle, against valid histories and against one planted
  * violation of each kind. */
 /* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci includes-lower */
+/* Tier: nightly includes-lower */
 #include "checkers/collections/collections.h"
 #include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `harrow help` finds every key that --set takes, and the other words that users meet.
-# Tier: ci
+# Tier: nightly
 root=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../../..")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

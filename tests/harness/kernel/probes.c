@@ -112,6 +112,9 @@ struct trial {
     char *text, *findings;
 };
 
+/* With the sanitizers, each probe takes half a second to start. So only one in this many runs, except at night. */
+#define BRIEF_STEP 4u
+
 static char own_path[512];
 
 static struct trial trial_new(const struct probe *probe) {
@@ -323,6 +326,10 @@ int probes_main(int argc, char **argv, const struct probe *probes, size_t count)
     }
     for (size_t i = 0; i < count; i++) {
         if (!is_chosen(&probes[i])) continue;
+        if (getenv("HARROW_TEST_BRIEF") && i % BRIEF_STEP) {
+            printf("skip %s: it takes too long in a slow variant\n", probes[i].name);
+            continue;
+        }
         if (probes[i].unavailable && probes[i].unavailable()) {
             printf("skip %s: %s\n", probes[i].name, probes[i].unavailable());
             continue;

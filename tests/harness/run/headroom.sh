@@ -2,7 +2,7 @@
 # A long run needs little memory for each operation. If memory or disk space does not last, it says so early, and ends
 # with a verdict and a report. HARROW names the program.
 # Tier: check quick
-# Tier: ci rest
+# Tier: nightly rest
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

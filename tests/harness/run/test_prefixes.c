@@ -1,7 +1,7 @@
 /* Early checks blame no prefix of a history that is valid in the end. The reference is the verdict on the whole: of
  * small random histories, which are often valid only by chance, of generated ones, and of runs of shipped scenarios. */
 /* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci includes-lower */
+/* Tier: nightly includes-lower */
 #include "harness/run/judge/prefix.h"
 
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* Models in Lua. They agree with the built-in models on random histories, and with a brute-force oracle for a queue.
  * They name the first operation that cannot be linearized, and a faulty model gets a clear error. */
 /* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci includes-lower */
+/* Tier: nightly includes-lower */
 #include "checkers/work_clock.h"
 #include "harness/script/script.h"
 #include "tests/checkers/check_histories.h"
