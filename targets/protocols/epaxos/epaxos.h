@@ -115,6 +115,7 @@ static inline uint32_t epaxos_fast_quorum(uint8_t nodes) {
 struct epaxos_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool fast_despite_changes, small_fast_quorum, omits_union, orders_by_seq_alone, executes_early, forgets_noops;
     bool has_one_ballot, never_tries, ignores_leader, ignores_conflicts, trusts_own_preaccept, records_no_promise;
+    bool hides_original, calls_conflicts_committed;
 };
 
 extern const struct protocol epaxos_protocol;

@@ -122,7 +122,7 @@ static void conflict_with(const struct epaxos *e, const struct instance *i, cons
     }
     uint32_t allowed = epaxos_fast_quorum(e->c.nodes) + epaxos_majority(e) - e->c.nodes; /* n - f - e */
     reply->conflict = true;
-    reply->committed |= committed;
+    reply->committed |= committed || PLANTED_BUG(e, calls_conflicts_committed);
     reply->outvoted |= other->waiting > allowed;
     reply->leaders |= (uint16_t)(1u << other->id.replica);
 }

@@ -1,5 +1,5 @@
 /* The invariants of EPaxos. They read each replica's redo records as they are written, track which are durable, and
- * keep one verdict on each instance for all replicas.
+ * keep one verdict on each instance for all replicas. recovery_invariants.c checks the answers in a recovery.
  *
  * Execution orders are compared by predecessors: the last writer of a key when a command on it ran. Replicas that run
  * interfering commands in the same order have the same predecessors. After a snapshot, a replica's predecessor for a
@@ -8,6 +8,7 @@
 
 #include "targets/kv/kv.h"
 #include "targets/protocols/epaxos/epaxos.h"
+#include "targets/protocols/epaxos/recovery_invariants.h"
 #include "targets/protocols/invariants.h"
 #include "targets/protocols/quorum.h"
 
@@ -83,6 +84,7 @@ struct epaxos_observed {
     struct answer *answers;
     size_t answers_count, answers_capacity;
     struct given_up given_up[NODES_MAX][NODES_MAX]; /* by witness and leader: the last since the witness's start */
+    struct recoveries *recoveries;
 };
 
 static struct epaxos_observed *observed(const struct observer *o) {
@@ -95,7 +97,9 @@ static void drop_writes(struct writes *w) {
 }
 
 static void *create(void) {
-    return xcalloc(1, sizeof(struct epaxos_observed));
+    struct epaxos_observed *p = xcalloc(1, sizeof *p);
+    p->recoveries = recoveries_new();
+    return p;
 }
 
 static void destroy(void *state) {
@@ -110,6 +114,7 @@ static void destroy(void *state) {
     free(p->keys);
     free(p->user);
     free(p->answers);
+    recoveries_free(p->recoveries);
     free(p);
 }
 
@@ -121,6 +126,7 @@ static void reset(struct observer *o) {
     }
     map64_clear(&p->key_of);
     p->seen_count = p->keys_count = p->user_count = p->answers_count = p->last_sent = 0;
+    recoveries_reset(p->recoveries);
 }
 
 static const struct verdict *known_of(const struct epaxos_observed *p, struct epaxos_id id) {
@@ -213,8 +219,7 @@ static void use_keys(struct observer *o, struct epaxos_id id, struct verdict *v,
     }
 }
 
-static void on_commit(struct observer *o, uint8_t node, const struct epaxos_record *r) {
-    uint64_t value = value_of(r, (uint8_t)o->nodes);
+static void on_commit(struct observer *o, uint8_t node, const struct epaxos_record *r, uint64_t value) {
     struct verdict *v = verdict_on(observed(o), r->id);
     if (v->value == value) return;
     if (v->value) {
@@ -280,9 +285,10 @@ static void durable(struct observer *o, uint8_t node, uint64_t written) {
         hold(observed(o), node, w);
         if (!w->fast) continue;
         check_fast_quorum(o, node, w->id, w->value);
-        on_commit(o, node, w->fast);
+        on_commit(o, node, w->fast, w->value);
         free(w->fast);
     }
+    recoveries_observe_durable(observed(o)->recoveries, o, node, written);
 }
 
 static void crash(struct observer *o, uint8_t node) {
@@ -304,6 +310,7 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
     struct epaxos_record r;
     bool fresh;
     forget_execution(o, node, d->snapshot_index == 0);
+    recoveries_observe_boot(p->recoveries, o, node, d);
     for (uint32_t q = 0; q < o->nodes; q++) p->given_up[node][q].number = 0;
     for (size_t i = 0; i < d->entries_count; i++) {
         if (!epaxos_record_decode(d->entries[i].payload, (uint8_t)o->nodes, &r)) {
@@ -319,7 +326,8 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
             invariant_broken(o, "recovery", "n%u forgot what was durable of instance %u.%u", node + 1u,
                              r.id.replica + 1u, r.id.number);
         hold(p, node, &w);
-        if (r.status >= EPAXOS_COMMITTED) on_commit(o, node, &r);
+        recoveries_observe_record(p->recoveries, o, node, &r);
+        if (r.status >= EPAXOS_COMMITTED) on_commit(o, node, &r, w.value);
     }
     map64_free(&found);
 }
@@ -479,6 +487,7 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
         invariant_broken(o, "accepted as promised", "n%u accepted instance %u.%u in a ballot that it had not promised",
                          node + 1u, r.id.replica + 1u, r.id.number);
     check_record(o, node, &r);
+    recoveries_observe_record(observed(o)->recoveries, o, node, &r);
 
     /* A fast commit counts when it is on its leader's disk. Any other commit counts at once. */
     bool committed = r.status >= EPAXOS_COMMITTED, fast = committed && r.fast && r.id.replica == node;
@@ -487,7 +496,7 @@ static void on_append(struct observer *o, uint8_t node, const struct effect *e) 
     w->items[w->count++] = record_write(o, &r, e->written, fast ? copy_of(&r) : NULL);
     if (!committed || fast) return;
     check_slow_quorum(o, node, &w->items[w->count - 1]);
-    on_commit(o, node, &r);
+    on_commit(o, node, &r, w->items[w->count - 1].value);
 }
 
 static void check_stored(struct observer *o, uint8_t node, struct epaxos_id id, struct stored promise) {
@@ -537,6 +546,7 @@ static void check_message(struct observer *o, uint8_t node, struct bytes message
     if (!epaxos_message_decode(message, (uint8_t)o->nodes, &m)) return;
     if (m.kind <= EPAXOS_TRY_PREACCEPT_REPLY) check_stored(o, node, m.id, promise_of(o, &m));
     if (m.kind == EPAXOS_PREPARE_REPLY && !m.refused) check_reported_vote(o, node, &m);
+    if (m.kind >= EPAXOS_PREPARE_REPLY) recoveries_check_message(p->recoveries, o, node, &m);
     if (m.kind == EPAXOS_STATE) check_frontier(o, node, m.vector);
     if (m.kind == EPAXOS_COMMIT && !known_of(p, m.id)->value)
         invariant_broken(o, "durable before announced",
@@ -562,11 +572,26 @@ static void effect(struct observer *o, uint8_t node, const struct effect *e) {
     case EFFECT_APPEND: on_append(o, node, e); break;
     case EFFECT_APPLY: on_apply(o, node, e); break;
     case EFFECT_SEND: on_send(o, node, e->bytes); break;
+    case EFFECT_SNAPSHOT_TAKE: recoveries_observe_snapshot(observed(o)->recoveries, o, node, e); break;
     case EFFECT_SNAPSHOT_RECEIVE:
+        recoveries_observe_snapshot(observed(o)->recoveries, o, node, e);
         if (e->last) forget_execution(o, node, false);
         break;
     default: break;
     }
 }
 
-const struct invariants epaxos_invariants = {create, destroy, reset, boot, crash, effect, durable, NULL, NULL};
+static void received(struct observer *o, uint8_t node) {
+    if (o->input.data[0] == EPAXOS_TRY_PREACCEPT) recoveries_observe_input(observed(o)->recoveries, o, node);
+}
+
+const struct invariants epaxos_invariants = {
+    .create = create,
+    .destroy = destroy,
+    .reset = reset,
+    .boot = boot,
+    .crash = crash,
+    .effect = effect,
+    .durable = durable,
+    .received = received,
+};

@@ -221,7 +221,7 @@ void recovery_on_prepare(struct epaxos *e, uint8_t from, const struct epaxos_mes
     reply.accepted = voted_ballot(e, i);
     reply.status = i->status;
     reply.entry_kind = i->entry_kind;
-    reply.original = i->original;
+    reply.original = i->original && !(PLANTED_BUG(e, hides_original) && i->promised > 0);
     reply.at = i->at;
     reply.data = epaxos_command(e, i);
     if (m->ballot > i->promised) {

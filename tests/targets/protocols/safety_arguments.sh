@@ -20,7 +20,7 @@ check_section() { # heading, files in targets/protocols...
 
 check_section Raft {raft/,log_}invariants.c
 check_section "Basic Paxos and Multi-Paxos" slots_invariants.c
-check_section EPaxos epaxos/invariants.c
+check_section EPaxos epaxos/{,recovery_}invariants.c
 check_section "Viewstamped Replication" {vr/,log_}invariants.c
 check_section Zab {zab/,log_}invariants.c
 check_section "Chain replication" {chain/,log_,read_}invariants.c

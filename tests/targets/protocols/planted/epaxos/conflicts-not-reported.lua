@@ -1,4 +1,4 @@
--- epaxos/conflicts-not-reported fails invariants: interfering commands wait.
+-- epaxos/conflicts-not-reported fails invariants: conflicts are reported.
 -- harrow: --target epaxos --seed 7780
 return {
   nodes = 5, clients = 2, time = 2.1, settle = 36, min_ops = 1, stable = true,
