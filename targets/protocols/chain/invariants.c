@@ -143,6 +143,7 @@ static void on_order(struct observer *o, uint8_t node, const struct chain_messag
     if (m->entries && e->head == node + 1 && observed(o)->campaign[node].epoch == m->epoch) check_first_update(o, node);
 }
 
+/* A pre-vote and a refusing ACK may name entries that are not durable, because no vote or commit counts them. */
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct chain_message m;
     if (!chain_message_decode(e->bytes, &m) || m.pre_vote) return;
@@ -153,6 +154,7 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
                                       .index_term = m.log_epoch};
         logs_check_promise(o, node, "durable before voting", request);
         logs_check_end(o, node, m.epoch, (struct log_end){m.log_epoch, m.index});
+        logs_check_durable_end(o, node, (struct disk_state){m.epoch, .end = {m.log_epoch, m.index}});
     } else if (m.kind == CHAIN_VOTE_REPLY) {
         struct log_promise vote = {m.epoch, .votes = m.success, .vote = e->to};
         logs_check_promise(o, node, "durable before voting", vote);

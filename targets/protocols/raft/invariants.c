@@ -221,7 +221,8 @@ static void on_vote(struct observer *o, uint8_t node, uint64_t term, uint8_t can
     note_vote(o, node, term, candidate);
 }
 
-/* A message must be covered by the sender's disk: "persist before you answer". A pre-vote promises nothing. */
+/* A message must be covered by the sender's disk: "persist before you answer". A pre-vote promises nothing, so
+ * it may name entries that are not durable. So may a refused append: its index only tells the leader where to retry. */
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct raft_message m;
     if (!raft_message_decode(e->bytes, &m)) return;
@@ -232,6 +233,7 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
         logs_check_end(o, node, m.term, (struct log_end){m.log_term, m.index});
         logs_check_promise(o, node, "durable before voting",
                            (struct log_promise){m.term, .index = m.index, .index_term = m.log_term});
+        logs_check_durable_end(o, node, (struct disk_state){m.term, .end = {m.log_term, m.index}});
     } else if (m.kind == RAFT_VOTE_REPLY) {
         if (m.success) on_vote(o, node, m.term, e->to);
         logs_check_promise(o, node, "durable before voting", (struct log_promise){.term = m.term});

@@ -72,6 +72,40 @@ static void on_role(struct observer *o, uint8_t node, const struct effect *e) {
     logs_check_leader(o, node, e->term);
 }
 
+/* The receiver drops answers by this vector, and takes its own number in it as the nonce of its recovery. */
+static void check_vector(struct observer *o, uint8_t node, const struct vr_message *question,
+                         const struct vr_message *answer) {
+    struct crash_vector known = observed(o)->node[node].known;
+    crash_vector_merge(&known, &question->vector);
+    for (uint32_t i = 0; i < o->nodes; i++)
+        if (answer->vector.starts[i] != known.starts[i])
+            invariant_broken(o, "answers match the state", "n%u reported start %u of n%u, but knows of start %u",
+                             node + 1u, answer->vector.starts[i], i + 1u, known.starts[i]);
+}
+
+/* With disk=none, nothing is durable, so DO_VIEW_CHANGE and RECOVERY_RESPONSE are compared with the memory. They leave
+ * in the step of their question. Only an answer right after a start may wait, for the number of that start. The state
+ * may have changed by then, so such an answer is not compared. */
+static void check_diskless_answer(struct observer *o, uint8_t node, const struct vr_message *m) {
+    struct vr_message question;
+    if (!o->input.size || !vr_message_decode(o->input, &question)) return;
+    uint64_t view = logs_of(o)->node[node].meta.term;
+    struct log_end end = logs_end(o, node);
+    if (m->view != view || m->stamp.view != end.term || m->stamp.op != end.index)
+        invariant_broken(o, "answers match the state",
+                         "n%u reported view %llu and a log that ends at op %llu of view %llu, but it is in view %llu "
+                         "and its log ends at op %llu of view %llu",
+                         node + 1u, U(m->view), U(m->stamp.op), U(m->stamp.view), U(view), U(end.index), U(end.term));
+
+    bool is_primary = node == vr_primary_of(view, o->nodes);
+    if (m->kind == VR_RECOVERY_RESPONSE && is_primary && observed(o)->node[node].led_view != view)
+        invariant_broken(o, "answers match the state",
+                         "n%u offered its log for a recovery as the primary of view %llu, which it has not started",
+                         node + 1u, U(view));
+    check_vector(o, node, &question, m);
+}
+
+/* GET_STATE and NEW_STATE may name entries that are not durable. They only steer a transfer, which no quorum counts. */
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct vr_message m;
     if (observed(o)->node[node].recovering && e->message_kind != VR_RECOVERY && e->message_kind != VR_GET_STATE)
@@ -79,11 +113,16 @@ static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
                          e->to + 1u);
     if (e->message_kind == VR_DO_VIEW_CHANGE && vr_message_decode(e->bytes, &m))
         logs_check_end(o, node, m.view, (struct log_end){m.stamp.view, m.stamp.op});
+    bool reports = e->message_kind == VR_DO_VIEW_CHANGE || e->message_kind == VR_RECOVERY_RESPONSE;
+    if (observed(o)->diskless && reports && vr_message_decode(e->bytes, &m)) check_diskless_answer(o, node, &m);
     if (observed(o)->diskless || !vr_message_decode(e->bytes, &m)) return;
+
     struct log_promise promise = {.term = m.view};
     if (m.kind == VR_DO_VIEW_CHANGE)
         promise = (struct log_promise){.term = m.view, .index = m.stamp.op, .index_term = m.stamp.view};
     logs_check_promise(o, node, "durable before told", promise);
+    if (m.kind == VR_DO_VIEW_CHANGE)
+        logs_check_durable_end(o, node, (struct disk_state){m.view, .end = {m.stamp.view, m.stamp.op}});
     if (m.kind == VR_PREPARE_OK) logs_check_acknowledgement(o, node, m.view, m.op);
 }
 

@@ -13,7 +13,7 @@ void vr_recovery_ask(struct vr *v, struct effects *fx) {
 
 void vr_recovery_on_request(struct vr *v, uint8_t from, struct effects *fx) {
     sometimes(fx, v->role == ROLE_CANDIDATE && v->reports[from].view, "a replica restarted after it had reported");
-    if (v->status != VR_NORMAL) return;
+    if (v->status != VR_NORMAL && !PLANTED_BUG(v, answers_during_view_change)) return;
     sometimes(fx, true, "a replica answered a recovering one");
     vr_send(v, 1u << from, &(struct vr_message){.kind = VR_RECOVERY_RESPONSE, .stamp = vr_last(v)}, 0, fx);
 }

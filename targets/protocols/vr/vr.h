@@ -69,7 +69,7 @@ static inline void crash_vector_merge(struct crash_vector *into, const struct cr
 
 struct vr_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool truncates_for_state_transfer, prefers_longest_log, small_quorum, ignores_restarts,
-        changes_view_while_recovering;
+        changes_view_while_recovering, answers_during_view_change;
 };
 
 extern const struct protocol vr_protocol;

@@ -58,10 +58,11 @@ void zab_discovery_follow(struct zab *z, uint8_t leader, struct effects *fx) {
 void zab_discovery_report(struct zab *z, struct effects *fx) {
     struct zab_message ack = {
         .kind = ZAB_ACKEPOCH, .promised = z->epochs.promised_to == z->leader, .history = zab_own_history(z)};
+    bool hurries = PLANTED_BUG(z, reports_before_truncation) && z->phase > PHASE_DISCOVERY;
     if (z->phase == PHASE_CONNECTING)
         zab_send(z, z->leader, &(struct zab_message){.kind = ZAB_FOLLOWERINFO}, 0, fx);
     else if (!z->log.installing)
-        zab_send(z, z->leader, &ack, fx->written, fx);
+        zab_send(z, z->leader, &ack, hurries ? log_barrier(&z->log, z->log.last) : fx->written, fx);
 }
 
 /* Two prospective leaders may propose the same epoch. A follower promises it to the first, and may still join the

@@ -89,6 +89,7 @@ static void on_report(struct observer *o, uint8_t node, uint8_t leader, const st
     if (h.current_epoch < current && current < m->epoch)
         invariant_broken(o, "the log ends as reported", "n%u said that its current epoch is %llu, but it is %llu",
                          node + 1u, U(h.current_epoch), U(current));
+    logs_check_durable_end(o, node, (struct disk_state){m->epoch, h.current_epoch, h.end});
 
     if (!m->promised) return;
     struct seen_epoch *seen = seen_epoch(o, m->epoch);
@@ -96,6 +97,8 @@ static void on_report(struct observer *o, uint8_t node, uint8_t leader, const st
     seen->reported[node] = h;
 }
 
+/* A NOTIFICATION and an ACK with `gap` may name entries that are not durable. The first only suggests a leader, which
+ * then asks for ACKEPOCH. The second only tells the leader where to send from. */
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct zab_message m;
     if (!zab_message_decode(e->bytes, &m) || m.gap) return;

@@ -60,6 +60,7 @@ struct zab_epochs zab_epochs_decode(struct bytes meta);
 
 struct zab_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool epoch_before_history, forgets_synchronized_entries, syncs_without_quorum, ignores_seen_index;
+    bool reports_before_truncation;
 };
 
 extern const struct protocol zab_protocol;
