@@ -110,7 +110,8 @@ struct paxos_node {
 };
 struct vote { /* for a value, at one ballot of one slot */
     uint64_t hash;
-    uint32_t disks;         /* mask of members; UINT32_MAX once they are a quorum */
+    uint16_t disks;         /* mask of members; UINT16_MAX once they are a quorum */
+    uint16_t acceptors;     /* mask of all nodes whose disks have had it */
     uint32_t configuration; /* its number, if the value is one */
 };
 struct chosen {
@@ -201,9 +202,13 @@ static uint64_t value_hash(uint8_t kind, struct bytes value) {
     return hash_bytes(value, kind) | 1;
 }
 
+static uint64_t vote_key(uint64_t slot, uint64_t ballot) {
+    return hash_mix(hash_u64(slot), ballot);
+}
+
 static struct vote *vote_for(struct slots_observed *x, uint64_t slot, uint64_t ballot, uint64_t hash) {
     bool fresh;
-    uint64_t *at = map64_put(&x->vote_of, hash_mix(hash_u64(slot), ballot), &fresh);
+    uint64_t *at = map64_put(&x->vote_of, vote_key(slot, ballot), &fresh);
     if (fresh) {
         ARRAY_ROOM(x->votes, x->votes_count, x->votes_capacity);
         x->votes[x->votes_count++] = (struct vote){.hash = hash};
@@ -331,12 +336,13 @@ static void disk_accepts(struct observer *o, uint8_t node, const struct disk_wri
     }
     if (w->type == RECORD_CHOSEN) return;
     struct vote *v = vote_for(observed(o), w->slot, w->ballot, w->hash);
+    v->acceptors |= (uint16_t)(1u << node);
     if (v->disks >> node & 1) return;
     const struct configuration *c = configuration_of(&observed(o)->configurations, w->slot);
     if (w->ballot < c->ballot || !members_include(&c->members, node, o->incarnation[node])) return;
-    v->disks |= 1u << node;
+    v->disks |= (uint16_t)(1u << node);
     if (!members_is_quorum(&c->members, v->disks)) return;
-    v->disks = UINT32_MAX;
+    v->disks = UINT16_MAX;
     on_chosen(o, w->slot, w->ballot, v);
 }
 
@@ -414,12 +420,22 @@ void slots_check_prefix(struct observer *o, uint8_t node, uint64_t last, uint64_
     while (n->prefix < last) slots_check_answer(o, node, ++n->prefix, ballot, true);
 }
 
+/* Whether the node's disk has ever had exactly this record, even if a later value or a snapshot has replaced it. */
+static bool has_accepted(const struct slots_observed *x, uint8_t node, const struct slot_record *r) {
+    const uint64_t *at = map64_get(&x->vote_of, vote_key(r->slot, r->ballot));
+    return at && x->votes[*at - 1].acceptors >> node & 1 && x->votes[*at - 1].hash == value_hash(r->kind, r->value);
+}
+
 void slots_check_report(struct observer *o, uint8_t node, const struct slot_record *r) {
     slots_check_answer(o, node, r->slot, r->ballot, true);
     const struct slot_seen *s = slot_of(&observed(o)->node[node], r->slot);
     if (s->disk_accepted == r->ballot && s->disk_hash != value_hash(r->kind, r->value))
         invariant_broken(o, "durable before accepted",
                          "n%u reported a value for slot %llu at ballot %llu, but its disk has another one", node + 1u,
+                         U(r->slot), U(r->ballot));
+    if (r->ballot != BALLOT_CHOSEN && !has_accepted(observed(o), node, r))
+        invariant_broken(o, "promises report only votes",
+                         "n%u reported a value for slot %llu at ballot %llu, which it has never accepted", node + 1u,
                          U(r->slot), U(r->ballot));
 }
 

@@ -17,7 +17,8 @@ static void on_page(struct observer *o, uint8_t node, const struct multipaxos_me
     slots_check_omissions(o, node, m->ballot, next, m->index ? m->index - 1 : UINT64_MAX, 0);
 }
 
-/* A canvass promises nothing, and a refusal may name the receiver's ballot. */
+/* A canvass promises nothing, and a refusal may name the receiver's ballot. `held` may include slots that are not
+ * durable, because it only tells the leader what to send again. */
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct multipaxos_message m;
     if (!multipaxos_decode(e->bytes, &m) || m.canvass || (m.kind == MULTIPAXOS_PROMISE && !m.success)) return;

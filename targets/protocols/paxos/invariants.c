@@ -2,7 +2,8 @@
 #include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/slots_invariants.h"
 
-/* A refusal promises nothing. */
+/* A refusal promises nothing. The answer to a read must cover the disk. It may go beyond it, which only delays the
+ * read. */
 static void on_send(struct observer *o, uint8_t node, const struct effect *e) {
     struct paxos_message m;
     if (e->message_kind == PAXOS_READ_REPLY && paxos_decode(e->bytes, &m)) slots_check_end(o, node, m.slot);

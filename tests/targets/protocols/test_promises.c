@@ -367,6 +367,69 @@ static void a_vote_request_needs_the_reported_log(void **state) {
                CHAIN(CHAIN_VOTE_REQUEST, .epoch = 2, .order = pair, .index = 3, .log_epoch = 1));
 }
 
+/* n1 reports, in term 2, that its log ends at this index of term 1. */
+static void report_end(uint64_t last) {
+    if (o.protocol == &raft_protocol) send_wire(RAFT(RAFT_VOTE_REQUEST, .term = 2, .index = last, .log_term = 1));
+    if (o.protocol == &chain_protocol)
+        send_wire(CHAIN(CHAIN_VOTE_REQUEST, .epoch = 2, .order = pair, .index = last, .log_epoch = 1));
+    if (o.protocol == &vr_protocol) send_wire(VR(VR_DO_VIEW_CHANGE, .view = 2, .stamp = {1, last}));
+    if (o.protocol == &zab_protocol) send_wire(ZAB(ZAB_ACKEPOCH, .epoch = 2, .history.last = {1, last}));
+}
+
+static const struct protocol *const with_logs[] = {&raft_protocol, &chain_protocol, &vr_protocol, &zab_protocol};
+
+static void a_report_waits_until_a_truncation_is_durable(void **state) {
+    for (size_t i = 0; i < sizeof with_logs / sizeof *with_logs; i++) {
+        begin_election(with_logs[i], N1);
+        show(N1, (struct effect){EFFECT_TRUNCATE, .index = 2});
+        BREAKS("the disk ends as reported", report_end(1));
+        sync_disk(N1);
+        BREAKS("", report_end(1));
+    }
+}
+
+static void the_sync_that_releases_a_report_may_cover_later_entries(void **state) {
+    for (size_t i = 0; i < sizeof with_logs / sizeof *with_logs; i++) {
+        begin_election(with_logs[i], N1);
+        show(N1, (struct effect){EFFECT_TRUNCATE, .index = 2});
+        append(N1, 2, 1);
+        append(N1, 3, 1);
+        sync_disk(N1);
+        BREAKS("", report_end(1));
+        BREAKS("the disk ends as reported", report_end(4));
+
+        append(N1, 4, 1); /* that sync has released all its messages by now */
+        BREAKS("the disk ends as reported", report_end(1));
+    }
+}
+
+/* With disk=none, n1 is in this view with one entry. It answers n2, which has started for the second time. */
+static void answer_recovery(uint64_t view, struct vr_message answer) {
+    uint8_t question[64];
+    struct vr_message recovery = {VR_RECOVERY, .vector = {NODES, {0, 2}}};
+    begin(&vr_protocol);
+    show(N1, (struct effect){EFFECT_META, .bytes = bytes_of(&(struct vr_meta){.starts = 1}, sizeof(struct vr_meta))});
+    show(N1, (struct effect){EFFECT_ROLE, .role = ROLE_FOLLOWER, .term = view});
+    append(N1, 1, 1);
+    o.input = bytes_of(question, vr_message_encode(&recovery, question, sizeof question));
+    send_wire(vr_message_encode(&answer, wire, sizeof wire));
+    o.input = (struct bytes){0};
+}
+
+static void a_replica_without_a_disk_answers_from_its_memory(void **state) {
+    const char *invariant = "answers match the state";
+    const struct vr_message right = {VR_RECOVERY_RESPONSE, .view = 3, .vector = {NODES, {1, 2}}, .stamp = {1, 1}};
+    struct vr_message short_log = right, old_vector = right, own_view = right;
+    short_log.stamp = (struct viewstamp){0};
+    old_vector.vector.starts[N2] = 1;
+    own_view.view = 4;
+    BREAKS("", answer_recovery(3, right));
+    BREAKS(invariant, answer_recovery(2, right));
+    BREAKS(invariant, answer_recovery(3, short_log));
+    BREAKS(invariant, answer_recovery(3, old_vector));
+    BREAKS(invariant, answer_recovery(4, own_view));
+}
+
 static void a_voter_refuses_an_earlier_log(void **state) {
     for (uint64_t last = 1; last <= 2; last++) {
         const char *expected = last == 2 ? "" : "election restriction";
@@ -480,6 +543,14 @@ static void an_acceptor_hides_no_value(void **state) {
     BREAKS(invariant, send_wire(EPAXOS(EPAXOS_PREPARE_REPLY, .id = first, .ballot = 17)));
 }
 
+static void an_acceptor_invents_no_vote(void **state) {
+    begin_second_ballot(&paxos_protocol);
+    write_record(N3, slot_record(RECORD_ACCEPTED, 1, 16, 1));
+    sync_disk(N3); /* the value is chosen now */
+    BREAKS("promises report only votes", send_wire(PAXOS(PAXOS_PROMISE, .success = true, .slot = 1, .ballot = 33,
+                                                         .accepted = 18, .data = text("\2"))));
+}
+
 static void a_proposal_follows_from_the_promises_of_a_quorum(void **state) {
     begin_second_ballot(&paxos_protocol);
     BREAKS("prepare quorum", write_record(N2, slot_record(RECORD_ACCEPTED, 1, 33, 1)));
@@ -523,12 +594,16 @@ int main(void) {
         cmocka_unit_test(a_slow_commit_needs_a_majority_and_a_report_needs_the_commit),
         cmocka_unit_test(a_report_names_the_last_entry),
         cmocka_unit_test(a_vote_request_needs_the_reported_log),
+        cmocka_unit_test(a_report_waits_until_a_truncation_is_durable),
+        cmocka_unit_test(the_sync_that_releases_a_report_may_cover_later_entries),
+        cmocka_unit_test(a_replica_without_a_disk_answers_from_its_memory),
         cmocka_unit_test(a_voter_refuses_an_earlier_log),
         cmocka_unit_test(a_message_of_an_earlier_term_changes_no_log),
         cmocka_unit_test(a_new_leader_takes_the_latest_log_of_its_quorum),
         cmocka_unit_test(a_recovered_replica_has_what_was_committed),
         cmocka_unit_test(a_vote_for_a_chain_reports_the_rest_of_a_lease),
         cmocka_unit_test(an_acceptor_hides_no_value),
+        cmocka_unit_test(an_acceptor_invents_no_vote),
         cmocka_unit_test(a_proposal_follows_from_the_promises_of_a_quorum),
         cmocka_unit_test(an_epaxos_recovery_keeps_the_rules_of_paxos),
     };
