@@ -41,6 +41,7 @@ static struct gen_context make_gen_context(const struct runner *r) {
         .free_clients = r->loop.clients_free,
         .history = r->history,
         .layout = r->loop.layout,
+        .surges = r->loop.final_phase ? NULL : &r->scenario->surges,
     };
 }
 

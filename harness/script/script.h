@@ -138,6 +138,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     size_t expectations_count;
     const char *options_json;                 /* the values of all parameters, for the report */
     struct generator *workload, *final_reads; /* final_reads may be NULL */
+    struct surges surges;                     /* of the workload's rate */
     uint32_t nemeses;                         /* number of nemeses at the start of the run */
     const char *workload_source; /* the Lua call that creates the workload, if it is from the library; else NULL */
     const struct workload_config *workload_config; /* NULL unless the workload runs in C */

@@ -73,7 +73,8 @@ void collect_service(const struct runner *r, struct facts *f) {
                                         .messages = r->seen.final.messages,
                                         .clients = r->loop.clients,
                                         .pinned = w->clients_pinned || w->clients_stay_on_side,
-                                        .regions = w->regions};
+                                        .regions = w->regions,
+                                        .surges = r->scenario->surges};
     EACH_PLACE(node, first_nodes(services_size(&r->target->services))) {
         const struct target *own = target_of_node(r->target, node);
         f->service.with_several_leaders |= (uint32_t)own->several_leaders << node;

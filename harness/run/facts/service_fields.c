@@ -44,6 +44,17 @@ static const struct field regions_fields[] = {
     {FIELD_MATRIX(regions, one_way_ns, AS_INTEGER)},
     {0},
 };
+static const struct field surge_fields[] = {
+    {FIELD(surge, from_ns, AS_INTEGER)},
+    {FIELD(surge, to_ns, AS_INTEGER)},
+    {FIELD(surge, factor, AS_REAL)},
+    {0},
+};
+static const struct field surges_fields[] = {
+    {FIELD_ARRAY(surges, items, AS_OBJECT), surge_fields},
+    {FIELD(surges, count, AS_INTEGER), .below = SURGES_MAX + 1},
+    {0},
+};
 const struct field service_facts_fields[] = {
     {FIELD_LIST(service_facts, requests, requests_count, AS_OBJECT), request_fields, .packed = true},
     {FIELD_LIST(service_facts, tries, tries_count, AS_OBJECT), try_fields, .packed = true},
@@ -60,5 +71,6 @@ const struct field service_facts_fields[] = {
     {FIELD(service_facts, clients, AS_INTEGER)},
     {FIELD(service_facts, pinned, AS_FLAG)},
     {FIELD(service_facts, regions, AS_OBJECT), regions_fields},
+    {FIELD(service_facts, surges, AS_OBJECT), surges_fields},
     {0},
 };

@@ -1,6 +1,7 @@
 /* Facts: what the clients asked for and got, and what the nodes said about themselves. */
 #pragma once
 
+#include "harness/script/workloads/surges.h"
 #include "harness/worlds/world.h"
 
 /* A request is an operation, or one transaction of a recipe. Extra reads and probes are not requests. */
@@ -52,4 +53,5 @@ struct service_facts {
     uint32_t clients;
     bool pinned; /* each client stays with its node, or on its side */
     struct regions regions;
+    struct surges surges;
 };

@@ -16,10 +16,19 @@ static void list_by_reason(const struct unapplied_setting *all, size_t count, st
     }
 }
 
+/* The loader refuses a surge of a built-in closed loop. Only a run shows whether a generator has a rate. */
+static struct check_result report_idle_surge(void) {
+    struct check_result out = check_result_new(
+        "settings", VERDICT_UNKNOWN, "not applied: surge (the workload has no rate; put its generator into gen.rate)");
+    out.reason = "a setting was not applied";
+    return out;
+}
+
 struct check_result settings_check(const struct facts *f) {
     const struct settings_facts *s = &f->setup.settings;
     const struct target_facts *t = &f->setup.target;
     if (s->error) return check_result_new("settings", VERDICT_UNKNOWN, "%s", s->error);
+    if (f->service.surges.count && f->history->loops == LOOP_CLOSED) return report_idle_surge();
     if (s->unapplied_count == 0) return NOTHING_TO_REPORT;
     bool asked = false, of_target = false;
     for (size_t i = 0; i < s->unapplied_count; i++) {

@@ -16,8 +16,9 @@ extern const luaL_Reg drawn_faults_core[], generated_core[];
 void generate_part(lua_State *L, const char *part, int arguments);
 void drawn_faults_apply(lua_State *L, int table); /* replaces anything {} in the returned table */
 void workload_read(struct fields *scenario);
-int tests_workload_new(lua_State *L);           /* implements tests { ... } */
-bool tests_workload_push_default(lua_State *L); /* unless the target has no tests */
+void surges_read(struct fields *scenario, bool is_closed_loop); /* once the workload's rate is known */
+int tests_workload_new(lua_State *L);                           /* implements tests { ... } */
+bool tests_workload_push_default(lua_State *L);                 /* unless the target has no tests */
 /* Returns false if the value on top is another workload. `clients` is 0 unless the scenario or --set gives a number. */
 bool tests_workload_read(struct fields *scenario, uint32_t clients);
 void target_settings_read(struct fields *scenario);

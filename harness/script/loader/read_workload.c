@@ -6,7 +6,6 @@
 
 #include "targets/target.h"
 
-#define RATE_MAX 1e6
 #define START_MAX_S 1e6
 #define CLIENTS_MAX 4096
 
@@ -233,14 +232,15 @@ static double override_option(lua_State *L, const char *name, double low, double
 }
 
 /* Passes the value on top to the library's `prepare`, which validates it and returns generator, number of clients,
- * final generator, recipes, names of default checks, and source text. */
-static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_given) {
+ * final generator, recipes, names of default checks, and source text. Returns whether the workload certainly has no
+ * rate. Only a run shows that of a scenario's own generator. */
+static bool read_lua_workload(struct fields *f, uint32_t clients, bool clients_given) {
     lua_State *L = f->L;
     struct script *s = script_of(L);
     int value = lua_gettop(L);
     s->workload.rate = override_option(L, "rate", 0, RATE_MAX, false);
     s->workload.keys = override_option(L, "keys", 1, WORKLOAD_KEYS_MAX, true);
-    override_option(L, "clients", 1, CLIENTS_MAX, true);
+    bool has_options = override_option(L, "clients", 1, CLIENTS_MAX, true) >= 0;
 
     modules_push_field(L, "harness/script/generators/generator_run.lua", "prepare");
     lua_pushvalue(L, value);
@@ -269,6 +269,7 @@ static void read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_pushvalue(L, generator + 3);
     generators_wrap(L, &s->workload.main, STREAM_GENERATOR);
     lua_settop(L, value);
+    return has_options && s->workload.rate <= 0;
 }
 
 _Noreturn static void fail_without_workload(const struct fields *f) {
@@ -308,20 +309,24 @@ void workload_read(struct fields *f) {
     if (!fields_any(f, "workload") && !tests_workload_push_default(f->L)) fail_without_workload(f);
     if (tests_workload_read(f, clients_given ? clients : 0)) {
         lua_pop(f->L, 1);
+        surges_read(f, true);
         return;
     }
 
+    bool is_closed_loop;
     const struct workload_config *w = luaL_testudata(f->L, -1, WORKLOAD_TYPE);
     if (w) {
         read_c_workload(f, w, clients, clients_given);
+        is_closed_loop = script_of(f->L)->workload.rate == 0;
     } else if (is_global_function(f->L)) {
         fields_fail(f, "workload",
                     "workload is a function that creates a workload; call it, as in register { rate = 100 }");
     } else if (lua_istable(f->L, -1) || lua_isfunction(f->L, -1)) {
-        read_lua_workload(f, clients, clients_given);
+        is_closed_loop = read_lua_workload(f, clients, clients_given);
     } else {
         fields_fail(f, "workload", "workload must be a built-in one, such as register { ... }, or a generator, not %s",
                     describe_value(f->L, -1));
     }
     lua_pop(f->L, 1);
+    surges_read(f, is_closed_loop);
 }

@@ -31,8 +31,15 @@ static int new_schedule(lua_State *L) {
     c.number = s->workload.schedules++;
     if (run) {
         c.layout = run->layout;
+        c.surges = run->surges;
         c.history = run->history;
     }
+    for (uint32_t i = 0; c.surges && i < c.surges->count; i++)
+        if (c.rate_hz * c.surges->items[i].factor > RATE_MAX)
+            script_fail(
+                L,
+                "gen.rate: a rate of %.14g times the surge's factor of %.14g is more than %.0f operations per second",
+                c.rate_hz, c.surges->items[i].factor, RATE_MAX);
 
     arrivals_init(lua_newuserdatauv(L, arrivals_size(c.clients_count), 0), &c);
     luaL_newmetatable(L, SCHEDULE_TYPE);

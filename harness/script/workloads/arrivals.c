@@ -5,9 +5,11 @@
  * the lowest number. Spare clients are therefore never used, and cannot change a run. */
 #include "harness/script/workloads/arrivals.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #define STREAM_ORIGINS UINT64_C(0x5b00000000)
+#define GAP_MAX_NS 1e18 /* longer than any run, and far from an overflow */
 
 struct sender {
     struct client_home home;
@@ -83,6 +85,28 @@ static void seed_origins(struct arrivals *a) {
         prng_seed(&a->origins[i].prng, hash_mix(a->config.seed, a->config.number), STREAM_ORIGINS + i);
 }
 
+/* Returns when the request is due that would follow time_ns by gap_ns at the normal rate. A surge makes the gap pass
+ * faster by its factor. For example, if a surge of 4 begins at 10 s, a gap of 3 s after 9 s ends at 10.5 s. A Poisson
+ * process remains one under such a change of time, and the requests before the first surge keep their times. */
+static uint64_t after_gap(const struct arrivals *a, uint64_t time_ns, uint64_t gap_ns) {
+    const struct surges *all = a->config.surges;
+    for (uint32_t i = 0; all && i < all->count; i++) {
+        const struct surge *s = &all->items[i];
+        if (s->to_ns <= time_ns) continue;
+        if (time_ns + gap_ns <= s->from_ns) break;
+        if (time_ns < s->from_ns) {
+            gap_ns -= s->from_ns - time_ns;
+            time_ns = s->from_ns;
+        }
+
+        double needed_ns = fmin((double)gap_ns / s->factor, GAP_MAX_NS), left_ns = (double)(s->to_ns - time_ns);
+        if (needed_ns <= left_ns) return time_ns + (uint64_t)ceil(needed_ns);
+        gap_ns = (uint64_t)fmax((double)gap_ns - left_ns * s->factor, 0);
+        time_ns = s->to_ns;
+    }
+    return time_ns + gap_ns;
+}
+
 struct arrivals *arrivals_init(void *memory, const struct arrivals_config *c) {
     assert(c->rate_hz > 0);
     struct arrivals *a = memory;
@@ -99,8 +123,8 @@ struct arrivals *arrivals_init(void *memory, const struct arrivals_config *c) {
         struct client_home home = a->senders[o->first].home;
         o->interval_ns = (uint64_t)(interval_ns * weights * origins_in_region(a, home.region) / home.weight);
         /* Steady origins begin one after the other, so that their requests alternate. */
-        o->due_ns = c->steady ? (uint64_t)(interval_ns * (i + 1)) : prng_exponential(&o->prng, o->interval_ns);
-        o->due_ns += c->start_ns;
+        uint64_t gap_ns = c->steady ? (uint64_t)(interval_ns * (i + 1)) : prng_exponential(&o->prng, o->interval_ns);
+        o->due_ns = after_gap(a, c->start_ns, gap_ns);
     }
     return a;
 }
@@ -112,7 +136,7 @@ void arrivals_reseed(struct arrivals *a, uint64_t seed) {
 }
 
 static void advance(const struct arrivals *a, struct origin *o) {
-    o->due_ns += a->config.steady ? o->interval_ns : prng_exponential(&o->prng, o->interval_ns);
+    o->due_ns = after_gap(a, o->due_ns, a->config.steady ? o->interval_ns : prng_exponential(&o->prng, o->interval_ns));
     o->preferred = a->senders[o->preferred].node_end;
     if (o->preferred == o->end) o->preferred = o->first;
 }

@@ -5,7 +5,10 @@
  * A request that finds no free client at its origin waits there, and is dropped after the timeout. */
 #pragma once
 
+#include "harness/script/workloads/surges.h"
 #include "history/history.h"
+
+#define RATE_MAX 1e6 /* operations per second; intervals are whole nanoseconds, so higher rates would be inexact */
 
 struct client_home {
     uint8_t region, node; /* the node that the client asks first */
@@ -26,7 +29,8 @@ struct arrivals_config {
     const uint32_t *clients; /* those that send the requests; NULL: 0, 1, ... */
     uint32_t clients_count;
     struct client_layout layout;
-    struct history *history; /* gets the requests that are never sent; may be NULL */
+    const struct surges *surges; /* they multiply the rate; may be NULL */
+    struct history *history;     /* gets the requests that are never sent; may be NULL */
 };
 
 struct arrival {

@@ -17,6 +17,7 @@ struct gen_context {
     uint32_t free_clients;   /* number of clients that are not busy */
     struct history *history; /* for interning keys and values */
     struct client_layout layout;
+    const struct surges *surges; /* NULL outside the main phase */
 };
 struct gen_op {
     uint32_t client; /* a free client */

@@ -153,6 +153,7 @@ static void schedule_first_arrivals(struct workload *w, const struct gen_context
                                            .seed = w->seed,
                                            .clients_count = c->clients,
                                            .layout = c->layout,
+                                           .surges = c->surges,
                                            .history = c->history};
         w->arrivals = arrivals_init(xmalloc(arrivals_size(c->clients)), &schedule);
         return;

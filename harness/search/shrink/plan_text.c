@@ -181,6 +181,15 @@ static void put_workload(struct buffer *out, const struct plan *p) {
         buffer_printf(out, "  workload = %s,\n", k->workload_source);
 }
 
+static void put_surges(struct buffer *out, const struct surges *all) {
+    for (uint32_t i = 0; i < all->count; i++) {
+        buffer_seconds(out, i ? ", { from = " : "  surge = { { from = ", all->items[i].from_ns);
+        if (all->items[i].to_ns != UINT64_MAX) buffer_seconds(out, ", to = ", all->items[i].to_ns);
+        buffer_printf(out, ", factor = %.15g }", all->items[i].factor);
+    }
+    if (all->count) buffer_printf(out, " },\n");
+}
+
 /* Returns the check that failed if the scenario lists it explicitly, or else NULL. */
 static const struct scenario_check *failed_scenario_check(const struct plan_origin *origin) {
     const struct scenario *k = origin->scenario;
@@ -376,6 +385,7 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
         put_settings(out, "client", &p->world);
         put_settings(out, "network", &p->world);
         put_workload(out, p);
+        if (!p->has_ops) put_surges(out, &p->origin->scenario->surges); /* listed operations have their times */
         if (failed_scenario_check(p->origin)) put_check(out, failed_scenario_check(p->origin));
     }
     if (p->has_ops) put_ops(out, p);
