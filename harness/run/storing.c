@@ -73,6 +73,21 @@ static void restore_set_bytes(json_t *root, const char *key, json_t *value) {
     free(text);
 }
 
+/* Returns what the page needs for its plot of the load, or NULL if the scenario is not about overload. */
+static json_t *load_json(const struct scenario *s) {
+    bool is_checked = false;
+    for (const struct scenario_check *k = s->checks; k < s->checks + s->checks_count; k++)
+        is_checked |= k->kind == CHECK_SERVICE && k->service.kind == SERVICE_THROUGHPUT_RECOVERS;
+    if (!is_checked && !s->surges.count) return NULL;
+
+    json_t *surges = json_array();
+    for (const struct surge *x = s->surges.items; x < s->surges.items + s->surges.count; x++)
+        json_array_append_new(surges, json_pack("{s:f, s:o*, s:f}", "from", ns_to_seconds(x->from_ns), "to",
+                                                x->to_ns == UINT64_MAX ? NULL : json_real(ns_to_seconds(x->to_ns)),
+                                                "factor", x->factor));
+    return json_pack("{s:I, s:o}", "timeout_ns", (json_int_t)s->world.op_timeout_ns, "surges", surges);
+}
+
 static char *options_json(const struct runner *r) {
     const struct run_options *o = r->options;
     json_t *sets = json_object();
@@ -98,6 +113,8 @@ static char *options_json(const struct runner *r) {
                                                ns_to_seconds(w->sync_max_ns)));
     if (r->target->services.count) json_object_set_new(root, "services", services_json(&r->target->services));
     if (r->scenario->generated) json_object_set(root, "generated", r->scenario->generated);
+    json_t *load = load_json(r->scenario);
+    if (load) json_object_set_new(root, "load", load);
     if (o->fail_fast) json_object_set_new(root, "fail_fast", json_true());
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
     if (o->hosts.names) json_object_set_new(root, "hosts", json_text(o->hosts.names));

@@ -69,6 +69,7 @@ enum service_kind {
     SERVICE_SUCCESS,
     SERVICE_MESSAGES,
     SERVICE_AVAILABLE,
+    SERVICE_THROUGHPUT_RECOVERS,
     SERVICE_KINDS
 };
 enum service_when { WHEN_ALWAYS, WHEN_BEFORE, WHEN_DURING, WHEN_AFTER, WHEN_COUNT };
@@ -85,7 +86,7 @@ struct service_check { /* a check of how the cluster serves under faults (docs/r
     uint64_t limit_ns;  /* `within`, or the highest limit of LATENCY; 0 derives it from the target's failover time */
     uint32_t most;      /* the upper limit: elections for STABLE_LEADER, log entries for LAG */
     uint32_t per_fault; /* STABLE_LEADER allows this many more elections for each fault */
-    double least;       /* the lower limit: operations a second for THROUGHPUT, share of requests for SUCCESS */
+    double least;       /* the lower limit: operations a second for THROUGHPUT, and otherwise a fraction */
     double per_op;      /* the upper limit for MESSAGES */
     enum service_when when;
     uint64_t from_ns, to_ns;                              /* a window of time; to_ns is 0 if it has no end */

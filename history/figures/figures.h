@@ -181,6 +181,19 @@ size_t operations_sent_late(const struct history *h, size_t sent);
 /* Counts the requests that became due but never got a client. It is an estimate if h->loops is 0. */
 uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
 
+/* load.c */
+struct load_served {  /* of the requests that were due in some time */
+    uint64_t offered; /* all of them, sent or not */
+    uint64_t useful;  /* those that were answered within timeout_ns of when they were due */
+};
+struct load_served load_between(const struct due_operations *d, struct span when, uint64_t timeout_ns);
+struct retries {        /* the tries of the load that followed one without an answer */
+    uint64_t *start_ns; /* sorted; the caller frees it */
+    size_t count;
+};
+struct retries retries_of(const struct history *h);
+size_t retries_between(const struct retries *r, struct span when);
+
 /* percentiles.c */
 #define LATENCY_ALL UINT32_MAX
 struct latency_group {

@@ -12,7 +12,7 @@ local lanes = require "reports.run.lanes"
 local ROWS_MAX, FAULT_KINDS_MAX, EXAMPLES_MAX, LATE_ROWS_MAX, OPTIONS_MAX, FILES_MAX = 300, 40, 3, 10, 40, 100
 local SOURCE_BYTES_MAX = 128 << 10
 local SHOWN_ELSEWHERE = { nodes = true, parameters = true, sets = true, set_bytes = true, without = true,
-  names_clients = true, pcap_snap_bytes = true }
+  names_clients = true, pcap_snap_bytes = true, load = true }
 local DURATIONS = { latency = "link, one way", jitter = "jitter", sync_min = "fastest sync", sync_max = "slowest sync" }
 local CHANGE_CHIPS = { done = "valid", refused = "fail", ["given up"] = "quiet" }
 local LINK_COLUMNS = { "offered", "delivered", "cut", "lost", "over_rate", "delayed", "duplicated", "reordered",
@@ -48,6 +48,11 @@ local function regions_text(regions)
   end), "; ")
 end
 
+local function surge_fact(surge)
+  return { "surge", html.value(("%g times the rate, from %g s %s"):format(surge.factor, surge.from,
+    surge.to and ("to %g s"):format(surge.to) or "on")) }
+end
+
 local function option_fact(key, value)
   return { html.value(key), html.value(type(value) == "string" and value or common.json(value)) }
 end
@@ -66,6 +71,7 @@ local function option_facts(options)
           value))
     end
   end
+  for _, surge in ipairs(options.load and options.load.surges or {}) do table.insert(facts, surge_fact(surge)) end
   for _, key in ipairs(list.keys(options.parameters or {})) do
     local is_overridden = key == "nodes" or key == "time" and options.time_ns ~= 0
     if not is_overridden then table.insert(facts, option_fact(key, options.parameters[key])) end

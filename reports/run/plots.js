@@ -1,4 +1,4 @@
-// The plots of the timeline: throughput, latency, lag and risk. They are drawn anew for the time that is shown.
+// The plots of the timeline: load, throughput, latency, lag and risk. They are drawn anew for the time that is shown.
 /* global data, ops, faults, duration, describeOp, firstIndex, nodeName, Pen, niceStep, timeScale, veil */
 /* exported plotPanels */
 const PLOT_HEIGHT = 96, PLOT_TOP = 8, OUTCOMES = ['ok', 'fail', 'info'];
@@ -16,6 +16,13 @@ function openPlot(canvas, share, ticks, format) {
     pen.label(format(tick), Math.min(y(tick), PLOT_HEIGHT - 5));
   }
   return [pen, y];
+}
+
+// The axis is logarithmic in 1 + value, so that it has a place for 0.
+function openLogPlot(canvas, most, format) {
+  const decades = Math.ceil(Math.log10(Math.max(most, 10)));
+  const ticks = [0, ...Array.from({length: decades}, (_, i) => 10 ** (i + 1))];
+  return openPlot(canvas, value => Math.log1p(value) / Math.log1p(10 ** decades), ticks, format);
 }
 
 // A value that is not a number leaves a gap.
@@ -44,6 +51,19 @@ function binsOf(canvas, {from, to}, edge) {
   }
   // A sliver at the edge of the run would give an absurd rate.
   return bins.map(bin => ({...bin, seconds: Math.max(bin.stop - bin.start, step / 4)}));
+}
+
+// Each row of data.load has a start, a stop, and a rate for each of data.loadCurves. Retries can dwarf the other rates.
+function drawLoad(canvas, {from, to}) {
+  const rows = data.load.map(([start, stop, ...rates]) => ({start, stop, rates}))
+    .filter(row => row.start < to && row.stop > from);
+  const [pen, y] = openLogPlot(canvas, Math.max(0, ...rows.flatMap(row => row.rates)), value => compact(value) + '/s');
+  data.loadCurves.forEach(([colour], i) =>
+    drawCurve(pen, y, rows.flatMap(row => [[row.start, row.rates[i]], [row.stop, row.rates[i]]]), colour));
+  for (const row of rows)
+    pen.target(pen.box(row, 0, PLOT_HEIGHT),
+      () => data.loadCurves.map(([, name], i) => `${name}: ${compact(row.rates[i])}/s`).join('\n'));
+  return pen;
 }
 
 function drawThroughput(canvas, shown) {
@@ -95,9 +115,7 @@ function drawLatency(canvas, shown) {
 function drawLag(canvas, {from, to}) {
   const after = seconds => firstIndex(data.lag, row => row[0] > seconds);
   const rows = data.lag.slice(Math.max(0, after(from) - 1), after(to) + 1);
-  const worst = rows.reduce((most, row) => Math.max(most, ...row.slice(1)), 10), decades = Math.ceil(Math.log10(worst));
-  const ticks = [0, ...Array.from({length: decades}, (_, i) => 10 ** (i + 1))];
-  const [pen, y] = openPlot(canvas, value => Math.log1p(value) / Math.log1p(10 ** decades), ticks, compact);
+  const [pen, y] = openLogPlot(canvas, rows.reduce((most, row) => Math.max(most, ...row.slice(1)), 0), compact);
   for (let node = 1, left = pen.left + 6; node < data.lag[0].length; node++) {
     const colour = 'curve' + (node - 1) % 8;
     const steps = rows.flatMap((row, i) => [row, rows[i + 1] || row].map(([time]) => [time, row[node]]));
@@ -123,4 +141,4 @@ function drawRisk(canvas) {
   return pen;
 }
 
-const plotPanels = {throughput: drawThroughput, latency: drawLatency, lag: drawLag, risk: drawRisk};
+const plotPanels = {load: drawLoad, throughput: drawThroughput, latency: drawLatency, lag: drawLag, risk: drawRisk};

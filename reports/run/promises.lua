@@ -40,6 +40,7 @@ local PROMISES = {
   ["catches_up"] = "a healthy node soon catches up with the others",
   ["latency"] = "operations are answered in time",
   ["throughput"] = "the cluster serves enough operations each second",
+  ["throughput_recovers"] = "after a surge or a fault, the earlier throughput returns",
   ["success"] = "enough of the requests are served",
   ["messages"] = "an operation needs no more messages than allowed",
   ["recovers"] = "after the faults, all that was served is served again, and the replicas work and catch up",

@@ -1,8 +1,10 @@
-/* The data of a run's plots: throughput and latency over time, latency by quantile, and lag, which is how far each
- * node's applied index is behind the highest one. */
+/* The data of a run's plots: load, throughput and latency over time, latency by quantile, and lag, which is how far
+ * each node's applied index is behind the highest one. */
 #include <math.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "base/json.h"
 #include "base/node_names.h"
 #include "history/member_samples.h"
 #include "reports/run/run.h"
@@ -12,6 +14,7 @@
 #define POINTS_MAX 4000u /* in the plot of latencies */
 #define BINS_LEAST 30u
 #define BINS_MOST 240u
+#define LOAD_BINS_MOST 80u     /* curves need wider bins than bars, or chance makes them jagged */
 #define OPS_PER_BIN 10u        /* on average, between these limits */
 #define QUANTILE_CURVES_MAX 8u /* as many as there are colours */
 
@@ -192,6 +195,29 @@ static json_t *lag_json(const struct run_view *v) {
     return lag;
 }
 
+/* Each row has the start and end of a bin, and then its offered requests, useful ones and retries per second. There are
+ * none unless the run has stored the option `load`. */
+static json_t *load_json(const struct run_view *v, const struct series *s, const struct run_requests *r) {
+    json_t *options = json_loads(text_or(v->in->run ? v->in->run->options_json : NULL, "{}"), 0, NULL);
+    uint64_t timeout_ns = (uint64_t)json_integer_at(json_object_get(options, "load"), "timeout_ns");
+    json_t *rows = json_array();
+    json_decref(options);
+    if (!timeout_ns) return rows;
+
+    struct retries retries = retries_of(v->h);
+    uint64_t width_ns = MAX(s->width_ns, nice_step(s->end_ns - s->start_ns, LOAD_BINS_MOST));
+    for (uint64_t from_ns = s->start_ns; from_ns < MIN(s->end_ns, r->input.main_ns); from_ns += width_ns) {
+        struct span when = {from_ns, MIN(from_ns + width_ns, r->input.main_ns)};
+        struct load_served n = load_between(&r->due, when, timeout_ns);
+        double seconds = ns_to_seconds(when.end_ns - when.start_ns);
+        json_array_append_new(rows, json_pack("[fffff]", ns_to_seconds(when.start_ns), ns_to_seconds(when.end_ns),
+                                              (double)n.offered / seconds, (double)n.useful / seconds,
+                                              (double)retries_between(&retries, when) / seconds));
+    }
+    free(retries.start_ns);
+    return rows;
+}
+
 json_t *plots_json(const struct run_view *v) {
     uint64_t shown_ns = v->shown.end_ns - v->shown.start_ns;
     double bins = v->h->count * ns_to_seconds(shown_ns) / ns_to_seconds(v->end_ns) / OPS_PER_BIN;
@@ -206,6 +232,7 @@ json_t *plots_json(const struct run_view *v) {
     json_t *plots = json_pack("{so sf so so so sf}", "bins", bins_json(&s, &r.due), "width", ns_to_seconds(s.width_ns),
                               "blocks", blocks, "quantiles", quantiles_json(&r), "lag", lag_json(v), "lag_width",
                               ns_to_seconds(shown_ns) / LAG_ROWS_MAX);
+    json_object_set_new(plots, "load", load_json(v, &s, &r));
     series_free(&s);
     run_requests_free(&r);
     return plots;

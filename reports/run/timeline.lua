@@ -10,6 +10,7 @@ local lanes = require "reports.run.lanes"
 local WINDOW_SHARE_MAX = 0.4 -- of the run; a wider mark would mark everything, and so nothing
 local MARKS_MAX = 60
 local OUTCOMES = { { "ok", "ok" }, { "fail", "failed" }, { "info", "no answer" } }
+local LOAD_CURVES = { { "p50", "offered" }, { "ok", "answered in time" }, { "curve1", "retries" } }
 
 local timeline = {}
 
@@ -91,6 +92,7 @@ local function plot_panels(data, x)
   return {
     x.curve and x.curve[1] and panel("risk", "Continuations that fail",
       { "the run is repeated up to a time, and continued with ", x.seeds, " other seeds" }),
+    #data.plots.load > 0 and panel("load", "Load", common.legend(LOAD_CURVES)),
     #data.plots.blocks > 0 and {
       panel("throughput", "Throughput", common.legend(OUTCOMES)),
       panel("latency", "Latency", common.legend(latency)),
@@ -162,7 +164,7 @@ local function script_data(data, x, drawn, marks)
   while common.service(#names + 1) ~= "" do table.insert(names, common.node(#names + 1)) end
   return common.script_data("timeline-data", {
     start = data.start, stop = data.stop, lanes = drawn, marks = marks, late = data.late_bands, lag = data.plots.lag,
-    outcomes = common.outcomes, names = names,
+    outcomes = common.outcomes, names = names, load = data.plots.load, loadCurves = LOAD_CURVES,
     percentiles = list.map(data.plots.bins, function(bin)
       return { start = bin.start, stop = bin.start + data.plots.width, p50 = bin.p50, p99 = bin.p99 }
     end),

@@ -32,14 +32,15 @@ struct judge {
 
 /* The first five say which outside causes can make a check fail. None of those makes a system return wrong values. */
 enum check_trait {
-    TRAIT_NEEDS_MACHINE = 1,   /* a full disk, a lack of memory or a wrong setup, which can crash or slow down nodes */
-    TRAIT_NEEDS_ANSWERS = 2,   /* requests that fail for a reason outside the system */
-    TRAIT_NEEDS_SPEED = 4,     /* settings that make any cluster too slow */
-    TRAIT_NEEDS_WHOLE_RUN = 8, /* an early end: the rest of the run could have undone the violation */
-    TRAIT_OF_SERVICE = 16,     /* clients that do not follow the leader */
-    TRAIT_IN_SUMMARY = 32,     /* the summary of a valid run includes the check's detail */
-    TRAIT_LOAD = 64,           /* it is the `load` check */
-    TRAIT_OF_NEMESES = 128,    /* a nemesis has seen the violation, so it was not seen through a service */
+    TRAIT_NEEDS_MACHINE = 1,    /* a full disk, a lack of memory or a wrong setup, which can crash or slow down nodes */
+    TRAIT_NEEDS_ANSWERS = 2,    /* requests that fail for a reason outside the system */
+    TRAIT_NEEDS_SPEED = 4,      /* settings that make any cluster too slow */
+    TRAIT_NEEDS_WHOLE_RUN = 8,  /* an early end: the rest of the run could have undone the violation */
+    TRAIT_OF_SERVICE = 16,      /* clients that do not follow the leader */
+    TRAIT_IN_SUMMARY = 32,      /* the summary of a valid run includes the check's detail */
+    TRAIT_LOAD = 64,            /* it is the `load` check */
+    TRAIT_OF_NEMESES = 128,     /* a nemesis has seen the violation, so it was not seen through a service */
+    TRAIT_OF_PERFORMANCE = 256, /* it measures what busy CPUs and full links do, so these are no excuse */
 };
 struct known_violations { /* those that one check has found */
     uint64_t entries;     /* mask of the target's known causes */

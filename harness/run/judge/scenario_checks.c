@@ -321,12 +321,14 @@ struct check_result scenario_check_judge(const struct judge *j, const struct sce
 
 static uint32_t service_traits(const struct service_check *k) {
     uint32_t timed = TRAIT_OF_SERVICE | TRAIT_NEEDS_MACHINE | TRAIT_NEEDS_ANSWERS;
+    uint32_t of_performance = timed | TRAIT_NEEDS_WHOLE_RUN | TRAIT_OF_PERFORMANCE;
     switch (k->kind) {
     case SERVICE_MINORITY_REFUSES: return 0;
     case SERVICE_MESSAGES: return TRAIT_OF_SERVICE | TRAIT_NEEDS_WHOLE_RUN;
-    case SERVICE_LATENCY: return timed | TRAIT_NEEDS_WHOLE_RUN | (k->when == WHEN_ALWAYS ? 0 : TRAIT_NEEDS_SPEED);
+    case SERVICE_LATENCY: return of_performance | (k->when == WHEN_ALWAYS ? 0 : TRAIT_NEEDS_SPEED);
     case SERVICE_THROUGHPUT:
-    case SERVICE_SUCCESS: return timed | TRAIT_NEEDS_WHOLE_RUN | TRAIT_NEEDS_SPEED;
+    case SERVICE_THROUGHPUT_RECOVERS:
+    case SERVICE_SUCCESS: return of_performance | TRAIT_NEEDS_SPEED;
     case SERVICE_STABLE_LEADER: /* later faults would have raised its limit */
         return timed | TRAIT_NEEDS_SPEED | (k->per_fault ? TRAIT_NEEDS_WHOLE_RUN : 0);
     default: return timed | TRAIT_NEEDS_SPEED; /* the rest of a run cannot lower the least value */

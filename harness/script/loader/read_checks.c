@@ -260,6 +260,14 @@ static int new_lua_check(lua_State *L) {
  *| @options CheckOptions
  *| @example throughput { at_least = 20, from = 1 } */
 
+/*| @function throughput_recovers(options) -> Check
+ *| Checks that the throughput from before a [surge](workloads.md#a-load-that-changes) or a fault returns in time. This
+ *| detects a metastable failure, in which retries and full queues keep a system overloaded.
+ *| @option within seconds = required -- how long the system may take after the surge or fault has ended
+ *| @option at_least fraction = 0.9 -- how much of the earlier throughput must return
+ *| @options CheckOptions
+ *| @example throughput_recovers { within = 15 } */
+
 /*| @function success(options?) -> Check
  *| Checks that the system serves a large enough fraction of the requests.
  *| @option at_least fraction = 1 -- the lowest allowed fraction
@@ -290,6 +298,7 @@ static const struct {
     [SERVICE_SUCCESS] = {"success", "success { at_least = 0.99 }"},
     [SERVICE_MESSAGES] = {"messages", "messages { per_op = NUMBER }"},
     [SERVICE_AVAILABLE] = {"available", "available { within = 5 }", false, true},
+    [SERVICE_THROUGHPUT_RECOVERS] = {"throughput_recovers", "throughput_recovers { within = SECONDS }"},
 };
 
 const char *service_name(enum service_kind kind) {
@@ -358,6 +367,11 @@ static int new_service_check(lua_State *L) {
     case SERVICE_THROUGHPUT:
         has_limit = fields_number(&f, "at_least", 0.001, 1e9, &check.least);
         read_times(&f, &check);
+        break;
+    case SERVICE_THROUGHPUT_RECOVERS:
+        check.least = 0.9;
+        has_limit = fields_seconds(&f, "within", 0.000001, SECONDS_MAX, &check.limit_ns);
+        fields_number(&f, "at_least", 0.001, 1, &check.least);
         break;
     case SERVICE_SUCCESS:
         check.least = 1;

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/members.h"
 #include "harness/run/judge/service/service.h"
+#include "history/figures/figures.h"
 
 struct damage {                /* what some faults do; sets of nodes are masks */
     uint32_t nodes;            /* those that have a fault */
@@ -106,6 +107,9 @@ void longest_wait_add(struct longest_wait *l, struct owed_wait w);
 const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out);
 struct phrase show_longest_wait(const struct longest_wait *l);
 
+struct due_operations requests_of(const struct timeline *t); /* the caller frees them */
+uint64_t start_end_ns(const struct facts *f); /* the checks of performance leave out the time until then */
+
 uint64_t default_limit_ns(const struct facts *f, const struct subject *subject, enum service_kind kind);
 struct check_result judge_subject(const struct facts *f, const struct service_check *k, const struct subject *subject);
 void service_decide(struct check_result *out, struct measurement m); /* sets the measurement and the verdict */
@@ -122,4 +126,5 @@ void service_name_operation(struct check_result *out, uint32_t op); /* records o
 
 typedef void service_function(const struct timeline *t, const struct service_check *k, struct check_result *out);
 service_function judge_available, judge_new_leader, judge_stable_leader, judge_majority_serves, judge_minority_refuses,
-    judge_lag, judge_catches_up, judge_latency, judge_throughput, judge_success, judge_messages;
+    judge_lag, judge_catches_up, judge_latency, judge_throughput, judge_success, judge_messages,
+    judge_throughput_recovers;

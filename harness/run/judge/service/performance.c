@@ -88,7 +88,7 @@ static void name_start(uint64_t start_ns, uint64_t count, const char *what, stru
     result_left_out(out, count, what, show("the start, until %s", show_duration(start_ns).text).text);
 }
 
-static struct due_operations requests_of(const struct timeline *t) {
+struct due_operations requests_of(const struct timeline *t) {
     const struct facts *f = t->facts;
     const struct service_facts *s = &f->service;
     uint8_t *region_of_client = xcalloc(s->clients + (size_t)1, 1);

@@ -18,6 +18,7 @@ static const struct {
     [SERVICE_SUCCESS] = {judge_success, "too many operations failed"},
     [SERVICE_MESSAGES] = {judge_messages, "the nodes sent too many messages"},
     [SERVICE_AVAILABLE] = {judge_available, "requests were not served in time"},
+    [SERVICE_THROUGHPUT_RECOVERS] = {judge_throughput_recovers, "the throughput did not recover"},
 };
 
 void times_add(struct times *t, uint64_t time_ns) {

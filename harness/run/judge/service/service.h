@@ -7,7 +7,8 @@
  *   minority.c     minority_refuses
  *   leaders.c      new_leader and stable_leader
  *   indices.c      lag and catches_up
- *   performance.c  latency, throughput, success and messages */
+ *   performance.c  latency, throughput, success and messages
+ *   overload.c     throughput_recovers */
 #pragma once
 
 #include "harness/run/judge/facts.h"
