@@ -29,16 +29,25 @@ bool violation_ended_before(const struct listed_check *k, uint64_t time_ns) {
  *| Reports that one of the machines of a run [was late or lost](worlds.md#when-a-host-is-late-or-lost). */
 
 /* Inserts a cause that began at since_ns, and changes the invalid checks that have `trait` to unknown. If any check is
- * not valid, the verdict of the cause is unknown too. */
-static void add_cause(struct check_list *c, struct check_result cause, enum check_trait trait, uint64_t since_ns) {
+ * not valid, the verdict of the cause is unknown too. It does not excuse the checks with a trait of `except`. */
+static void add_limited_cause(struct check_list *c, struct check_result cause, enum check_trait trait, uint32_t except,
+                              uint64_t since_ns) {
     for (struct listed_check *k = c->items; k < c->items + c->count; k++) {
         if (k->result.verdict != VERDICT_VALID) cause.verdict = VERDICT_UNKNOWN;
-        if (k->result.verdict == VERDICT_INVALID && k->traits & trait && !violation_ended_before(k, since_ns))
+        bool excuses = k->traits & trait && !(k->traits & except);
+        if (k->result.verdict == VERDICT_INVALID && excuses && !violation_ended_before(k, since_ns))
             downgrade_to_unknown(&k->result, "see %s", cause.name);
     }
     checks_insert(c, 0, cause, 0);
 }
 
+static void add_cause(struct check_list *c, struct check_result cause, enum check_trait trait, uint64_t since_ns) {
+    add_limited_cause(c, cause, trait, 0, since_ns);
+}
+
+#define BLAME_CAPACITY(c, ...)                                                                                         \
+    add_limited_cause(c, check_result_new("settings", VERDICT_UNKNOWN, __VA_ARGS__), TRAIT_NEEDS_SPEED,                \
+                      TRAIT_OF_PERFORMANCE, 0)
 #define BLAME_SETTING(c, since_ns, ...)                                                                                \
     add_cause(c, check_result_new("settings", VERDICT_UNKNOWN, __VA_ARGS__), TRAIT_NEEDS_SPEED, since_ns)
 
@@ -123,13 +132,13 @@ static void blame_slowness(const struct facts *f, struct check_list *c) {
     for (uint32_t node = 1; node < f->nodes; node++)
         if (busy_ns[node] > busy_ns[busiest]) busiest = node;
     if (busy_ns[busiest] > f->setup.after_main_ns / 2)
-        BLAME_SETTING(c, 0,
-                      "the CPU of %s was still busy after the main phase; use lower costs, longer timeouts or a "
-                      "longer settle",
-                      node_name(busiest).text);
+        BLAME_CAPACITY(c,
+                       "the CPU of %s was still busy after the main phase; use lower costs, longer timeouts or a "
+                       "longer settle",
+                       node_name(busiest).text);
     else if (s->bandwidth && (double)s->bandwidth * ns_to_seconds(s->heartbeat_ns) < (double)s->message_bytes)
-        BLAME_SETTING(c, 0, "with a bandwidth of %lu bytes per second, one message can take longer than a heartbeat",
-                      s->bandwidth);
+        BLAME_CAPACITY(c, "with a bandwidth of %lu bytes per second, one message can take longer than a heartbeat",
+                       s->bandwidth);
 }
 
 /* Counts the operations with this kind of error, and finds the first of them. */

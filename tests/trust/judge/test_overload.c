@@ -1,5 +1,5 @@
-/* `throughput_recovers` agrees with a reference on generated runs, rejects collapses, and accepts sound systems.
- * Times are ticks, each as long as a late window. */
+/* `throughput_recovers` agrees with a reference on generated runs, rejects collapses, and accepts sound systems. A
+ * collapse from the very start is not excused as a slow start. Times are ticks, each as long as a late window. */
 /* Tier: check */
 /* Tier: nightly 1 50000 */
 #include <math.h>
@@ -310,11 +310,32 @@ static void the_load_and_the_machine_are_not_held_against_the_system(void **stat
     assert_int_equal(outcome_of(run), IS_NOT_EXERCISED);
 }
 
+/* In a run of 8 s, only the last request is answered. */
+static enum outcome success_with_leader_from(int in_charge) {
+    struct planned_run *run = new_run(80, 20);
+    run->in_charge = in_charge;
+    for (run->requests_count = 0; run->requests_count < 80; run->requests_count++) {
+        int due = (int)run->requests_count;
+        run->requests[due] = (struct planned_request){due, due, due + run->timeout, due == 79};
+    }
+    enum outcome outcome = judge(run, (struct service_check){SERVICE_SUCCESS, .least = 1}).outcome;
+    free(run);
+    return outcome;
+}
+
+static void a_slow_start_ends_5_s_after_a_node_takes_charge(void **state) {
+    (void)state;
+    for (int in_charge = 0; in_charge < 80; in_charge++) /* the last request without an answer is due at tick 78 */
+        assert_int_equal(success_with_leader_from(in_charge), in_charge + 50 <= 78 ? IS_INVALID : IS_UNDECIDED);
+    assert_int_equal(success_with_leader_from(NEVER), IS_UNDECIDED);
+}
+
 int main(int argc, char **argv) {
     drawn_options_parse(argc, argv, 2000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference),
                                        cmocka_unit_test(a_collapse_is_invalid),
                                        cmocka_unit_test(chance_never_makes_a_steady_system_invalid),
-                                       cmocka_unit_test(the_load_and_the_machine_are_not_held_against_the_system)};
+                                       cmocka_unit_test(the_load_and_the_machine_are_not_held_against_the_system),
+                                       cmocka_unit_test(a_slow_start_ends_5_s_after_a_node_takes_charge)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,10 +5,9 @@
 
 #include <math.h>
 
-#include "history/figures/figures.h"
-
 #define THROUGHPUT_SAMPLE_MIN 10 /* operations; fewer may be missing by chance */
 #define KEEPING_UP 0.9           /* a system that serves this fraction of its load has not shown its limit */
+#define FIRST_ANSWER_WITHIN_NS (5 * NS_PER_S) /* after a node has taken charge; the default limit of `available` */
 #define BUT_IN_START ", except in the start"
 
 static const char *const when_texts[WHEN_COUNT] = {"in the whole run", "before the first fault", "during faults",
@@ -24,18 +23,31 @@ static uint64_t first_fault_ns(const struct facts *f) {
     return f->history->faults_count ? f->history->faults[0].start_ns : UINT64_MAX;
 }
 
-/* Returns until when the cluster may just have been slow to start: its first answer, or a fault before that. */
+/* Returns when a node first said that it leads, or that it serves without a leader. Returns UINT64_MAX if none did. */
+static uint64_t first_in_charge_ns(const struct service_facts *s) {
+    for (size_t i = 0; i < s->roles_count; i++)
+        if (s->roles[i].role == ROLE_LEADER || s->roles[i].role == ROLE_PEER) return s->roles[i].from_ns;
+    return UINT64_MAX;
+}
+
+/* Returns until when the cluster may just have been slow to start: its first answer, or a fault before that. A cluster
+ * that has long had a node in charge and requests to serve is not starting any more, but stuck. */
 static uint64_t slow_start_ns(const struct facts *f) {
     const struct history *h = f->history;
     uint64_t answer_ns = UINT64_MAX;
     for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < answer_ns; op++)
         if (!h->extra[op] && h->status[op] == OP_OK) answer_ns = MIN(answer_ns, h->complete_ns[op]);
-    return answer_ns == UINT64_MAX ? 0 : MIN(answer_ns, first_fault_ns(f));
+    if (answer_ns == UINT64_MAX) return 0;
+
+    uint64_t end_ns = MIN(answer_ns, first_fault_ns(f));
+    uint64_t asked_ns = f->service.requests_count ? f->service.requests[0].sent_ns : 0;
+    uint64_t ready_ns = MAX(first_in_charge_ns(&f->service), asked_ns);
+    return ready_ns < end_ns ? MIN(end_ns, ready_ns + FIRST_ANSWER_WITHIN_NS) : end_ns;
 }
 
-/* Returns the end of the start. Some systems serve reads from the beginning, and refuse writes until their first
+/* Some systems serve reads from the beginning, and refuse writes until their first
  * election, or the other way round. That is part of the start, too. */
-static uint64_t start_end_ns(const struct facts *f) {
+uint64_t start_end_ns(const struct facts *f) {
     uint64_t end_ns = history_start_ns(f->history, f->end_ns);
     uint64_t limit_ns = MIN(history_start_limit_ns(f->history, f->end_ns), first_fault_ns(f));
     bool failed[REQUEST_OTHER + 1] = {0}, works[REQUEST_OTHER + 1] = {[REQUEST_OTHER] = true};
