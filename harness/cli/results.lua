@@ -13,7 +13,7 @@ local SCENARIO_GROUPS = {
   { "Old leaders", "deposed-leader failover-reads figure-eight lagging-leader lease-reads lost-writes stale-reads" },
   { "Operating", [[backup-restore churn interrupted-change reconcile replace-node resize
     rolling-restart rolling-upgrade slow-region]] },
-  { "Speed", "costly-updates geo-3 geo-5 region-loss saturation" },
+  { "Speed", "costly-updates geo-3 geo-5 overload region-loss saturation" },
   { "Transactions", "bank fresh-keys geo-bank isolation list-append" },
   { "Coordination", [[config-rollout event-log fenced-lock heartbeats leader-election leases lock-service orchestrator
     service-discovery singleton-job stalled-leader work-queue]] },
