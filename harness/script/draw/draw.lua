@@ -147,6 +147,14 @@ end
 -- A third-party system keeps its own timeouts. One that states only its failover may take ten of them for it.
 function Draw.stated_timeout(stated) return stated.election_timeout or (stated.failover or 10) / 10 end
 
+-- Returns the seed's position, from 1, in a cycle of this length. It uses no random number, so a feature that is drawn
+-- at some positions changes no other seed.
+function Draw.turn(length)
+  local positions = {}
+  for i = 1, length do positions[i] = i end
+  return in_turn(positions)
+end
+
 function Draw.where(rows, condition)
   local found = {}
   for _, row in ipairs(rows) do found[#found + 1] = condition(row) and row or nil end

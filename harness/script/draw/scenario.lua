@@ -4,6 +4,7 @@ local Draw = core.import("harness/script/draw/draw.lua")
 local aims = core.import("harness/script/draw/aims.lua")
 local faults = core.import("harness/script/draw/faults.lua")
 local operators = core.import("harness/script/draw/operators.lua")
+local overload = core.import("harness/script/draw/overload.lua")
 local schedules = core.import("harness/script/draw/schedules.lua")
 local settings = core.import("harness/script/draw/settings.lua")
 local workloads = core.import("harness/script/draw/workloads.lua")
@@ -186,6 +187,9 @@ local function generate(only_printed)
   if not d.bundled and supports "maelstrom" then return maelstrom.draw() end
   d.only_printed, d.comment = only_printed, ""
   d:read_fault_parameters()
+  local under_stress = overload.draw(d)
+  if under_stress then return under_stress, d.choices end
+
   local own_settings = settings.of_target(d)
   local text = (d.stated.services and for_services or for_cluster)(d, own_settings)
   return d.comment .. text, d.choices

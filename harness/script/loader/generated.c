@@ -49,4 +49,13 @@ static int generate_scenario(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg generated_core[] = {{"generate_scenario", generate_scenario}, {NULL, NULL}};
+/* core.has_sets() tells whether --set gives anything but known_bugs, which every scenario accepts. */
+static int has_sets(lua_State *L) {
+    const struct script_options *o = load_options(L, "drawn_scenario");
+    bool any = false;
+    for (size_t i = 0; i < o->sets_count; i++) any |= strcmp(o->sets[i].key, "known_bugs") != 0;
+    lua_pushboolean(L, any);
+    return 1;
+}
+
+const luaL_Reg generated_core[] = {{"generate_scenario", generate_scenario}, {"has_sets", has_sets}, {NULL, NULL}};

@@ -1,0 +1,113 @@
+-- Draws the runs that put a bundled protocol under stress, and check its performance. They are whole scenarios without
+-- other faults, because a fault could rightly lower the capacity.
+--
+-- A sound store must certainly pass. So a steady load is at most a third of the capacity of the slowest protocol, and
+-- the limits are generous. The capacities are small, which keeps the runs cheap.
+local core = ...
+local text = core.import("harness/script/draw/code.lua")
+local Draw = core.import("harness/script/draw/draw.lua")
+local code, either, pick = text.code, text.either, text.pick
+local overload = {}
+
+local PERIOD, FIRST_SEED = 97, 30 -- one seed in 97, after those that give each workload its first turn
+local BEGIN, WITHIN, WINDOW = 8, 15, 10 -- seconds before a disturbance, to recover from it, and to measure that
+
+-- The CPUs serve at least 77 writes a second. A client sends a request 20 times or more before it gives up, which is
+-- how a light load can keep a store overloaded. There are so many clients that no request waits for one.
+local function slow_cpus(seconds, disturbance)
+  local timeout = pick(30, 40)
+  return code([[
+  nodes = %s, time = %s,
+  cluster = { election_timeout = 0.6, heartbeat = 0.2, write_cost = 0.008, apply_cost = 0.004, message_cost = 0.00004 },
+  client = { timeout = %s, try_timeout = 1.5 },
+  network = { latency = 0.001 },
+  workload = register { clients = 1200, rate = 25, keys = 16, mix = { write = 1 } },
+  %s,
+  checks = { linearizable(), throughput_recovers { within = %s } },
+]], either(3, 3, 5), BEGIN + seconds + WITHIN + WINDOW + timeout, timeout, disturbance, WITHIN)
+end
+
+local function surge_on_cpus()
+  return slow_cpus(2, code("surge = { from = %s, to = %s, factor = %s }", BEGIN, BEGIN + 2, either(12, 16)))
+end
+
+local function slowdown()
+  return slow_cpus(20, code('nemesis = every { fault = process.slow("all", { percent = %s }),\n'
+    .. "    after = %s, min = 0, max = 0.1, duration = 20, times = 1 }", either(3, 5), BEGIN))
+end
+
+-- The links carry at least 17 writes a second: that is Basic Paxos, and Raft has 40. A large value takes several
+-- heartbeats to cross a link. Nothing is lost, so nothing needs to be sent again.
+local function narrow_links(time, client, load, rest)
+  return code([[
+  nodes = 3, time = %s,
+  cluster = { election_timeout = 0.6, heartbeat = %s },
+  client = { %s },
+  network = { latency = 0.001, bandwidth = 30000 },
+  workload = register { %s, keys = 16, mix = { write = 1 }, value_bytes = 4000 },
+  %s,
+]], time, either(0.02, 0.03), client, load, rest)
+end
+
+local function full_links()
+  return narrow_links(16, "timeout = 10, try_timeout = 5", code("clients = %s, rate = 0", either(16, 24)),
+    "checks = { linearizable(), throughput { at_least = 5, from = 8 } }")
+end
+
+-- The clients' links are narrow, too, and no store can refuse a request before it has crossed them. So a client sends
+-- a request only four times, and the copies of the steady load still fit.
+local function surge_on_links()
+  local timeout = 8
+  return narrow_links(BEGIN + 3 + WITHIN + WINDOW + 2 * timeout, code("timeout = %s, try_timeout = 2", timeout),
+    "clients = 100, rate = 5", code([[surge = { from = %s, to = %s, factor = %s },
+  checks = { linearizable(), throughput_recovers { within = %s } }]], BEGIN, BEGIN + 3, either(10, 20), WITHIN))
+end
+
+-- Many writes to one key are in flight, and nothing limits the capacity. No protocol needs more than four round trips
+-- for the median write. The load is light until a leader is elected and has answered.
+local function far_clients()
+  local trip = pick(0.2, 0.4)
+  local function trips(count) return ("%g"):format(count * trip) end
+  return code([[
+  nodes = 5, time = %s,
+  cluster = { election_timeout = %s, heartbeat = %s },
+  client = { timeout = %s, try_timeout = %s },
+  network = { latency = %s },
+  workload = register { clients = 600, rate = %s, keys = 1, mix = { write = 1 } },
+  surge = { from = %s, factor = %s },
+  checks = { linearizable(), latency { p50 = %s, from = %s, to = %s } },
+]], trips(60), trips(5), trips(1), trips(60), trips(60), trips(0.5), ("%g"):format(0.5 / trip), trips(25),
+    either(40, 48), trips(8), trips(35), trips(45))
+end
+
+local rows = {
+  { name = "cpus", write = surge_on_cpus },
+  { name = "far", write = far_clients },
+  { name = "full", write = full_links },
+  { name = "links", write = surge_on_links },
+  { name = "slowdown", write = slowdown },
+}
+
+--| @term overload [scenarios/set-keys]
+--| With `--set overload=cpus,links`, every [generated scenario](many-runs.md#overload) is one of these tests of
+--| overload. `none` turns them off.
+
+-- The rows take turns, so that a short hunt has each. Any other --set asks for something that these runs may not have.
+local function choose_row(d)
+  if not d.bundled or d.bundled_process then return nil end
+  if given "overload" then
+    local offered = d:offered(rows, "overload", true)
+    return #offered > 0 and in_turn(offered) or nil
+  end
+  local turn = Draw.turn(PERIOD * #rows)
+  return turn % PERIOD == FIRST_SEED and not core.has_sets() and rows[turn // PERIOD + 1] or nil
+end
+
+-- Returns the source text of the scenario, or nil if this seed has another kind of run.
+function overload.draw(d)
+  local row = choose_row(d)
+  if not row then return nil end
+  return d:write(code("return {\n  settle = 60, min_ops = 1, stable = true,\n%s}\n", d:use(row).write()))
+end
+
+return overload

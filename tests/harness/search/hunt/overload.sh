@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# The correct protocols pass the generated tests of overload and the shipped scenario, and each planted cause of a
+# collapse fails a test that a hunt reaches within 500 seeds.
+# Tier: ci raft epaxos
+# Tier: nightly includes-lower raft multipaxos paxos epaxos vr zab chain
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+
+[ $# -gt 0 ] || set -- raft epaxos
+seeds=(30 127 224 321 418) # of the first 500, those that test overload
+
+for target; do
+    run hunt --target "$target" --set overload=any --seeds 1..5 --no-shrink --no-report
+    expect_status "$target passes each kind of test" 0
+    for disturbance in surge slowdown; do
+        run run overload --target "$target" --set disturbance=$disturbance --seed 1 --no-report
+        expect_status "$target recovers from the $disturbance of the shipped scenario" 0
+    done
+done
+
+# shellcheck disable=SC2317 # `expect` calls it
+is_found() { # target, planted bug
+    local seed
+    for seed in "${seeds[@]}"; do
+        run run anything --target "$1" --mutant "$2" --seed "$seed" --no-report
+        says "$out" '^why +(throughput|throughput_recovers|latency):' && [ "$status" -eq 1 ] && return
+    done
+    return 1
+}
+run mutants --verbose
+no_admission=$(grep -oE '[a-z]+/no-admission' out.txt | head -n 1)
+expect "a store without admission control is found" is_found raft "$no_admission"
+expect "endless chains of dependencies are found" is_found epaxos epaxos/endless-dependencies
+for target in paxos epaxos; do
+    expect "the repeated payloads of $target are found" is_found $target $target/repeats-payloads
+done
+
+for set in overload=none nodes=3; do
+    run draw --seed "${seeds[0]}" --set $set
+    expect_said "--set $set gives an ordinary run instead" 0 'nemesis = \{$'
+done
+expect_refused "an unknown kind is refused" 'have cpus, far, full, links, slowdown' draw --set overload=disks
+finish
