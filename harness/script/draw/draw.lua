@@ -155,6 +155,9 @@ function Draw.turn(length)
   return in_turn(positions)
 end
 
+-- Whether the seed is one of the last `count` in each cycle. Features combine, since the lengths are primes.
+function Draw.has_turn(count, length) return Draw.turn(length) > length - count end
+
 function Draw.where(rows, condition)
   local found = {}
   for _, row in ipairs(rows) do found[#found + 1] = condition(row) and row or nil end

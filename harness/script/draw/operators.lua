@@ -39,6 +39,9 @@ function operators.choose_procedure(d)
   local rows = d:offered(procedures(d.nodes), "procedure", true)
   local has_room = d.small and d.any_fault and not d.members_wanted and given "quorum" ~= "true"
     and given "elections" ~= "true"
+  -- Only some workloads can give way to that of a restore, so it gets additional turns.
+  local restore = d.where(rows, function(row) return row.name == "restore" end)[1]
+  if restore and d.bundled and has_room and not asked and d.has_turn(2, 67) then return restore end
   return #rows > 0 and (asked or has_room and chance(0.07)) and choose(rows)
 end
 

@@ -161,6 +161,7 @@ local function for_cluster(d, own_settings)
   local cluster = settings.cluster(d)
   local spares = operators.add_changes(d) or d.procedure and d.procedure.spares or 0
   local workload, settle = workloads.write(d), param("settle", d:settle_time())
+  schedules.add_clock_faults(d)
   return ([[
 return {
   nodes = %s,%s time = %g, settle = %g, min_ops = %s,%s

@@ -162,6 +162,18 @@ function schedules.add_io_faults(d)
   end
 end
 
+-- A wrong clock is one mild fault among many, and matters only if the system looks at that clock. So the runs in which
+-- it could matter get it more often. Only real processes have a wall clock to misuse.
+function schedules.add_clock_faults(d)
+  if not (d.bundled and d.any_fault and d:may_use "clock") or d.procedure then return end
+  local fault = d.bundled_process and d.has_turn(d.workload.timed and 18 or d.leased and 9 or 3, 37)
+      and code("clock.%s(%s)", either("skew", "jump", "strobe"), text.word "some")
+    or d.leased and d.has_turn(5, 59) and code("clock.drift(%s)", text.word "some")
+  if not fault then return end
+  d:use(d.fault_row.clock)
+  d:add_every(fault, d.calm, schedules.any(d, true))
+end
+
 -- Maintenance comes on top of the faults, so that they interrupt it.
 function schedules.add_upkeep(d)
   local tasks = param("upkeep", not d.avoid) and upkeep_tasks() or {}

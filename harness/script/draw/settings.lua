@@ -45,7 +45,7 @@ function settings.network(d)
   local evacuates = d.procedure and d.procedure.name == "evacuate"
   if param("regions", evacuates or not given "latency" and chance(0.1)) then fields = regions(d, latency, evacuates) end
 
-  local is_narrow = d.small and not d.faults_end and chance(d.bulky and 0.25 or 0.05)
+  local is_narrow = d.small and not d.faults_end and (d.congested or chance(d.bulky and 0.25 or 0.05))
   local bandwidth = param("bandwidth", is_narrow and 1000000 or 0)
   return bandwidth > 0 and fields .. ", bandwidth = " .. bandwidth or fields
 end

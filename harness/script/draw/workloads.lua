@@ -3,6 +3,7 @@
 --   simple       each request is one cheap operation
 --   sequential   harrow can decide its sequential consistency
 --   closed_loop  it can run with rate=0
+--   timed        its promise depends on time
 --   fears        the faults that endanger its promise
 local core = ...
 local text = core.import("harness/script/draw/code.lua")
@@ -31,19 +32,20 @@ local rows = {
   { name = "write_skew", needs = "compare", forms = { code("write_skew { %s }", load) } },
   { name = "log", needs = "txn", forms = { code("log { %s }", load) } },
   { name = "queue", needs = "order range", forms = { code("queue { %s }", load) } },
-  { name = "jobs", needs = "range grant strings", forms = {
+  { name = "jobs", needs = "range grant strings", timed = true, forms = {
     code("jobs { %s, rate = %s, visible_after = %s }", clients, word "jobs", either(0.5, 2)) } },
-  { name = "lock", needs = "order grant strings", forms = {
+  { name = "lock", needs = "order grant strings", timed = true, forms = {
     code("lock { %s, keys = %s, ttl = %s, hold = %s }", clients, keys, either(1, 5), either(0.1, 0.9)) } },
   { name = "lock_service", needs = "third_party lock txn", forms = {
     code("lock { %s, keys = 1, hold = 1.2, service = true }", clients) } },
-  { name = "election", needs = "order grant strings", forms = {
+  { name = "election", needs = "order grant strings", timed = true, forms = {
     code("election { %s, ttl = %s, reign = %s }", clients, either(1, 2), either(0.2, 1)) } },
-  { name = "leases", weight = 2, weight_if = { third_party = 4 }, needs = "range grant", fears = stopped_time, forms = {
+  { name = "leases", weight = 2, weight_if = { third_party = 4 }, needs = "range grant", fears = stopped_time,
+    timed = true, forms = {
     code("leases { %s, ttl = %s, renewals = %s, pause = 0.5 }", word "crowd", T(2, 3), either(3, 40, 40)) } },
   { name = "watch", weight = 3, weight_if = { third_party = 6 }, needs = "revision", fears = gaps, forms = {
     code("watch { %s, watchers = %s, compact = %s }", load, watchers, either(0, 0, 0.05, 0.2)) } },
-  { name = "registry", needs = "revision grant", fears = gaps, forms = {
+  { name = "registry", needs = "revision grant", fears = gaps, timed = true, forms = {
     code("registry { %s, watchers = %s, services = %s, ttl = %s }", clients, watchers, either(2, 8),
       either(0.5, 2)) } },
   { name = "history", needs = "revision", forms = { code("history { %s, compact = %s }", load, either(0.05, 0.2)) } },
@@ -123,6 +125,12 @@ function workloads.size(d)
   end
 
   if not d.small and is_register and chance(0.3) then d.keys = 2000 end -- snapshots of many chunks
+  -- Long runs are too rare to combine many keys with deletes, or with a replica that must catch up.
+  local is_cheap = d.small and is_register and d.bundled and not d.bundled_process
+  d.many_keys = d.keys == 2000 or is_cheap and d.has_turn(d.quorum and 14 or 2, 43)
+  if is_cheap and d.many_keys then d.keys, d.rate = 200, math.max(d.rate, d.quorum and 30 or 60) end
+  d.congested = is_cheap and not (d.quorum or d.procedure) and d.has_turn(2, 61) -- large values on narrow links
+
   -- Large values fill the buffers of sockets, so that frames are read and written in parts.
   d.bulky = d.bundled_process and is_register and not d.quorum and chance(0.7)
   if d.bulky and d.small then d.keys, d.rate = pick(2, 8, 40), pick(60, 120) end
@@ -133,14 +141,14 @@ local function draw_mix(d, needs_writes)
   if d.rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
   if not d.bundled and d.rate * d.timeout < 5 then reads = 1 end
   local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
-  local delete = supports "delete" and reads < 9 and chance(0.25) and ", delete = 2" or ""
+  local delete = supports "delete" and reads < 9 and chance(d.many_keys and 0.6 or 0.25) and ", delete = 2" or ""
   return ("read = %d, write = 3%s%s"):format(reads, cas, delete)
 end
 
 local function draw_value_bytes(d)
   if d.bulky then return 65000 end
   local is_affordable = d.bundled or not d.stated.services and d.rate * d.time * d.nodes < 4000
-  if not (supports "strings" and is_affordable and chance(0.15)) then return 0 end
+  if not (supports "strings" and is_affordable and (d.congested or chance(0.15))) then return 0 end
   return d.bundled and pick(300, 2000, 20000) or 60000
 end
 
@@ -158,7 +166,7 @@ function workloads.write(d)
   words.crowd = "clients = " .. param("clients", d.small and not supports "client" and 4 * d.clients or d.clients)
   words.load = words.clients .. ", rate = " .. d.rate
   words.keys, words.jobs = param("keys", d.keys), param("rate", d.bundled and 10 or 5)
-  words.mix = draw_mix(d, d.quorum or on_disk or d.bundled_process or not d.small)
+  words.mix = draw_mix(d, d.quorum or on_disk or d.bundled_process or d.many_keys or not d.small)
   local value_bytes = param("value_bytes", draw_value_bytes(d))
   words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
   return d:write(d:form_of(d.workload))
