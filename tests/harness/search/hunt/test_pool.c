@@ -12,6 +12,7 @@
 #include "harness/search/internal.h"
 
 #include "base/clock.h"
+#include "tests/support.h"
 
 struct seen {
     uint64_t count, sum, failures, crashes, lowest_failure;
@@ -149,6 +150,7 @@ static bool counts_as_hung(struct pool p) {
 }
 
 static void a_long_run_is_not_a_hang(void **state) {
+    skip_if_brief(); /* under valgrind, loading the scenario can take longer than this limit for a hang */
     assert_false(
         counts_as_hung((struct pool){.hang_ns = 2 * NS_PER_S, .work = run_long, .on_tick = interrupt_after_3_s}));
 }
