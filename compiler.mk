@@ -35,8 +35,9 @@ library_flags := -fPIC -fvisibility=hidden
 # The code that runs for each simulated event, and for each line of a history file. gcc optimizes it as one unit. It
 # includes every protocol, so that `harrow compare` measures them alike.
 ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
-hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% targets/node/replica.c targets/kv/% targets/wal/% \
-	targets/protocols/% base/operations.c base/members.c \
+hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% \
+	$(addprefix targets/node/,replica.c admission.c proposals.c) \
+	targets/kv/% targets/wal/% targets/protocols/% base/operations.c base/members.c \
 	harness/worlds/regions.c harness/run/loop.c harness/script/workloads/workload.c \
 	harness/script/workloads/arrivals.c \
 	$(addprefix history/,events.c history.c jsonl.c jsonl_fast_path.c line.c) \

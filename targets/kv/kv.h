@@ -167,6 +167,7 @@ struct kv_rules {                     /* the store's planted bugs; all false in 
     bool past_is_present, past_misses_deletion, apply_refused;
     bool version_stands_still, changed_stands_still, forget_created_in_snapshot;
     bool less_or_equal, skip_else, limit_keeps_last, keep_first_lease, refuse_grants, never_expire;
+    bool admit_all; /* a bug of the replica's driver and the client */
 };
 
 extern const struct mutant kv_mutants[]; /* the store's bugs, for every protocol; ends with id NULL */

@@ -87,5 +87,8 @@ const struct mutant kv_mutants[] = {
      "openraft#2096", RULES(forget_sessions_in_snapshot)},
     {"store/timeout-is-failure", "K8", "anything", "the client reports a timeout as a definite failure", "summitdb#5",
      RULES(timeout_fails)},
+    {"store/no-admission", "S41", "overload",
+     "takes requests while its log has room, and replicates every retry, so it stays collapsed after an overload",
+     "Bronson et al., HotOS 2021; harrow 0.4.0", RULES(admit_all)},
     {.id = NULL},
 };

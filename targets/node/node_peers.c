@@ -1,6 +1,6 @@
 /* Connections between nodes. Each node sends on connections that it opened, and receives on those that its peers
  * opened. A message is dropped if there is no connection or the queue is full. A connection whose data is
- * unacknowledged for a second is closed, so that TCP's back-off does not outlast a healed network.
+ * unacknowledged for too long is closed, so that TCP's back-off does not outlast a healed network.
  *
  * A node connects to the members of its configuration, and to any other node that has connected to it. So it can answer
  * a leader that it does not know yet. */
@@ -11,7 +11,7 @@
 
 #include "targets/node/node_internal.h"
 
-enum { BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 500, CONNECT_TIMEOUT_MS = 500, UNACKNOWLEDGED_MAX_MS = 1000 };
+enum { BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 500, CONNECT_TIMEOUT_MIN_MS = 500 };
 enum { ACCEPTS_PER_TURN = 64, LISTEN_BACKLOG = 4096 };
 enum { SLOW_QUEUE_BYTES_MIN = 32 << 10, KERNEL_UNSENT_BYTES = 128 << 10 }; /* see is_congested */
 #define PEER_QUEUE_BYTES ((size_t)16 << 20)
@@ -66,6 +66,13 @@ void listener_close(struct listener *l) {
     close(l->fd);
 }
 
+/* The election timeout is what the user has said about the network: it exceeds a round trip. Data may go
+ * unacknowledged for twice this time. */
+static uint64_t connect_timeout_ns(const struct node *n) {
+    uint64_t timeout_ns = n->o->election_timeout_ns * 3 / 2;
+    return timeout_ns > CONNECT_TIMEOUT_MIN_MS * NS_PER_MS ? timeout_ns : CONNECT_TIMEOUT_MIN_MS * NS_PER_MS;
+}
+
 static void try_later(struct peer_link *p, uint64_t now) {
     p->out = NULL;
     p->backoff_ns = p->backoff_ns ? 2 * p->backoff_ns : BACKOFF_MIN_MS * NS_PER_MS;
@@ -75,7 +82,7 @@ static void try_later(struct peer_link *p, uint64_t now) {
 
 static void on_connect(void *ctx, struct channel *c) {
     struct peer_link *p = ctx;
-    unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS, unsent_bytes = KERNEL_UNSENT_BYTES;
+    unsigned timeout_ms = (unsigned)(2 * connect_timeout_ns(p->node) / NS_PER_MS), unsent_bytes = KERNEL_UNSENT_BYTES;
     setsockopt(channel_fd(c), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
     setsockopt(channel_fd(c), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent_bytes, sizeof unsent_bytes);
     p->connecting_since_ns = p->backoff_ns = 0;
@@ -192,7 +199,7 @@ void peers_tick(struct node *n) {
             disconnect(p);
             continue;
         }
-        if (p->out && p->connecting_since_ns && now - p->connecting_since_ns > CONNECT_TIMEOUT_MS * NS_PER_MS) {
+        if (p->out && p->connecting_since_ns && now - p->connecting_since_ns > connect_timeout_ns(n)) {
             channel_close(p->out);
             try_later(p, now);
             p->next_try_ns = now; /* lost rather than refused, so retry at once */

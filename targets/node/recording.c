@@ -75,7 +75,7 @@ static bool config_is_sane(const struct config *c) {
 /* Earlier versions end sooner. What they lack stays 0, which gives their behaviour. */
 static bool read_config_tail(struct reader *r, struct record *start) {
     struct config *c = &start->config;
-    c->old_recording = true;
+    c->old_recording = c->recording_of_0_4 = true;
     if (r->offset == r->size) return true;
     c->incarnation = read_u32(r);
     if (!members_read(r, &c->founders) || members_all(&c->founders) >> c->nodes) return false;
@@ -84,6 +84,8 @@ static bool read_config_tail(struct reader *r, struct record *start) {
     c->snapshot_bytes = read_u32(r);
     c->quota_bytes = read_u32(r);
     start->segment_bytes = read_u32(r);
+    if (r->offset == r->size) return !r->failed;
+    c->recording_of_0_4 = read_u8(r);
     return !r->failed && r->offset == r->size;
 }
 

@@ -64,7 +64,7 @@ struct config {
     uint8_t settings[PROTOCOL_SETTINGS_MAX]; /* for each of the protocol's settings, the position of its value */
     /* For the driver: the largest store that is saved whole, and the store's quota. 0 means no limit. */
     uint32_t snapshot_bytes, quota_bytes;
-    bool old_recording; /* see OLD_RECORDING */
+    bool old_recording, recording_of_0_4; /* see OLD_RECORDING and REPLAYS_0_4 */
 };
 
 static inline struct members config_founders(const struct config *c) {
@@ -263,6 +263,8 @@ struct visitor {
  * This is false, too, on every replica that runs in a cluster. */
 #define OLD_RECORDING(replica) ((replica)->c.old_recording)
 #define RELEASED_BUG(replica, bug) (PLANTED_BUG(replica, bug) || OLD_RECORDING(replica)) /* one that those had */
+/* The same for release 0.4.0 or earlier, which had no admission control. */
+#define REPLAYS_0_4(replica) ((replica)->c.recording_of_0_4)
 
 /* A planted bug, chosen at run time. */
 struct mutant {
@@ -340,6 +342,8 @@ struct protocol {
     const char *remark;       /* for comparisons: how it differs from its paper in a way that figures show, or NULL */
     bool lacks_transfer;      /* it has a leader, but ignores EVENT_TRANSFER */
     bool lacks_restore;       /* it has a leader, but cannot form a new cluster from copies of one replica's disk */
+    /* Uncommitted commands may take only an eighth of its log instead of half, because an election copies them. */
+    bool copies_entries;
     /* MESSAGE_KINDS_MAX names, or NULLs, with which `describe` begins. Hunts aim faults at them. May be NULL. */
     const char *const *message_names;
 };

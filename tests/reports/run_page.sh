@@ -57,7 +57,9 @@ expect_says "a note says whose answer it means" "$page" 'n1 became leader [^;]*;
 run_page leader-kill --seed 2 --mutant raft/no-writes-after-failover
 expect_says "an outage may lie between faults" "$page" 'while no fault was active, the cluster served no write'
 expect_says "the next fault is not active in it" "$page" 'n. killed until [0-9.]* s; it began only at the end'
-expect_says "a fault that is not drawn has its title" "$page" '\(hatched\) on (n.): the fault “\1 killed” at 13\.756 s'
+outage_end=$(sed -nE 's/^why .* to ([0-9.]+ s), an outage.*/\1/p' out.txt)
+expect_says "a fault that is not drawn has its title" "$page" \
+    "\\(hatched\\) on (n.): the fault .+\\1 killed.+ at ${outage_end:-none}, which is not drawn"
 
 echo 'return { time = 2, workload = register {}, checks = { check("latency", function() return false, "no" end) } }' \
     >own.lua

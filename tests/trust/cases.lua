@@ -26,6 +26,7 @@ local cases = {
     workload = registers(),
     checks = {
       latency { p99 = 1, when = "during" }, throughput { at_least = 1, when = "during" }, success { when = "during" },
+      throughput_recovers { within = 1 },
     },
   },
   ["no-roles"] = { workload = generator { clients = 1, { f = "members", key = "" } }, checks = { stable_leader {} } },

@@ -5,20 +5,25 @@
 #include "targets/target.h"
 
 #define BACKOFF_NS (20 * NS_PER_MS)
+#define PAUSE_MAX_NS NS_PER_S
 #define COMMAND_BYTES_MIN 256
 
 struct client_rules client_rules_of(const struct world_config *c, const struct world *w) {
     const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : NULL;
     const struct target *t = target_of(target_for_mutant(c->target ? c->target : "", c->mutant));
+    uint64_t pause_max_ns = c->op_timeout_ns / 4; /* so an operation gets several tries */
+    if (pause_max_ns == 0 || pause_max_ns > PAUSE_MAX_NS) pause_max_ns = PAUSE_MAX_NS;
     return (struct client_rules){.nodes = c->nodes,
                                  .clients = c->clients - c->extra_clients,
                                  .two_hints = t->promises.session_order || t->reads_elsewhere,
                                  .session_reads = t->promises.session_order,
                                  .timeout_fails = m && m->kv_rules && m->kv_rules->timeout_fails,
+                                 .never_waits = m && m->kv_rules && m->kv_rules->admit_all,
                                  .pinned = c->clients_pinned,
                                  .world = w,
                                  .other_sides = c->clients_stay_on_side ? w->roster.other_sides : NULL,
                                  .backoff_ns = BACKOFF_NS,
+                                 .pause_max_ns = pause_max_ns,
                                  .has_regions = c->regions.count};
 }
 
@@ -130,7 +135,7 @@ struct client_action client_begin(struct client *c, const struct client_rules *r
     c->pending = *op;
     c->op = op->op;
     c->tries = 0;
-    c->ambiguous = false;
+    c->ambiguous = c->turned_away = false;
     c->pinned = rules->pinned && !op->anywhere && !op->through;
     c->through = op->anywhere ? 0 : op->through;
     follow_members(c, rules);
@@ -166,9 +171,21 @@ static struct client_action retry_on_next_node(struct client *c, const struct cl
     return send_after(at_once ? 0 : prng_between(p, rules->backoff_ns / 2, rules->backoff_ns * 3 / 2));
 }
 
+/* An overloaded node is still the right one to ask. The pause doubles with each refusal, and halves with each answer.
+ * It also precedes the client's next operation. Otherwise the clients that have just been served would take all room,
+ * and the others would starve. */
+static struct client_action wait_for_room(struct client *c, const struct client_rules *rules, struct prng *p) {
+    c->tries++;
+    c->turned_away = true;
+    c->pause_ns = c->pause_ns ? 2 * c->pause_ns : rules->backoff_ns;
+    if (c->pause_ns > rules->pause_max_ns) c->pause_ns = rules->pause_max_ns;
+    return send_after(prng_between(p, c->pause_ns / 2, c->pause_ns * 3 / 2));
+}
+
 static struct client_action on_result(struct client *c, const struct client_rules *rules, struct history *h,
                                       struct bytes result) {
     struct kv_result r;
+    c->pause_ns = c->pause_ns > rules->backoff_ns ? c->pause_ns / 2 : 0;
     c->outcome = c->state == CLIENT_OPENING ? TRY_SESSION : TRY_ANSWERED;
     if (!kv_result_decode(result, &r)) return end_op(c, h, OP_INFO, VALUE_OF_NIL, "undecodable result");
     if (c->state == CLIENT_OPENING) {
@@ -233,7 +250,10 @@ struct client_action client_on_reply(struct client *c, const struct client_rules
         return c->ambiguous ? end_op(c, h, OP_INFO, VALUE_OF_NIL, "the store is full")
                             : fail_op(c, h, ERROR_OTHER, "the store is full");
     case STATUS_GIVEN_UP: /* answers only changes of the members */
-    case STATUS_BUSY: leader = NODE_NONE; break;
+    case STATUS_BUSY:
+        if (leader == c->node && !rules->never_waits) return wait_for_room(c, rules, p);
+        leader = NODE_NONE;
+        break;
     }
     return retry_on_next_node(c, rules, leader, p);
 }
@@ -253,5 +273,7 @@ struct client_action client_on_connection_lost(struct client *c, const struct cl
 }
 
 struct client_action client_on_op_timeout(struct client *c, struct history *h) {
+    /* The client keeps its session, since opening another would add to the load. */
+    if (c->turned_away && !c->ambiguous) return fail_op(c, h, ERROR_OTHER, "the store is busy");
     return end_op(c, h, OP_INFO, VALUE_OF_NIL, c->state == CLIENT_OPENING ? "timeout (opening a session)" : "timeout");
 }

@@ -22,7 +22,9 @@ struct client {
     uint8_t through; /* world_op.through of the current operation; 0: any node */
     uint8_t outcome; /* enum try_outcome of the last try */
     uint32_t tries;
-    uint32_t op; /* the caller's number for the operation */
+    bool turned_away;  /* the node was too busy for the last try, and has asked the client to wait */
+    uint64_t pause_ns; /* between tries while the store is overloaded; otherwise 0 */
+    uint32_t op;       /* the caller's number for the operation */
     uint64_t session, sequence;
     struct buffer command; /* the encoded command; in CLIENT_OPENING, the command that opens a session */
     struct world_op pending;
@@ -47,7 +49,9 @@ struct client_rules { /* how clients behave in this run */
     const struct world *world;   /* tells who the members are; NULL: all nodes */
     const uint32_t *other_sides; /* as in struct world; NULL: clients go to any side */
     bool timeout_fails;          /* a planted bug: a timeout is recorded as FAIL instead of INFO */
+    bool never_waits;            /* part of the planted bug store/no-admission */
     uint64_t backoff_ns;         /* mean pause before a refused try is repeated */
+    uint64_t pause_max_ns;       /* limits client.pause_ns */
     bool has_regions;
 };
 

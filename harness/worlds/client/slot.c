@@ -2,6 +2,8 @@
  * deadline, so they do not have to set or cancel a timer. */
 #include "harness/worlds/client/slot.h"
 
+enum { LATE_ANSWERS_MANY = 64 }; /* within one try_timeout; more than a few clients get after a pause of a node */
+
 static uint64_t now_ns(const struct client_slot *c) {
     return world_now_ns(c->all->world);
 }
@@ -47,6 +49,7 @@ static void send_now(struct client_slot *c) {
     c->try = (struct try_record){now_ns(c), UINT64_MAX, c->client.op, c->client.node};
     c->is_split = false;
     c->client.outcome = TRY_TIMEOUT; /* unless the node answers */
+    c->client.turned_away = false;
     c->try_deadline_ns = c->client.pending.only ? UINT64_MAX : c->try.start_ns + c->all->config->try_timeout_ns;
     set_timer(c);
     /* A second request would leave a session unused, and enough of those make the store expire the others. */
@@ -111,6 +114,7 @@ static void slot_execute(struct client_slot *c, struct client_action a) {
     if (a.verb == CLIENT_DONE) {
         c->try_deadline_ns = c->op_deadline_ns = UINT64_MAX;
         c->send_sequence = 0;
+        if (c->client.pause_ns) c->rested_ns = now_ns(c) + c->client.pause_ns;
         a.completion.client = c->number;
         if (c->all->ended) c->all->ended(w, &a.completion);
         if (c->route) share_outcome(c, &a.completion);
@@ -127,8 +131,23 @@ static void share_move(struct client_slot *c, struct pool_route *route) {
     if (c->route) route_left(route, c->all->world, c->started_ns, c->try.node, c->client.node, c->client.hinted);
 }
 
+/* No replica sees the queues of the clients' links, or can refuse a request that waits in them. But they show in a
+ * steady stream of late answers, which an outage does not bring. Clients then keep waiting instead of trying again. */
+static void note_late_answer(struct client_slots *all) {
+    uint64_t now = world_now_ns(all->world), period_ns = all->config->try_timeout_ns;
+    if (now - all->late_since_ns > period_ns) {
+        all->late_since_ns = now;
+        all->late_answers = 0;
+    }
+    if (++all->late_answers >= LATE_ANSWERS_MANY) all->congested_until_ns = now + 2 * period_ns;
+}
+
 bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result) {
-    if (token != c->early.token) return c->waiting && token == c->token;
+    if (token != c->early.token) {
+        bool awaits = c->waiting && token == c->token;
+        if (!awaits || now_ns(c) - c->try.start_ns > c->all->config->try_timeout_ns) note_late_answer(c->all);
+        return awaits;
+    }
     uint8_t node = c->early.node;
     c->early = (struct early_session){0};
     if (c->client.state == CLIENT_OPENING) return c->waiting && c->try.node == node;
@@ -140,6 +159,8 @@ void slot_on_reply(struct client_slot *c, struct prng *p, enum status status, ui
     struct client_action a =
         client_on_reply(&c->client, &c->all->rules, c->all->world->caller.history, p, status, leader, result);
     if (a.verb == CLIENT_SEND) share_move(c, c->route);
+    /* A pool that has left its own node doubles the load of another, which may keep that one overloaded. */
+    if (c->client.turned_away && c->route) c->route->retry_ns = 0;
     slot_execute(c, a);
 }
 
@@ -151,6 +172,11 @@ void slot_on_connection_lost(struct client_slot *c, struct prng *p) {
 
 /* One timeout is enough for both reads and writes to leave a silent node. */
 static void on_try_timeout(struct client_slot *c) {
+    if (now_ns(c) < c->all->congested_until_ns && !c->all->rules.never_waits) {
+        c->try_deadline_ns = c->all->congested_until_ns;
+        set_timer(c);
+        return;
+    }
     struct client_action a = client_on_try_timeout(&c->client, &c->all->rules);
     share_move(c, &c->member.pool->route);
     share_move(c, &c->member.pool->reads);
@@ -186,6 +212,13 @@ static void take_route(struct client_slot *c, const struct world_op *op) {
     c->client.hinted = r->hinted;
 }
 
+/* Returns what is left of the client's pause. A client that has been idle for another pause forgets the overload. So
+ * does one that sends a probe or a final read, since the pause would count as the time to recover. */
+static uint64_t remaining_pause_ns(struct client_slot *c, const struct world_op *op, uint64_t now) {
+    if (op->through || op->anywhere || now > c->rested_ns + c->client.pause_ns) c->client.pause_ns = c->rested_ns = 0;
+    return c->rested_ns > now ? c->rested_ns - now : 0;
+}
+
 uint8_t slot_submit(struct client_slot *c, const struct world_op *op) {
     const struct client_slots *all = c->all;
     uint64_t now = now_ns(c);
@@ -203,6 +236,8 @@ uint8_t slot_submit(struct client_slot *c, const struct world_op *op) {
         c->op_deadline_ns = now;
         set_timer(c);
     } else {
+        if (c->client.pause_ns) a.delay_ns = remaining_pause_ns(c, op, now);
+        if (a.delay_ns) renew_token(c); /* a late answer to the last operation must not seem to be for this one */
         slot_execute(c, a);
     }
     return node;

@@ -5,12 +5,13 @@
 #include "harness/worlds/client/pools.h"
 
 struct client_slot {
-    const struct client_slots *all;
+    struct client_slots *all;
     uint32_t number;
     struct client client;
     struct pool_member member;
     struct pool_route *route; /* that of the current operation; NULL if the operation names its node */
     uint64_t started_ns;
+    uint64_t rested_ns;              /* the end of the client's pause after its last operation */
     struct early_session {           /* a request for a session that no operation has needed yet */
         uint64_t token, deadline_ns; /* all 0 once it is answered */
         uint8_t node;
@@ -38,6 +39,8 @@ struct client_slots { /* what all slots share; the world fills it in */
     void (*ended)(struct world *w, const struct completion *c); /* called before on_complete; may be NULL */
     void (*connect)(struct client_slot *c); /* to the client's node; NULL if the world has no connections */
     struct client_pools pools;
+    uint32_t late_answers; /* after more than try_timeout, since late_since_ns */
+    uint64_t late_since_ns, congested_until_ns;
 };
 
 /* Prepares a slot for a run. `c` must be zeroed or be a slot from an earlier run. */

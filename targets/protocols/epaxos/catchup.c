@@ -314,13 +314,12 @@ bool catchup_is_slow(const struct epaxos *e) {
 }
 
 /* Asks for the commits that a peer has executed. A leader may also have commits that it cannot execute, because it
- * lacks one of this replica's. So if execution has waited for a row since the last tick, its leader is asked. The
- * answer repeats the later commits of the row, so on congested links this is left to recovery. */
+ * lacks one of this replica's. So if execution has waited for a row since the last tick, its leader is asked. */
 static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
     struct row *row = &e->rows[replica];
     uint16_t from = executed_by(e, (struct epaxos_id){replica, row->committed + 1});
     bool open = row->committed < row->high, stuck = open && row->first_open == row->committed + 1;
-    if (!from && stuck && e->waiting.count > 0 && !e->congestion_window)
+    if (!from && stuck && e->waiting.count > 0 && !e->old_pacing.window)
         from = (uint16_t)(1u << replica & epaxos_others(e));
     row->behind_ticks = is_far_behind(e, replica) ? row->behind_ticks + 1 : 0;
     row->first_open = open ? row->committed + 1 : 0;
@@ -380,7 +379,7 @@ static void send_commits(struct epaxos *e, uint8_t from, const struct epaxos_mes
 void catchup_on_fetch(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
     send_commits(e, from, m, fx);
     if (m->id.replica != e->c.self || m->count < FETCH_MAX) return; /* a single instance is asked of all replicas */
-    if (!e->congestion_window) commit_resend_to(e, from, m->id.number, fx);
+    if (!e->old_pacing.window) commit_resend_to(e, from, m->id.number, fx);
     stability_report_to(e, (uint16_t)(1u << from), fx);
 }
 

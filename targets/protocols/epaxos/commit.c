@@ -34,11 +34,11 @@ static uint64_t preaccept_barrier(const struct epaxos *e, const struct instance 
     return i->lead_written;
 }
 
-static void send_preaccept(struct epaxos *e, struct instance *i, uint16_t to, struct effects *fx) {
+static bool send_preaccept(struct epaxos *e, struct instance *i, uint16_t to, struct effects *fx) {
     struct epaxos_message m = {
         .kind = EPAXOS_PREACCEPT, .id = i->id, .at = i->p.original, .data = epaxos_command(e, i)};
     m.entry_kind = ENTRY_COMMAND;
-    epaxos_send_masked(e, to, &m, preaccept_barrier(e, i), fx);
+    return epaxos_send_masked(e, to, &m, preaccept_barrier(e, i), fx);
 }
 
 static void preaccept_progress(struct epaxos *e, struct instance *i, struct effects *fx) {
@@ -117,11 +117,11 @@ static void accept(struct epaxos *e, struct instance *i, uint32_t ballot, uint8_
     epaxos_record(e, i, fx);
 }
 
-static void send_accept(struct epaxos *e, struct instance *i, uint16_t to, struct effects *fx) {
+static bool send_accept(struct epaxos *e, struct instance *i, uint16_t to, bool with_command, struct effects *fx) {
     struct epaxos_message m = {
         .kind = EPAXOS_ACCEPT, .id = i->id, .ballot = i->p.ballot, .at = i->p.at, .entry_kind = i->p.entry_kind};
-    if (m.entry_kind == ENTRY_COMMAND) m.data = epaxos_command(e, i);
-    epaxos_send_masked(e, to, &m, 0, fx);
+    if (m.entry_kind == ENTRY_COMMAND && with_command) m.data = epaxos_command(e, i);
+    return epaxos_send_masked(e, to, &m, 0, fx);
 }
 
 /* Returns whether it committed. This replica's own vote counts once it is durable. */
@@ -148,7 +148,9 @@ void commit_propose(struct epaxos *e, struct instance *i, uint32_t ballot, uint8
     accept(e, i, ballot, entry_kind, &value, fx);
     i->p = (struct proposal){.phase = PHASE_ACCEPT, .entry_kind = entry_kind, .ballot = ballot, .at = value};
     epaxos_set_due(e, i);
-    send_accept(e, i, epaxos_others(e), fx);
+
+    /* In ballot 0, the PreAccept has brought the command to a majority. A replica that lacks it does not answer. */
+    send_accept(e, i, epaxos_others(e), ballot > 0 || !epaxos_all_upgraded(e), fx);
 }
 
 void commit_on_accept_reply(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
@@ -160,16 +162,17 @@ void commit_on_accept_reply(struct epaxos *e, uint8_t from, const struct epaxos_
     accept_progress(e, i, fx);
 }
 
-/* Resends unanswered messages. Stops waiting for a fast quorum that has not formed. */
+/* Resends unanswered messages, or tries again at the next tick if they may still be on their way. Stops waiting for a
+ * fast quorum that has not formed. */
 void commit_on_due(struct epaxos *e, struct instance *i, struct effects *fx) {
     uint16_t missing = (uint16_t)(epaxos_others(e) & ~i->p.replies);
     epaxos_set_due(e, i);
     if (i->p.phase == PHASE_ACCEPT) {
-        if (!accept_progress(e, i, fx)) send_accept(e, i, missing, fx);
+        if (!accept_progress(e, i, fx) && !send_accept(e, i, missing, true, fx)) i->due_ns = e->now;
     } else if (mask_count(i->p.replies) >= epaxos_majority(e)) {
         commit_propose(e, i, 0, ENTRY_COMMAND, &i->p.at, fx);
-    } else {
-        send_preaccept(e, i, missing, fx);
+    } else if (!send_preaccept(e, i, missing, fx)) {
+        i->due_ns = e->now;
     }
 }
 
@@ -180,7 +183,7 @@ void commit_resend_to(struct epaxos *e, uint8_t to, uint32_t first, struct effec
         struct instance *i = epaxos_get(e, (struct epaxos_id){e->c.self, first + k});
         if (!i) return;
         if (i->p.phase == PHASE_PREACCEPT && !(i->p.replies & bit)) send_preaccept(e, i, bit, fx);
-        if (i->p.phase == PHASE_ACCEPT && !(i->p.replies & bit)) send_accept(e, i, bit, fx);
+        if (i->p.phase == PHASE_ACCEPT && !(i->p.replies & bit)) send_accept(e, i, bit, true, fx);
     }
 }
 
@@ -288,7 +291,7 @@ void commit_on_accept(struct epaxos *e, uint8_t from, const struct epaxos_messag
 void commit_on_commit(struct epaxos *e, const struct epaxos_message *m, struct effects *fx) {
     struct instance *i = epaxos_open(e, m->id);
     if (!i || i->status >= EPAXOS_COMMITTED) {
-        e->stale_answers++;
+        e->old_pacing.stale_answers++;
         return;
     }
     if (m->entry_kind == ENTRY_COMMAND && !epaxos_keep_command(e, i, m->data)) return;

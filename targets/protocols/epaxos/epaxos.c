@@ -2,17 +2,18 @@
 #include "targets/protocols/epaxos/epaxos_internal.h"
 
 /* The replica that drives an instance resends after half a timeout. The others wait one to two timeouts, doubled after
- * each failed recovery, so that one of several competing recoveries succeeds.
- *
- * Most repeats carry a command, or are answered with one. If the open commands are large, the repeats alone can fill a
- * slow link, so that every answer stays late. All waits for an instance then double each time that one has run out. */
+ * each failed recovery, so that one of several competing recoveries succeeds. */
 void epaxos_set_due(struct epaxos *e, struct instance *i) {
     uint64_t timeout = e->c.election_timeout_ns;
     uint32_t failures = i->attempts < ATTEMPTS_MAX ? i->attempts : ATTEMPTS_MAX;
     bool drives = i->p.phase != PHASE_IDLE;
     uint32_t doublings = drives ? 0 : failures / 2;
-    if (e->open_bytes > OPEN_BYTES_SMALL && doublings < i->timeouts) doublings = i->timeouts;
+    if (e->old_pacing.doubles_waits && doublings < i->timeouts) doublings = i->timeouts;
     i->due_ns = e->now + ((drives ? timeout / 2 : timeout + prng_below(&e->prng, timeout)) << doublings);
+}
+
+bool epaxos_all_upgraded(const struct epaxos *e) {
+    return e->repeats.upgraded == epaxos_others(e) && !REPLAYS_0_4(e);
 }
 
 static bool executed_elsewhere(const struct epaxos *e, struct epaxos_id id) {
@@ -47,43 +48,12 @@ static void open_dependencies(struct epaxos *e) {
         epaxos_open(e, e->instances[slot].waits_for);
 }
 
-static uint32_t count_open_bytes(const struct epaxos *e) {
-    uint32_t bytes = 0;
-    for (uint32_t slot = e->open.first; slot != NO_SLOT; slot = e->instances[slot].list_next)
-        bytes += (uint32_t)epaxos_command(e, &e->instances[slot]).size;
-    return bytes;
-}
-
-/* Many small repeats can fill a slow link, too. Unlike a partition, this shows in answers that arrive but are no longer
- * needed. If they outnumber the executed commands for several periods, each tick works on one instance only, the oldest
- * that is due. The window then grows slowly, as in TCP, until it covers all open instances. */
-static void update_congestion(struct epaxos *e) {
-    bool is_wasteful =
-        e->stale_answers > STALE_ANSWERS_FEW + STALE_ANSWERS_PER_COMMAND * (e->applied - e->applied_before);
-    if (is_wasteful)
-        e->wasteful_periods++;
-    else if (!e->congestion_window)
-        e->wasteful_periods = 0;
-
-    if (is_wasteful && e->wasteful_periods >= WASTEFUL_PERIODS_MIN && !OLD_RECORDING(e))
-        e->congestion_window = 1;
-    else if (e->congestion_window >= e->open.count || e->congestion_window == TICK_WORK_MAX)
-        e->congestion_window = 0;
-    else if (e->congestion_window)
-        e->congestion_window++;
-    e->stale_answers = 0;
-    e->applied_before = e->applied;
-}
-
 static void on_tick(struct epaxos *e, struct effects *fx) {
     effect_timer(EPAXOS_TIMER_TICK, e->c.heartbeat_ns, fx);
     catchup_on_tick(e, fx);
-    if (e->ticks % STATE_EVERY_TICKS == 0) {
-        open_dependencies(e);
-        update_congestion(e);
-    }
-    e->open_bytes = OLD_RECORDING(e) ? 0 : count_open_bytes(e);
-    uint32_t work = 0, work_max = e->congestion_window ? e->congestion_window : TICK_WORK_MAX;
+    if (e->ticks % STATE_EVERY_TICKS == 0) open_dependencies(e);
+    if (REPLAYS_0_4(e) && !OLD_RECORDING(e)) old_pacing_on_tick(e);
+    uint32_t work = 0, work_max = e->old_pacing.window ? e->old_pacing.window : TICK_WORK_MAX;
     for (uint32_t slot = e->open.first; slot != NO_SLOT && work < work_max;) {
         struct instance *i = &e->instances[slot];
         slot = i->list_next;
@@ -94,6 +64,7 @@ static void on_tick(struct epaxos *e, struct effects *fx) {
 }
 
 static void dispatch(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
+    outbox_on_message(e, from, m);
     switch ((enum epaxos_message_kind)m->kind) {
     case EPAXOS_PREACCEPT: commit_on_preaccept(e, from, m, fx); break;
     case EPAXOS_PREACCEPT_REPLY: commit_on_preaccept_reply(e, from, m, fx); break;
@@ -113,6 +84,10 @@ static void dispatch(struct epaxos *e, uint8_t from, const struct epaxos_message
     case EPAXOS_SNAPSHOT_OFFER: epaxos_on_offer(e, from, fx); break;
     case EPAXOS_SNAPSHOT_REQUEST: epaxos_on_request(e, from, m, fx); break;
     case EPAXOS_SNAPSHOT_CHUNK: epaxos_on_chunk(e, from, m, fx); break;
+    case EPAXOS_PING: /* the answers that wait for the disk go first */
+        epaxos_send(e, from, &(struct epaxos_message){.kind = EPAXOS_PONG, .offset = m->offset}, fx->written, fx);
+        break;
+    case EPAXOS_PONG: commit_resend_to(e, from, e->rows[e->c.self].committed + 1, fx); break;
     case EPAXOS_BATCH: break; /* see on_message */
     }
 }
@@ -131,6 +106,7 @@ static void on_message(struct epaxos *e, uint8_t from, struct bytes bytes, struc
     struct epaxos_message m;
     if (!accept_message(&e->c, from, epaxos_message_decode(bytes, e->c.nodes, &m), fx)) return;
     if (m.kind != EPAXOS_SNAPSHOT_CHUNK) e->takes_batches[from] = m.takes_batches;
+    if (m.kind != EPAXOS_TRY_PREACCEPT_REPLY) repeats_set_upgraded(&e->repeats, from, m.is_0_5);
     if (m.kind == EPAXOS_BATCH)
         on_batch(e, from, &m, fx);
     else

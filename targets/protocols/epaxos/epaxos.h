@@ -12,6 +12,9 @@
 #define EPAXOS_NUMBER_MAX (UINT32_MAX - 1) /* a replica refuses commands after leading this many instances */
 #define EPAXOS_UNSYNCED_MAX 8              /* instances that a leader proposes ahead of its disk; see commit.c */
 
+/* A command whose seq is at least this is ordered by the rule of release 0.5.0; see execution.c. */
+#define EPAXOS_SEQ_PRUNED (UINT64_C(1) << 62)
+
 /* Instances are named (replica, number), numbers from 1. A ballot is round * 16 + the replica that runs it; 0 is the
  * command leader's own, which needs no prepare. */
 struct epaxos_id {
@@ -56,14 +59,17 @@ enum epaxos_message_kind {
 /* messages.def lists the fields of each kind. All others are zero. */
 struct epaxos_message {
     uint8_t kind;
-    bool original;  /* attributes are still those of the command leader */
-    bool refused;   /* *_REPLY: the sender has promised `ballot` to another replica */
-    bool conflict;  /* TRY_PREACCEPT_REPLY: a command interferes, and neither depends on the other */
-    bool committed; /* TRY_PREACCEPT_REPLY: a conflicting command is committed */
-    bool outvoted;  /* TRY_PREACCEPT_REPLY: a WAITING reported too many pre-accepts for a conflicting command */
-    bool executed;  /* TRY_PREACCEPT_REPLY: some replica has executed the instance, as a weak dependency shows */
-    union {         /* one flag on the wire */
-        bool last;  /* SNAPSHOT_CHUNK */
+    bool original;     /* attributes are still those of the command leader */
+    bool refused;      /* *_REPLY: the sender has promised `ballot` to another replica */
+    bool conflict;     /* TRY_PREACCEPT_REPLY: a command interferes, and neither depends on the other */
+    bool committed;    /* TRY_PREACCEPT_REPLY: a conflicting command is committed */
+    union {            /* one flag on the wire */
+        bool outvoted; /* TRY_PREACCEPT_REPLY: a WAITING reported too many pre-accepts for a conflicting command */
+        bool is_0_5;   /* all other kinds: the sender is of release 0.5.0 or later, so it prunes and answers pings */
+    };
+    bool executed; /* TRY_PREACCEPT_REPLY: some replica has executed the instance, as a weak dependency shows */
+    union {        /* one flag on the wire */
+        bool last; /* SNAPSHOT_CHUNK */
         bool takes_batches; /* all other kinds: the sender understands BATCH, which earlier releases do not */
     };
     uint8_t status; /* PREPARE_REPLY */
@@ -74,7 +80,7 @@ struct epaxos_message {
     struct epaxos_attributes at;
     uint32_t vector[NODES_MAX]; /* STATE, SNAPSHOT_*: the last executed instance of each replica */
     uint32_t floor[NODES_MAX];  /* STATE */
-    uint64_t index, offset;     /* SNAPSHOT_* */
+    uint64_t index, offset;     /* SNAPSHOT_*; in PING and PONG, the offset is the stamp of the ping */
     struct bytes data;          /* the command; SNAPSHOT_CHUNK: the chunk; BATCH: the messages */
 };
 
@@ -115,6 +121,7 @@ static inline uint32_t epaxos_fast_quorum(uint8_t nodes) {
 struct epaxos_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool fast_despite_changes, small_fast_quorum, omits_union, orders_by_seq_alone, executes_early, forgets_noops;
     bool has_one_ballot, never_tries, ignores_leader, ignores_conflicts, trusts_own_preaccept, records_no_promise;
+    bool never_prunes, repeats_payloads;
     bool hides_original, calls_conflicts_committed;
 };
 

@@ -5,6 +5,7 @@
 #include "targets/protocols/common.h"
 #include "targets/protocols/epaxos/epaxos.h"
 #include "targets/protocols/quorum.h"
+#include "targets/protocols/repeats.h"
 #include "targets/protocols/text.h"
 
 enum { EPAXOS_TIMER_TICK };
@@ -20,12 +21,6 @@ enum {
     UNHEARD_TIMEOUTS = 8,  /* how long it then refuses requests, unless a majority answers it */
     PATIENT_ROUNDS = 6,    /* recovery rounds that wait for a replica that still has the instance */
     STATE_EVERY_TICKS = 10 /* between STATE messages of an idle replica */
-};
-enum { OPEN_BYTES_SMALL = 64 << 10 }; /* uncommitted commands that are cheap to repeat; see epaxos_set_due */
-enum {
-    STALE_ANSWERS_FEW = 32,        /* normal in a period of STATE_EVERY_TICKS; see update_congestion */
-    STALE_ANSWERS_PER_COMMAND = 2, /* further ones that are normal for each executed command */
-    WASTEFUL_PERIODS_MIN = 6,      /* this many periods in a row with more stale answers mean congestion */
 };
 #define NO_SLOT UINT32_MAX
 
@@ -53,7 +48,7 @@ struct instance { /* the fields that list scans read come first, for the cache *
     bool has_command;
     bool knows_leader; /* leader_deps are known */
     uint8_t attempts;
-    uint8_t timeouts;                  /* how often due_ns has passed, up to BACKOFF_DOUBLINGS_MAX */
+    uint8_t timeouts;                  /* how often due_ns has passed; only for struct old_pacing */
     uint8_t postponed;                 /* how often a Prepare of another replica has delayed its recovery here */
     uint8_t given_up;                  /* earlier instances of its command that became no-ops */
     uint8_t waiting;                   /* what a recovery of this one reported in WAITING; 0: none */
@@ -73,6 +68,7 @@ struct instance { /* the fields that list scans read come first, for the cache *
     uint64_t lead_written;          /* of the first record, if this replica has led it since its start */
     uint64_t written, record_index; /* of the last record */
     struct proposal p;              /* while its phase is IDLE, the other fields are unused */
+    struct sending sending;
 };
 
 struct row {                  /* the instances of one leader: numbers base..base + instances - 1 have a place */
@@ -114,6 +110,13 @@ struct batch { /* messages for one replica that wait for the end of the turn */
     uint64_t barrier;
 };
 
+struct old_pacing { /* see old_pacing.c */
+    bool doubles_waits;
+    uint32_t window; /* replaces TICK_WORK_MAX unless it is 0 */
+    uint32_t wasteful_periods;
+    uint64_t stale_answers, applied_before;
+};
+
 struct epaxos {
     struct config c;
     const struct epaxos_rules *rules;
@@ -123,13 +126,9 @@ struct epaxos {
     struct row rows[NODES_MAX];
     uint64_t applied;             /* how many instances are executed */
     struct list open, waiting;    /* uncommitted instances; committed ones that are not executed */
-    uint32_t open_bytes;          /* of the uncommitted commands, at the last tick */
     uint64_t last_commit_written; /* the greatest commit_written */
 
-    uint32_t congestion_window; /* replaces TICK_WORK_MAX while the links are congested; otherwise 0 */
-    uint32_t wasteful_periods;  /* periods with too many stale answers; not reset during congestion */
-    uint64_t stale_answers;     /* commits and answers to Prepare that were not needed, in this period */
-    uint64_t applied_before;    /* `applied` at the start of this period */
+    bool met_long_chain; /* of dependencies; see execution.c */
 
     uint32_t unsure; /* before its restart, this replica may have led instances up to here and lost their records */
     bool rejoining;  /* it has restarted, and not yet asked for what it missed */
@@ -168,6 +167,8 @@ struct epaxos {
 
     bool takes_batches[NODES_MAX];      /* as each peer's last message said */
     struct batch batches[NODES_MAX][2]; /* for each peer: what may leave at once, and what waits for the disk */
+    struct repeats repeats;
+    struct old_pacing old_pacing;
 
     struct instance *instances; /* row after row */
     struct frame *frames;
@@ -236,14 +237,20 @@ size_t outbox_memory(const struct config *c);
 void outbox_init(struct epaxos *e, uint8_t *memory);
 void outbox_flush(struct epaxos *e, struct effects *fx);
 void epaxos_send(struct epaxos *e, uint8_t to, const struct epaxos_message *m, uint64_t barrier, struct effects *fx);
-void epaxos_send_masked(struct epaxos *e, uint16_t to, const struct epaxos_message *m, uint64_t barrier,
+/* Returns false if it has held a request or a commit back from a peer, because a copy is still on its way. */
+bool epaxos_send_masked(struct epaxos *e, uint16_t to, const struct epaxos_message *m, uint64_t barrier,
                         struct effects *fx);
+void outbox_on_message(struct epaxos *e, uint8_t from, const struct epaxos_message *m); /* notes what it answers */
 static inline uint16_t epaxos_others(const struct epaxos *e) {
     return (uint16_t)other_places(&e->c);
 }
 
 /* epaxos.c */
+bool epaxos_all_upgraded(const struct epaxos *e); /* whether the last message of each other replica had is_0_5 */
 void epaxos_set_due(struct epaxos *e, struct instance *i);
+
+/* old_pacing.c */
+void old_pacing_on_tick(struct epaxos *e);
 
 /* commit.c */
 bool commit_lead(struct epaxos *e, uint64_t token, struct bytes command, struct effects *fx);
@@ -275,6 +282,7 @@ void recovery_on_waiting(struct epaxos *e, const struct epaxos_message *m);
 
 /* execution.c */
 bool epaxos_is_committed(const struct epaxos *e, const struct instance *i); /* and may be announced */
+bool execution_may_prune(const struct epaxos *e); /* whether new commands get EPAXOS_SEQ_PRUNED */
 void execution_run(struct epaxos *e, struct effects *fx);
 void execution_advance(struct epaxos *e, uint8_t replica); /* the row's committed and frontier */
 

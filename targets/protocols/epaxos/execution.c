@@ -4,8 +4,30 @@
  * as long as all rows together.
  *
  * An edge leads to an instance that is among the dependencies and interferes; all replicas draw the same edges, because
- * whoever draws them has both commands committed. */
+ * whoever draws them has both commands committed.
+ *
+ * Pruning. Concurrent commands often depend on each other: a on b and b on a, b on c and c on b, and so on. While
+ * conflicting commands keep arriving, this component never ends, and nothing is executed (Tollman, Park and Ousterhout,
+ * "EPaxos Revisited", NSDI 2021). So of two commands that depend on each other, only the one that a component would run
+ * later keeps its edge. Then a waits only until b is committed, and does not wait for c. This is safe:
+ *
+ * - Whether an edge is dropped depends only on the two committed commands, so all replicas still draw the same graph.
+ * - Two interfering commands keep at least one edge. So one reaches the other, and all replicas run them in one order.
+ * - A command is answered only when all that it reaches is committed. So it reaches no command that begins later, and
+ *   the order respects real time.
+ *
+ * Earlier releases do not prune, and can order a component differently. So an edge is dropped only if it leads to a
+ * command whose seq is at least EPAXOS_SEQ_PRUNED, which is part of the committed value. A leader gives such a seq only
+ * if all replicas have told it that they know this rule. Commands that follow inherit it, since seq only grows. From
+ * then on, no node can return to an earlier release: that refuses such messages and records. For this reason a leader
+ * also waits until it has met a long chain. */
 #include "targets/protocols/epaxos/epaxos_internal.h"
+
+enum { CHAIN_LONG = 8 }; /* commands that wait for one that is not committed */
+
+bool execution_may_prune(const struct epaxos *e) {
+    return e->met_long_chain && epaxos_all_upgraded(e) && !PLANTED_BUG(e, never_prunes);
+}
 
 bool epaxos_is_committed(const struct epaxos *e, const struct instance *i) {
     return i->status >= EPAXOS_COMMITTED && i->commit_written <= e->durable_written;
@@ -69,6 +91,15 @@ static void visit(struct epaxos *e, struct search *s, uint32_t slot) {
     e->frames[s->frames++] = (struct frame){.slot = slot, .next = e->rows[0].frontier + 1};
 }
 
+static bool executes_before(const struct epaxos *e, const struct instance *a, const struct instance *b) {
+    if (a->at.seq != b->at.seq || PLANTED_BUG(e, orders_by_seq_alone)) return a->at.seq < b->at.seq;
+    return a->id.replica != b->id.replica ? a->id.replica < b->id.replica : a->id.number < b->id.number;
+}
+
+static bool is_pruned(const struct epaxos *e, const struct instance *i, const struct instance *to) {
+    return to->at.seq >= EPAXOS_SEQ_PRUNED && to->at.deps[i->id.replica] >= i->id.number && executes_before(e, i, to);
+}
+
 /* The next edge of the instance on top; NO_SLOT when there is none left. */
 static uint32_t next_edge(struct epaxos *e, struct frame *f) {
     const struct instance *i = &e->instances[f->slot];
@@ -84,15 +115,10 @@ static uint32_t next_edge(struct epaxos *e, struct frame *f) {
         bool weak = id.number > i->at.deps[id.replica];
         if (to && weak && to->at.deps[i->id.replica] >= i->id.number) continue;
         if (to && to != i && epaxos_is_committed(e, to) && to->status == EPAXOS_COMMITTED &&
-            to->entry_kind == ENTRY_COMMAND && epaxos_interfere(e, i, to))
+            to->entry_kind == ENTRY_COMMAND && !is_pruned(e, i, to) && epaxos_interfere(e, i, to))
             return epaxos_slot(e, id);
     }
     return NO_SLOT;
-}
-
-static bool executes_before(const struct epaxos *e, const struct instance *a, const struct instance *b) {
-    if (a->at.seq != b->at.seq || PLANTED_BUG(e, orders_by_seq_alone)) return a->at.seq < b->at.seq;
-    return a->id.replica != b->id.replica ? a->id.replica < b->id.replica : a->id.number < b->id.number;
 }
 
 /* Runs what lies on the stack from `first` on, in order. */
@@ -143,6 +169,7 @@ static void search_from(struct epaxos *e, uint32_t root, struct effects *fx) {
             visit(e, &s, slot);
         }
     }
+    if (s.components >= CHAIN_LONG) e->met_long_chain = true;
     for (uint32_t k = 0; k < s.components; k++) { /* the remaining instances lead to the blocked one */
         struct instance *i = &e->instances[e->component[k]];
         i->visit_number = 0;

@@ -91,6 +91,7 @@ static void merge_row(const struct epaxos *e, const struct instance *i, uint8_t 
 void epaxos_choose_attributes(const struct epaxos *e, struct instance *i) {
     struct epaxos_attributes bounds = bounds_of(e, i);
     i->at.seq = bounds.seq + 1;
+    if (i->at.seq < EPAXOS_SEQ_PRUNED && execution_may_prune(e)) i->at.seq += EPAXOS_SEQ_PRUNED;
     for (uint8_t r = 0; r < e->c.nodes; r++) {
         i->at.deps[r] = lower(bounds.deps[r], e->rows[r].frontier);
         raise(&i->at.deps[r], e->snapshot_frontier[r]);

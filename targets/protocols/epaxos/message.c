@@ -47,7 +47,8 @@ static bool message_is_sane(const struct epaxos_message *m, uint8_t nodes) {
     if (!ballot_is_sane(m->ballot, nodes) || !ballot_is_sane(m->accepted, nodes)) return false;
     if (m->at.has_weak && !numbers_are_sane(m->at.weak, nodes)) return false;
     if (m->status > EPAXOS_ACCEPTED || (m->entry_kind != ENTRY_COMMAND && m->entry_kind != ENTRY_NOOP)) return false;
-    return (m->at.seq | m->index | m->offset) <= UINT64_MAX >> 2 && m->count <= UINT32_MAX >> 1;
+    if (m->at.seq >= EPAXOS_SEQ_PRUNED + EPAXOS_SEQ_PRUNED / 2) return false;
+    return (m->index | m->offset) <= UINT64_MAX >> 2 && m->count <= UINT32_MAX >> 1;
 }
 
 bool epaxos_message_decode(struct bytes b, uint8_t nodes, struct epaxos_message *m) {
@@ -80,7 +81,8 @@ size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity)
         text_number(&t, ".", m.id.number);
     }
     if (m.ballot) text_number(&t, " ballot=", m.ballot);
-    if (m.at.seq) text_number(&t, " seq=", m.at.seq);
+    if (m.at.seq)
+        text_number(&t, m.at.seq >= EPAXOS_SEQ_PRUNED ? " pruned seq=" : " seq=", m.at.seq % EPAXOS_SEQ_PRUNED);
     if (m.count) text_number(&t, " count=", m.count);
     if (m.index) text_number(&t, " index=", m.index);
     if (m.refused) text_add(&t, " no");
@@ -94,7 +96,9 @@ CODEC code_record(struct codec *c, struct epaxos_record *rec, uint8_t nodes) {
     code_u32(c, &rec->id.number);
     code_u8(c, &rec->status);
     code_u8(c, &rec->entry_kind);
-    code_flags(c, &rec->original, &rec->fast, &rec->has_command, &rec->knows_leader, &rec->at.has_weak);
+    /* Earlier releases would execute such a command in the wrong order. They stop at a flag that they do not know. */
+    bool is_pruned = rec->at.seq >= EPAXOS_SEQ_PRUNED;
+    code_flags(c, &rec->original, &rec->fast, &rec->has_command, &rec->knows_leader, &rec->at.has_weak, &is_pruned);
     if (rec->at.has_weak) code_numbers(c, rec->at.weak, nodes);
     code_u32(c, &rec->promised);
     code_u32(c, &rec->accepted);

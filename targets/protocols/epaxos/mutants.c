@@ -43,5 +43,11 @@ const struct mutant epaxos_mutants[] = {
     {"epaxos/no-op-forgotten", "E21", "anything",
      "omits a dependency that has become a no-op, so a recovery can undo a fast commit", "harrow 0.3.0",
      .rules = BROKEN(forgets_noops)},
+    {"epaxos/endless-dependencies", "E24", "anything",
+     "executes nothing while conflicting commands keep arriving, because each waits for later ones",
+     "Tollman et al., NSDI 2021; harrow 0.4.0", .client_visible = true, .rules = BROKEN(never_prunes)},
+    {"epaxos/repeats-payloads", "E25", "anything",
+     "repeats proposals and commits after a timeout, although the first copy is still on its way", "harrow 0.4.0",
+     .client_visible = true, .rules = BROKEN(repeats_payloads)},
     {.id = NULL},
 };

@@ -1,5 +1,6 @@
 /* Sends messages. During a turn of the driver, the messages of the commit protocol for one replica are collected in a
- * BATCH. Each command keeps its own instance, so a conflict slows down only that command. */
+ * BATCH. Each command keeps its own instance, so a conflict slows down only that command. A request or a commit is
+ * sent again only if its last copy is lost (repeats.h). */
 #include "targets/protocols/epaxos/epaxos_internal.h"
 
 enum { BATCH_FRAME = 10, SIZE_PREFIX = 4 }; /* the bytes of a BATCH beside its data, and before each message */
@@ -16,6 +17,7 @@ void outbox_init(struct epaxos *e, uint8_t *memory) {
 
 static struct bytes encode(const struct epaxos *e, struct epaxos_message m, struct effects *fx) {
     if (m.kind != EPAXOS_SNAPSHOT_CHUNK) m.takes_batches = true;
+    if (m.kind != EPAXOS_TRY_PREACCEPT_REPLY) m.is_0_5 = !REPLAYS_0_4(e);
     struct writer w = effects_scratch(fx);
     w.size = epaxos_message_encode(&m, e->c.nodes, w.data, w.capacity);
     return effects_keep(&w, fx);
@@ -54,16 +56,47 @@ void outbox_flush(struct epaxos *e, struct effects *fx) {
         for (uint8_t q = 0; q < e->c.nodes; q++) send_batch(e, q, &e->batches[q][waits], fx);
 }
 
-void epaxos_send_masked(struct epaxos *e, uint16_t to, const struct epaxos_message *m, uint64_t barrier,
+/* A request and its answer have consecutive kinds, and the same ballot. */
+static uint64_t name_of(uint8_t kind, const struct epaxos_message *m) {
+    return (uint64_t)m->ballot * MESSAGE_KINDS_MAX + kind;
+}
+
+/* Whether it carries a command, or is answered with one. The answers themselves follow the requests. */
+static bool is_payload(uint8_t kind) {
+    return kind == EPAXOS_PREACCEPT || kind == EPAXOS_ACCEPT || kind == EPAXOS_COMMIT || kind == EPAXOS_PREPARE;
+}
+
+void outbox_on_message(struct epaxos *e, uint8_t from, const struct epaxos_message *m) {
+    bool is_answer =
+        m->kind == EPAXOS_PREACCEPT_REPLY || m->kind == EPAXOS_ACCEPT_REPLY || m->kind == EPAXOS_PREPARE_REPLY;
+    const struct instance *i = is_answer && !m->refused ? epaxos_get(e, m->id) : NULL;
+    if (i) repeats_on_answer(&e->repeats, &i->sending, name_of((uint8_t)(m->kind - 1), m), from);
+    if (m->kind == EPAXOS_PONG) repeats_on_pong(&e->repeats, from, m->offset);
+}
+
+/* Returns the peers to which no copy of the message is on its way. */
+static uint16_t without_copy(struct epaxos *e, uint16_t to, const struct epaxos_message *m, struct effects *fx) {
+    if (!is_payload(m->kind) || PLANTED_BUG(e, repeats_payloads) || REPLAYS_0_4(e)) return to;
+    struct sending *sending = &epaxos_get(e, m->id)->sending;
+    struct recipients who = repeats_decide(&e->repeats, &e->c, sending, name_of(m->kind, m), to, e->now);
+    if (who.of_ping) /* the copy may still wait for the disk */
+        epaxos_send_masked(e, who.of_ping, &(struct epaxos_message){.kind = EPAXOS_PING, .offset = e->repeats.stamp},
+                           fx->written, fx);
+    return who.of_message;
+}
+
+bool epaxos_send_masked(struct epaxos *e, uint16_t to, const struct epaxos_message *m, uint64_t barrier,
                         struct effects *fx) {
-    if (!to) return;
+    uint16_t ready = without_copy(e, to, m, fx);
+    if (!ready) return !to;
     struct bytes bytes = encode(e, *m, fx);
     bool may_wait = fx->more_events && m->kind <= EPAXOS_COMMIT;
     for (uint8_t q = 0; q < e->c.nodes; q++) {
-        if (!(to >> q & 1)) continue;
+        if (!(ready >> q & 1)) continue;
         bool batched = may_wait && e->takes_batches[q] && add_to_batch(e, q, bytes, barrier, fx);
         if (!batched) effect_send(q, m->kind, bytes, barrier, fx);
     }
+    return ready == to;
 }
 
 void epaxos_send(struct epaxos *e, uint8_t to, const struct epaxos_message *m, uint64_t barrier, struct effects *fx) {

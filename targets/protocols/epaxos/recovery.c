@@ -177,7 +177,7 @@ static uint32_t voted_ballot(const struct epaxos *e, const struct instance *i) {
 static void send_prepare(struct epaxos *e, struct instance *i, struct effects *fx) {
     struct epaxos_message m = {.kind = EPAXOS_PREPARE, .id = i->id, .ballot = i->p.ballot};
     epaxos_set_due(e, i);
-    epaxos_send_masked(e, (uint16_t)(epaxos_others(e) & ~i->p.replies), &m, i->written, fx);
+    if (!epaxos_send_masked(e, (uint16_t)(epaxos_others(e) & ~i->p.replies), &m, i->written, fx)) i->due_ns = e->now;
 }
 
 static void start(struct epaxos *e, struct instance *i, struct effects *fx) {
@@ -239,7 +239,7 @@ void recovery_on_prepare(struct epaxos *e, uint8_t from, const struct epaxos_mes
 void recovery_on_prepare_reply(struct epaxos *e, uint8_t from, const struct epaxos_message *m, struct effects *fx) {
     struct instance *i = epaxos_get(e, m->id);
     if (!is_mine(i, m, PHASE_PREPARE)) {
-        e->stale_answers++;
+        e->old_pacing.stale_answers++;
         return;
     }
     if (m->refused) {

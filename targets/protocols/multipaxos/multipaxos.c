@@ -289,6 +289,7 @@ const struct protocol multipaxos_protocol = {
     .invariants = &multipaxos_invariants,
     .mutants = multipaxos_mutants,
     .ballots = true,
+    .copies_entries = true,
     .orders_all = true,
     .reads_known = 1u << READ_LOG | 1u << READ_INDEX | 1u << READ_LEASE | 1u << READ_LOCAL,
     .scratch_needed = effects_scratch_for_messages,

@@ -58,13 +58,15 @@ static uint32_t value_bytes_max(const struct paxos *p) {
     return p->c.limits.message_bytes_max - MESSAGE_FRAME_BYTES;
 }
 
-/* A new batch gets as many requests as fit, and does not change until it is chosen. */
-static void form_batch(struct paxos *p) {
+/* A new batch gets as many requests as fit, and does not change until it is chosen. Values take only whole batches. So
+ * a batch that `shares` its value leaves room for others: two batches of 60 % would need two slots. */
+static void form_batch(struct paxos *p, bool shares) {
     struct queue *q = &p->queue;
+    uint32_t bytes_max = value_bytes_max(p) / (shares && !REPLAYS_0_4(p) ? majority_of(p->c.nodes) : 1);
     struct reader r = {.data = q->bytes, .size = q->size, .offset = QUEUE_HEADER_BYTES};
     while (r.offset < r.size && q->batch_count + 1 < PAXOS_BATCH_MAX) {
         read_bytes(&r);
-        if (r.offset > value_bytes_max(p) && q->batch_count) break;
+        if (r.offset > bytes_max && q->batch_count) break;
         q->batch_count++;
         q->batch_end = (uint32_t)r.offset;
     }
@@ -78,8 +80,8 @@ static void form_batch(struct paxos *p) {
 }
 
 /* Returns the batch as a value. */
-static struct bytes own_batch(struct paxos *p) {
-    if (p->queue.batch_count == 0) form_batch(p);
+static struct bytes own_batch(struct paxos *p, bool shares) {
+    if (p->queue.batch_count == 0) form_batch(p, shares);
     return bytes_of(p->queue.bytes, p->queue.batch_end);
 }
 
@@ -96,7 +98,8 @@ static void pop_batch(struct paxos *p) {
 void px_offer(struct paxos *p, uint8_t to, struct effects *fx) {
     if (p->queue.count == 0 || p->queue.offered_to >> to & 1) return;
     p->queue.offered_to |= 1u << to;
-    px_send(to, &(struct paxos_message){.kind = PAXOS_OFFER, .slot = p->applied + 1, .data = own_batch(p)}, 0, fx);
+    struct paxos_message m = {.kind = PAXOS_OFFER, .slot = p->applied + 1, .data = own_batch(p, true)};
+    if (px_may_send(p, to, &p->offer_sending, p->queue.batch_id, fx)) px_send(to, &m, 0, fx);
 }
 
 void px_on_offer(struct paxos *p, uint8_t from, const struct paxos_message *m) {
@@ -114,10 +117,14 @@ static bool is_offering(const struct paxos *p, uint8_t node) {
     return p->offers[node].from_slot > p->offers[node].served_slot;
 }
 
-bool px_has_batches(const struct paxos *p) {
+static bool has_offers(const struct paxos *p) {
     for (uint8_t i = 0; i < p->c.nodes; i++)
         if (is_offering(p, i)) return true;
-    return p->queue.count > 0;
+    return false;
+}
+
+bool px_has_batches(const struct paxos *p) {
+    return p->queue.count > 0 || has_offers(p);
 }
 
 static uint32_t count_commands(struct bytes value) {
@@ -134,7 +141,8 @@ uint32_t px_combine_batches(struct paxos *p, uint8_t *out) {
     for (uint8_t i = 0; i < p->c.nodes; i++) {
         uint8_t node = (uint8_t)((p->slot + i) % p->c.nodes);
         if (node == p->c.self ? p->queue.count == 0 : !is_offering(p, node)) continue;
-        struct bytes batch = node == p->c.self ? own_batch(p) : bytes_of(p->offers[node].bytes, p->offers[node].size);
+        struct bytes batch =
+            node == p->c.self ? own_batch(p, has_offers(p)) : bytes_of(p->offers[node].bytes, p->offers[node].size);
         uint32_t more = count_commands(batch);
         if (commands && (size + batch.size - 1 > value_bytes_max(p) || commands + more > PAXOS_BATCH_MAX)) continue;
         memcpy(out + size, batch.data + 1, batch.size - 1);

@@ -45,6 +45,7 @@ static void fetch(struct paxos *p, uint8_t from, struct effects *fx) {
 }
 
 void px_on_chosen(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx) {
+    repeats_set_upgraded(&p->repeats, from, m->answers_pings);
     if (p->installing) return;
     struct reader r = {.data = m->data.data, .size = m->data.size};
     uint64_t before = p->commit;
@@ -74,6 +75,9 @@ static struct bytes chosen_value(const struct paxos *p, uint64_t number, uint8_t
 
 bool px_send_chosen(struct paxos *p, uint8_t to, uint64_t from_slot, struct effects *fx) {
     struct paxos_message m = {.kind = PAXOS_CHOSEN, .slot = from_slot, .commit = p->commit};
+    m.answers_pings = !REPLAYS_0_4(p);
+    if (!px_may_send(p, to, &p->chosen_sending[from_slot % SENDINGS_KEPT], from_slot, fx)) return false;
+
     uint32_t half = p->c.limits.message_bytes_max;
     struct writer w = {.data = fx->scratch + fx->scratch_size + half, .capacity = half - MESSAGE_FRAME_BYTES / 2};
     uint64_t reach = backlog_reach(fx->backlog, p->slots.base);
@@ -117,6 +121,7 @@ void px_on_fetch(struct paxos *p, uint8_t from, const struct paxos_message *m, s
 
 void px_on_gossip_timer(struct paxos *p, struct effects *fx) {
     struct paxos_message m = {.kind = PAXOS_CHOSEN, .slot = p->commit + 1, .commit = p->commit};
+    m.answers_pings = !REPLAYS_0_4(p);
     bool awaits_chunk = p->fetched && p->receiver.offset && p->now < p->receive_deadline_ns;
     if (!awaits_chunk || OLD_RECORDING(p) || backoff_is_due(&p->backoff)) p->fetched = false;
     p->queue.offered_to = 0;

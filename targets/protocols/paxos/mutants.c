@@ -26,5 +26,8 @@ const struct mutant paxos_mutants[] = {
      .rules = BROKEN(counts_old_promises)},
     {"paxos/read-round-reused", "P16", "anything", "confirms a new read with answers from before its restart",
      "cf. etcd#20418", .client_visible = true, .rules = BROKEN(reuses_read_rounds)},
+    {"paxos/repeats-payloads", "P17", "anything",
+     "repeats offers and chosen values at each heartbeat, although the first copy is still on its way", "harrow 0.4.0",
+     .client_visible = true, .rules = BROKEN(repeats_payloads)},
     {.id = NULL},
 };

@@ -12,6 +12,13 @@ void px_broadcast(struct paxos *p, const struct paxos_message *m, uint64_t barri
         if (to != p->c.self) px_send(to, m, barrier, fx);
 }
 
+bool px_may_send(struct paxos *p, uint8_t to, struct sending *s, uint64_t name, struct effects *fx) {
+    if (PLANTED_BUG(p, repeats_payloads) || REPLAYS_0_4(p)) return true;
+    struct recipients who = repeats_decide(&p->repeats, &p->c, s, name, (uint16_t)(1u << to), p->now);
+    if (who.of_ping) px_send(to, &(struct paxos_message){.kind = PAXOS_PING, .round = p->repeats.stamp}, 0, fx);
+    return who.of_message;
+}
+
 static void apply_slot(struct paxos *p, uint64_t number, struct effects *fx) {
     const struct slot *slot = slots_get(&p->slots, number);
     uint8_t kind;
@@ -53,6 +60,8 @@ static void on_message(struct paxos *p, uint8_t from, struct bytes bytes, struct
     case PAXOS_READ: px_on_read_query(p, from, &m, fx); break;
     case PAXOS_READ_REPLY: px_on_read_reply(p, from, &m); break;
     case PAXOS_OFFER: px_on_offer(p, from, &m); break;
+    case PAXOS_PING: px_send(from, &(struct paxos_message){.kind = PAXOS_PONG, .round = m.round}, 0, fx); break;
+    case PAXOS_PONG: repeats_on_pong(&p->repeats, from, m.round); break;
     default: break;
     }
 }

@@ -21,8 +21,9 @@ struct paxos_message {
     uint8_t kind;
     bool success; /* PROMISE, ACCEPTED: not refused */
     union {
-        bool last;         /* SNAPSHOT: final chunk */
-        bool takes_offers; /* PREPARE, ACCEPT: false if the proposer is of version 0.2.0 or older */
+        bool last;          /* SNAPSHOT: final chunk */
+        bool takes_offers;  /* PREPARE, ACCEPT: false if the proposer is of version 0.2.0 or older */
+        bool answers_pings; /* CHOSEN: false if the sender is of version 0.4.0 or older */
     };
     uint8_t value_kind; /* PROMISE, ACCEPT: enum entry_kind */
     /* The slot concerned. CHOSEN: that of the first value. FETCH: the first one wanted. SNAPSHOT: its last slot.
@@ -31,7 +32,7 @@ struct paxos_message {
     uint64_t ballot;   /* in a refusal, the promised ballot; SNAPSHOT: that of its last slot */
     uint64_t accepted; /* PROMISE: the ballot of the value, 0: none */
     uint64_t commit;   /* CHOSEN: the sender knows of all slots up to here */
-    uint64_t round;    /* READ, READ_REPLY */
+    uint64_t round;    /* READ, READ_REPLY; PING, PONG: the stamp of the ping */
     uint64_t offset;   /* FETCH, SNAPSHOT: of the chunk */
     uint32_t values;   /* CHOSEN: how many in data */
     struct bytes data; /* PROMISE, ACCEPT, OFFER: the value; CHOSEN: the values; SNAPSHOT: the chunk */
@@ -46,7 +47,7 @@ bool paxos_value_next(struct reader *r, uint8_t *kind, struct bytes *value);
 
 struct paxos_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool shares_ballots, keeps_first_value, counts_old_promises, accepts_without_promise, small_quorum;
-    bool reads_ignore_accepts, reuses_read_rounds;
+    bool reads_ignore_accepts, reuses_read_rounds, repeats_payloads;
 };
 
 extern const struct protocol paxos_protocol;

@@ -7,11 +7,12 @@
 #include "targets/protocols/leadership.h"
 #include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/quorum.h"
+#include "targets/protocols/repeats.h"
 #include "targets/protocols/slots.h"
 #include "targets/protocols/text.h"
 
 enum { TIMER_PROPOSER, TIMER_GOSSIP };
-enum { MESSAGE_FRAME_BYTES = 96, COMMAND_FRAME_BYTES = 4, BACKOFFS_MAX = 5 };
+enum { MESSAGE_FRAME_BYTES = 96, COMMAND_FRAME_BYTES = 4, BACKOFFS_MAX = 5, SENDINGS_KEPT = 64 };
 
 enum proposer_state {
     PROPOSER_IDLE,
@@ -79,11 +80,16 @@ struct paxos {
     bool installing;
 
     struct slots slots;
+
+    struct repeats repeats;
+    struct sending offer_sending, chosen_sending[SENDINGS_KEPT]; /* the second by slot, modulo their number */
 };
 
 /* paxos.c */
 void px_send(uint8_t to, const struct paxos_message *m, uint64_t barrier, struct effects *fx);
 void px_broadcast(struct paxos *p, const struct paxos_message *m, uint64_t barrier, struct effects *fx);
+/* Whether a payload may be sent, because no copy of it is on its way. If not, this may send a ping. */
+bool px_may_send(struct paxos *p, uint8_t to, struct sending *s, uint64_t name, struct effects *fx);
 void px_apply(struct paxos *p, struct effects *fx);
 
 /* batches.c */

@@ -194,7 +194,6 @@ static void read_slowly(struct figures *f, int fd, uint64_t answers) {
     struct buffer out = {0};
     struct kv_command get = {.ops_count = 1};
     get.ops[0] = (struct kv_op){.f = OP_READ, .key = bytes_str("large")};
-    live_append_hello(&out, 0, WIRE_CLIENT, NODE_NONE, NULL);
     for (uint64_t token = 1; token <= answers; token++) {
         memcpy(bytes, &token, 8);
         size_t size = 8 + kv_command_encode(&get, bytes + 8, sizeof bytes - 8);
@@ -236,12 +235,14 @@ static void ten_thousand_connections_do_not_stop_it(void **state) {
         fds[i] = live_reach(&l.o.clients[0]);
         reached += fds[i] >= 0;
         if (fds[i] < 0) continue;
-        if (i < DAWDLERS)
+        if (i < DAWDLERS) {
+            greet(&f, fds[i]);
             read_slowly(&f, fds[i], 10);
-        else if (i < 2 * DAWDLERS)
+        } else if (i < 2 * DAWDLERS) {
             write_slowly(&f, fds[i]);
-        else if (i % 2)
+        } else if (i % 2) {
             greet(&f, fds[i]); /* and idles; the others have not even said HELLO */
+        }
         if (i % 500 == 0) serve(&l, &f);
     }
     if (count < CONNECTIONS) print_message("only %zu connections: the limit of open files is low\n", count);
@@ -275,11 +276,18 @@ static void unread_answers_do_not_take_all_memory(void **state) {
         fds[i] = live_reach(&l.o.clients[0]);
         assert_true(fds[i] >= 0);
         setsockopt(fds[i], SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
-        read_slowly(&f, fds[i], 12);
-        if (i % 100 == 0) serve(&l, &f);
+        greet(&f, fds[i]);
+    }
+
+    /* Admission control refuses a part of each burst, so the clients keep asking. */
+    const char *complaint = "the connections use too much memory";
+    uint64_t until = monotonic_ns() + 60 * NS_PER_S;
+    for (size_t i = 0; !live_log_count(&l, complaint) && monotonic_ns() < until; i++) {
+        read_slowly(&f, fds[i % count], 4);
+        if (i % 10 == 0) serve(&l, &f);
     }
     f.connections = count;
-    live_await_log(&l, "the connections use too much memory");
+    live_await_log(&l, complaint);
     serve(&l, &f);
     report(&l, &f, "unread answers", before_kb);
     assert_in_range(live_resident_kb(&l), 1, RSS_KB_MAX);

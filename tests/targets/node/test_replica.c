@@ -277,15 +277,15 @@ static void requests_that_come_during_a_sync_share_the_next(void **state) {
     struct host *h = leader_new(small_config(1));
     struct kv_command c = add(0, 0);
     uint64_t before = h->disk.counters.syncs;
-    for (uint64_t token = 1; token <= 50; token++) requests(h, token, &c);
+    for (uint64_t token = 1; token <= 30; token++) requests(h, token, &c);
     assert_int_equal(h->answers_count, 0);
     syncs(h);
     assert_int_equal(h->answers_count, 1);
     syncs(h);
-    assert_int_equal(h->answers_count, 50);
+    assert_int_equal(h->answers_count, 30);
     assert_false(h->sync_pending);
     assert_int_equal(h->disk.counters.syncs - before, 2);
-    for (uint32_t i = 0; i < 50; i++) {
+    for (uint32_t i = 0; i < 30; i++) {
         assert_int_equal(h->answers[i].token, i + 1);
         assert_int_equal(h->answers[i].status, STATUS_OK);
         assert_int_equal(h->answers[i].index, i + 2);
@@ -300,13 +300,44 @@ static void requests_of_a_turn_share_its_only_sync(void **state) {
     replica_begin_turn(h->replica);
     requests(h, 2, &c);
     syncs(h);
-    for (uint64_t token = 3; token <= 50; token++) requests(h, token, &c);
+    for (uint64_t token = 3; token <= 30; token++) requests(h, token, &c);
     assert_int_equal(h->answers_count, 1);
     assert_false(h->sync_pending);
     replica_end_turn(h->replica);
     syncs(h);
-    assert_int_equal(h->answers_count, 50);
+    assert_int_equal(h->answers_count, 30);
     assert_false(h->sync_pending);
+    host_free(h);
+}
+
+static void a_burst_is_refused_beyond_the_window_and_leaves_no_trace(void **state) {
+    struct host *h = leader_new(small_config(1));
+    struct kv_command c = add(0, 0);
+    uint64_t appends = h->appends;
+    for (uint64_t token = 1; token <= 100; token++) requests(h, token, &c);
+    uint32_t refused = h->answers_count;
+    assert_in_range(refused, 50, 90);
+    for (uint32_t i = 0; i < refused; i++) assert_int_equal(h->answers[i].status, STATUS_BUSY);
+    settles(h);
+    assert_int_equal(h->answers_count, 100);
+    assert_int_equal(h->appends - appends, 100 - refused);
+    host_free(h);
+}
+
+static void a_retry_gets_the_answer_of_the_command_that_is_under_way(void **state) {
+    struct host *h = leader_new(small_config(1));
+    requests(h, 1, &(struct kv_command){0});
+    settles(h);
+    struct kv_command c = add(h->answers[0].result.session, 1);
+    uint64_t appends = h->appends;
+    requests(h, 2, &c);
+    requests(h, 3, &c);
+    settles(h);
+    assert_int_equal(h->appends - appends, 1);
+    assert_int_equal(h->answers_count, 3);
+    assert_true(h->answers[1].token == 2 && h->answers[1].status == STATUS_UNKNOWN);
+    assert_true(h->answers[2].token == 3 && h->answers[2].status == STATUS_OK);
+    assert_int_equal(h->answers[2].result.status, KV_OK);
     host_free(h);
 }
 
@@ -610,6 +641,8 @@ int main(void) {
         cmocka_unit_test(withheld_messages_leave_in_order_and_whole),
         cmocka_unit_test(requests_that_come_during_a_sync_share_the_next),
         cmocka_unit_test(requests_of_a_turn_share_its_only_sync),
+        cmocka_unit_test(a_burst_is_refused_beyond_the_window_and_leaves_no_trace),
+        cmocka_unit_test(a_retry_gets_the_answer_of_the_command_that_is_under_way),
         cmocka_unit_test(a_command_applies_once_through_crashes),
         cmocka_unit_test(a_snapshot_is_taken_and_found_again),
         cmocka_unit_test(a_snapshot_from_the_leader_replaces_the_state),

@@ -64,11 +64,16 @@ static void all_else_is_lost(struct step_cluster *c) {
     c->messages_count = 0;
 }
 
-/* Its patience with what it knows and is not committed ends. */
+/* Its patience with what it knows and is not committed ends. Its pings are answered, so it repeats what was lost. */
 static void loses_patience(struct step_cluster *c, uint8_t node) {
     all_else_is_lost(c);
     c->now_ns += 5 * NS_PER_S;
     step_event(c, node, (struct event){.kind = EVENT_TIMER, .timer = {.id = 0}});
+    uint32_t pinged = 0;
+    for (uint8_t q = 0; q < c->nodes; q++)
+        if (find(c, node, q, EPAXOS_PING, (struct epaxos_id){0}) != SIZE_MAX) pinged |= 1u << q;
+    asks(c, node, pinged, EPAXOS_PING, (struct epaxos_id){0});
+    if (pinged) step_event(c, node, (struct event){.kind = EVENT_TIMER, .timer = {.id = 0}});
 }
 
 static bool has_committed(const struct step_cluster *c, uint8_t node, struct epaxos_id id, struct epaxos_record *out) {
@@ -470,6 +475,102 @@ static void a_turn_is_one_message_except_to_earlier_releases(void **state) {
     assert_int_equal(messages_of_a_turn(false), 3);
 }
 
+static size_t count_in_flight(const struct step_cluster *c, uint8_t from, uint8_t to, uint8_t kind) {
+    size_t count = 0;
+    for (const struct step_message *m = c->messages; m < c->messages + c->messages_count; m++)
+        count += m->from == from && m->to == to && m->kind == kind;
+    return count;
+}
+
+static void ticks_after(struct step_cluster *c, uint8_t node, uint64_t ns) {
+    c->now_ns += ns;
+    step_event(c, node, (struct event){.kind = EVENT_TIMER, .timer = {.id = 0}});
+}
+
+/* Tells a replica that another one runs release 0.4.0. */
+static void hears_of_old_release(struct step_cluster *c, uint8_t node, uint8_t old) {
+    uint8_t bytes[128];
+    struct epaxos_message m = {.kind = EPAXOS_STATE, .takes_batches = true};
+    step_receive(c, node, old, bytes_of(bytes, epaxos_message_encode(&m, c->nodes, bytes, sizeof bytes)));
+}
+
+static void a_proposal_is_repeated_only_when_it_is_known_to_be_lost(void **state) {
+    const uint64_t timeout_ns = step_config().election_timeout_ns;
+    struct step_cluster *c = dialogue(3, NULL);
+    step_propose(c, A, 1, "first");
+    step_settle(c);
+    hears_of_old_release(c, A, C);
+    step_propose(c, A, 2, "slow");
+    for (size_t copies = 2; copies <= 4; copies++) {
+        ticks_after(c, A, timeout_ns);
+        assert_int_equal(count_in_flight(c, A, B, EPAXOS_PREACCEPT), 1);
+        assert_int_equal(count_in_flight(c, A, C, EPAXOS_PREACCEPT), copies); /* C would not answer a ping */
+        assert_int_equal(count_in_flight(c, A, C, EPAXOS_PING), 0);
+    }
+    step_free(c);
+
+    c = dialogue(3, NULL);
+    step_propose(c, A, 1, "first");
+    step_settle(c);
+    step_propose(c, A, 2, "lost");
+    all_else_is_lost(c);
+    ticks_after(c, A, timeout_ns);
+    assert_int_equal(count_in_flight(c, A, B, EPAXOS_PREACCEPT), 0);
+    step_deliver(c, A, B);
+    step_deliver(c, B, A);
+    assert_int_equal(count_in_flight(c, A, B, EPAXOS_PREACCEPT), 1);
+    assert_int_equal(count_in_flight(c, A, C, EPAXOS_PREACCEPT), 0);
+    step_free(c);
+}
+
+/* The replicas take turns to propose a command every millisecond, and a round trip takes ten. */
+static struct step_cluster *with_endless_conflicts(const struct epaxos_rules *rules) {
+    struct step_cluster *c = dialogue(3, rules);
+    c->latency_ns = 5 * NS_PER_MS;
+    for (uint64_t token = 1; token <= 180; token++) {
+        step_propose(c, (uint8_t)(token % 3), token, "same");
+        step_run(c, NS_PER_MS);
+    }
+    return c;
+}
+
+static bool proposes_pruned(struct step_cluster *c, uint8_t node, const char *command) {
+    step_propose(c, node, 1000, command);
+    step_sync_all(c);
+    struct epaxos_message m = decoded(c, &c->messages[c->messages_count - 1]);
+    assert_int_equal(m.kind, EPAXOS_PREACCEPT);
+    return m.at.seq >= EPAXOS_SEQ_PRUNED;
+}
+
+static void commands_are_executed_while_conflicting_ones_keep_arriving(void **state) {
+    struct step_cluster *pruning = with_endless_conflicts(NULL);
+    struct step_cluster *waiting = with_endless_conflicts(&(struct epaxos_rules){.never_prunes = true});
+    assert_true(pruning->node[A].applied_count > 130);
+    assert_true(waiting->node[A].applied_count < pruning->node[A].applied_count - 20);
+    step_run(pruning, NS_PER_S);
+    step_expect_agreement(pruning);
+    assert_true(proposes_pruned(pruning, A, "later"));
+    step_free(pruning);
+    step_free(waiting);
+}
+
+/* C runs release 0.4.0: its messages lack the flag. */
+static void nothing_is_pruned_while_a_replica_runs_an_earlier_release(void **state) {
+    struct config config = step_config();
+    struct step_cluster *c = step_new(&epaxos_protocol, 3, &config, 1);
+    c->node[C].config.recording_of_0_4 = true;
+    step_restart(c, C);
+    c->latency_ns = 5 * NS_PER_MS;
+    for (uint64_t token = 1; token <= 180; token++) {
+        step_propose(c, (uint8_t)(token % 3), token, "same");
+        step_run(c, NS_PER_MS);
+    }
+    step_run(c, NS_PER_S);
+    step_expect_agreement(c);
+    assert_false(proposes_pruned(c, A, "later"));
+    step_free(c);
+}
+
 /* Each of two leaders commits a command that depends on the other's, and both commits are lost. */
 static void lost_commits_are_fetched_before_any_recovery(void **state) {
     const struct epaxos_id first_of_b = {B, 1};
@@ -482,8 +583,9 @@ static void lost_commits_are_fetched_before_any_recovery(void **state) {
     asks(c, A, 1u << B, EPAXOS_ACCEPT, FIRST_OF_A);
     asks(c, B, 1u << A, EPAXOS_ACCEPT, first_of_b);
     all_else_is_lost(c);
-    step_run(c, 3 * step_config().heartbeat_ns);
+    step_run(c, 4 * step_config().heartbeat_ns);
     for (uint8_t q = A; q <= B; q++) assert_int_equal(c->node[q].applied_count, 2);
+    assert_int_equal(c->sent[EPAXOS_PREPARE], 0);
     step_free(c);
 }
 
@@ -613,6 +715,9 @@ int main(void) {
         cmocka_unit_test(a_restarted_leader_does_not_deny_what_it_forgot),
         cmocka_unit_test(a_leader_is_at_most_eight_instances_ahead_of_its_disk),
         cmocka_unit_test(a_turn_is_one_message_except_to_earlier_releases),
+        cmocka_unit_test(a_proposal_is_repeated_only_when_it_is_known_to_be_lost),
+        cmocka_unit_test(commands_are_executed_while_conflicting_ones_keep_arriving),
+        cmocka_unit_test(nothing_is_pruned_while_a_replica_runs_an_earlier_release),
         cmocka_unit_test(lost_commits_are_fetched_before_any_recovery),
         cmocka_unit_test(a_restarted_replica_asks_for_the_proposals_that_it_missed),
         cmocka_unit_test(two_replicas_do_not_both_forget_what_the_other_lacks),

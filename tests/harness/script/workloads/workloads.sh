@@ -65,6 +65,8 @@ while IFS='|' read -r workload scenario check bug; do
     expect "$check finds $bug" finds "$scenario" "$check" "$bug"
 done <promises.txt
 run mutants store
+# The bugs of these two scenarios are not in the data model.
+awk '$1 ~ /^store\// && $3 != "anything" && $3 != "overload" { print $1 }' out.txt >bugs.txt
 expect_none "each planted bug of the store breaks a promise of the table" \
-    "$(awk '$1 ~ /^store\// && $3 != "anything" { print $1 }' out.txt | grep -vFf <(cut -d '|' -f 4 promises.txt))"
+    "$(grep -vFf <(cut -d '|' -f 4 promises.txt) bugs.txt)"
 finish

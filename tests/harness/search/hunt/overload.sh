@@ -27,9 +27,7 @@ is_found() { # target, planted bug
     done
     return 1
 }
-run mutants --verbose
-no_admission=$(grep -oE '[a-z]+/no-admission' out.txt | head -n 1)
-expect "a store without admission control is found" is_found raft "$no_admission"
+expect "a store without admission control is found" is_found raft store/no-admission
 expect "endless chains of dependencies are found" is_found epaxos epaxos/endless-dependencies
 for target in paxos epaxos; do
     expect "the repeated payloads of $target are found" is_found $target $target/repeats-payloads

@@ -1,0 +1,89 @@
+/* The window of admission.h. */
+#include "targets/node/admission.h"
+
+#include <sys/param.h>
+
+enum { COST_MIN = 256 }; /* a small command still costs messages and CPU time */
+
+/* These are for all entry points together. */
+enum {
+    WINDOW_FIRST = 32 * COST_MIN, /* a new leader may meet all clients at once, so it starts carefully */
+    WINDOW_MIN = 12 * COST_MIN,   /* a few clients are never refused; a CPU must serve it within an election timeout */
+    WINDOW_MAX = 8 << 20,         /* what every protocol of a real node has room for */
+};
+
+static uint32_t cost_of(size_t size) {
+    return (uint32_t)MAX(size, COST_MIN);
+}
+
+void admission_init(struct admission *a, uint64_t election_timeout_ns, uint32_t entry_points) {
+    assert(entry_points > 0);
+    *a = (struct admission){.election_timeout_ns = election_timeout_ns, .entry_points = entry_points};
+    a->window = WINDOW_FIRST / entry_points;
+}
+
+struct ticket admission_enter(struct admission *a, size_t size, uint64_t now_ns) {
+    struct ticket t = {.admitted_ns = now_ns, .done_before = a->done, .cost = cost_of(size), .epoch = a->epoch};
+    if (a->waiting == 0) a->progress_ns = now_ns;
+    a->waiting += t.cost;
+    a->waiting_max = MAX(a->waiting_max, a->waiting);
+    return t;
+}
+
+void admission_leave(struct admission *a, struct ticket t, bool served) {
+    if (t.epoch != a->epoch) return;
+    assert(a->waiting >= t.cost);
+    a->waiting -= t.cost;
+    if (!served) return;
+    if (!a->answered || t.admitted_ns >= a->newest.admitted_ns) a->newest = t;
+    a->answered += t.cost;
+}
+
+void admission_count_done(struct admission *a, size_t size) {
+    a->done += cost_of(size);
+}
+
+void admission_forget(struct admission *a) {
+    a->epoch++;
+    a->waiting = 0;
+}
+
+/* Heartbeats and votes share the queues with the requests, so the allowance is well below the election timeout. But
+ * over long distances, requests also wait for each other when no resource is scarce: for a conflicting command in
+ * EPaxos, or for the next slot in Basic Paxos. Such waits are multiples of the round trip. */
+uint64_t admission_allowance_ns(const struct admission *a) {
+    return MAX(a->election_timeout_ns / 3, 2 * a->fastest_ns);
+}
+
+/* A slow answer may mean a queue, or that the network or a disk has become slower. The two differ in how much other
+ * work finished meanwhile: if little did, the request was not behind a queue, and its time is the new normal. After a
+ * rise in latency, the window thus narrows until such a request occurs, and then widens again. The minimum of recent
+ * times would not do, because a lasting queue raises it, too. */
+static void measure_unloaded_time(struct admission *a, uint64_t took_ns) {
+    uint64_t little = WINDOW_MIN + (uint64_t)a->entry_points * a->newest.cost; /* the smallest windows hold this */
+    if (a->done - a->newest.done_before <= little || took_ns < a->unloaded_ns) a->unloaded_ns = took_ns;
+    if (!a->fastest_ns || took_ns < a->fastest_ns) a->fastest_ns = took_ns;
+}
+
+/* By Little's law, the requests that wait are proportional to the time that each takes. So each answered request is
+ * replaced by as many as would take the permitted time. Of the requests of one step, the quickest one counts, since a
+ * queue delays them all. */
+void admission_adjust(struct admission *a, uint64_t now_ns) {
+    uint64_t took_ns = MAX(now_ns - a->newest.admitted_ns, NS_PER_US);
+    measure_unloaded_time(a, took_ns);
+
+    uint64_t permitted_ns = a->unloaded_ns + admission_allowance_ns(a);
+    uint64_t replacement = a->answered * (permitted_ns / NS_PER_US) / (took_ns / NS_PER_US);
+    replacement = MIN(replacement, 2 * a->answered); /* the first answers of a surge have met no queue yet */
+    uint64_t window = a->window - MIN(a->window, a->answered) + replacement;
+
+    /* Quick answers to a light load say nothing about a much heavier one. */
+    uint64_t proven = MIN(WINDOW_FIRST / a->entry_points + 2 * a->waiting_max, WINDOW_MAX / a->entry_points);
+    a->window = MAX(WINDOW_MIN / a->entry_points, MIN(window, proven));
+    a->answered = 0;
+    a->progress_ns = now_ns;
+}
+
+bool admission_is_stalled(const struct admission *a, uint64_t now_ns) {
+    return a->waiting && now_ns - a->progress_ns > a->unloaded_ns + a->election_timeout_ns;
+}
