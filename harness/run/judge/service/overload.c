@@ -151,6 +151,10 @@ static const char *describe_disturbance(const struct timeline *t, struct span wh
     return has_surge && has_fault ? "  surge, faults" : has_surge ? "  surge" : has_fault ? "  faults" : "";
 }
 
+static double rounded_seconds(uint64_t time_ns) {
+    return round(100 * ns_to_seconds(time_ns)) / 100;
+}
+
 /* Returns a table of the load from the start of the run until end_ns. */
 static char *explain_collapse(const struct timeline *t, const struct due_operations *d, uint64_t end_ns) {
     const struct history *h = t->facts->history;
@@ -159,16 +163,18 @@ static char *explain_collapse(const struct timeline *t, const struct due_operati
     buffer_printf(&text, "%-18s %9s %9s %9s\n", "per second", "offered", "useful", "retries");
 
     uint64_t step_ns = nice_step(end_ns, ROWS_MAX);
-    for (uint64_t from_ns = 0; from_ns < end_ns; from_ns += step_ns) {
-        struct span when = {from_ns, MIN(from_ns + step_ns, end_ns)};
+    uint64_t first_ns = next_disturbance(t, 0).start_ns;
+    struct span when = {0};
+    for (uint64_t from_ns = 0; from_ns < end_ns; from_ns = when.end_ns) {
+        when = (struct span){from_ns, MIN((from_ns / step_ns + 1) * step_ns, end_ns)};
+        if (from_ns < first_ns) when.end_ns = MIN(when.end_ns, first_ns); /* to show the baseline alone */
         struct load_served n = load_between(d, when, t->facts->service.timeout_ns);
         double seconds = seconds_of(when);
-        buffer_printf(
-            &text, "%-18s %9.1f %9.1f %9s%s\n",
-            show("%.6g to %.6g s", ns_to_seconds(from_ns), round(100 * ns_to_seconds(when.end_ns)) / 100).text,
-            (double)n.offered / seconds, (double)n.useful / seconds,
-            h->tries_count ? show("%.1f", (double)retries_between(&retries, when) / seconds).text : "-",
-            describe_disturbance(t, when));
+        buffer_printf(&text, "%-18s %9.1f %9.1f %9s%s\n",
+                      show("%.6g to %.6g s", rounded_seconds(from_ns), rounded_seconds(when.end_ns)).text,
+                      (double)n.offered / seconds, (double)n.useful / seconds,
+                      h->tries_count ? show("%.1f", (double)retries_between(&retries, when) / seconds).text : "-",
+                      describe_disturbance(t, when));
     }
     free(retries.start_ns);
     return (char *)text.data;
@@ -206,7 +212,10 @@ void judge_throughput_recovers(const struct timeline *t, const struct service_ch
     const struct facts *f = t->facts;
     uint64_t first_ns = next_disturbance(t, 0).start_ns;
     if (first_ns >= f->end_ns) {
-        service_not_exercised(out, "the run had neither a surge nor a fault");
+        if (f->service.surges.count)
+            service_not_exercised(out, "the run ended before the surge began; set a longer --time");
+        else
+            service_not_exercised(out, "the run had neither a surge nor a fault");
         result_judged(out, 0, "disturbances");
         return;
     }
@@ -222,8 +231,11 @@ void judge_throughput_recovers(const struct timeline *t, const struct service_ch
     else if (before.useful < SAMPLE_MIN)
         service_not_exercised(out,
                               "fewer than %d requests were answered between the start and the first disturbance, at "
-                              "%.1f s; let it begin later",
+                              "%.1f s; let it begin later, or lower the rate if it already exceeds the capacity",
                               SAMPLE_MIN, ns_to_seconds(first_ns));
+    else if (next_disturbance(t, 0).end_ns >= f->end_ns)
+        service_not_exercised(out, "the first surge or fault lasted until the end of the run; let it end earlier, or "
+                                   "set a longer --time");
     else
         service_not_exercised(
             out,

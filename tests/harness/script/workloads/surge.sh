@@ -84,4 +84,11 @@ run run stuck.lua --seed 1 --no-report --json
 expect_same_again "the stored run is judged alike"
 run run stuck.lua --seed 1 --no-report --time 9
 expect_said "a run that ends too soon is not exercised" 2 'no disturbance was followed by enough quiet time'
+run run stuck.lua --seed 1 --no-report --time 5
+expect_said "nor is one that ends during the surge" 2 'surge or fault lasted until the end of the run'
+run run stuck.lua --seed 1 --no-report --time 3
+expect_said "nor one that ends before it" 2 'the run ended before the surge began'
+sed 's/from = 4/from = 3/' stuck.lua >early.lua
+run run early.lua --seed 1 --no-report
+expect_said "no row of the table mixes the baseline with the surge" 1 '2 to 3 s [0-9. ]+$' '3 to 4 s .* surge$'
 finish
