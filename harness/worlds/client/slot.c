@@ -132,7 +132,7 @@ static void share_move(struct client_slot *c, struct pool_route *route) {
 }
 
 /* No replica sees the queues of the clients' links, or can refuse a request that waits in them. But they show in a
- * steady stream of late answers, which an outage does not bring. Clients then keep waiting instead of trying again. */
+ * stream of late answers. Clients then keep waiting instead of trying again. */
 static void note_late_answer(struct client_slots *all) {
     uint64_t now = world_now_ns(all->world), period_ns = all->config->try_timeout_ns;
     if (now - all->late_since_ns > period_ns) {
