@@ -6,14 +6,10 @@
 
 #include "targets/node/backlog_store.h"
 #include "targets/node/catalogue.h"
-#include "targets/node/proposals.h"
+#include "targets/node/requests.h"
 #include "targets/node/snapshot.h"
 
 enum { WITHHELD_MAX = 4096 };
-enum { TURN_REQUESTS_MIN = 32 }; /* see has_room */
-/* The protocol gets these tokens for requests, plus their slot in `reads` or their id in `proposals`. */
-static const uint64_t READ_TOKEN = UINT64_C(2) << 62, PROPOSAL_TOKEN = UINT64_C(3) << 62;
-static const uint64_t OWN_TOKEN = UINT64_MAX; /* The token of the replica's own proposals, which no client waits for. */
 /* Recordings and traces have this id. The protocol's timers from here on are passed to the env as one higher. */
 #define TIMER_OF_LEASES 3u
 
@@ -24,11 +20,6 @@ struct withheld { /* a send that waits for the disk */
 };
 struct log_mark { /* the log's end as of a write */
     uint64_t written, last_index;
-};
-struct pending_read {
-    uint64_t token; /* the request's token; 0 if the slot is free */
-    struct buffer command;
-    struct ticket ticket;
 };
 struct pending_snapshot {
     uint64_t index, term, written; /* `written` is 0 if none is pending */
@@ -57,20 +48,12 @@ struct replica {
     struct log_mark *marks; /* a queue */
     uint32_t marks_first, marks_count, marks_capacity;
     uint64_t last_index, durable_last_index, durable_written;
-    struct pending_read *reads;
-    uint32_t *free_reads, free_reads_count, reads_capacity;
-    uint32_t reads_used, reads_initialised; /* the slots used since the last start, and the slots ever initialised */
     struct pending_snapshot taken, received;
     struct buffer receiving; /* the chunks so far */
     struct snapshot offered;
     struct backlog backlog;
     uint8_t *result; /* KV_RESULT_BYTES_MAX */
-
-    bool admits_all;
-    struct admission proposals_admission, reads_admission; /* apart, since quick reads would hide a queue of writes */
-    uint32_t turn_requests;
-    uint64_t turn_first_request_ns;
-    struct proposals proposals;
+    struct requests requests;
 };
 
 static const struct kv_rules *kv_rules_of(const struct replica *r) {
@@ -106,9 +89,7 @@ struct replica *replica_new(const struct protocol *p, const struct mutant *m, co
     r->kv = kv_new(kv_rules_of(r));
     r->leases.expires_at_failover = kv_rules_of(r)->expire_at_failover;
     kv_set_partial_order(r->kv, !p->orders_all);
-    r->reads_capacity = c->limits.reads_max;
-    r->reads = xmalloc(c->limits.reads_max * sizeof *r->reads);
-    r->free_reads = xmalloc(c->limits.reads_max * sizeof *r->free_reads);
+    requests_init(&r->requests, &r->config, &r->env);
     r->result = xmalloc(KV_RESULT_BYTES_MAX);
     return r;
 }
@@ -116,7 +97,6 @@ struct replica *replica_new(const struct protocol *p, const struct mutant *m, co
 void replica_free(struct replica *r) {
     if (!r) return;
     replica_stop(r);
-    for (uint32_t i = 0; i < r->reads_initialised; i++) buffer_free(&r->reads[i].command);
     buffer_free(&r->withheld_bytes);
     lease_clock_free(&r->leases);
     snapshot_free(&r->taken.content);
@@ -124,15 +104,13 @@ void replica_free(struct replica *r) {
     buffer_free(&r->receiving);
     snapshot_free(&r->offered);
     backlog_free(&r->backlog);
-    proposals_free(&r->proposals);
+    requests_free(&r->requests);
     kv_free(r->kv);
     free(r->state);
     free(r->fx.items);
     free(r->fx.scratch);
     free(r->marks);
     free(r->withheld);
-    free(r->reads);
-    free(r->free_reads);
     free(r->result);
     free(r);
 }
@@ -210,7 +188,7 @@ static void follow_leases(struct replica *r) {
 
 /* Without a leader, every replica tracks the leases, and the first to see one expire ends it. */
 static void take_role(struct replica *r, const struct effect *e) {
-    admission_forget(&r->proposals_admission);
+    requests_on_role_change(&r->requests);
     bool leads = e->role == ROLE_LEADER || e->role == ROLE_PEER || kv_rules_of(r)->expire_locally;
     if (leads == r->leases.leads) return;
     lease_clock_lead(&r->leases, leads);
@@ -222,50 +200,24 @@ static void answer(struct replica *r, uint64_t token, size_t size, uint64_t inde
     r->env.respond(r->env.ctx, token, STATUS_OK, r->config.self, bytes_of(r->result, size), index);
 }
 
-/* Returns the token of the client's latest try, or 0 if no client waits for the proposal. */
-static uint64_t finish_proposal(struct replica *r, uint64_t token, bool served) {
-    struct proposed p;
-    if (token == OWN_TOKEN || !proposals_remove(&r->proposals, token - PROPOSAL_TOKEN, &p)) return 0;
-    admission_leave(&r->proposals_admission, p.ticket, served);
-    return p.token;
-}
-
 static void apply(struct replica *r, const struct effect *e) {
     if (r->fx.backlog) backlog_add(&r->backlog, e);
     if (e->entry_kind != ENTRY_COMMAND) return;
     size_t size = kv_apply(r->kv, e->bytes, r->result, KV_RESULT_BYTES_MAX);
     if (kv_leases_stamp(r->kv) != r->leases.stamp) follow_leases(r);
-    admission_count_done(&r->proposals_admission, e->bytes.size);
-    uint64_t token = e->token ? finish_proposal(r, e->token, true) : 0;
+    uint64_t token = requests_on_applied(&r->requests, e->token, e->bytes.size);
     if (token) answer(r, token, size, e->index);
 }
 
-static void free_read(struct replica *r, uint64_t slot, bool served) {
-    admission_leave(&r->reads_admission, r->reads[slot].ticket, served);
-    r->reads[slot].token = 0;
-    r->free_reads[r->free_reads_count++] = (uint32_t)slot;
-}
-
 static void read_ready(struct replica *r, const struct effect *e) {
-    uint64_t slot = e->token & ~READ_TOKEN;
-    struct pending_read *read = &r->reads[slot];
-    struct bytes command = bytes_of(read->command.data, read->command.size);
-    size_t size = kv_read(r->kv, command, r->result, KV_RESULT_BYTES_MAX);
+    size_t size = kv_read(r->kv, requests_read_command(&r->requests, e->token), r->result, KV_RESULT_BYTES_MAX);
     struct probe p;
     r->protocol->probe(r->state, &p);
-    answer(r, read->token, size, p.applied_index);
-    admission_count_done(&r->reads_admission, command.size);
-    free_read(r, slot, true);
+    answer(r, requests_on_read(&r->requests, e->token), size, p.applied_index);
 }
 
 static void respond(struct replica *r, const struct effect *e) {
-    uint64_t token = e->token;
-    if (token >= PROPOSAL_TOKEN) {
-        token = finish_proposal(r, token, false);
-    } else if (token >= READ_TOKEN) {
-        token = r->reads[e->token & ~READ_TOKEN].token;
-        free_read(r, e->token & ~READ_TOKEN, false);
-    }
+    uint64_t token = requests_on_unserved(&r->requests, e->token);
     if (!token) return;
     const char *reason = e->status >= STATUS_REFUSED ? e->reason : "";
     r->env.respond(r->env.ctx, token, (enum status)e->status, e->to, bytes_of(reason, strlen(reason)), 0);
@@ -352,11 +304,6 @@ static ALWAYS_INLINE void execute_all(struct replica *r, bool writes) {
     r->fx.moments.count = 0;
 }
 
-static ALWAYS_INLINE void adjust_admission(struct replica *r, uint64_t now_ns) {
-    if (r->proposals_admission.answered) admission_adjust(&r->proposals_admission, now_ns);
-    if (r->reads_admission.answered) admission_adjust(&r->reads_admission, now_ns);
-}
-
 /* Returns the last write number. */
 static ALWAYS_INLINE uint64_t begin_step(struct replica *r, uint64_t now_ns) {
     r->fx.count = 0;
@@ -367,7 +314,7 @@ static ALWAYS_INLINE uint64_t begin_step(struct replica *r, uint64_t now_ns) {
 }
 
 static void step(struct replica *r, const struct event *ev) {
-    adjust_admission(r, ev->now_ns);
+    requests_begin_step(&r->requests, ev->now_ns);
     uint64_t written = begin_step(r, ev->now_ns);
     if (r->env.before_step) r->env.before_step(r->env.ctx, r->state, ev);
     r->protocol->step(r->state, ev, &r->fx);
@@ -409,18 +356,9 @@ static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now
     return 0;
 }
 
-static void start_admission(struct replica *r) {
-    const struct config *c = &r->config;
-    r->admits_all = c->recording_of_0_4 || kv_rules_of(r)->admit_all;
-    admission_init(&r->proposals_admission, c->election_timeout_ns, r->protocol->leaderless ? c->nodes : 1);
-    admission_init(&r->reads_admission, c->election_timeout_ns, 1);
-    proposals_clear(&r->proposals);
-    r->turn_requests = 0;
-}
-
 int replica_start(struct replica *r, const struct config *c, const struct replica_env *env, uint64_t now_ns,
                   struct error *e) {
-    assert(!r->wal && c->limits.reads_max <= r->reads_capacity);
+    assert(!r->wal);
     assert(c->nodes >= 1 && c->nodes <= MEMBERS_MAX && c->self < c->nodes);
     r->config = *c;
     r->config.rules = r->mutant ? r->mutant->rules : NULL;
@@ -438,10 +376,10 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->durable_written = 0;
     r->taken.written = r->received.written = 0;
     r->receiving.size = 0;
-    r->free_reads_count = r->reads_used = 0;
-    start_admission(r);
-    struct wal_recovered rec;
     const struct kv_rules *rules = kv_rules_of(r);
+    requests_start(&r->requests, r->protocol->leaderless ? c->nodes : 1, c->recording_of_0_4 || rules->admit_all);
+
+    struct wal_recovered rec;
     struct wal_options options = {
         .segment_bytes_max = env->segment_bytes,
         .pending_snapshots_max = 2, /* `taken` and `received` */
@@ -459,7 +397,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
 void replica_begin_turn(struct replica *r) {
     if (!r->running) return;
     r->fx.more_events = true;
-    r->turn_requests = 0;
+    requests_begin_turn(&r->requests);
     wal_hold(r->wal, true);
 }
 
@@ -526,69 +464,23 @@ static bool refuse_if_full(struct replica *r, uint64_t token, const struct kv_co
     return true;
 }
 
-/* The window does not see the time before a request reaches the replica. But all inputs of a turn were waiting when it
- * began, so a long turn shows a queue there, in which the heartbeats of other nodes wait, too. A turn with few requests
- * is long only if the process was stopped. */
-static bool has_room(struct replica *r, const struct admission *a, uint64_t now_ns) {
-    if (!r->fx.more_events || r->turn_requests++ == 0) r->turn_first_request_ns = now_ns;
-    if (r->turn_requests > TURN_REQUESTS_MIN && now_ns - r->turn_first_request_ns > admission_allowance_ns(a))
-        return false;
-    return admission_has_room(a);
+static void take_proposal(struct replica *r, const struct request *request) {
+    struct event ev = {.kind = EVENT_PROPOSE, .now_ns = request->now_ns};
+    ev.propose.token = requests_add_proposal(&r->requests, request);
+    ev.propose.command = request->command;
+    if (ev.propose.token) step(r, &ev);
 }
 
-/* Returns false if it has refused the request. A busy replica names itself if the client should wait for it. */
-static bool admit(struct replica *r, const struct admission *a, uint64_t now_ns, uint64_t token) {
-    adjust_admission(r, now_ns);
-    if (r->admits_all || has_room(r, a, now_ns)) return true;
-    uint8_t hint = admission_is_stalled(a, now_ns) ? NODE_NONE : r->config.self;
-    r->env.respond(r->env.ctx, token, STATUS_BUSY, hint, bytes_of(NULL, 0), 0);
-    return false;
-}
-
-/* If the command is already under way, its answer will go to this try, and the earlier try ends as unknown. */
-static bool join_earlier_try(struct replica *r, uint64_t token, const struct kv_command *c) {
-    struct proposed *p = proposals_find(&r->proposals, c->session, c->sequence);
-    if (!p || p->ticket.epoch != r->proposals_admission.epoch || r->admits_all) return false;
-    r->env.respond(r->env.ctx, p->token, STATUS_UNKNOWN, r->config.self, bytes_of(NULL, 0), 0);
-    p->token = token;
-    return true;
-}
-
-static void take_proposal(struct replica *r, uint64_t now_ns, uint64_t token, struct bytes command,
-                          const struct kv_command *c) {
-    if (join_earlier_try(r, token, c) || !admit(r, &r->proposals_admission, now_ns, token)) return;
-    struct proposed p = {token, c->session, c->sequence,
-                         admission_enter(&r->proposals_admission, command.size, now_ns)};
-    struct event ev = {.kind = EVENT_PROPOSE, .now_ns = now_ns};
-    ev.propose.token = PROPOSAL_TOKEN + proposals_add(&r->proposals, p);
-    ev.propose.command = command;
-    step(r, &ev);
-}
-
-static void take_read(struct replica *r, uint64_t now_ns, uint64_t token, struct bytes command,
-                      const struct kv_command *c) {
-    if (!admit(r, &r->reads_admission, now_ns, token)) return;
-    if (r->free_reads_count == 0 && r->reads_used == r->config.limits.reads_max) {
-        r->env.respond(r->env.ctx, token, STATUS_BUSY, NODE_NONE, bytes_of(NULL, 0), 0);
-        return;
-    }
-
-    uint32_t slot = r->free_reads_count ? r->free_reads[--r->free_reads_count] : r->reads_used++;
-    if (slot == r->reads_initialised) r->reads[r->reads_initialised++] = (struct pending_read){0};
-    struct pending_read *pending = &r->reads[slot];
-    pending->token = token;
-    pending->ticket = admission_enter(&r->reads_admission, command.size, now_ns);
-    pending->command.size = 0;
-    buffer_append(&pending->command, command.data, command.size);
-
-    struct event ev = {.kind = EVENT_READ, .now_ns = now_ns, .read = {.token = READ_TOKEN | slot}};
-    if (r->session_reads) ev.read.seen_index = c->sequence;
+static void take_read(struct replica *r, const struct request *request) {
+    struct event ev = {.kind = EVENT_READ, .now_ns = request->now_ns};
+    ev.read.token = requests_add_read(&r->requests, request);
+    if (!ev.read.token) return;
+    ev.read.seen_index = r->session_reads ? request->sequence : 0;
     if (r->env.before_read) r->env.before_read(r->env.ctx, ev.read.token);
     step(r, &ev);
 }
 
 void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct bytes command) {
-    static const struct kv_command malformed; /* has no session */
     assert(token != 0 && !(token & READ_TOKEN));
     if (!r->running) return;
     if (command.size > r->config.limits.entry_bytes_max) {
@@ -610,10 +502,12 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
         answer(r, token, kv_read(r->kv, command, r->result, KV_RESULT_BYTES_MAX), NO_INDEX);
         return;
     }
+
+    struct request request = {token, now_ns, command, known ? c.session : 0, known ? c.sequence : 0, r->fx.more_events};
     if (read && r->config.reads != READ_LOG)
-        take_read(r, now_ns, token, command, &c);
+        take_read(r, &request);
     else
-        take_proposal(r, now_ns, token, command, known ? &c : &malformed);
+        take_proposal(r, &request);
 }
 
 static void offer(struct replica *r, struct pending_snapshot *s) {
