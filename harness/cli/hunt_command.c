@@ -356,6 +356,13 @@ static void adapt_to_fuse(const struct cli *c, struct source *source, struct run
     fprintf(cli_out(c), "note     power losses are left out (--set power=false): %s\n", why);
 }
 
+/* The generated tests of overload have fixed settings; see choose_row in draw/overload.lua. */
+static bool leaves_out_overload(const struct cli *c, const struct run_options *o) {
+    if (c->arguments_count || !target_of(o->target)->runs_in_process || cli_real_time(c)) return false;
+    size_t harmless = sets_find(o->sets, o->sets_count, "known_bugs") != NULL;
+    return o->sets_count > harmless && !sets_find(o->sets, o->sets_count, "overload");
+}
+
 static int prepare_hunt(const struct cli *c, struct source *source, struct hunt *h, struct error *e) {
     struct run_options *o = &h->options;
     struct script *script;
@@ -379,6 +386,8 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
     if (cli_check_write_option(c, o, e) || scenario_check(o, &script, e)) return -1;
     const char *note = scenario_size_warning(script_scenario(script), o->target);
     if (note) fprintf(cli_out(c), "note     %s\n", note);
+    if (leaves_out_overload(c, o) && !c->quiet)
+        fprintf(cli_out(c), "note     with --set, no seed tests overload; --set overload=any runs only those tests\n");
     script_free(script);
     if (prepare_process(o, e)) return -1;
     shard_add_input(c->shard, o);

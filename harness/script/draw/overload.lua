@@ -54,12 +54,12 @@ local function full_links()
     "checks = { linearizable(), throughput { at_least = 5, from = 8 } }")
 end
 
--- The clients' links are narrow, too, and no store can refuse a request before it has crossed them. So a client sends
--- a request only four times, and the copies of the steady load still fit.
+-- The clients' links are narrow, too, and no store can refuse a request before it has crossed them. A client sends a
+-- request up to 16 times, and so many copies of the steady load would not fit.
 local function surge_on_links()
-  local timeout = 8
-  return narrow_links(BEGIN + 3 + WITHIN + WINDOW + 2 * timeout, code("timeout = %s, try_timeout = 2", timeout),
-    "clients = 100, rate = 5", code([[surge = { from = %s, to = %s, factor = %s },
+  local timeout = 16
+  return narrow_links(BEGIN + 3 + WITHIN + WINDOW + 2 * timeout, code("timeout = %s, try_timeout = %s", timeout,
+    either(1, 2)), "clients = 100, rate = 5", code([[surge = { from = %s, to = %s, factor = %s },
   checks = { linearizable(), throughput_recovers { within = %s } }]], BEGIN, BEGIN + 3, either(10, 20), WITHIN))
 end
 

@@ -37,5 +37,7 @@ for set in overload=none nodes=3; do
     run draw --seed "${seeds[0]}" --set $set
     expect_said "--set $set gives an ordinary run instead" 0 'nemesis = \{$'
 done
+run hunt --seeds 1..1 --set nodes=3 --no-report
+expect_says "and a hunt says so" "$out" '^note .* no seed tests overload'
 expect_refused "an unknown kind is refused" 'have cpus, far, full, links, slowdown' draw --set overload=disks
 finish
