@@ -60,26 +60,39 @@ void kv_table_count(struct kv_table *t, const struct kv_entry *e); /* adds it to
 bool kv_table_first_of_lease(const struct kv_table *t, uint64_t lease, struct kv_key *out); /* false if it has no key */
 void kv_table_clear(struct kv_table *t);                                                    /* also frees its memory */
 
+/* The number of a replica session has the replica in the bits below its flag, and then the counter. */
+enum { KV_SESSION_REPLICAS = 16, KV_SESSION_COUNTER_BITS = 59 };
+#define KV_SESSION_COUNTER_MASK ((UINT64_C(1) << KV_SESSION_COUNTER_BITS) - 1)
+
+/* Returns the lowest number that a replica session at the same position can have. */
+static inline uint64_t kv_session_position(uint64_t id) {
+    return (id & ~KV_SESSION_COUNTER_MASK) + id % KV_SESSIONS_RAISED_MAX;
+}
+
 struct kv_session {
     uint64_t id, sequence;
     uint64_t used_at;                   /* the sessions' clock when it was last used */
     uint64_t hash;                      /* its share of kv_sessions.hash */
     struct buffer result;               /* of `sequence`, encoded; empty before the first command */
-    uint16_t bucket_next, older, newer; /* slot numbers plus one; 0: none */
+    uint32_t bucket_next, older, newer; /* slot numbers plus one; 0: none */
 };
 struct kv_sessions {
     struct kv_session *slots; /* slots_count were ever used; the free ones are linked through bucket_next */
     uint32_t slots_count, slots_capacity, count;
-    uint16_t free_first, oldest, newest;
-    uint16_t buckets[KV_SESSIONS_MAX];
+    uint32_t free_first, oldest, newest;
+    uint32_t buckets[KV_SESSIONS_MAX];
+    uint32_t replica_count; /* how many of `count` are replica sessions */
     uint64_t id_last, clock;
+    uint64_t counters[KV_SESSION_REPLICAS]; /* the highest among the sessions of each replica */
     size_t results_bytes;
     uint64_t hash;
     bool partial_order; /* the order of use differs between replicas, so nothing may depend on it */
 };
 
-struct kv_session *kv_session_find(const struct kv_sessions *s, uint64_t id); /* NULL when unknown */
-/* Expires a session if there are `limit` or more. The new one is the most recently used. */
+struct kv_session *kv_session_find(const struct kv_sessions *s, uint64_t id);        /* NULL when unknown */
+struct kv_session *kv_session_at_position(const struct kv_sessions *s, uint64_t id); /* NULL if it is free */
+/* An ordinary session expires another if there are `limit` or more. A replica session expires the one at its position,
+ * and may get a higher number than `id`. The new one is the most recently used. */
 struct kv_session *kv_session_open(struct kv_sessions *s, uint64_t id, uint32_t limit);
 /* Marks it as most recently used. The caller must then call kv_session_store or kv_session_rehash. */
 void kv_session_touch(struct kv_sessions *s, struct kv_session *session);

@@ -248,13 +248,15 @@ static void run_ops(struct kv *kv, const struct kv_command *c) {
 }
 
 /* The limit depends only on the command, so a log that earlier releases could serve is applied as they apply it. */
-static void open_session(struct kv *kv, uint64_t clients) {
-    uint32_t limit = kv->partial_order || clients > KV_SESSIONS_MAX ? KV_SESSIONS_RAISED_MAX : KV_SESSIONS_MAX;
-    if (kv->partial_order && clients == 0 && kv->sessions.count >= KV_SESSIONS_MAX) {
+static void open_session(struct kv *kv, uint64_t sequence) {
+    struct kv_sessions *s = &kv->sessions;
+    uint32_t limit = kv->partial_order || sequence > KV_SESSIONS_MAX ? KV_SESSIONS_RAISED_MAX : KV_SESSIONS_MAX;
+    if (kv->partial_order && sequence == 0 && s->count - s->replica_count >= KV_SESSIONS_MAX) {
         answer_status(kv, KV_TOO_LARGE);
         return;
     }
-    const struct kv_session *session = kv_session_open(&kv->sessions, kv->sessions.id_last + 1, limit);
+    bool has_number = kv->partial_order && (sequence & KV_REPLICA_SESSION);
+    const struct kv_session *session = kv_session_open(s, has_number ? sequence : s->id_last + 1, limit);
     begin_result(kv);
     end_result(kv, KV_OK, 0, 0, session->id);
 }
@@ -386,11 +388,17 @@ uint32_t kv_footprint(struct bytes command, struct footprint out[FOOTPRINT_MAX])
     struct kv_command c;
     uint32_t count = 0;
     if (!kv_command_decode(command, &c)) return 0;
-    /* Commands that open a session write session 0, so that numbers are assigned in one order. Commands that use a
-     * session read it, so that they follow the opening. */
-    bool opens = c.session == 0 && c.ops_count == 0;
-    if (opens || c.session != 0) count = touch(out, count, session_hash(0), !opens);
-    if (c.session != 0) count = touch(out, count, session_hash(c.session), false);
+
+    bool opens = kv_command_opens_session(&c);
+    uint64_t session = opens ? c.sequence : c.session;
+    if (session & KV_REPLICA_SESSION) {
+        count = touch(out, count, session_hash(kv_session_position(session)), false);
+    } else if (opens) { /* writes session 0, so that numbers are assigned in one order */
+        count = touch(out, count, session_hash(0), false);
+    } else if (session != 0) { /* reads session 0, so that it follows its opening */
+        count = touch(out, count, session_hash(0), true);
+        count = touch(out, count, session_hash(session), false);
+    }
     for (uint8_t i = 0; i < c.ops_count; i++)
         count = touch(out, count, kv_key_hash(c.ops[i].key), c.ops[i].f == OP_READ || c.ops[i].f == KV_COMPARE);
     return count;

@@ -117,6 +117,19 @@ static inline uint64_t kv_sequence_base(uint32_t tag) {
     return KV_SEQUENCE_TAGGED | (uint64_t)tag << 32;
 }
 
+/* Replica sessions. Ordinary sessions get consecutive numbers, and an opening may expire any of them. So in partial
+ * order, an opening interferes with every other opening, and with every command in such a session.
+ *
+ * To avoid that, the replica that takes an opening can choose the session's number: this flag, its own number, and a
+ * counter. Each replica has KV_SESSIONS_RAISED_MAX *positions*, which its counter goes round. A new session expires
+ * only the one at its position, so it interferes only with the commands of those two. Releases before 0.5.0 do not
+ * know these sessions. */
+#define KV_REPLICA_SESSION (UINT64_C(1) << 63)
+#define KV_OPENING_BYTES 17 /* of an encoded opening */
+static inline bool kv_command_opens_session(const struct kv_command *c) {
+    return c->session == 0 && c->ops_count == 0;
+}
+
 struct kv_result {
     uint8_t status;    /* enum kv_status */
     uint8_t failed_at; /* index of the operation that failed */
@@ -187,6 +200,9 @@ void kv_clear(struct kv *kv); /* empties the store */
  * did not fit: the command is applied all the same. Results stored for retries may take 16 MiB in all; beyond that
  * the least recently used sessions expire early. */
 size_t kv_apply(struct kv *kv, struct bytes command, uint8_t *out, size_t capacity);
+/* Encodes the opening of this replica's next session, whose number is the command's `sequence`. The caller keeps
+ * *counter between calls, and starts it at 0. Only for partial order. */
+struct bytes kv_next_opening(const struct kv *kv, uint8_t replica, uint64_t *counter, uint8_t out[KV_OPENING_BYTES]);
 /* Runs a read-only command on the present state, without session bookkeeping. Not read-only: KV_BAD_COMMAND. */
 size_t kv_read(struct kv *kv, struct bytes command, uint8_t *out, size_t capacity);
 /* Whether kv_read can serve this command. The first command with a primitive must go through the log, so that all

@@ -8,20 +8,29 @@
 #define RESULT_BYTES_KEPT 4096 /* a free session keeps no larger buffer than this */
 
 _Static_assert((KV_SESSIONS_MAX & (KV_SESSIONS_MAX - 1)) == 0, "buckets are chosen by masking");
-_Static_assert(KV_SESSIONS_RAISED_MAX < UINT16_MAX, "slot numbers have 16 bits");
+_Static_assert(KV_SESSIONS_RAISED_MAX % KV_SESSIONS_MAX == 0, "the sessions of one position share a bucket");
+_Static_assert(MEMBERS_MAX <= KV_SESSION_REPLICAS, "a session's number has room for its replica");
 _Static_assert(KV_SESSION_RESULTS_BYTES_MAX > KV_RESULT_BYTES_MAX, "one result must fit");
 
-static uint16_t *bucket_of(struct kv_sessions *s, uint64_t id) {
+static uint32_t *bucket_of(struct kv_sessions *s, uint64_t id) {
     return &s->buckets[id % KV_SESSIONS_MAX];
 }
 
-static uint16_t slot_of(const struct kv_sessions *s, const struct kv_session *session) {
-    return (uint16_t)(session - s->slots + 1);
+static uint32_t slot_of(const struct kv_sessions *s, const struct kv_session *session) {
+    return (uint32_t)(session - s->slots + 1);
 }
 
 struct kv_session *kv_session_find(const struct kv_sessions *s, uint64_t id) {
-    uint16_t slot = s->buckets[id % KV_SESSIONS_MAX];
+    uint32_t slot = s->buckets[id % KV_SESSIONS_MAX];
     while (slot && s->slots[slot - 1].id != id) slot = s->slots[slot - 1].bucket_next;
+    return slot ? &s->slots[slot - 1] : NULL;
+}
+
+struct kv_session *kv_session_at_position(const struct kv_sessions *s, uint64_t id) {
+    assert(id & KV_REPLICA_SESSION);
+    uint32_t slot = s->buckets[id % KV_SESSIONS_MAX];
+    while (slot && kv_session_position(s->slots[slot - 1].id) != kv_session_position(id))
+        slot = s->slots[slot - 1].bucket_next;
     return slot ? &s->slots[slot - 1] : NULL;
 }
 
@@ -31,16 +40,16 @@ static void unlink_use(struct kv_sessions *s, struct kv_session *session) {
 }
 
 static void link_newest(struct kv_sessions *s, struct kv_session *session) {
-    uint16_t slot = slot_of(s, session);
+    uint32_t slot = slot_of(s, session);
     session->older = s->newest;
     session->newer = 0;
     *(s->newest ? &s->slots[s->newest - 1].newer : &s->oldest) = slot;
     s->newest = slot;
 }
 
-static void expire(struct kv_sessions *s, uint16_t slot) {
+static void expire(struct kv_sessions *s, uint32_t slot) {
     struct kv_session *session = &s->slots[slot - 1];
-    uint16_t *link = bucket_of(s, session->id);
+    uint32_t *link = bucket_of(s, session->id);
     while (*link != slot) link = &s->slots[*link - 1].bucket_next;
     *link = session->bucket_next;
     unlink_use(s, session);
@@ -50,27 +59,61 @@ static void expire(struct kv_sessions *s, uint16_t slot) {
     session->bucket_next = s->free_first;
     s->free_first = slot;
     s->count--;
+    if (session->id & KV_REPLICA_SESSION) s->replica_count--;
 }
 
-/* Every opening is ordered with every command in a session (kv_footprint), so all replicas expire it at the same
- * point. */
-static uint16_t first_opened(const struct kv_sessions *s) {
-    uint16_t first = s->oldest;
-    for (uint16_t slot = s->oldest; slot; slot = s->slots[slot - 1].newer)
+/* Returns an ordinary session, since those have the lower numbers. Their openings are ordered with all their commands
+ * (kv_footprint), so all replicas expire it at the same point. */
+static uint32_t first_opened(const struct kv_sessions *s) {
+    uint32_t first = s->oldest;
+    for (uint32_t slot = s->oldest; slot; slot = s->slots[slot - 1].newer)
         if (s->slots[slot - 1].id < s->slots[first - 1].id) first = slot;
     return first;
 }
 
+/* Frees the position of a new replica session, and returns its number. A replica may choose a number again after a
+ * restart. But a position always holds the latest of its sessions, so a number above that one has never been used. */
+static uint64_t take_position(struct kv_sessions *s, uint64_t id) {
+    uint64_t prefix = id & ~KV_SESSION_COUNTER_MASK;
+    const struct kv_session *old = kv_session_at_position(s, id);
+    if (old) {
+        if (id <= old->id) id = prefix | ((old->id + KV_SESSIONS_RAISED_MAX) & KV_SESSION_COUNTER_MASK);
+        expire(s, slot_of(s, old));
+    }
+
+    uint64_t *counter = &s->counters[(id >> KV_SESSION_COUNTER_BITS) % KV_SESSION_REPLICAS];
+    if (*counter < id - prefix) *counter = id - prefix;
+    s->replica_count++;
+    return id;
+}
+
+struct bytes kv_next_opening(const struct kv *kv, uint8_t replica, uint64_t *counter, uint8_t out[KV_OPENING_BYTES]) {
+    assert(kv->partial_order && replica < KV_SESSION_REPLICAS);
+    if (*counter < kv->sessions.counters[replica]) *counter = kv->sessions.counters[replica];
+    *counter = (*counter + 1) & KV_SESSION_COUNTER_MASK;
+
+    struct kv_command c = {.sequence = KV_REPLICA_SESSION | (uint64_t)replica << KV_SESSION_COUNTER_BITS | *counter};
+    size_t size = kv_command_encode(&c, out, KV_OPENING_BYTES);
+    assert(size == KV_OPENING_BYTES);
+    return bytes_of(out, size);
+}
+
 struct kv_session *kv_session_open(struct kv_sessions *s, uint64_t id, uint32_t limit) {
-    assert(id > s->id_last || !kv_session_find(s, id));
-    if (s->count >= limit) expire(s, s->partial_order ? first_opened(s) : s->oldest);
+    if (id & KV_REPLICA_SESSION) {
+        id = take_position(s, id);
+    } else {
+        assert(id > s->id_last || !kv_session_find(s, id));
+        if (s->count - s->replica_count >= limit) expire(s, s->partial_order ? first_opened(s) : s->oldest);
+        if (s->id_last < id) s->id_last = id;
+    }
+
     if (!s->free_first) {
         ARRAY_ROOM(s->slots, s->slots_count, s->slots_capacity);
         s->slots[s->slots_count] = (struct kv_session){0};
     }
     struct kv_session *session = &s->slots[s->free_first ? s->free_first - 1u : s->slots_count++];
     if (s->free_first) s->free_first = session->bucket_next;
-    uint16_t *bucket = bucket_of(s, id);
+    uint32_t *bucket = bucket_of(s, id);
     session->id = id;
     session->sequence = 0;
     session->used_at = ++s->clock;
@@ -80,7 +123,6 @@ struct kv_session *kv_session_open(struct kv_sessions *s, uint64_t id, uint32_t 
     *bucket = slot_of(s, session);
     link_newest(s, session);
     s->count++;
-    if (s->id_last < id) s->id_last = id;
     kv_session_rehash(s, session);
     return session;
 }
@@ -115,6 +157,7 @@ void kv_session_rehash(struct kv_sessions *s, struct kv_session *session) {
 void kv_sessions_clear(struct kv_sessions *s) {
     while (s->count) expire(s, s->oldest);
     s->id_last = s->clock = 0;
+    memset(s->counters, 0, sizeof s->counters);
 }
 
 void kv_sessions_free(struct kv_sessions *s) {

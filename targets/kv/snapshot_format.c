@@ -69,7 +69,7 @@ static void put_sessions(struct buffer *out, const struct kv_sessions *s, bool f
     size_t size = s->count * (3 * sizeof(uint64_t) + sizeof(uint32_t)) + s->results_bytes;
     buffer_reserve(out, size);
     struct writer w = {.data = out->data + out->size, .capacity = size};
-    for (uint16_t slot = s->oldest; slot; slot = s->slots[slot - 1].newer) {
+    for (uint32_t slot = s->oldest; slot; slot = s->slots[slot - 1].newer) {
         const struct kv_session *session = &s->slots[slot - 1];
         write_u64(&w, session->id);
         write_u64(&w, session->sequence);
@@ -178,12 +178,17 @@ static const char *take_changes(struct kv *kv, struct reader *r) {
     return NULL;
 }
 
+static bool is_unused_number(const struct kv_sessions *s, uint64_t id) {
+    if (id & KV_REPLICA_SESSION) return s->partial_order && !kv_session_at_position(s, id);
+    return id != 0 && id <= s->id_last && !kv_session_find(s, id);
+}
+
 static const char *take_session(struct kv_sessions *s, struct reader *r, uint64_t clock) {
     uint64_t id = read_u64(r), sequence = read_u64(r), used_at = read_u64(r);
     struct bytes result = read_bytes(r);
     if (r->failed) return "a session is cut short";
-    if (id == 0 || id > s->id_last || kv_session_find(s, id))
-        return "a session's number is out of range or occurs twice";
+    if (!is_unused_number(s, id)) return "a session's number is out of range or occurs twice";
+    if (!(id & KV_REPLICA_SESSION) && s->count - s->replica_count == KV_SESSIONS_RAISED_MAX) return "too many sessions";
     if (used_at <= s->clock || used_at > clock) return "the sessions are not sorted by last use";
     struct kv_result decoded;
     if (result.size && (result.size > KV_RESULT_BYTES_MAX || !kv_result_decode(result, &decoded)))
@@ -204,7 +209,6 @@ static const char *take_sessions(struct kv *kv, struct reader *r) {
     uint64_t clock = read_u64(r);
     uint32_t count = read_u32(r);
     if (r->failed) return "cut short";
-    if (count > KV_SESSIONS_RAISED_MAX) return "too many sessions";
     for (uint32_t i = 0; i < count; i++) {
         const char *wrong = take_session(s, r, clock);
         if (wrong) return wrong;

@@ -26,6 +26,7 @@ struct ticket admission_enter(struct admission *a, size_t size, uint64_t now_ns)
     struct ticket t = {.admitted_ns = now_ns, .done_before = a->done, .cost = cost_of(size), .epoch = a->epoch};
     if (a->waiting == 0) a->progress_ns = now_ns;
     a->waiting += t.cost;
+    t.waiting = a->waiting;
     a->waiting_max = MAX(a->waiting_max, a->waiting);
     return t;
 }
@@ -50,9 +51,11 @@ void admission_forget(struct admission *a) {
 
 /* Heartbeats and votes share the queues with the requests, so the allowance is well below the election timeout. But
  * over long distances, requests also wait for each other when no resource is scarce: for a conflicting command in
- * EPaxos, or for the next slot in Basic Paxos. Such waits are multiples of the round trip. */
+ * EPaxos, or for the next slot in Basic Paxos. Such waits are multiples of the round trip. A replica that became the
+ * leader during an overload has seen only slow answers, which say nothing about the distance. */
 uint64_t admission_allowance_ns(const struct admission *a) {
-    return MAX(a->election_timeout_ns / 3, 2 * a->fastest_ns);
+    bool knows_distance = a->unloaded_ns || a->entry_points > 1;
+    return MAX(a->election_timeout_ns / 3, knows_distance ? 2 * a->fastest_ns : 0);
 }
 
 /* A slow answer may mean a queue, or that the network or a disk has become slower. The two differ in how much other
@@ -61,24 +64,43 @@ uint64_t admission_allowance_ns(const struct admission *a) {
  * times would not do, because a lasting queue raises it, too. */
 static void measure_unloaded_time(struct admission *a, uint64_t took_ns) {
     uint64_t little = WINDOW_MIN + (uint64_t)a->entry_points * a->newest.cost; /* the smallest windows hold this */
-    if (a->done - a->newest.done_before <= little || took_ns < a->unloaded_ns) a->unloaded_ns = took_ns;
+    bool met_no_queue = a->done - a->newest.done_before <= little;
+
+    /* Without a leader, a request can overtake the work that has delayed it. */
+    if (a->entry_points > 1 && a->entry_points * a->newest.waiting > little) met_no_queue = false;
+    if (met_no_queue || took_ns < a->unloaded_ns) a->unloaded_ns = took_ns;
     if (!a->fastest_ns || took_ns < a->fastest_ns) a->fastest_ns = took_ns;
 }
 
-/* By Little's law, the requests that wait are proportional to the time that each takes. So each answered request is
- * replaced by as many as would take the permitted time. Of the requests of one step, the quickest one counts, since a
- * queue delays them all. */
+/* By Little's law, the work that waits is proportional to the time that each request takes. Given work that took this
+ * time, returns how much would take the permitted time. */
+static uint64_t scale_work(uint64_t work, uint64_t took_ns, uint64_t permitted_ns) {
+    return work * (permitted_ns / NS_PER_US) / (took_ns / NS_PER_US);
+}
+
+/* Quick answers to a light load say nothing about a much heavier one, so they must not widen the window for ever. For
+ * example, single writes take 5 ms of CPU time, and 100 ms are permitted. If a surge found room for 100 of them, they
+ * would keep the leader from sending heartbeats for half a second. */
+static uint64_t proven_window(const struct admission *a) {
+    uint64_t first = WINDOW_FIRST / a->entry_points;
+    uint64_t proven = MIN(first + 2 * a->waiting_max, MAX(first, a->servable));
+    return MIN(proven, WINDOW_MAX / a->entry_points);
+}
+
+/* Each answered request is replaced by as many as would take the permitted time. Of the requests of one step, the
+ * quickest one counts, since a queue delays them all. */
 void admission_adjust(struct admission *a, uint64_t now_ns) {
     uint64_t took_ns = MAX(now_ns - a->newest.admitted_ns, NS_PER_US);
     measure_unloaded_time(a, took_ns);
-
     uint64_t permitted_ns = a->unloaded_ns + admission_allowance_ns(a);
-    uint64_t replacement = a->answered * (permitted_ns / NS_PER_US) / (took_ns / NS_PER_US);
-    replacement = MIN(replacement, 2 * a->answered); /* the first answers of a surge have met no queue yet */
-    uint64_t window = a->window - MIN(a->window, a->answered) + replacement;
 
-    /* Quick answers to a light load say nothing about a much heavier one. */
-    uint64_t proven = MIN(WINDOW_FIRST / a->entry_points + 2 * a->waiting_max, WINDOW_MAX / a->entry_points);
+    /* The margin lets a window grow over a long round trip, during which it is not always full. */
+    uint64_t servable = scale_work(a->newest.waiting, took_ns, permitted_ns + a->unloaded_ns / 4);
+    a->servable = MAX(a->servable, servable);
+
+    uint64_t replacement = scale_work(a->answered, took_ns, permitted_ns);
+    replacement = MIN(replacement, 2 * a->answered); /* the first answers of a surge have met no queue yet */
+    uint64_t window = a->window - MIN(a->window, a->answered) + replacement, proven = proven_window(a);
     a->window = MAX(WINDOW_MIN / a->entry_points, MIN(window, proven));
     a->answered = 0;
     a->progress_ns = now_ns;

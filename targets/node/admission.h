@@ -18,6 +18,7 @@
 struct ticket { /* of an admitted request */
     uint64_t admitted_ns;
     uint64_t done_before; /* admission.done at that time */
+    uint64_t waiting;     /* admission.waiting at that time, with this request */
     uint32_t cost, epoch;
 };
 
@@ -27,6 +28,7 @@ struct admission {
     uint32_t entry_points; /* the replicas that take requests at the same time */
     uint32_t epoch;        /* older tickets no longer count */
     uint64_t window, waiting, waiting_max;
+    uint64_t servable;    /* the most work that, judging by any answer so far, takes only the permitted time */
     uint64_t done;        /* all work that has finished here, also that of other replicas' clients */
     uint64_t fastest_ns;  /* the quickest answer so far; 0 if there was none */
     uint64_t unloaded_ns; /* what a request takes without load at present */

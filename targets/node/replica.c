@@ -52,7 +52,8 @@ struct replica {
     struct buffer receiving; /* the chunks so far */
     struct snapshot offered;
     struct backlog backlog;
-    uint8_t *result; /* KV_RESULT_BYTES_MAX */
+    uint8_t *result;          /* KV_RESULT_BYTES_MAX */
+    uint64_t session_counter; /* for kv_next_opening */
     struct requests requests;
 };
 
@@ -376,6 +377,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->durable_written = 0;
     r->taken.written = r->received.written = 0;
     r->receiving.size = 0;
+    r->session_counter = 0;
     const struct kv_rules *rules = kv_rules_of(r);
     requests_start(&r->requests, r->protocol->leaderless ? c->nodes : 1, c->recording_of_0_4 || rules->admit_all);
 
@@ -464,11 +466,16 @@ static bool refuse_if_full(struct replica *r, uint64_t token, const struct kv_co
     return true;
 }
 
-static void take_proposal(struct replica *r, const struct request *request) {
+static void take_proposal(struct replica *r, const struct request *request, bool opens_session) {
     struct event ev = {.kind = EVENT_PROPOSE, .now_ns = request->now_ns};
     ev.propose.token = requests_add_proposal(&r->requests, request);
+    if (!ev.propose.token) return;
+
+    uint8_t opening[KV_OPENING_BYTES];
     ev.propose.command = request->command;
-    if (ev.propose.token) step(r, &ev);
+    if (opens_session && r->protocol->allows_replica_sessions && r->protocol->allows_replica_sessions(r->state))
+        ev.propose.command = kv_next_opening(r->kv, r->config.self, &r->session_counter, opening);
+    step(r, &ev);
 }
 
 static void take_read(struct replica *r, const struct request *request) {
@@ -507,7 +514,7 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
     if (read && r->config.reads != READ_LOG)
         take_read(r, &request);
     else
-        take_proposal(r, &request);
+        take_proposal(r, &request, known && kv_command_opens_session(&c));
 }
 
 static void offer(struct replica *r, struct pending_snapshot *s) {

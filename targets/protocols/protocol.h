@@ -346,6 +346,9 @@ struct protocol {
     bool copies_entries;
     /* MESSAGE_KINDS_MAX names, or NULLs, with which `describe` begins. Hunts aim faults at them. May be NULL. */
     const char *const *message_names;
+    /* Without orders_all: whether the driver may open replica sessions (kv.h), because no replica can be of a release
+     * that lacks them. May be NULL. */
+    bool (*allows_replica_sessions)(const void *state);
 };
 
 /* Former names, which users' protocols may still use. */

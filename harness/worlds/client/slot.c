@@ -132,14 +132,16 @@ static void share_move(struct client_slot *c, struct pool_route *route) {
 }
 
 /* No replica sees the queues of the clients' links, or can refuse a request that waits in them. But they show in a
- * stream of late answers. Clients then keep waiting instead of trying again. */
+ * lasting stream of late answers. Clients then keep waiting instead of trying again. A node that returns after a fault
+ * gives many late answers, too, but all at once. So there must be many in two periods in a row. */
 static void note_late_answer(struct client_slots *all) {
     uint64_t now = world_now_ns(all->world), period_ns = all->config->try_timeout_ns;
     if (now - all->late_since_ns > period_ns) {
+        all->had_many_late = all->late_answers >= LATE_ANSWERS_MANY && now - all->late_since_ns <= 2 * period_ns;
         all->late_since_ns = now;
         all->late_answers = 0;
     }
-    if (++all->late_answers >= LATE_ANSWERS_MANY) all->congested_until_ns = now + 2 * period_ns;
+    if (++all->late_answers >= LATE_ANSWERS_MANY && all->had_many_late) all->congested_until_ns = now + 2 * period_ns;
 }
 
 bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result) {
@@ -173,6 +175,7 @@ void slot_on_connection_lost(struct client_slot *c, struct prng *p) {
 /* One timeout is enough for both reads and writes to leave a silent node. */
 static void on_try_timeout(struct client_slot *c) {
     if (now_ns(c) < c->all->congested_until_ns && !c->all->rules.never_waits) {
+        world_warn(c->all->world, "many answers were late, so clients waited beyond try_timeout instead of retrying");
         c->try_deadline_ns = c->all->congested_until_ns;
         set_timer(c);
         return;

@@ -40,6 +40,7 @@ struct client_slots { /* what all slots share; the world fills it in */
     void (*connect)(struct client_slot *c); /* to the client's node; NULL if the world has no connections */
     struct client_pools pools;
     uint32_t late_answers; /* after more than try_timeout, since late_since_ns */
+    bool had_many_late;    /* in the period before that */
     uint64_t late_since_ns, congested_until_ns;
 };
 

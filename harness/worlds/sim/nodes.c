@@ -19,14 +19,21 @@ uint32_t node_log_entries(const struct world_config *c) {
     return entries;
 }
 
+/* Only an eighth of a redo log may be uncommitted, instead of half. Clearing a longer one slows down each boot, so it
+ * gets the same room only if there are enough clients to need it. */
+bool node_has_longer_log(const struct protocol *p, const struct world_config *c) {
+    return p->ballots && !c->log_entries && c->clients > node_log_entries(c) / 8;
+}
+
 /* Returns the limits for a message size and a log capacity. A smaller log also gets smaller queues. Every protocol
- * gets the same room for uncommitted commands, or a comparison with large values would measure these limits. */
-static struct limits replica_limits(const struct protocol *p, uint32_t message, uint32_t entries) {
+ * gets the same room for uncommitted commands, or a comparison under load would measure these limits. */
+static struct limits replica_limits(const struct sim *s, uint32_t message, uint32_t entries) {
+    const struct protocol *p = s->protocol;
     uint32_t queues = entries < LOG_ENTRIES_DEFAULT ? entries : LOG_ENTRIES_DEFAULT;
     uint32_t entry_bytes = p->copies_entries ? 4 * LOG_BYTES_PER_ENTRY : LOG_BYTES_PER_ENTRY;
     if (message == 0 || message > MESSAGE_BYTES_MAX) message = MESSAGE_BYTES_MAX;
     if (message < MESSAGE_BYTES_MIN) message = MESSAGE_BYTES_MIN;
-    return (struct limits){.log_entries_max = entries,
+    return (struct limits){.log_entries_max = node_has_longer_log(p, &s->config) ? 4 * entries : entries,
                            .log_bytes_max = (entries > queues ? entries : LOG_ENTRIES_DEFAULT) * entry_bytes,
                            .entry_bytes_max = message - ENTRY_FRAME_BYTES,
                            .message_bytes_max = message,
@@ -51,7 +58,7 @@ static struct config replica_config(const struct sim *s, uint8_t id) {
                             .snapshot_trailing = snapshot / 4,
                             .snapshot_bytes = c->snapshot_bytes,
                             .quota_bytes = KV_QUOTA_BYTES,
-                            .limits = replica_limits(s->protocol, c->message_bytes, entries)};
+                            .limits = replica_limits(s, c->message_bytes, entries)};
     memcpy(config.settings, s->settings, sizeof s->settings);
     return config;
 }
@@ -232,7 +239,7 @@ void node_init(struct sim *s, uint8_t id) {
     n->sim = s;
     n->id = id;
     struct config c = replica_config(s, id);
-    c.limits = replica_limits(s->protocol, MESSAGE_BYTES_MAX, node_log_entries(&s->config));
+    c.limits = replica_limits(s, MESSAGE_BYTES_MAX, node_log_entries(&s->config));
     if (n->replica) {
         replica_resize(n->replica, &c);
         return;

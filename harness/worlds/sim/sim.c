@@ -273,7 +273,8 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
     if (c->spares && !p->members)
         return error_set(e, "the membership of %s is fixed; to change the membership, use raft or multipaxos", p->name);
     if (s->protocol != p || s->mutant != m || memcmp(s->settings, settings, sizeof settings) != 0 ||
-        node_log_entries(c) != node_log_entries(&s->config)) {
+        node_log_entries(c) != node_log_entries(&s->config) ||
+        node_has_longer_log(p, c) != node_has_longer_log(p, &s->config)) {
         free_nodes(s);
         s->protocol = p;
         s->mutant = m;

@@ -234,7 +234,8 @@ static inline struct prng *sim_random(struct sim *s, struct prng *stream, enum s
 
 /* nodes.c */
 uint32_t node_log_entries(const struct world_config *c); /* the log capacity that node_init allocates */
-void node_init(struct sim *s, uint8_t id);               /* call again when the size of the cluster changes */
+bool node_has_longer_log(const struct protocol *p, const struct world_config *c);
+void node_init(struct sim *s, uint8_t id); /* call again when the size of the cluster changes */
 void node_reset(struct sim *s, uint8_t id);
 void node_free(struct sim_node *n);
 void node_boot(struct sim_node *n);

@@ -313,11 +313,21 @@ bool catchup_is_slow(const struct epaxos *e) {
     return false;
 }
 
+/* Whether the next commit of a row may still be in a queue on the way from its leader. Other peers cannot know that,
+ * and their copies would take the capacity that shortens the queue. The commit is lost if the leader's messages have
+ * stopped, or if its report of the execution, which it sends later, has arrived. */
+static bool may_be_queued(const struct epaxos *e, uint8_t replica) {
+    const struct row *row = &e->rows[replica];
+    if (REPLAYS_0_4(e) || PLANTED_BUG(e, repeats_payloads) || !row->heard_ns) return false;
+    return e->now - row->heard_ns < e->c.heartbeat_ns && e->peer_frontier[replica][replica] <= row->committed &&
+           !is_far_behind(e, replica);
+}
+
 /* Asks for the commits that a peer has executed. A leader may also have commits that it cannot execute, because it
  * lacks one of this replica's. So if execution has waited for a row since the last tick, its leader is asked. */
 static void fetch_row(struct epaxos *e, uint8_t replica, struct effects *fx) {
     struct row *row = &e->rows[replica];
-    uint16_t from = executed_by(e, (struct epaxos_id){replica, row->committed + 1});
+    uint16_t from = may_be_queued(e, replica) ? 0 : executed_by(e, (struct epaxos_id){replica, row->committed + 1});
     bool open = row->committed < row->high, stuck = open && row->first_open == row->committed + 1;
     if (!from && stuck && e->waiting.count > 0 && !e->old_pacing.window)
         from = (uint16_t)(1u << replica & epaxos_others(e));

@@ -107,6 +107,7 @@ static void on_message(struct epaxos *e, uint8_t from, struct bytes bytes, struc
     if (!accept_message(&e->c, from, epaxos_message_decode(bytes, e->c.nodes, &m), fx)) return;
     if (m.kind != EPAXOS_SNAPSHOT_CHUNK) e->takes_batches[from] = m.takes_batches;
     if (m.kind != EPAXOS_TRY_PREACCEPT_REPLY) repeats_set_upgraded(&e->repeats, from, m.is_0_5);
+    e->rows[from].heard_ns = e->now;
     if (m.kind == EPAXOS_BATCH)
         on_batch(e, from, &m, fx);
     else
@@ -327,6 +328,11 @@ static uint64_t slow_commits(const void *state) {
     return ((const struct epaxos *)state)->slow_commits;
 }
 
+/* Such an opening gets a seq of the pruned order, so an earlier release refuses it instead of misreading it. */
+static bool allows_replica_sessions(const void *state) {
+    return execution_may_prune(state);
+}
+
 static const struct protocol_counter counters[] = {
     {"fast_commits_total", "Commands committed here in one round trip since the replica started.", fast_commits},
     {"slow_commits_total", "Commands committed here in more than one round trip since the replica started.",
@@ -349,5 +355,6 @@ const struct protocol epaxos_protocol = {
     .end_turn = end_turn,
     .describe = epaxos_message_describe,
     .message_names = epaxos_message_names,
+    .allows_replica_sessions = allows_replica_sessions,
     PROTOCOL_FUNCTIONS,
 };

@@ -83,6 +83,7 @@ struct row {                  /* the instances of one leader: numbers base..base
     uint32_t first_open;      /* at the last tick; 0: none */
     uint32_t behind_ticks;    /* for how many ticks this replica has stayed far behind */
     struct backoff backoff;   /* of fetches */
+    uint64_t heard_ns;        /* when the latest message of this leader came */
     uint64_t answered_ns;     /* when the latest commit of the present fetch came, or 0 */
     uint64_t answer_start_ns; /* when its first commit came */
     uint32_t fetched;         /* the last instance that the pending fetch asks for; 0: none */

@@ -97,6 +97,22 @@ static void an_outage_does_not_permit_a_long_queue_afterwards(void **state) {
     assert_true(offer(m, 5000, 5).slowest_ns < ELECTION_TIMEOUT_NS);
 }
 
+static void a_light_load_does_not_make_room_for_a_burst_that_outlasts_the_election_timeout(void **state) {
+    struct model *m = model_new(6 * NS_PER_MS, NS_PER_MS);
+    assert_int_equal(offer(m, 80, 5).refused, 0);
+    assert_true(offer(m, 5000, 2).slowest_ns < ELECTION_TIMEOUT_NS * 3 / 4);
+}
+
+static void the_backlog_of_a_new_leader_is_not_taken_for_distance(void **state) {
+    struct admission a;
+    admission_init(&a, ELECTION_TIMEOUT_NS, 1);
+    struct ticket first = admission_enter(&a, COMMAND_BYTES, NS_PER_S);
+    for (int i = 0; i < 100; i++) admission_count_done(&a, COMMAND_BYTES);
+    admission_leave(&a, first, true);
+    admission_adjust(&a, 2 * NS_PER_S);
+    assert_int_equal(admission_allowance_ns(&a), ELECTION_TIMEOUT_NS / 3);
+}
+
 static void forgotten_requests_take_no_room(void **state) {
     struct admission a;
     admission_init(&a, ELECTION_TIMEOUT_NS, 1);
@@ -114,6 +130,8 @@ int main(void) {
         cmocka_unit_test(a_lasting_overload_keeps_the_queue_short_and_the_cluster_busy),
         cmocka_unit_test(the_window_widens_again_after_a_rise_in_latency),
         cmocka_unit_test(an_outage_does_not_permit_a_long_queue_afterwards),
+        cmocka_unit_test(a_light_load_does_not_make_room_for_a_burst_that_outlasts_the_election_timeout),
+        cmocka_unit_test(the_backlog_of_a_new_leader_is_not_taken_for_distance),
         cmocka_unit_test(forgotten_requests_take_no_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -26,7 +26,8 @@ return {
   nemesis = links and every { fault = network.rate { bytes_per_s = 100000 }, min = 0, max = 0.001, duration = 60 }
     or nil,
   checks = surges and { -- even a collapsed store answers the last requests, once the load has stopped
-      throughput { at_least = capacity / 2, from = 5, to = 15 }, success { at_least = 1, from = 30, to = 35 } }
+      throughput { at_least = capacity / 2, from = 5, to = 15 }, success { at_least = 1, from = 30, to = 35 },
+      param("stable", false) and stable_leader() or nil }
     or { throughput { at_least = 0.9 * capacity, from = 6 } },
 }
 END
@@ -60,6 +61,12 @@ for target in "${targets[@]}"; do
         [[ $target == *process* ]] || survives "$target" cpu "$factor"
     done
 done
+with_leaders=(multipaxos)
+[ "${1:-}" != all ] || with_leaders+=(raft vr zab chain)
+for target in "${with_leaders[@]}"; do
+    holds "an overloaded CPU does not keep the leader of $target from its heartbeats" limits.lua --target "$target" \
+        --set limit=cpu --set factor=2 --set capacity=154 --set stable=true
+done
 run run limits.lua --mutant store/no-admission --set factor=2 --seed 1 --no-report
 expect_said "without admission control, the store stays collapsed" 1 'success +invalid'
 
@@ -67,6 +74,10 @@ for protocol in paxos epaxos; do
     holds "$protocol repeats nothing on links that lose nothing" limits.lua --target $protocol \
         --set "capacity=$(capacity $protocol links)"
 done
+if [ "${1:-}" = all ]; then
+    run test limits.lua --target epaxos --set factor=10 --set capacity=190 --seeds 2..8
+    expect_status "no replica of epaxos starves the others, or stays behind after an overload" 0
+fi
 run run limits.lua --mutant epaxos/repeats-payloads --set capacity=190 --seed 1 --no-report
 expect_said "repeats would fill those links" 1 'throughput +invalid'
 
@@ -76,6 +87,9 @@ return { nodes = 3, time = 80, network = { bandwidth = 200000 }, client = { time
   surge = { from = 10, to = 20, factor = 20 }, checks = { throughput_recovers { within = 15 } } }
 END
 holds "clients stop retrying when large answers wait on their own links" reads.lua
+expect_says "and the result says so" "$out" '^note .* waited beyond try_timeout'
+run run region-loss --target paxos --seed 1 --no-report
+expect "a region's return is not taken for such a queue" [ "$(grep -c 'beyond try_timeout' out.txt)" = 0 ]
 
 cat >crowd.lua <<'END'
 return { nodes = 5, time = 8, network = { latency = 0.1 }, cluster = { heartbeat = 0.2, election_timeout = 1 },
@@ -83,6 +97,14 @@ return { nodes = 5, time = 8, network = { latency = 0.1 }, cluster = { heartbeat
   checks = { linearizable(), success { at_least = 0.99 }, throughput { at_least = 200, from = 5 } } }
 END
 holds "epaxos serves 250 distant clients that open their sessions at once" crowd.lua --target epaxos
+
+# A client opens its session at its first write, so openings keep arriving. The fast path takes 120 ms.
+cat >openings.lua <<'END'
+return { nodes = 5, time = 6, network = { latency = 0.03 }, cluster = { heartbeat = 0.06 },
+  workload = register { clients = 400, keys = 1, conflict = 0, think = 0.3, mix = { read = 5, write = 1 } },
+  checks = { linearizable(), latency { p99 = 0.14, from = 3 } } }
+END
+holds "in epaxos, opening a session does not delay the writes of other clients" openings.lua --target epaxos
 
 cat >hot.lua <<'END'
 return { nodes = 5, time = 10, network = { latency = 0.03 }, cluster = { heartbeat = 0.06 },
@@ -109,6 +131,13 @@ for protocol in raft multipaxos; do
     holds "$protocol has room for 512 KiB of uncommitted commands" large.lua --target $protocol --set size=10000 \
         --set seconds=3 --set at_least=750
 done
+
+cat >many.lua <<'END'
+return { nodes = 3, time = 5, network = { latency = 0.05 }, cluster = { heartbeat = 0.1, election_timeout = 0.5 },
+  workload = register { clients = 3000, keys = 500, rate = 0, mix = { write = 1 } },
+  checks = { throughput { at_least = 13500, from = 4 } } }
+END
+holds "multipaxos has room for more than 1,024 uncommitted commands" many.lua --target multipaxos
 
 cat >far.lua <<'END'
 return { nodes = 3, time = 20, settle = 20, min_ops = 1, network = { latency = 0.3 },
