@@ -38,7 +38,7 @@ ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --versi
 hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% \
 	$(addprefix targets/node/,replica.c requests.c admission.c proposals.c) \
 	targets/kv/% targets/wal/% targets/protocols/% base/operations.c base/members.c \
-	harness/worlds/regions.c harness/run/loop.c harness/script/workloads/workload.c \
+	harness/worlds/regions.c harness/run/drive/loop.c harness/script/workloads/workload.c \
 	harness/script/workloads/arrivals.c \
 	$(addprefix history/,events.c history.c jsonl.c jsonl_fast_path.c line.c) \
 	nemesis/disk.c nemesis/disk_faults.c nemesis/active.c \

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "harness/run/services.h"
+#include "harness/run/result/services.h"
 #include "history/member_samples.h"
 
 #define OPS_SHOWN_DEFAULT 20u

@@ -137,7 +137,7 @@ int replay_load_history(const struct replay *r, struct history *h, struct error 
     return failed;
 }
 
-/* Returns when the stored run was interrupted, or 0. harness/run/storing.c writes the file. */
+/* Returns when the stored run was interrupted, or 0. harness/run/store/storing.c writes the file. */
 static uint64_t interrupt_time_ns(const struct replay *r) {
     char *path = xformat("%s/interrupt.json", r->folder);
     json_t *interrupt = json_load_file(path, 0, NULL);

@@ -60,7 +60,7 @@ static uint64_t cost_of_passes_ns(const struct history *h) {
 void early_checks_begin(struct runner *r) {
     const struct run_options *o = r->options;
     const struct scenario *s = r->scenario;
-    struct early_checks *x = &r->early;
+    struct early_checks *x = r->early;
     *x = (struct early_checks){0};
     if (!o->fail_fast && !(o->on_violation && o->rundb && r->time_ns >= LONG_RUN_NS)) return;
 
@@ -109,13 +109,13 @@ static _Noreturn void run_child(struct runner *r, int pipe, uint64_t limit_ns) {
 }
 
 static void give_up(struct runner *r, const char *why) {
-    r->early.active = false;
-    error_set(&r->early.problem, "from %.1f s on, harrow did not check the history until the run had ended: %s",
-              ns_to_seconds(r->early.began_ns), why);
+    r->early->active = false;
+    error_set(&r->early->problem, "from %.1f s on, harrow did not check the history until the run had ended: %s",
+              ns_to_seconds(r->early->began_ns), why);
 }
 
 static void start_check(struct runner *r, uint64_t limit_ns) {
-    struct early_checks *x = &r->early;
+    struct early_checks *x = r->early;
     int ends[2];
     x->began_ns = now_ns(r);
     x->checked_ops = r->history->count;
@@ -141,7 +141,7 @@ static void start_check(struct runner *r, uint64_t limit_ns) {
 
 /* Starts a check if the earlier ones are paid for, and the whole run can pay for this one, too. */
 static void start_check_if_due(struct runner *r) {
-    struct early_checks *x = &r->early;
+    struct early_checks *x = r->early;
     uint64_t now = now_ns(r);
     if (now - x->began_ns < INTERVAL_NS_MIN || r->history->count == x->checked_ops) return;
 
@@ -164,7 +164,7 @@ static bool is_interrupted(const struct runner *r) {
 
 /* The child frees its memory after it has reported. Returns whether it has ended. */
 static bool child_has_ended(struct runner *r) {
-    struct pollfd closed = {.fd = r->early.pipe};
+    struct pollfd closed = {.fd = r->early->pipe};
     while (poll(&closed, 1, r->world->real_time ? 0 : WAIT_POLL_MS) <= 0)
         if (r->world->real_time || is_interrupted(r)) return false;
     return true;
@@ -178,18 +178,18 @@ static void reap_child(struct early_checks *x) {
 }
 
 static void report_violation(struct runner *r) {
-    struct early_checks *x = &r->early;
+    struct early_checks *x = r->early;
     const struct run_options *o = r->options;
     x->active = false;
     x->found_ns = now_ns(r);
     if (o->on_violation && o->rundb) o->on_violation(o->progress_ctx, x->found_ns, x->last.check, x->last.detail);
     /* The phase ends as if its time were up, so a run with this `--time` has the same trace. */
     uint64_t end_ns = (x->found_ns / STOP_STEP_NS + 1) * STOP_STEP_NS;
-    if (o->fail_fast && end_ns < r->loop.until_ns) x->stopped_ns = r->loop.until_ns = end_ns;
+    if (o->fail_fast && end_ns < r->loop.until_ns) r->failed_fast_ns = r->loop.until_ns = end_ns;
 }
 
 void early_checks_step(struct runner *r) {
-    struct early_checks *x = &r->early;
+    struct early_checks *x = r->early;
     if (!x->active || r->main_end_ns || r->halt != HALT_NONE || now_ns(r) >= r->loop.until_ns) return;
     if (!x->child) start_check_if_due(r);
     if (!x->child || !child_has_ended(r)) return;
@@ -206,18 +206,18 @@ void early_checks_step(struct runner *r) {
 }
 
 void early_checks_end(struct runner *r) {
-    if (!r->early.child) return;
-    kill(r->early.child, SIGKILL);
-    reap_child(&r->early);
+    if (!r->early->child) return;
+    kill(r->early->child, SIGKILL);
+    reap_child(r->early);
 }
 
 void early_checks_warn(const struct runner *r, struct run_result *out) {
-    const struct early_checks *x = &r->early;
+    const struct early_checks *x = r->early;
     struct error text = {{0}};
     run_result_warn(out, x->problem.text);
-    if (x->stopped_ns) {
+    if (r->failed_fast_ns) {
         error_set(&text, "--fail-fast ended the main phase after %.1f of %g s, because the `%s` check had failed",
-                  ns_to_seconds(x->stopped_ns), ns_to_seconds(r->time_ns), x->last.check);
+                  ns_to_seconds(r->failed_fast_ns), ns_to_seconds(r->time_ns), x->last.check);
         run_result_warn(out, text.text);
     }
     /* The whole history may be too large to decide, or a host may have been lost since. */

@@ -23,7 +23,6 @@ struct early_checks {
     int pipe;               /* from that child */
     struct early_report last;
     uint64_t found_ns;    /* when a violation was reported, or 0 */
-    uint64_t stopped_ns;  /* when the main phase ends because of it, or 0 */
     struct error problem; /* why the checks could not begin or go on; empty if they could */
 };
 

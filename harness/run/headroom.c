@@ -88,10 +88,10 @@ static uint64_t memory_to_finish(const struct runner *r, uint64_t world_bytes) {
 static struct supply memory_supply(struct runner *r) {
     struct memory_left left = resources_memory_left("");
     uint64_t held = history_bytes(r->history) + r->seen.requests.count * sizeof(struct request);
-    if (!r->headroom.memory.is_taken) r->headroom.first_data_bytes = left.data_bytes;
+    if (!r->headroom->memory.is_taken) r->headroom->first_data_bytes = left.data_bytes;
 
     /* The world has the rest. It can grow in large steps: the invariants of some protocols have tables that double. */
-    uint64_t world = excess(left.data_bytes, r->headroom.first_data_bytes + held + held / 8);
+    uint64_t world = excess(left.data_bytes, r->headroom->first_data_bytes + held + held / 8);
     return (struct supply){
         .name = "memory",
         .limit = left.limit,
@@ -110,7 +110,7 @@ static struct supply memory_supply(struct runner *r) {
 static struct supply disk_supply(const struct runner *r, const struct statfs *fs) {
     const struct history *h = r->history;
     struct op_size op = rundb_op_size(r->options->rundb);
-    uint64_t stored = r->record.stored_ops * op.row_bytes;
+    uint64_t stored = r->record->stored_ops * op.row_bytes;
     uint64_t all = h->count * op.row_bytes + (uint64_t)h->tries_count * DISK_PER_TRY;
     uint64_t files = r->seen.requests.count * DISK_PER_REQUEST;
     if (writes_report(r)) files += all + h->count * (DISK_PER_JSON_OP + 2 * op.text_bytes);
@@ -151,7 +151,7 @@ static void watch_supply(struct runner *r, const struct supply *s, struct first_
     uint64_t need = (uint64_t)need_after(s, 1);
     bool is_small = excess(first->left, s->left) + need < SMALL_RUN_BYTES;
     if (s->left < need && !is_small) {
-        snprintf(r->headroom.shortage, sizeof r->headroom.shortage,
+        snprintf(r->shortage, sizeof r->shortage,
                  "%s was running out: %lu MB were left (%s), and finishing the run needs about %lu MB", s->name,
                  s->left / MB, s->limit, need / MB + 1);
         r->interrupted_ns = now_ns(r);
@@ -160,7 +160,7 @@ static void watch_supply(struct runner *r, const struct supply *s, struct first_
     }
 
     if (r->options->ends_by_itself) return;
-    if (first->has_warned || !r->record.info.run || history_bytes(r->history) < FORECAST_FROM_BYTES) return;
+    if (first->has_warned || !r->record->info.run || history_bytes(r->history) < FORECAST_FROM_BYTES) return;
     double now_s = ns_to_seconds(now_ns(r));
     uint64_t time_s = r->time_ns / NS_PER_S, end_s = forecast_end_s(s, first, now_s, time_s);
     if (end_s >= time_s || need_after(s, (double)time_s / now_s) < SMALL_RUN_BYTES) return;
@@ -173,14 +173,14 @@ static void watch_supply(struct runner *r, const struct supply *s, struct first_
 }
 
 static bool read_file_system(const struct runner *r, struct statfs *fs) {
-    return r->record.info.run && statfs(rundb_folder(r->options->rundb), fs) == 0 && fs->f_blocks;
+    return r->record->info.run && statfs(rundb_folder(r->options->rundb), fs) == 0 && fs->f_blocks;
 }
 
 void headroom_watch(struct runner *r) {
-    struct headroom *x = &r->headroom;
+    struct headroom *x = r->headroom;
     if (r->main_end_ns || r->halt != HALT_NONE || now_ns(r) >= r->time_ns) return;
     uint64_t wall_ns = clock_ns(CLOCK_MONOTONIC_COARSE);
-    if (wall_ns < MAX(x->wall_next_ns, r->record.wall_start_ns + MEASURE_WALL_NS)) return;
+    if (wall_ns < MAX(x->wall_next_ns, r->wall_start_ns + MEASURE_WALL_NS)) return;
     x->wall_next_ns = wall_ns + MEASURE_WALL_NS;
 
     struct supply memory = memory_supply(r);
@@ -200,7 +200,7 @@ void headroom_watch(struct runner *r) {
 
 /* A search that reaches this limit is undecided, which is better than no verdict. It may exceed the limit a little. */
 uint64_t headroom_for_checks(const struct runner *r) {
-    if (!r->headroom.wall_next_ns) return 0; /* a hunt makes thousands of such short runs */
+    if (!r->headroom->wall_next_ns) return 0; /* a hunt makes thousands of such short runs */
     uint64_t bytes = resources_memory_left("").bytes / 8 * 7;
     return bytes < CHECK_MEMORY_DEFAULT ? MAX(bytes, 1) : 0;
 }

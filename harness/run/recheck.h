@@ -1,7 +1,7 @@
 /* Judges a stored run again, with the checks that it had. */
 #pragma once
 
-#include "harness/run/run.h"
+#include "harness/run/result/verdict.h"
 
 struct recheck {
     struct check_result *checks; /* none if the run's own checks are not known, or none of them reads the history */
@@ -16,4 +16,3 @@ struct recheck {
 struct recheck run_recheck(struct rundb *s, const struct run_info *info, struct history *h,
                            struct check_options limits);
 void recheck_free(struct recheck *r);
-json_t *run_checks_json(const struct check_result *checks, size_t count); /* as in run --json */

@@ -1,14 +1,15 @@
 /* The runner: loads the scenario, prepares the world, runs the phases, and judges and stores the result. It reuses the
  * world and the history, since a hunt makes thousands of runs a minute. The Lua state is new each time. */
-#include "harness/run/judge/judge.h"
+#include "harness/run/internal.h"
 
 #include "base/clock.h"
 #include "base/file.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/run/command.h"
 #include "harness/run/facts/collect.h"
+#include "harness/run/judge/judge.h"
 #include "harness/run/judge/results.h"
-#include "harness/run/services.h"
+#include "harness/run/result/services.h"
 #include "harness/worlds/cluster/cluster_world.h"
 #include "harness/worlds/hosts/remote/remote.h"
 #include "reports/reports.h"
@@ -27,11 +28,22 @@ static struct world *local_cluster(const struct world_config *c, struct world_ca
 static const struct world_maker sim_maker = {.make = sim_new, .reset = sim_reset};
 static const struct world_maker simulated_maker = {.make = simulated_cluster}, local_maker = {.make = local_cluster};
 
+static void watch_run(struct runner *r) {
+    early_checks_step(r);
+    headroom_watch(r);
+}
+
 struct runner *runner_new_with_maker(const struct world_maker *maker) {
     struct runner *r = xcalloc(1, sizeof *r);
     r->maker = maker;
     r->maker_is_fixed = maker != &sim_maker;
     r->history = history_new();
+    r->on_slice = watch_run;
+    r->on_tick = record_progress;
+    r->recovery = recovery_new(&early_judge);
+    r->record = xcalloc(1, sizeof *r->record);
+    r->early = xcalloc(1, sizeof *r->early);
+    r->headroom = xcalloc(1, sizeof *r->headroom);
     return r;
 }
 
@@ -50,7 +62,10 @@ void runner_free(struct runner *r) {
     history_free(r->history);
     loop_free(&r->loop);
     observed_free(&r->seen);
-    recovery_clear(&r->recovery);
+    recovery_free(r->recovery);
+    free(r->record);
+    free(r->early);
+    free(r->headroom);
     free(r->folder);
     free(r);
 }
@@ -167,11 +182,11 @@ static int choose_world(struct runner *r, struct error *e) {
 static int make_folder(struct runner *r, struct error *e) {
     char path[512];
     record_begin(r);
-    if (r->record.failure.text[0]) return error_set(e, "%s", r->record.failure.text);
-    if (!r->record.info.run)
+    if (r->record->failure.text[0]) return error_set(e, "%s", r->record->failure.text);
+    if (!r->record->info.run)
         return error_set(e,
                          "the local world needs a run database, whose directory takes the data and logs of its nodes");
-    if (rundb_run_folder(r->options->rundb, r->record.info.run, path, sizeof path, e)) return -1;
+    if (rundb_run_folder(r->options->rundb, r->record->info.run, path, sizeof path, e)) return -1;
     char *absolute = realpath(path, NULL);
     r->folder = absolute ? absolute : xstrdup(path);
     return 0;
@@ -194,81 +209,6 @@ static int check_workload(const struct runner *r, struct error *e) {
                      "%s: %s does not put all changes into one order, so it lacks the ranges, revisions and leases "
                      "that this workload needs; use another target, such as raft",
                      r->options->scenario_name, r->options->target);
-}
-
-struct asked_target { /* what a scenario asks about while it loads */
-    const struct run_options *options;
-    const struct target **target; /* with the settings that the scenario has named so far */
-};
-
-static bool supports_feature(const void *asked, const char *feature) {
-    const struct asked_target *a = asked;
-    bool on_simulated_kernel = !(*a->target)->runs_in_process && !world_is_real_time(a->options->world);
-    return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(*a->target, feature);
-}
-
-static bool outline_nodes(const void *asked, uint32_t size, struct third_party_outline *out) {
-    return target_outline(*((const struct asked_target *)asked)->target, size, out);
-}
-
-/* The last value of a setting counts, so those of the command line come after those of the scenario. */
-static const struct target *use_settings(const void *asked, const char *settings, struct error *e) {
-    const struct asked_target *a = asked;
-    const char *given = a->options->target;
-    int name_size = (int)third_party_name_size(given);
-    char *spec = xformat("%.*s%s%s", name_size, given, settings, given + name_size);
-    const char *whole = target_for_mutant(spec, a->options->mutant);
-    const struct target *t = *settings ? target_get(whole, e) : target_of(whole);
-    free(spec);
-    if (t && t->runs_in_process != (*a->target)->runs_in_process) { /* harrow has prepared its process by now */
-        error_set(e, "a scenario cannot choose `process`; use --target %s:process=true", t->name);
-        return NULL;
-    }
-    if (t) *a->target = t;
-    return t;
-}
-
-/* Looking for a fault that the end of the run has cut off costs a sixth of a short run, and can only give a warning.
- * A hunt or a suite looks in its first seeds. If none of them loses a fault in this way, few later ones will. */
-#define SEEDS_FOR_CUT_OFF 20u
-
-_Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of any target");
-
-static struct script *load_script(const struct run_options *o, const char **unknown_key, struct error *e) {
-    const char *moments[MOMENTS_MAX];
-    size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
-    const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
-    const char *const *messages = world_is_real_time(o->world) ? NULL : target_message_names(target);
-    struct script_options so = {.seed = o->seed,
-                                .sets = o->sets,
-                                .sets_count = o->sets_count,
-                                .unknown_key = unknown_key,
-                                .generated = o->generated,
-                                .only_printed = o->only_printed,
-                                .ignores_cut_off = o->earlier_seeds >= SEEDS_FOR_CUT_OFF,
-                                .supports = supports_feature,
-                                .outline = outline_nodes,
-                                .use_settings = use_settings,
-                                .target = &(struct asked_target){o, &target},
-                                .given_target = target,
-                                .moments = moments,
-                                .moments_count = moments_count,
-                                .prepares_disks = !target->runs_in_process && !world_is_real_time(o->world),
-                                .messages = messages,
-                                .messages_count = messages ? MESSAGE_KINDS_MAX : 0};
-    return script_load(o->scenario_name, o->scenario_text, &so, e);
-}
-
-struct script *run_load_script(const struct run_options *o, struct error *e) {
-    return load_script(o, NULL, e);
-}
-
-bool run_script_loads(const struct run_options *o, const char **unknown_key) {
-    if (unknown_key) *unknown_key = NULL;
-    struct script *s = load_script(o, unknown_key, &(struct error){""});
-    bool loads = s != NULL;
-    script_free(s);
-    return loads;
 }
 
 static int prepare_run(struct runner *r, struct error *e) {
@@ -301,9 +241,10 @@ static int prepare_run(struct runner *r, struct error *e) {
     if (has_folder && make_folder(r, e)) return -1;
     if (prepare_world(r, e) || check_workload(r, e)) return -1;
     loop_locate_clients(r);
-    recovery_clear(&r->recovery);
-    r->main_end_ns = r->interrupted_ns = 0;
-    r->headroom = (struct headroom){0};
+    recovery_reset(r->recovery);
+    r->main_end_ns = r->interrupted_ns = r->failed_fast_ns = 0;
+    r->shortage[0] = 0;
+    *r->headroom = (struct headroom){0};
     injector_start(&r->injector, o, r->scenario, r->world, r->history);
     r->injector.forgets = r->target->forgets;
     r->injector.services = r->target->services;
@@ -322,14 +263,6 @@ static void remove_disks(const struct runner *r) {
             free(path);
         }
     }
-}
-
-void runner_free_for_report(struct runner *r) {
-    if (r->maker == &sim_maker) free_world(r); /* the other worlds have processes, and keep little in memory */
-    struct requests *q = &r->seen.requests;
-    free(q->log);
-    q->log = NULL;
-    q->count = q->capacity = 0;
 }
 
 static void clean_up_run(struct runner *r, bool failed) {
@@ -419,7 +352,7 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     if (r->halt == HALT_CERTAIN)
         run_result_warn(out,
                         "the run was invalid already, so harrow did not wait until the nodes serve and agree again");
-    if (r->recovery.final_cut_short)
+    if (recovery_cut_final_short(r->recovery))
         run_result_warn(out, "harrow stopped the workload's final operations after two minutes in which they reached "
                              "no further key; the rest of them did not run");
     early_checks_warn(r, out);
@@ -452,7 +385,7 @@ static int run_and_judge(struct runner *r, const struct run_options *o, bool jud
     free(r->folder);
     r->folder = NULL;
     r->options = o;
-    r->record.wall_start_ns = r->record.wall_stored_ns = monotonic_ns();
+    r->wall_start_ns = r->record->wall_stored_ns = monotonic_ns();
     int status = EXIT_USAGE;
     r->seen.exits_count = 0;
     if (prepare_run(r, e)) {
@@ -474,7 +407,7 @@ static int run_and_judge(struct runner *r, const struct run_options *o, bool jud
     if (!judges) goto out;
 
     judge_run(r, out);
-    out->wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
+    out->wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
     collect_warnings(r, out);
     record_finish(r, out);
     add_own_warnings(r, out);

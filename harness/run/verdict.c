@@ -1,28 +1,11 @@
 /* Passes the facts of a finished run to the judge, and turns the results of the checks into the result of the run. */
+#include "harness/run/result/verdict.h"
 #include "checkers/work_clock.h"
 #include "harness/run/facts/collect.h"
+#include "harness/run/internal.h"
 #include "harness/run/judge/judge.h"
 
 #define EARLY_VERDICT_MS 2000 /* a longer search would cost more than the waits that it may spare */
-
-const struct check_result *run_deciding_check(const struct run_result *r) {
-    return deciding_check(r->checks, r->checks_count);
-}
-
-bool run_has_stopped_check(const struct run_result *r) {
-    for (size_t i = 0; i < r->checks_count; i++)
-        if (r->checks[i].stopped) return true;
-    return false;
-}
-
-bool run_has_violation(const struct run_result *r, const char *cause) {
-    for (size_t i = 0; i < r->checks_count; i++) {
-        char own[CAUSE_BYTES];
-        cause_of_check(&r->checks[i], own);
-        if (r->checks[i].verdict == VERDICT_INVALID && strcmp(own, cause) == 0) return true;
-    }
-    return false;
-}
 
 /* Returns the summary line of a valid run, with the details of TRAIT_IN_SUMMARY checks. A hunt shows only this line. */
 static char *summarize_valid_run(const struct run_result *out, const struct check_list *c) {
@@ -32,15 +15,6 @@ static char *summarize_valid_run(const struct run_result *out, const struct chec
     for (size_t i = 0; i < c->count; i++)
         if (c->items[i].traits & TRAIT_IN_SUMMARY) buffer_printf(&text, "; %s", c->items[i].result.detail);
     return (char *)text.data;
-}
-
-static void set_verdict_from(struct run_result *out, const struct check_result *decides) {
-    free(out->why);
-    out->why = xformat("%s%s: %s", location_prefix(decides).text, decides->name, decides->detail);
-    out->verdict = decides->verdict;
-    out->only_untested = decides->verdict == VERDICT_UNKNOWN && decides->not_exercised; /* such checks decide last */
-    snprintf(out->invariant, sizeof out->invariant, "%s", decides->rule);
-    cause_of_check(decides, out->cause);
 }
 
 static bool fails_only_by_speed(const struct check_list *list) {
@@ -100,7 +74,7 @@ void judge_run(struct runner *r, struct run_result *out) {
     out->checks_count = c.count;
     const struct check_result *decides = run_deciding_check(out);
     if (decides) {
-        set_verdict_from(out, decides);
+        run_set_verdict(out, decides);
         out->only_speed = fails_only_by_speed(&c);
         out->known = known_result_of(&c);
     } else {
@@ -108,7 +82,7 @@ void judge_run(struct runner *r, struct run_result *out) {
         out->why = summarize_valid_run(out, &c);
     }
 
-    if (r->record.info.run) {
+    if (r->record->info.run) {
         keep_lua_results(&c, &f);
         record_facts(r, &f, out);
     }
@@ -116,14 +90,16 @@ void judge_run(struct runner *r, struct run_result *out) {
     facts_free(&f);
 }
 
-void judge_add_unknown(struct run_result *out, const char *name, const char *detail) {
-    out->checks = xrealloc(out->checks, (out->checks_count + 1) * sizeof *out->checks);
-    out->checks[out->checks_count++] = check_result_new(name, VERDICT_UNKNOWN, "%s", detail);
-    out->only_speed = false;
-    set_verdict_from(out, run_deciding_check(out));
+static bool has_failed_nodes(const struct runner *r, size_t failures) {
+    struct facts f;
+    facts_collect(r, &f);
+    f.exits.failures_count = failures;
+    bool failed = nodes_have_failed(&(struct judge){.facts = &f});
+    facts_free(&f);
+    return failed;
 }
 
-bool history_is_invalid(const struct runner *r) {
+static bool history_is_invalid(const struct runner *r) {
     struct facts f;
     facts_collect(r, &f);
     struct work_clock saved = checks_save_clock();
@@ -134,3 +110,5 @@ bool history_is_invalid(const struct runner *r) {
     facts_free(&f);
     return invalid;
 }
+
+const struct early_judge early_judge = {has_failed_nodes, history_is_invalid};

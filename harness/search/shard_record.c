@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "harness/run/fields.h"
+#include "harness/run/facts/fields.h"
 
 #define CUT_MARK " (cut)\n"
 #define RESUME_CURE "remove its directory, or choose another --out"

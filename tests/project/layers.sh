@@ -18,6 +18,8 @@ tests     base history checkers nemesis targets reports harness
 '
 # The folders of harness/. Each may include only those after it.
 harness_folders='cli search replay run script worlds kernel coverage'
+# The same for harness/run/. Of the files at its top, they may include only run.h.
+run_folders='store facts recovery drive result judge'
 protocol_libc='assert.h stdbool.h stddef.h stdint.h string.h'
 # Offered by base/ but not to protocols: whatever allocates.
 protocol_forbidden='x?(malloc|calloc|realloc)|free|xstrdup|xformat|arena_[a-z]+|buffer_[a-z]+|map64_put|heap_push'
@@ -74,6 +76,18 @@ upward_includes_in_harness() {
             if (!(from[2] in rank)) print $1 ": is in none of the folders of harness/"
             else if (to[1] == "harness" && rank[to[2]] < rank[from[2]])
                 print $1 ":" $2 ": harness/" from[2] "/ may not include " $3
+        }'
+}
+
+upward_includes_in_run() {
+    awk -v folders="$run_folders" '
+        BEGIN {for (i = split(folders, folder, " "); i; i--) rank[folder[i]] = i}
+        $1 ~ /^harness\/run\/.*\// {
+            split($1, from, "/")
+            split($3, to, "/")
+            if (!rank[from[3]]) print $1 ": is in none of the folders of harness/run/"
+            else if ($3 ~ /^harness\/run\// && to[3] != "run.h" && rank[to[3]] < rank[from[3]])
+                print $1 ":" $2 ": harness/run/" from[3] "/ may not include " $3
         }'
 }
 
@@ -143,6 +157,7 @@ includes=$(quoted_includes .)
 expect_none "layers: quoted includes name files of the tree" "$(unknown_files <<<"$includes")"
 expect_none "layers: includes point to lower layers" "$(upward_includes <<<"$includes")"
 expect_none "layers: includes point down in harness/" "$(upward_includes_in_harness <<<"$includes")"
+expect_none "layers: includes point down in harness/run/" "$(upward_includes_in_run <<<"$includes")"
 expect_none "layers: private headers stay in their directory" "$(private_includes <<<"$includes")"
 expect_none "layers: no includes in circles" "$(circles <<<"$includes")"
 expect_none "layers: protocols see base/ and what is common to all of them" "$(protocol_reach . <<<"$includes")"
@@ -174,6 +189,9 @@ plant harness/script/script.h '#include "base/base.h"'
 plant harness/kernel/tcp.c '#include "harness/run/run.h"'
 plant harness/attic/old.c '#include "base/base.h"'
 plant harness/run/judge/judge.h '#include "harness/run/run.h"'
+plant harness/run/internal.h ''
+plant harness/run/recovery/recovery.h '#include "harness/run/internal.h"'
+plant harness/run/drive/loop.c '#include "harness/run/recovery/recovery.h"'
 plant attic/old.c '#include "base/base.h"'
 
 includes=$(quoted_includes "$temporary")
@@ -185,6 +203,9 @@ findings=$(upward_includes_in_harness <<<"$includes")
 expect_found "layers finds an include that points up in harness/" '^harness/kernel/tcp.c:1: ' "$findings"
 expect_found "layers finds a new folder in harness/" '^harness/attic/old.c: ' "$findings"
 expect_none "layers allows includes that point down in harness/" "$(grep '^harness/run' <<<"$findings" || true)"
+findings=$(upward_includes_in_run <<<"$includes")
+expect_found "layers finds an include that points up in harness/run/" '^harness/run/drive/loop.c:1: ' "$findings"
+expect_found "layers finds an include of the top of harness/run/" '^harness/run/recovery/recovery.h:1: ' "$findings"
 expect_found "layers finds an include of a private header" '^checkers/search.c:1: ' "$(private_includes <<<"$includes")"
 expect_found "layers finds a circle of files" 'circle: nemesis/[ab].h' "$(circles <<<"$includes")"
 expect_found "layers finds a circle of folders" 'circle: targets/(kv|wal)/' "$(circles <<<"$includes")"

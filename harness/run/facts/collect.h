@@ -1,7 +1,7 @@
 /* Collects the facts of a run for the judge. Each file fills in one part of struct facts. */
 #pragma once
 
-#include "harness/run/internal.h"
+#include "harness/run/drive/drive.h"
 
 /* The facts borrow from the runner, and are valid until it goes on. */
 void facts_collect(const struct runner *r, struct facts *f);

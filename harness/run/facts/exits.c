@@ -6,51 +6,6 @@
 #include "harness/run/facts/collect.h"
 #include "harness/run/judge/slight.h"
 
-struct armed_fault { /* what a fault can deliver */
-    uint32_t record, nodes;
-    uint32_t at_once, on_use; /* masks of enum delivery_kind */
-    bool corrupts_messages;
-    uint64_t amount_ns;
-    uint32_t drift_ppm;
-};
-
-static uint32_t kind_if(bool condition, enum delivery_kind kind) {
-    return condition ? 1u << kind : 0;
-}
-
-void deliveries_on_fault(struct injector *in, const struct fault_spec *spec, uint32_t record) {
-    const struct disk_condition *d = &spec->disk;
-    struct armed_fault a = {.record = record, .nodes = spec->nodes};
-    switch (spec->kind) {
-    case FAULT_KILL:
-    case FAULT_POWER:
-        a.nodes &= ~in->base.world->activity.vacant;
-        a.at_once = 1u << (spec->kind == FAULT_KILL ? DELIVERY_KILL : DELIVERY_POWER_LOSS) |
-                    kind_if(spec->kill.wipe || spec->crash.restore, DELIVERY_BAD_DATA);
-        a.on_use = kind_if(disk_crash_damages(&spec->crash), DELIVERY_BAD_DATA); /* it may find no file */
-        break;
-    case FAULT_CLOCK:
-        a.at_once = 1u << DELIVERY_WRONG_CLOCK;
-        a.amount_ns = (uint64_t)labs(spec->clock.wall_offset_ns);
-        a.drift_ppm = (uint32_t)abs(spec->clock.drift_ppm);
-        break;
-    case FAULT_DISK:
-        a.on_use = kind_if(d->write_error_ppm || d->sync_error_ppm || d->capacity_bytes, DELIVERY_WRITE_ERROR) |
-                   kind_if(d->read_error_ppm, DELIVERY_READ_ERROR) | kind_if(d->read_rot_ppm, DELIVERY_BAD_DATA) |
-                   kind_if(d->sync_lie_ppm, DELIVERY_FALSE_SYNC) |
-                   kind_if(d->sync_stall_ns || d->io_delay_ns, DELIVERY_STALL);
-        a.amount_ns = d->sync_stall_ns + d->io_delay_ns;
-        break;
-    default:
-        if (!spec->corrupt_regardless) return;
-        a.corrupts_messages = true;
-        a.nodes = first_nodes(in->config->nodes);
-        a.at_once = 1u << DELIVERY_BAD_DATA;
-    }
-    ARRAY_ROOM(in->armed, in->armed_count, in->armed_capacity);
-    in->armed[in->armed_count++] = a;
-}
-
 struct deliveries {
     const struct runner *runner;
     struct delivery *list;

@@ -1,9 +1,10 @@
-/* Collects facts: what the cluster did after the faults. settle.c, final_reads.c and probes.c have recorded most. */
+/* Collects facts: what the cluster did after the faults. harness/run/recovery has recorded most. */
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
+#include "harness/run/recovery/recovery.h"
 
 #define REFUSALS_MIN 3u /* one or two can come from connections that a fault has broken */
 
@@ -32,7 +33,7 @@ static struct refusals find_refusals(const struct history *h, uint64_t healed_ns
 }
 
 void collect_recovery(const struct runner *r, struct facts *f) {
-    f->recovery = r->recovery.facts;
+    f->recovery = *recovery_observed(r->recovery);
     f->recovery.stopped = runner_stopped(r);
     f->recovery.certain = r->halt == HALT_CERTAIN;
     f->recovery.doubtful_jobs = r->world->activity.doubtful_jobs;

@@ -1,7 +1,7 @@
 /* Stores the facts of a run in its directory, and loads them. The history is not part of the file. */
 #pragma once
 
-#include "harness/run/fields.h"
+#include "harness/run/facts/fields.h"
 #include "harness/run/judge/facts.h"
 
 #define FACTS_FILE "facts.json.gz"

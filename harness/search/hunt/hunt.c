@@ -3,7 +3,7 @@
 #include "harness/search/hunt/hunt.h"
 
 #include "harness/coverage/coverage.h"
-#include "harness/run/services.h"
+#include "harness/run/result/services.h"
 #include "harness/search/tally.h"
 #include "reports/progress.h"
 #include "targets/runtime/target_file.h"

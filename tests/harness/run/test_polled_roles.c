@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "harness/run/polled_roles.h"
+#include "harness/run/drive/polled_roles.h"
 
 static struct history *h;
 static struct polled_roles roles;

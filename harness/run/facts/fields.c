@@ -3,7 +3,7 @@
  * A packed list is an object with "items", their number, and "columns", which has a text for each field. The text holds
  * the differences between successive values, with the sign in the lowest bit. Each character has five bits of a
  * difference, the lowest first, and one bit that says whether more follow. */
-#include "harness/run/fields.h"
+#include "harness/run/facts/fields.h"
 
 #include <math.h>
 #include <stdio.h>

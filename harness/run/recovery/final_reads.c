@@ -1,10 +1,9 @@
 /* Runs the workload's final operations after the cluster has recovered, and repeats the reads that fail. */
-#include "harness/run/internal.h"
+#include "harness/run/recovery/internal.h"
 
 #include <sys/param.h>
 
 #include "harness/run/judge/recovery.h"
-#include "harness/run/pace.h"
 
 #define FINAL_PHASE_MAX_NS (120 * NS_PER_S) /* without progress */
 #define FINAL_RETRY_NS (30 * NS_PER_S) /* within this time, a read gets its free tries even if they outlast `settle` */
@@ -13,8 +12,10 @@
 struct read_retries { /* a generator that repeats the failed final reads, with their recipes */
     struct generator base;
     uint32_t *ops, count, capacity, next;
-    const struct runner *runner;
-    uint64_t due_ns;
+    struct runner *runner;
+    uint64_t from_ns, due_ns, pace_ns;
+    bool must_succeed;
+    struct request_wait wait;
 };
 
 /* Returns the client for the next read, or c->clients if the read has to wait. */
@@ -105,16 +106,16 @@ static void run_round(struct runner *r, struct generator *g, uint64_t from_ns) {
     for (; goes_on; from_ns = now_ns(r)) {
         uint32_t first = h->count;
         loop_run(r, g, from_ns + FINAL_PHASE_MAX_NS, true);
-        goes_on = r->halt == HALT_NONE && !r->recovery.gave_up && made_progress(h, first, is_finite, keys, &seen);
+        goes_on = r->halt == HALT_NONE && !r->recovery->gave_up && made_progress(h, first, is_finite, keys, &seen);
     }
     r->loop.reserved = 0;
     map64_free(&seen);
 
     if (r->halt != HALT_NONE || r->loop.generator_done) return;
     if (is_finite)
-        r->recovery.facts.final_reads.stalled_ns = FINAL_PHASE_MAX_NS;
+        r->recovery->facts.final_reads.stalled_ns = FINAL_PHASE_MAX_NS;
     else
-        r->recovery.final_cut_short = true;
+        r->recovery->final_cut_short = true;
 }
 
 static void record_wait(struct runner *r, const struct read_retries *a, struct request_wait wait) {
@@ -125,37 +126,39 @@ static void record_wait(struct runner *r, const struct read_retries *a, struct r
         if (is_for_one_node(r, h->key[op])) wait.node = h->node[op];
         wait.key = history_text(h, h->key[op]);
         wait.error = history_text(h, h->error[op]);
-        r->recovery.gave_up = true;
+        r->recovery->gave_up = true;
     }
-    r->recovery.facts.final_reads.wait = wait;
-    r->recovery.facts.final_reads.failed = a->count;
+    r->recovery->facts.final_reads.wait = wait;
+    r->recovery->facts.final_reads.failed = a->count;
 }
 
 /* Failed reads are repeated for the time `settle`, since a system may be ready before it can answer them. */
+static struct next_try try_round(void *ctx) {
+    struct read_retries *a = ctx;
+    struct runner *r = a->runner;
+    struct request_wait *wait = &a->wait;
+    uint32_t first = r->history->count, repeated = a->count;
+    run_round(r, wait->tries ? &a->base : r->scenario->final_reads, a->due_ns);
+    collect_failed_reads(a, first);
+    if (++wait->tries == 1) wait->from_ns = now_ns(r);
+    if (!a->count) return (struct next_try){0};
+
+    wait->failed_ns = now_ns(r);
+    if (a->count < repeated) /* the others may have had to wait for those that succeeded */
+        wait->from_ns = MIN(wait->from_ns + (repeated - a->count) * a->pace_ns, wait->failed_ns);
+    bool again = (a->must_succeed && !wait_is_over(r, wait->from_ns, now_ns(r), r->scenario->settle_ns)) ||
+                 (wait->tries < FREE_TRIES && now_ns(r) <= a->from_ns + FINAL_RETRY_NS);
+    a->due_ns = now_ns(r) + retry_pause_ns(r, wait->tries); /* the generator makes the pause */
+    return (struct next_try){.is_waiting = again && a->must_succeed, .again = again};
+}
+
 void final_reads_run(struct runner *r) {
-    struct generator *g = r->scenario->final_reads;
-    if (!g) return;
-    struct read_retries a = {.base = {&retry_ops}, .runner = r};
-    struct request_wait wait = {.node = NODE_NONE};
-    const struct history *h = r->history;
-    uint64_t from_ns = now_ns(r), pace_ns = workload_pace_ns(r);
-    bool must_succeed = !r->recovery.gave_up && (r->target->maelstrom_workloads || reads_worked_earlier(h));
+    if (!r->scenario->final_reads) return;
+    struct read_retries a = {.base = {&retry_ops}, .runner = r, .wait.node = NODE_NONE, .pace_ns = workload_pace_ns(r)};
+    a.from_ns = a.due_ns = now_ns(r);
+    a.must_succeed = !r->recovery->gave_up && (r->target->maelstrom_workloads || reads_worked_earlier(r->history));
     r->loop.final_phase = true;
-    a.due_ns = from_ns;
-    while (g && !runner_stopped(r)) {
-        uint32_t first = h->count, repeated = a.count;
-        run_round(r, g, a.due_ns);
-        collect_failed_reads(&a, first);
-        if (++wait.tries == 1) wait.from_ns = now_ns(r);
-        if (a.count) wait.failed_ns = now_ns(r);
-        if (a.count && a.count < repeated) /* the others may have had to wait for those that succeeded */
-            wait.from_ns = MIN(wait.from_ns + (repeated - a.count) * pace_ns, wait.failed_ns);
-        bool again = (must_succeed && !wait_is_over(r, wait.from_ns, now_ns(r), r->scenario->settle_ns)) ||
-                     (wait.tries < FREE_TRIES && now_ns(r) <= from_ns + FINAL_RETRY_NS);
-        a.due_ns = now_ns(r) + retry_pause_ns(r, wait.tries);
-        g = a.count && again ? &a.base : NULL;
-        if (g && must_succeed) end_wait_if_invalid(r, from_ns);
-    }
-    if (must_succeed && !runner_stopped(r)) record_wait(r, &a, wait);
+    repeat_tries(r, try_round, &a);
+    if (a.must_succeed && !runner_stopped(r)) record_wait(r, &a, a.wait);
     free(a.ops);
 }

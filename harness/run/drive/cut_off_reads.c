@@ -1,7 +1,7 @@
 /* Keeps reading from nodes that a partition has cut off. The workload's clients soon leave such a node, so they would
  * not notice if it answered with old values. Each node has an extra client for this, in its own region. The reads are
  * in the history, marked as extra, but the workload and the log of requests never learn of them. */
-#include "harness/run/internal.h"
+#include "harness/run/drive/drive.h"
 
 #include "harness/worlds/client/pools.h"
 

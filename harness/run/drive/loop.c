@@ -2,7 +2,7 @@
  *
  * At one instant, the loop handles all completions before it starts new operations. So a generator knows everything
  * that has ended when it decides what comes next. */
-#include "harness/run/internal.h"
+#include "harness/run/drive/drive.h"
 
 #include "base/clock.h"
 
@@ -280,7 +280,7 @@ static void end_operation(struct runner *r, const struct completion *c) {
         cut_off_ended(r, (uint8_t)(c->client - r->loop.clients), c->status);
         return;
     }
-    record_outcome(r, r->loop.node_reads ? node_reads_ended(r->loop.node_reads, *c) : *c);
+    record_outcome(r, r->loop.through ? r->loop.review(r->loop.generator, *c) : *c);
     r->loop.busy[c->client] = 0;
     r->loop.clients_free++;
     /* After an unknown outcome, the client continues as a new process. */
@@ -450,7 +450,7 @@ void loop_reset(struct runner *r, uint32_t clients) {
                             .client = xcalloc(clients + NODES_MAX, sizeof *r->loop.client),
                             .timer_ns = UINT64_MAX,
                             .stuck_ns = UINT64_MAX,
-                            .wall_tick_ns = r->record.wall_start_ns};
+                            .wall_tick_ns = r->wall_start_ns};
     for (uint32_t i = 0; i < clients; i++) r->loop.process[i] = r->loop.last_process[i] = i;
     observed_reset(&r->seen, clients);
     r->halt = HALT_NONE;
@@ -494,7 +494,7 @@ static void do_periodic_work(struct runner *r) {
         double fraction = (double)now_ns(r) / (double)(r->time_ns ? r->time_ns : 1);
         o->progress(o->progress_ctx, fraction < 1 ? fraction : 1, r->history);
     }
-    record_progress(r);
+    r->on_tick(r);
 }
 
 static void advance_world(struct runner *r, uint64_t until_ns) {
@@ -577,8 +577,7 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
         sample_nodes(r);
         busiest_watch_leader(r);
         do_periodic_work(r);
-        early_checks_step(r);
-        headroom_watch(r);
+        r->on_slice(r);
     }
     if (g) stop_generator(r, g);
     r->loop.generator = NULL;

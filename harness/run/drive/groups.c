@@ -12,7 +12,7 @@
  *   then compares the nodes.
  * - No node reports a term or a leader, and at least two nodes have led without ever being followers or standbys (see
  *   was_standby). `recovers` then does not compare their leaders and indices. */
-#include "harness/run/internal.h"
+#include "harness/run/drive/drive.h"
 
 static struct node_status status_of(const struct runner *r, uint32_t node) {
     return r->world->ops->node_status(r->world, (uint8_t)node);
@@ -28,7 +28,7 @@ static bool was_standby(const struct runner *r, uint8_t node) {
 }
 
 void groups_observe(struct runner *r, uint8_t node, const struct node_status *s) {
-    struct group_evidence *e = &r->recovery.groups;
+    struct group_evidence *e = &r->seen.groups;
     bool names_leader = s->seen.answers && s->leader != NODE_NONE;
     e->indices[node] = s->seen.has_index ? s->applied_index : 0;
     if (!names_leader && !s->seen.has_role && !s->seen.has_index) return;
@@ -62,7 +62,7 @@ static bool is_sharded(const struct runner *r, uint32_t node) {
 /* Whether the nodes that may be in this node's group report their status, and nothing in it shows replication. The
  * indices of two shards can be equal by chance, but not for most of the time. */
 static bool seem_independent(const struct runner *r, uint32_t node, uint32_t nodes) {
-    const struct group_evidence *e = &r->recovery.groups;
+    const struct group_evidence *e = &r->seen.groups;
     nodes &= e->reported;
     bool is_named = nodes_of_kind(r, node) & e->reported & ~nodes; /* `status` has named this group */
     if (!is_named && is_sharded(r, node)) return true;
@@ -75,7 +75,7 @@ static bool seem_independent(const struct runner *r, uint32_t node, uint32_t nod
 }
 
 uint32_t group_of_status(const struct runner *r, uint32_t node) {
-    uint32_t nodes = status_of(r, node).seen.group, reported = nodes & r->recovery.groups.reported;
+    uint32_t nodes = status_of(r, node).seen.group, reported = nodes & r->seen.groups.reported;
     if (!reported) return nodes;
     return reported >> node & 1 && !seem_independent(r, node, nodes) ? reported : 1u << node;
 }

@@ -1,6 +1,6 @@
 /* Remembers which node of a third-party system has served which kind of request on which key. That is what the system
  * owes after the faults, whatever its shape. */
-#include "harness/run/internal.h"
+#include "harness/run/drive/drive.h"
 
 #include <sys/param.h>
 
@@ -25,8 +25,8 @@ static struct value key_of(const struct history *h, const struct request_kind *k
 }
 
 const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key) {
-    const uint64_t *at = map64_get(&r->recovery.served.index, hash_of(kind, key));
-    return at ? &r->recovery.served.keys[*at] : NULL;
+    const uint64_t *at = map64_get(&r->seen.served.index, hash_of(kind, key));
+    return at ? &r->seen.served.keys[*at] : NULL;
 }
 
 static struct served_key *find_or_add(struct served_keys *s, size_t kind, struct value key) {
@@ -50,7 +50,7 @@ static bool is_undisturbed(const struct runner *r, uint32_t *hit) {
     for (uint32_t i = 0; i < r->history->faults_count; i++) {
         const struct fault_scope *scope = &r->injector.base.scopes[i];
         if (is_slight(r, i)) continue;
-        if (r->history->faults[i].start_ns >= r->recovery.served.first_answer_ns) return false;
+        if (r->history->faults[i].start_ns >= r->seen.served.first_answer_ns) return false;
         *hit |= scope->nodes;
         for (uint32_t from = 0; from < ENDPOINTS_MAX; from++)
             *hit |= scope->links[from] ? scope->links[from] | 1u << from : 0;
@@ -58,19 +58,12 @@ static bool is_undisturbed(const struct runner *r, uint32_t *hit) {
     return true;
 }
 
-uint64_t faults_end_ns(const struct runner *r) {
-    uint64_t end_ns = 0;
-    for (uint32_t i = 0; i < r->history->faults_count; i++)
-        if (!is_slight(r, i)) end_ns = MAX(end_ns, r->history->faults[i].end_ns);
-    return MIN(end_ns, r->recovery.facts.healed_ns);
-}
-
 void served_keys_record(struct runner *r, const struct request_kind *k, struct value argument,
                         const struct completion *c) {
     if (r->target->known_store) return;
     const struct requests *q = &r->seen.requests;
     const struct request *request = &q->log[q->open[c->client].index];
-    struct served_keys *s = &r->recovery.served;
+    struct served_keys *s = &r->seen.served;
     struct service_pattern *pattern = &s->before_faults[k->class];
     struct value name = key_of(r->history, k, q->open[c->client].op.key, argument);
     size_t kind = (size_t)(k - q->kinds);
@@ -107,7 +100,7 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
 }
 
 uint32_t nodes_that_refused(const struct runner *r, enum request_class class) {
-    const struct service_pattern *all = r->recovery.served.before_faults;
+    const struct service_pattern *all = r->seen.served.before_faults;
     uint32_t turned_away = 0, serving = 0;
     for (size_t i = 0; i <= REQUEST_OTHER; i++) {
         turned_away |= all[i].turned_away;
@@ -120,44 +113,13 @@ uint32_t nodes_that_refused(const struct runner *r, enum request_class class) {
 /* That a majority has served does not suffice: each node may have had its own shard, or its own time as the leader. */
 bool any_node_serves(const struct runner *r, enum request_class class) {
     const struct world_config *w = &r->scenario->world;
-    const struct service_pattern *p = &r->recovery.served.before_faults[class];
+    const struct service_pattern *p = &r->seen.served.before_faults[class];
     uint32_t asked = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
     return 2 * mask_count(p->serving) > mask_count(asked) &&
            ((p->took_turns && p->returns >= TURNS_MIN) || !p->turned_away);
 }
 
 bool nodes_divide_keys(const struct runner *r) {
-    const struct service_pattern *p = &r->recovery.served.before_faults[REQUEST_WRITE];
+    const struct service_pattern *p = &r->seen.served.before_faults[REQUEST_WRITE];
     return mask_count(p->serving & p->turned_away) > 1 && p->returns && !p->shared_key;
-}
-
-/* A transaction with steps that are not operations may depend on a lease or a revision, and does not count. */
-static bool writes_several_keys(const struct history *h, struct value steps) {
-    struct value previous = VALUE_OF_NIL;
-    bool several = false;
-    for (uint32_t i = 0; i < list_size(steps); i++) {
-        struct value step = list_element(h, steps, i);
-        uint16_t f = operation_named(history_text(h, name_of_step(h, step)));
-        if (f >= OP_TXN || list_size(step) < 2) return false;
-        if (known_operations[f].effect == EFFECT_NONE) continue;
-        several |= previous.kind != VALUE_NIL && !history_value_equal(h, previous, list_element(h, step, 1));
-        previous = list_element(h, step, 1);
-    }
-    return several;
-}
-
-uint32_t find_failing_write(const struct runner *r, uint16_t f) {
-    const struct history *h = r->history;
-    if (!runner_has_sent(r, f) || f == OP_DELETE || (f != OP_TXN && known_operations[f].effect == EFFECT_NONE))
-        return UINT32_MAX;
-    uint32_t latest = UINT32_MAX, failures = 0;
-    bool succeeded = false;
-    for (uint32_t op = h->count; op-- > 0;) {
-        if (h->f[op] != f || !history_is_load(h, op) || (f == OP_TXN && !writes_several_keys(h, h->argument[op])))
-            continue;
-        succeeded |= h->status[op] == OP_OK;
-        if (succeeded && (failures < LASTING_FAILURES || h->error[op] == h->error[latest])) return UINT32_MAX;
-        if (h->status[op] == OP_FAIL && !history_answered(h, op) && failures++ == 0) latest = op;
-    }
-    return succeeded ? latest : UINT32_MAX;
 }

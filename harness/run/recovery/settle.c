@@ -1,20 +1,17 @@
 /* Waits after the faults for healthy nodes, settled members, replicas that have caught up, and equal digests. It
- * records what it sees in r->recovery.facts, for judge/recovery.c and judge/members.c. */
+ * records what it sees in r->recovery->facts, for judge/recovery.c and judge/members.c. */
+#include "harness/run/recovery/internal.h"
+
 #include <sys/param.h>
 
-#include "harness/run/facts/collect.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/judge/recovery.h"
 
 #define SETTLE_POLL_NS (100 * NS_PER_MS)
-/* If harrow itself is late, a wait is extended, up to this factor. */
-#define SETTLE_LATE_FACTOR 2u
 /* Every operation and every question of the observer times out eventually, so a longer wait means that the world is
  * broken. */
 #define DRAIN_MAX_NS (120 * NS_PER_S)
-#define LONG_WAIT_NS (3 * NS_PER_S) /* most waits are shorter, so most runs are checked only once */
 #define PROBATION_NS (5 * NS_PER_S) /* of a service that has been restarted */
-#define SEARCHES_MAX 2u             /* of the history during the waits: before the final reads, and after them */
 
 struct backlog {
     bool known;
@@ -22,68 +19,6 @@ struct backlog {
     uint64_t snapshot_bytes; /* the most that it has received of a snapshot since then */
     uint64_t shrank_ns;      /* when either number last improved, or 0 */
 };
-
-void recovery_clear(struct recovery *v) {
-    free(v->facts.probes);
-    free(v->facts.other_waits);
-    free(v->served.keys);
-    map64_free(&v->served.index);
-    arena_free(&v->texts);
-    *v = (struct recovery){0};
-}
-
-const char *recovery_keep_text(struct runner *r, const char *text) {
-    return *text ? arena_copy(&r->recovery.texts, text, strlen(text) + 1) : NULL;
-}
-
-void recovery_add_wait(struct runner *r, struct wait w) {
-    struct recovery *v = &r->recovery;
-    if (w.until_ns == w.from_ns) return;
-    ARRAY_ROOM(v->facts.other_waits, v->facts.other_waits_count, v->other_waits_capacity);
-    v->facts.other_waits[v->facts.other_waits_count++] = w;
-}
-
-bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns) {
-    if (until_ns - from_ns < limit_ns) return false;
-    struct lateness late = find_late_windows(r);
-    struct range waited = time_between(&late, from_ns, until_ns);
-    free(late.start_ns);
-    return waited.least >= limit_ns || waited.greatest >= SETTLE_LATE_FACTOR * limit_ns;
-}
-
-/* Returns how many of the failures have their place, on which their excuse may depend. */
-static size_t named_failures(const struct world_activity *a) {
-    size_t count = 0;
-    while (count < a->failures_count && (a->failures[count].kind > FAILURE_PANIC || a->failures[count].place.cause))
-        count++;
-    return count;
-}
-
-/* Judges the nodes after each exit or failure. Their states change all the time, so these count as one event. */
-static bool has_new_failure(struct runner *r) {
-    size_t failures = named_failures(&r->world->activity);
-    size_t events = r->seen.exits_count + failures + (r->target->promises.log_rules != 0);
-    if (events == r->recovery.events_judged) return false;
-    r->recovery.events_judged = events;
-    struct facts f;
-    facts_collect(r, &f);
-    f.exits.failures_count = failures;
-    bool failed = nodes_have_failed(&(struct judge){.facts = &f});
-    facts_free(&f);
-    return failed;
-}
-
-/* In real time, a search would delay the nodes' messages. The invariants of a bundled protocol may yet fail, and would
- * say more. */
-void end_wait_if_invalid(struct runner *r, uint64_t from_ns) {
-    struct recovery *v = &r->recovery;
-    if (r->target->transparent || runner_stopped(r) || now_ns(r) - from_ns < LONG_WAIT_NS) return;
-    bool checks_history =
-        !r->world->real_time && v->operations_judged != r->history->count && v->searches < SEARCHES_MAX;
-    v->searches += checks_history;
-    v->operations_judged = r->history->count;
-    if (has_new_failure(r) || (checks_history && history_is_invalid(r))) r->halt = HALT_CERTAIN;
-}
 
 /* Returns false if the run has stopped. */
 static bool await_next_poll(struct runner *r) {
@@ -122,7 +57,7 @@ static void add_service(const struct runner *r, uint32_t node, struct node_view 
     const struct service *s = service_of_node(&r->target->services, node);
     if (!s) return;
     view->service = s->nodes;
-    view->service_was_led = r->recovery.groups.led & s->nodes;
+    view->service_was_led = r->seen.groups.led & s->nodes;
     view->several_leaders = target_of_node(r->target, node)->several_leaders;
 }
 
@@ -135,7 +70,7 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
     EACH_PLACE(node, h->members) {
         struct node_status status = status_of(r, node);
         h->nodes[node] = view_of(&status, status.opaque ? group_of_status(r, node) : h->members,
-                                 r->recovery.groups.had_index >> node & 1);
+                                 r->seen.groups.had_index >> node & 1);
         add_service(r, node, &h->nodes[node]);
         snapshot_bytes[node] = status.snapshot_bytes;
     }
@@ -170,14 +105,14 @@ static void add_process_events(struct runner *r, struct health_facts *h) {
         if (s->kind == SAMPLE_LOG) n->message = history_text(r->history, s->text);
         if (s->kind != SAMPLE_NODE_UP && s->kind != SAMPLE_NODE_DOWN) continue;
         n->exited = s->kind == SAMPLE_NODE_DOWN;
-        n->exits += n->exited && s->time_ns > r->recovery.facts.healed_ns;
+        n->exits += n->exited && s->time_ns > r->recovery->facts.healed_ns;
         *(n->exited ? &n->exited_ns : &n->started_ns) = s->time_ns;
     }
 }
 
 /* After an earlier wait has failed, this looks only once. */
 static void await_health(struct runner *r, struct health_facts *h) {
-    struct recovery *v = &r->recovery;
+    struct recovery *v = r->recovery;
     struct backlog backlogs[NODES_MAX] = {0};
     *h = (struct health_facts){{true, now_ns(r)}};
     do {
@@ -192,15 +127,15 @@ static void await_health(struct runner *r, struct health_facts *h) {
 /* Operations that are still open may make a recovered cluster apply more entries. --no-invariants does not require
  * equal states, but harrow still waits for them, to keep the same schedule. */
 static void await_rest(struct runner *r) {
-    struct recovery_facts now = r->recovery.facts;
+    struct recovery_facts now = r->recovery->facts;
     struct backlog backlogs[NODES_MAX] = {0};
     now.compares_states = true;
     do {
         bool idle = r->loop.clients_free == r->loop.clients, healthy = look_at_nodes(r, &now, &now.health, backlogs);
         if (!healthy && !r->target->transparent) { /* such nodes owe no index yet, so no operation explains this */
-            recovery_add_wait(r, r->recovery.facts.health.wait);
-            await_health(r, &r->recovery.facts.health);
-            if (r->recovery.gave_up) return;
+            recovery_add_wait(r, r->recovery->facts.health.wait);
+            await_health(r, &r->recovery->facts.health);
+            if (r->recovery->gave_up) return;
             healthy = true;
         }
         if (idle && (healthy || (!r->options->invariants && has_timed_out(r, &now.health.wait)))) return;
@@ -213,23 +148,15 @@ static void await_rest(struct runner *r) {
     } while (!runner_stopped(r));
 }
 
-void recovery_await(struct runner *r) {
-    await_health(r, &r->recovery.facts.health);
-    if (!r->recovery.gave_up) await_rest(r);
-}
-
-void recovery_begin(struct runner *r) {
-    r->recovery.facts = (struct recovery_facts){.healed_ns = now_ns(r),
-                                                .limit_ns = r->scenario->settle_ns,
-                                                .several_leaders = r->target->several_leaders,
-                                                .compares_states = r->options->invariants};
-    r->world->roster.recovered_by_ns = now_ns(r) + r->scenario->settle_ns;
+void nodes_await(struct runner *r) {
+    await_health(r, &r->recovery->facts.health);
+    if (!r->recovery->gave_up) await_rest(r);
 }
 
 /* A final read must not go to a replica that is rightly behind. One that does not catch up may need a further write. */
 void stale_replicas_await(struct runner *r) {
-    if (!replicas_may_lag(r) || r->recovery.gave_up || !r->scenario->final_reads) return;
-    struct recovery_facts now = r->recovery.facts;
+    if (!replicas_may_lag(r) || r->recovery->gave_up || !r->scenario->final_reads) return;
+    struct recovery_facts now = r->recovery->facts;
     struct backlog backlogs[NODES_MAX] = {0};
     now.compares_states = true;
     now.replicas.wait = (struct wait){true, now_ns(r)};
@@ -243,7 +170,7 @@ void stale_replicas_await(struct runner *r) {
     if (caught_up)
         recovery_add_wait(r, now.replicas.wait);
     else
-        r->recovery.for_indices = now.replicas.wait;
+        r->recovery->for_indices = now.replicas.wait;
 }
 
 static uint64_t last_start_ns(const struct history *h, uint8_t node, uint64_t before_ns) {
@@ -257,7 +184,7 @@ static uint64_t last_start_ns(const struct history *h, uint8_t node, uint64_t be
 /* Returns when each process that follows a short-lived one will have outlived it, or 0 if one node has shown already
  * that it does not recover. */
 static uint64_t probation_end_ns(const struct runner *r) {
-    const struct recovery_facts *v = &r->recovery.facts;
+    const struct recovery_facts *v = &r->recovery->facts;
     uint64_t end_ns = 0;
     EACH_PLACE(node, live_members(r)) {
         const struct service *s = service_of_node(&r->target->services, node);
@@ -289,7 +216,7 @@ static uint64_t restarts_proven_ns(const struct runner *r) {
 
 void crash_loops_watch(struct runner *r) {
     uint64_t from_ns = now_ns(r), end_ns = 0, proven_ns = restarts_proven_ns(r);
-    for (size_t known = 0; !r->recovery.gave_up;) {
+    for (size_t known = 0; !r->recovery->gave_up;) {
         if (known < r->seen.exits_count) end_ns = probation_end_ns(r);
         known = r->seen.exits_count;
         if (now_ns(r) >= MAX(end_ns, proven_ns) || !await_next_poll(r)) return;
@@ -301,13 +228,13 @@ void crash_loops_watch(struct runner *r) {
 static bool has_old_answer(const struct runner *r) {
     EACH_PLACE(node, live_members(r)) {
         struct node_status s = status_of(r, node);
-        if (s.opaque && s.up && s.seen.answers && s.seen.asked_ns < r->recovery.facts.healed_ns) return true;
+        if (s.opaque && s.up && s.seen.answers && s.seen.asked_ns < r->recovery->facts.healed_ns) return true;
     }
     return false;
 }
 
 void replicas_await(struct runner *r) {
-    struct recovery *v = &r->recovery;
+    struct recovery *v = r->recovery;
     if (health_problem(&v->facts, &v->facts.health).kind || (r->target->transparent && !v->gave_up)) return;
     for (uint64_t until_ns = now_ns(r) + DRAIN_MAX_NS; !v->gave_up && has_old_answer(r) && now_ns(r) < until_ns;)
         if (!await_next_poll(r)) return;
@@ -318,8 +245,8 @@ void replicas_await(struct runner *r) {
 
 /* Waits until the members have settled, or have made no progress within the limit. */
 static void await_settled(struct runner *r, struct membership *m) {
-    struct member_facts *out = &r->recovery.facts.members;
-    uint64_t start_ns = now_ns(r), limit_ns = members_limit_ns(&r->recovery.facts);
+    struct member_facts *out = &r->recovery->facts.members;
+    uint64_t start_ns = now_ns(r), limit_ns = members_limit_ns(&r->recovery->facts);
     do {
         membership_step(m);
         struct membership_state state = membership_state(m);
@@ -332,7 +259,7 @@ static void await_settled(struct runner *r, struct membership *m) {
 }
 
 static void record_members(struct runner *r, const struct membership *m) {
-    struct member_facts *out = &r->recovery.facts.members;
+    struct member_facts *out = &r->recovery->facts.members;
     struct membership_state s = membership_state(m);
     struct places places = membership_places(m);
     *out = (struct member_facts){.changes = (uint32_t)s.changes,
@@ -360,10 +287,10 @@ static void record_members(struct runner *r, const struct membership *m) {
 void members_settle(struct runner *r) {
     struct membership *m = runner_membership(r);
     if (!m) return;
-    if (membership_state(m).changes && !r->recovery.gave_up && !runner_stopped(r)) {
+    if (membership_state(m).changes && !r->recovery->gave_up && !runner_stopped(r)) {
         uint64_t healthy_ns = now_ns(r);
         await_settled(r, m);
-        if (now_ns(r) > healthy_ns && !runner_stopped(r)) recovery_await(r);
+        if (now_ns(r) > healthy_ns && !runner_stopped(r)) nodes_await(r);
         if (!runner_stopped(r)) membership_step(m);
     }
     record_members(r, m);
@@ -374,7 +301,7 @@ static void look_at_digests(struct runner *r) {
     EACH_PLACE(node, live_members(r)) {
         struct node_digest d;
         r->world->ops->digest(r->world, (uint8_t)node, &d);
-        r->recovery.facts.digests[node] =
+        r->recovery->facts.digests[node] =
             (struct digest_view){.known = d.state == DIGEST_KNOWN,
                                  .missing = d.state == DIGEST_MISSING,
                                  .group = group_of_digest(r, node),
@@ -385,13 +312,13 @@ static void look_at_digests(struct runner *r) {
 }
 
 void digests_await(struct runner *r) {
-    struct wait *w = &r->recovery.facts.digest_wait;
-    if (!r->target->has_digest || !r->options->invariants || r->recovery.gave_up) return;
+    struct wait *w = &r->recovery->facts.digest_wait;
+    if (!r->target->has_digest || !r->options->invariants || r->recovery->gave_up) return;
     *w = (struct wait){true, now_ns(r)};
     do {
         look_at_digests(r);
         w->until_ns = now_ns(r);
-        struct digest_problem p = digest_problem(&r->recovery.facts);
+        struct digest_problem p = digest_problem(&r->recovery->facts);
         if (p.kind == DIGESTS_EQUAL) return;
         if (p.kind == DIGESTS_DIFFER) w->missing_ns = w->until_ns;
         end_wait_if_invalid(r, w->from_ns);

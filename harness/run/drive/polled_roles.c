@@ -1,5 +1,5 @@
 /* Follows the roles of third-party nodes. */
-#include "harness/run/polled_roles.h"
+#include "harness/run/drive/polled_roles.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

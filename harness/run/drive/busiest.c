@@ -1,6 +1,6 @@
 /* Adds up the load of whichever node is the busiest. The totals of each node would hide a leader's load as soon as
  * several nodes have led, so the busiest node is chosen anew for each leader. */
-#include "harness/run/internal.h"
+#include "harness/run/drive/drive.h"
 
 #include <sys/param.h>
 

@@ -1,6 +1,6 @@
 /* Stores a run in the run database, and reads it back. A run's row is stored at the start, its operations periodically,
  * and its checks and report at the end. A failure to store does not end the run, but makes its verdict unknown. */
-#include "harness/run/internal.h"
+#include "harness/run/store/recording.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -8,7 +8,8 @@
 
 #include "base/clock.h"
 #include "harness/run/facts/store.h"
-#include "harness/run/services.h"
+#include "harness/run/result/services.h"
+#include "harness/run/result/verdict.h"
 #include "history/import.h"
 #include "reports/reports.h"
 
@@ -148,38 +149,39 @@ static struct run_info make_run_row(const struct runner *r) {
 }
 
 static void forget_row(struct runner *r) {
-    run_info_free(&r->record.info);
-    r->record.info = (struct run_info){0};
+    run_info_free(&r->record->info);
+    r->record->info = (struct run_info){0};
 }
 
 void record_begin(struct runner *r) {
-    if (r->record.info.run) return;
-    r->record.failure.text[0] = 0;
+    if (r->record->info.run) return;
+    r->record->failure.text[0] = 0;
     if (!r->options->rundb) return;
-    r->record.stored_ops = r->record.more_ops = 0;
-    r->record.info = make_run_row(r);
-    if (rundb_begin(r->options->rundb, &r->record.info, &r->record.failure)) forget_row(r);
+    r->record->stored_ops = r->record->more_ops = 0;
+    r->record->info = make_run_row(r);
+    if (rundb_begin(r->options->rundb, &r->record->info, &r->record->failure)) forget_row(r);
 }
 
 /* In real time, the nodes get no messages while harrow stores operations, and may elect a new leader. So the batches
  * adapt to take about STORE_TIME_NS. Under a heavy load the run database then falls behind until the run ends. */
 void record_progress(struct runner *r) {
-    if (!r->record.info.run || r->record.failure.text[0]) return;
+    if (!r->record->info.run || r->record->failure.text[0]) return;
     uint64_t wall = monotonic_ns();
-    if (wall - r->record.wall_stored_ns < STORE_INTERVAL_NS) return;
-    r->record.wall_stored_ns = wall;
+    if (wall - r->record->wall_stored_ns < STORE_INTERVAL_NS) return;
+    r->record->wall_stored_ns = wall;
 
     struct history part = *r->history;
-    uint32_t most = STORE_OPS_MIN + r->record.more_ops;
-    bool limited = r->world->real_time && part.count - r->record.stored_ops > most;
-    if (limited) part.count = r->record.stored_ops + most;
-    r->record.stored_ops = part.count;
-    (void)rundb_progress(r->options->rundb, r->record.info.run, &part, &r->record.failure); /* record_finish retries */
+    uint32_t most = STORE_OPS_MIN + r->record->more_ops;
+    bool limited = r->world->real_time && part.count - r->record->stored_ops > most;
+    if (limited) part.count = r->record->stored_ops + most;
+    r->record->stored_ops = part.count;
+    (void)rundb_progress(r->options->rundb, r->record->info.run, &part,
+                         &r->record->failure); /* record_finish retries */
 
     if (monotonic_ns() - wall > STORE_TIME_NS)
-        r->record.more_ops /= 2;
+        r->record->more_ops /= 2;
     else if (limited)
-        r->record.more_ops += most;
+        r->record->more_ops += most;
 }
 
 static void replace_string(char **text, const char *with) {
@@ -188,10 +190,10 @@ static void replace_string(char **text, const char *with) {
 }
 
 static void finish_row(struct runner *r, const char *state, const char *verdict, const char *detail) {
-    replace_string(&r->record.info.state, state);
-    replace_string(&r->record.info.verdict, verdict);
-    replace_string(&r->record.info.detail, detail);
-    r->record.info.wall_seconds = (double)(monotonic_ns() - r->record.wall_start_ns) / 1e9;
+    replace_string(&r->record->info.state, state);
+    replace_string(&r->record->info.verdict, verdict);
+    replace_string(&r->record->info.detail, detail);
+    r->record->info.wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
 }
 
 static void write_report(struct runner *r, struct run_result *out) {
@@ -199,9 +201,9 @@ static void write_report(struct runner *r, struct run_result *out) {
     char folder[4096];
     runner_free_for_report(r);
     if (out->verdict == VERDICT_INVALID && r->options->explain &&
-        rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, &e) == 0)
+        rundb_run_folder(r->options->rundb, r->record->info.run, folder, sizeof folder, &e) == 0)
         r->options->explain(r->options, out, r->history, folder);
-    if (run_write_report(r->options->rundb, &r->record.info, r->history, out->checks, out->checks_count,
+    if (run_write_report(r->options->rundb, &r->record->info, r->history, out->checks, out->checks_count,
                          out->report_path, sizeof out->report_path, &warning, &e))
         error_set(&warning, "cannot write the report: %s", e.text);
     run_result_warn(out, warning.text);
@@ -210,7 +212,7 @@ static void write_report(struct runner *r, struct run_result *out) {
 /* Writes a file into the run's folder. */
 static int store_json(const struct runner *r, const char *name, const json_t *content, struct error *e) {
     char folder[4096];
-    if (rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, e)) return -1;
+    if (rundb_run_folder(r->options->rundb, r->record->info.run, folder, sizeof folder, e)) return -1;
     char *path = xformat("%s/%s", folder, name);
     int failed = json_dump_file(content, path, 0) ? error_set(e, "cannot write %s: %s", path, strerror(errno)) : 0;
     free(path);
@@ -229,7 +231,7 @@ static int store_interrupt(const struct runner *r, struct error *e) {
 void record_facts(const struct runner *r, const struct facts *f, struct run_result *out) {
     char folder[4096];
     struct error e = {{0}};
-    if (rundb_run_folder(r->options->rundb, r->record.info.run, folder, sizeof folder, &e) == 0) {
+    if (rundb_run_folder(r->options->rundb, r->record->info.run, folder, sizeof folder, &e) == 0) {
         char *path = xformat("%s/" FACTS_FILE, folder);
         facts_store(f, path, &e);
         free(path);
@@ -238,40 +240,40 @@ void record_facts(const struct runner *r, const struct facts *f, struct run_resu
 }
 
 void record_finish(struct runner *r, struct run_result *out) {
-    if (!r->record.info.run) {
-        if (r->record.failure.text[0]) judge_add_unknown(out, "stored", r->record.failure.text);
+    if (!r->record->info.run) {
+        if (r->record->failure.text[0]) run_add_unknown(out, "stored", r->record->failure.text);
         return;
     }
     finish_row(r, "done", verdict_name(out->verdict), out->why);
-    r->record.info.virtual_seconds = out->virtual_seconds;
-    r->record.info.events = out->events;
-    r->record.info.trace_hash = out->trace_hash;
-    r->record.info.ops_ok = out->ops_ok;
-    r->record.info.ops_fail = out->ops_fail;
-    r->record.info.ops_info = out->ops_info;
-    r->record.info.faults = out->faults;
+    r->record->info.virtual_seconds = out->virtual_seconds;
+    r->record->info.events = out->events;
+    r->record->info.trace_hash = out->trace_hash;
+    r->record->info.ops_ok = out->ops_ok;
+    r->record->info.ops_fail = out->ops_fail;
+    r->record->info.ops_info = out->ops_info;
+    r->record->info.faults = out->faults;
     struct error e = {{0}};
     /* This write includes everything that an earlier one may have failed to store, so only its result matters. */
     struct check_row *rows = run_check_rows(out->checks, out->checks_count);
-    int failed = rundb_finish(r->options->rundb, &r->record.info, r->history, rows, out->checks_count, &e);
+    int failed = rundb_finish(r->options->rundb, &r->record->info, r->history, rows, out->checks_count, &e);
     check_rows_free(rows, out->checks_count);
     if (failed || (r->interrupted_ns && store_interrupt(r, &e)) ||
         (out->programs && store_json(r, "versions.json", out->programs, &e)) ||
         (out->warnings && store_json(r, "notes.json", out->warnings, &e))) {
-        judge_add_unknown(out, "stored", e.text);
+        run_add_unknown(out, "stored", e.text);
         finish_row(r, "done", verdict_name(out->verdict), out->why); /* the report shows the updated row */
     }
-    snprintf(out->run_id, sizeof out->run_id, "%s", r->record.info.run);
+    snprintf(out->run_id, sizeof out->run_id, "%s", r->record->info.run);
     const volatile sig_atomic_t *interrupted = r->options->observers.interrupts;
     if (r->options->report && (!interrupted || *interrupted < 2)) write_report(r, out);
     forget_row(r);
 }
 
 void record_failed(struct runner *r, const char *detail) {
-    if (!r->record.info.run) return;
+    if (!r->record->info.run) return;
     finish_row(r, "failed", "unknown", detail);
     struct error ignored; /* `detail` is the error to report */
-    (void)rundb_finish(r->options->rundb, &r->record.info, r->history, NULL, 0, &ignored);
+    (void)rundb_finish(r->options->rundb, &r->record->info, r->history, NULL, 0, &ignored);
     forget_row(r);
 }
 

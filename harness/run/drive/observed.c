@@ -1,7 +1,7 @@
 /* Collects what the checks need besides the history: a log of the requests and an example of each kind, the exits of
  * nodes, their applied indices, and the roles of third-party nodes, which do not report changes by themselves. This
  * adds no event to the world, so it cannot change a simulated run. */
-#include "harness/run/internal.h"
+#include "harness/run/drive/drive.h"
 
 #define SAMPLE_PERIOD_NS (100 * NS_PER_MS)
 #define ANSWER_LASTS_NS (250 * NS_PER_MS) /* a little more than the longest period of polling */
@@ -73,6 +73,12 @@ bool runner_has_sent(const struct runner *r, uint16_t f) {
     return r->seen.requests.functions >> f & 1;
 }
 
+static void free_served_keys(struct served_keys *s) {
+    free(s->keys);
+    map64_free(&s->index);
+    *s = (struct served_keys){0};
+}
+
 /* Keeps the arrays, since a hunt makes many runs. */
 void observed_reset(struct observed *o, uint32_t clients) {
     struct requests *q = &o->requests;
@@ -82,6 +88,8 @@ void observed_reset(struct observed *o, uint32_t clients) {
     ARRAY_ROOM(q->kinds, q->kinds_count, q->kinds_capacity);
     memset(o->answers, 0, sizeof o->answers);
     polled_roles_free(&o->roles);
+    free_served_keys(&o->served);
+    o->groups = (struct group_evidence){0};
     o->asked.count = 0;
     o->busiest = (struct busiest){0};
     free(o->no_effect);
@@ -93,9 +101,21 @@ void observed_free(struct observed *o) {
     free(o->requests.log);
     free(o->requests.kinds);
     polled_roles_free(&o->roles);
+    free_served_keys(&o->served);
     free(o->exits);
     free(o->asked.ns);
     free(o->no_effect);
+}
+
+void runner_free_for_report(struct runner *r) {
+    if (r->maker->reset && !r->maker_is_fixed) { /* the simulator; the other worlds have processes, and keep little */
+        r->world->ops->free(r->world);
+        r->world = NULL;
+    }
+    struct requests *q = &r->seen.requests;
+    free(q->log);
+    q->log = NULL;
+    q->count = q->capacity = 0;
 }
 
 void requests_sent(struct runner *r, uint32_t client, const struct world_op *op, uint8_t node) {
@@ -178,4 +198,30 @@ void exits_record(void *runner, const struct node_exit *x) {
     struct runner *r = runner;
     ARRAY_ROOM(r->seen.exits, r->seen.exits_count, r->seen.exits_capacity);
     r->seen.exits[r->seen.exits_count++] = *x;
+}
+
+/* A world in real time records the windows of 0.1 s in which harrow was late or a node waited for a processor. In
+ * simulated time, they are those in which harrow may have delayed a thread. */
+struct lateness find_late_windows(const struct runner *r) {
+    const struct history *h = r->history;
+    struct lateness l = {.cause = "harrow itself was late", .cure = "use a less busy machine"};
+    if (!r->world->real_time)
+        l = (struct lateness){.cause = "harrow delayed a thread that never waited", .cure = "use --world local"};
+    bool late = false, starved = false;
+    size_t capacity = 0;
+    for (size_t sample = 0; sample < h->samples_count; sample++) {
+        const struct sample *s = &h->samples[sample];
+        if (s->kind != SAMPLE_LATE) continue;
+        late |= s->node == NODE_NONE;
+        starved |= s->node != NODE_NONE; /* s->node waited for a processor */
+        ARRAY_ROOM(l.start_ns, l.count, capacity);
+        l.start_ns[l.count++] = s->time_ns;
+    }
+    if (starved) l.cause = late ? "harrow itself was late or nodes waited for a CPU" : "nodes waited for a CPU";
+    if (l.count) qsort(l.start_ns, l.count, sizeof *l.start_ns, order_u64);
+    size_t kept = 0; /* a window is recorded again when its delay grows */
+    for (size_t i = 0; i < l.count; i++)
+        if (i == 0 || l.start_ns[i] != l.start_ns[i - 1]) l.start_ns[kept++] = l.start_ns[i];
+    l.count = kept;
+    return l;
 }

@@ -1,7 +1,7 @@
 /* Injects the faults that the nemeses ask for. It leaves out those that the options skip and those that no correct
  * system could survive, records the others in the history and the journal, and keeps track of what follows from them:
  * dead nodes, the sides of a partition, and what they can deliver to nodes. */
-#include "harness/run/internal.h"
+#include "harness/run/drive/drive.h"
 
 #include "reports/reports.h"
 
@@ -274,13 +274,50 @@ static bool end_fault(struct script_cluster *c, uint32_t record, uint64_t *affec
     return true;
 }
 
+static uint32_t kind_if(bool condition, enum delivery_kind kind) {
+    return condition ? 1u << kind : 0;
+}
+
+static void arm_deliveries(struct injector *in, const struct fault_spec *spec, uint32_t record) {
+    const struct disk_condition *d = &spec->disk;
+    struct armed_fault a = {.record = record, .nodes = spec->nodes};
+    switch (spec->kind) {
+    case FAULT_KILL:
+    case FAULT_POWER:
+        a.nodes &= ~in->base.world->activity.vacant;
+        a.at_once = 1u << (spec->kind == FAULT_KILL ? DELIVERY_KILL : DELIVERY_POWER_LOSS) |
+                    kind_if(spec->kill.wipe || spec->crash.restore, DELIVERY_BAD_DATA);
+        a.on_use = kind_if(disk_crash_damages(&spec->crash), DELIVERY_BAD_DATA); /* it may find no file */
+        break;
+    case FAULT_CLOCK:
+        a.at_once = 1u << DELIVERY_WRONG_CLOCK;
+        a.amount_ns = (uint64_t)labs(spec->clock.wall_offset_ns);
+        a.drift_ppm = (uint32_t)abs(spec->clock.drift_ppm);
+        break;
+    case FAULT_DISK:
+        a.on_use = kind_if(d->write_error_ppm || d->sync_error_ppm || d->capacity_bytes, DELIVERY_WRITE_ERROR) |
+                   kind_if(d->read_error_ppm, DELIVERY_READ_ERROR) | kind_if(d->read_rot_ppm, DELIVERY_BAD_DATA) |
+                   kind_if(d->sync_lie_ppm, DELIVERY_FALSE_SYNC) |
+                   kind_if(d->sync_stall_ns || d->io_delay_ns, DELIVERY_STALL);
+        a.amount_ns = d->sync_stall_ns + d->io_delay_ns;
+        break;
+    default:
+        if (!spec->corrupt_regardless) return;
+        a.corrupts_messages = true;
+        a.nodes = first_nodes(in->config->nodes);
+        a.at_once = 1u << DELIVERY_BAD_DATA;
+    }
+    ARRAY_ROOM(in->armed, in->armed_count, in->armed_capacity);
+    in->armed[in->armed_count++] = a;
+}
+
 static void track_effects(struct injector *in, const struct fault_request *r, struct injected_fault *fault) {
     const struct fault_spec *spec = &r->spec;
     struct world *w = in->base.world;
     fault->event = add_to_journal(in, spec, r->moment);
     fault->crashed = may_crash(spec) ? spec->nodes : 0;
     fault->kept_down = r->takes_over ? mask_count(fault->crashed) : 0;
-    deliveries_on_fault(in, spec, fault->record);
+    arm_deliveries(in, spec, fault->record);
     if (spec->kind == FAULT_KILL && spec->kill.forever) w->roster.dead |= spec->nodes & ~w->activity.vacant;
     if (deletes_data(spec)) note_lost_data(in, spec->nodes);
     if (spec->crash.restore_from) w->roster.restores++;

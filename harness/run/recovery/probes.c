@@ -1,15 +1,15 @@
 /* Probes: each kind of request that the workload made must be served again, on its keys and through the nodes that
  * served it. Probes are not recorded, so no check but `recovers` sees them or what they change.
  * docs/internals/check-definitions.md has the rules. */
-#include "harness/run/internal.h"
+#include "harness/run/recovery/internal.h"
 
 #include <sys/param.h>
 
-#include "harness/run/pace.h"
 #include "history/lists.h"
 
 #define PROBE_RETRY_NS (100 * NS_PER_MS)
 #define REQUEST_ROUND_TRIPS 3 /* one round trip from the client, and two between the nodes */
+#define LASTING_FAILURES 3u   /* fewer in a row can be lost connections */
 #define LEASE_MS 60000
 #define PROBE_VALUE_BASE 2000000000 /* above the workloads' numbers, and fits into 32 bits */
 #define PROBED_KEYS_MAX 64u         /* of each kind of request */
@@ -44,7 +44,7 @@ static struct value text_value(struct history *h, const char *text) {
 
 static struct value fresh_name(struct prober *p) {
     char name[32];
-    snprintf(name, sizeof name, "harrow-probe-%u", ++p->r->recovery.probes_made);
+    snprintf(name, sizeof name, "harrow-probe-%u", ++p->r->recovery->probes_made);
     return text_value(p->r->history, name);
 }
 
@@ -86,10 +86,10 @@ static struct value highest_rising_value(const struct history *h) {
  * workload's keys may be full or of another type. A target file may support only the workload's keys and values. */
 static void make_certain_to_succeed(struct prober *p, uint16_t f, struct value *key, struct value *argument) {
     const struct operation *o = &known_operations[f];
-    struct value number = VALUE_OF_INT(PROBE_VALUE_BASE + ++p->r->recovery.probes_made);
+    struct value number = VALUE_OF_INT(PROBE_VALUE_BASE + ++p->r->recovery->probes_made);
     if (o->effect & EFFECT_ON_LIST) *argument = number; /* elements are unique */
     if (f == OP_WRITE && p->highest.kind == VALUE_INT)
-        *argument = VALUE_OF_INT(p->highest.integer + p->r->recovery.probes_made);
+        *argument = VALUE_OF_INT(p->highest.integer + p->r->recovery->probes_made);
     if (!p->r->target->known_store) return;
     *key = fresh_name(p);
     if (o->argument != ARGUMENT_NONE) *argument = number;
@@ -187,7 +187,7 @@ static bool try_plan(struct prober *p, struct probe_plan *plan, uint32_t failure
 }
 
 static void record_probe(struct runner *r, struct request_wait q) {
-    struct recovery *v = &r->recovery;
+    struct recovery *v = r->recovery;
     ARRAY_ROOM(v->facts.probes, v->facts.probes_count, v->probes_capacity);
     v->facts.probes[v->facts.probes_count++] = q;
     v->gave_up |= q.tries && !q.served && !q.may_fail;
@@ -203,7 +203,7 @@ static bool key_may_refuse(struct prober *p, const struct probe_plan *plan) {
     struct runner *r = p->r;
     if (!p->keys_count || !p->kind_works || r->loop.probe.status != OP_FAIL) return false;
     const struct served_key *key = &p->keys[plan->key];
-    const struct served_keys *s = &r->recovery.served;
+    const struct served_keys *s = &r->seen.served;
     uint16_t f = request_kind_function(r->history, p->kind);
     if (p->kind->class != REQUEST_WRITE || !creates_key(f) || (f == OP_WRITE && s->overwrites)) return false;
     if (key->failures >= LASTING_FAILURES) return false;
@@ -215,36 +215,54 @@ static bool key_may_refuse(struct prober *p, const struct probe_plan *plan) {
 
 /* Whether the latest probe was refused by nodes that no request has shown to serve at all. */
 static bool may_be_witness(const struct runner *r, uint32_t nodes) {
-    return !r->target->known_store && r->loop.probe.status == OP_FAIL && !(nodes & r->recovery.served.nodes);
+    return !r->target->known_store && r->loop.probe.status == OP_FAIL && !(nodes & r->seen.served.nodes);
+}
+
+struct probe_tries {
+    struct prober *prober;
+    struct probe_plan *plan;
+    uint32_t among; /* the nodes to try in turn */
+    uint64_t first_failed_ns;
+    struct request_wait wait;
+};
+
+static struct next_try try_probe(void *ctx) {
+    struct probe_tries *t = ctx;
+    struct runner *r = t->prober->r;
+    struct request_wait *q = &t->wait;
+    uint64_t sent_ns = now_ns(r);
+    q->served = try_plan(t->prober, t->plan, q->tries++);
+    if (q->served || runner_stopped(r)) return (struct next_try){0};
+
+    if (q->tries == 1) t->first_failed_ns = now_ns(r);
+    q->refused |= r->loop.probe.status == OP_FAIL && 2 * (now_ns(r) - sent_ns) > r->scenario->world.op_timeout_ns;
+    q->failed_ns = now_ns(r);
+    q->error = history_text(r->history, r->loop.probe.error);
+    q->target_file_error = r->loop.probe.error_kind == ERROR_TARGET_FILE;
+    q->may_fail = t->plan->may_fail;
+
+    uint32_t tries_min = MAX(mask_count(t->among), 2);
+    if (q->tries == tries_min && key_may_refuse(t->prober, t->plan)) {
+        q->may_fail = true;
+        q->last_served_ns = now_ns(r);
+    }
+    if (q->tries >= tries_min && (q->may_fail || wait_is_over(r, q->from_ns, q->failed_ns, r->scenario->settle_ns)))
+        return (struct next_try){.is_waiting = true};
+    t->plan->node = node_from(t->among, t->plan->node + 1u);
+    return (struct next_try){.is_waiting = true, .again = true, .pause_ns = PROBE_RETRY_NS};
 }
 
 /* Repeats a request until it is served or its time is up. Leaves the last node that it asked in the plan. */
 static struct request_wait repeat_request(struct prober *p, struct probe_plan *plan) {
     struct runner *r = p->r;
     uint32_t among = plan->any_node ? serving_nodes(r) : plan->among | 1u << plan->node;
-    uint32_t tries_min = mask_count(among) > 2 ? mask_count(among) : 2;
-    struct request_wait q = {
-        .from_ns = now_ns(r), .name = plan->name, .last_served_ns = p->kind ? p->kind->ended_ns : 0};
-    uint64_t first_failed_ns = 0, due_ns = MAX(p->due_ns, now_ns(r));
-    for (uint64_t sent_ns = now_ns(r); !(q.served = try_plan(p, plan, q.tries++)); sent_ns = now_ns(r)) {
-        if (q.tries == 1) first_failed_ns = now_ns(r);
-        q.refused |= r->loop.probe.status == OP_FAIL && 2 * (now_ns(r) - sent_ns) > r->scenario->world.op_timeout_ns;
-        end_wait_if_invalid(r, q.from_ns);
-        if (runner_stopped(r)) break;
-        q.failed_ns = now_ns(r);
-        q.error = history_text(r->history, r->loop.probe.error);
-        q.target_file_error = r->loop.probe.error_kind == ERROR_TARGET_FILE;
-        q.may_fail = plan->may_fail;
-        if (q.tries == tries_min && key_may_refuse(p, plan)) {
-            q.may_fail = true;
-            q.last_served_ns = now_ns(r);
-        }
-        if (q.tries >= tries_min && (q.may_fail || wait_is_over(r, q.from_ns, q.failed_ns, r->scenario->settle_ns)))
-            break;
-        plan->node = node_from(among, plan->node + 1u);
-        loop_run(r, NULL, now_ns(r) + PROBE_RETRY_NS, false);
-    }
-    if (q.served && !q.refused) q.from_ns = first_failed_ns;
+    uint64_t due_ns = MAX(p->due_ns, now_ns(r));
+    struct probe_tries t = {p, plan, among, .wait = {.from_ns = now_ns(r), .name = plan->name}};
+    t.wait.last_served_ns = p->kind ? p->kind->ended_ns : 0;
+    repeat_tries(r, try_probe, &t);
+
+    struct request_wait q = t.wait;
+    if (q.served && !q.refused) q.from_ns = t.first_failed_ns;
     if (q.served) q.from_ns = MAX(q.from_ns, MIN(due_ns, q.failed_ns));
     p->due_ns = MAX(due_ns, q.failed_ns) + p->pace_ns;
     q.node = plan->any_node ? NODE_NONE : plan->node;
@@ -321,8 +339,8 @@ static bool probe_each_node(struct prober *p, const char *name, bool lease) {
         uint64_t from_ns = now_ns(r);
         if (!(lease ? probe_lease(p, plan) : probe(p, &plan))) return false;
         if (p->round == PROBE_READS && now_ns(r) - from_ns > PROMPT_NS) /* so it did not just redirect extra reads */
-            recovery_add_wait(r, r->recovery.for_reads[node]);
-        r->recovery.for_reads[node] = (struct wait){0};
+            recovery_add_wait(r, r->recovery->for_reads[node]);
+        r->recovery->for_reads[node] = (struct wait){0};
         if (!request_was_served(&r->loop.probe)) refusing |= 1u << node;
     }
     while (!lease && mask_count(refusing) > may_refuse) {
@@ -331,12 +349,12 @@ static bool probe_each_node(struct prober *p, const char *name, bool lease) {
         if (!probe(p, &plan)) return false;
         refusing &= ~(1u << plan.node);
     }
-    r->recovery.facts.some_nodes |= refusing != 0;
+    r->recovery->facts.some_nodes |= refusing != 0;
     return true;
 }
 
 static bool has_ended(const struct runner *r) {
-    return r->recovery.gave_up || runner_stopped(r);
+    return r->recovery->gave_up || runner_stopped(r);
 }
 
 static bool probe_key(struct prober *p, const char *name, size_t key) {
@@ -352,7 +370,7 @@ static bool probe_each_key(struct prober *p, const char *name) {
     p->keys_count = count;
 
     size_t taken = count < PROBED_KEYS_MAX ? count : PROBED_KEYS_MAX;
-    p->r->recovery.facts.keys_left_out += (uint32_t)(count - taken);
+    p->r->recovery->facts.keys_left_out += (uint32_t)(count - taken);
     bool served = true;
     for (size_t i = 0; i < taken && !has_ended(p->r); i++) served &= probe_key(p, name, i * count / taken);
     return served;
@@ -367,7 +385,7 @@ static bool probe_kind(struct prober *p, const char *name) {
     p->leases_tried |= lease;
 
     bool each_node = !custom && !has_distant_nodes(r) && (r->target->known_store || any_node_serves(r, k->class));
-    r->recovery.facts.some_nodes |= !each_node;
+    r->recovery->facts.some_nodes |= !each_node;
     if (each_node && !probe_each_node(p, name, lease)) return false;
     if (p->keys_count && request_kind_function(r->history, k) < OP_TXN) return probe_each_key(p, name);
     struct probe_plan plan = {name, serving_node_from(r, 0), true, .may_fail = custom};
@@ -393,11 +411,19 @@ static int latest_first(const void *left, const void *right) {
     return (a->order < b->order) - (a->order > b->order);
 }
 
+/* Returns the end of the last fault that is not slight, or 0. */
+static uint64_t faults_end_ns(const struct runner *r) {
+    uint64_t end_ns = 0;
+    for (uint32_t i = 0; i < r->history->faults_count; i++)
+        if (r->injector.base.scopes[i].severity != SEVERITY_SLIGHT) end_ns = MAX(end_ns, r->history->faults[i].end_ns);
+    return MIN(end_ns, r->recovery->facts.healed_ns);
+}
+
 /* Returns whether the round is complete. */
 static bool probe_or_skip(struct prober *p, size_t kind) {
     static const char *const parts[] = {"compare", "else", "revision"}; /* steps that do nothing by themselves */
     struct runner *r = p->r;
-    const struct served_keys *served = &r->recovery.served;
+    const struct served_keys *served = &r->seen.served;
     p->kind = &r->seen.requests.kinds[kind];
     const char *name = name_of(r->history, p->kind);
     if (name_is_in(name, parts, sizeof parts / sizeof *parts)) return false;
@@ -413,10 +439,43 @@ static bool probe_or_skip(struct prober *p, size_t kind) {
         return is_probed && !is_lease_step(name) && probe_key(p, name, 0) &&
                creates_key(request_kind_function(r->history, p->kind));
     if (is_probed)
-        r->recovery.facts.kinds_served += probe_kind(p, name);
+        r->recovery->facts.kinds_served += probe_kind(p, name);
     else
         record_probe(r, (struct request_wait){.node = NODE_NONE, .name = name});
     return false;
+}
+
+/* A transaction with steps that are not operations may depend on a lease or a revision, and does not count. */
+static bool writes_several_keys(const struct history *h, struct value steps) {
+    struct value previous = VALUE_OF_NIL;
+    bool several = false;
+    for (uint32_t i = 0; i < list_size(steps); i++) {
+        struct value step = list_element(h, steps, i);
+        uint16_t f = operation_named(history_text(h, name_of_step(h, step)));
+        if (f >= OP_TXN || list_size(step) < 2) return false;
+        if (known_operations[f].effect == EFFECT_NONE) continue;
+        several |= previous.kind != VALUE_NIL && !history_value_equal(h, previous, list_element(h, step, 1));
+        previous = list_element(h, step, 1);
+    }
+    return several;
+}
+
+/* Finds the workload's latest write of this function, if such writes used to succeed and now keep failing with a new
+ * error. Returns UINT32_MAX otherwise. */
+static uint32_t find_failing_write(const struct runner *r, uint16_t f) {
+    const struct history *h = r->history;
+    if (!runner_has_sent(r, f) || f == OP_DELETE || (f != OP_TXN && known_operations[f].effect == EFFECT_NONE))
+        return UINT32_MAX;
+    uint32_t latest = UINT32_MAX, failures = 0;
+    bool succeeded = false;
+    for (uint32_t op = h->count; op-- > 0;) {
+        if (h->f[op] != f || !history_is_load(h, op) || (f == OP_TXN && !writes_several_keys(h, h->argument[op])))
+            continue;
+        succeeded |= h->status[op] == OP_OK;
+        if (succeeded && (failures < LASTING_FAILURES || h->error[op] == h->error[latest])) return UINT32_MAX;
+        if (h->status[op] == OP_FAIL && !history_answered(h, op) && failures++ == 0) latest = op;
+    }
+    return succeeded ? latest : UINT32_MAX;
 }
 
 /* Earlier probes may have overwritten the key, and a comparison that does not match writes nothing. */
@@ -445,7 +504,7 @@ static void probe_failing_writes(struct runner *r) {
 void probes_run(struct runner *r, enum probe_round round) {
     const struct requests *q = &r->seen.requests;
     if (r->loop.clients_free < r->loop.clients) return;
-    struct prober p = {r, round, .keys = xcalloc(r->recovery.served.count + 1, sizeof *p.keys)};
+    struct prober p = {r, round, .keys = xcalloc(r->seen.served.count + 1, sizeof *p.keys)};
     p.pace_ns = workload_pace_ns(r);
     p.highest = r->target->known_store ? VALUE_OF_NIL : highest_rising_value(r->history);
     bool is_complete = false;

@@ -119,8 +119,3 @@ struct check_result *run_checks_of_rows(const struct check_row *rows, size_t cou
     }
     return checks;
 }
-
-void run_checks_free(struct check_result *checks, size_t count) {
-    for (size_t i = 0; i < count; i++) check_result_free(&checks[i]);
-    free(checks);
-}

@@ -3,7 +3,7 @@
  *
  * A node that refuses or redirects a read does not serve that key, which is no failure. A read that fails otherwise is
  * tried again, and in the end reported as left out. Whether a node must serve is for the probes to decide. */
-#include "harness/run/internal.h"
+#include "harness/run/recovery/internal.h"
 
 #define READS_PER_NODE_MIN 256u /* beyond this, all nodes together get as many reads as the run had operations */
 #define FUTILE_PASSES_MAX 3u    /* a connection from before a restart fails once */
@@ -14,7 +14,7 @@ struct read_list {
     uint32_t *ops, count, capacity;
 };
 
-struct node_reads { /* a generator for one pass over the reads of one node */
+struct node_reads { /* a generator for the passes over the reads of one node */
     struct generator base;
     struct runner *runner;
     struct read_list reads, failed; /* final reads: those of this pass, and those for the next */
@@ -25,6 +25,13 @@ struct node_reads { /* a generator for one pass over the reads of one node */
     uint64_t patience_ns;      /* until when the node may be catching up */
     bool is_behind, timed_out; /* in this pass */
     bool serves_nothing;
+
+    const struct read_list *all; /* the final reads, of which the node gets up to `limit` */
+    uint32_t limit, futile_passes;
+    uint8_t node;
+    bool should_serve;
+    uint64_t pause_ns;
+    struct wait unserved;
 };
 
 static void list_add(struct read_list *l, uint32_t op) {
@@ -50,12 +57,8 @@ static uint32_t usable_clients(const struct runner *r) {
     return r->loop.clients < FINAL_CLIENTS_MAX ? r->loop.clients : FINAL_CLIENTS_MAX;
 }
 
-bool replicas_may_lag(const struct runner *r) {
-    const struct target *t = r->target;
-    return !t->transparent && (t->promises.stale_reads || *t->promises.transactions);
-}
-
-struct completion node_reads_ended(struct node_reads *n, struct completion c) {
+static struct completion review_read(struct generator *g, struct completion c) {
+    struct node_reads *n = (struct node_reads *)g;
     struct runner *r = n->runner;
     struct history *h = r->history;
     uint32_t original = n->original[c.client];
@@ -112,39 +115,52 @@ static void run_pass(struct node_reads *n) {
     n->failed = done;
 }
 
+static struct next_try try_pass(void *ctx) {
+    struct node_reads *n = ctx;
+    struct runner *r = n->runner;
+    uint32_t answers = n->answers;
+    run_pass(n);
+
+    uint64_t now = now_ns(r);
+    if (n->should_serve && !n->answers && !n->is_behind)
+        n->unserved = (struct wait){true, n->unserved.began ? n->unserved.from_ns : now, now, now};
+    bool ignores_reads = n->timed_out && r->target->known_store;
+    bool is_awaited = n->should_serve && !n->answers && now < n->patience_ns;
+    if (is_awaited) choose_reads(r->history, n->all, n->node, n->limit, &n->reads);
+    bool is_futile = !is_awaited && !n->is_behind && n->answers == answers;
+    if (!n->reads.count || (is_futile && (ignores_reads || ++n->futile_passes == FUTILE_PASSES_MAX)))
+        return (struct next_try){0};
+
+    struct next_try next = {.is_waiting = true, .again = true, .pause_ns = n->pause_ns};
+    if (2 * n->pause_ns <= PASS_PAUSE_NS_MAX) n->pause_ns *= 2;
+    return next;
+}
+
 static void ask_node(struct runner *r, const struct read_list *all, uint8_t node, uint32_t limit,
                      uint64_t patience_ns) {
     static const struct generator_ops ops = {.peek = peek_read, .take = take_read};
-    struct node_reads n = {.base = {&ops}, .runner = r, .clients = 1, .patience_ns = patience_ns};
-    struct final_read_facts *gaps = &r->recovery.facts.final_reads;
-    bool should_serve = any_node_serves(r, REQUEST_READ);
+    struct node_reads n = {.base = {&ops},
+                           .runner = r,
+                           .clients = 1,
+                           .patience_ns = patience_ns,
+                           .all = all,
+                           .limit = limit,
+                           .node = node,
+                           .pause_ns = PASS_PAUSE_NS_MIN};
+    struct final_read_facts *gaps = &r->recovery->facts.final_reads;
     uint32_t over_limit = choose_reads(r->history, all, node, limit, &n.reads);
-    should_serve &= n.reads.count + over_limit == all->count; /* otherwise it has answered a final read already */
-    r->loop.node_reads = &n;
+    bool has_answered = n.reads.count + over_limit < all->count;
+    n.should_serve = any_node_serves(r, REQUEST_READ) && !has_answered;
+
+    r->loop.review = review_read;
     r->loop.through = (uint8_t)(node + 1);
-    uint64_t from_ns = now_ns(r), pause_ns = PASS_PAUSE_NS_MIN;
-    struct wait unserved = {0};
-    for (uint32_t futile = 0; n.reads.count && !runner_stopped(r);) {
-        uint32_t answers = n.answers;
-        run_pass(&n);
-        if (should_serve && !n.answers && !n.is_behind)
-            unserved = (struct wait){true, unserved.began ? unserved.from_ns : now_ns(r), now_ns(r), now_ns(r)};
-        bool ignores_reads = n.timed_out && r->target->known_store;
-        bool is_awaited = should_serve && !n.answers && now_ns(r) < patience_ns;
-        if (is_awaited) choose_reads(r->history, all, node, limit, &n.reads);
-        if (!is_awaited && !n.is_behind && n.answers == answers && (ignores_reads || ++futile == FUTILE_PASSES_MAX))
-            break;
-        if (n.reads.count) end_wait_if_invalid(r, from_ns);
-        if (n.reads.count && !runner_stopped(r)) loop_run(r, NULL, now_ns(r) + pause_ns, false);
-        if (2 * pause_ns <= PASS_PAUSE_NS_MAX) pause_ns *= 2;
-    }
-    r->loop.node_reads = NULL;
+    if (n.reads.count) repeat_tries(r, try_pass, &n);
     r->loop.through = 0;
 
     if (n.answers || !r->world->ops->node_status(r->world, node).up)
-        recovery_add_wait(r, unserved);
+        recovery_add_wait(r, n.unserved);
     else
-        r->recovery.for_reads[node] = unserved;
+        r->recovery->for_reads[node] = n.unserved;
     if (!n.serves_nothing) gaps->over_limit += over_limit;
     if (n.reads.count && !gaps->unanswered) {
         gaps->unanswered_error = history_text(r->history, r->history->error[n.last_failure]);
@@ -157,7 +173,7 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
 
 void final_reads_ask_every_node(struct runner *r) {
     const struct history *h = r->history;
-    if (!extra_reads_are_checked(r) || r->recovery.gave_up || r->loop.clients_free < r->loop.clients) return;
+    if (!extra_reads_are_checked(r) || r->recovery->gave_up || r->loop.clients_free < r->loop.clients) return;
     struct read_list all = {0};
     uint32_t first = h->count;
     while (first > 0 && h->final_phase[first - 1]) first--;

@@ -1,6 +1,6 @@
 /* What a run does for a target with services: it refuses checks that cannot judge that target, says what it
  * changed, and describes the services in JSON. */
-#include "harness/run/services.h"
+#include "harness/run/result/services.h"
 
 #include "harness/run/judge/service/service.h"
 #include "harness/run/run.h"

@@ -1,0 +1,334 @@
+/* Drives a world: the client loop starts the operations, the injector applies the faults, and both record what they
+ * observe. The other directories of harness/run build on this one, and keep their own state behind pointers. */
+#pragma once
+
+#include "base/service_sets.h"
+#include "harness/run/drive/polled_roles.h"
+#include "harness/run/judge/service/service.h"
+#include "harness/run/run.h"
+#include "harness/worlds/members/membership.h"
+#include "history/reads.h"
+
+#define CLIENTS_MAX 4096u
+
+enum halt {
+    HALT_NONE,
+    HALT_DONE,        /* the generator is exhausted and all clients are idle */
+    HALT_VIOLATION,   /* an invariant failed */
+    HALT_CERTAIN,     /* the run is invalid, and further waiting could not change that */
+    HALT_INTERRUPTED, /* the user interrupted the run twice */
+    HALT_STANDSTILL,  /* simulated time no longer advances, or a host is lost */
+    HALT_SCRIPT,      /* the scenario raised an error; runner.failure holds the message */
+    HALT_BROKEN,      /* harrow or the world failed; runner.failure holds the message */
+};
+
+struct world_maker { /* creates worlds; tests substitute their own */
+    struct world *(*make)(const struct world_config *c, struct world_caller caller, struct error *e);
+    int (*reset)(struct world *w, const struct world_config *c, struct error *e);
+};
+
+struct served_key {   /* a third-party system has served a kind of request on a key */
+    size_t kind;      /* its index in requests.kinds */
+    struct value key; /* nil unless the kind is a known operation on one key */
+    uint32_t nodes;   /* the mask of those that served it */
+    /* The other fields are about the latest such request. */
+    struct value argument;   /* as in struct request_kind */
+    uint64_t sent_ns, order; /* the latter is unique, and grows with time */
+    uint32_t failures;       /* since then */
+    uint8_t last_node;
+    bool in_final_phase;
+};
+
+struct served_keys {
+    struct served_key *keys;
+    size_t count, capacity;
+    struct map64 index; /* by a hash of the kind and the key */
+    uint64_t last_order, first_answer_ns;
+    uint32_t nodes;  /* the mask of those that have served anything */
+    bool overwrites; /* a key has taken a second `write` */
+    struct service_pattern {
+        uint32_t serving;               /* mask of nodes */
+        uint8_t last_node;              /* that served */
+        uint32_t returns;               /* how often a node served again after another one had */
+        bool took_turns;                /* it did so on one key */
+        bool shared_key;                /* two nodes served one key, or a request had no key */
+        uint32_t turned_away;           /* mask of the nodes that did not serve a request which went to them first */
+    } before_faults[REQUEST_OTHER + 1]; /* until a fault begins after the first answer */
+};
+
+struct group_evidence {                          /* what `status` has said at any time */
+    uint32_t reported, had_index, led, followed; /* masks of nodes; to name a leader counts as following */
+    uint32_t elects;                             /* they reported a term, or named a leader */
+    uint64_t indices[NODES_MAX];                 /* the latest ones, or 0 */
+    int64_t agreement[NODES_MAX];                /* how much more often than not another node had the same index */
+};
+
+#define PROMPT_NS NS_PER_S /* within this time, a working node answers, or applies a write */
+
+struct request_kind {
+    uint16_t f;
+    uint32_t step; /* intern id of the name of a transaction's step, or NO_STRING */
+    enum request_class class;
+    /* The next four fields describe the example that the probes repeat: the latest served request of this kind, or the
+     * latest request if none was served. For a step, `argument` is the whole step. */
+    bool served;
+    uint32_t key;
+    struct value argument;
+    uint64_t ended_ns;
+    uint32_t first_txn; /* the first txn operation with this step; UINT32_MAX if only recipes use the step */
+    bool certain;       /* one such request was served beyond doubt */
+    uint32_t guess;     /* otherwise, if `served`: the intern id of a reason that was taken for a mismatch */
+};
+
+struct requests {
+    struct request *log;
+    size_t count, capacity;
+    struct open_request {
+        struct world_op op;
+        size_t index; /* the request's index in `log` */
+    } * open;         /* each client's request in progress */
+    struct request_kind *kinds;
+    size_t kinds_count, kinds_capacity;
+    uint32_t functions; /* mask of the known operations that were sent */
+};
+
+struct observed { /* what the checks need besides the history */
+    struct requests requests;
+    struct node_exit *exits;
+    size_t exits_count, exits_capacity;
+    char *no_effect; /* the first reason why a fault had no effect, or NULL */
+    uint64_t next_sample_ns;
+    struct latest_answer {
+        uint64_t asked_ns, noticed_ns;
+    } answers[NODES_MAX]; /* of the polled nodes */
+    struct {
+        uint64_t *ns;
+        size_t count, capacity;
+    } asked; /* as in service_facts.asked_ns */
+    struct polled_roles roles;
+    struct served_keys served;
+    struct group_evidence groups;
+    struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
+    struct busiest {
+        struct node_counters sum, counted[NODES_MAX]; /* the totals at the last call of busiest_add_up */
+        uint32_t next_sample;
+    } busiest;
+    struct {
+        uint64_t time_ns, events, trace_hash;
+        struct message_counts messages;
+    } final; /* the world's state after the final reads, before the probes */
+};
+
+struct loop_client {
+    struct generator *recipe; /* the generator that runs its operation in steps, or NULL */
+    uint32_t paused;          /* the operation that is paused between two steps */
+    /* When its program last started in the main phase. During the start, the client is busy and the end UINT64_MAX. */
+    uint64_t starting_ns, started_ns;
+};
+
+struct loop {
+    uint32_t clients, clients_free;
+    uint8_t *busy;     /* this array and the next three have an element for each client */
+    uint32_t *process; /* this and the next also have one for each extra client */
+    struct loop_client *client;
+    struct client_home *homes;
+    struct client_layout layout;
+    uint32_t starting;     /* how many client programs are starting */
+    uint64_t *restarts_ns; /* the periods in which all of them were: start, end, start, end, ... */
+    size_t restarts_count, restarts_capacity;
+    uint32_t *last_process; /* for each client, the highest process number that was derived from its number */
+    uint8_t through;        /* the only node that operations may ask, plus one; or 0 */
+    /* With `through`: takes the outcome of an operation of the generator, and returns the outcome to record. */
+    struct completion (*review)(struct generator *g, struct completion c);
+    struct generator *generator; /* the source of new operations; NULL: none are started */
+    bool generator_done, final_phase;
+    uint32_t reserved;              /* no operation starts unless more than this many clients are free */
+    bool branched;                  /* options->branch_seed is in use */
+    bool probing;                   /* a probe is in progress, and no other request is */
+    struct completion probe;        /* how the last probe ended */
+    bool issue_pending;             /* a wake-up for the current instant is pending */
+    uint64_t until_ns;              /* no operation starts from this time on */
+    uint64_t timer_ns;              /* the earliest pending wake-up, or UINT64_MAX */
+    uint64_t stuck_ns, stuck_count; /* counts the wake-ups since that time, to detect an endless loop */
+    uint64_t slice_wakes;           /* counts them in one slice, which tiny sleeps can make very long */
+    uint64_t wall_tick_ns;          /* when the periodic work was last done */
+};
+
+struct cut_off_reads {
+    uint32_t open;       /* mask of the nodes with a read in progress */
+    uint32_t in_session; /* mask of those whose process may go on */
+    uint32_t answered;   /* mask of those whose process has read a value */
+    uint32_t process[NODES_MAX];
+    uint64_t since_ns;   /* when the present partition began, or 0 */
+    bool got_value;      /* a node has answered a read */
+    bool could_be_stale; /* a read has asked for a write from during its partition */
+    bool timer_set;
+    uint32_t read;            /* the latest read of the workload that succeeded, plus one */
+    struct generator *recipe; /* of that read, or NULL */
+    uint32_t written;         /* in a workload in C, the latest acknowledged write plus one */
+};
+
+struct armed_fault { /* what a fault can deliver */
+    uint32_t record, nodes;
+    uint32_t at_once, on_use; /* masks of enum delivery_kind */
+    bool corrupts_messages;
+    uint64_t amount_ns;
+    uint32_t drift_ppm;
+};
+
+struct injector {
+    struct script_cluster base; /* must be first */
+    const struct run_options *options;
+    const struct world_config *config;
+    bool forgets;             /* as in struct target */
+    struct services services; /* likewise */
+    bool healed;
+    bool has_cuts; /* a partition is active */
+    struct injected_fault *active;
+    size_t active_count, active_capacity, scopes_capacity;
+    bool *skipped; /* for each fault of the history, whether the options skip it */
+    size_t skipped_capacity;
+    struct armed_fault *armed; /* the faults so far that can deliver something to a node */
+    size_t armed_count, armed_capacity;
+    uint32_t lost_data; /* mask of the nodes whose data a fault has deleted, until they have caught up */
+    uint64_t lost_until_index[NODES_MAX]; /* the highest index of the cluster at that fault */
+    struct spared_nodes { /* of a target that forgets its state, and tolerates crashes of only a minority */
+        uint32_t faults;  /* the crashes that left out some of their nodes */
+        bool too_wide;    /* one of them alone asked for more than a minority */
+    } spared;
+    struct transfer {
+        uint8_t from, to;
+        uint64_t until_ns; /* when to stop waiting for the new leader; 0 if no transfer is pending */
+    } transfer;
+};
+
+struct runner {
+    const struct world_maker *maker;
+    bool maker_is_fixed; /* a test has set `maker` */
+    struct world *world;
+    struct history *history;
+    void (*on_slice)(struct runner *r); /* after each slice of the world's time */
+    void (*on_tick)(struct runner *r);  /* a few times in each second of real time */
+
+    /* The other members describe the current run. */
+    const struct run_options *options;
+    const struct target *target;
+    struct script *script; /* NULL only in tests of the loop */
+    const struct scenario *scenario;
+    char *folder;               /* the directory for the nodes' files, or NULL */
+    uint64_t time_ns;           /* the planned length of the main phase */
+    uint64_t warmup_ns;         /* UINT64_MAX while the start lasts */
+    uint64_t main_end_ns;       /* when the main phase actually ended */
+    uint64_t interrupted_ns;    /* when the user or a shortage interrupted the run, or 0 */
+    uint64_t signalled_wall_ns; /* when the run noticed that, in real time */
+    uint64_t wall_start_ns;
+    uint64_t failed_fast_ns; /* when the main phase ends because an early check has failed, or 0 */
+    char shortage[256];      /* what has ended the main phase, or "" */
+    enum halt halt;
+    struct error failure;
+
+    struct loop loop;
+    struct cut_off_reads cut_off;
+    struct injector injector;
+    struct observed seen;
+
+    struct recovery *recovery;
+    struct recording *record;
+    struct early_checks *early;
+    struct headroom *headroom;
+};
+
+static inline uint64_t now_ns(const struct runner *r) {
+    return world_now_ns(r->world);
+}
+
+static inline struct membership *runner_membership(const struct runner *r) {
+    return r->injector.base.membership;
+}
+
+/* Returns how long a client waits for one node. */
+static inline uint64_t client_try_timeout_ns(const struct runner *r) {
+    return r->target->retries ? r->scenario->world.try_timeout_ns : r->scenario->world.op_timeout_ns;
+}
+
+/* Returns the mask of the places that the checks leave out: dead nodes, finished jobs, and what is not a member. */
+static inline uint32_t absent_nodes(const struct runner *r) {
+    return r->world->roster.dead | r->world->roster.non_members | services_one_shot_nodes(&r->target->services);
+}
+
+/* Returns the mask of the live voters that clients may ask. */
+static inline uint32_t serving_nodes(const struct runner *r) {
+    uint32_t others = absent_nodes(r) | r->world->roster.non_voters | r->world->not_serving;
+    return first_nodes(r->scenario->world.nodes) & ~others;
+}
+
+bool runner_stopped(const struct runner *r); /* whether the run has halted for a reason other than HALT_DONE */
+
+struct world_caller loop_caller(struct runner *r);
+void loop_reset(struct runner *r, uint32_t clients);
+void loop_locate_clients(struct runner *r); /* call once the world exists */
+void loop_free(struct loop *l);
+/* Runs the world until until_ns and starts the operations of `g`, which may be NULL. Returns early with HALT_DONE when
+ * no operation is open and the generator is exhausted, or is NULL and `drain` is set. */
+void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool drain);
+/* Runs one request without recording it, and leaves its completion in r->loop.probe. Every client must be idle. */
+void loop_probe(struct runner *r, struct world_op op);
+/* Removes the unsent requests that became due while no client program ran, since the system has no part in that. */
+void loop_excuse_restarts(struct runner *r);
+uint32_t loop_new_process(struct runner *r, uint32_t client); /* returns a number that no operation has yet */
+/* Sends an extra read to a node, with the extra client of that node. */
+void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct gen_op read);
+/* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
+ * or counter, and all copies must converge. */
+bool is_for_one_node(const struct runner *r, uint32_t key);
+/* Returns -1 with e set if the target does not support the operation. */
+int loop_check_function(const struct runner *r, uint16_t f, struct error *e);
+
+#define MEMBERS_TAG (SCRIPT_TAG | UINT64_C(1) << 61) /* a wake-up for membership_step */
+void injector_start(struct injector *in, const struct run_options *o, const struct scenario *k, struct world *w,
+                    struct history *h);
+/* Records a requested transfer of leadership as a fault once the new leader is in place. Must be called regularly. */
+void injector_watch_transfer(struct injector *in);
+void injector_heal(struct injector *in); /* ends all active faults; may be called more than once */
+void injector_free(struct injector *in);
+
+#define CUT_OFF_TAG (UINT64_C(1) << 60)               /* a wake-up for cut_off_send */
+bool extra_reads_are_checked(const struct runner *r); /* the scenario allows them, and a check would judge them */
+bool cut_off_reads_wanted(const struct runner *r);
+bool cut_off_needs_clients(const struct runner *r); /* only the workload's clients could have shown a stale read */
+void cut_off_watch(struct runner *r);               /* call it whenever a fault may have begun */
+/* An operation of the load has succeeded, or a step of its recipe, which may be NULL. */
+void cut_off_observe(struct runner *r, uint32_t op, struct generator *recipe);
+void cut_off_send(struct runner *r);
+void cut_off_ended(struct runner *r, uint8_t node, enum op_status status);
+
+void sample_nodes(struct runner *r);
+void busiest_watch_leader(struct runner *r);
+void busiest_add_up(struct runner *r); /* for each new leader, and at the end of the main phase */
+
+void groups_observe(struct runner *r, uint8_t node, const struct node_status *s);
+/* These return the mask of the third-party nodes that are compared with this one, itself included. */
+uint32_t group_of_status(const struct runner *r, uint32_t node);
+uint32_t group_of_indices(const struct runner *r, uint32_t node);
+uint32_t group_of_digest(const struct runner *r, uint32_t node);
+
+/* Call it for each request or step that has ended. */
+void served_keys_record(struct runner *r, const struct request_kind *k, struct value argument,
+                        const struct completion *c);
+const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key); /* or NULL */
+/* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
+bool any_node_serves(const struct runner *r, enum request_class class);
+uint32_t nodes_that_refused(const struct runner *r, enum request_class class); /* all of it, before the faults */
+bool nodes_divide_keys(const struct runner *r); /* several took writes, but each only for its own keys */
+uint16_t request_kind_function(const struct history *h, const struct request_kind *k); /* also that of a step */
+
+void observed_reset(struct observed *o, uint32_t clients);
+void observed_free(struct observed *o);
+void exits_record(void *runner, const struct node_exit *x);
+void requests_sent(struct runner *r, uint32_t client, const struct world_op *op, uint8_t node);
+void requests_ended(struct runner *r, const struct completion *c);
+/* Returns true if the request succeeded, or the system answered that a comparison did not match. */
+bool request_was_served(const struct completion *c);
+
+struct lateness find_late_windows(const struct runner *r); /* the caller frees start_ns */
+void runner_free_for_report(struct runner *r);             /* frees what only the run and its checks needed */

@@ -1,0 +1,79 @@
+/* Loads the scenario of a run, and answers its questions about the target. */
+#include "harness/run/run.h"
+
+#include "targets/target.h"
+
+struct asked_target { /* what a scenario asks about while it loads */
+    const struct run_options *options;
+    const struct target **target; /* with the settings that the scenario has named so far */
+};
+
+static bool supports_feature(const void *asked, const char *feature) {
+    const struct asked_target *a = asked;
+    bool on_simulated_kernel = !(*a->target)->runs_in_process && !world_is_real_time(a->options->world);
+    return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(*a->target, feature);
+}
+
+static bool outline_nodes(const void *asked, uint32_t size, struct third_party_outline *out) {
+    return target_outline(*((const struct asked_target *)asked)->target, size, out);
+}
+
+/* The last value of a setting counts, so those of the command line come after those of the scenario. */
+static const struct target *use_settings(const void *asked, const char *settings, struct error *e) {
+    const struct asked_target *a = asked;
+    const char *given = a->options->target;
+    int name_size = (int)third_party_name_size(given);
+    char *spec = xformat("%.*s%s%s", name_size, given, settings, given + name_size);
+    const char *whole = target_for_mutant(spec, a->options->mutant);
+    const struct target *t = *settings ? target_get(whole, e) : target_of(whole);
+    free(spec);
+    if (t && t->runs_in_process != (*a->target)->runs_in_process) { /* harrow has prepared its process by now */
+        error_set(e, "a scenario cannot choose `process`; use --target %s:process=true", t->name);
+        return NULL;
+    }
+    if (t) *a->target = t;
+    return t;
+}
+
+/* Looking for a fault that the end of the run has cut off costs a sixth of a short run, and can only give a warning.
+ * A hunt or a suite looks in its first seeds. If none of them loses a fault in this way, few later ones will. */
+#define SEEDS_FOR_CUT_OFF 20u
+
+_Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of any target");
+
+static struct script *load_script(const struct run_options *o, const char **unknown_key, struct error *e) {
+    const char *moments[MOMENTS_MAX];
+    size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
+    const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
+    const char *const *messages = world_is_real_time(o->world) ? NULL : target_message_names(target);
+    struct script_options so = {.seed = o->seed,
+                                .sets = o->sets,
+                                .sets_count = o->sets_count,
+                                .unknown_key = unknown_key,
+                                .generated = o->generated,
+                                .only_printed = o->only_printed,
+                                .ignores_cut_off = o->earlier_seeds >= SEEDS_FOR_CUT_OFF,
+                                .supports = supports_feature,
+                                .outline = outline_nodes,
+                                .use_settings = use_settings,
+                                .target = &(struct asked_target){o, &target},
+                                .given_target = target,
+                                .moments = moments,
+                                .moments_count = moments_count,
+                                .prepares_disks = !target->runs_in_process && !world_is_real_time(o->world),
+                                .messages = messages,
+                                .messages_count = messages ? MESSAGE_KINDS_MAX : 0};
+    return script_load(o->scenario_name, o->scenario_text, &so, e);
+}
+
+struct script *run_load_script(const struct run_options *o, struct error *e) {
+    return load_script(o, NULL, e);
+}
+
+bool run_script_loads(const struct run_options *o, const char **unknown_key) {
+    if (unknown_key) *unknown_key = NULL;
+    struct script *s = load_script(o, unknown_key, &(struct error){""});
+    bool loads = s != NULL;
+    script_free(s);
+    return loads;
+}

@@ -1,0 +1,55 @@
+/* Private to harness/run/recovery: its state, and its steps. */
+#pragma once
+
+#include "harness/run/recovery/recovery.h"
+
+struct recovery {
+    const struct early_judge *judge;
+    struct recovery_facts facts;
+    size_t probes_capacity, other_waits_capacity;
+    struct arena texts; /* those of the facts that the history does not have */
+    /* Waits in vain for something that may not have been owed. They count if a later step shows that it was. */
+    struct wait for_indices, for_reads[NODES_MAX];
+    uint32_t probes_made; /* to make names and numbers unique */
+    size_t events_judged; /* this and the next two: what end_wait_if_invalid has judged */
+    uint32_t operations_judged, searches;
+    bool gave_up, final_cut_short;
+};
+
+struct next_try {
+    bool is_waiting; /* the system has not delivered something that it owes */
+    bool again;
+    uint64_t pause_ns;
+};
+/* Calls `try` until it asks for no further try, or the run stops. */
+void repeat_tries(struct runner *r, struct next_try (*try)(void *ctx), void *ctx);
+/* Whether the limit has passed between the two times. It is extended if harrow was late. */
+bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns);
+/* Halts a run of a third-party system if the wait since from_ns is long, and a check that is listed before `recovers`
+ * has failed. */
+void end_wait_if_invalid(struct runner *r, uint64_t from_ns);
+const char *recovery_keep_text(struct runner *r, const char *text); /* returns a copy for the facts, or NULL for "" */
+void recovery_add_wait(struct runner *r, struct wait w);            /* to other_waits, unless it has no length */
+bool replicas_may_lag(const struct runner *r);                      /* a third-party system promises no fresh reads */
+/* Returns the length of the main phase for each request that was served in it; 0 for a bundled protocol. harrow's own
+ * requests may come faster, and a third-party system may throttle them. */
+uint64_t workload_pace_ns(const struct runner *r);
+
+#define SETTLE_LATE_FACTOR 2u /* if harrow itself is late, a wait is extended, up to this factor */
+void nodes_await(struct runner *r);
+void members_settle(struct runner *r);
+void stale_replicas_await(struct runner *r);
+void crash_loops_watch(struct runner *r); /* adds exits only to r->seen */
+void replicas_await(struct runner *r);
+void digests_await(struct runner *r);
+
+/* With more final reads at once, a slow but correct system could stay overloaded for ever. */
+#define FINAL_CLIENTS_MAX 16u
+void final_reads_run(struct runner *r);
+/* Fills in `op`, whose client is set, to repeat the final read `old` with its recipe. */
+int final_read_repeat(const struct runner *r, const struct gen_context *c, uint32_t old, struct gen_op *op,
+                      struct error *e);
+void final_reads_ask_every_node(struct runner *r);
+
+enum probe_round { PROBE_READS, PROBE_ONE_WRITE, PROBE_REST };
+void probes_run(struct runner *r, enum probe_round round);

@@ -1,0 +1,154 @@
+/* The steps of the recovery in their order, and what they share. */
+#include "harness/run/recovery/internal.h"
+
+#include "harness/run/judge/recovery.h"
+
+#define LONG_WAIT_NS (3 * NS_PER_S) /* most waits are shorter, so most runs are checked only once */
+#define SEARCHES_MAX 2u             /* of the history during the waits: before the final reads, and after them */
+#define OPEN_READS_POLL_NS (100 * NS_PER_MS)
+#define TESTS_POLL_NS (10 * NS_PER_MS)
+
+struct recovery *recovery_new(const struct early_judge *judge) {
+    struct recovery *v = xcalloc(1, sizeof *v);
+    v->judge = judge;
+    return v;
+}
+
+void recovery_reset(struct recovery *v) {
+    free(v->facts.probes);
+    free(v->facts.other_waits);
+    arena_free(&v->texts);
+    *v = (struct recovery){v->judge};
+}
+
+void recovery_free(struct recovery *v) {
+    recovery_reset(v);
+    free(v);
+}
+
+const struct recovery_facts *recovery_observed(const struct recovery *v) {
+    return &v->facts;
+}
+
+bool recovery_gave_up(const struct recovery *v) {
+    return v->gave_up;
+}
+
+bool recovery_cut_final_short(const struct recovery *v) {
+    return v->final_cut_short;
+}
+
+bool replicas_may_lag(const struct runner *r) {
+    const struct target *t = r->target;
+    return !t->transparent && (t->promises.stale_reads || *t->promises.transactions);
+}
+
+uint64_t workload_pace_ns(const struct runner *r) {
+    if (r->target->known_store) return 0;
+    const struct requests *q = &r->seen.requests;
+    uint64_t served = 0;
+    for (size_t i = 0; i < q->count; i++) served += q->log[i].served && q->log[i].sent_ns < r->main_end_ns;
+    return served ? r->main_end_ns / served : 0;
+}
+
+const char *recovery_keep_text(struct runner *r, const char *text) {
+    return *text ? arena_copy(&r->recovery->texts, text, strlen(text) + 1) : NULL;
+}
+
+void recovery_add_wait(struct runner *r, struct wait w) {
+    struct recovery *v = r->recovery;
+    if (w.until_ns == w.from_ns) return;
+    ARRAY_ROOM(v->facts.other_waits, v->facts.other_waits_count, v->other_waits_capacity);
+    v->facts.other_waits[v->facts.other_waits_count++] = w;
+}
+
+bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns) {
+    if (until_ns - from_ns < limit_ns) return false;
+    struct lateness late = find_late_windows(r);
+    struct range waited = time_between(&late, from_ns, until_ns);
+    free(late.start_ns);
+    return waited.least >= limit_ns || waited.greatest >= SETTLE_LATE_FACTOR * limit_ns;
+}
+
+/* Returns how many of the failures have their place, on which their excuse may depend. */
+static size_t named_failures(const struct world_activity *a) {
+    size_t count = 0;
+    while (count < a->failures_count && (a->failures[count].kind > FAILURE_PANIC || a->failures[count].place.cause))
+        count++;
+    return count;
+}
+
+/* Judges the nodes after each exit or failure. Their states change all the time, so these count as one event. */
+static bool has_new_failure(struct runner *r) {
+    size_t failures = named_failures(&r->world->activity);
+    size_t events = r->seen.exits_count + failures + (r->target->promises.log_rules != 0);
+    if (events == r->recovery->events_judged) return false;
+    r->recovery->events_judged = events;
+    return r->recovery->judge->nodes_have_failed(r, failures);
+}
+
+/* In real time, a search would delay the nodes' messages. The invariants of a bundled protocol may yet fail, and would
+ * say more. */
+void end_wait_if_invalid(struct runner *r, uint64_t from_ns) {
+    struct recovery *v = r->recovery;
+    if (r->target->transparent || runner_stopped(r) || now_ns(r) - from_ns < LONG_WAIT_NS) return;
+    bool checks_history =
+        !r->world->real_time && v->operations_judged != r->history->count && v->searches < SEARCHES_MAX;
+    v->searches += checks_history;
+    v->operations_judged = r->history->count;
+    if (has_new_failure(r) || (checks_history && v->judge->history_is_invalid(r))) r->halt = HALT_CERTAIN;
+}
+
+void repeat_tries(struct runner *r, struct next_try (*try)(void *ctx), void *ctx) {
+    uint64_t from_ns = now_ns(r);
+    for (struct next_try next = {.again = true}; next.again && !runner_stopped(r);) {
+        next = try(ctx);
+        if (next.is_waiting) end_wait_if_invalid(r, from_ns);
+        if (next.again && next.pause_ns) loop_run(r, NULL, now_ns(r) + next.pause_ns, false);
+    }
+}
+
+static void recovery_begin(struct runner *r) {
+    r->recovery->facts = (struct recovery_facts){.healed_ns = now_ns(r),
+                                                 .limit_ns = r->scenario->settle_ns,
+                                                 .several_leaders = r->target->several_leaders,
+                                                 .compares_states = r->options->invariants};
+    r->world->roster.recovered_by_ns = now_ns(r) + r->scenario->settle_ns;
+}
+
+/* The last test commands take the place of final reads and probes. */
+static void finish_tests(struct runner *r) {
+    bool settled = false;
+    while (!runner_stopped(r) && !r->recovery->gave_up && !r->world->ops->finish_tests(r->world, settled)) {
+        loop_run(r, NULL, now_ns(r) + TESTS_POLL_NS, false);
+        settled = settled || wait_is_over(r, r->recovery->facts.healed_ns, now_ns(r), r->scenario->settle_ns);
+    }
+}
+
+void recovery_run(struct runner *r) {
+    recovery_begin(r);
+    if (!runner_stopped(r)) nodes_await(r);
+    members_settle(r);
+    if (!runner_stopped(r)) stale_replicas_await(r);
+    if (r->scenario->world.tests.enabled) finish_tests(r);
+    if (!runner_stopped(r)) final_reads_run(r);
+    r->seen.final.messages = r->world->activity.messages;
+    if (!runner_stopped(r)) final_reads_ask_every_node(r);
+    /* A read that is still open must not see what a probe writes. */
+    while (r->cut_off.open && !runner_stopped(r)) loop_run(r, NULL, now_ns(r) + OPEN_READS_POLL_NS, false);
+    r->seen.final.time_ns = now_ns(r);
+    r->seen.final.events = r->world->activity.events;
+    r->seen.final.trace_hash = r->world->activity.trace_hash;
+
+    /* Writes may repair a key that cannot be read, or on which the replicas differ, so they come last. But a replica
+     * may learn of a commit only with the next write. */
+    probes_run(r, PROBE_READS);
+    if (r->target->has_digest) probes_run(r, PROBE_ONE_WRITE);
+    if (!runner_stopped(r)) digests_await(r);
+    probes_run(r, PROBE_REST);
+    if (!runner_stopped(r)) crash_loops_watch(r);
+    if (!runner_stopped(r)) replicas_await(r);
+    /* These steps count in the length of the run if the system made harrow wait. */
+    uint64_t end_ns = recovery_end_ns(&r->recovery->facts, r->scenario->world.nodes);
+    if (end_ns > r->seen.final.time_ns) r->seen.final.time_ns = end_ns;
+}

@@ -1,0 +1,8 @@
+/* Sets the verdict in the result of a run. run.h declares the functions that read and print a result. */
+#pragma once
+
+#include "harness/run/run.h"
+
+void run_set_verdict(struct run_result *out, const struct check_result *decides);
+void run_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
+json_t *run_checks_json(const struct check_result *checks, size_t count);           /* as in run --json */
