@@ -56,6 +56,7 @@ enum failure_subject subject_of_exit(const struct node_exit *x) {
     switch (x->signal ? x->signal : x->status - SHELL_SIGNAL_BASE) {
     case SIGSEGV: return SUBJECT_MEMORY;
     case SIGBUS: return SUBJECT_IO; /* this is how a read or write of a mapped file fails */
+    case SIGFPE: return SUBJECT_RUNTIME;
     case SIGABRT: return subject_of_message(bytes_str(x->last_line));
     default: return SUBJECT_OTHER;
     }

@@ -5,11 +5,13 @@
 
 #define SHELL_SIGNAL_BASE 128 /* a shell whose command died of a signal exits with this plus the signal */
 
-/* What went wrong, according to the signal or the message. */
+/* What went wrong, according to the signal or the message. Stored runs have these numbers. */
 enum failure_subject {
     SUBJECT_OTHER,
-    SUBJECT_IO,     /* a read or write failed */
-    SUBJECT_MEMORY, /* a memory fault, a race, or a sanitizer's report */
+    SUBJECT_IO,      /* a read or write failed */
+    SUBJECT_MEMORY,  /* a memory fault, a race, or a sanitizer's report */
+    SUBJECT_RUNTIME, /* an error that the language detects, such as an index out of range or a division by zero */
+    SUBJECTS
 };
 
 struct node_phase { /* the state of a program at an exit or a failure */

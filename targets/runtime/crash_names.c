@@ -63,8 +63,9 @@ static bool is_expected(const struct crash_names *n, const char *text) {
 
 /* Calls the function on the stack. If it fails on some log, the crash still counts, and the error is its name. */
 static struct crash_name call(struct crash_names *n, int arguments) {
-    lua_pcall(n->L, arguments, 3, 0);
-    lua_settop(n->L, NAME_EXIT + 3);
+    lua_pcall(n->L, arguments, 4, 0);
+    lua_settop(n->L, NAME_EXIT + 4);
+    bool is_runtime_error = lua_toboolean(n->L, -1);
     for (int i = 0; i < 3; i++) {
         const char *text = lua_tostring(n->L, NAME_EXIT + 1 + i);
         free(n->texts[i]);
@@ -74,7 +75,7 @@ static struct crash_name call(struct crash_names *n, int arguments) {
     }
     lua_settop(n->L, NAME_EXIT);
     return (struct crash_name){n->texts[0], n->texts[1], n->texts[2],
-                               is_expected(n, n->texts[0]) || is_expected(n, n->texts[1])};
+                               is_expected(n, n->texts[0]) || is_expected(n, n->texts[1]), is_runtime_error};
 }
 
 static void push_bytes(lua_State *L, struct bytes text) {

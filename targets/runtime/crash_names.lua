@@ -209,7 +209,44 @@ local function split(text)
   return lines
 end
 
--- Returns the cause, the headline and the stack. The place comes first, because a long cause is cut.
+-- The errors that a language detects by itself. Those that programs often raise on purpose, such as ValueError and
+-- IllegalStateException, are not among them.
+local runtime_classes = {
+  "^IndexError$", "^KeyError$", "^TypeError$", "^AttributeError$", "^ZeroDivisionError$", "^NameError$", -- Python
+  "^UnboundLocalError$",
+  "^%a*IndexOutOfBoundsException$", "^NullPointerException$", "^ClassCastException$", "^ArithmeticException$", -- Java
+  "^ArrayStoreException$", "^NegativeArraySizeException$",
+  "^RangeError$", "^ReferenceError$", -- Node.js, which also has TypeError
+}
+local runtime_messages = {
+  "panic: runtime error: ", "panic: interface conversion: ", "panic: assignment to entry in nil map", -- Go
+  "NoSuchElementException: No value present", "NoSuchElementException$", -- Java's pools use it for timeouts, too
+  "panic: index out of bounds: ", "panic: range %a+ index %d+ out of range", "panic: slice index starts at ", -- Rust
+  "panic: %a+ index %(is %d+%) should be <", "panic: byte index %d+ is ", "panic: no entry found for key",
+  "Option::unwrap%(%)` on a `None` value", "panic: attempt to [%a ]+ zero$", "panic: attempt to [%a ]+ with overflow$",
+}
+local failed_fetches = { "TypeError: fetch failed", "TypeError: terminated" } -- network errors in Node.js
+
+-- Only the first class in a line counts, because an exception may quote another one that the program has handled.
+local function quotes_runtime_error(line)
+  if matches_any(line, failed_fetches) then return false end
+  if matches_any(line, runtime_messages) then return true end
+  for word in line:gmatch("[%w_]+") do
+    if matches_any(word, { ".Error$", ".Exception$" }) then return matches_any(word, runtime_classes) end
+  end
+  return false
+end
+
+-- The message of an exception begins with its class. A panic or an assertion may only mention one.
+local function reports_runtime_error(message)
+  if not message then return false end
+  local class = message:match("^[%w_.$]*"):gsub("^java%.lang%.", "")
+  return matches_any(message, runtime_messages)
+    or matches_any(class, runtime_classes) and not matches_any(message, failed_fetches)
+end
+
+-- Returns the cause, the headline, the stack, and whether it is a runtime error. The place comes first in the cause,
+-- because a long one is cut.
 local function describe(report, stack)
   local top, caller, shown = report.frames[1], report.frames[2], {}
   local cause = report.what
@@ -224,7 +261,8 @@ local function describe(report, stack)
   if top and report.message and not report.message:find(top.file or "\n", 1, true) then
     headline = place_of(top) .. ": " .. headline
   end
-  return cause ~= "" and cause or "no message", headline, table.concat(shown, "\n")
+  return cause ~= "" and cause or "no message", headline, table.concat(shown, "\n"),
+    report.is_runtime_error or reports_runtime_error(report.message)
 end
 
 local function name_failure(text)
@@ -233,7 +271,11 @@ local function name_failure(text)
   for at = 2, lines[1]:find("^Exception ") and not report and math.min(#lines, 4) or 0 do
     report = report or read_report(lines, at, { read_python })
   end
-  return describe(report or read_line(lines[1]))
+  if not report then
+    report = read_line(lines[1])
+    report.is_runtime_error = quotes_runtime_error(lines[1])
+  end
+  return describe(report)
 end
 
 local function last_report(lines, first, read)
@@ -247,6 +289,15 @@ end
 local function final_exception(lines, last_line)
   local report = last_report(lines, 1, read_python)
   return report and last_line ~= "" and report.message:sub(1, 40) == last_line:sub(1, 40) and report or nil
+end
+
+-- Returns the message of an exception of Node.js that ends the log. Its frames and fields follow it, and the version.
+local function final_node_exception(lines)
+  for at = #lines, 1, -1 do
+    if not matches_any(lines[at], { "^$", "^%s", "^}$", "^Node%.js v%d" }) then
+      return matches_any(lines[at + 1], { "^    at " }) and lines[at] or nil
+    end
+  end
 end
 
 -- In Python and Java, a process outlives an exception in any thread but its main one.
@@ -268,12 +319,15 @@ local function name_exit(text, failure, last_line, signal, frames)
   end)
   if report then return describe(report, stack) end
   if failure then
-    local cause, headline, own_stack = name_failure(failure)
-    return cause, headline, own_stack ~= "" and own_stack or select(3, describe({ what = "", frames = stack }))
+    local cause, headline, own_stack, is_runtime_error = name_failure(failure)
+    if own_stack == "" then own_stack = select(3, describe({ what = "", frames = stack })) end
+    return cause, headline, own_stack, is_runtime_error
   end
   -- An exception ends a program with a status, so a signal after it has another reason.
   local last_words = signal and final_exception(lines, last_line) and signal or last_line
-  return describe(at_signal or not signal and final_exception(lines, last_line) or read_line(last_words))
+  report = at_signal or not signal and final_exception(lines, last_line) or read_line(last_words)
+  report.is_runtime_error = not signal and reports_runtime_error(final_node_exception(lines))
+  return describe(report)
 end
 
 return name_failure, name_exit

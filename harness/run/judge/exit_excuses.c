@@ -65,7 +65,10 @@ static const char *find_cause_or_allowance(const struct facts *f, struct inciden
     const char *cause = find_cause(f, x);
     if (cause || x.subject == SUBJECT_MEMORY) return cause;
     const char *declared = f->application.count ? "may_exit or a restart policy" : "may_exit";
-    return x.phase.leaving ? "its removal" : x.phase.stopping ? "SIGTERM" : node_may_exit(f, x.node) ? declared : NULL;
+    /* harrow has asked the node to stop, which is no reason for a runtime error. */
+    if (x.subject != SUBJECT_RUNTIME && (x.phase.leaving || x.phase.stopping))
+        return x.phase.leaving ? "its removal" : "SIGTERM";
+    return node_may_exit(f, x.node) ? declared : NULL;
 }
 
 static bool may_exit_joining(const struct facts *f, const struct node_exit *x) {
@@ -73,7 +76,7 @@ static bool may_exit_joining(const struct facts *f, const struct node_exit *x) {
 }
 
 bool exit_is_routine(const struct facts *f, const struct node_exit *x) {
-    if (x->subject == SUBJECT_MEMORY || x->failed_assertion) return false;
+    if (x->subject == SUBJECT_MEMORY || x->subject == SUBJECT_RUNTIME || x->failed_assertion) return false;
     if (x->signal) return x->signal == SIGTERM && x->phase.stopping;
     return x->phase.stopping || x->phase.leaving || may_exit_joining(f, x);
 }

@@ -131,6 +131,8 @@ struct check_result exits_check(const struct facts *f) {
     crash_list_print(f, &text);
     if (worst->place.cause && !worst->place.stack && signal_is_crash(worst->signal) && f->setup.machine.real_time)
         buffer_printf(&text, "harrow sees the stack at a signal only in simulated time; try --world sim.\n");
+    if (worst->subject == SUBJECT_RUNTIME)
+        buffer_printf(&text, "A fault excuses a runtime error only if it gave the node bad data or an I/O error.\n");
     if (worst->subject == SUBJECT_MEMORY && !worst->of_child)
         buffer_printf(&text, "Nothing excuses a memory fault: no program has one on purpose.\n");
     else if (f->exits.has_target_file && (worst->of_child || worst->place.headline))

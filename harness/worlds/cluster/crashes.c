@@ -50,9 +50,12 @@ static struct bytes read_report(const struct cluster *c, const struct node_failu
 void crashes_name_failures(struct cluster *c, uint64_t before_ns) {
     struct world_activity *a = &c->world.activity;
     char report[REPORT_BYTES];
-    for (struct node_failure *f = a->failures; f && f < a->failures + a->failures_count; f++)
-        if (is_log_line(f) && !f->place.cause && f->time_ns < before_ns)
-            f->place = place_of(c, crash_name_failure(names_of(c, f->node), read_report(c, f, report)));
+    for (struct node_failure *f = a->failures; f && f < a->failures + a->failures_count; f++) {
+        if (!is_log_line(f) || f->place.cause || f->time_ns >= before_ns) continue;
+        struct crash_name name = crash_name_failure(names_of(c, f->node), read_report(c, f, report));
+        f->place = place_of(c, name);
+        if (name.is_runtime_error && f->subject == SUBJECT_OTHER) f->subject = SUBJECT_RUNTIME;
+    }
 }
 
 /* Returns the failure that explains an exit, or NULL. The death of one thread need not, so the latest report counts.
@@ -81,6 +84,13 @@ static const char *signal_name(int signal) {
     }
 }
 
+/* Whether the process chose to end with an error. Otherwise, an error at the end of its log did not end it. */
+static bool ended_with_error(const struct node_exit *x) {
+    bool from_shell = x->status > SHELL_SIGNAL_BASE && x->status < SHELL_SIGNAL_BASE + NSIG;
+    int signal = from_shell ? x->status - SHELL_SIGNAL_BASE : x->signal;
+    return signal ? signal == SIGABRT : x->status != 0;
+}
+
 void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_crash *crash, struct node_exit *x) {
     struct program_state *p = &c->node[x->node].program[program];
     const struct node_exit *child = &p->child_crash;
@@ -88,6 +98,7 @@ void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_
     if (child->signal && x->status == SHELL_SIGNAL_BASE + child->signal &&
         world_now_ns(&c->world) <= child->time_ns + SHUTDOWN_NS) {
         x->place = child->place;
+        if (child->subject == SUBJECT_RUNTIME && x->subject == SUBJECT_OTHER) x->subject = SUBJECT_RUNTIME;
         return;
     }
 
@@ -108,7 +119,9 @@ void crashes_name_exit(struct cluster *c, uint8_t program, const struct process_
     }
     /* What the other processes of the program printed last says nothing about a child. */
     if (crash && crash->of_child) evidence.last_line = strsignal(crash->signal);
-    x->place = place_of(c, crash_name_exit(names_of(c, x->node), &evidence));
+    struct crash_name name = crash_name_exit(names_of(c, x->node), &evidence);
+    x->place = place_of(c, name);
+    if (name.is_runtime_error && x->subject == SUBJECT_OTHER && ended_with_error(x)) x->subject = SUBJECT_RUNTIME;
     free(log);
 
     struct stat st;

@@ -315,6 +315,7 @@ static struct node_exit observe_exit(struct cluster *c, uint8_t node, uint8_t pr
     if (!*x.last_line) strcpy(x.last_line, "no message");
     x.subject = (uint8_t)subject_of_exit(&x);
     if (crash && crash->signal == SIGSEGV) x.subject = SUBJECT_MEMORY; /* however its handler ended the process */
+    if (crash && crash->signal == SIGFPE && x.subject != SUBJECT_MEMORY) x.subject = SUBJECT_RUNTIME;
     if (c->inside) crashes_name_exit(c, program, crash, &x);
     return x;
 }
@@ -393,6 +394,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         return;
     }
     if (report.status.up) p->restarts = 0;
+    ordered &= x.subject != SUBJECT_RUNTIME;
     char *summary = describe_exit(c, node, program, status, ordered, x.place.headline);
     n->exited_with_0 = status == 0;
     if (n->restoring && WIFEXITED(status) && WEXITSTATUS(status) == SHELL_NOT_FOUND)

@@ -49,8 +49,10 @@ static void each_cause_has_its_time_its_nodes_and_its_subjects(void **state) {
             const struct node_exit exits[] = {{at, 0, .phase = phase},
                                               {at, 1, .phase = phase},
                                               {at, 0, SIGBUS, .phase = phase},
+                                              {at, 0, SIGFPE, .phase = phase},
                                               {at, 0, SIGSEGV, .phase = phase}};
-            const bool wanted[] = {in_time, in_time && rows[i].for_peers, in_time && rows[i].for_io, false};
+            const bool wanted[] = {in_time, in_time && rows[i].for_peers, in_time && rows[i].for_io,
+                                   in_time && rows[i].for_io, false};
             for (size_t k = 0; k < sizeof exits / sizeof *exits; k++)
                 if (is_excused(rows[i].kind, rows[i].amount_ns, exits[k]) != wanted[k])
                     fail_msg("row %zu, exit %zu at %lu ns", i, k, at);

@@ -50,6 +50,8 @@ static void draw_exits(const struct drawn_facts *d, struct exit_facts *e) {
                                              {.status = 1},
                                              {.status = 1, .subject = SUBJECT_IO},
                                              {.status = 66, .subject = SUBJECT_MEMORY},
+                                             {.status = 2, .subject = SUBJECT_RUNTIME},
+                                             {.signal = SIGFPE, .subject = SUBJECT_RUNTIME},
                                              {.signal = SIGABRT},
                                              {.signal = SIGKILL},
                                              {.signal = SIGBUS, .subject = SUBJECT_IO},
@@ -78,7 +80,7 @@ static void draw_failures(const struct drawn_facts *d, struct exit_facts *e) {
         x->node = drawn_node(d);
         x->kind =
             (enum failure_kind)draw_between(d->r, 0, one_in(d->r, 3) ? FAILURE_WRONG_ASSERTION : FAILURE_ASSERTION);
-        x->subject = (uint8_t)draw_between(d->r, SUBJECT_OTHER, SUBJECT_MEMORY);
+        x->subject = (uint8_t)draw_between(d->r, SUBJECT_OTHER, SUBJECTS - 1);
         x->phase = draw_phase(d->r);
         x->text = history_intern(d->history, "failed");
         if (x->kind == FAILURE_LINE || x->kind == FAILURE_PANIC) x->place = draw_place(d->r, e);
@@ -134,6 +136,7 @@ static bool has_cause(const struct facts *f, uint8_t node, uint64_t time_ns, uin
 static bool is_allowed(const struct facts *f, uint8_t node, uint8_t subject, struct node_phase phase) {
     bool is_declared = f->exits.may_exit;
     EACH_SERVICE(s, &f->application) is_declared |= s->may_exit && in_mask(s->nodes, node);
+    if (subject == SUBJECT_RUNTIME) return is_declared;
     return subject != SUBJECT_MEMORY && (is_declared || phase.stopping || phase.leaving);
 }
 

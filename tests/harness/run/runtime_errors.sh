@@ -1,0 +1,58 @@
+#!/usr/bin/env bash
+# A wrong clock, a kill or SIGTERM excuses a deliberate exit, but no runtime error of any language.
+# Tier: ci
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
+
+can "runtime errors of third-party programs" 'local|programs' || finish
+cat >store.lua <<'END'
+return { doc = "a test", open = function() return {} end, operations = { read = function() return ok(nil) end },
+  ready = function() return os.clock() < 1 or os.clock() > 2 end,
+  node = function(cluster) return { argv = { "sh", cluster.here .. "/node.sh", cluster.here } } end }
+END
+try() { # FAULT, COMMANDS OF THE NODE
+    printf '%s\nexec sleep 1000\n' "$2" >node.sh
+    echo "return { nodes = 1, time = 3, min_ops = 1, nemesis = function(c) sleep(1) c:during($1, 0.2) end,
+      workload = register { keys = 1, clients = 1, rate = 5, mix = { read = 1 } } }" >s.lua
+    run run s.lua --target ./store.lua --seed 1 --no-report
+}
+python='Traceback (most recent call last):\n  File "a.py", line 1, in f\n    f()\n'
+java='Exception in thread "main" java.lang.' rust="thread 'main' panicked at src/a.rs:1:2:\n"
+node='\n    at f (/a.js:1:2)\n\nNode.js v18.1.0' print="cat \$1/report.txt"
+
+while IFS='|' read -r check verdict ending report; do
+    printf '%b\n' "$report" >report.txt
+    try 'clock.skew(1)' "[ -e old ] || { : >old; sleep 1.5; $print; $ending; }"
+    expect_says "with a wrong clock, $check is $verdict after '$ending': $report" "$out" "^  $check +$verdict "
+done <<END
+exits|invalid|exit 1|${python}IndexError: list index out of range
+exits|valid|exit 0|${python}IndexError: list index out of range
+exits|valid|exit 1|${python}KeyError: 7\nthe clock is wrong
+exits|valid|exit 1|${python}Exception: no lease after a KeyError
+logs|invalid|:|Exception in thread Thread-1:\n${python}KeyError: 7
+logs|valid|:|Exception in thread Thread-1:\n${python}TimeoutError
+exits|invalid|exit 2|panic: runtime error: integer divide by zero
+logs|invalid|exit 2|panic: interface conversion: interface {} is nil, not int
+exits|valid|exit 2|panic: the clock is out of range
+exits|invalid|exit 1|${java}RuntimeException\n\tat A.f(A.java:1)\nCaused by: java.lang.NullPointerException
+exits|valid|exit 1|${java}IllegalStateException: the clock went back
+exits|invalid|kill -ABRT \$\$|${rust}index out of bounds: the len is 0 but the index is 0
+logs|invalid|:|${rust}called \`Option::unwrap()\` on a \`None\` value
+exits|valid|exit 101|${rust}the clock went back
+exits|invalid|exit 1|TypeError: Cannot read properties of null (reading 'term')$node
+exits|valid|exit 1|TypeError: fetch failed$node
+exits|invalid|kill -FPE \$\$|
+END
+
+for row in 'invalid ZeroDivisionError' 'valid FileExistsError'; do
+    printf '%b\n' "$python${row#* }" >report.txt
+    try 'process.kill(1)' "if [ -e lock ]; then rm lock; $print; exit 1; fi; : >lock"
+    expect_says "after a kill: $row" "$out" "^  exits +${row% *} "
+    first=$status
+    run check last
+    expect_status "also in the stored run" "$first"
+done
+printf '%b\n' "${python}KeyError: 7" >report.txt
+try 'process.terminate(1)' "trap '$print; exit 1' TERM; sleep 1000 & wait"
+expect_says "SIGTERM allows no runtime error" "$out" '^  exits +invalid .*KeyError'
+finish
