@@ -141,14 +141,21 @@ static uint64_t followed_until_ns(const struct history *h, const struct service_
     return next < h->faults_count ? h->faults[next].start_ns : UINT64_MAX;
 }
 
-static struct due_operation cut_wait(struct due_operation r, uint64_t until_ns) {
-    uint64_t wait_ns = until_ns - r.due_ns;
+/* Whether the request had no outcome when the check stopped following it, or when the main phase left it behind. */
+static bool is_cut_off(const struct history *h, const struct service_check *k, const struct due_operation *r) {
+    if (r->op == UNSENT ? !r->dropped : h->status[r->op] == OP_PENDING) return true;
+    return (r->op == UNSENT ? r->sent_ns : h->complete_ns[r->op]) > followed_until_ns(h, k, r->due_ns);
+}
+
+static struct due_operation cut_wait(const struct history *h, const struct service_check *k, struct due_operation r) {
+    uint64_t wait_ns = followed_until_ns(h, k, r.due_ns) - r.due_ns;
     if (r.latency_ns <= wait_ns) return r;
     r.latency_ns = wait_ns;
     r.least_ns = MIN(r.least_ns, wait_ns);
     r.proven_ns = MIN(r.proven_ns, wait_ns);
+    if (!is_cut_off(h, k, &r)) return r;
     r.timeout = false;
-    r.answered = r.op != UNSENT; /* so that its latency has a bound */
+    r.answered = r.op != UNSENT; /* what the fault did to it is not reported */
     return r;
 }
 
@@ -163,7 +170,7 @@ static uint64_t select_requests(const struct timeline *t, const struct service_c
         if (k->operation && strcmp(k->operation, history_function_name(t->facts->history, r->f)) != 0) continue;
         if (k->region && strcmp(k->region, t->facts->service.regions.name[r->region]) != 0) continue;
         if (is_after_start(r, start_ns))
-            d->ops[kept++] = cut_wait(*r, followed_until_ns(t->facts->history, k, r->due_ns));
+            d->ops[kept++] = cut_wait(t->facts->history, k, *r);
         else
             early += r->count;
     }
@@ -198,19 +205,39 @@ static uint64_t bound_at_rank(struct bound *all, size_t count, uint64_t rank) {
     return all->ns;
 }
 
-static struct range latency_at_rank(const struct timeline *t, const struct due_operations *d, uint64_t rank) {
-    struct bound *least = xcalloc(2 * d->count, sizeof *least), *greatest = least + d->count;
-    uint64_t started_ns = slow_start_ns(t->facts);
+struct percentile_range {
+    struct range ns;
+    uint64_t left_out; /* the requests that were cut off while they were within the limit */
+    bool is_too_short; /* only leaving them out puts the upper bound beyond the limit */
+};
+
+/* The upper bound leaves out the requests that were cut off within the limit. The lower bound keeps them, because they
+ * might all have been fast: 10 slow requests do not prove a slow median if 40 others had only just become due. */
+static struct percentile_range latency_range(const struct timeline *t, const struct service_check *k,
+                                             const struct due_operations *d, struct latency_limit limit) {
+    struct bound *least = xcalloc(3 * d->count, sizeof *least), *so_far = least + d->count, *kept = so_far + d->count;
+    uint64_t started_ns = slow_start_ns(t->facts), all = 0, left_out = 0;
     for (size_t i = 0; i < d->count; i++) {
         const struct due_operation *r = &d->ops[i];
         uint64_t late_ns = lateness_between(&t->facts->late, r->due_ns, r->due_ns + r->latency_ns);
         uint64_t proven_ns = r->due_ns < started_ns ? 0 : MIN(r->proven_ns, r->latency_ns);
         least[i] = (struct bound){proven_ns - MIN(proven_ns, late_ns), r->count};
-        greatest[i] = (struct bound){is_open_ended(t, r) ? UNBOUNDED : r->latency_ns, r->count};
+
+        bool is_cut = is_cut_off(t->facts->history, k, r), is_left_out = is_cut && r->latency_ns <= limit.ns;
+        bool is_bounded = is_cut ? is_left_out : !is_open_ended(t, r);
+        so_far[i] = (struct bound){is_bounded ? r->latency_ns : UNBOUNDED, r->count};
+        if (!is_left_out) kept[i] = so_far[i];
+        left_out += is_left_out ? r->count : 0;
+        all += r->count;
     }
-    struct range ns = {bound_at_rank(least, d->count, rank), bound_at_rank(greatest, d->count, rank)};
+
+    double permille = 10 * limit.percent;
+    uint64_t rank = percentile_rank(all, permille), so_far_ns = bound_at_rank(so_far, d->count, rank);
+    uint64_t kept_ns =
+        left_out < all ? bound_at_rank(kept, d->count, percentile_rank(all - left_out, permille)) : UNBOUNDED;
+    struct range ns = {bound_at_rank(least, d->count, rank), MAX(so_far_ns, kept_ns)};
     free(least);
-    return ns;
+    return (struct percentile_range){ns, left_out, so_far_ns <= limit.ns && kept_ns > limit.ns};
 }
 
 static bool has_unproven_waits(const struct due_operations *d, uint64_t limit_ns) {
@@ -221,10 +248,10 @@ static bool has_unproven_waits(const struct due_operations *d, uint64_t limit_ns
 
 /* The result keeps the measurement of the highest percentile with the worst verdict. */
 static void judge_percentile(const struct timeline *t, const struct due_operations *d, const struct latencies *l,
-                             struct latency_limit limit, struct check_result *out) {
+                             struct latency_limit limit, struct range ns, struct check_result *out) {
     struct percentile p = latencies_percentile(l, 10 * limit.percent);
     uint64_t rank = percentile_rank(l->count, 10 * limit.percent);
-    struct measurement m = time_measurement(latency_at_rank(t, d, rank), limit.ns);
+    struct measurement m = time_measurement(ns, limit.ns);
     if (measurement_verdict(m) >= out->verdict) service_decide(out, m);
 
     if (rank == l->count && limit.percent < 100)
@@ -246,6 +273,29 @@ static void judge_percentile(const struct timeline *t, const struct due_operatio
                            "timeout above it, and enough clients");
         out->reason = "timeouts hide the latency";
     }
+}
+
+/* Returns the most requests that one of the limits left out. */
+static uint64_t judge_percentiles(const struct timeline *t, const struct service_check *k,
+                                  const struct due_operations *d, const struct latencies *l, struct check_result *out) {
+    struct measurement untested = {0};
+    uint64_t left_out = 0;
+    for (const struct latency_limit *limit = k->percentiles; limit < k->percentiles + k->percentiles_count; limit++) {
+        struct percentile_range range = latency_range(t, k, d, *limit);
+        left_out = MAX(left_out, range.left_out);
+        if (range.is_too_short)
+            untested = time_measurement(range.ns, limit->ns);
+        else
+            judge_percentile(t, d, l, *limit, range.ns, out);
+    }
+    explain_rest(t->facts, out);
+    if (!untested.unit || out->verdict != VERDICT_VALID) return left_out;
+
+    service_decide(out, untested);
+    result_caveat(out, "the period was too short, because the verdict depends on operations that its end cut off");
+    out->reason = NOTHING_CHECKED;
+    out->not_exercised = true;
+    return left_out;
 }
 
 static void name_operations(const struct history *h, struct check_result *out) {
@@ -277,13 +327,13 @@ void judge_latency(const struct timeline *t, const struct service_check *k, stru
                                                          early && !l.count ? BUT_IN_START : "");
     buffer_free(&text);
 
-    for (const struct latency_limit *limit = k->percentiles; limit < end; limit++)
-        judge_percentile(t, &d, &l, *limit, out);
-    if (l.count) explain_rest(t->facts, out);
+    uint64_t cut_off = l.count ? judge_percentiles(t, k, &d, &l, out) : 0;
     if (l.answered < l.count) result_caveat(out, "%lu got no answer", l.count - l.answered);
     if (l.count == 0 && k->operation) name_operations(t->facts->history, out);
     result_judged(out, l.answered || out->verdict != VERDICT_VALID ? l.count : 0, "operations");
     name_start(start_ns, early, "operations", out);
+    if (out->verdict != VERDICT_INVALID)
+        result_left_out(out, cut_off, "operations", "still within the limit when their period ended");
     due_operations_free(&d);
 }
 
@@ -416,6 +466,7 @@ struct outcomes {
     uint64_t waiting;           /* for a client, when the main phase ended */
     uint64_t early;             /* they belong to the start */
     uint64_t overtaken;         /* unserved, but a fault began before they ended */
+    uint64_t overdue;           /* the same, but they had already waited unusually long by then */
     const struct request *first_unserved;
 };
 
@@ -430,23 +481,42 @@ static struct owed_wait last_silence(const struct facts *f) {
     return w;
 }
 
+static uint64_t request_due_ns(const struct history *h, const struct request *r) {
+    return r->sent_ns - (r->op < h->count ? h->invoke_ns[r->op] - h->intended_ns[r->op] : 0);
+}
+
+/* `success` has no limit on time. So a wait is ordinary if it has used at most half of the timeout, or if another
+ * request was served after such a wait. Returns the longest ordinary wait. */
+static uint64_t ordinary_wait_ns(const struct facts *f, const struct service_check *k, const struct spans *spans,
+                                 uint64_t start_ns) {
+    uint64_t longest_ns = f->service.timeout_ns / 2;
+    for (size_t i = 0; i < f->service.requests_count; i++) {
+        const struct request *r = &f->service.requests[i];
+        uint64_t due_ns = request_due_ns(f->history, r);
+        if (r->served && due_ns >= start_ns && spans_contain(spans, due_ns) &&
+            r->ended_ns < MIN(followed_until_ns(f->history, k, due_ns), f->end_ns))
+            longest_ns = MAX(longest_ns, r->ended_ns - due_ns);
+    }
+    return longest_ns;
+}
+
 static struct outcomes count_outcomes(const struct timeline *t, const struct service_check *k,
                                       const struct spans *spans, uint64_t start_ns) {
     const struct history *h = t->facts->history;
-    uint64_t started_ns = slow_start_ns(t->facts);
+    uint64_t started_ns = slow_start_ns(t->facts), ordinary_ns = ordinary_wait_ns(t->facts, k, spans, start_ns);
     struct outcomes n = {0};
     for (const struct request *r = t->facts->service.requests;
          r < t->facts->service.requests + t->facts->service.requests_count; r++) {
         if (r->ended_ns == UINT64_MAX) continue;
-        uint64_t queued_ns = r->op < h->count ? h->invoke_ns[r->op] - h->intended_ns[r->op] : 0;
-        struct due_operation step = {r->sent_ns - queued_ns, r->sent_ns};
+        struct due_operation step = {request_due_ns(h, r), r->sent_ns};
         if (!spans_contain(spans, step.due_ns)) continue;
         if (!is_after_start(&step, start_ns)) {
             n.early++;
             continue;
         }
-        if (!r->served && r->ended_ns >= followed_until_ns(h, k, step.due_ns)) {
-            n.overtaken++;
+        uint64_t until_ns = followed_until_ns(h, k, step.due_ns);
+        if (!r->served && r->ended_ns >= until_ns) {
+            *(until_ns - step.due_ns > ordinary_ns ? &n.overdue : &n.overtaken) += 1;
             continue;
         }
         n.sent++;
@@ -466,13 +536,14 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
             n.early += r->count;
             continue;
         }
-        if (r->dropped && r->sent_ns >= followed_until_ns(h, k, r->due_ns)) {
-            n.overtaken += r->count;
+        uint64_t until_ns = followed_until_ns(h, k, r->due_ns);
+        if (r->sent_ns >= until_ns) {
+            *(until_ns - r->due_ns > ordinary_ns ? &n.overdue : &n.overtaken) += r->count;
             continue;
         }
         /* It would have been dropped, unless the system was back before harrow asked again. */
-        bool starves = r->due_ns > silence.from_ns && r->due_ns < silence.to_ns &&
-                       silence.to_ns - r->due_ns >= t->facts->service.timeout_ns;
+        bool starves = r->sent_ns - r->due_ns > ordinary_ns && r->due_ns > silence.from_ns &&
+                       r->due_ns < silence.to_ns && silence.to_ns - r->due_ns >= t->facts->service.timeout_ns;
         *(r->dropped || starves ? &n.dropped : &n.waiting) += r->count;
         n.starved += starves && !r->dropped ? r->count : 0;
         if (!r->hopeless || !r->dropped) continue;
@@ -488,12 +559,12 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
     uint64_t start_ns = start_end_ns(t->facts);
     struct spans spans = spans_of(t, k, 0);
     struct outcomes n = count_outcomes(t, k, &spans, start_ns);
-    uint64_t all = n.sent + n.dropped;
+    uint64_t all = n.sent + n.dropped + n.overdue;
     free(spans.times);
     if (all == 0) {
         service_not_exercised(out, "no request was sent %s%s", describe_time(k).text, n.early ? BUT_IN_START : "");
     } else {
-        double most = (double)(n.served + n.dropped - n.hopeless + n.excused) / (double)all;
+        double most = (double)(n.served + n.dropped - n.hopeless + n.excused + n.overdue) / (double)all;
         service_decide(
             out, (struct measurement){"fraction", (double)n.served / (double)all, most, k->least, .is_minimum = true});
         service_describe(out, "%lu of %lu request%s served %s; the minimum is %.14g %%", n.served, all,
@@ -502,6 +573,13 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
         if (out->verdict == VERDICT_UNKNOWN && n.dropped > n.hopeless + n.starved) blame_clients(t, out);
         if (out->verdict == VERDICT_UNKNOWN && n.starved)
             result_caveat(out, "the main phase ended during an outage, before %lu of them were decided", n.starved);
+        if (out->verdict == VERDICT_UNKNOWN && n.overdue) {
+            result_caveat(out,
+                          "%lu had waited for over half of the timeout when a fault began, and then got no answer; "
+                          "start the fault later, or set a shorter client timeout",
+                          n.overdue);
+            out->reason = "a fault hides the outcome of slow requests";
+        }
         explain_rest(t->facts, out);
     }
     result_judged(out, all, "requests");
