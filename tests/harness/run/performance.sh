@@ -54,8 +54,16 @@ judge 'success { at_least = 0.9 }, throughput { at_least = 80 }, latency { p50 =
 for check in success throughput latency; do
     expect_check "too few clients leave $check unknown" $check unknown 'were busy.*unless the system is saturated'
 done
+limits='success { at_least = 0.9 }, throughput { at_least = 80 }, latency { p50 = 1 }'
+saturated='cluster = { write_cost = 0.025, read_cost = 0.025 },'
+judge "$limits" "$saturated"
+expect_check "the result says how many clients decide it" throughput unknown 'set clients=[56][0-9]{2} should decide'
+judge "$limits" "$saturated" --set "$(grep -Eom 1 'clients=[0-9]+' <<<"$out")"
+for check in success throughput latency; do
+    expect_check "with them, a saturated system fails $check" $check invalid
+done
 judge 'throughput { at_least = 150 }'
-expect_check "so does a rate below the limit" throughput unknown 'offered only'
+expect_check "a rate below the limit is unknown" throughput unknown 'offered only'
 
 paused_for() { echo "nemesis = function(c) c:during(process.pause('all'), $1) end,"; }
 for seconds in 4 6; do

@@ -8,6 +8,7 @@
 #define THROUGHPUT_SAMPLE_MIN 10 /* operations; fewer may be missing by chance */
 #define KEEPING_UP 0.9           /* a system that serves this fraction of its load has not shown its limit */
 #define FIRST_ANSWER_WITHIN_NS (5 * NS_PER_S) /* after a node has taken charge; the default limit of `available` */
+#define CLIENTS_MAX 4096u                     /* the most that a scenario can have */
 #define BUT_IN_START ", except in the start"
 
 static const char *const when_texts[WHEN_COUNT] = {"in the whole run", "before the first fault", "during faults",
@@ -125,11 +126,29 @@ struct due_operations requests_of(const struct timeline *t) {
     return d;
 }
 
+/* Returns with how many clients no request would wait for one, even if each request took its whole timeout. An estimate
+ * from the measured latencies would be too low, because a saturated system gets slower with each further client. */
+static uint32_t deciding_clients(const struct timeline *t) {
+    struct due_operations d = requests_of(t);
+    for (size_t i = 0; i < d.count; i++) d.ops[i].least_ns = MAX(d.ops[i].least_ns, t->facts->service.timeout_ns);
+    uint32_t clients = clients_needed(&d, 0);
+    due_operations_free(&d);
+    return MAX(clients, 2 * t->facts->service.clients);
+}
+
 static void blame_clients(const struct timeline *t, struct check_result *out) {
     result_caveat(out,
                   "harrow's clients (%u) were busy, and the limit may be met without the wait for them; use more "
                   "clients unless the system is saturated, or a lower rate",
                   t->facts->service.clients);
+    uint32_t clients = deciding_clients(t);
+    if (clients <= CLIENTS_MAX)
+        result_caveat(out, "--set clients=%u should decide it either way", clients);
+    else if (t->facts->service.clients < CLIENTS_MAX)
+        result_caveat(out, "try --set clients=%u, which is the maximum", CLIENTS_MAX);
+    else
+        result_caveat(out, "that is the maximum of clients, so divide the rate or the client timeout by %.0f",
+                      ceil((double)clients / CLIENTS_MAX));
     out->reason = "there were too few clients";
 }
 
