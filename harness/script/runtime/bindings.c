@@ -160,6 +160,15 @@ static int core_client_name(lua_State *L) {
     return 1;
 }
 
+/* first_process(process): returns the first process of the same client. Each unknown outcome begins a new one. */
+static int core_first_process(lua_State *L) {
+    const struct history *h = script_of(L)->checked_history;
+    assert(h);
+    lua_Integer process = luaL_checkinteger(L, 1);
+    lua_pushinteger(L, h->clients ? process % h->clients : process);
+    return 1;
+}
+
 /* of_service(check): marks a check as one of availability, not of safety, and returns it. */
 static int core_mark_of_service(lua_State *L) {
     struct scenario_check *check = luaL_checkudata(L, 1, CHECK_TYPE);
@@ -542,6 +551,7 @@ void core_open(lua_State *L) {
                                          {"guarded", core_guard_function},
                                          {"of_service", core_mark_of_service},
                                          {"client_name", core_client_name},
+                                         {"first_process", core_first_process},
                                          {"fail", core_fail},
                                          {"warn", core_warn},
                                          {"warn_of_nil", core_warn_of_nil},

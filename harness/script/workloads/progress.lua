@@ -8,27 +8,28 @@ local ANSWER_S_MAX = 1 -- the most that one answer adds to a wait, so that a sta
 local function fault_tracker(faults)
   local started, last_end = 0, -1
   return function(op)
-    while faults[started + 1] and faults[started + 1].started <= op.completed do
+    while faults[started + 1] and faults[started + 1].started <= op.invoked do
       started = started + 1
       last_end = math.max(last_end, faults[started].ended or math.huge)
     end
-    return op.invoked <= last_end
+    local next_fault = faults[started + 1]
+    return op.invoked <= last_end or next_fault ~= nil and next_fault.started <= op.completed
   end
 end
 
 local function judge(history, o)
   local is_affected, waits, count, longest = fault_tracker(history:faults()), {}, 0, 0
   for op in history:ops { f = o.f, final = false } do
-    local who = o.each_process and op.process or "all"
+    local who = o.each_process and core.first_process(op.process) or "all"
     local wait = waits[who] or { seconds = 0, since = op, last = op }
     if op.status == "ok" and o.when(op) then
       count, wait = count + 1, { seconds = 0, since = op }
-    elseif (op.status == "ok" or op.status == "fail") and not is_affected(op) then
+    elseif op.status ~= "pending" and not is_affected(op) then
       wait.seconds = wait.seconds + math.min(op.invoked - wait.last.invoked, ANSWER_S_MAX)
     end
     if wait.seconds > o.within then
-      local what = o.each_process and o.f .. " of client " .. core.client_name(who) or o.f
-      local why = "%s made no progress after %.1f s, although it was answered for more than %g s without faults"
+      local what = o.each_process and o.f .. " of client " .. core.client_name(op.process) or o.f
+      local why = "%s made no progress after %.1f s, although it was tried for more than %g s without faults"
       return false, why:format(what, wait.since.invoked, o.within), { wait.since.index, op.index }
     end
     waits[who], wait.last, longest = wait, op, math.max(longest, wait.seconds)
@@ -45,10 +46,10 @@ end
 --| Checks that one kind of operation keeps succeeding. This detects a system that answers but gets nowhere, such as a
 --| lock that nobody can acquire any more.
 --| @option f string = required -- the kind of operation, such as `"acquire"`
---| @option within seconds = 20 -- how long the system may answer these operations without a success. Time during faults
---|   does not count
+--| @option within seconds = 20 -- how long the system may answer these operations without a success. An unknown outcome
+--|   is not a success. Time during faults does not count
 --| @option when fun(op: HistoryOp): any = every success -- returns whether a successful operation counts as progress
---| @option each_process boolean = false -- require progress from every client process, rather than from any of them
+--| @option each_process boolean = false -- require progress from every client, rather than from any of them
 --| @example progress { f = "write", within = 5 }
 local function progress(given)
   local defaults = { f = "", within = 20, when = function() return true end, each_process = false }
