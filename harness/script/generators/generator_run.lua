@@ -280,6 +280,11 @@ local function generator(given)
     checks = given.checks }, Workload)
 end
 
+-- Returns the list of checks that a workload names, or nil for any other value.
+local function checks_of(value)
+  return getmetatable(value) == Workload and (value.checks or {}) or nil
+end
+
 -- Returns to the loader the generator, number of clients, final generator, recipes, checks and source of a workload.
 local function prepare(workload, clients, clients_given)
   if getmetatable(workload) == Workload then
@@ -292,5 +297,5 @@ local function prepare(workload, clients, clients_given)
   return workload, clients, nil
 end
 
-return { gen = public_gen, generator = generator, driver = driver, prepare = prepare,
+return { gen = public_gen, generator = generator, driver = driver, prepare = prepare, checks_of = checks_of,
   reserve_evenly = internal.reserve_evenly }

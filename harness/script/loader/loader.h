@@ -28,6 +28,8 @@ void checks_require_regions(const struct fields *scenario);                /* on
 void world_settings_read(struct fields *scenario, struct world_config *w); /* also fills scenario.settings */
 /* Checks the options after the name of an existing check, and returns a lasting copy with the check's main name. */
 const char *checks_keep_model(lua_State *L, const char *model, const char *consistency);
+/* Does the same for a workload's list of checks, which is on top and may be nil. */
+void checks_keep_models(lua_State *L, const char *out[WORKLOAD_CHECKS_MAX]);
 
 /* Raises an error that names the function unless the scenario is being loaded. */
 const struct script_options *load_options(lua_State *L, const char *function);

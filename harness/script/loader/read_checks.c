@@ -119,6 +119,18 @@ const char *checks_keep_model(lua_State *L, const char *model, const char *consi
     return kept;
 }
 
+void checks_keep_models(lua_State *L, const char *out[WORKLOAD_CHECKS_MAX]) {
+    lua_Integer count = lua_istable(L, -1) ? luaL_len(L, -1) : 0;
+    if (count > WORKLOAD_CHECKS_MAX) script_fail(L, "generator: there can be at most %u checks", WORKLOAD_CHECKS_MAX);
+    for (lua_Integer i = 0; i < count; i++) {
+        lua_rawgeti(L, -1, i + 1);
+        const struct checker *c = lua_type(L, -1) == LUA_TSTRING ? checker_find(lua_tostring(L, -1)) : NULL;
+        if (!c) script_fail(L, "generator: there is no check %s; `harrow models` lists them", describe_value(L, -1));
+        out[i] = checks_keep_model(L, lua_tostring(L, -1), NULL);
+        lua_pop(L, 1);
+    }
+}
+
 /* check("semaphore", { permits = 3 }): selects a built-in check, as listed by `harrow models`. */
 static int new_named_check(lua_State *L) {
     const struct checker *checker = checker_find(lua_tostring(L, 1));
@@ -415,12 +427,15 @@ static void add_check_named(struct script *s, const char *name) {
     s->scenario.checks[s->scenario.checks_count++] = c;
 }
 
+static const char *check_of_workload(const struct workload_config *w) {
+    return w->registers ? "rw-register" : workload_kinds[w->kind].check;
+}
+
 /* Adds the workload's default checks, for a scenario that lists none. */
 static void add_default_checks(struct script *s) {
     if (s->scenario.world.tests.enabled) return; /* the judge adds the check `tests` */
     if (!s->workload.is_lua) {
-        add_check_named(s,
-                        s->workload.config.registers ? "rw-register" : workload_kinds[s->workload.config.kind].check);
+        add_check_named(s, check_of_workload(&s->workload.config));
         return;
     }
     if (!s->workload.checks[0]) s->workload.checks[0] = "linearizable";
@@ -444,7 +459,19 @@ void checks_require_regions(const struct fields *f) {
         if (s->checks[i].service.region) require_region(f, s->checks[i].service.region);
 }
 
-/* Pops an element of `checks` and adds it. A workload such as append() stands for the check of the same name. */
+/* Returns false if the value on top is not a workload that is written in Lua. */
+static bool add_checks_of_lua_workload(lua_State *L) {
+    modules_push_field(L, "harness/script/generators/generator_run.lua", "checks_of");
+    lua_pushvalue(L, -2);
+    lua_call(L, 1, 1);
+    const char *models[WORKLOAD_CHECKS_MAX] = {lua_isnil(L, -1) ? NULL : "linearizable"}; /* unless it names others */
+    checks_keep_models(L, models);
+    lua_pop(L, 1);
+    for (uint32_t i = 0; i < WORKLOAD_CHECKS_MAX && models[i]; i++) add_check_named(script_of(L), models[i]);
+    return models[0] != NULL;
+}
+
+/* Pops an element of `checks` and adds it. A workload such as bank {} stands for its default checks. */
 static void read_check(struct fields *f, lua_Integer number, int functions) {
     lua_State *L = f->L;
     struct script *s = script_of(L);
@@ -458,14 +485,14 @@ static void read_check(struct fields *f, lua_Integer number, int functions) {
             lua_getiuservalue(L, -1, 1);
             lua_rawseti(L, functions, check->lua_index + 1);
         }
-    } else if (w && w->kind != WORKLOAD_REGISTER) {
-        add_check_named(s, workload_kinds[w->kind].check);
+    } else if (w) {
+        add_check_named(s, check_of_workload(w));
     } else if (lua_isfunction(L, -1)) {
         fields_fail(f, "checks",
                     "checks: element %lld is a function; call it, as in linearizable(), or give your own check a name: "
                     "check(\"name\", function(history) ... end)",
                     (long long)number);
-    } else {
+    } else if (!add_checks_of_lua_workload(L)) {
         fields_fail(f, "checks", "checks: element %lld is %s, not a check such as linearizable()", (long long)number,
                     describe_value(L, -1));
     }
@@ -483,7 +510,7 @@ void checks_read(struct fields *f) {
                     describe_value(L, -1));
     lua_Integer count = given ? fields_list_length(f, "checks", "{ linearizable() }") : 0;
     if (count > 100) fields_fail(f, "checks", "checks: there can be at most 100");
-    size_t room = count > 0 ? (size_t)count : WORKLOAD_CHECKS_MAX;
+    size_t room = (count > 0 ? (size_t)count : 1) * WORKLOAD_CHECKS_MAX;
     s->scenario.checks = arena_alloc(&s->arena, room * sizeof *s->scenario.checks);
     for (lua_Integer i = 1; i <= count; i++) {
         lua_geti(L, -1, i);

@@ -196,20 +196,6 @@ static void read_c_workload(struct fields *f, const struct workload_config *w, u
     s->workload.keys = c->keys;
 }
 
-/* Saves the workload's default checks. The top is a list of their names, or nil. */
-static void save_default_checks(lua_State *L) {
-    struct script *s = script_of(L);
-    lua_Integer count = lua_istable(L, -1) ? luaL_len(L, -1) : 0;
-    if (count > WORKLOAD_CHECKS_MAX) script_fail(L, "generator: there can be at most %u checks", WORKLOAD_CHECKS_MAX);
-    for (lua_Integer i = 0; i < count; i++) {
-        lua_rawgeti(L, -1, i + 1);
-        const struct checker *c = lua_type(L, -1) == LUA_TSTRING ? checker_find(lua_tostring(L, -1)) : NULL;
-        if (!c) script_fail(L, "generator: there is no check %s; `harrow models` lists them", describe_value(L, -1));
-        s->workload.checks[i] = checks_keep_model(L, lua_tostring(L, -1), NULL);
-        lua_pop(L, 1);
-    }
-}
-
 /* Applies --set to an option of the library's workload on top, and returns its value. Returns -1 if the value on top
  * has no such option. */
 static double override_option(lua_State *L, const char *name, double low, double high, bool whole) {
@@ -249,7 +235,7 @@ static bool read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_call(L, 3, 6);
     if (lua_isstring(L, -1)) s->scenario.workload_source = script_keep(s, lua_tostring(L, -1));
     lua_pop(L, 1);
-    save_default_checks(L);
+    checks_keep_models(L, s->workload.checks);
     lua_pop(L, 1);
     int generator = value + 1;
     s->scenario.world.clients = (uint32_t)lua_tointeger(L, generator + 1);
