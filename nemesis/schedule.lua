@@ -133,7 +133,8 @@ end
 --|
 --| The run alternates between calm periods and *storms*, in which `swarm` injects the faults. Before each fault, it
 --| waits for a leader, because there is little to disturb without one. If no leader appears or the fault has no effect,
---| `swarm` tries up to four more times, even if the storm has ended.
+--| `swarm` tries up to four more times, even if the storm has ended. It does not wait if the target cannot report a
+--| leader.
 --| @option faults (Fault|(fun(cluster: Cluster): Fault|false|nil))[] = required -- the faults, or functions that return
 --|   one
 --| @option kinds integer = 6 -- the maximum number of different faults in one run
@@ -162,7 +163,7 @@ local function swarm(options)
             state.active = state.active + 1
             -- Waits for a leader, since there is little to disturb without one. Retries a fault that had no effect.
             for _ = 1, 5 do
-              local chosen = cluster:await_leader(2) and next_fault(fault, cluster)
+              local chosen = (core.hides_roles() or cluster:await_leader(2)) and next_fault(fault, cluster)
               if chosen and cluster:during(chosen, args.draw("swarm: duration", options.duration)) ~= 0 then break end
             end
             state.active = state.active - 1

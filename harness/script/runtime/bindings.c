@@ -440,6 +440,15 @@ static int core_peers(lua_State *L) {
     return push_nodes_in_role(L, ROLE_PEER);
 }
 
+/* hides_roles(): returns whether the target file has no function that could name a leader. With services, a random node
+ * stands in for such a leader, so the answer is false. */
+static int core_hides_roles(lua_State *L) {
+    const struct target *t = script_of(L)->scenario.target;
+    lua_pushboolean(L, t && t->file && !t->services.count && !third_party_has(t->file, "status") &&
+                           !third_party_has(t->file, "leader") && !third_party_has(t->file, "leaders"));
+    return 1;
+}
+
 /* leaders(): returns the live leaders of a target that has several, and nothing for other targets. */
 static int core_leaders(lua_State *L) {
     return world_of(L)->several_leaders ? push_nodes_in_role(L, ROLE_LEADER) : 0;
@@ -538,6 +547,7 @@ void core_open(lua_State *L) {
                                          {"transfer", core_transfer_leadership},
                                          {"status", core_node_status},
                                          {"peers", core_peers},
+                                         {"hides_roles", core_hides_roles},
                                          {"leaders", core_leaders},
                                          {"change", core_change},
                                          {"members", core_members},
