@@ -98,6 +98,9 @@ static int new_workload(lua_State *L) {
         fields_boolean(&f, "lists", &lists);
         c.registers = !lists;
     }
+    if (lua_getfield(L, f.table, "surge") != LUA_TNIL)
+        fields_fail(&f, "surge", "surge is a field of the scenario; write it next to workload, not inside it");
+    lua_pop(L, 1);
     fields_end(&f);
     c.rate_hz_milli = rate_to_millihertz(L, rate);
     *(struct workload_config *)lua_newuserdatauv(L, sizeof c, 0) = c;

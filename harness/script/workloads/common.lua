@@ -70,6 +70,9 @@ local built_options -- of the workload that is being built; it may build another
 -- Like common.fields, for a workload, which always has the option `clients`.
 function common.options(name, defaults, given)
   defaults.clients = defaults.clients or { 10, 1, 4096 }
+  if type(given) == "table" and given.surge ~= nil then
+    core.fail(name .. ": surge is a field of the scenario; write it next to workload, not inside it", given, "surge")
+  end
   local options = common.fields(name, defaults, given, name .. " { clients = 3 }")
   if options.watchers and options.watchers >= options.clients then
     core.fail(("%s: of %d clients, at most %d can watch, not %d"):format(name, options.clients, options.clients - 1,

@@ -19,6 +19,12 @@ static void expect_all(const struct mistake *mistakes, size_t count) {
     for (size_t i = 0; i < count; i++) expect_error(mistakes[i].text, mistakes[i].message);
 }
 
+static void a_surge_inside_a_workload(void **state) {
+    expect_error("return { workload = register { surge = {} } }",
+                 "test.lua:1: register: surge is a field of the scenario...");
+    expect_error("return { workload = bank { surge = {} } }", "test.lua:1: bank: surge is a field of the scenario...");
+}
+
 static void functions_that_were_not_called(void **state) {
     static const struct mistake mistakes[] = {
         {"return {\n workload = register }", "test.lua:2: the scenario: workload is a function that creates a "
@@ -257,6 +263,7 @@ static void wrong_sets_are_refused(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_surge_inside_a_workload),
         cmocka_unit_test(functions_that_were_not_called),
         cmocka_unit_test(arguments_without_their_names),
         cmocka_unit_test(strings_instead_of_numbers),
