@@ -91,6 +91,17 @@ struct exercise { /* a part of a test that needs evidence of its own, such as a 
     bool done;
 };
 
+/* What a failed liveness check waited for, where its name does not say so. Stored runs have these numbers. */
+enum awaited {
+    AWAITED_UNSPECIFIED,
+    AWAITED_REQUEST, /* of any kind */
+    AWAITED_READ,
+    AWAITED_WRITE,
+    AWAITED_CLIENT,       /* progress of the client of the offending operations */
+    AWAITED_EQUAL_STATES, /* replicas differ, which is a wrong value and not an outage */
+    AWAITED_KINDS
+};
+
 #define ANOMALY_BYTES 232u                /* enough for the place of a crash, its caller and its assertion */
 #define CAUSE_BYTES (ANOMALY_BYTES + 24u) /* the name of a check, and its anomaly */
 
@@ -123,6 +134,9 @@ struct check_result { /* every check initialises this itself */
      * services through which it was seen. */
     uint32_t lies_in, seen_through;
     struct measurement measured;
+    uint8_t awaited; /* enum awaited */
+    /* If the period is a window after a disturbance: when that began, and when it and its backlog had ended. */
+    uint64_t disturbed_ns, quiet_ns;
     bool not_exercised; /* the verdict is unknown only because the run did not test this; else it is undecided */
     bool lacks_input; /* with not_exercised: the run gave the check nothing to judge, and another check may know why */
     bool stopped;     /* it ended early, because another check had found a violation; if invalid, it was explaining */
