@@ -100,6 +100,7 @@ struct run_result {
     size_t batch_warnings; /* how many of them a batch of runs passes on; it finds the later ones by itself */
     uint64_t ops_ok, ops_fail, ops_info, faults;
     struct failures failures; /* why operations did not end ok */
+    char *outages;            /* of a stored run: as report_outages_text returns */
     json_t *lost_files;       /* as lost_files_json returns */
     json_t *findings;         /* as findings_json returns */
     json_t *changes;          /* as history_changes returns */

@@ -68,10 +68,10 @@ void judge_run(struct runner *r, struct run_result *out) {
                                                       .expected_check = expected_check(r),
                                                       .tolerates_slowness = r->options->tolerates_slowness});
 
-    result_summarize(r, out);
     out->state_fields = states_fields(&f.states.reported);
     out->checks = checks_results(&c);
     out->checks_count = c.count;
+    result_summarize(r, out);
     const struct check_result *decides = run_deciding_check(out);
     if (decides) {
         run_set_verdict(out, decides);

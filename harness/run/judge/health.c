@@ -229,6 +229,7 @@ void health_describe(const struct recovery_facts *v, const struct health_facts *
     case HEALTH_BEHIND: describe_behind(v, h, p, out); break;
     case HEALTH_DIVERGED:
         out->nodes |= 1u << p.other;
+        out->awaited = AWAITED_EQUAL_STATES;
         result_anomaly(out, "two nodes applied the same entries, but their states differ");
         detail_append(out, "%s and %s applied the same %lu entries, but their states differ", node_name(node).text,
                       node_name(p.other).text, n->applied_index);

@@ -328,6 +328,7 @@ static void judge_digests(struct judgement *j) {
     out.nodes = out.lies_in = 1u << p.first | 1u << p.second;
     if (p.kind == DIGESTS_DIFFER) {
         result_anomaly(&out, "the states of two nodes differ");
+        out.awaited = AWAITED_EQUAL_STATES;
         detail_append(&out, "the states of %s and %s differ%s%s; their digests are %s and %s", node_name(p.first).text,
                       node_name(p.second).text, *version ? " at version " : "", version, or_empty(a->text),
                       or_empty(b->text));

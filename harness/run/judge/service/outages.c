@@ -391,6 +391,9 @@ static void describe_outage(const struct owed_wait *w, const char *who, uint64_t
     service_describe(out, "%s served no %s from %.3f s to %.3f s, an outage of %s; the limit is %.14g s", who,
                      class_names[w->class], ns_to_seconds(w->from_ns), ns_to_seconds(w->to_ns),
                      show_time_range(w->ns).text, ns_to_seconds(limit_ns));
+    out->awaited = w->class == REQUEST_READ    ? AWAITED_READ
+                   : w->class == REQUEST_WRITE ? AWAITED_WRITE
+                                               : AWAITED_REQUEST;
     if (out->verdict == VERDICT_INVALID) service_name_operation(out, w->op);
 }
 

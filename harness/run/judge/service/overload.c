@@ -23,7 +23,7 @@ struct sample_counts { /* of the baseline or a window */
 
 struct comparison {
     struct sample_counts window;
-    uint64_t quiet_ns; /* when the disturbance and its backlog had ended */
+    uint64_t disturbed_ns, quiet_ns; /* when the disturbance began, and when it and its backlog had ended */
     struct measurement measured;
 };
 
@@ -113,15 +113,18 @@ static size_t compare_windows(const struct timeline *t, const struct service_che
     const struct facts *f = t->facts;
     struct comparison lowest = {.measured.least = INFINITY}, certain = {.measured.greatest = INFINITY};
     size_t count = 0;
+    uint64_t disturbed_ns = next_disturbance(t, 0).start_ns;
     for (uint64_t quiet_ns = next_disturbance(t, 0).end_ns; quiet_ns < f->end_ns;) {
         struct span next = next_disturbance(t, quiet_ns);
-        struct comparison c = {.quiet_ns = backlog_end_ns(d, quiet_ns, f->service.timeout_ns)};
+        struct comparison c = {.disturbed_ns = disturbed_ns,
+                               .quiet_ns = backlog_end_ns(d, quiet_ns, f->service.timeout_ns)};
         uint64_t from_ns = c.quiet_ns + k->limit_ns;
 
         /* Even a collapsed system answers once its load stops. So the load must outlast the window by a timeout. */
         uint64_t calm_until_ns = MIN(next.start_ns, f->end_ns);
         uint64_t last_ns = calm_until_ns - MIN(calm_until_ns, f->service.timeout_ns);
         struct span when = {from_ns, MIN(from_ns + k->limit_ns, last_ns)};
+        if (next.start_ns > quiet_ns) disturbed_ns = next.start_ns;
         quiet_ns = next.end_ns;
         if (when.end_ns <= when.start_ns || before->useful * seconds_of(when) < SAMPLE_MIN * seconds_of(before->when))
             continue;
@@ -204,6 +207,8 @@ static void report_comparison(const struct timeline *t, const struct due_operati
     if (out->verdict == VERDICT_VALID) return;
 
     result_period(out, after->when.start_ns, after->when.end_ns);
+    out->disturbed_ns = c->disturbed_ns;
+    out->quiet_ns = c->quiet_ns;
     if (out->verdict == VERDICT_INVALID) out->explanation = explain_collapse(t, d, after->when.end_ns);
     explain_undecided(t->facts, before, after, out);
 }
