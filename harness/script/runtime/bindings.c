@@ -152,6 +152,19 @@ static int core_guard_function(lua_State *L) {
     return 1;
 }
 
+/* long_wait(from, to, counted, limit, of_one_client): records the wait for which the running check fails, in seconds.
+ * The times are only for reports. The result gets no period, because outside causes would then be judged by it. */
+static int core_long_wait(lua_State *L) {
+    assert(script_of(L)->checked_history);
+    struct check_result *out = script_of(L)->check_result;
+    double counted = luaL_checknumber(L, 3);
+    out->from_ns = (uint64_t)(1e9 * luaL_checknumber(L, 1));
+    out->to_ns = (uint64_t)(1e9 * luaL_checknumber(L, 2));
+    out->measured = (struct measurement){"seconds", counted, counted, luaL_checknumber(L, 4)};
+    out->awaited = lua_toboolean(L, 5) ? AWAITED_CLIENT : AWAITED_UNSPECIFIED;
+    return 0;
+}
+
 /* client_name(process): returns the name that results give to a process of the history that is being checked. */
 static int core_client_name(lua_State *L) {
     const struct history *h = script_of(L)->checked_history;
@@ -562,6 +575,7 @@ void core_open(lua_State *L) {
                                          {"of_service", core_mark_of_service},
                                          {"client_name", core_client_name},
                                          {"first_process", core_first_process},
+                                         {"long_wait", core_long_wait},
                                          {"fail", core_fail},
                                          {"warn", core_warn},
                                          {"warn_of_nil", core_warn_of_nil},

@@ -30,6 +30,7 @@ local function judge(history, o)
     if wait.seconds > o.within then
       local what = o.each_process and o.f .. " of client " .. core.client_name(op.process) or o.f
       local why = "%s made no progress after %.1f s, although it was tried for more than %g s without faults"
+      core.long_wait(wait.since.invoked, op.invoked, wait.seconds, o.within, o.each_process)
       return false, why:format(what, wait.since.invoked, o.within), { wait.since.index, op.index }
     end
     waits[who], wait.last, longest = wait, op, math.max(longest, wait.seconds)
