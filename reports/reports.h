@@ -36,6 +36,19 @@ int report_html(const struct report_input *in, char *path, size_t path_size, str
 void report_explanation_text(const json_t *explanation, struct buffer *out); /* for a terminal */
 void report_contrast_findings(json_t *explanation); /* sums up its key "contrast" under "findings" */
 
+struct outage {       /* the wait of a failed liveness check */
+    struct span wait; /* it may end after the main phase */
+    uint64_t overdue_ns;
+    enum overdue {
+        OVERDUE_AT,    /* the wait passed the limit at overdue_ns */
+        OVERDUE_BY,    /* or earlier, because the time that counts is not just that of the wait */
+        OVERDUE_IN_SUM /* only together with other waits; overdue_ns is its end */
+    } overdue;
+};
+bool outage_of(const struct check_result *c, struct outage *out); /* false for any other result; `out` may be NULL */
+/* Describes each outage for a terminal. Returns a text that the caller frees, or NULL if there is no outage. */
+char *report_outages_text(const struct report_input *in);
+
 /* Writes a page for one checked history called `name`, with a picture of the counterexample if it is invalid. Returns
  * 0, or -1 with e set; an existing file is then left intact. */
 int report_counterexample(const char *path, const char *name, const struct history *h, const struct check_result *r,

@@ -141,6 +141,18 @@ int command_shrink(struct cli *c) {
     return cli_repeat_run(c, shrink_stored_run);
 }
 
+/* Only a stored run samples the nodes' applied indexes, so its history tells more than that of the repetition. Returns
+ * NULL if it cannot be read. */
+static struct history *stored_history(const struct replay *r) {
+    struct error ignored;
+    struct rundb *s = store_find_run(r->store, r->name, true, NULL, &ignored);
+    struct history *h = history_new();
+    bool failed = !s || rundb_load(s, r->info.run, h, &ignored);
+    rundb_close(s);
+    if (failed) history_free(h);
+    return failed ? NULL : h;
+}
+
 static int explain_and_print(struct cli *c, const struct replay *r, const struct run_result *result,
                              const struct history *h, const struct observations *seen) {
     struct error e = {{0}}, warning = {{0}};
@@ -148,6 +160,10 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     char path[PATH_MAX];
     progress_show("running variants of the failing run");
     json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
+    char *outages = report_outages_text(
+        &(struct report_input){&r->info, h, result->checks, result->checks_count, .nodes = result->nodes});
+    if (outages) fprintf(cli_out(c), "%s\n", outages);
+    free(outages);
     report_explanation_text(x, &text);
     print_excerpt(c, text_printf("%s\n", (char *)text.data), "", SCREEN_LINES - 1);
     buffer_free(&text);
@@ -186,7 +202,9 @@ static int explain_run(struct cli *c, struct replay *r) {
             c, "%s cannot be reproduced: it was interrupted, or harrow or the target has changed since; run it again",
             r->info.run);
     } else {
-        status = explain_and_print(c, r, &result, runner_history(runner), &seen);
+        struct history *stored = outage_of(run_deciding_check(&result), NULL) ? stored_history(r) : NULL;
+        status = explain_and_print(c, r, &result, stored ? stored : runner_history(runner), &seen);
+        history_free(stored);
     }
     run_result_free(&result);
     runner_free(runner);

@@ -198,6 +198,11 @@ static void print_run_details(const struct cli *c, const struct run_result *r) {
 
     enum shown_checks shown = calm ? SHOW_CAVEATS : brief && r->verdict == VERDICT_INVALID ? SHOW_NOT_VALID : SHOW_ALL;
     print_checks(c, r->checks, r->checks_count, shown);
+    if (!r->outages) return;
+
+    /* If a terminal has no room for all lines, it gets the first ones. */
+    fputc('\n', out);
+    print_lines(out, r->outages, "", brief ? EXPLANATION_LINES : SIZE_MAX, 1);
 }
 
 void print_result(const struct cli *c, const struct run_result *r, const struct run_options *o, bool only_verdict) {

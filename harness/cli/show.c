@@ -87,9 +87,26 @@ static void print_ops(const struct history *h, uint32_t shown) {
     free(ops);
 }
 
+static struct report_input input_of(const struct stored_run *r) {
+    return (struct report_input){.run = &r->info,
+                                 .history = r->history,
+                                 .checks = r->checks,
+                                 .checks_count = r->rows_count,
+                                 .nodes = run_info_nodes(&r->info),
+                                 .main_ns = run_info_main_ns(&r->info)};
+}
+
+static void print_outages(const struct stored_run *r) {
+    struct report_input in = input_of(r);
+    char *text = report_outages_text(&in);
+    if (text) printf("\n%s", text);
+    free(text);
+}
+
 static void show_text(struct cli *c, const struct stored_run *r) {
     print_run_info(&r->info);
     if (c->verbose) print_checks(c, r->checks, r->rows_count, SHOW_ALL);
+    print_outages(r);
     print_operation_table(r);
     print_failure_reasons(r);
     if (c->verbose) print_faults(r->history);
@@ -157,15 +174,6 @@ static int parse_span(const char *text, const struct run_info *info, struct span
         return error_set(e, "--span %s begins after the end of the run, which lasted %.1f s", text,
                          info->virtual_seconds);
     return 0;
-}
-
-static struct report_input input_of(const struct stored_run *r) {
-    return (struct report_input){.run = &r->info,
-                                 .history = r->history,
-                                 .checks = r->checks,
-                                 .checks_count = r->rows_count,
-                                 .nodes = run_info_nodes(&r->info),
-                                 .main_ns = run_info_main_ns(&r->info)};
 }
 
 /* Returns the summary of the baseline that a suite has compared the run with, or NULL. */

@@ -67,9 +67,16 @@ static struct run_view view_of(const struct report_input *in, const json_t *expl
         v.is_outage = v.culprit->from_ns < v.culprit->to_ns;
         span_widen(&all, ns_to_seconds(v.culprit->to_ns)); /* the test of a recovery comes after the history */
     }
+    for (size_t i = 0; i < in->checks_count; i++)
+        if (outage_of(&in->checks[i], NULL)) span_widen(&all, ns_to_seconds(in->checks[i].to_ns));
     v.end_ns = all.end_ns;
     v.shown = in->span.end_ns ? in->span : all;
     v.failure = failure_span(&v, visible_s);
+    struct outage outage;
+    if (v.culprit && outage_of(v.culprit, &outage)) {
+        v.failure = outage.wait;
+        v.is_outage = true;
+    }
     return v;
 }
 
@@ -250,8 +257,11 @@ static json_t *samples_json(const struct history *h) {
 static json_t *common_json(const struct run_view *v, uint32_t places) {
     const struct report_input *in = v->in;
     json_t *ops = json_object(), *checks = json_array();
-    for (size_t i = 0; i < in->checks_count; i++)
-        json_array_append_new(checks, check_json(ops, v->h, &in->checks[i], in->is_custom && in->is_custom[i]));
+    for (size_t i = 0; i < in->checks_count; i++) {
+        json_t *check = check_json(ops, v->h, &in->checks[i], in->is_custom && in->is_custom[i]);
+        put(check, "outage", outage_json(v->h, &in->checks[i], places));
+        json_array_append_new(checks, check);
+    }
     json_t *data = json_pack("{so so so sI sI sb sf sf sf s{sf sf sb}}", "checks", checks, "samples",
                              samples_json(v->h), "faults", faults_json(v->h, places, v->end_ns), "nodes",
                              (json_int_t)in->nodes, "ops_count", (json_int_t)v->h->count, "untimed", v->h->untimed,
@@ -336,19 +346,34 @@ static json_t *program_texts(const char *folder) {
     return texts;
 }
 
+/* What both the page and the terminal need of a run. */
+static json_t *cluster_json(const struct run_view *v) {
+    json_t *options = json_loads(text_or(v->in->run->options_json, "{}"), 0, NULL);
+    uint32_t places = v->in->nodes + (uint32_t)json_integer_at(options, "spares");
+    json_t *data = common_json(v, places < FAULT_ENDPOINTS_MAX ? places : FAULT_ENDPOINTS_MAX);
+    put(data, "options", options);
+    return data;
+}
+
+json_t *outages_json(const struct report_input *in) {
+    for (size_t i = 0; i < in->checks_count; i++) {
+        if (!outage_of(&in->checks[i], NULL)) continue;
+        struct run_view v = view_of(in, NULL);
+        return cluster_json(&v);
+    }
+    return NULL;
+}
+
 static json_t *page_json(const struct report_input *in) {
     json_t *explanation = json_load_file(text_printf("%s/" EXPLANATION_FILE, in->folder), 0, NULL);
-    json_t *options = json_loads(text_or(in->run->options_json, "{}"), 0, NULL);
     struct run_view v = view_of(in, explanation);
     struct logs logs = {0};
     /* The page of a span is in a subfolder of the run's. */
     logs_load(&logs, text_printf(in->span.end_ns ? "%s/.." : "%s", in->folder), v.h);
-    uint32_t places = in->nodes + (uint32_t)json_integer_at(options, "spares");
-    json_t *data = common_json(&v, places < FAULT_ENDPOINTS_MAX ? places : FAULT_ENDPOINTS_MAX);
+    json_t *data = cluster_json(&v);
     if (v.culprit) put(data, "hints", log_hints_json(&v, &logs, explanation));
     put(data, "lists", lists_json(&v, &logs));
     put(data, "run", run_json(in));
-    put(data, "options", options);
     put(data, "faults_recorded", json_integer(v.h->faults_count));
     put(data, "explanation", explanation);
     put(data, "notes", json_load_file(text_printf("%s/notes.json", in->folder), 0, NULL));

@@ -37,6 +37,11 @@ end
 
 function common.duration(seconds) return text.duration(seconds * 1e9) end
 
+function common.one_line(line, bytes_max)
+  local cut = #line > bytes_max and utf8.offset(line, 0, bytes_max + 1)
+  return ((cut and line:sub(1, cut - 1) .. "…" or line):gsub("\n", " "))
+end
+
 function common.overlap(a, b) return a.start <= b.stop and a.stop >= b.start end
 
 function common.last(items, count) return list.slice(items, math.max(1, #items - count + 1)) end

@@ -1,7 +1,8 @@
 -- When and how a run went wrong, for the page and for the terminal; `x` is the content of explanation.json.
 --
 -- Of a bundled protocol, it shows the steps that led to the failure. Of a third-party system, it shows how the failing
--- run differs from similar ones: the faults that it needs, and the log lines that the passing runs lack.
+-- run differs from similar ones: the faults that it needs, and the log lines that the passing runs lack. Of an outage,
+-- it shows the faults that it needs, and the messages of the wait instead of steps.
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
@@ -129,7 +130,7 @@ end
 
 -- Of a third-party system, harrow sees no steps. A node program has both steps and a contrast.
 local function steps_of(x)
-  local steps = (not x.contrast or x.recorded_from) and x.steps or {}
+  local steps = not x.traffic and (not x.contrast or x.recorded_from) and x.steps or {}
   for _, step in ipairs(steps) do step.effects, step.remarks = step.effects or "", step.remarks or "" end
   return steps
 end
@@ -142,9 +143,35 @@ local function noted_steps(x)
   end)
 end
 
-local function one_line(line)
-  local cut = #line > LINE_BYTES_MAX and utf8.offset(line, 0, LINE_BYTES_MAX + 1)
-  return (cut and line:sub(1, cut - 1) .. "…" or line):gsub("\n", " ")
+local function one_line(line) return common.one_line(line, LINE_BYTES_MAX) end
+
+-- Returns a title, a row for each sender and kind of message, and a note.
+local function traffic_table(t)
+  local rows = list.map(t.messages, function(m)
+    local receivers = list.map(m.to, function(to)
+      return ("%s to %s%s"):format(text.count(to.sent), to.node > 0 and common.node(to.node) or "clients",
+        to.lost > 0 and (" (%s lost)"):format(to.lost == to.sent and "all" or text.count(to.lost)) or "")
+    end)
+    return { common.node(m.from), one_line((m.request and m.request .. " → " or "") .. m.last),
+      table.concat(receivers, ", ") }
+  end)
+  return ("What the nodes sent from %.3f s to %.3f s"):format(t.time, t["end"]), rows,
+    (#rows == 0 and "No node sent a message." or "Similar messages share a row, which shows the last one.") ..
+    (t.left_out > 0 and (" Not shown: %s."):format(text.plural(t.left_out, "other message")) or "")
+end
+
+local function print_traffic(t, say)
+  local title, rows, note = traffic_table(t)
+  say("\n%s:", title)
+  for _, row in ipairs(rows) do say("  %s  %s: %s", table.unpack(row)) end
+  say("%s", note)
+end
+
+local function traffic(t)
+  local title, rows, note = traffic_table(t)
+  for _, row in ipairs(rows) do row[2] = html.code(row[2]) end
+  return { html.h3(title), #rows > 0 and page.table({ { "node", class = "k" }, "message", "how many" }, rows),
+    common.note(note) }
 end
 
 local function print_steps(x, say)
@@ -155,6 +182,7 @@ local function print_steps(x, say)
       say("  from %8.4f s %3d  %s", point.time, point.failed, ("#"):rep(20 * point.failed // x.seeds))
     end
   end
+  if x.traffic then return print_traffic(x.traffic, say) end
   say(selection(x) and "\n%s" or "", selection(x))
   for _, step in ipairs(steps_of(x)) do
     say("%2s %8.4f s  %s", step.offending and "=>" or "", step.time, step.text)
@@ -181,7 +209,7 @@ local function print_contrast(x, say)
     say("  %8.3f s  %s  in %s passing and %s failing runs%s\n      %s", line.time, one_line(source), passing, failing,
       repeats, one_line(line.text))
   end
-  say("%s", lines_note(x))
+  if x.lines then say("%s", lines_note(x)) end
 end
 
 function explanation.as_text(x)
@@ -214,7 +242,7 @@ local function contrast(x)
     #lines > 0 and { html.h3(LINES_TITLE),
       page.table({ { "time", class = "t" }, { "node", class = "t" }, "line", { "in passing runs", class = "r" },
         { "in failing runs", class = "r" } }, lines) },
-    common.note(lines_note(x)),
+    x.lines and common.note(lines_note(x)),
   }
 end
 
@@ -286,6 +314,7 @@ function explanation.prepare(data)
     for _, point in ipairs(x.curve or {}) do point.share = point.failed / x.seeds end
     for _, finding in ipairs(x.findings or {}) do assert(finding.text and math.type(finding.time or 0)) end
     data.steps = noted_steps(x)
+    data.traffic = x.traffic and traffic(x.traffic)
     return content(x)
   end)
   data.story = is_readable and shown or html.p { "explanation.json is damaged: ", shown }
@@ -295,8 +324,13 @@ end
 function explanation.section(data)
   local x = data.explanation
   local hint = not (x and (x.contrast or #(x.curve or {}) > 0)) and
-    { html.code { "harrow explain ", data.run.id }, " finds out when the failure became certain." }
+    { html.code { "harrow explain ", data.run.id },
+      data.culprit.outage and " finds out which faults were needed." or " finds out when the failure became certain." }
   if not x then return { data.story, common.note(hint) } end
+  if data.culprit.outage then
+    return { hint and common.note(hint),
+      page.folded { id = "story", title = "How it went wrong", open = x.contrast ~= nil, data.story } }
+  end
   return page.folded { id = "story", title = "How it went wrong, step by step", open = x.contrast ~= nil,
     data.story, hint and common.note(hint) }
 end

@@ -5,6 +5,7 @@ local page = require "reports.page"
 local text = require "reports.text"
 local common = require "reports.run.common"
 local lanes = require "reports.run.lanes"
+local outage = require "reports.run.outage"
 local promise = require "reports.run.promises"
 local scene = require "reports.run.scene"
 
@@ -270,12 +271,13 @@ local function op_table(data, check)
 end
 
 local function evidence(data, check, has_story)
-  local has_picture = #check.ops > 0 or has_story
+  local has_picture = has_story or #check.ops > 0 and not check.outage
   local words = check.explanation and html.pre(check.explanation)
   local is_output = check.name == "tests" and not check.is_custom -- what the command printed says the most
   return html.div {
     class = has_picture and "scene",
     has_picture and scene.picture(data, check),
+    check.outage and { outage.section(data, check), has_story and data.traffic },
     is_output and words and { html.h3 "Output", words },
     check.picture and { orders(check.picture), cycle(check.picture) },
     has_story and { notes(data), story(data) },
@@ -284,18 +286,19 @@ local function evidence(data, check, has_story)
   }
 end
 
--- The first failure is open. The others have a section if they name operations or have an explanation.
+-- The first failure is open. The others have a section if they have operations, an explanation or an outage.
 function failure.sections(data)
   local first = data.culprit and data.culprit.verdict == "invalid" and data.culprit
   local others = list.filter(data.checks, function(check)
-    return check ~= first and check.verdict ~= "valid" and (#check.ops > 0 or check.explanation)
+    return check ~= first and check.verdict ~= "valid" and (#check.ops > 0 or check.explanation or check.outage)
   end)
   others = list.sorted(others, function(check) return check.verdict == "invalid" and 0 or 1 end)
   local more = #others - (CHECKS_MAX - 1)
   return {
     first and page.section { id = "opening", evidence(data, first, data.run ~= nil) },
     list.map(list.slice(others, 1, CHECKS_MAX - 1), function(check)
-      local title = check.verdict == "invalid" and "Also broken: " .. promise(check) or
+      local title = check.outage and "Also: " .. outage.headline(check) or
+        check.verdict == "invalid" and "Also broken: " .. promise(check) or
         check.not_exercised and "What was not exercised" or "What is undecided"
       return page.folded { class = check.verdict, title = html.value(title), note = html.value(check.name),
         open = not first, html.p(check.detail), evidence(data, check) }

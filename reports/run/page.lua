@@ -11,6 +11,7 @@ local elements = require "reports.run.elements"
 local explanation = require "reports.run.explanation"
 local failure = require "reports.run.failure"
 local lanes = require "reports.run.lanes"
+local outage = require "reports.run.outage"
 local promise = require "reports.run.promises"
 local timeline = require "reports.run.timeline"
 
@@ -77,6 +78,7 @@ local function headline(verdict, culprit, passed)
     return { "Nothing failed, but the check “", html.value(culprit.name), "” was not exercised" }
   end
   if verdict == "unknown" then return "There is not enough evidence for a verdict" end
+  if culprit and culprit.outage then return html.value(outage.headline(culprit)) end
   return culprit and { "Broken promise: ", html.value(promise(culprit)) } or "A check failed"
 end
 

@@ -49,6 +49,15 @@ void report_explanation_text(const json_t *explanation, struct buffer *out) {
     rendered_print("run.explanation.as_text", explanation, out);
 }
 
+char *report_outages_text(const struct report_input *in) {
+    json_t *data = outages_json(in);
+    if (!data) return NULL;
+    struct buffer text = {0};
+    rendered_print("run.outage.as_text", data, &text);
+    json_decref(data);
+    return buffer_text(&text);
+}
+
 void report_contrast_findings(json_t *explanation) {
     if (!json_object_get(explanation, "findings")) json_object_set_new(explanation, "findings", json_array());
     json_t *texts = render_list("run.explanation.findings", explanation);

@@ -15,10 +15,13 @@ local LOAD_CURVES = { { "p50", "offered" }, { "ok", "answered in time" }, { "cur
 local timeline = {}
 
 -- Returns the bands that mark the failure: its time, or each operation if they are far apart. An explanation adds when
--- it became certain and visible.
+-- it became certain and visible. An outage has its wait, the moment when it passed the limit, and its disturbance.
 function timeline.marks(data)
   local check, spans, x = data.culprit, {}, data.explanation or {}
-  if check and #check.ops > 0 and data.failure.stop - data.failure.start > WINDOW_SHARE_MAX * data.duration then
+  if check and check.outage then
+    local o = check.outage
+    spans = { o, { start = o.overdue }, o.disturbed and { start = o.disturbed } }
+  elseif check and #check.ops > 0 and data.failure.stop - data.failure.start > WINDOW_SHARE_MAX * data.duration then
     spans = list.slice(check.ops, 1, MARKS_MAX)
   elseif check and (#check.ops > 0 or check.verdict == "invalid") then
     spans = { data.failure }

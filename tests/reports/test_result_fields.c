@@ -41,11 +41,33 @@ static void the_headline_tells_not_exercised_from_undecided(void **state) {
     assert_true(has(f->page, "Nothing failed, but"));
 }
 
+static void an_outage_claims_only_what_was_measured(void **state) {
+    struct fixture *f = *state;
+    struct check_result *c = broken_invariant(f);
+    c->name = "available";
+    result_period(c, 2 * NS_PER_S, 10 * NS_PER_S);
+    assert_false(outage_of(c, NULL)); /* a scenario's own check, or a result of an early release */
+
+    c->measured = (struct measurement){"seconds", 5, 5, 3};
+    report(f);
+    assert_true(has(f->page, "Requests went unserved for 5.00 s; the limit is 3 s"));
+    assert_true(has(f->page, "passed the limit by <a") && has(f->page, "data-time=\"8.000000\""));
+
+    c->name = "recovers";
+    c->measured = (struct measurement){"seconds", 12, 13, 10};
+    report(f);
+    assert_true(has(f->page, "did not recover for at least 12.0 s") && has(f->page, "together with other waits"));
+
+    c->awaited = AWAITED_EQUAL_STATES;
+    assert_false(outage_of(c, NULL));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         with_fixture(nodes_invariant_and_settings_come_from_fields),
         with_fixture(a_result_of_an_older_release_shows_its_reason),
         with_fixture(the_headline_tells_not_exercised_from_undecided),
+        with_fixture(an_outage_claims_only_what_was_measured),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -260,6 +260,7 @@ char *compare_command(struct run_options o, const char *targets, uint64_t last_s
 void run_result_free(struct run_result *r) {
     run_checks_free(r->checks, r->checks_count);
     free(r->why);
+    free(r->outages);
     failures_free(&r->failures);
     json_decref(r->lost_files);
     json_decref(r->findings);

@@ -252,6 +252,8 @@ void record_finish(struct runner *r, struct run_result *out) {
     r->record->info.ops_fail = out->ops_fail;
     r->record->info.ops_info = out->ops_info;
     r->record->info.faults = out->faults;
+    out->outages = report_outages_text(
+        &(struct report_input){&r->record->info, r->history, out->checks, out->checks_count, .nodes = out->nodes});
     struct error e = {{0}};
     /* This write includes everything that an earlier one may have failed to store, so only its result matters. */
     struct check_row *rows = run_check_rows(out->checks, out->checks_count);

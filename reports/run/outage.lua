@@ -1,0 +1,160 @@
+-- Describes a failed liveness check, for the page and for the terminal: what was missing, from when to when, under
+-- which faults, and what each node did meanwhile. `check.outage` comes from outage.c.
+local html = require "reports.html"
+local list = require "reports.list"
+local page = require "reports.page"
+local text = require "reports.text"
+local common = require "reports.run.common"
+local lanes = require "reports.run.lanes"
+local scene = require "reports.run.scene"
+
+local ERROR_BYTES_MAX = 120
+local OUTCOMES = { answered = "answered", refused = "refused", timeout = "timed out", unknown = "with unknown outcome",
+  open = "still open at the end" }
+local ROLES = { up = "running", ["no answer"] = "role unknown" }
+local NO_REQUESTS = "The history has no request to these nodes in that time; harrow's own probes are not part of it."
+
+local outage = {}
+
+local function seconds(value) return text.figure(value) .. " s" end
+
+local function names(numbers) return text.list(list.map(numbers, common.node)) end
+
+local function length(o)
+  local is_exact = text.figure(o.least) == text.figure(o.greatest)
+  return (is_exact and "" or "at least ") .. seconds(o.least)
+end
+
+-- Older runs do not say which kind of request was missing.
+local function unserved(o) return o.awaited and ("No %s was served"):format(o.awaited) or "Requests went unserved" end
+
+local MISSING = {
+  available = function(_, o) return unserved(o) end,
+  majority_serves = function(_, o) return unserved(o) .. " by the healthy majority" end,
+  new_leader = function() return "A healthy majority had no leader" end,
+  catches_up = function(check) return names(check.nodes) .. " did not catch up" end,
+  recovers = function() return "The cluster did not recover" end,
+  progress = function(check, o)
+    local op = check.ops[1] or {}
+    return ("No %s%s made progress"):format(op.f, o.awaited == "client" and (" of client %s"):format(op.client) or "")
+  end,
+}
+
+function outage.headline(check)
+  local o = check.outage
+  if o.disturbed then
+    return ("At most %d %% of the throughput was back %.6g s after a disturbance and its backlog; the limit is %.6g %%")
+      :format(math.ceil(100 * o.greatest), o.overdue - o.start, 100 * o.limit)
+  end
+  return ("%s for %s; the limit is %.14g s"):format(MISSING[check.name](check, o), length(o), o.limit)
+end
+
+-- Returns the parts of a text. `moment` shows a time.
+local function times(o, moment)
+  if o.disturbed then
+    return { "The disturbance began at ", moment(o.disturbed), ", and its backlog had ended at ", moment(o.start),
+      ". The throughput was due at ", moment(o.overdue), ", and was measured until ", moment(o.stop), "." }
+  end
+  if o.passed == "in_sum" then
+    return { "The wait began at ", moment(o.start), ", and was measured until ", moment(o.stop),
+      ". It passed the limit together with other waits." }
+  end
+  return { "The wait began at ", moment(o.start), ", passed the limit ", o.passed, " ", moment(o.overdue),
+    ", and was measured until ", moment(o.stop), "." }
+end
+
+local function faults(data, o)
+  local function describe(fault) return ("%s (%s)"):format(fault.title, common.period(fault, 3)) end
+  local active, earlier = scene.faults(data, { start = o.start, stop = o.stop, is_outage = true })
+  if #active == 0 then
+    return "No fault was active" ..
+      (earlier[1] and ". The last one before: " .. describe(earlier[#earlier]) or ", and none came before") .. "."
+  end
+  local shown = list.map(list.slice(active, 1, scene.FAULTS_MAX), describe)
+  return ("Active faults: %s%s."):format(table.concat(shown, "; "),
+    #active > #shown and ("; and %d more"):format(#active - #shown) or "")
+end
+
+local function share(o, total) return total > o.stop - o.start - 1e-6 and "throughout" or "for " .. seconds(total) end
+
+-- "follower in term 1 for 0.302 s; candidate in 14 terms from 2 to 15 for 9.98 s"
+local function roles(o, lane)
+  local bars = list.filter(lane.bars, function(bar) return bar.start < o.stop and bar.stop > o.start end)
+  return table.concat(list.map(list.groups(bars, function(bar) return bar.role end), function(group)
+    local total, terms = 0, common.distinct(list.pluck(group, "term"))
+    for _, bar in ipairs(group) do total = total + math.min(bar.stop, o.stop) - math.max(bar.start, o.start) end
+    local lowest, _, highest = list.spread(terms)
+    local term = #terms > 1 and (" in %d terms from %d to %d"):format(#terms, lowest, highest) or
+      lowest and " in term " .. lowest or ""
+    return ("%s%s %s"):format(ROLES[group.key] or group.key, term, share(o, total))
+  end), "; ")
+end
+
+local function progress(node)
+  local first, last = node.first_index, node.last_index
+  return not first and "" or not last and ("%d"):format(first) or first == last and ("still %d"):format(first) or
+    ("%d to %d"):format(first, last)
+end
+
+local function cuts(o, node)
+  local groups = list.groups(node.cuts, function(cut) return share(o, cut.seconds) end)
+  return table.concat(list.map(groups, function(g) return names(list.pluck(g, "to")) .. " " .. g.key end), "; ")
+end
+
+-- "answered: 12 read; refused: 30 write, 8 cas (such as “the store is busy”)"
+local function answers(node)
+  return table.concat(list.map(list.groups(node.answers, function(a) return a.outcome end), function(group)
+    local counts = list.map(group, function(a) return text.count(a.count) .. " " .. a.f end)
+    local why = list.pluck(group, "error")[1]
+    return ("%s: %s%s"):format(OUTCOMES[group.key], table.concat(counts, ", "),
+      why and (" (such as “%s”)"):format(common.one_line(why, ERROR_BYTES_MAX)) or "")
+  end), "; ")
+end
+
+-- Returns the titles of the columns that have any content, and a row for each node that was a member.
+local function node_table(data, o)
+  local rows = list.map(data.cluster.lanes, function(lane)
+    local node, role = o.nodes[lane.number], roles(o, lane)
+    return node and role ~= "" and { lane.name, role, progress(node), cuts(o, node), answers(node) }
+  end)
+  local function used(cells)
+    return list.filter(cells, function(_, i) return list.find(rows, function(row) return row[i] ~= "" end) end)
+  end
+  return used { "node", "role", "applied index", "cut off from", "requests" }, list.map(rows, used)
+end
+
+local function has_requests(o) return list.find(o.nodes, function(node) return node.answers[1] end) end
+
+function outage.as_text(data)
+  data.cluster = lanes.cluster(data)
+  local lines = {}
+  local function say(line) table.insert(lines, (line:gsub("\n", " "))) end
+  for _, check in ipairs(list.filter(data.checks, function(check) return check.outage end)) do
+    local o = check.outage
+    local titles, rows = node_table(data, o)
+    say(outage.headline(check) .. ".")
+    say("    " .. table.concat(times(o, common.moment)))
+    say("    " .. faults(data, o))
+    for _, row in ipairs(rows) do
+      local cells = list.map(row, function(cell, i)
+        return i > 2 and cell ~= "" and (" | %s %s"):format(titles[i], cell)
+      end)
+      say(("    %s: %s%s"):format(row[1], row[2], table.concat(cells)))
+    end
+  end
+  return text.lines(lines)
+end
+
+function outage.section(data, check)
+  local o = check.outage
+  local titles, rows = node_table(data, o)
+  return {
+    html.p { times(o, common.time_link), " ", faults(data, o) },
+    html.h3 "What each node did meanwhile",
+    page.table(list.map(titles, function(title, i) return { title, class = i == 1 and "k" } end), rows),
+    common.note(has_requests(o) and "Each try of a request counts. A node may refuse one just because it does not lead."
+      or NO_REQUESTS),
+  }
+end
+
+return outage
