@@ -84,7 +84,9 @@ uint32_t graph_answer(const struct graph *g, uint32_t op);
 uint32_t graph_last_op(const struct check_result *c, const struct history *h, bool with_final);
 /* Returns the step in which a failure showed: the one that broke an invariant, or that answered graph_last_op. */
 uint32_t graph_failure_step(const struct graph *g, const struct check_result *c, const struct history *h);
-/* Returns the time at which the failure of a run became visible. */
+/* Returns the time at which the failure of a run became visible. An outage does so when it passes its limit. */
+uint64_t graph_visible_ns(const struct run_result *r, const struct history *h);
+/* Returns when the last offending operation was answered, an invariant broke, or else the main phase ended. */
 uint64_t graph_failure_ns(const struct run_result *r, const struct history *h);
 
 #define CAUSES_MAX 28 /* steps; about two screens */

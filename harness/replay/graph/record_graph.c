@@ -1,6 +1,7 @@
 /* Records the graph of graph.h from the notes of a run. */
 #include "harness/replay/graph/graph.h"
 
+#include "reports/reports.h"
 #include "targets/kv/kv.h"
 
 #define FOR_SESSION_BIT (UINT64_C(1) << 32) /* beside an operation's number */
@@ -256,8 +257,14 @@ uint32_t graph_failure_step(const struct graph *g, const struct check_result *c,
         for (uint32_t i = g->steps_count; i-- > 0;)
             if (g->steps[i].state.known) return i;
     }
+    if (outage_of(c, NULL)) return GRAPH_NONE; /* its operations are only examples */
     uint32_t op = graph_last_op(c, h, true), answer = op == GRAPH_NONE ? GRAPH_NONE : graph_answer(g, op);
     return answer == GRAPH_NONE ? GRAPH_NONE : g->messages[answer].sender;
+}
+
+uint64_t graph_visible_ns(const struct run_result *r, const struct history *h) {
+    struct outage outage;
+    return outage_of(run_deciding_check(r), &outage) ? outage.overdue_ns : graph_failure_ns(r, h);
 }
 
 uint64_t graph_failure_ns(const struct run_result *r, const struct history *h) {

@@ -61,12 +61,15 @@ static bool lacks_its_faults(const struct contrast *c, const struct history *h) 
     return true;
 }
 
-/* Only the check that failed counts. Others may be unknown just because a fault is missing or the run is short. */
+/* Only the check that failed counts. Others may be unknown just because a fault is missing or the run is short. A
+ * liveness check that is not exercised without a fault has found no outage. */
 static enum neighbour_outcome outcome_of(const struct run_result *r, const struct run_result *failure) {
     const char *name = run_deciding_check(failure)->name;
+    bool is_outage = outage_of(run_deciding_check(failure), NULL);
     if (r->verdict == VERDICT_INVALID) return fails_alike(r, failure) ? FAILS : NOT_COUNTED;
     for (const struct check_result *k = r->checks; k < r->checks + r->checks_count; k++)
-        if (strcmp(k->name, name) == 0 && k->verdict != VERDICT_VALID) return NOT_COUNTED;
+        if (strcmp(k->name, name) == 0 && k->verdict != VERDICT_VALID && !(is_outage && k->not_exercised))
+            return NOT_COUNTED;
     return PASSES;
 }
 
@@ -226,9 +229,17 @@ static json_t *contrast_json(const struct contrast *c, uint32_t later_faults) {
                      c->stopped_early);
 }
 
+/* Returns until when the neighbours must run to show the failure, and until when its faults are tested. */
+static uint64_t failure_end_ns(const struct run_result *r, const struct history *h) {
+    const struct check_result *check = run_deciding_check(r);
+    struct outage outage;
+    if (!outage_of(check, &outage)) return graph_failure_ns(r, h);
+    return outage.wait.end_ns + (check->quiet_ns ? r->world.op_timeout_ns : 0); /* the load must outlast a window */
+}
+
 void contrast_write(const struct run_options *o, const struct run_result *r, const struct history *h,
                     const struct observations *seen, struct pool pool, json_t *explanation) {
-    uint64_t failure_ns = graph_failure_ns(r, h);
+    uint64_t failure_ns = failure_end_ns(r, h);
     uint32_t faults = 0;
     while (faults < h->faults_count && h->faults[faults].start_ns <= failure_ns) faults++;
     bool is_early = failure_ns < r->main_ns; /* otherwise the failure may have shown only in the final phases */
@@ -254,7 +265,7 @@ void contrast_write(const struct run_options *o, const struct run_result *r, con
     if (!c.experiments_count || c.experiments[c.experiments_count - 1].left_out == (1u << c.experiments_count) - 1)
         run_controls(&c, c.lines.from_ns); /* if no fault matters, only another timing can give a passing run */
     json_object_set_new(explanation, "contrast", contrast_json(&c, h->faults_count - faults));
-    log_contrast_write(&c.lines, c.neighbours, c.count, explanation);
+    if (!target_of(o->target)->runs_in_process) log_contrast_write(&c.lines, c.neighbours, c.count, explanation);
     json_object_set_new(explanation, "late_packets", late_packets_json(seen, r, h));
     report_contrast_findings(explanation);
     log_contrast_close(&c.lines);

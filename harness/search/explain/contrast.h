@@ -1,5 +1,6 @@
-/* Explains the failure of a third-party system by comparing the run with its neighbours. A neighbour is the same run up
- * to its branch. From there it lacks some faults, or has another timing of the network and the disks, or both. */
+/* Explains an outage, or any failure of a third-party system, by comparing the run with its neighbours. A neighbour is
+ * the same run up to its branch. From there it lacks some faults, or has another timing of the network and the disks,
+ * or both. */
 #pragma once
 
 #include "harness/replay/graph/graph.h"
@@ -37,6 +38,9 @@ void log_contrast_write(const struct log_contrast *c, const struct neighbour *ne
 
 /* Returns the value of "late_packets", or null if no operation of the main phase is among the offending ones. */
 json_t *late_packets_json(const struct observations *seen, const struct run_result *r, const struct history *h);
+
+/* Returns the value of "traffic": the messages in the graph, counted by sender, kind and receiver. */
+json_t *traffic_json(const struct graph *g);
 
 /* Runs the neighbours in the pool, and adds "contrast", "lines", "late_packets" and "findings" to the explanation. */
 void contrast_write(const struct run_options *o, const struct run_result *r, const struct history *h,

@@ -78,7 +78,7 @@ static json_t *build_explanation(const struct run_options *o, const struct run_r
     struct failure_curve c = {.options = options_with_fixed_end(*o, r),
                               .failure = r,
                               .seeds = runs / POINTS_MAX > SEEDS_MAX ? SEEDS_MAX : (uint32_t)(runs / POINTS_MAX)};
-    uint64_t failure_ns = graph_failure_ns(r, h);
+    uint64_t failure_ns = graph_visible_ns(r, h);
     c.options.report = false;
     if (c.seeds < SEEDS_MIN) c.seeds = SEEDS_MIN;
     /* End the continuations soon after the failure. Otherwise they would mostly show how often the bug occurs again
@@ -121,10 +121,17 @@ json_t *explain_failure(const struct run_options *o, const struct run_result *r,
                         const struct observations *seen, uint32_t jobs, uint64_t for_ns) {
     struct pool pool = {.jobs = jobs, .deadline_wall_ns = monotonic_ns() + for_ns};
     uint64_t runs = COMMAND_EVENTS_MAX / (r->events + 1), runs_min = 3 * INITIAL_POINTS * SEEDS_MIN;
-    if (target_of(o->target)->runs_in_process)
-        return build_explanation(o, r, h, runs < runs_min ? runs_min : runs, pool);
-    json_t *x = build_explanation(o, r, h, 0, pool); /* real processes are too slow for a curve */
     struct run_options fixed = options_with_fixed_end(*o, r);
-    contrast_write(&fixed, r, h, seen, pool, x);
+    if (!target_of(o->target)->runs_in_process) {
+        json_t *x = build_explanation(o, r, h, 0, pool); /* real processes are too slow for a curve */
+        contrast_write(&fixed, r, h, seen, pool, x);
+        return x;
+    }
+
+    /* The contrast comes first, because the curve may use up the time. */
+    json_t *contrast = json_object();
+    if (outage_of(run_deciding_check(r), NULL)) contrast_write(&fixed, r, h, seen, pool, contrast);
+    json_t *x = build_explanation(o, r, h, runs < runs_min ? runs_min : runs, pool);
+    json_object_update_new(x, contrast);
     return x;
 }

@@ -1,7 +1,6 @@
 /* Writes the story of a failure as JSON: the steps that it depended on, the last faults, and the end of the trace. */
-#include "harness/search/internal.h"
+#include "harness/search/explain/contrast.h"
 
-#include "harness/replay/graph/graph.h"
 #include "reports/reports.h"
 
 #define LOOK_BACK_NS (15 * NS_PER_S) /* in a run with too many events to record them all */
@@ -100,10 +99,13 @@ static void insert_faults(json_t *steps, const struct history *h, uint32_t nodes
 void story_write(struct run_options o, const struct run_result *failure, const struct history *h, uint64_t certain_ns,
                  json_t *explanation) {
     const struct check_result *check = run_deciding_check(failure);
-    uint64_t failure_ns = graph_failure_ns(failure, h);
+    uint64_t failure_ns = graph_visible_ns(failure, h);
     const struct target *target = target_of(o.target);
     bool whole = failure->events <= WHOLE_RUN_EVENTS_MAX || certain_ns < LOOK_BACK_NS || target->routed;
-    struct story s = {.graph = graph_new(whole ? 0 : certain_ns - LOOK_BACK_NS, failure_ns), .history = h};
+    struct outage outage;
+    bool is_outage = outage_of(check, &outage);
+    uint64_t from_ns = is_outage ? outage.wait.start_ns : whole ? 0 : certain_ns - LOOK_BACK_NS;
+    struct story s = {.graph = graph_new(from_ns, failure_ns), .history = h};
     s.graph->opaque = target->routed;
     o.observers.interrupts = &interrupt_at_once;
     if (!interrupt_count && (target->runs_in_process || target->routed)) graph_record(s.graph, &o);
@@ -111,12 +113,19 @@ void story_write(struct run_options o, const struct run_result *failure, const s
         graph_free(s.graph);
         s.graph = graph_new(0, failure_ns);
     }
-    s.failure = graph_failure_step(s.graph, check, h);
-    struct causes causes =
-        causes_find(s.graph, s.failure, check,
-                    certain_ns > 0 && certain_ns + NS_PER_S < failure_ns ? certain_ns + NS_PER_S : failure_ns);
+
     json_t *steps = json_array(), *trace = json_array();
-    add_causes(&s, &causes, steps, explanation);
+    if (!is_outage) {
+        s.failure = graph_failure_step(s.graph, check, h);
+        struct causes causes =
+            causes_find(s.graph, s.failure, check,
+                        certain_ns > 0 && certain_ns + NS_PER_S < failure_ns ? certain_ns + NS_PER_S : failure_ns);
+        add_causes(&s, &causes, steps, explanation);
+    } else if (s.graph->lines) {
+        json_object_update_new(explanation, json_pack("{s:o, s:[], s:f}", "traffic", traffic_json(s.graph), "findings",
+                                                      "recorded_from", ns_to_seconds(from_ns)));
+    }
+
     insert_faults(steps, h, failure->nodes + failure->spares, certain_ns ? certain_ns : failure_ns, failure_ns);
     uint64_t lines = s.graph->lines, first = lines > GRAPH_LINES ? lines - GRAPH_LINES : 0;
     for (uint64_t line = first; line < lines; line++)
