@@ -111,10 +111,11 @@ kill_ten_times() { # controller or ssh
         victim=$controller
         [ "$1" != ssh ] || victim=$(pgrep -f "^[^ ]*/ssh .* $host " || true) # sees only this test's processes
         kill -9 "$victim" || { echo "there is no $1 to kill"; break; }
+        # The other hosts keep their agents for as long as the controller needs to fetch their files.
+        if [ "$1" = ssh ]; then wait_for_unknown $host; else wait "$controller" || true; fi
         leftovers_after_5_s
         ms=$(((${EPOCHREALTIME/./} - start) / 1000))
         slowest=$((ms > slowest ? ms : slowest))
-        if [ "$1" = ssh ]; then wait_for_unknown $host; else wait "$controller" || true; fi
         run_folders
     done >problems.txt 2>/dev/null
     expect_none "$who: ten times, nothing is left after kill -9 of $1 (at most $slowest ms)" "$(cat problems.txt)"
