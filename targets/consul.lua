@@ -182,6 +182,8 @@ return {
   recovery = 30, -- a leader waits up to 10.24 s between two attempts to reach a follower
   promises = function(settings) return { reads = settings.reads == "consistent" and "linearizable" or "stale" } end,
 
+  shape = { leaders = "one", serves = "all" },
+
   node = function(cluster, node)
     local others = common.other_addresses(node.joins and cluster.members or cluster.nodes, node)
     local id = ("%08d-0000-0000-0000-%012d"):format(node.incarnation, node.id)

@@ -194,6 +194,8 @@ return {
   end,
   failover = 8, -- seconds to replace a lost leader: several election timeouts, since an election can end in a tie
 
+  shape = { leaders = "one", serves = "all" },
+
   node = function(cluster, node)
     local members = { node.joins and node.name .. "=" .. url(node, 2380) or nil }
     for _, other in ipairs(node.joins and cluster.members or cluster.nodes) do

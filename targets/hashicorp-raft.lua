@@ -58,6 +58,10 @@ return {
   takes_timeouts = true, -- the library sends ten heartbeats in each election timeout
   timeouts = function(cluster) return cluster.election_timeout or 0.5, (cluster.election_timeout or 0.5) / 10 end,
 
+  shape = function(cluster)
+    return { leaders = "one", serves = "any", serves_reads = cluster.settings.reads == "local" and "all" or "any" }
+  end,
+
   node = function(cluster, node)
     local settings, election = cluster.settings, ("%.3fs"):format(cluster.election_timeout or 0.5)
     local start = node.joins and "-id=" .. id_of(node) or "-join=" .. (node.id > 1 and cluster.nodes[1].address or "")

@@ -110,6 +110,12 @@ return {
   may_exit = true, -- an API server gives up if it starts without etcd, and expects to be started again
   kinds = { { name = "etcd", serves = false }, { name = "api", nodes = 2, after = "etcd" } },
 
+  shape = function(cluster)
+    local groups = { etcd = { name = "etcd", nodes = {} }, api = { name = "api", nodes = {}, quorum = 1 } }
+    for _, node in ipairs(cluster.nodes) do table.insert(groups[node.kind].nodes, node) end
+    return { leaders = "none", serves = "all", groups = { groups.etcd, groups.api } } -- this file asks for no roles
+  end,
+
   node = function(cluster, node)
     local members, stores, tls = {}, {}, cluster.tls
     for i, etcd in ipairs(cluster.kinds.etcd) do

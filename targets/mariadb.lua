@@ -158,6 +158,8 @@ return {
     return { files = files, commands = { command("mariadb-install-db", node, options) } }
   end,
 
+  shape = { leaders = "none", serves = "all" },
+
   node = function(cluster, node)
     local s, addresses = cluster.settings, {}
     local options = { "bind-address=" .. node.address, "socket=/tmp/socket", "innodb-lock-wait-timeout=2",

@@ -191,6 +191,8 @@ return {
   recovery = 30, -- after a partition, replication waits for TCP to retransmit
   promises = { reads = "stale" }, -- a leader that has been deposed still answers reads
 
+  shape = { leaders = "one", serves = "all" },
+
   node = function(cluster, node)
     local cipher = cluster.settings.cipher
     local lines = {

@@ -147,6 +147,10 @@ return {
     } }
   end,
 
+  shape = function(cluster)
+    return { leaders = "one", serves = "any", serves_reads = cluster.settings.reads == "any" and "all" or "any" }
+  end,
+
   node = function(cluster, node)
     local s = cluster.settings
     local argv = {

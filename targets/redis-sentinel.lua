@@ -68,6 +68,8 @@ return {
   recovery = 30, -- demoting a former primary can take over 10 s
   promises = { reads = "stale" },
 
+  shape = { leaders = "one", serves = "any" },
+
   node = function(cluster, node)
     local first, settings = cluster.nodes[1].address, cluster.settings
     local both = ("bind %s\nprotected-mode no\n"):format(node.address)

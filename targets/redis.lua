@@ -159,6 +159,10 @@ return {
   recovery = 30, -- after a partition, replication waits for TCP to retransmit
   promises = function(settings) return { reads = settings.reads == "any" and "stale" or "linearizable" } end,
 
+  shape = function(cluster)
+    return { leaders = "one", serves = "any", serves_reads = cluster.settings.reads == "any" and "all" or "any" }
+  end,
+
   node = function(cluster, node)
     local argv = {
       program "server", "--port", port, "--bind", node.address, "--protected-mode", "no", "--dir", node.folder,

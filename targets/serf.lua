@@ -79,6 +79,8 @@ return {
   ports = { client = rpc_port, gossip = 7946 },
   settings = common.with_options({ profile = { "lan", "local", "wan" }, reconnect = "1s" }, options),
 
+  shape = { leaders = "none", serves = "all", quorum = 1 },
+
   node = function(cluster, node)
     local config = {
       node_name = node.name, bind = node.address, rpc_addr = node.address .. ":" .. rpc_port,

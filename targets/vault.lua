@@ -109,6 +109,8 @@ return {
     ["it steps down"] = "leadership lost, stopping active operation",
   } },
 
+  shape = { leaders = "one", serves = "all" },
+
   node = function(cluster, node)
     local config = {
       disable_mlock = true, api_addr = common.url(node, 8200), cluster_addr = "https://" .. node.address .. ":8201",

@@ -143,6 +143,8 @@ return {
   recovery = 30, -- a server that looks for a leader waits longer after each attempt
   promises = function(settings) return { reads = settings.reads == "quorum" and "linearizable" or "stale" } end,
 
+  shape = { leaders = "one", serves = "all" },
+
   node = function(cluster, node)
     local lines = {
       "dataDir=" .. node.folder, "clientPort=" .. client_port, "clientPortAddress=" .. node.address,

@@ -162,7 +162,7 @@ static void print_cells(const struct history *h, uint32_t op, struct buffer *out
     buffer_printf(out, "%s%s%s%s%c", outcome,
                   recorded == status ? "" : show(" (inferred; the file says %s)", history_status_names[recorded]).text,
                   h->error[op] == NO_STRING ? "" : show(" (%s)", show_text(h, h->error[op]).text).text,
-                  h->extra[op] ? " (extra read)" : "", 0);
+                  h->extra[op] ? " (extra)" : "", 0);
 }
 
 void check_print_ops(const struct history *h, const uint32_t *ops, uint32_t count, struct buffer *out) {

@@ -28,6 +28,8 @@ struct runner *runner_new_with_maker(const struct world_maker *maker);
 void phases_run(struct runner *r);
 
 extern const struct early_judge early_judge;
+struct owed_time service_owed_so_far(const struct runner *r, const struct service_check *k, uint8_t group,
+                                     uint64_t since_ns);
 void judge_run(struct runner *r, struct run_result *out);
 void result_summarize(const struct runner *r, struct run_result *out); /* fills in the counts and times */
 

@@ -29,6 +29,7 @@ void phases_run(struct runner *r) {
     r->cut_off = (struct cut_off_reads){0};
     cut_off_watch(r);
     early_checks_begin(r);
+    last_calls_begin(r);
     loop_run(r, r->scenario->workload, r->time_ns, false);
     r->main_end_ns = now_ns(r);
     loop_excuse_restarts(r);
@@ -37,5 +38,6 @@ void phases_run(struct runner *r) {
     if (r->script) script_stop(r->script);
     injector_heal(&r->injector);
     recovery_run(r);
+    if (r->target->file) r->last_shape = current_shape(r);
     early_checks_end(r);
 }

@@ -39,6 +39,7 @@ struct runner *runner_new_with_maker(const struct world_maker *maker) {
     r->maker_is_fixed = maker != &sim_maker;
     r->history = history_new();
     r->on_slice = watch_run;
+    r->owed_since = service_owed_so_far;
     r->on_tick = record_progress;
     r->recovery = recovery_new(&early_judge);
     r->record = xcalloc(1, sizeof *r->record);
@@ -96,6 +97,8 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.seed = o->seed;
     c.invariants = o->invariants;
     c.extra_clients = cut_off_reads_wanted(r) ? c.nodes : 0;
+    c.idle_clients = last_calls_reserve(r, c.clients + c.extra_clients);
+    c.extra_clients += c.idle_clients;
     c.clients += c.extra_clients;
     c.hosts = o->hosts;
     c.needs = r->scenario->needs;
@@ -229,12 +232,14 @@ static int prepare_run(struct runner *r, struct error *e) {
     uint32_t clients = r->scenario->world.clients;
     if (clients == 0 || clients > CLIENTS_MAX)
         return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, clients, CLIENTS_MAX);
+    const struct world_config *w = &r->scenario->world;
+    if (declared_shape_open(&r->declared, r->target->file, r->target->spec, w->nodes, w->spares, e)) return -1;
     loop_reset(r, clients);
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
     r->history->clients = clients;
-    r->history->keeps_tries = o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line ||
-                              checks_need_tries(r->scenario) || !r->target->transparent; /* for `recovers` */
+    r->history->keeps_tries =
+        o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line || checks_need_tries(r);
     r->history->keeps_parts = o->measured;
     r->warmup_ns = o->measured && !o->warmup_ns ? UINT64_MAX : o->warmup_ns;
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
@@ -270,6 +275,8 @@ static void clean_up_run(struct runner *r, bool failed) {
     if (!r->maker->reset || r->options->output.pcap) free_world(r); /* which closes the captures */
     if (r->maker == &local_maker && !failed && !r->options->keep_disks) remove_disks(r);
     injector_free(&r->injector);
+    last_calls_free(&r->calls);
+    declared_shape_close(&r->declared);
     script_free(r->script);
     r->script = NULL;
     r->scenario = NULL;

@@ -128,6 +128,8 @@ void runner_free(struct runner *r);
 const struct history *runner_history(const struct runner *r); /* returns the history of the last run */
 const char *runner_folder(const struct runner *r);            /* and the folder of its logs, or NULL */
 bool runner_has_sent(const struct runner *r, uint16_t f);     /* and whether it sent a request with this function */
+/* Appends the shape of the third-party system of the last run. Returns whether any part of it is guessed. */
+bool runner_describe_shape(const struct runner *r, struct buffer *out);
 
 /* Returns 0 if the run has a verdict. Otherwise sets e, and returns 254 for a bad scenario or option, or 255 for an
  * internal error. */

@@ -112,3 +112,14 @@ static bool history_is_invalid(const struct runner *r) {
 }
 
 const struct early_judge early_judge = {has_failed_nodes, history_is_invalid};
+
+struct owed_time service_owed_so_far(const struct runner *r, const struct service_check *k, uint8_t group,
+                                     uint64_t since_ns) {
+    uint64_t now = now_ns(r);
+    struct facts f;
+    facts_collect_duties(r, &f);
+    if (!f.end_ns) f.end_ns = now + 1; /* the main phase goes on */
+    struct owed_time owed = service_owed_between(&f, k, group, since_ns, now);
+    facts_free(&f);
+    return owed;
+}

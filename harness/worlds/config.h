@@ -99,7 +99,8 @@ struct world_config {
     bool traceparent;          /* HTTP requests of operations carry the ids of their spans */
     bool preconnect;           /* idle clients open their sessions and connections before they are needed */
     bool extra_reads;          /* the run reads from nodes that are cut off */
-    uint32_t extra_clients; /* how many of `clients`, the last ones, the run has added for that: one per node, or 0 */
+    uint32_t extra_clients;    /* how many of `clients`, the last ones, the run has added: equally many for each node */
+    uint32_t idle_clients;     /* how many of those, the last ones, start no client program before they are used */
     struct tests_config tests;
 
     /* The configuration of the nodes. */

@@ -116,6 +116,7 @@ struct observation {
     uint64_t asked_ns; /* when the latest question that got an answer was asked */
     bool has_index;    /* `answers`, and applied_index was in the answer; it may be 0 */
     bool has_role;     /* `answers`, and the role was in the answer; or the target names its leaders in another way */
+    bool is_learner;   /* that role was "learner" */
     /* If role_seen: the node led one term, or else did not lead, from role_from_ns to role_to_ns. */
     bool role_seen;
     uint64_t role_from_ns, role_to_ns;

@@ -26,7 +26,7 @@ function readOps() {
   return data.ops.map(([idStep, usStep, took, client, node, status, text, waited = 0, error = '']) => {
     id += idStep;
     us += usStep;
-    if (extra.has(id)) text += ' (extra read)';
+    if (extra.has(id)) text += ' (extra)';
     return {id, start: us / 1e6, stop: status ? (us + took) / 1e6 : data.stop, latency: (took + waited) / 1e6, client,
       node: nodeName(node), status: STATUSES[status], outcome: data.outcomes[STATUSES[status]], text, error,
       colour: status ? STATUSES[status] : 'late', offending: offending.has(id), extra: extra.has(id), tries: null};

@@ -158,7 +158,7 @@ function details.latency(data)
       outcomes.pending > 0 and (", %s of them pending"):format(text.count(outcomes.pending)),
       outcomes.info.why and ": " .. outcomes.info.why, ".",
       outcomes.extra > 0 and (" The history also has %s, which harrow added to test single nodes. No metric or plot "
-        .. "counts them."):format(text.plural(outcomes.extra, "extra read")),
+        .. "counts them."):format(text.plural(outcomes.extra, "extra request")),
     },
     latency.table(list.slice(groups, 1, ROWS_MAX)), common.note { table.concat(data.latency.notes, " ") },
     data.latency.closed_loop and not is_checked and common.note { text.CLOSED_LOOP_NOTE },

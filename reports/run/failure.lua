@@ -263,7 +263,7 @@ local function op_table(data, check)
     return { data.run and common.op_link(op) or op.id, time(op.start), time(op.stop),
       time(op.stop) and common.duration(op.stop - op.start), op.client, common.node(op.node), common.outcome(op.status),
       { html.code(html.value(op.text)), op.error and quiet(html.value(op.error)), op.final and quiet "(final phase)",
-        op.extra and quiet "(extra read)" } }
+        op.extra and quiet "(extra)" } }
   end)
   local more = check.ops_count - #rows
   return common.fold("The offending operations as a table",

@@ -43,6 +43,7 @@ struct third_party_target {
     struct own_code own_code;
     struct known_causes known;
     struct tests_field tests;
+    bool has_shape;
     struct node_kind {
         const char *name, *after; /* `after` names the kind that starts first, or is NULL */
         uint32_t nodes;           /* 0: all that the other kinds leave */

@@ -3,6 +3,7 @@
 #include "targets/runtime/internal.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 #define DIGEST_TIMEOUT_NS (5 * NS_PER_S)
 
@@ -41,6 +42,7 @@ static void read_role(const struct schema_reader *r, void *state) {
     struct third_party_node_state *out = state;
     out->has_role = lua_isstring(r->L, -1);
     if (!out->has_role) return;
+    out->is_learner = strcasecmp(lua_tostring(r->L, -1), "learner") == 0;
     if (role_named(lua_tostring(r->L, -1), &out->role)) return;
     out->has_role = false; /* an arbiter or a peer need not follow */
     struct error note;

@@ -158,6 +158,10 @@ static void read_negated(const struct schema_reader *r, void *member) {
     *(bool *)member = !lua_toboolean(r->L, -1);
 }
 
+static void read_presence(const struct schema_reader *r, void *flag) {
+    *(bool *)flag = true;
+}
+
 static void read_warnings(const struct schema_reader *r, void *unused) {
     static const struct schema_field list = {.type = SCHEMA_LIST, .item_size = sizeof(char *), .item = &word_item};
     char **texts = NULL;
@@ -264,6 +268,11 @@ const struct schema_field target_fields[] = {
      *| Divides the nodes into [kinds](target-file.md#kinds-of-nodes), such as metadata servers and data servers.
      *| @example kinds = { { name = "meta", nodes = 3, serves = false }, { name = "data", after = "meta" } } */
     {"kinds", SCHEMA_LIST, ITEMS(kinds), .item = &kind_item, .low = 1, .high = MEMBERS_MAX},
+    /*| @field Target.shape Shape|(fun(cluster: TargetCluster): Shape)
+     *| Declares [what the nodes owe](target-file.md#the-shape-of-a-system): their groups, quorums and leaders, and
+     *| which of them must serve.
+     *| @example shape = { leaders = "one", serves = "all" } */
+    {"shape", SCHEMA_ANY, AT(has_shape), .read = read_presence}, /* see shape_field.c */
     /*| @field Target.services table<string, Service> [target-files/target-basics]
      *| Describes an application as [named services](services.md), each with its own command and readiness check.
      *| @example return {

@@ -308,7 +308,7 @@ struct third_party_node_state { /* the result of polling one node */
     uint32_t leaders;   /* only for the poller of leader() or leaders(): mask of the nodes returned */
     uint32_t starting;  /* mask of the programs that third_party_await_program still waits for */
     /* As in struct observation, but the times are those of the host's clock. */
-    bool answers, has_answered, has_index, has_role, role_seen;
+    bool answers, has_answered, has_index, has_role, is_learner, role_seen;
     uint64_t asked_ns, role_from_ns, role_to_ns;
     uint64_t group; /* a hash of the latest `group` that status() has named for the node, or 0 */
     uint64_t epoch; /* in which status() has counted the indices, or 0 */

@@ -21,6 +21,9 @@ return {
   -- What --target FILE:NAME=VALUE can set, as cluster.settings.NAME. The first value of a list is the default.
   settings = {},
 
+  -- What the nodes owe. Use leaders = "none" without a leader, and serves = "all" if clients can use every node.
+  shape = { leaders = "one", serves = "any" }, -- EDIT
+
   -- Called before each start of a node, which has an id, a name, an address and a folder. The program must stay in
   -- the foreground, listen on node.address, and keep its data in node.folder. The result can also have `env`, and
   -- `files`, which maps paths in the folder to their contents. cluster.here is the folder of this file.

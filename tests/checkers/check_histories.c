@@ -222,7 +222,7 @@ static int by_effect(const void *a, const void *b) {
     return x->number < y->number ? -1 : 1;
 }
 
-static uint16_t draw_function(struct prng *p, const struct shape *shape) {
+static uint16_t draw_function(struct prng *p, const struct history_shape *shape) {
     if (prng_chance(p, shape->read_ppm)) return OP_READ;
     if (strcmp(shape->model, "counter") == 0 || is_set(shape->model)) return OP_ADD;
     if (strcmp(shape->model, "list") == 0) return OP_APPEND;
@@ -233,13 +233,13 @@ static uint16_t draw_function(struct prng *p, const struct shape *shape) {
     return all[prng_below(p, sizeof all / sizeof *all)];
 }
 
-static int64_t draw_value(struct prng *p, const struct shape *shape, uint16_t f, uint32_t number) {
+static int64_t draw_value(struct prng *p, const struct history_shape *shape, uint16_t f, uint32_t number) {
     if (f == OP_ADD && !is_set(shape->model)) return (int64_t)prng_between(p, 1, 5) - (shape->negative ? 3 : 0);
     if ((f == OP_APPEND && !shape->repeated) || shape->values == 0) return (int64_t)number + 1;
     return (int64_t)prng_below(p, shape->values);
 }
 
-static void plan(struct prng *p, const struct shape *shape, struct planned *ops) {
+static void plan(struct prng *p, const struct history_shape *shape, struct planned *ops) {
     uint64_t mean = shape->mean_ns ? shape->mean_ns : NS_PER_MS, *free_at = xcalloc(shape->clients, sizeof *free_at);
     uint32_t *process = xmalloc(shape->clients * sizeof *process), processes = shape->clients;
     for (uint32_t c = 0; c < shape->clients; c++) process[c] = c;
@@ -324,7 +324,7 @@ static void record(struct history *h, const struct planned *o, uint32_t key) {
     if (o->status != OP_PENDING) history_complete(h, op, o->end, o->status, o->result, NO_STRING);
 }
 
-struct history *history_valid(struct prng *p, const struct shape *shape) {
+struct history *history_valid(struct prng *p, const struct history_shape *shape) {
     struct history *h = history_new();
     struct planned *ops = xmalloc(shape->ops * sizeof *ops), **effects = xmalloc(shape->ops * sizeof *effects);
     struct cell *cells = xcalloc(shape->keys, sizeof *cells);
@@ -358,7 +358,7 @@ struct history *history_valid(struct prng *p, const struct shape *shape) {
     return h;
 }
 
-static struct value random_result(struct prng *p, struct history *h, const struct shape *shape) {
+static struct value random_result(struct prng *p, struct history *h, const struct history_shape *shape) {
     bool list = strcmp(shape->model, "list") == 0 || is_set(shape->model) || shape->lists,
          kv = strcmp(shape->model, "kv") == 0;
     if (prng_below(p, 6) == 0) return VALUE_OF_NIL;
@@ -372,7 +372,7 @@ static struct value random_result(struct prng *p, struct history *h, const struc
     return history_list(h, items, count);
 }
 
-struct history *history_random(struct prng *p, const struct shape *shape, uint64_t instants) {
+struct history *history_random(struct prng *p, const struct history_shape *shape, uint64_t instants) {
     struct history *h = history_new();
     struct planned *ops = xmalloc(shape->ops * sizeof *ops);
     uint64_t free_at[16] = {0};

@@ -19,7 +19,7 @@ struct object {
 /* What the operation makes of the value; false if it cannot be done to it. Only for what has an effect. */
 bool object_apply(uint16_t f, const struct object *argument, struct object *o);
 
-struct shape {
+struct history_shape {
     const char *model; /* of checkers.h */
     uint32_t ops, clients, keys;
     uint32_t values; /* written values are below this; 0: each is written once */
@@ -31,9 +31,9 @@ struct shape {
     bool final_reads; /* one client reads every key at the end */
 };
 /* Runs clients against an atomic object: linearizable by construction. */
-struct history *history_valid(struct prng *p, const struct shape *shape);
+struct history *history_valid(struct prng *p, const struct history_shape *shape);
 /* Random calls with random results: mostly wrong, now and then right. Few instants: ends and beginnings touch. */
-struct history *history_random(struct prng *p, const struct shape *shape, uint64_t instants);
+struct history *history_random(struct prng *p, const struct history_shape *shape, uint64_t instants);
 /* The given operations of a history, with the strings of the whole. */
 struct history *history_of(const struct history *h, const uint32_t *ops, uint32_t count);
 

@@ -173,7 +173,7 @@ static void a_final_read_of_a_counter_is_checked_exactly(void **state) {
 static void no_stale_read_is_excused(void **state) {
     struct prng p;
     prng_seed(&p, 11, 0);
-    struct shape shape = {
+    struct history_shape shape = {
         .model = "register", .ops = 60, .clients = 4, .keys = 2, .info_ppm = 50000, .read_ppm = 500000};
     uint32_t planted = 0;
     for (uint32_t i = 0; i < rounds(1000); i++) {

@@ -176,7 +176,7 @@ static void by_name(const void *name, const struct history *h, const struct chec
     checker_check(c, h, o, out);
 }
 
-static void try_shape(const struct subject *s, struct shape shape, uint64_t seed, uint32_t count) {
+static void try_shape(const struct subject *s, struct history_shape shape, uint64_t seed, uint32_t count) {
     struct prng p;
     uint32_t invalid = 0;
     prng_seed(&p, seed, 3);
@@ -192,7 +192,7 @@ static void try_shape(const struct subject *s, struct shape shape, uint64_t seed
 }
 
 static void of_models_are_minimal(void **state) {
-    const struct shape shapes[] = {
+    const struct history_shape shapes[] = {
         {.model = "register", .keys = 2, .values = 20, .read_ppm = 600000, .fail_ppm = 50000},
         {.model = "register", .keys = 1, .values = 3, .read_ppm = 500000},
         {.model = "cas-register", .keys = 1, .values = 9, .read_ppm = 400000, .fail_ppm = 100000},
@@ -211,9 +211,9 @@ static void of_models_are_minimal(void **state) {
 }
 
 static void of_lists_and_counters_are_minimal(void **state) {
-    struct shape shape = {.model = "list", .keys = 2, .values = 3, .read_ppm = 400000, .fail_ppm = 50000};
+    struct history_shape shape = {.model = "list", .keys = 2, .values = 3, .read_ppm = 400000, .fail_ppm = 50000};
     try_shape(&(struct subject){by_name, "append"}, shape, 31, rounds(2500));
-    shape = (struct shape){.model = "counter", .keys = 2, .values = 4, .read_ppm = 500000, .fail_ppm = 50000};
+    shape = (struct history_shape){.model = "counter", .keys = 2, .values = 4, .read_ppm = 500000, .fail_ppm = 50000};
     try_shape(&(struct subject){by_name, "counter"}, shape, 32, rounds(2500));
 }
 
@@ -270,7 +270,7 @@ static void try_objects(const struct subject *s, struct collection_shape shape, 
 }
 
 static void of_own_models_are_minimal(void **state) {
-    const struct shape shapes[] = {
+    const struct history_shape shapes[] = {
         {.model = "cas-register", .keys = 2, .values = 20, .read_ppm = 500000, .fail_ppm = 50000},
         {.model = "cas-register", .keys = 1, .values = 3, .read_ppm = 500000, .fail_ppm = 50000},
     };

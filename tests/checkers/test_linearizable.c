@@ -76,7 +76,8 @@ static void agrees_on_random_histories(void **state) {
         for (uint64_t seed = 0; seed < count; seed++) {
             struct prng p;
             prng_seed(&p, seed, m);
-            struct shape shape = {.model = model_names[m], .read_ppm = 500000, .info_ppm = 150000, .fail_ppm = 100000};
+            struct history_shape shape = {
+                .model = model_names[m], .read_ppm = 500000, .info_ppm = 150000, .fail_ppm = 100000};
             shape.ops = (uint32_t)prng_between(&p, 2, 7);
             shape.clients = (uint32_t)prng_between(&p, 1, 5);
             shape.keys = prng_below(&p, 4) ? 1 : 2;
@@ -104,7 +105,8 @@ static void agrees_on_altered_valid_histories(void **state) {
         for (uint64_t seed = 0; seed < count; seed++) {
             struct prng p;
             prng_seed(&p, seed, 100 + m);
-            struct shape shape = {.model = model_names[m], .read_ppm = 500000, .info_ppm = 200000, .fail_ppm = 50000};
+            struct history_shape shape = {
+                .model = model_names[m], .read_ppm = 500000, .info_ppm = 200000, .fail_ppm = 50000};
             shape.ops = (uint32_t)prng_between(&p, 6, 14);
             shape.clients = (uint32_t)prng_between(&p, 2, 7);
             shape.keys = 1;
@@ -126,7 +128,7 @@ static void agrees_on_dense_histories(void **state) {
         for (uint64_t seed = 0; seed < rounds(3000); seed++) {
             struct prng p;
             prng_seed(&p, seed, 150 + m);
-            struct shape shape = {.model = model_names[m], .info_ppm = 250000, .fail_ppm = 20000};
+            struct history_shape shape = {.model = model_names[m], .info_ppm = 250000, .fail_ppm = 20000};
             shape.read_ppm = (uint32_t)prng_between(&p, 200000, 500000);
             shape.ops = (uint32_t)prng_between(&p, 10, 16);
             shape.clients = (uint32_t)prng_between(&p, 3, 6);
@@ -147,7 +149,7 @@ static void agrees_on_lists_that_are_replaced(void **state) {
     for (uint64_t seed = 0; seed < rounds(12000); seed++) {
         struct prng p;
         prng_seed(&p, seed, 180);
-        struct shape shape = {.model = "kv", .keys = 1, .lists = true, .info_ppm = 150000, .fail_ppm = 50000};
+        struct history_shape shape = {.model = "kv", .keys = 1, .lists = true, .info_ppm = 150000, .fail_ppm = 50000};
         shape.read_ppm = (uint32_t)prng_between(&p, 300000, 600000);
         shape.ops = (uint32_t)prng_between(&p, 4, 14);
         shape.clients = (uint32_t)prng_between(&p, 1, 5);
@@ -169,7 +171,7 @@ static void accepts_valid_histories(void **state) {
         for (uint64_t seed = 0; seed < rounds(400); seed++) {
             struct prng p;
             prng_seed(&p, seed, 200 + m);
-            struct shape shape = {.model = model_names[m], .read_ppm = 500000, .fail_ppm = 50000};
+            struct history_shape shape = {.model = model_names[m], .read_ppm = 500000, .fail_ppm = 50000};
             shape.info_ppm = (uint32_t)prng_below(&p, 100000);
             shape.ops = (uint32_t)prng_between(&p, 10, 400);
             shape.clients = (uint32_t)prng_between(&p, 1, 8);
@@ -191,7 +193,7 @@ static void rejects_planted_stale_reads(void **state) {
     for (uint64_t seed = 0; seed < rounds(400); seed++) {
         struct prng p;
         prng_seed(&p, seed, 300);
-        struct shape shape = {.model = "register", .read_ppm = 500000, .fail_ppm = 50000};
+        struct history_shape shape = {.model = "register", .read_ppm = 500000, .fail_ppm = 50000};
         shape.info_ppm = (uint32_t)prng_below(&p, 100000);
         shape.ops = (uint32_t)prng_between(&p, 20, 400);
         shape.clients = (uint32_t)prng_between(&p, 1, 8);

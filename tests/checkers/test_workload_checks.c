@@ -47,7 +47,7 @@ static void agrees_with_oracle(check_function *check, const char *model, bool ex
     for (uint64_t seed = 0; seed < count; seed++) {
         struct prng p;
         prng_seed(&p, seed, exact);
-        struct shape shape = {.model = model, .read_ppm = 500000, .info_ppm = 150000, .fail_ppm = 100000};
+        struct history_shape shape = {.model = model, .read_ppm = 500000, .info_ppm = 150000, .fail_ppm = 100000};
         shape.ops = (uint32_t)prng_between(&p, 2, seed % 3 ? 10 : 6);
         shape.clients = (uint32_t)prng_between(&p, 1, 5);
         shape.keys = 1;
@@ -87,7 +87,7 @@ static void counter_rejects_nothing_valid(void **state) {
 static struct history *valid(uint64_t seed, const char *model, uint32_t info_ppm, bool negative) {
     struct prng p;
     prng_seed(&p, seed, 500);
-    struct shape shape = {.model = model, .read_ppm = 300000, .info_ppm = info_ppm, .fail_ppm = 50000};
+    struct history_shape shape = {.model = model, .read_ppm = 300000, .info_ppm = info_ppm, .fail_ppm = 50000};
     shape.ops = (uint32_t)prng_between(&p, 40, 300);
     shape.clients = (uint32_t)prng_between(&p, 1, 10);
     shape.keys = (uint32_t)prng_between(&p, 1, 3);

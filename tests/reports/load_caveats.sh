@@ -48,9 +48,9 @@ done
 extra=$(grep '"invoke"' store/*/history.jsonl | grep -c '"extra_read"' || true)
 load=$(($(grep -c '"invoke"' store/*/history.jsonl) - extra))
 expect_says "extra reads are counted apart" "$(tr -d , <<<"$run_page")" \
-    " operations $load .* also has $extra extra reads"
+    " operations $load .* also has $extra extra requests"
 run show last --ops 100000
-expect_same "and marked in a list" "$(count '(extra read)' "$out")" "$extra"
+expect_same "and marked in a list" "$(count '(extra)' "$out")" "$extra"
 
 reports calm --time 2 --set rate=0
 for place in out shown run_page latency_page; do

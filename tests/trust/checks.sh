@@ -19,7 +19,7 @@ matches() { perl -0777 -ne 'BEGIN { $pattern = shift } print "$1\n" while /$patt
 
 all_checks() {
     "$harrow" models --json | jq -r '.[].name'
-    matches '(?:check_result_new\(\s*|(?:judge_failures|judge_add_unknown|result_start)\(\s*\w+,\s*)"([^"]+)"' \
+    matches '(?:check_result_new\(\s*|(?:judge_failures|run_add_unknown|result_start)\(\s*\w+,\s*)"([^"]+)"' \
         "${sources[@]}"
     matches '(?:out->name = xstrdup\(|\[SERVICE_\w+\] = \{|, CHECK_\w+, )"([^"]+)"' "${sources[@]}"
     matches 'const char name\[\] = "([^"]+)"' "$tree"/harness/run/judge/*.c

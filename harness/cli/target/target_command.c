@@ -37,7 +37,8 @@ static const struct step starts = {
     "`ready` must ask the same port, and return true once the node serves."};
 static const struct step serves = {
     "serves", NULL, "a client connects and gets answers",
-    "`open` must return a connection, and `read` must return ok(nil) for a missing key."};
+    "`open` must return a connection, and `read` must return ok(nil) for a missing key.\n"
+    "`shape` must name the right nodes in `serves`, and the right group for each key."};
 static const struct step program_serves = {
     "serves", NULL, "a client program starts and gets answers",
     "The program must print {\"type\": \"ready\"}, and then one line of JSON for each request, with the value null\n"
@@ -240,6 +241,16 @@ static void report_rules(struct trial *t) {
     free(advice);
 }
 
+/* The guesses are those from the last run. */
+static void report_shape(struct trial *t) {
+    struct buffer text = {0};
+    if (runner_describe_shape(t->runner, &text))
+        buffer_printf(&text, "\nEach run guesses anew. Declare the `shape` instead, for example: shape = { leaders = "
+                             "\"one\", serves = \"all\" }");
+    report(t, &(struct step){"shape", NULL, (char *)text.data}, PASSED, NULL);
+    buffer_free(&text);
+}
+
 static bool own_service_names_leader(const struct services *all) {
     for (uint32_t i = 0; i < all->count; i++)
         if (all->list[i].has_leader && !all->list[i].is_shipped) return true;
@@ -256,6 +267,7 @@ static void try_all_steps(struct trial *t) {
     if (target_supports(t->target, "tests")) try_step(t, &own_tests, own_tests.name, NULL);
     try_step(t, is_readable(t->target) ? &restart : &idle_restart, restart.name, NULL);
     try_repeating(t);
+    if (!has_stopped(t) && !t->target->services.count) report_shape(t);
 
     /* The other steps check what the user's functions report about a cluster. Most applications have none. */
     if (t->target->services.count && !own_service_names_leader(&t->target->services)) {

@@ -22,7 +22,7 @@ static bool allows_stale_reads(const struct target *t) {
 }
 
 /* The messages of node programs are a result of the run, and those that a read causes cannot be told from others. */
-static bool counts_messages(const struct runner *r) {
+bool counts_messages(const struct runner *r) {
     const struct scenario *s = r->scenario;
     for (size_t i = 0; i < s->checks_count; i++)
         if (s->checks[i].kind == CHECK_SERVICE && s->checks[i].service.kind == SERVICE_MESSAGES) return true;

@@ -3,11 +3,13 @@
 #pragma once
 
 #include "base/service_sets.h"
+#include "harness/run/drive/last_calls.h"
 #include "harness/run/drive/polled_roles.h"
 #include "harness/run/judge/service/service.h"
 #include "harness/run/run.h"
 #include "harness/worlds/members/membership.h"
 #include "history/reads.h"
+#include "targets/runtime/shape_field.h"
 
 #define CLIENTS_MAX 4096u
 
@@ -46,21 +48,14 @@ struct served_keys {
     uint64_t last_order, first_answer_ns;
     uint32_t nodes;  /* the mask of those that have served anything */
     bool overwrites; /* a key has taken a second `write` */
-    struct service_pattern {
-        uint32_t serving;               /* mask of nodes */
-        uint8_t last_node;              /* that served */
-        uint32_t returns;               /* how often a node served again after another one had */
-        bool took_turns;                /* it did so on one key */
-        bool shared_key;                /* two nodes served one key, or a request had no key */
-        uint32_t turned_away;           /* mask of the nodes that did not serve a request which went to them first */
-    } before_faults[REQUEST_OTHER + 1]; /* until a fault begins after the first answer */
 };
 
-struct group_evidence {                          /* what `status` has said at any time */
-    uint32_t reported, had_index, led, followed; /* masks of nodes; to name a leader counts as following */
-    uint32_t elects;                             /* they reported a term, or named a leader */
-    uint64_t indices[NODES_MAX];                 /* the latest ones, or 0 */
-    int64_t agreement[NODES_MAX];                /* how much more often than not another node had the same index */
+struct seen_shape {
+    struct shape_evidence evidence; /* the parts that accumulate; see shape_evidence_of */
+    uint32_t had_index;             /* mask of nodes */
+    uint64_t indices[NODES_MAX];    /* the latest ones, or 0 */
+    int64_t agreement[NODES_MAX];   /* how much more often than not another node had the same index */
+    struct map64 key_groups;        /* the answers of `group_of` */
 };
 
 #define PROMPT_NS NS_PER_S /* within this time, a working node answers, or applies a write */
@@ -107,7 +102,11 @@ struct observed { /* what the checks need besides the history */
     } asked; /* as in service_facts.asked_ns */
     struct polled_roles roles;
     struct served_keys served;
-    struct group_evidence groups;
+    struct seen_shape shape;
+    struct {
+        struct role_span *spans;                 /* as in service_facts.recoveries */
+        size_t count, capacity, open[NODES_MAX]; /* the last has indices plus one */
+    } recoveries;
     struct world_counters counted_before, counters; /* the totals at the end of the warm-up; the increase since then */
     struct busiest {
         struct node_counters sum, counted[NODES_MAX]; /* the totals at the last call of busiest_add_up */
@@ -200,6 +199,8 @@ struct injector {
         uint8_t from, to;
         uint64_t until_ns; /* when to stop waiting for the new leader; 0 if no transfer is pending */
     } transfer;
+    uint64_t *transfers_ns; /* when each was asked for */
+    size_t transfers_count, transfers_capacity;
 };
 
 struct runner {
@@ -209,6 +210,8 @@ struct runner {
     struct history *history;
     void (*on_slice)(struct runner *r); /* after each slice of the world's time */
     void (*on_tick)(struct runner *r);  /* a few times in each second of real time */
+    struct owed_time (*owed_since)(const struct runner *r, const struct service_check *k, uint8_t group,
+                                   uint64_t since_ns);
 
     /* The other members describe the current run. */
     const struct run_options *options;
@@ -229,6 +232,9 @@ struct runner {
 
     struct loop loop;
     struct cut_off_reads cut_off;
+    struct last_calls calls;
+    struct declared_shape declared;
+    struct shape last_shape; /* of a third-party system, at the end of the last run */
     struct injector injector;
     struct observed seen;
 
@@ -278,6 +284,8 @@ void loop_excuse_restarts(struct runner *r);
 uint32_t loop_new_process(struct runner *r, uint32_t client); /* returns a number that no operation has yet */
 /* Sends an extra read to a node, with the extra client of that node. */
 void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct gen_op read);
+/* Records an operation that is not the workload's, and sends it to one node. Returns its number. */
+uint32_t loop_send_last_call(struct runner *r, uint8_t node, struct gen_op call, uint64_t timeout_ns);
 /* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
  * or counter, and all copies must converge. */
 bool is_for_one_node(const struct runner *r, uint32_t key);
@@ -294,6 +302,7 @@ void injector_free(struct injector *in);
 
 #define CUT_OFF_TAG (UINT64_C(1) << 60)               /* a wake-up for cut_off_send */
 bool extra_reads_are_checked(const struct runner *r); /* the scenario allows them, and a check would judge them */
+bool counts_messages(const struct runner *r);         /* so harrow must add no requests to the main phase */
 bool cut_off_reads_wanted(const struct runner *r);
 bool cut_off_needs_clients(const struct runner *r); /* only the workload's clients could have shown a stale read */
 void cut_off_watch(struct runner *r);               /* call it whenever a fault may have begun */
@@ -307,19 +316,16 @@ void busiest_watch_leader(struct runner *r);
 void busiest_add_up(struct runner *r); /* for each new leader, and at the end of the main phase */
 
 void groups_observe(struct runner *r, uint8_t node, const struct node_status *s);
-/* These return the mask of the third-party nodes that are compared with this one, itself included. */
-uint32_t group_of_status(const struct runner *r, uint32_t node);
-uint32_t group_of_indices(const struct runner *r, uint32_t node);
-uint32_t group_of_digest(const struct runner *r, uint32_t node);
+struct shape_evidence shape_evidence_of(const struct runner *r);
+struct shape current_shape(const struct runner *r); /* it has no groups for a bundled protocol */
+/* These return a group as in struct request. If the target file's `group_of` fails, they halt the run. */
+uint8_t group_of_key(struct runner *r, struct value key);
+uint8_t group_of_request(struct runner *r, const struct world_op *op);
 
 /* Call it for each request or step that has ended. */
 void served_keys_record(struct runner *r, const struct request_kind *k, struct value argument,
                         const struct completion *c);
 const struct served_key *served_key_find(const struct runner *r, size_t kind, struct value key); /* or NULL */
-/* Whether a third-party system has shown that it serves this class of requests at all nodes, and not only at one. */
-bool any_node_serves(const struct runner *r, enum request_class class);
-uint32_t nodes_that_refused(const struct runner *r, enum request_class class); /* all of it, before the faults */
-bool nodes_divide_keys(const struct runner *r); /* several took writes, but each only for its own keys */
 uint16_t request_kind_function(const struct history *h, const struct request_kind *k); /* also that of a step */
 
 void observed_reset(struct observed *o, uint32_t clients);

@@ -1,22 +1,7 @@
-/* Decides which third-party nodes are replicas of the same data, since a target file need not say so.
- *
- * Only nodes with the same kind and `group` can be replicas. `recovers` needs no more to compare digests. It compares
- * leaders and indices only if there is evidence of replication:
- * - One of the nodes has been a follower, or has named a leader. A role that harrow does not know is no evidence.
- * - The nodes report no roles, but their indices are equal most of the time.
- * - The nodes report no roles, but share a `group` that other nodes are not in.
- * A node that never reported a status is left out.
- *
- * If no node reports a `group`, the nodes are taken for shards in two cases:
- * - Before the faults, several nodes took turns accepting writes, and each refused the keys of the others. No check
- *   then compares the nodes.
- * - No node reports a term or a leader, and at least two nodes have led without ever being followers or standbys (see
- *   was_standby). `recovers` then does not compare their leaders and indices. */
+/* Observes what shows the shape of a third-party system (judge/shape.h), and finds the groups of requests. */
 #include "harness/run/drive/drive.h"
 
-static struct node_status status_of(const struct runner *r, uint32_t node) {
-    return r->world->ops->node_status(r->world, (uint8_t)node);
-}
+#include "history/lists.h"
 
 /* Whether a node that leads for the first time was a standby: it had run for a while when the first fault began. */
 static bool was_standby(const struct runner *r, uint8_t node) {
@@ -28,69 +13,94 @@ static bool was_standby(const struct runner *r, uint8_t node) {
 }
 
 void groups_observe(struct runner *r, uint8_t node, const struct node_status *s) {
-    struct group_evidence *e = &r->seen.groups;
+    struct seen_shape *seen = &r->seen.shape;
+    struct shape_evidence *e = &seen->evidence;
     bool names_leader = s->seen.answers && s->leader != NODE_NONE;
-    e->indices[node] = s->seen.has_index ? s->applied_index : 0;
+    seen->indices[node] = s->seen.has_index ? s->applied_index : 0;
     if (!names_leader && !s->seen.has_role && !s->seen.has_index) return;
 
     e->reported |= 1u << node;
-    if (e->indices[node]) e->had_index |= 1u << node;
+    if (seen->indices[node]) seen->had_index |= 1u << node;
     if (names_leader || (s->seen.has_role && s->role != ROLE_LEADER)) e->followed |= 1u << node;
+    if (s->seen.has_role) *(s->seen.is_learner ? &e->learned : &e->voted) |= 1u << node;
     if (names_leader || s->term) e->elects |= 1u << node;
     if (s->role == ROLE_LEADER && !(e->led >> node & 1) && was_standby(r, node)) e->followed |= 1u << node;
     if (s->role == ROLE_LEADER) e->led |= 1u << node;
-    if (!e->indices[node]) return;
+    if (!seen->indices[node]) return;
 
     bool is_shared = false;
-    EACH_PLACE(other, s->seen.group & e->had_index & ~(1u << node)) is_shared |= e->indices[other] == e->indices[node];
-    e->agreement[node] += is_shared ? 1 : -1;
+    EACH_PLACE(other, s->seen.group & seen->had_index & ~(1u << node))
+        is_shared |= seen->indices[other] == seen->indices[node];
+    seen->agreement[node] += is_shared ? 1 : -1;
 }
 
-static uint32_t nodes_of_kind(const struct runner *r, uint32_t node) {
-    uint32_t nodes = 0;
-    EACH_PLACE(other, first_nodes(r->scenario->world.nodes) & ~absent_nodes(r))
-        nodes |= (uint32_t)(status_of(r, other).kind == status_of(r, node).kind) << other;
-    return nodes;
+struct shape_evidence shape_evidence_of(const struct runner *r) {
+    const struct world_config *w = &r->scenario->world;
+    struct shape_evidence e = r->seen.shape.evidence;
+    e.slots = first_nodes(w->nodes);
+    e.present = e.slots & ~absent_nodes(r);
+    e.asked = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
+    e.is_one_cluster = r->target->services.count || runner_membership(r);
+
+    const char *kinds[NODES_MAX] = {NULL};
+    EACH_PLACE(node, e.slots) {
+        struct node_status status = r->world->ops->node_status(r->world, (uint8_t)node);
+        const struct service *s = service_of_node(&r->target->services, node);
+        kinds[node] = status.kind;
+        e.named[node] = status.seen.group;
+        e.hidden |= (uint32_t)(s && !s->serves) << node;
+        e.with_several_leaders |= (uint32_t)target_of_node(r->target, node)->several_leaders << node;
+        e.agreeing |= (uint32_t)(r->seen.shape.agreement[node] > 0) << node;
+    }
+    EACH_PLACE(node, e.slots)
+        EACH_PLACE(other, e.slots) e.kinds[node] |= (uint32_t)(kinds[other] == kinds[node]) << other;
+    return e;
 }
 
-/* What clients see of the keys says nothing about a service that they do not talk to. */
-static bool is_sharded(const struct runner *r, uint32_t node) {
-    const struct service *s = service_of_node(&r->target->services, node);
-    return (!s || s->serves) && nodes_divide_keys(r);
+struct shape current_shape(const struct runner *r) {
+    if (r->target->known_store) return (struct shape){0};
+    struct shape_evidence e = shape_evidence_of(r);
+    return shape_complete(&r->declared.shape, &e);
 }
 
-/* Whether the nodes that may be in this node's group report their status, and nothing in it shows replication. The
- * indices of two shards can be equal by chance, but not for most of the time. */
-static bool seem_independent(const struct runner *r, uint32_t node, uint32_t nodes) {
-    const struct group_evidence *e = &r->seen.groups;
-    nodes &= e->reported;
-    bool is_named = nodes_of_kind(r, node) & e->reported & ~nodes; /* `status` has named this group */
-    if (!is_named && is_sharded(r, node)) return true;
-    if (!is_named && !(nodes & e->elects) && mask_count(nodes & e->led & ~e->followed) > 1) return true;
-    if (!nodes || nodes & e->followed) return false;
-    if (nodes & e->led) return !(nodes & ~e->led);
-    EACH_PLACE(other, nodes)
-        if (e->agreement[other] > 0) return false;
-    return !is_named;
+bool runner_describe_shape(const struct runner *r, struct buffer *out) {
+    const struct shape *s = &r->last_shape;
+    shape_describe(s, out);
+    for (const struct shape_group *g = s->groups; g < s->groups + s->count; g++)
+        if (!g->leaders || !g->duties[REQUEST_WRITE].is_declared) return true;
+    return false;
 }
 
-uint32_t group_of_status(const struct runner *r, uint32_t node) {
-    uint32_t nodes = status_of(r, node).seen.group, reported = nodes & r->seen.groups.reported;
-    if (!reported) return nodes;
-    return reported >> node & 1 && !seem_independent(r, node, nodes) ? reported : 1u << node;
+uint8_t group_of_key(struct runner *r, struct value key) {
+    bool is_number = key.kind == VALUE_INT, is_new;
+    if (!r->declared.shape.has_keys || !(is_number || (key.kind == VALUE_STRING && key.string != NO_STRING))) return 0;
+    uint64_t *known = map64_put(&r->seen.shape.key_groups,
+                                hash_mix(key.kind, is_number ? (uint64_t)key.integer : key.string), &is_new);
+    if (!is_new) return (uint8_t)*known;
+
+    struct third_party_value name = {THIRD_PARTY_INT, key.integer};
+    if (!is_number)
+        name = (struct third_party_value){THIRD_PARTY_STRING, .string = history_text_bytes(r->history, key.string)};
+    int group = declared_group_of(&r->declared, name, &r->failure);
+    if (group < 0) {
+        r->halt = HALT_SCRIPT;
+        world_stop(r->world);
+    }
+    *known = (uint8_t)(group + 1);
+    return (uint8_t)*known;
 }
 
-/* A scenario that checks the indices asks for a comparison, so only shards that the clients have seen prevent it. */
-uint32_t group_of_indices(const struct runner *r, uint32_t node) {
-    uint32_t nodes = status_of(r, node).seen.group | 1u << node;
-    return !(nodes_of_kind(r, node) & ~nodes) && is_sharded(r, node) ? 1u << node : nodes;
-}
-
-/* A file with `digest` asks for a comparison, so here it is the shards that need evidence. */
-uint32_t group_of_digest(const struct runner *r, uint32_t node) {
-    uint32_t of_kind = nodes_of_kind(r, node);
-    bool has_no_groups = target_of_node(r->target, node)->several_leaders; /* the world then keeps all nodes apart */
-    EACH_PLACE(other, of_kind) has_no_groups &= status_of(r, other).seen.group == 1u << other;
-    uint32_t nodes = has_no_groups ? of_kind : status_of(r, node).seen.group;
-    return seem_independent(r, node, nodes) && is_sharded(r, node) ? 1u << node : nodes;
+/* The key of a step that is not an operation may be a prefix or a lease. */
+uint8_t group_of_request(struct runner *r, const struct world_op *op) {
+    const struct history *h = r->history;
+    if (op->f != OP_TXN) return group_of_key(r, (struct value){.kind = VALUE_STRING, .string = op->key});
+    uint8_t group = 0;
+    for (uint32_t i = 0; i < list_size(op->argument); i++) {
+        struct value step = list_element(h, op->argument, i);
+        if (list_size(step) < 2 || operation_named(history_text(h, name_of_step(h, step))) >= OP_TXN) return 0;
+        uint8_t own = group_of_key(r, list_element(h, step, 1));
+        if (i > 0 && own != group) return 0;
+        group = own;
+    }
+    return group;
 }

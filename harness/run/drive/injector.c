@@ -353,8 +353,12 @@ static bool transfer_leadership(struct script_cluster *c, uint8_t to, bool is_fa
     uint8_t from = w->ops->leader(w);
     if (!w->ops->transfer || !w->ops->transfer(w, to)) return false;
     add_to_journal(in, &(struct fault_spec){.kind = FAULT_KINDS, .nodes = 1u << to}, moment);
-    if (from != to) world_log(w, NODE_NONE, "asked the leader to transfer its leadership to %s", node_name(to).text);
-    if (is_fault && from != to)
+    if (from == to) return true;
+
+    world_log(w, NODE_NONE, "asked the leader to transfer its leadership to %s", node_name(to).text);
+    ARRAY_ROOM(in->transfers_ns, in->transfers_count, in->transfers_capacity);
+    in->transfers_ns[in->transfers_count++] = world_now_ns(w);
+    if (is_fault)
         in->transfer =
             (struct transfer){from, to, world_now_ns(w) + TRANSFER_TIMEOUT_NS + in->config->election_timeout_ns};
     return true;
@@ -398,5 +402,6 @@ void injector_free(struct injector *in) {
     free(in->skipped);
     free(in->active);
     free(in->armed);
+    free(in->transfers_ns);
     *in = (struct injector){0};
 }

@@ -91,7 +91,8 @@ bool is_for_one_node(const struct runner *r, uint32_t key) {
     return r->target->maelstrom_workloads && key == NO_STRING;
 }
 
-/* After the workload's clients comes one for each node, which reads from that node while it is cut off. */
+/* After the workload's clients comes one for each node, which reads from that node while it is cut off. Those
+ * for last calls follow. */
 static bool is_extra_client(const struct runner *r, uint32_t client) {
     return client >= r->loop.clients;
 }
@@ -221,6 +222,18 @@ void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct ge
     start_operation(r, op, &read);
 }
 
+uint32_t loop_send_last_call(struct runner *r, uint8_t node, struct gen_op call, uint64_t timeout_ns) {
+    uint64_t now = now_ns(r);
+    uint32_t op = history_invoke(r->history, now, now, loop_new_process(r, node % r->loop.clients), node,
+                                 known_operations[call.f].recorded, call.key, call.argument);
+    note_invocation(r, op, true);
+    struct world_op w = {
+        op, call.f, call.key, call.argument, .through = (uint8_t)(node + 1), .only = true, .timeout_ns = timeout_ns};
+    r->world->ops->submit(r->world, call.client, &w);
+    stop_at_operation(r, op, false);
+    return op;
+}
+
 uint32_t loop_new_process(struct runner *r, uint32_t client) {
     return r->loop.last_process[client] += r->loop.clients;
 }
@@ -302,6 +315,12 @@ static void on_complete(void *ctx, const struct completion *c) {
     struct runner *r = ctx;
     bool extra = is_extra_client(r, c->client);
     assert(extra || r->loop.busy[c->client]);
+    if (extra && is_last_call(&r->calls, c->client)) {
+        record_nodes(r, c);
+        record_outcome(r, *c);
+        last_calls_on_ended(r, c);
+        return;
+    }
     if (r->loop.probing && !extra) {
         r->loop.probe = *c;
         r->loop.busy[c->client] = 0;
@@ -520,6 +539,16 @@ static void advance_world(struct runner *r, uint64_t until_ns) {
     }
 }
 
+/* A timer for the last calls would be an event of the world, and so change the runs that need none. */
+static void advance_with_last_calls(struct runner *r, uint64_t until_ns) {
+    while (r->calls.is_watching && r->calls.next_ns < until_ns) {
+        if (r->calls.next_ns > now_ns(r)) advance_world(r, r->calls.next_ns);
+        if (r->halt != HALT_NONE || now_ns(r) < r->calls.next_ns) return;
+        last_calls_step(r);
+    }
+    advance_world(r, until_ns);
+}
+
 /* Switches to branch_seed at branch_ns. Returns the end of the next slice, which never crosses branch_ns. */
 static uint64_t branch_if_due(struct runner *r, uint64_t end_ns) {
     const struct run_options *o = r->options;
@@ -548,7 +577,7 @@ static void run_slice(struct runner *r, uint64_t until_ns) {
     const struct stops *stops = r->options->observers.stops;
     if (stops && from_ns < stops->time_ns && stops->time_ns < end_ns) end_ns = stops->time_ns;
     r->loop.slice_wakes = 0;
-    advance_world(r, end_ns < until_ns ? end_ns : until_ns);
+    advance_with_last_calls(r, end_ns < until_ns ? end_ns : until_ns);
     if (stops && stops->on_time && now_ns(r) >= stops->time_ns) stops->on_time(stops->ctx);
     if (from_ns < warm_ns && warm_ns <= now_ns(r)) r->world->ops->counters(r->world, &r->seen.counted_before);
     if (r->warmup_ns == UINT64_MAX && !r->main_end_ns) watch_start(r);

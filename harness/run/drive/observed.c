@@ -89,7 +89,10 @@ void observed_reset(struct observed *o, uint32_t clients) {
     memset(o->answers, 0, sizeof o->answers);
     polled_roles_free(&o->roles);
     free_served_keys(&o->served);
-    o->groups = (struct group_evidence){0};
+    map64_free(&o->shape.key_groups);
+    o->shape = (struct seen_shape){0};
+    o->recoveries.count = 0;
+    memset(o->recoveries.open, 0, sizeof o->recoveries.open);
     o->asked.count = 0;
     o->busiest = (struct busiest){0};
     free(o->no_effect);
@@ -102,6 +105,8 @@ void observed_free(struct observed *o) {
     free(o->requests.kinds);
     polled_roles_free(&o->roles);
     free_served_keys(&o->served);
+    map64_free(&o->shape.key_groups);
+    free(o->recoveries.spans);
     free(o->exits);
     free(o->asked.ns);
     free(o->no_effect);
@@ -131,6 +136,8 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
                                           node,
                                           NODE_NONE,
                                           .endpoint = regions_client_endpoint(&w->regions, w->nodes, client)};
+    if (r->declared.shape.has_keys) q->log[q->count - 1].group = group_of_request(r, op);
+    if (r->calls.is_watching) last_calls_on_sent(r, &q->log[q->count - 1]);
 }
 
 void requests_ended(struct runner *r, const struct completion *c) {
@@ -141,6 +148,7 @@ void requests_ended(struct runner *r, const struct completion *c) {
     logged->ok = c->status == OP_OK;
     logged->served = request_was_served(c);
     logged->class = (uint8_t)save_examples(r, &q->open[c->client].op, c);
+    if (r->calls.is_watching && logged->served) last_calls_on_served(r, logged);
 }
 
 /* An answer stands for the node until the next one is overdue, not for as long as a question hangs. */
@@ -172,10 +180,28 @@ static void record_questions(struct runner *r) {
     }
 }
 
+/* A node that forgets its state in a crash takes no part until it has got that back from the others. */
+static void watch_recoveries(struct runner *r) {
+    struct observed *o = &r->seen;
+    for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
+        struct node_status status = r->world->ops->node_status(r->world, node);
+        size_t *open = &o->recoveries.open[node];
+        if (status.recovering && !*open) {
+            ARRAY_ROOM(o->recoveries.spans, o->recoveries.count, o->recoveries.capacity);
+            o->recoveries.spans[o->recoveries.count++] = (struct role_span){now_ns(r), UINT64_MAX, .node = node};
+            *open = o->recoveries.count;
+        } else if (!status.recovering && *open) {
+            o->recoveries.spans[*open - 1].to_ns = now_ns(r);
+            *open = 0;
+        }
+    }
+}
+
 void sample_nodes(struct runner *r) {
     uint64_t applied[NODES_MAX], now = now_ns(r), period_ns = r->time_ns / SAMPLES_MAX;
     bool indices = now >= r->seen.next_sample_ns && !r->loop.final_phase && needs_applied_indices(r), any = false;
     injector_watch_transfer(&r->injector);
+    if (r->target->forgets) watch_recoveries(r);
     if (!indices && r->target->transparent) return;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct node_status status = r->world->ops->node_status(r->world, node);

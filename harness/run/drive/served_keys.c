@@ -2,11 +2,7 @@
  * owes after the faults, whatever its shape. */
 #include "harness/run/drive/drive.h"
 
-#include <sys/param.h>
-
 #include "history/lists.h"
-
-#define TURNS_MIN 10u /* a leadership that moves back and forth gives fewer */
 
 static uint64_t hash_of(size_t kind, struct value key) {
     uint64_t word = key.kind == VALUE_STRING ? key.string : key.kind == VALUE_INT ? (uint64_t)key.integer : 0;
@@ -64,7 +60,7 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
     const struct requests *q = &r->seen.requests;
     const struct request *request = &q->log[q->open[c->client].index];
     struct served_keys *s = &r->seen.served;
-    struct service_pattern *pattern = &s->before_faults[k->class];
+    struct service_pattern *pattern = &r->seen.shape.evidence.patterns[k->class];
     struct value name = key_of(r->history, k, q->open[c->client].op.key, argument);
     size_t kind = (size_t)(k - q->kinds);
     if (!s->count) s->first_answer_ns = request->served ? now_ns(r) : UINT64_MAX;
@@ -97,29 +93,4 @@ void served_keys_record(struct runner *r, const struct request_kind *k, struct v
     key->failures = 0;
     key->last_node = c->node;
     key->in_final_phase = r->loop.final_phase;
-}
-
-uint32_t nodes_that_refused(const struct runner *r, enum request_class class) {
-    const struct service_pattern *all = r->seen.served.before_faults;
-    uint32_t turned_away = 0, serving = 0;
-    for (size_t i = 0; i <= REQUEST_OTHER; i++) {
-        turned_away |= all[i].turned_away;
-        serving |= all[i].serving;
-    }
-    /* Clients avoid a node for a while after it has refused, so it may have been asked for only one class. */
-    return (all[class].turned_away & ~all[class].serving) | (turned_away & ~serving);
-}
-
-/* That a majority has served does not suffice: each node may have had its own shard, or its own time as the leader. */
-bool any_node_serves(const struct runner *r, enum request_class class) {
-    const struct world_config *w = &r->scenario->world;
-    const struct service_pattern *p = &r->seen.served.before_faults[class];
-    uint32_t asked = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
-    return 2 * mask_count(p->serving) > mask_count(asked) &&
-           ((p->took_turns && p->returns >= TURNS_MIN) || !p->turned_away);
-}
-
-bool nodes_divide_keys(const struct runner *r) {
-    const struct service_pattern *p = &r->seen.served.before_faults[REQUEST_WRITE];
-    return mask_count(p->serving & p->turned_away) > 1 && p->returns && !p->shared_key;
 }

@@ -5,10 +5,12 @@
 
 /* The facts borrow from the runner, and are valid until it goes on. */
 void facts_collect(const struct runner *r, struct facts *f);
+void facts_collect_duties(const struct runner *r, struct facts *f); /* only what says when service is owed */
 void facts_free(struct facts *f);
-bool checks_need_tries(const struct scenario *s); /* whether the history must keep the tries */
+bool checks_need_tries(const struct runner *r); /* whether the history must keep the tries */
 
 void collect_service(const struct runner *r, struct facts *f);
+void collect_tries(struct facts *f); /* after collect_service */
 void collect_replicas(const struct runner *r, struct facts *f);
 void collect_exits(const struct runner *r, struct facts *f);
 void collect_states(const struct runner *r, struct facts *f);

@@ -1,52 +1,14 @@
 /* Collects facts: what the cluster did after the faults. harness/run/recovery has recorded most. */
-#include <stdlib.h>
-#include <sys/param.h>
-
+#include "harness/run/recovery/recovery.h"
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
-#include "harness/run/recovery/recovery.h"
-
-#define REFUSALS_MIN 3u /* one or two can come from connections that a fault has broken */
-
-/* The history lists the tries by their end. */
-static struct refusals find_refusals(const struct history *h, uint64_t healed_ns) {
-    uint64_t *starts = NULL;
-    size_t count = 0, capacity = 0;
-    bool answered = false;
-    BISECT(size_t, at, 0, h->tries_count, h->tries[at].end_ns <= healed_ns);
-    for (; at < h->tries_count && !answered; at++) {
-        const struct try_record *t = &h->tries[at];
-        answered = t->outcome == TRY_ANSWERED;
-        if (t->outcome != TRY_REFUSED || t->start_ns < healed_ns) continue;
-        ARRAY_ROOM(starts, count, capacity);
-        starts[count++] = t->start_ns;
-    }
-
-    struct refusals out = {0};
-    if (answered && count >= REFUSALS_MIN) {
-        qsort(starts, count, sizeof *starts, order_u64);
-        out = (struct refusals){starts[0], starts[count - 1]};
-        for (size_t i = 1; i < count; i++) out.pause_ns = MAX(out.pause_ns, starts[i] - starts[i - 1]);
-    }
-    free(starts);
-    return out;
-}
 
 void collect_recovery(const struct runner *r, struct facts *f) {
     f->recovery = *recovery_observed(r->recovery);
     f->recovery.stopped = runner_stopped(r);
     f->recovery.certain = r->halt == HALT_CERTAIN;
     f->recovery.doubtful_jobs = r->world->activity.doubtful_jobs;
-    if (f->recovery.health.wait.began && !r->target->transparent)
-        f->recovery.refusals = find_refusals(r->history, f->recovery.healed_ns);
 }
-
-static const struct field refusals_fields[] = {
-    {FIELD(refusals, first_ns, AS_INTEGER)},
-    {FIELD(refusals, last_ns, AS_INTEGER)},
-    {FIELD(refusals, pause_ns, AS_INTEGER)},
-    {0},
-};
 
 static const struct field wait_fields[] = {
     {FIELD(wait, began, AS_FLAG)},
@@ -67,6 +29,8 @@ static const struct field node_view_fields[] = {
     {FIELD(node_view, service, AS_NODES)},
     {FIELD(node_view, service_was_led, AS_FLAG)},
     {FIELD(node_view, several_leaders, AS_FLAG)},
+    {FIELD(node_view, leaders, AS_INTEGER)},
+    {FIELD(node_view, led_with, AS_NODES)},
     {FIELD(node_view, has_index, AS_FLAG)},
     {FIELD(node_view, had_index, AS_FLAG)},
     {FIELD(node_view, applied_index, AS_INTEGER)},
@@ -156,7 +120,6 @@ const struct field recovery_facts_fields[] = {
     {FIELD(recovery_facts, stopped, AS_FLAG)},
     {FIELD(recovery_facts, certain, AS_FLAG)},
     {FIELD(recovery_facts, doubtful_jobs, AS_NODES)},
-    {FIELD(recovery_facts, refusals, AS_OBJECT), refusals_fields},
     {FIELD(recovery_facts, health, AS_OBJECT), health_facts_fields},
     {FIELD(recovery_facts, members, AS_OBJECT), member_facts_fields},
     {FIELD(recovery_facts, final_reads, AS_OBJECT), final_read_facts_fields},

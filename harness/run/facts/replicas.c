@@ -59,6 +59,15 @@ void collect_replicas(const struct runner *r, struct facts *f) {
         collect_polled_roles(&r->seen.roles, f);
     f->service.asked_ns = r->seen.asked.ns;
     f->service.asked_count = r->seen.asked.count;
-    for (uint8_t node = 0; node < f->nodes; node++)
-        f->service.groups[node] = reported ? first_nodes(f->nodes) : group_of_indices(r, node);
+    f->service.recoveries = r->seen.recoveries.spans;
+    f->service.recoveries_count = r->seen.recoveries.count;
+    f->service.transfers_ns = r->injector.transfers_ns;
+    f->service.transfers_count = r->injector.transfers_count;
+    for (uint8_t node = 0; node < f->nodes; node++) f->service.groups[node] = first_nodes(f->nodes);
+    if (reported) return;
+
+    f->service.declared = r->declared.shape;
+    f->service.evidence = shape_evidence_of(r);
+    struct shape shape = shape_complete(&f->service.declared, &f->service.evidence);
+    for (uint8_t node = 0; node < f->nodes; node++) f->service.groups[node] = shape.compared[node].indices;
 }

@@ -20,7 +20,7 @@ static int order_tries(const void *left, const void *right) {
 }
 
 /* The history lists the tries of each operation. An operation may be a recipe, whose requests follow each other. */
-static void collect_tries(struct facts *f) {
+void collect_tries(struct facts *f) {
     const struct history *h = f->history;
     struct service_facts *s = &f->service;
     uint32_t *current = xcalloc(h->count + (size_t)1, sizeof *current); /* of each operation: a request plus one */
@@ -53,19 +53,16 @@ static void collect_tries(struct facts *f) {
     free(tries);
 }
 
-bool checks_need_tries(const struct scenario *s) {
-    for (size_t i = 0; i < s->checks_count; i++) {
-        if (s->checks[i].kind != CHECK_SERVICE) continue;
-        enum service_kind kind = s->checks[i].service.kind;
-        if (kind == SERVICE_AVAILABLE || kind == SERVICE_MAJORITY_SERVES) return true;
-    }
-    return false;
+bool checks_need_tries(const struct runner *r) {
+    return outage_checks_count(r->scenario) || !r->target->transparent; /* the latter for `recovers` */
 }
 
 void collect_service(const struct runner *r, struct facts *f) {
     const struct world_config *w = &r->scenario->world;
     f->service = (struct service_facts){.requests = r->seen.requests.log,
                                         .requests_count = r->seen.requests.count,
+                                        .last_calls = r->calls.log,
+                                        .last_calls_count = r->calls.count,
                                         .several_leaders = r->target->several_leaders,
                                         .failover_ns = failover_ns(r, r->target),
                                         .retry_ns = client_try_timeout_ns(r),
@@ -80,5 +77,4 @@ void collect_service(const struct runner *r, struct facts *f) {
         f->service.with_several_leaders |= (uint32_t)own->several_leaders << node;
         f->service.failover_of_node_ns[node] = failover_ns(r, own);
     }
-    if (r->history->tries_count && checks_need_tries(r->scenario)) collect_tries(f);
 }

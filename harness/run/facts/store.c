@@ -90,6 +90,12 @@ static const char *wrong_reference(const struct facts *f) {
     const struct service_facts *s = &f->service;
     for (size_t i = 0; i < s->requests_count; i++)
         if (s->requests[i].op >= f->history->count) return "requests";
+    for (size_t i = 0; i < s->last_calls_count; i++)
+        if (s->last_calls[i].op >= f->history->count) return "last_calls";
+    for (size_t i = 0; i < s->recoveries_count; i++)
+        if (s->recoveries[i].node >= f->nodes) return "recoveries";
+    for (uint32_t i = 0; i < s->declared.count; i++)
+        if ((s->declared.groups[i].nodes | s->declared.groups[i].voters) >> f->nodes) return "declared";
     for (size_t i = 0; i < s->tries_count; i++)
         if (s->tries[i].request >= s->requests_count) return "tries";
     for (size_t i = 0; i < s->roles_count; i++)

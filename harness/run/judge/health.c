@@ -94,6 +94,23 @@ static bool follows_leader(const struct health_facts *h, uint32_t node, uint32_t
     return false;
 }
 
+static struct health_problem declared_leader_problem(const struct health_facts *h) {
+    uint32_t leaders = nodes_with_role(h, ROLE_LEADER);
+    EACH_PLACE(node, h->members) {
+        uint32_t group = h->nodes[node].led_with & h->members;
+        if (group && !(group & leaders)) return (struct health_problem){HEALTH_NO_LEADER, group};
+    }
+    return no_problem;
+}
+
+/* Returns the members of groups that have at most one leader. */
+static uint32_t electing_members(const struct health_facts *h) {
+    uint32_t nodes = h->members;
+    EACH_PLACE(node, h->members)
+        if (h->nodes[node].leaders == LEADERS_NONE || h->nodes[node].leaders == LEADERS_ANY) nodes &= ~(1u << node);
+    return nodes;
+}
+
 /* The members of `h` are those of one service. */
 static struct health_problem leader_problem(const struct recovery_facts *v, const struct health_facts *h) {
     uint32_t leaders = nodes_with_role(h, ROLE_LEADER), naming = 0;
@@ -111,7 +128,7 @@ static struct health_problem leader_problem(const struct recovery_facts *v, cons
         if (!several_leaders && group & naming && !follows_leader(h, node, leaders))
             return (struct health_problem){HEALTH_NOT_FOLLOWING, 1u << node, own ? first_of(own) : NODE_NONE};
     }
-    return no_problem;
+    return declared_leader_problem(h);
 }
 
 static struct health_problem index_problem(const struct recovery_facts *v, const struct health_facts *h,
@@ -141,8 +158,9 @@ static struct health_problem service_problem(const struct recovery_facts *v, con
     if (p.kind) return p;
 
     struct health_facts own = *h;
-    own.members = service;
-    struct health_problem of_leader = leader_problem(v, &own), of_state = state_problem(v, h, service);
+    own.members = service & electing_members(h);
+    struct health_problem of_leader = own.members ? leader_problem(v, &own) : no_problem;
+    struct health_problem of_state = state_problem(v, h, service);
     if (!of_leader.kind && !of_state.kind) return index_problem(v, h, service);
     return of_leader.kind && of_state.kind != HEALTH_DIVERGED ? of_leader : of_state;
 }
@@ -212,6 +230,7 @@ void health_describe(const struct recovery_facts *v, const struct health_facts *
     case HEALTH_NO_LEADER:
         result_anomaly(out, p.nodes ? "there is no leader" : "no member is alive");
         detail_append(out, "%s", out->anomaly);
+        if (n->led_with && p.nodes != h->members) detail_append(out, " among %s", node_names_of(p.nodes).text);
         break;
     case HEALTH_DOWN: describe_down(n, node, out); break;
     case HEALTH_PAUSED: describe_node(out, node, "is paused"); break;
@@ -220,7 +239,8 @@ void health_describe(const struct recovery_facts *v, const struct health_facts *
     case HEALTH_SEVERAL_LEADERS:
         result_anomaly(out, "N nodes claim to be the leader");
         detail_append(out, "%u nodes claim to be the leader: %s", mask_count(p.nodes), node_names_of(p.nodes).text);
-        if (n->third_party) detail_append(out, "; if they lead different shards, let `status` return their `group`");
+        if (n->third_party && !n->leaders)
+            detail_append(out, "; if they lead different shards, let `status` return their `group`");
         break;
     case HEALTH_NOT_FOLLOWING:
         describe_node(out, node, p.other == NODE_NONE ? "follows no leader" : "does not follow the leader");

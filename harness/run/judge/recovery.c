@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "harness/run/judge/judge.h"
+#include "harness/run/judge/service/service.h"
 
 #define PROGRESS_PARTS 4u /* a node is catching up if it gained in the last such part of the limit */
 
@@ -111,12 +112,11 @@ static void judge_dead_nodes(struct judgement *j, const struct health_facts *h) 
     keep_if_worst(j, down, out);
 }
 
-/* Clients retry within their timeout, so a request can succeed at harrow's first try after a long outage. */
-static void judge_refusals(struct judgement *j) {
-    struct refusals r = j->f->recovery.refusals;
-    if (r.last_ns <= r.first_ns) return;
-    struct range ns = time_between(&j->f->late, r.first_ns, r.last_ns);
-    j->floor = range_max(j->floor, (struct range){ns.least - MIN(ns.least, r.pause_ns), ns.greatest - r.pause_ns});
+/* Clients wait and retry within their timeout, so all of harrow's own requests can succeed after a long outage. */
+static void judge_first_answer(struct judgement *j) {
+    if (!j->f->recovery.health.wait.began || j->f->setup.target.bundled) return;
+    uint64_t least_ns = proven_outage_after_faults_ns(j->f);
+    j->floor = range_max(j->floor, (struct range){least_ns, least_ns});
 }
 
 /* A node in a crash loop may have been ready whenever harrow looked at it. */
@@ -190,6 +190,13 @@ static uint32_t gaining_nodes(const struct recovery_facts *v, const struct healt
     return gaining & *behind;
 }
 
+/* Without a declaration, nodes that lead side by side without any fault may each have their own shard. */
+static bool may_lead_shards(const struct facts *f, const struct health_facts *h, struct health_problem p) {
+    if (p.kind != HEALTH_SEVERAL_LEADERS || f->history->faults_count) return false;
+    const struct node_view *n = &h->nodes[__builtin_ctz(p.nodes)];
+    return n->third_party && n->leaders == LEADERS_UNSTATED && !n->service;
+}
+
 static void judge_health(struct judgement *j, const struct health_facts *h) {
     const struct recovery_facts *v = &j->f->recovery;
     struct health_problem p = health_problem(v, h);
@@ -209,7 +216,7 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
         gaining && (p.kind == HEALTH_NO_LEADER || (p.kind == HEALTH_BEHIND && !(behind & ~excused & ~gaining)));
     struct check_result out = blank_result();
     health_describe(v, h, p, &out);
-    if (p.kind == HEALTH_NO_INDEX) {
+    if (p.kind == HEALTH_NO_INDEX || may_lead_shards(j->f, h, p)) {
         add_result(j, unproven, out);
         return;
     }
@@ -395,11 +402,20 @@ static void append_evidence(const struct facts *f, struct check_result *out) {
     result_left_out(out, reads->over_limit, what, "too many keys for so short a run; use fewer, or a longer --time");
     result_left_out(out, reads->unanswered, what,
                     show("%s: %s", node_name(reads->unanswered_node).text, or_empty(reads->unanswered_error)).text);
-    result_left_out(out, v->keys_left_out, "probes of further keys", "too many keys");
+    result_left_out(out, v->keys_left_out, "probes of further keys",
+                    "too many keys; with at most 64, harrow probes each");
+
+    uint64_t failures = 0;
+    for (size_t i = 0; i < v->probes_count; i++) failures += v->probes[i].served ? v->probes[i].tries - 1 : 0;
+    if (failures > (uint64_t)FREE_TRIES * f->nodes && v->probes_count > f->nodes)
+        result_caveat(
+            out,
+            "not checked: the fraction of requests that succeed, although %lu tries of probes failed; add `success`",
+            failures);
 }
 
 static uint64_t last_wait_end_ns(const struct recovery_facts *v, uint32_t nodes, bool any_failure) {
-    uint64_t end_ns = MAX(v->health.wait.until_ns, v->refusals.last_ns);
+    uint64_t end_ns = v->health.wait.until_ns;
     if (any_failure || has_waited(&v->final_reads.wait, nodes)) end_ns = MAX(end_ns, v->final_reads.wait.failed_ns);
     for (size_t i = 0; i < v->probes_count; i++)
         if ((any_failure || has_waited(&v->probes[i], nodes)) && !v->probes[i].may_fail)
@@ -413,6 +429,7 @@ static uint64_t last_wait_end_ns(const struct recovery_facts *v, uint32_t nodes,
 static struct check_result describe_recovery(const struct facts *f, struct range ns, enum verdict verdict) {
     const struct recovery_facts *v = &f->recovery;
     uint64_t end_ns = last_wait_end_ns(v, f->nodes, verdict != VERDICT_VALID);
+    end_ns = MAX(end_ns, v->healed_ns + ns.least);
     struct check_result out = check_result_new(
         "recovers", verdict, "%s %s", f->history->faults_count ? "recovered" : "healthy", show_moment(f, end_ns).text);
     if (verdict == VERDICT_VALID) {
@@ -440,7 +457,7 @@ static struct check_result judge_waits(const struct facts *f) {
     judge_dead_nodes(&j, &v->replicas);
     judge_crash_loops(&j);
     judge_doubtful_jobs(&j);
-    judge_refusals(&j);
+    judge_first_answer(&j);
     judge_health(&j, &v->health);
     judge_final_reads(&j);
     for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);
@@ -466,12 +483,40 @@ static uint32_t leave_out_later_services(struct recovery_facts *v) {
     return first.unhealthy | second.unhealthy;
 }
 
+static bool has_failed_node_probe(const struct recovery_facts *v) {
+    for (size_t i = 0; i < v->probes_count; i++)
+        if (v->probes[i].tries && !v->probes[i].served && v->probes[i].node != NODE_NONE) return true;
+    return false;
+}
+
+/* A valid result rests on a guess that asked for less, and any other result on one that asked for more. */
+static void name_guesses(const struct facts *f, struct check_result *out) {
+    const struct recovery_facts *v = &f->recovery;
+    if (!f->setup.target.has_file || f->application.count || mask_count(f->service.evidence.slots) < 2) return;
+    struct shape s = shape_complete(&f->service.declared, &f->service.evidence);
+    bool is_valid = out->verdict == VERDICT_VALID, states_duty = false, states_leaders = true;
+    for (const struct shape_group *g = s.groups; g < s.groups + s.count; g++) {
+        states_duty |= g->duties[REQUEST_WRITE].is_declared;
+        states_leaders &= g->leaders != LEADERS_UNSTATED;
+    }
+
+    if (!states_duty && (is_valid ? v->some_nodes : has_failed_node_probe(v)))
+        result_caveat(out, "harrow guessed which nodes must serve; declare `serves` in the target file's `shape`");
+    if (!states_leaders && health_problem(v, &v->health).kind == HEALTH_SEVERAL_LEADERS)
+        result_caveat(out, "harrow guessed that only one may lead; declare `leaders` in the target file's `shape`");
+    if (is_valid && s.guesses_shards)
+        result_caveat(out, "harrow guessed that the nodes are independent shards; declare the target file's `shape`");
+    if (is_valid && v->kinds_served && !v->some_nodes && lacks_group_of(f))
+        result_caveat(out, "each node got only one key; " DECLARE_GROUP_OF);
+}
+
 struct check_result recovers_check(const struct facts *f) {
     struct facts judged = *f;
     uint32_t unhealthy = leave_out_later_services(&judged.recovery);
     struct check_result out = judge_waits(&judged);
     EACH_SERVICE(s, &f->application)
         if (s->nodes & unhealthy) detail_append(&out, "; %s has not recovered either", s->name);
+    name_guesses(f, &out);
     return out;
 }
 

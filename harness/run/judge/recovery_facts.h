@@ -22,6 +22,8 @@ struct node_view { /* a node at the end of a wait */
     uint32_t service;          /* the nodes of its service; 0 if the target has no services */
     bool service_was_led;      /* one of them has been a leader in this run */
     bool several_leaders;      /* the service may have several */
+    uint8_t leaders;           /* enum leader_count, of its group */
+    uint32_t led_with;         /* with LEADERS_ONE: the nodes of that group, if one of them has ever led */
     bool has_index, had_index; /* in its latest answer; in any */
     uint64_t applied_index;
     uint64_t last_index, state_hash; /* count only for a bundled node */
@@ -101,12 +103,6 @@ struct recovery_facts {
     bool stopped;           /* the run was stopped before the last wait had ended */
     bool certain;           /* harrow stopped it, because another check had failed */
     uint32_t doubtful_jobs; /* as in struct world_activity */
-
-    /* The tries that a third-party system refused between the end of the faults and its first answer, if one came: when
-     * the first and the last began, and the longest time between two. All are 0 with fewer than three. */
-    struct refusals {
-        uint64_t first_ns, last_ns, pause_ns;
-    } refusals;
 
     struct health_facts health;
     struct member_facts members;

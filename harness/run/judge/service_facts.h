@@ -1,6 +1,7 @@
 /* Facts: what the clients asked for and got, and what the nodes said about themselves. */
 #pragma once
 
+#include "harness/run/judge/shape.h"
 #include "harness/script/workloads/surges.h"
 #include "harness/worlds/world.h"
 
@@ -14,6 +15,7 @@ struct request {
     bool served;                   /* the request succeeded, or the system said that a comparison did not match */
     bool ok;
     uint8_t endpoint; /* that of its client, as in fault_scope.links */
+    uint8_t group;    /* the index of the group that has all its keys, plus one; 0 if there is none, or it is unknown */
 };
 
 struct request_try { /* a request to one node; only the last try of a request can be served */
@@ -31,11 +33,19 @@ struct role_span {                 /* from from_ns until just before to_ns, the 
 struct service_facts {
     struct request *requests; /* in the order in which they were sent */
     size_t requests_count;
+    struct request *last_calls; /* likewise; each has one try, and those of one round have the same sent_ns */
+    size_t last_calls_count;
     struct request_try *tries; /* by request, then by time; a request without any had one try, at its first node */
     size_t tries_count;
     /* Sorted by from_ns; those of one node do not overlap. Outside of them, a node was not seen. */
     struct role_span *roles;
     size_t roles_count;
+    struct role_span *recoveries; /* when a node said that it had not got its state back; their roles mean nothing */
+    size_t recoveries_count;
+    uint64_t *transfers_ns; /* when harrow asked a leader to hand over */
+    size_t transfers_count;
+    struct shape declared; /* these two are empty for a bundled protocol, and in runs of 0.4.0 */
+    struct shape_evidence evidence;
     /* For each node, the mask of the replicas whose indices can be compared with its own, itself included. The indices
      * are the history's SAMPLE_APPLIED. */
     uint32_t groups[NODES_MAX];

@@ -30,7 +30,9 @@ bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, u
 void end_wait_if_invalid(struct runner *r, uint64_t from_ns);
 const char *recovery_keep_text(struct runner *r, const char *text); /* returns a copy for the facts, or NULL for "" */
 void recovery_add_wait(struct runner *r, struct wait w);            /* to other_waits, unless it has no length */
-bool replicas_may_lag(const struct runner *r);                      /* a third-party system promises no fresh reads */
+/* Returns who of a third-party system must serve the keys of a group, as in struct request, or with 0 of all groups. */
+struct duty duty_of(const struct runner *r, uint8_t group, enum request_class class);
+bool replicas_may_lag(const struct runner *r); /* a third-party system promises no fresh reads */
 /* Returns the length of the main phase for each request that was served in it; 0 for a bundled protocol. harrow's own
  * requests may come faster, and a third-party system may throttle them. */
 uint64_t workload_pace_ns(const struct runner *r);

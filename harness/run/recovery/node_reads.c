@@ -150,7 +150,7 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
     struct final_read_facts *gaps = &r->recovery->facts.final_reads;
     uint32_t over_limit = choose_reads(r->history, all, node, limit, &n.reads);
     bool has_answered = n.reads.count + over_limit < all->count;
-    n.should_serve = any_node_serves(r, REQUEST_READ) && !has_answered;
+    n.should_serve = duty_of(r, 0, REQUEST_READ).nodes >> node & 1 && !has_answered;
 
     r->loop.review = review_read;
     r->loop.through = (uint8_t)(node + 1);

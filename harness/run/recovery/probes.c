@@ -21,6 +21,7 @@ struct prober {
     const struct request_kind *kind; /* the one that is being probed */
     struct served_key *keys;         /* on which it was served, the latest first; none for the bundled store */
     size_t keys_count;
+    struct duty duty;         /* who must serve those keys */
     bool kind_works;          /* it has been served since the faults ended */
     uint64_t pace_ns, due_ns; /* the workload's pace, and when the next probe would be sent at that pace */
     struct value highest;     /* the highest number that the workload wrote, or nil unless its numbers rise */
@@ -266,7 +267,13 @@ static struct request_wait repeat_request(struct prober *p, struct probe_plan *p
     if (q.served) q.from_ns = MAX(q.from_ns, MIN(due_ns, q.failed_ns));
     p->due_ns = MAX(due_ns, q.failed_ns) + p->pace_ns;
     q.node = plan->any_node ? NODE_NONE : plan->node;
-    if (!q.served && !plan->any_node && may_be_witness(r, among)) {
+    uint8_t last = r->loop.probe.node;
+    if (!q.served && q.error && r->target->known_store && last != plan->node && last != NODE_NONE) {
+        char *redirected = xformat("%s, at %s", q.error, node_name(last).text);
+        q.error = recovery_keep_text(r, redirected);
+        free(redirected);
+    }
+    if (!q.served && !plan->any_node && !p->duty.is_declared && may_be_witness(r, among)) {
         q.may_fail = true;
         q.last_served_ns = 0;
     }
@@ -281,7 +288,7 @@ static bool probe(struct prober *p, struct probe_plan *plan) {
     p->kind_works |= q.served && request_was_served(&r->loop.probe);
     if (q.tries == 1) return true;
 
-    if (plan->any_node && p->keys_count) q.key = key_text(r, p->keys[plan->key].key);
+    if ((plan->any_node || r->declared.shape.has_keys) && p->keys_count) q.key = key_text(r, p->keys[plan->key].key);
     record_probe(r, q);
     return q.served;
 }
@@ -332,8 +339,8 @@ static struct probe_plan plan_for_node(const struct prober *p, const char *name,
 /* A role in which a node serves nothing may pass to another node, so only the number of such nodes is fixed. */
 static bool probe_each_node(struct prober *p, const char *name, bool lease) {
     struct runner *r = p->r;
-    uint32_t may_refuse = mask_count(nodes_that_refused(r, p->kind->class)), refusing = 0;
-    EACH_PLACE(node, serving_nodes(r)) {
+    uint32_t may_refuse = p->duty.may_refuse, refusing = 0;
+    EACH_PLACE(node, p->duty.nodes & serving_nodes(r)) {
         struct probe_plan plan = plan_for_node(p, name, node);
         plan.answer_suffices = may_refuse > 0;
         uint64_t from_ns = now_ns(r);
@@ -349,8 +356,27 @@ static bool probe_each_node(struct prober *p, const char *name, bool lease) {
         if (!probe(p, &plan)) return false;
         refusing &= ~(1u << plan.node);
     }
-    r->recovery->facts.some_nodes |= refusing != 0;
+    r->recovery->facts.some_nodes |= refusing || serving_nodes(r) & ~p->duty.nodes;
     return true;
+}
+
+/* Probes the keys of each group through the nodes that must serve them. */
+static bool probe_each_group(struct prober *p, const char *name) {
+    struct served_key *all = p->keys;
+    size_t count = p->keys_count;
+    bool served = true;
+    p->keys = xmalloc(count * sizeof *all);
+    for (uint8_t group = 1; group <= p->r->declared.shape.count && served; group++) {
+        p->keys_count = 0;
+        for (size_t i = 0; i < count; i++)
+            if (group_of_key(p->r, all[i].key) == group) p->keys[p->keys_count++] = all[i];
+        p->duty = duty_of(p->r, group, p->kind->class);
+        served = !p->keys_count || probe_each_node(p, name, false);
+    }
+    free(p->keys);
+    p->keys = all;
+    p->keys_count = count;
+    return served;
 }
 
 static bool has_ended(const struct runner *r) {
@@ -384,9 +410,11 @@ static bool probe_kind(struct prober *p, const char *name) {
     if (lease && p->leases_tried) return true;
     p->leases_tried |= lease;
 
-    bool each_node = !custom && !has_distant_nodes(r) && (r->target->known_store || any_node_serves(r, k->class));
+    p->duty = r->target->known_store ? (struct duty){.nodes = UINT32_MAX} : duty_of(r, 0, k->class);
+    bool by_group = p->duty.is_declared && p->keys_count && group_of_key(r, p->keys[0].key);
+    bool each_node = !custom && !has_distant_nodes(r) && (by_group || p->duty.nodes & serving_nodes(r));
     r->recovery->facts.some_nodes |= !each_node;
-    if (each_node && !probe_each_node(p, name, lease)) return false;
+    if (each_node && !(by_group ? probe_each_group(p, name) : probe_each_node(p, name, lease))) return false;
     if (p->keys_count && request_kind_function(r->history, k) < OP_TXN) return probe_each_key(p, name);
     struct probe_plan plan = {name, serving_node_from(r, 0), true, .may_fail = custom};
     return each_node || (lease ? probe_lease(p, plan) : probe(p, &plan));

@@ -6,6 +6,7 @@
 #define LONG_WAIT_NS (3 * NS_PER_S) /* most waits are shorter, so most runs are checked only once */
 #define SEARCHES_MAX 2u             /* of the history during the waits: before the final reads, and after them */
 #define OPEN_READS_POLL_NS (100 * NS_PER_MS)
+#define CALLS_POLL_NS (10 * NS_PER_MS)
 #define TESTS_POLL_NS (10 * NS_PER_MS)
 
 struct recovery *recovery_new(const struct early_judge *judge) {
@@ -36,6 +37,17 @@ bool recovery_gave_up(const struct recovery *v) {
 
 bool recovery_cut_final_short(const struct recovery *v) {
     return v->final_cut_short;
+}
+
+struct duty duty_of(const struct runner *r, uint8_t group, enum request_class class) {
+    if (r->target->known_store) return (struct duty){0};
+    struct shape s = current_shape(r);
+    if (group) return s.groups[group - 1].duties[class];
+
+    struct duty declared = {.nodes = UINT32_MAX};
+    for (const struct shape_group *g = s.groups; g < s.groups + s.count; g++)
+        if (g->duties[class].is_declared) declared = (struct duty){true, declared.nodes & g->duties[class].nodes};
+    return declared.is_declared ? declared : s.groups[0].duties[class];
 }
 
 bool replicas_may_lag(const struct runner *r) {
@@ -125,10 +137,38 @@ static void finish_tests(struct runner *r) {
     }
 }
 
+struct open_waits {
+    struct runner *runner;
+    struct wait wait;
+};
+
+static struct next_try try_open_waits(void *ctx) {
+    struct open_waits *o = ctx;
+    struct runner *r = o->runner;
+    o->wait.until_ns = now_ns(r);
+    bool again = last_calls_hurry(r, &o->wait.missing_ns) &&
+                 !wait_is_over(r, o->wait.from_ns, now_ns(r), r->scenario->settle_ns);
+    return (struct next_try){.is_waiting = again, .again = again, .pause_ns = CALLS_POLL_NS};
+}
+
+/* The end of the main phase ends no wait of `available`. But the final reads must follow all writes, so this is the
+ * last chance to see whether the system serves again. */
+static void finish_last_calls(struct runner *r) {
+    if (!r->calls.is_watching) return;
+    struct open_waits o = {r, {true, now_ns(r)}};
+    if (!r->recovery->gave_up && !runner_stopped(r) && last_calls_hurry(r, &o.wait.missing_ns)) {
+        repeat_tries(r, try_open_waits, &o);
+        recovery_add_wait(r, o.wait);
+    }
+    r->calls.is_watching = false;
+    while (r->calls.open_count && !runner_stopped(r)) loop_run(r, NULL, now_ns(r) + CALLS_POLL_NS, false);
+}
+
 void recovery_run(struct runner *r) {
     recovery_begin(r);
     if (!runner_stopped(r)) nodes_await(r);
     members_settle(r);
+    finish_last_calls(r);
     if (!runner_stopped(r)) stale_replicas_await(r);
     if (r->scenario->world.tests.enabled) finish_tests(r);
     if (!runner_stopped(r)) final_reads_run(r);

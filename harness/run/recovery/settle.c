@@ -57,8 +57,19 @@ static void add_service(const struct runner *r, uint32_t node, struct node_view 
     const struct service *s = service_of_node(&r->target->services, node);
     if (!s) return;
     view->service = s->nodes;
-    view->service_was_led = r->seen.groups.led & s->nodes;
+    view->service_was_led = r->seen.shape.evidence.led & s->nodes;
     view->several_leaders = target_of_node(r->target, node)->several_leaders;
+}
+
+static void add_shape(const struct runner *r, struct health_facts *h) {
+    struct shape shape = current_shape(r);
+    EACH_PLACE(node, h->members) {
+        const struct shape_group *g = group_of_node(&shape, node);
+        struct node_view *view = &h->nodes[node];
+        view->group = shape.compared[node].status;
+        view->leaders = g ? g->leaders : LEADERS_NONE;
+        if (g && g->leaders == LEADERS_ONE && g->nodes & r->seen.shape.evidence.led) view->led_with = g->nodes;
+    }
 }
 
 /* Updates `h`, which is a part of `v`. Returns whether the nodes are healthy. */
@@ -69,11 +80,11 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
     h->wait.until_ns = now_ns(r);
     EACH_PLACE(node, h->members) {
         struct node_status status = status_of(r, node);
-        h->nodes[node] = view_of(&status, status.opaque ? group_of_status(r, node) : h->members,
-                                 r->seen.groups.had_index >> node & 1);
+        h->nodes[node] = view_of(&status, h->members, r->seen.shape.had_index >> node & 1);
         add_service(r, node, &h->nodes[node]);
         snapshot_bytes[node] = status.snapshot_bytes;
     }
+    if (!r->target->transparent) add_shape(r, h);
     enum health_kind problem = health_problem(v, h).kind;
     if (problem == HEALTH_GOOD) {
         EACH_PLACE(node, h->members) h->nodes[node].gained_ns = backlogs[node].shrank_ns;
@@ -298,13 +309,14 @@ void members_settle(struct runner *r) {
 }
 
 static void look_at_digests(struct runner *r) {
+    struct shape shape = current_shape(r);
     EACH_PLACE(node, live_members(r)) {
         struct node_digest d;
         r->world->ops->digest(r->world, (uint8_t)node, &d);
         r->recovery->facts.digests[node] =
             (struct digest_view){.known = d.state == DIGEST_KNOWN,
                                  .missing = d.state == DIGEST_MISSING,
-                                 .group = group_of_digest(r, node),
+                                 .group = shape.compared[node].digest,
                                  .hash = d.hash,
                                  .version = recovery_keep_text(r, d.version),
                                  .text = recovery_keep_text(r, d.state == DIGEST_KNOWN ? d.text : d.why.text)};

@@ -1,10 +1,11 @@
 /* Runs a check function, check("name", function(history) ... end), and turns its results into a verdict. The function
  * gets a read-only view of the history. Operations are in order of invocation, and times are in seconds. An operation
  * is converted to a table only when the check asks for it. The view lacks the extra reads, since a function may
- * count operations, or rely on what its workload sends. */
+ * count operations, or rely on what its workload sends. It has the last calls that write, since reads may show them. */
 #include "harness/script/checks/checks.h"
 
 #include "history/member_samples.h"
+#include "history/reads.h"
 
 /*| @type History [checks/check-functions]
  *| The read-only history that a check function receives. `#history` is the number of operations. */
@@ -494,8 +495,8 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
     s->checked_history = h;
     s->checked_ops = xmalloc((h->count + (size_t)1) * sizeof *s->checked_ops);
     s->checked_count = 0;
-    for (uint32_t op = 0; op < h->count; op++)
-        if (!h->extra[op]) s->checked_ops[s->checked_count++] = op;
+    for (uint32_t op = 0; op < h->count; op++) /* a last call that writes explains what later reads return */
+        if (!h->extra[op] || !operation_is_read(h, op)) s->checked_ops[s->checked_count++] = op;
     s->check_result = out;
     s->check_named_nothing = s->check_saw_op = false;
     prng_seed(&s->check_prng, s->seed, STREAM_CHECK);

@@ -98,7 +98,8 @@ static int new_workload(lua_State *L) {
         fields_boolean(&f, "lists", &lists);
         c.registers = !lists;
     }
-    if (lua_getfield(L, f.table, "surge") != LUA_TNIL)
+    lua_pushliteral(L, "surge");
+    if (lua_rawget(L, f.table) != LUA_TNIL)
         fields_fail(&f, "surge", "surge is a field of the scenario; write it next to workload, not inside it");
     lua_pop(L, 1);
     fields_end(&f);

@@ -70,7 +70,7 @@ local built_options -- of the workload that is being built; it may build another
 -- Like common.fields, for a workload, which always has the option `clients`.
 function common.options(name, defaults, given)
   defaults.clients = defaults.clients or { 10, 1, 4096 }
-  if type(given) == "table" and given.surge ~= nil then
+  if type(given) == "table" and rawget(given, "surge") ~= nil then
     core.fail(name .. ": surge is a field of the scenario; write it next to workload, not inside it", given, "surge")
   end
   local options = common.fields(name, defaults, given, name .. " { clients = 3 }")

@@ -316,6 +316,35 @@ static int workload_take(struct generator *g, const struct gen_context *c, struc
     return 0;
 }
 
+static struct value similar_transaction(struct workload *w, struct history *h, struct value steps) {
+    for (uint32_t i = 0; i < steps.size; i++) {
+        const struct value *old = &h->pool[h->pool[steps.first + i].first];
+        if (old[2].kind == VALUE_NIL) continue;
+        struct value step = make_step(h, old[0].string, old[1].string, VALUE_OF_INT(++w->next_value));
+        return history_list(h, &step, 1);
+    }
+    return steps;
+}
+
+struct gen_op workload_similar_op(struct generator *workload, struct history *h, uint32_t model) {
+    struct workload *w = (struct workload *)workload;
+    struct gen_op op = {.f = h->f[model], .key = h->key[model]};
+    if (op.f == OP_TXN) {
+        op.argument = similar_transaction(w, h, h->argument[model]);
+        return op;
+    }
+
+    if (op.f == OP_CAS) op.f = OP_WRITE; /* a mismatch would not show that writes work */
+    if (op.f != OP_READ && w->config.weights[OP_SET_ADD]) op.f = OP_SET_ADD; /* the history has it under another name */
+    for (uint32_t key = 0; adds_element(op.f) && key < total_keys(&w->config); key++) {
+        if (w->key_ids[key] != op.key) continue;
+        reserve_element(w, h, key);
+        op.key = w->key_ids[key];
+    }
+    draw_argument(w, h, &op, &(struct client){0});
+    return op;
+}
+
 static int workload_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev,
                            struct error *e) {
     struct workload *w = (struct workload *)g;

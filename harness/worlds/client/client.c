@@ -172,8 +172,8 @@ static struct client_action retry_on_next_node(struct client *c, const struct cl
 }
 
 /* An overloaded node is still the right one to ask. The pause doubles with each refusal, and halves with each answer.
- * It also precedes the client's next operation. Otherwise the clients that have just been served would take all room,
- * and the others would starve. */
+ * After an answer, it also precedes the client's next operation. Otherwise the clients that have just been served would
+ * take all room, and the others would starve. */
 static struct client_action wait_for_room(struct client *c, const struct client_rules *rules, struct prng *p) {
     c->tries++;
     c->turned_away = true;

@@ -114,7 +114,7 @@ static void slot_execute(struct client_slot *c, struct client_action a) {
     if (a.verb == CLIENT_DONE) {
         c->try_deadline_ns = c->op_deadline_ns = UINT64_MAX;
         c->send_sequence = 0;
-        if (c->client.pause_ns) c->rested_ns = now_ns(c) + c->client.pause_ns;
+        if (c->client.pause_ns) c->rested_ns = now_ns(c) + (c->client.outcome == TRY_ANSWERED ? c->client.pause_ns : 0);
         a.completion.client = c->number;
         if (c->all->ended) c->all->ended(w, &a.completion);
         if (c->route) share_outcome(c, &a.completion);

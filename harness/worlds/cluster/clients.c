@@ -140,7 +140,7 @@ static void start_program(struct cluster_client *c) {
 bool cluster_clients_start(struct cluster *cluster) {
     if (cluster->config.tests.enabled) return true;
     bool done = true;
-    for (uint32_t slot = 0; slot < cluster->config.clients; slot++) {
+    for (uint32_t slot = 0; slot < cluster->config.clients - cluster->config.idle_clients; slot++) {
         if (!cluster->clients_started) start_program(&cluster->clients[slot]);
         done &= !cluster->clients[slot].starting;
     }

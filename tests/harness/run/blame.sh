@@ -215,13 +215,13 @@ END
     expect_says "unless its checksums are repaired" "$out" 'ERR|^ *linearizable +invalid'
 }
 
-# The node's two processes compete for one processor. At first, the store answers nothing.
+# The node's two processes compete for one processor. For 1.2 s, the store answers nothing.
 check_starvation() {
     local cpu
     cpu=$(taskset -cp $$ | sed -E 's/.*: ([0-9]+).*/\1/')
     echo "for i in 1 2; do taskset -c $cpu nice sh -c 'while :; do :; done' & done; wait" >node.sh
     write_store ''
-    sed -Ei 's/^    (read|write) = .*/& if os.clock() < began + 1.2 then return fail("busy") end/
+    sed -Ei 's/^    (read|write) = .*/& if math.abs(os.clock() - began - 1.2) < 0.6 then return fail("busy") end/
         s/^local versions/local began = os.clock()\n&/' store.lua
     write_scenario 'checks = { available { within = 0.5 } },'
     go s.lua --target ./store.lua --world local --time 2

@@ -109,7 +109,7 @@ WARNING: DATA RACE
 WARNING: ThreadSanitizer: data race
 log.c:3:9: runtime error: signed integer overflow
 END
-toy none "sleep 1; echo 'panic: runtime error: index out of range'" "time = 2, $(once 'clock.skew(1)' 1)"
+toy none "sleep 1; echo 'panic: the clock went back'" "time = 2, $(once 'clock.skew(1)' 1)"
 expect_said "a fault still explains a panic" 0 'logs +valid .*explains; left out: 2 failures'
 
 # A node program that counts its ids in memory, and may ask a service for each of them.

@@ -110,13 +110,13 @@ while IFS='|' read -r settings keys wanted pattern; do
     try --target "./store.lua:$settings" --set "keys=$keys" --json
     expect_said "final reads of $keys keys with $settings" "$wanted" "$pattern"
 done <<'END'
-n3=correct|8|0|serves"
+n3=correct|8|0|serves(; harrow guessed[^;]*;[^;]*)?"
 n3=one_key|8|1|"why": "linearizable
-n3=refuses|8|0|serves"
+n3=refuses|8|0|serves(; harrow guessed[^;]*;[^;]*)?"
 n3=shard|8|1|"why": "linearizable
 n3=fails|8|0|left out: 8 reads of final values .*n3: bad checksum
 n3=lags|8|1|"why": "linearizable
-n3=lags:reads=stale|8|0|serves"
+n3=lags:reads=stale|8|0|serves(; harrow guessed[^;]*;[^;]*)?"
 n3=empty:reads=stale|8|1|"why": "linearizable
 n3=correct|3000|0|left out: [0-9]+ reads of final values .*too many keys
 n3=empty|3000|1|"why": "linearizable

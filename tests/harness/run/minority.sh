@@ -37,7 +37,8 @@ expect_said "too few successes are put down to pinning" 2 '^why +load: .*pinned 
 for options in 'calm --time 5' 'leader-isolation --set clients=1' 'bank --target chain' 'heartbeats --time 15'; do
     # shellcheck disable=SC2086
     run run $options --seed 1 --no-report --set pinned=true
-    expect_said "pinning does not make a correct system invalid: $options" 2 '^why +settings: with --set pinned'
+    expect_said "pinning does not make a correct system invalid: $options" 2 \
+        '^why +(settings: with --set pinned|load: no write .*not the leader)'
 done
 write_scenario 'client = { timeout = 20, try_timeout = 20 },'
 expect_no_note "so do clients that keep waiting" --target epaxos

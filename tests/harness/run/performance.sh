@@ -79,7 +79,7 @@ judge 'success {}' "$(paused_for 15)" --set clients=500
 expect_check "timeouts before the first success count after the start" success invalid 'the start, until 5'
 
 judge 'throughput { at_least = 80, when = "during" }' "$(during 'disk.stall("all", { by = 3 })' 1)"
-expect_check "a stall that outlasts its fault does not lengthen the time during faults" throughput invalid ' in 1.0 s'
+expect_check "a stall that outlasts its fault lengthens the time during faults" throughput invalid ' in 3.0 s'
 
 echo 'return { time = 4, min_ops = 1, workload = bank { rate = 200 }, checks = { latency { p99 = 1 } } }' >s.lua
 run run s.lua --seed 1 --no-report

@@ -45,10 +45,10 @@ try() { # WHAT STATUS PATTERN LUA [NEMESIS [OPTION...]]
     run run s.lua --target ./store.lua --seed 1 --no-report "${@:6}"
     expect_said "$1" "$2" "$3"
 }
-valid='recovers +valid'
+valid='recovers +valid' no_more='(; harrow guessed which.*)?$'
 
 try "a node need not serve the keys of another shard" 0 "$valid" 'defect = function(n, _, key) return shard(n, key) end'
-try "a key that is gone need not be deleted again" 0 "$valid.*serves$" \
+try "a key that is gone need not be deleted again" 0 "$valid.*serves$no_more" \
     'defect = function(_, f, key) return f == "delete" and not values[key] and fail("no such key") end'
 try "but deletes must work" 1 '^why +recovers: no delete .*succeeds' \
     'defect = function(_, f) return f == "delete" and late() and fail("no such key") end'
@@ -128,7 +128,7 @@ try "extra reads outlast a lost connection" 1 '^why +linearizable' 'local asked
 fresh='generator { clients = 1, gen.stagger(0.1, (function(i) return function() i = i + 1
   return { f = i % 2 == 0 and "write" or "read", key = "k" .. i // 2, value = i % 2 == 0 and i or nil } end end)(1)) },
   checks = { linearizable() }'
-workload=$fresh try "a key may refuse a second write" 0 "$valid.*not tried again: write$" \
+workload=$fresh try "a key may refuse a second write" 0 "$valid.*not tried again: write$no_more" \
     'defect = function(_, f, key) return f == "write" and values[key] and fail("duplicate") end'
 workload=$fresh try "writes of old keys do not stand for those of new keys" 2 \
     '^why +recovers: no write succeeds any more' \
@@ -172,7 +172,7 @@ try "the waits for several keys add up" 1 '^why +recovers: .*harrow waited for' 
       back[key] = back[key] or os.clock() + 2.5
       return os.clock() < back[key] and fail("recovering")
     end'
-timeout=2.5 try "timeouts at every node are not free" 2 '^why +recovers: .*harrow waited for 0.000 to' \
+timeout=2.5 try "timeouts at every node are not free" 2 '^why +recovers: .*harrow waited for 0.00[01] to' \
     'defect = function(_, f) if f == "write" and late() and os.clock() < 16 then os.sleep(99) end end' '' --set nodes=5
 clients=6 timeout=5 try "a client that sleeps until its timeout has no bug" 1 "$unserved" \
     'defect = function(n) os.sleep(0.001) while n == 3 and os.clock() > 3.2 do os.sleep(0.05) end end' \
@@ -195,7 +195,7 @@ slow='register { clients = 1, rate = 4, steady = true, keys = 24, mix = { read =
 workload=$slow try "probes may be throttled to the workload's pace" 0 "$valid" "$limited" '' --time 60
 workload=$slow try "and so may final reads" 0 "$valid" "$limited" '' --time 30 --set keys=60
 workload='register { clients = 1, keys = 4, rate = 40, mix = { read = 1, write = 1 } }' \
-    try "a store may insist on rising values" 0 "$valid.*serves$" \
+    try "a store may insist on rising values" 0 "$valid.*serves$no_more" \
     'defect = function(_, f, key, value) return f == "write" and value <= (values[key] or -1) and fail("stale") end'
 
 follower() { echo "status(function(n) return { leader = 1, role = n == 1 and 'leader' or 'follower', $1 } end)"; }

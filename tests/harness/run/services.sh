@@ -96,7 +96,8 @@ resigns='led_by(function() return age() < 3 and 1 end)'
 target "app.status = $resigns" && go
 expect_run "the leader of another service does not count" 1 'why +in app: recovers: there is no leader'
 target "app.status, store.status = $resigns, $resigns works = function() return age() < 3 end"
-go 'throughput { at_least = 9 }'
+no_calls='extra_reads = false,' # the clients of last calls would lack the data
+go 'throughput { at_least = 9 }' "$no_calls"
 expect_run "the dependency is named first" 1 'why +in store: recovers: there is no leader.*app has not recovered either'
 target 'app.status = led_by(function() return age() < 3 and 1 or 2 end)' && go 'stable_leader {}'
 expect_run "an election counts in its own service" 1 'why +in app: stable_leader: 1 election'
@@ -111,7 +112,7 @@ expect_run "but to their own" 1 'why +in store: terms: store-1 and store-2 both 
 target 'works = function() return age() < 1.5 or age() > 4.5 end'
 go 'available { within = 2, during = true }' "$(during 'process.pause(1)')"
 expect_run "nothing is owed without the only database" 0 'verdict +valid'
-go 'available { within = 2, during = true }' "$(during 'process.pause(4)')"
+go 'available { within = 2, during = true }' "$no_calls $(during 'process.pause(4)')"
 expect_run "but without one node of three" 1 'why +seen through app: available'
 
 target

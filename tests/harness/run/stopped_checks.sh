@@ -19,6 +19,7 @@ local function slow(accepts)
 end
 local planted, writes = check("planted", function() return false, "always" end), {}
 for i = 1, 7 do writes[i] = { at = 1, client = i, f = "write", key = "k", value = i } end
+table.insert(writes, 1, { at = 0.8, client = 1, f = "read", key = "k" }) -- nothing is owed before the first answer
 return { nodes = 1, clients = 7, time = 2, min_ops = 1, stable = true, workload = register {}, operations = writes,
   checks = { $2 }, ${3-} }
 LUA

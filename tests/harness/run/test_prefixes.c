@@ -100,8 +100,8 @@ static uint32_t below(struct prng *p, uint32_t limit) {
 static void try_registers(struct prng *p, uint32_t seed) {
     static const char *const models[] = {"register", "cas-register", "kv", "counter", "list", "append"};
     for (size_t i = 0; i < sizeof models / sizeof *models; i++) {
-        struct shape shape = {strcmp(models[i], "append") ? models[i] : "list", .keys = 1, .read_ppm = 500000,
-                              .info_ppm = 150000, .fail_ppm = 100000};
+        struct history_shape shape = {strcmp(models[i], "append") ? models[i] : "list", .keys = 1, .read_ppm = 500000,
+                                      .info_ppm = 150000, .fail_ppm = 100000};
         shape.ops = 3 + below(p, 5);
         shape.clients = 1 + below(p, 4);
         shape.values = seed % 8 ? 2 + below(p, 4) : 0;
@@ -147,7 +147,7 @@ static void try_transactions(struct prng *p, uint32_t seed) {
     const char *consistency = consistency_name(seed % models);
     try_history(transactions_random(p, TRANSACTIONS_LIST_APPEND), "list-append", consistency, seed);
     try_history(transactions_random(p, TRANSACTIONS_RW_REGISTER), "rw-register", consistency, seed);
-    struct shape shape = {"kv", .ops = 6, .clients = 3, .keys = 1, .values = 3, .read_ppm = 400000};
+    struct history_shape shape = {"kv", .ops = 6, .clients = 3, .keys = 1, .values = 3, .read_ppm = 400000};
     try_history(history_random(p, &shape, 30), "rw-register", seed % 2 ? "sequential" : NULL, seed);
 }
 

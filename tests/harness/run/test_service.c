@@ -89,7 +89,8 @@ static enum verdict available_for_writes(void) {
 }
 
 static void writes_that_keep_failing_are_an_outage(void **state) {
-    for (uint64_t t = 0; t < 5; t++) request(REQUEST_WRITE, 0, t * S, t * S + MS, false);
+    request(REQUEST_READ, 0, 0, MS, true);
+    for (uint64_t t = 1; t < 7; t++) request(REQUEST_WRITE, 0, t * S, t * S + MS, false);
     assert_int_equal(available_for_writes(), VERDICT_INVALID);
 }
 
@@ -224,7 +225,7 @@ static void an_open_change_may_or_may_not_have_taken_effect(void **state) {
 
 static uint32_t healthy_nodes(void) {
     struct subject subject = subject_of(&record, &(struct service_check){0}, NULL);
-    struct timeline t = timeline_of(&record, &subject);
+    struct timeline t = timeline_of(&record, &subject, 0);
     uint32_t healthy = t.periods[0].healthy;
     free(t.periods);
     return healthy;
@@ -320,7 +321,7 @@ static void a_node_may_be_silent_while_it_starts_or_has_a_fault(void **state) {
     expect_after_silence(5, 18, VERDICT_VALID);
 }
 
-static void only_new_work_restarts_the_wait_for_a_leader(void **state) {
+static void only_new_work_divides_the_wait_for_a_leader(void **state) {
     const struct service_check k = {SERVICE_NEW_LEADER};
     elect_first_leader();
     cut_off(10 * S, 30 * S, 1);
@@ -329,9 +330,9 @@ static void only_new_work_restarts_the_wait_for_a_leader(void **state) {
     struct fault_scope *second = fault(12 * S, 13 * S, 16);
     expect_range(k, 5, 5);
     second->severity = SEVERITY_STOPS;
-    expect_range(k, 3, 3);
+    expect_range(k, 3, 5);
     *second = (struct fault_scope){.nodes = 2}; /* the candidate */
-    expect_range(k, 3, 3);
+    expect_range(k, 3, 5);
     second->severity = SEVERITY_WALL_CLOCK;
     expect_range(k, 5, 5);
     *second = (struct fault_scope){.nodes = 31, .severity = SEVERITY_SLIGHT};
@@ -363,12 +364,13 @@ static void a_leader_with_a_fault_is_in_doubt_while_writes_wait(void **state) {
 static void repeated_kills_of_one_follower_do_not_hide_an_outage(void **state) {
     const struct service_check k = {SERVICE_MAJORITY_SERVES};
     elect_first_leader();
+    request(REQUEST_READ, 0, 0, MS, true);
     fault(0, 30 * S, 0)->severity = SEVERITY_SLIGHT;
     for (uint64_t t = 10; t < 20; t += 2) fault(t * S, (t + 1) * S, 16)->severity = SEVERITY_STOPS;
     for (uint64_t t = 10; t < 20; t++) request(REQUEST_WRITE, 0, t * S, (t + 1) * S, t == 19);
-    expect_range(k, 10, 10);
+    expect_range(k, 9, 10);
     for (uint32_t i = 1; i < h->faults_count; i++) scopes[i].nodes = 1; /* the leader */
-    expect_range(k, 0, 2);
+    expect_range(k, 1, 10);
 }
 
 static void mismatches_do_not_hide_that_writes_fail(void **state) {
@@ -392,23 +394,23 @@ static void reads_that_were_lost_together_prove_no_outage(void **state) {
     for (uint64_t t = 0; t < 3; t++) request(REQUEST_READ, 0, t * MS, 5 * S, false);
     for (uint64_t t = 0; t < 5; t++) request(REQUEST_WRITE, 0, t * S + 2 * MS, t * S + 3 * MS, true);
     request(REQUEST_READ, 0, 5 * S, 5 * S + MS, true);
-    expect_range((struct service_check){SERVICE_AVAILABLE}, 0.003, 5.001);
+    expect_range((struct service_check){SERVICE_AVAILABLE}, 0.001, 4.998);
 }
 
-static void an_outage_goes_on_after_a_fault_if_the_next_requests_fail(void **state) {
+static void a_last_call_decides_a_wait_after_a_fault(void **state) {
     const struct service_check k = {SERVICE_AVAILABLE};
     request(REQUEST_READ, 0, 0, MS, true);
     fault(10 * S, 11 * S, 31);
     request(REQUEST_READ, 0, 10 * S, 15 * S, false);
     for (uint64_t t = 150; t < 154; t++) request(REQUEST_READ, 0, t * S / 10, (t + 1) * S / 10, t == 153);
-    expect_range(k, 4.4, 4.4);
+    expect_range(k, 0.3, 4.4); /* the first request may only have been lost */
 
-    requests[2].served = true; /* only the first request was lost */
-    struct check_result out;
-    service_judge(&record, &k, &out);
-    assert_int_equal(out.verdict, VERDICT_VALID);
-    assert_non_null(strstr(out.caveats, "not counted: up to 4.0 s"));
-    check_result_free(&out);
+    struct request call = {14 * S, 14 * S + MS, .class = REQUEST_READ, .endpoint = 5};
+    record.service.last_calls = &call;
+    record.service.last_calls_count = 1;
+    expect_range(k, 4.3, 4.4);
+    call.served = call.ok = true;
+    expect_range(k, 0.3, 3.001);
 }
 
 static void the_others_owe_service_after_a_node_is_destroyed(void **state) {
@@ -441,13 +443,14 @@ static void an_old_answer_proves_no_lag(void **state) {
 static void tries_at_healthy_nodes_prove_an_outage(void **state) {
     struct request_try tries[8];
     cut_off(10 * S, 30 * S, 1);
+    request(REQUEST_READ, 0, 0, MS, true);
     request(REQUEST_WRITE, 0, 10 * S, 14 * S, true);
-    requests[0].last_node = 1;
+    requests[1].last_node = 1;
     expect_range((struct service_check){SERVICE_MAJORITY_SERVES}, 0, 4);
-    for (uint64_t i = 0; i < 8; i++) tries[i] = (struct request_try){(20 + i) * S / 2, (21 + i) * S / 2, 0, i % 2};
+    for (uint64_t i = 0; i < 8; i++) tries[i] = (struct request_try){(20 + i) * S / 2, (21 + i) * S / 2, 1, i % 2};
     record.service.tries = tries;
     record.service.tries_count = 8;
-    expect_range((struct service_check){SERVICE_MAJORITY_SERVES}, 2.5, 4);
+    expect_range((struct service_check){SERVICE_MAJORITY_SERVES}, 2, 4);
 }
 
 static void service_is_owed_whenever_no_fault_is_active(void **state) {
@@ -456,11 +459,11 @@ static void service_is_owed_whenever_no_fault_is_active(void **state) {
     request(REQUEST_READ, 0, 21 * S, 22 * S, false);
     request(REQUEST_READ, 0, 31 * S, 32 * S, false);
     request(REQUEST_READ, 0, 33 * S, 38 * S, true);
-    expect_range((struct service_check){SERVICE_AVAILABLE}, 6, 7);
-    expect_range((struct service_check){SERVICE_AVAILABLE, .during = true}, 7, 17);
+    expect_range((struct service_check){SERVICE_AVAILABLE}, 5, 8);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .during = true}, 5, 17);
     request(REQUEST_READ, 0, 40 * S, 49 * S, true);
     expect_range((struct service_check){SERVICE_AVAILABLE}, 9, 9);
-    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 6, 7);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 5, 8);
     record.late = (struct lateness){(uint64_t[]){41 * S, 42 * S}, 2, "late", "wait"};
     expect_range((struct service_check){SERVICE_AVAILABLE}, 8.8, 9);
 }
@@ -468,9 +471,9 @@ static void service_is_owed_whenever_no_fault_is_active(void **state) {
 static void an_outage_that_never_ends_is_no_allowed_miss(void **state) {
     request(REQUEST_READ, 0, 0, MS, true);
     request(REQUEST_READ, 0, 50 * S, 60 * S, false);
-    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 0.001, 10);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 0, 10);
     request(REQUEST_READ, 0, 61 * S, 62 * S, true);
-    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 0.001, 0.001);
+    expect_range((struct service_check){SERVICE_AVAILABLE, .misses = 1}, 0, 0);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -498,14 +501,14 @@ int main(void) {
         TEST(a_stuck_node_is_not_hidden_by_frequent_faults_or_a_high_limit),
         TEST(a_node_that_reports_no_index_may_be_stuck),
         TEST(a_node_may_be_silent_while_it_starts_or_has_a_fault),
-        TEST(only_new_work_restarts_the_wait_for_a_leader),
+        TEST(only_new_work_divides_the_wait_for_a_leader),
         TEST(a_silent_node_may_be_the_leader),
         TEST(a_leader_with_a_fault_is_in_doubt_while_writes_wait),
         TEST(repeated_kills_of_one_follower_do_not_hide_an_outage),
         TEST(mismatches_do_not_hide_that_writes_fail),
         TEST(idle_time_between_two_failures_proves_no_outage),
         TEST(reads_that_were_lost_together_prove_no_outage),
-        TEST(an_outage_goes_on_after_a_fault_if_the_next_requests_fail),
+        TEST(a_last_call_decides_a_wait_after_a_fault),
         TEST(the_others_owe_service_after_a_node_is_destroyed),
         TEST(an_old_answer_proves_no_lag),
         TEST(tries_at_healthy_nodes_prove_an_outage),

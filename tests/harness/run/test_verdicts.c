@@ -111,6 +111,10 @@ static void a_cluster_gets_more_time_where_harrow_was_late(void **state) {
     expect_after_lateness(5, 3200 * NS_PER_MS, VERDICT_UNKNOWN, "harrow itself was late for 0.5 s");
 }
 
+static struct fake_answer serves_only_once(struct fake *f, const struct history *h, uint32_t op) {
+    return op ? writes_are_refused(f, h, op) : (struct fake_answer){OP_OK, NS_PER_MS, NULL};
+}
+
 static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
     struct bench b = bench_new(2);
     struct steady g = closed_loop(UINT32_MAX);
@@ -118,7 +122,7 @@ static void a_dead_node_is_invalid_however_late_harrow_was(void **state) {
         .kind = CHECK_SERVICE, .name = "available", .service = {SERVICE_AVAILABLE, .limit_ns = NS_PER_S / 2}};
     b.scenario.checks = &available;
     b.scenario.checks_count = 1;
-    b.fake->answer = writes_are_refused;
+    b.fake->answer = serves_only_once;
     b.fake->nodes[0].up = false; /* it has no majority */
     b.fake->nodes[1].up = false;
     /* The cause must not name this earlier exit. */
@@ -165,7 +169,7 @@ static void a_node_that_runs_and_does_not_serve_is_not_called_down(void **state)
 
 static struct fake_answer silent_for_a_while(struct fake *f, const struct history *h, uint32_t op) {
     uint64_t silent_until_ns = *(const uint64_t *)f->test;
-    if (f->now_ns >= silent_until_ns) return (struct fake_answer){OP_OK, 10 * NS_PER_MS, NULL};
+    if (op == 0 || f->now_ns >= silent_until_ns) return (struct fake_answer){OP_OK, 10 * NS_PER_MS, NULL};
     return (struct fake_answer){OP_FAIL, 10 * NS_PER_MS, "connect"};
 }
 

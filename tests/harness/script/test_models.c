@@ -69,7 +69,7 @@ static const char counter_model[] = "return {\n"
                                     "  end,\n"
                                     "}\n";
 
-static void expect_agreement(const char *text, struct shape shape, uint64_t seed, uint32_t count) {
+static void expect_agreement(const char *text, struct history_shape shape, uint64_t seed, uint32_t count) {
     struct script *s = model_of(text);
     struct prng p;
     uint32_t valid = 0;
@@ -97,31 +97,32 @@ static void expect_agreement(const char *text, struct shape shape, uint64_t seed
 }
 
 static void agrees_with_the_built_in_register(void **state) {
-    struct shape shape = {.model = "cas-register", .keys = 2, .values = 3, .fail_ppm = 100000, .read_ppm = 500000};
+    struct history_shape shape = {
+        .model = "cas-register", .keys = 2, .values = 3, .fail_ppm = 100000, .read_ppm = 500000};
     expect_agreement(register_model, shape, 1, rounds(20000));
     shape.model = "register";
     expect_agreement(register_model, shape, 2, rounds(10000));
 }
 
 static void agrees_with_the_built_in_list(void **state) {
-    struct shape shape = {.model = "list", .keys = 2, .values = 3, .fail_ppm = 50000, .read_ppm = 400000};
+    struct history_shape shape = {.model = "list", .keys = 2, .values = 3, .fail_ppm = 50000, .read_ppm = 400000};
     shape.repeated = true;
     expect_agreement(list_model, shape, 3, rounds(10000));
 }
 
 static void agrees_with_the_built_in_counter(void **state) {
-    struct shape shape = {.model = "counter", .keys = 2, .values = 3, .read_ppm = 500000, .negative = true};
+    struct history_shape shape = {.model = "counter", .keys = 2, .values = 3, .read_ppm = 500000, .negative = true};
     expect_agreement(counter_model, shape, 4, rounds(10000));
 }
 
 static void a_long_valid_history_is_valid(void **state) {
-    const struct shape shape = {.model = "cas-register",
-                                .ops = rounds(20000),
-                                .clients = 8,
-                                .keys = 4,
-                                .values = 5,
-                                .info_ppm = 1000,
-                                .read_ppm = 500000};
+    const struct history_shape shape = {.model = "cas-register",
+                                        .ops = rounds(20000),
+                                        .clients = 8,
+                                        .keys = 4,
+                                        .values = 5,
+                                        .info_ppm = 1000,
+                                        .read_ppm = 500000};
     struct prng p;
     prng_seed(&p, 5, 7);
     struct history *h = history_valid(&p, &shape);
@@ -165,7 +166,8 @@ static uint32_t first_wrong(const struct history *h) {
 }
 
 static void names_the_first_operation_that_fits_in_no_order(void **state) {
-    struct shape shape = {.model = "register", .ops = 8, .clients = 3, .keys = 1, .values = 30, .read_ppm = 600000};
+    struct history_shape shape = {
+        .model = "register", .ops = 8, .clients = 3, .keys = 1, .values = 30, .read_ppm = 600000};
     struct script *s = model_of(register_model);
     struct prng p;
     prng_seed(&p, 6, 7);

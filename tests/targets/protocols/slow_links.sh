@@ -48,7 +48,7 @@ run run distant.lua --target epaxos --seed 1 --no-report
 expect_said "epaxos does not take latency for a full link" 0 'success +valid'
 
 run_with 'network.rate { bytes_per_s = 2000 }' --target paxos --seed 1 --time 30
-expect_said "available names the time in which a queue drained" 0 'not checked: up to 13.0 s after a fault'
+expect_said "available names the time in which a queue drained" 0 'waited for up to 31.4 s, .*or the delays'
 run_with 'network.rate { bytes_per_s = 500 }' --target paxos --seed 1 --time 30
 expect_said "a queue that outlasts the run is blamed on the rate" 2 'settings .* still queued .*raise bytes_per_s'
 finish

@@ -35,6 +35,7 @@ static uint8_t last_node(const struct table_request *q) {
 }
 
 static bool in_view(const struct table_request *q, int view) {
+    if (q->of_other_group) return false;
     if (view == WITHOUT_MISMATCHES) return q->class == REQUEST_WRITE && (q->ok || !q->served);
     return view == ALL_REQUESTS || q->class == view;
 }
@@ -49,48 +50,45 @@ static bool is_answer(const struct ticks *x, const struct table_request *q, enum
     return s->side[last_node(q)] & s->healthy;
 }
 
-static int next_answer(const struct ticks *x, int view, enum answers which, int after) {
-    int next = TABLE_TICKS;
-    EACH_ROW(q, x->table->requests)
-        if (in_view(q, view) && q->to > after && is_answer(x, q, which)) next = MIN(next, q->to);
-    return next;
-}
-
-struct outages {
+struct waits {
     size_t count;
-    struct outage {
-        int from, to;
-        bool answered;
+    struct table_wait {
+        int from, to; /* as it is measured */
+        int delivery; /* TABLE_NEVER if there is none */
     } at[TABLE_ROWS];
 };
 
-/* When the first try of a request begins at or after this tick; TABLE_NEVER if there is none. */
-static int first_try_from(const struct table_request *q, int tick) {
-    for (size_t i = 0; i < q->tries_count; i++)
-        if (q->tries[i].from >= tick) return q->tries[i].from;
-    return TABLE_NEVER;
+static int measured_until(const struct table *t, int view, const struct table_wait *w) {
+    if (w->delivery <= t->end) return w->delivery;
+
+    int until = w->delivery == TABLE_NEVER ? w->from : t->end;
+    EACH_ROW(q, t->requests) {
+        bool is_final = q->from >= t->end && !q->is_last_call;
+        if (!in_view(q, view) || (is_final && q->served)) continue;
+        EACH_TRY(y, q)
+            if (w->from <= y->from && y->from < w->delivery)
+                raise_to(&until, y->to == TABLE_NEVER ? MAX(t->end, y->from) : y->to);
+    }
+    return MIN(until, w->delivery);
 }
 
-/* A request that is older than `since` counts as sent with its first try from then on. */
-static void find_outages(const struct ticks *x, int view, enum answers which, int since, struct outages *out) {
-    bool sent[TABLE_TICKS] = {0}, answered[TABLE_TICKS] = {0};
-    EACH_ROW(q, x->table->requests)
-        if (in_view(q, view)) sent[first_try_from(q, since)] = true, answered[q->to] |= is_answer(x, q, which);
-
-    struct outage *open = NULL;
-    out->count = 0;
-    for (int tick = 0; tick < TABLE_NEVER; tick++) {
-        if (open && answered[tick]) {
-            *open = (struct outage){open->from, tick, true};
-            open = NULL;
-        }
-        if (!open && sent[tick]) {
-            open = &out->at[out->count++];
-            *open = (struct outage){tick, tick, false};
-        }
+static void find_waits(const struct ticks *x, int view, enum answers which, struct waits *out) {
+    bool tried[TABLE_TICKS] = {0}, delivered[TABLE_TICKS] = {0};
+    EACH_ROW(q, x->table->requests) {
+        if (!in_view(q, view)) continue;
+        EACH_TRY(y, q) tried[y->from] = true;
+        delivered[q->to] |= is_answer(x, q, which);
     }
-    EACH_ROW(q, x->table->requests)
-        if (open && in_view(q, view)) raise_to(&open->to, q->to);
+
+    out->count = 0;
+    for (int tick = 0; tick < x->table->end; tick++) {
+        if (!tried[tick]) continue;
+        struct table_wait w = {.from = tick, .delivery = tick + 1};
+        while (w.delivery < TABLE_NEVER && !delivered[w.delivery]) w.delivery++;
+        w.to = measured_until(x->table, view, &w);
+        out->at[out->count++] = w;
+        tick = w.delivery - 1;
+    }
 }
 
 static bool is_in(struct interval interval, int tick) {
@@ -103,98 +101,70 @@ static bool reaches_healthy_node(const struct tick_state *s, uint8_t client, uin
     return false;
 }
 
-/* `owed` is the interval in which the check is owed service. */
-static bool try_counts(const struct ticks *x, const struct service_check *k, struct interval owed, uint8_t client,
+static bool try_counts(const struct ticks *x, const struct service_check *k, uint8_t client,
                        const struct table_try *y) {
     if (k->kind == SERVICE_MAJORITY_SERVES)
         return y->node != NODE_NONE && reaches_healthy_node(&x->at[y->from], client, 1u << y->node);
 
     for (int tick = y->from; k->during && tick < y->to; tick++)
         if (x->at[tick].healthy && !reaches_healthy_node(&x->at[tick], client, UINT32_MAX)) return false;
-    if (owed.to == x->table->end) owed.to = TABLE_TICKS; /* the end of the main phase cuts no attempt short */
-    return is_in(owed, y->from);
+    return true;
 }
 
-struct attempts {
+struct tries {
     size_t count;
-    struct attempt {
+    struct counted_try {
         int from, to;
-        struct interval backoff; /* it ends with the start of the last try, and is empty if there is only one */
-        bool served;
+        bool served, is_last_call;
     } at[TABLE_ROWS * TABLE_TRIES];
 };
 
-static void find_attempts(const struct ticks *x, const struct service_check *k, int view, struct interval owed,
-                          struct attempts *out) {
+static void find_tries(const struct ticks *x, const struct service_check *k, int view, struct interval part,
+                       struct tries *out) {
     out->count = 0;
-    EACH_ROW(q, x->table->requests) {
-        struct attempt *a = NULL;
-        for (const struct table_try *y = q->tries; y < q->tries + q->tries_count; y++) {
-            if (!in_view(q, view) || !try_counts(x, k, owed, q->endpoint, y)) {
-                a = NULL;
-                continue;
-            }
-            if (!a) {
-                a = &out->at[out->count++];
-                a->from = a->to = y->from;
-            }
-            a->backoff = (struct interval){a->to, y->from};
-            a->to = y->to;
-            a->served = q->served && y->to == q->to;
-        }
+    EACH_ROW(q, x->table->requests)
+        EACH_TRY(y, q)
+            if (is_in(part, y->from) && in_view(q, view) && try_counts(x, k, q->endpoint, y))
+                out->at[out->count++] =
+                    (struct counted_try){y->from, y->to, q->served && y->to == q->to, q->is_last_call};
+}
+
+/* `span` is a part, up to the time that is proven by waiting. */
+static int proven_by_failing(const struct ticks *x, const struct tries *tries, struct interval span) {
+    int count = 0, first = TABLE_TICKS, last = 0;
+    bool has_last_call = false, is_open[TABLE_TICKS] = {0};
+    EACH_ROW(y, *tries) {
+        if (y->served || y->from >= span.to) continue;
+        count++;
+        first = MIN(first, y->from);
+        last = MAX(last, y->from);
+        has_last_call |= y->is_last_call;
+        for (int tick = y->from; tick < y->to; tick++) is_open[tick] = true;
     }
-}
+    if (count < 3) return 0;
+    if (has_last_call) return punctual_ticks(x, span.from, last);
 
-static struct attempts attempts_in(const struct attempts *all, struct interval outage) {
-    struct attempts some = {0};
-    EACH_ROW(a, *all)
-        if (is_in(outage, a->from)) some.at[some.count++] = *a;
-    return some;
-}
-
-static int first_start(const struct attempts *attempts) {
-    int first = TABLE_TICKS;
-    EACH_ROW(a, *attempts) first = MIN(first, a->from);
-    return first;
-}
-
-/* What the attempts prove of an interval. No tick before `open_until` belongs to a pause. */
-static int proven_ticks(const struct ticks *x, int view, const struct attempts *attempts, struct interval outage,
-                        int open_until) {
-    int last_failure = 0;
-    EACH_ROW(a, *attempts)
-        if (!a->served) raise_to(&last_failure, a->backoff.to);
-
-    int length = 0, pause = 0, longest_pause = 0;
-    for (int tick = outage.from; tick < outage.to; tick++) {
-        bool is_open = tick < open_until, proven = tick < last_failure;
-        EACH_ROW(a, *attempts) {
-            if (tick < a->from || tick >= a->to) continue;
-            is_open = true;
-            proven |= (a->served || view == ALL_REQUESTS) && !is_in(a->backoff, tick);
-        }
-        bool counts = proven && !x->at[tick].late;
-        length += counts;
-        pause = is_open ? 0 : pause + counts;
+    int pause = 0, longest_pause = 0;
+    for (int tick = first; tick < last; tick++) {
+        pause = is_open[tick] ? 0 : pause + !x->at[tick].late;
         raise_to(&longest_pause, pause);
     }
-    return length - longest_pause;
+    return punctual_ticks(x, first, last) - longest_pause;
 }
 
-static int least_length(const struct ticks *x, int view, const struct attempts *all, struct interval outage,
-                        size_t needed) {
-    struct attempts attempts = attempts_in(all, outage);
-    if (attempts.count < needed) return 0;
-    return proven_ticks(x, view, &attempts, (struct interval){first_start(&attempts), outage.to}, 0);
-}
+static int proven_of_part(const struct ticks *x, const struct service_check *k, int view, struct interval part) {
+    struct tries tries;
+    find_tries(x, k, view, part, &tries);
 
-static struct interval part_of(const struct outage *o, struct interval owed) {
-    return (struct interval){MAX(o->from, owed.from), MIN(o->to, owed.to)};
-}
-
-static int longest_but(int *lengths, size_t count, uint32_t misses) {
-    qsort(lengths, count, sizeof *lengths, order_u32);
-    return count > misses ? lengths[count - 1 - misses] : 0;
+    int waiting_from = part.to;
+    EACH_ROW(y, tries) {
+        if (!y->served || y->to < part.to) continue;
+        if (y->is_last_call && 8 * punctual_ticks(x, y->from, part.to) >= within(x->table, k))
+            return punctual_ticks(x, part.from, part.to);
+        waiting_from = MIN(waiting_from, y->from);
+    }
+    return punctual_ticks(x, waiting_from, part.to) +
+           proven_by_failing(x, &tries, (struct interval){part.from, waiting_from});
 }
 
 struct intervals {
@@ -204,7 +174,7 @@ struct intervals {
 
 static bool fault_excuses_outage(const struct ticks *x, const struct service_check *k, int tick) {
     if (k->during) return x->table->services.count && !x->at[tick].healthy;
-    int limit = within(x->table, &(struct service_check){.kind = SERVICE_MAJORITY_SERVES});
+    int limit = within(x->table, k);
     EACH_ROW(f, x->table->faults) {
         bool is_overcome = f->destroys && x->at[tick].healthy && tick >= f->from + limit;
         if (is_active(f, tick) && f->severity != SEVERITY_SLIGHT && !is_overcome) return true;
@@ -212,12 +182,20 @@ static bool fault_excuses_outage(const struct ticks *x, const struct service_che
     return false;
 }
 
-/* Finds the intervals of the main phase in which the check is owed service, and that are not part of a longer one. */
+static int first_served_tick(const struct table *t) {
+    int first = TABLE_TICKS;
+    EACH_ROW(q, t->requests)
+        if (q->served && !q->is_last_call) first = MIN(first, q->to);
+    return first;
+}
+
+/* Finds the intervals in which the check is owed service, and that are not part of a longer one. */
 static void find_owed(const struct ticks *x, const struct service_check *k, struct intervals *out) {
+    int end = k->kind == SERVICE_AVAILABLE ? TABLE_NEVER : x->table->end;
     out->count = 0;
-    for (int from = 0, to = 0; from < x->table->end; from++) {
+    for (int from = first_served_tick(x->table), to = 0; from < end; from++) {
         int covered = MAX(from, to);
-        for (to = covered; to < x->table->end; to++) {
+        for (to = covered; to < end; to++) {
             if (k->kind == SERVICE_AVAILABLE ? fault_excuses_outage(x, k, to)
                                              : !x->at[to].faults.any || to >= x->at[from].stretch_end)
                 break;
@@ -226,98 +204,74 @@ static void find_owed(const struct ticks *x, const struct service_check *k, stru
     }
 }
 
-/* When the last of the requests ends that are open at this tick; 0 if there is none. */
-static int open_until(const struct table *t, int view, int tick) {
-    int until = 0;
-    EACH_ROW(q, t->requests)
-        if (in_view(q, view) && q->from < tick && tick < q->to) raise_to(&until, q->to);
-    return until;
-}
+enum bound { LOWER, UPPER };
 
-static int count_failures(const struct attempts *attempts) {
-    int count = 0;
-    EACH_ROW(a, *attempts) count += !a->served;
-    return count;
-}
-
-static struct judgement available(const struct ticks *x, const struct service_check *k) {
-    const struct table *t = x->table;
-    struct intervals owed;
-    find_owed(x, k, &owed);
-
-    int least = 0, greatest = 0;
-    for (int view = 0; view < VIEWS; view++) {
-        int leasts[TABLE_TICKS], greatests[TABLE_TICKS];
-        size_t count = 0;
-        EACH_ROW(interval, owed) {
-            struct outages outages;
-            find_outages(x, view, ANY_ANSWER, interval->from, &outages);
-            struct attempts attempts;
-            find_attempts(x, k, view, *interval, &attempts);
-            int open = open_until(t, view, interval->from);
-            EACH_ROW(o, outages) {
-                struct interval part = part_of(o, *interval);
-                if (part.from >= part.to) continue;
-                leasts[count] = least_length(x, view, &attempts, part, view == ALL_REQUESTS ? 1 : 3);
-
-                struct attempts sent = attempts_in(&attempts, part);
-                if (open && count_failures(&sent) >= 3 &&
-                    part.from < next_answer(x, view, ANY_ANSWER, interval->from)) {
-                    part.from = interval->from;
-                    leasts[count] = proven_ticks(x, view, &sent, part, open);
-                }
-
-                int length = view == WITHOUT_MISMATCHES ? leasts[count] : part.to - part.from;
-                greatests[count++] = length;
-                if (view == ALL_REQUESTS && !o->answered && length > within(t, k)) raise_to(&greatest, length);
-            }
-        }
-        raise_to(&least, longest_but(leasts, count, k->misses));
-        raise_to(&greatest, longest_but(greatests, count, k->misses));
+static int length_of_wait(const struct ticks *x, const struct service_check *k, const struct intervals *owed, int view,
+                          const struct table_wait *w, enum bound bound) {
+    int length = 0, summed_until = 0; /* stretches can overlap */
+    EACH_ROW(interval, *owed) {
+        struct interval part = {MAX(w->from, interval->from), MIN(w->to, interval->to)};
+        if (part.from >= part.to) continue;
+        if (bound == LOWER) raise_to(&length, proven_of_part(x, k, view, part));
+        if (bound == UPPER) length += part.to - MAX(part.from, summed_until);
+        summed_until = part.to;
     }
-
-    bool exercised = false;
-    EACH_ROW(interval, owed)
-        EACH_ROW(q, t->requests) exercised |= q->served && interval->from <= q->from && q->to < interval->to;
-    return judgement_of_range(least, greatest, within(t, k), exercised);
+    return length;
 }
 
-static struct judgement majority_serves(const struct ticks *x, const struct service_check *k) {
-    const struct table *t = x->table;
-    struct intervals owed;
-    find_owed(x, k, &owed);
+static enum answers delivering(const struct service_check *k, enum bound bound) {
+    if (k->kind == SERVICE_AVAILABLE) return ANY_ANSWER;
+    return bound == LOWER ? MAYBE_OF_MAJORITY : SURELY_OF_MAJORITY;
+}
 
-    int least = 0, greatest = 0;
-    for (int view = 0; view < VIEWS; view++) {
-        struct outages outages;
-        find_outages(x, view, SURELY_OF_MAJORITY, 0, &outages);
-        EACH_ROW(stretch, owed) {
-            struct attempts attempts;
-            find_attempts(x, k, view, *stretch, &attempts);
-            EACH_ROW(o, outages) {
-                struct interval part = part_of(o, *stretch);
-                if (view != WITHOUT_MISMATCHES) raise_to(&greatest, part.to - part.from);
-                while (part.from < part.to) {
-                    struct interval certain = {part.from,
-                                               MIN(part.to, next_answer(x, view, MAYBE_OF_MAJORITY, part.from))};
-                    raise_to(&least, least_length(x, view, &attempts, certain, 3));
-                    part.from = certain.to;
-                }
-            }
-        }
+static int longest_wait(const struct ticks *x, const struct service_check *k, const struct intervals *owed, int view,
+                        enum bound bound) {
+    struct waits waits;
+    find_waits(x, view, delivering(k, bound), &waits);
+
+    int delivered[TABLE_ROWS], undelivered = 0;
+    size_t count = 0;
+    EACH_ROW(w, waits) {
+        int length = length_of_wait(x, k, owed, view, w, bound);
+        if (w->delivery == TABLE_NEVER)
+            undelivered = length;
+        else
+            delivered[count++] = length;
     }
+    qsort(delivered, count, sizeof *delivered, order_u32);
+    return MAX(undelivered, count > k->misses ? delivered[count - 1 - k->misses] : 0);
+}
 
-    raise_to(&greatest, least);
-
-    int evidence = ALL_REQUESTS;
+static bool has_evidence(const struct ticks *x, const struct service_check *k, const struct intervals *owed) {
+    const struct table *t = x->table;
+    int view = ALL_REQUESTS;
     EACH_ROW(q, t->requests)
-        if (q->class == REQUEST_WRITE) evidence = REQUEST_WRITE;
-    bool exercised = false;
-    EACH_ROW(stretch, owed)
+        if (k->kind == SERVICE_MAJORITY_SERVES && in_view(q, REQUEST_WRITE) && !q->is_last_call) view = REQUEST_WRITE;
+
+    bool any_served = false, any_long = false, any_unserved = false;
+    EACH_ROW(interval, *owed) {
+        int from = interval->from, to = MIN(interval->to, t->end);
+        bool served = false;
         EACH_ROW(q, t->requests)
-            exercised |= in_view(q, evidence) && is_answer(x, q, SURELY_OF_MAJORITY) && stretch->from <= q->from &&
-                         q->to < stretch->to;
-    return judgement_of_range(least, greatest, within(t, k), exercised);
+            served |= from <= q->from && q->to < to && in_view(q, view) && is_answer(x, q, delivering(k, UPPER));
+        any_served |= served;
+        any_long |= to - from >= within(t, k);
+        any_unserved |= !served && 8 * (to - from) >= within(t, k) && to < t->end;
+    }
+    return any_served && (any_long || !any_unserved);
+}
+
+/* `available` and `majority_serves` */
+static struct judgement outages(const struct ticks *x, const struct service_check *k) {
+    struct intervals owed;
+    find_owed(x, k, &owed);
+
+    int least = 0, greatest = 0;
+    for (int view = 0; view < VIEWS; view++) {
+        raise_to(&least, longest_wait(x, k, &owed, view, LOWER));
+        if (view != WITHOUT_MISMATCHES) raise_to(&greatest, longest_wait(x, k, &owed, view, UPPER));
+    }
+    return judgement_of_range(least, MAX(least, greatest), within(x->table, k), has_evidence(x, k, &owed));
 }
 
 static bool stays_in_minority(const struct ticks *x, uint8_t node, const struct table_request *q) {
@@ -331,7 +285,7 @@ static struct judgement minority_refuses(const struct ticks *x) {
     int least = 0, greatest = 0;
     bool exercised = false;
     EACH_ROW(q, x->table->requests) {
-        if (q->class != REQUEST_WRITE) continue;
+        if (q->class != REQUEST_WRITE || q->of_other_group) continue;
         const struct tick_state *s = &x->at[q->from];
         uint8_t first = q->tries[0].node;
         exercised |= q->from < x->table->end && in_mask(s->in_minority & ~s->faults.paused, first) &&
@@ -376,16 +330,22 @@ static bool begins_to_lead(const struct ticks *x, uint32_t node, int tick) {
     return seen < 0 || x->at[seen].role[node] != ROLE_LEADER || x->at[seen].term[node] != x->at[tick].term[node];
 }
 
+static void find_outages_of_writes(const struct table *t, bool *in_outage, bool *ends_outage) {
+    int last_end = 0;
+    EACH_ROW(q, t->requests) {
+        if (!in_view(q, REQUEST_WRITE)) continue;
+        in_outage[q->from] = true;
+        ends_outage[q->to] |= q->served;
+        raise_to(&last_end, q->to);
+    }
+    for (int tick = 1; tick < last_end; tick++) in_outage[tick] |= in_outage[tick - 1] && !ends_outage[tick];
+}
+
 static struct judgement new_leader(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     int first = first_leader_tick(x, false);
-    struct outages outages;
-    find_outages(x, REQUEST_WRITE, ANY_ANSWER, 0, &outages);
     bool in_outage[TABLE_TICKS] = {0}, ends_outage[TABLE_TICKS] = {0};
-    EACH_ROW(o, outages) {
-        for (int tick = o->from; tick < o->to; tick++) in_outage[tick] = true;
-        ends_outage[o->to] = o->answered;
-    }
+    find_outages_of_writes(t, in_outage, ends_outage);
 
     bool exercised = false, surely_led[TABLE_TICKS] = {0}, maybe_led[TABLE_TICKS] = {0}, doubted[TABLE_TICKS] = {0};
     for (int tick = first; tick < t->end; tick++) {
@@ -401,25 +361,34 @@ static struct judgement new_leader(const struct ticks *x, const struct service_c
     }
 
     int least = 0, greatest = 0;
-    for (int from = first; from < t->end; from++) {
+    for (int from = first, waited = 0; from < t->end; from++) {
         int end = MIN(t->end, x->at[from].stretch_end), to = from;
         while (to < end && !maybe_led[to]) to++;
         raise_to(&least, punctual_ticks(x, from, to));
-        while (to < end && !surely_led[to] && !(to > from && ends_outage[to] && doubted[to - 1])) to++;
-        raise_to(&greatest, to - from);
+
+        if (surely_led[from] || (ends_outage[from] && doubted[from - 1])) waited = 0;
+        if (!surely_led[from] && x->at[from].healthy) raise_to(&greatest, ++waited);
     }
     return judgement_of_range(least, greatest, within(t, k), exercised);
 }
 
+static bool was_requested(const struct table *t, int election, int previous) {
+    EACH_ROW(transfer, t->transfers)
+        if (previous < transfer->from && transfer->from <= election &&
+            (uint64_t)(election - transfer->from) * t->tick_ns <= 5 * NS_PER_S)
+            return true;
+    return false;
+}
+
 static struct judgement stable_leader(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
-    int first = first_leader_tick(x, true), least = 0, greatest = 0;
+    int first = first_leader_tick(x, true), previous = -1, least = 0, greatest = 0;
     uint32_t highest = 0, leaders = 0, limit = k->most;
     const uint32_t *led_terms = NULL; /* of the latest new leaders, when they began */
     for (int tick = 0; tick < t->end; tick++) {
         const struct tick_state *s = &x->at[tick];
         bool is_election = false;
-        uint32_t new_leaders = 0;
+        uint32_t new_leaders = 0, highest_before = highest;
         EACH_PLACE(n, s->faults.members & ~t->not_judged) {
             if (s->term[n] > highest) highest = s->term[n], is_election = true;
             if (begins_to_lead(x, n, tick)) new_leaders |= 1u << n;
@@ -428,7 +397,11 @@ static struct judgement stable_leader(const struct ticks *x, const struct servic
             EACH_PLACE(former, leaders) is_election |= s->term[n] == led_terms[former];
         if (new_leaders) leaders = new_leaders, led_terms = s->term;
 
-        if (tick > first && is_election) greatest++, least += !s->after_late;
+        if (tick <= first || !is_election) continue;
+        if (!was_requested(t, tick, previous)) greatest++, least += !s->after_late;
+        if (t->third_party && highest_before && highest > highest_before)
+            greatest += (int)(highest - highest_before) - 1;
+        previous = tick;
     }
     EACH_ROW(f, t->faults)
         if (f->continues ? f->severity == SEVERITY_STOPS : f->severity != SEVERITY_SLIGHT) limit += k->per_fault;
@@ -443,10 +416,9 @@ static int index_in(const struct table *t, const struct table_sample *sample, ui
 }
 
 static int last_index(const struct table *t, const struct table_sample *sample, uint32_t node) {
-    int index = 0;
-    for (const struct table_sample *s = t->samples.at; s <= sample; s++)
-        if (index_in(t, s, node) != NO_INDEX) index = index_in(t, s, node);
-    return index;
+    for (size_t i = (size_t)(sample - t->samples.at) + 1; i-- > 0;)
+        if (index_in(t, &t->samples.at[i], node) != NO_INDEX) return index_in(t, &t->samples.at[i], node);
+    return 0;
 }
 
 static int next_index(const struct table *t, const struct table_sample *sample, uint32_t node) {
@@ -522,6 +494,32 @@ static bool is_level(const struct table *t, const struct table_sample *sample, u
     return true;
 }
 
+static int goal_in(const struct ticks *x, const struct table_sample *sample, uint32_t node) {
+    const struct tick_state *s = &x->at[sample->from];
+    return highest_index(x->table, sample, x->table->groups[node] & s->healthy & ~(1u << node));
+}
+
+static bool owes_progress_throughout(const struct ticks *x, uint32_t node, int first, int last) {
+    for (int tick = first; tick <= last; tick++)
+        if (!owes_progress(&x->at[tick], node)) return false;
+    return last < x->at[first].stretch_end;
+}
+
+static int longest_sum_of_steps(const struct ticks *x, uint32_t node) {
+    const struct table *t = x->table;
+    const struct table_sample *last = t->samples.at + t->samples.count - 1, *reached = t->samples.at;
+    int longest = 0;
+    EACH_ROW(shown, t->samples) {
+        int goal = goal_in(x, shown, node), sum = 0;
+        reached = MAX(reached, shown); /* the goals of earlier samples come first */
+        while (reached < last && last_index(t, reached, node) < goal && !is_level(t, reached, node)) reached++;
+        for (const struct table_sample *s = shown; s < reached; s++)
+            if (owes_progress_throughout(x, node, s->from, s[1].from)) sum += s[1].from - s->from;
+        raise_to(&longest, sum);
+    }
+    return longest;
+}
+
 static struct judgement catches_up(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     const struct table_sample *samples_end = t->samples.at + t->samples.count;
@@ -530,10 +528,9 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
     int still_owed[TABLE_TICKS][TABLE_NODES] = {0}; /* the highest goal that a node has not reached at a sample */
     EACH_ROW(shown, t->samples)
         EACH_NODE(n, t) {
-            const struct tick_state *s = &x->at[shown->from];
             raise_to(&greatest, silence_from(x, shown, n));
-            int goal = highest_index(t, shown, t->groups[n] & s->healthy & ~(1u << n));
-            if (goal == NO_INDEX || !owes_progress(s, n)) continue;
+            int goal = goal_in(x, shown, n);
+            if (goal == NO_INDEX || !owes_progress(&x->at[shown->from], n)) continue;
             bool is_evidence = goal >= still_owed[shown->from][n]; /* reaching a lower one shows nothing */
             if (is_evidence && index_in(t, shown, n) >= goal && shown > t->samples.at &&
                 last_index(t, shown - 1, n) < goal)
@@ -553,13 +550,16 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
                     raise_to(&least, punctual_ticks(x, shown->from, later->asked[n]));
             }
         }
+    EACH_NODE(n, t) raise_to(&greatest, longest_sum_of_steps(x, n));
     return judgement_of_range(least, greatest, within(t, k), advanced && !(behind & ~advanced));
 }
 
 static struct judgement messages(const struct table *t, const struct service_check *k) {
     if (!t->messages.clients) return JUDGED(IS_UNDECIDED);
-    if (!t->requests.count) return JUDGED(IS_NOT_EXERCISED);
-    double per_op = (double)t->messages.servers / (double)t->requests.count;
+    int requests = 0;
+    EACH_ROW(q, t->requests) requests += !q->is_last_call;
+    if (!requests) return JUDGED(IS_NOT_EXERCISED);
+    double per_op = (double)t->messages.servers / requests;
     return judgement_of_range(per_op, per_op, k->per_op, true);
 }
 
@@ -572,8 +572,8 @@ struct judgement reference_judge(const struct ticks *ticks, const struct service
     if ((k->kind == SERVICE_LAG || k->kind == SERVICE_CATCHES_UP) && !t->samples.count) return JUDGED(IS_UNDECIDED);
 
     switch (k->kind) {
-    case SERVICE_AVAILABLE: return available(ticks, k);
-    case SERVICE_MAJORITY_SERVES: return majority_serves(ticks, k);
+    case SERVICE_AVAILABLE:
+    case SERVICE_MAJORITY_SERVES: return outages(ticks, k);
     case SERVICE_MINORITY_REFUSES: return minority_refuses(ticks);
     case SERVICE_NEW_LEADER: return new_leader(ticks, k);
     case SERVICE_STABLE_LEADER: return stable_leader(ticks, k);

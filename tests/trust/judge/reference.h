@@ -28,13 +28,14 @@ struct tick_state { /* the terms of "When a system owes service", during one tic
 };
 struct ticks {
     const struct table *table;
+    uint32_t starting[TABLE_TICKS]; /* masks of nodes */
     struct tick_state at[TABLE_TICKS];
 };
 void reference_choose_subject(struct table *t, const struct service_check *k); /* for a table with services */
 void ticks_of_table(const struct table *t, struct ticks *out);
 
 static inline bool is_active(const struct table_fault *f, int tick) {
-    return f->from <= tick && tick < f->to + f->lingers;
+    return f->from <= tick && tick < (f->destroys ? TABLE_NEVER : f->to + f->lingers);
 }
 
 static inline bool either_way(const uint32_t *links, uint32_t a, uint32_t b) {
@@ -42,3 +43,4 @@ static inline bool either_way(const uint32_t *links, uint32_t a, uint32_t b) {
 }
 
 struct judgement reference_judge(const struct ticks *ticks, const struct service_check *k);
+struct judgement reference_judge_groups(const struct table *t, const struct service_check *k); /* with a shape */

@@ -1,4 +1,6 @@
 /* The section "When a system owes service" of docs/internals/check-definitions.md, for each tick of a table. */
+#include <sys/param.h>
+
 #include "base/members.h"
 #include "tests/trust/judge/reference.h"
 
@@ -49,20 +51,55 @@ static void add_fault(struct active_faults *a, const struct table_fault *f) {
     }
 }
 
-static bool begins_or_ends(const struct table *t, int tick) {
-    EACH_ROW(f, t->faults)
-        if (is_active(f, tick) != is_active(f, tick - 1)) return true;
-    EACH_ROW(m, t->members)
-        if (m->from == tick) return true;
-    return tick == 0;
+/* Marks the ticks at which the faults, the members or the starting nodes may change. */
+static void find_changes(const struct ticks *ticks, bool *changes) {
+    changes[0] = true;
+    for (int tick = 1; tick < TABLE_TICKS; tick++) changes[tick] = ticks->starting[tick] != ticks->starting[tick - 1];
+    EACH_ROW(f, ticks->table->faults) changes[f->from] = changes[MIN(f->to + f->lingers, TABLE_NEVER)] = true;
+    EACH_ROW(m, ticks->table->members) changes[m->from] = true;
 }
 
-static struct active_faults faults_at(const struct table *t, int tick) {
-    struct active_faults a = {t, .voters = first_nodes(t->nodes), .members = first_nodes(t->nodes)};
+static bool is_seen_down(const struct table *t, uint32_t node, int tick) {
+    EACH_ROW(s, t->roles)
+        if (s->node == node && s->from <= tick && tick < s->to) return s->role == ROLE_DOWN;
+    return false;
+}
+
+static void find_starting(const struct table *t, uint32_t *starting) {
+    memset(starting, 0, TABLE_TICKS * sizeof *starting);
+    EACH_ROW(f, t->faults)
+        EACH_PLACE(n, f->severity == SEVERITY_STOPS ? f->nodes : 0)
+            for (int tick = f->to; tick < f->to + t->settle && is_seen_down(t, n, tick); tick++)
+                starting[tick] |= 1u << n;
+    EACH_ROW(s, t->recoveries)
+        for (int tick = s->from; tick < s->to; tick++) starting[tick] |= 1u << s->node;
+}
+
+static uint32_t voters_of(const struct shape_group *g) {
+    return g->voters ? g->voters : g->nodes;
+}
+
+static bool has_quorums(const struct table *t, uint32_t set) {
+    uint32_t reached = 0;
+    EACH_PLACE(i, t->quorums.groups) {
+        const struct shape_group *g = &t->shape.groups[i];
+        uint32_t votes = mask_count(set & voters_of(g));
+        if (g->quorum ? votes >= g->quorum : 2 * votes > mask_count(voters_of(g))) reached |= 1u << i;
+    }
+    if (t->quorums.needs_asked_node && !(set & t->asked)) return false;
+    return t->quorums.one_is_enough ? reached != 0 : reached == t->quorums.groups;
+}
+
+static struct active_faults faults_at(const struct ticks *ticks, int tick) {
+    const struct table *t = ticks->table;
+    struct active_faults a = {t, .nodes = ticks->starting[tick], .voters = first_nodes(t->nodes),
+                              .members = first_nodes(t->nodes)};
     EACH_SERVICE(s, &t->services) {
         if (s->once) a.members &= ~s->nodes;
         if (!t->needed[s - t->services.list]) a.voters &= ~s->nodes;
     }
+    if (t->quorums.groups) a.voters = t->quorums.needs_asked_node ? t->asked : 0;
+    EACH_PLACE(g, t->quorums.groups) a.voters |= voters_of(&t->shape.groups[g]);
     EACH_ROW(m, t->members)
         if (m->from <= tick) a.voters = m->voters, a.members = m->voters | m->learners;
     EACH_ROW(f, t->faults)
@@ -72,6 +109,8 @@ static struct active_faults faults_at(const struct table *t, int tick) {
 
 /* Whether the answer to "is this set a majority?" is the given one, whichever nodes of an open change have a vote. */
 static bool majority_is_always(bool answer, const struct active_faults *a, uint32_t set) {
+    if (a->table->quorums.groups) return has_quorums(a->table, set) == answer;
+
     const struct services *all = &a->table->services;
     EACH_SERVICE(s, all)
         if (mask_count(set & s->nodes) < a->table->needed[s - all->list]) return !answer;
@@ -134,22 +173,25 @@ static struct tick_state state_of(const struct table *t, struct active_faults a)
     return s;
 }
 
-static struct active_faults faults_since_last_write(const struct table *t, int now) {
+static struct active_faults faults_since_last_write(const struct ticks *ticks, int now) {
+    const struct table *t = ticks->table;
     int written = 0;
     EACH_ROW(q, t->requests)
-        if (q->class == REQUEST_WRITE && q->ok && written < q->to && q->to < now) written = q->to;
+        if (q->class == REQUEST_WRITE && q->ok && !q->of_other_group && written < q->to && q->to < now) written = q->to;
 
     struct active_faults a = {0};
-    for (int tick = written; tick < now; tick++)
-        EACH_ROW(f, t->faults)
-            if (is_active(f, tick)) add_fault(&a, f);
+    for (int tick = written; tick < now; tick++) {
+        const struct active_faults *then = &ticks->at[tick].faults;
+        a.nodes |= then->nodes;
+        EACH_NODE(n, t) a.links[n] |= then->links[n];
+    }
     return a;
 }
 
 static bool gives_new_work(const struct ticks *ticks, const struct table_fault *f) {
     if (f->severity == SEVERITY_SLIGHT || f->severity == SEVERITY_WALL_CLOCK) return false;
     const struct tick_state *after = &ticks->at[f->from], *before = after - 1;
-    struct active_faults earlier = faults_since_last_write(ticks->table, f->from);
+    struct active_faults earlier = faults_since_last_write(ticks, f->from);
     uint32_t healthy = before->healthy_but_for_clocks;
 
     if (f->severity == SEVERITY_STOPS && (f->nodes & healthy & ~earlier.nodes)) return true;
@@ -162,13 +204,14 @@ static bool gives_new_work(const struct ticks *ticks, const struct table_fault *
     return false;
 }
 
-static int stretch_end(const struct ticks *ticks, int from) {
+static int stretch_end(const struct ticks *ticks, const bool *changes, int from) {
     uint64_t majorities = UINT64_MAX;
     uint32_t regions[TABLE_NODES];
     memset(regions, 0xff, sizeof regions);
 
     for (int tick = from; tick < TABLE_TICKS; tick++) {
         const struct tick_state *s = &ticks->at[tick];
+        if (tick > from && !changes[tick]) continue;
         if (!s->healthy || (tick > from && s->new_work)) return tick;
         majorities &= s->majorities;
         EACH_NODE(n, ticks->table) {
@@ -183,9 +226,15 @@ static int stretch_end(const struct ticks *ticks, int from) {
 
 void ticks_of_table(const struct table *t, struct ticks *out) {
     struct tick_state *at = out->at;
+    bool changes[TABLE_TICKS];
     out->table = t;
+    find_starting(t, out->starting);
+    find_changes(out, changes);
     for (int tick = 0; tick < TABLE_TICKS; tick++) {
-        at[tick] = begins_or_ends(t, tick) ? state_of(t, faults_at(t, tick)) : at[tick - 1];
+        if (changes[tick])
+            at[tick] = state_of(t, faults_at(out, tick));
+        else
+            at[tick] = at[tick - 1];
         memset(at[tick].role, ROLE_NOT_SEEN, sizeof at[tick].role);
     }
     EACH_ROW(s, t->roles)
@@ -200,13 +249,14 @@ void ticks_of_table(const struct table *t, struct ticks *out) {
         }
 
     for (int tick = 1; tick < TABLE_TICKS; tick++) {
+        if (!changes[tick]) continue;
         at[tick].new_work = at[tick].faults.voters != at[tick - 1].faults.voters ||
                             at[tick].faults.changing != at[tick - 1].faults.changing;
         EACH_ROW(f, t->faults)
             if (f->from == tick && gives_new_work(out, f)) at[tick].new_work = true;
     }
     for (int tick = 0; tick < TABLE_TICKS; tick++) {
-        bool is_same = !begins_or_ends(t, tick) && at[tick - 1].stretch_end > tick;
-        at[tick].stretch_end = is_same ? at[tick - 1].stretch_end : stretch_end(out, tick);
+        bool is_same = !changes[tick] && at[tick - 1].stretch_end > tick;
+        at[tick].stretch_end = is_same ? at[tick - 1].stretch_end : stretch_end(out, changes, tick);
     }
 }

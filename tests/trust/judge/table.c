@@ -29,6 +29,7 @@ static void add_faults(const struct table *t, struct history *h, struct facts *o
 static void add_requests(const struct table *t, struct history *h, struct facts *out) {
     struct service_facts *s = &out->service;
     s->requests = arena_alloc(&out->arena, (t->requests.count + 1) * sizeof *s->requests);
+    s->last_calls = arena_alloc(&out->arena, (t->requests.count + 1) * sizeof *s->last_calls);
     s->tries = arena_alloc(&out->arena, (t->requests.count + 1) * TABLE_TRIES * sizeof *s->tries);
     const uint16_t functions[] = {
         [REQUEST_READ] = OP_READ, [REQUEST_WRITE] = OP_CAS, [REQUEST_OTHER] = history_function(h, "other")};
@@ -39,24 +40,30 @@ static void add_requests(const struct table *t, struct history *h, struct facts 
             q->class == REQUEST_WRITE ? history_pair(h, VALUE_OF_INT(0), VALUE_OF_INT(1)) : VALUE_OF_NIL;
         uint32_t op = history_invoke(h, ns(t, q->from), ns(t, q->from), h->count, last, functions[q->class],
                                      history_intern(h, "x"), argument);
+        h->extra[op] = q->is_last_call;
         if (q->to != TABLE_NEVER)
             history_complete(h, op, ns(t, q->to), q->ok ? OP_OK : OP_FAIL, VALUE_OF_NIL,
                              q->ok ? NO_STRING : history_intern(h, q->served ? "mismatch" : "refused"));
-        s->requests[s->requests_count++] = (struct request){.sent_ns = ns(t, q->from),
-                                                            .ended_ns = ns(t, q->to),
-                                                            .op = op,
-                                                            .class = q->class,
-                                                            .first_node = q->tries[0].node,
-                                                            .last_node = last,
-                                                            .served = q->served,
-                                                            .ok = q->ok,
-                                                            .endpoint = q->endpoint};
+        struct request *fact =
+            q->is_last_call ? &s->last_calls[s->last_calls_count++] : &s->requests[s->requests_count++];
+        *fact = (struct request){.sent_ns = ns(t, q->from),
+                                 .ended_ns = ns(t, q->to),
+                                 .op = op,
+                                 .class = q->class,
+                                 .first_node = q->tries[0].node,
+                                 .last_node = last,
+                                 .served = q->served,
+                                 .ok = q->ok,
+                                 .endpoint = q->endpoint,
+                                 .group = q->group};
 
         /* The facts may omit a single try. */
-        if (q->tries_count == 1 && (q->from % 4 == 0 || q->to == TABLE_NEVER)) continue;
-        for (const struct table_try *y = q->tries; y < q->tries + q->tries_count; y++)
-            s->tries[s->tries_count++] = (struct request_try){
-                .start_ns = ns(t, y->from), .end_ns = ns(t, y->to), .request = op, .node = y->node};
+        if (q->tries_count == 1 && (q->is_last_call || q->from % 4 == 0 || q->to == TABLE_NEVER)) continue;
+        EACH_TRY(y, q)
+            s->tries[s->tries_count++] = (struct request_try){.start_ns = ns(t, y->from),
+                                                              .end_ns = ns(t, y->to),
+                                                              .request = (uint32_t)(fact - s->requests),
+                                                              .node = y->node};
     }
 }
 
@@ -82,6 +89,27 @@ static void add_questions(const struct table *t, struct facts *out) {
         EACH_NODE(n, t) s->asked_ns[s->asked_count++] = ns(t, sample->asked[n]);
 }
 
+static struct role_span span_of(const struct table *t, const struct table_role *x) {
+    return (struct role_span){ns(t, x->from), ns(t, x->to), x->term, x->node, x->role};
+}
+
+static void add_roles(const struct table *t, struct facts *out) {
+    struct service_facts *s = &out->service;
+    s->roles = arena_alloc(&out->arena, (t->roles.count + 1) * sizeof *s->roles);
+    s->recoveries = arena_alloc(&out->arena, (t->recoveries.count + 1) * sizeof *s->recoveries);
+    s->transfers_ns = arena_alloc(&out->arena, (t->transfers.count + 1) * sizeof *s->transfers_ns);
+    EACH_ROW(x, t->roles) s->roles[s->roles_count++] = span_of(t, x);
+    EACH_ROW(x, t->recoveries) s->recoveries[s->recoveries_count++] = span_of(t, x);
+    EACH_ROW(x, t->transfers) s->transfers_ns[s->transfers_count++] = ns(t, x->from);
+}
+
+static void add_shape(const struct table *t, struct service_facts *s) {
+    uint32_t all = first_nodes(t->nodes);
+    s->declared = t->shape;
+    s->evidence = (struct shape_evidence){.slots = all, .present = all, .asked = t->asked};
+    EACH_NODE(n, t) s->evidence.kinds[n] = s->evidence.named[n] = all;
+}
+
 void table_to_facts(const struct table *t, struct history *h, struct facts *out) {
     *out = (struct facts){.history = h, .nodes = t->nodes, .endpoints = t->endpoints, .end_ns = ns(t, t->end)};
     struct service_facts *s = &out->service;
@@ -92,6 +120,7 @@ void table_to_facts(const struct table *t, struct history *h, struct facts *out)
                                 .messages = t->messages,
                                 .clients = TABLE_ROWS};
     out->exits.has_target_file = t->third_party;
+    out->recovery.limit_ns = ns(t, t->settle);
     out->application = t->services;
     if (t->services.count) s->failover_ns = 0;
     for (uint32_t i = 0; i < t->services.count; i++)
@@ -102,11 +131,8 @@ void table_to_facts(const struct table *t, struct history *h, struct facts *out)
     add_requests(t, h, out);
     add_samples(t, h);
     if (t->third_party) add_questions(t, out);
-
-    s->roles = arena_alloc(&out->arena, (t->roles.count + 1) * sizeof *s->roles);
-    EACH_ROW(x, t->roles)
-        s->roles[s->roles_count++] = (struct role_span){
-            .from_ns = ns(t, x->from), .to_ns = ns(t, x->to), .term = x->term, .node = x->node, .role = x->role};
+    add_roles(t, out);
+    if (t->shape.count) add_shape(t, s);
 
     out->late = (struct lateness){.cause = "harrow was late", .cure = "use an idle machine"};
     out->late.start_ns = arena_alloc(&out->arena, (t->late.count + 1) * sizeof *out->late.start_ns);
@@ -132,11 +158,13 @@ static void print_fault(const struct table *t, const struct table_fault *f) {
 
 static void print_request(const struct table_request *q) {
     static const char *const classes[] = {"read", "write", "other"};
-    printf("  %d-%d %s from n%d, %s", q->from, q->to, classes[q->class], q->endpoint + 1,
+    printf("  %d-%d %s%s from n%d, %s", q->from, q->to, classes[q->class], q->is_last_call ? " (last call)" : "",
+           q->endpoint + 1,
            q->ok       ? "ok"
            : q->served ? "mismatch"
                        : "failed");
-    for (const struct table_try *y = q->tries; y < q->tries + q->tries_count; y++)
+    if (q->group) printf(", group %d", q->group);
+    EACH_TRY(y, q)
         printf(", %d-%d at %s", y->from, y->to, y->node == NODE_NONE ? "?" : node_names_of(1u << y->node).text);
     printf("\n");
 }
@@ -145,9 +173,13 @@ void table_print(const struct table *t) {
     printf("  %u nodes, clients up to n%u, ticks of %g s, end %d, failover %d, retry %d, n1's group %s%s\n", t->nodes,
            t->endpoints, ns_to_seconds(t->tick_ns), t->end, t->failover, t->retry, node_names_of(t->groups[0] | 1).text,
            t->several_leaders ? ", several leaders" : "");
+    printf("  settle %d, %s\n", t->settle, t->third_party ? "third-party" : "bundled");
     EACH_SERVICE(s, &t->services)
         printf("  service %s%s%s, of which %u are needed\n", node_names_of(s->nodes).text, s->serves ? ", serves" : "",
                s->nodes & t->not_judged ? "" : ", judged", t->needed[s - t->services.list]);
+    for (const struct shape_group *g = t->shape.groups; g < t->shape.groups + t->shape.count; g++)
+        printf("  group %s, voters %s, quorum %u, leaders %d, clients ask %s\n", node_names_of(g->nodes).text,
+               node_names_of(g->voters).text, g->quorum, g->leaders, node_names_of(g->nodes & t->asked).text);
     EACH_ROW(f, t->faults) print_fault(t, f);
     EACH_ROW(m, t->members)
         printf("  %d voters %s, learners %s\n", m->from, node_names_of(m->voters).text,
@@ -155,6 +187,8 @@ void table_print(const struct table *t) {
     EACH_ROW(s, t->roles)
         printf("  %d-%d n%d %s, term %u\n", s->from, s->to, s->node + 1,
                s->role == ROLE_DOWN ? "down" : history_role_names[s->role], s->term);
+    EACH_ROW(s, t->recoveries) printf("  %d-%d n%d lacks its state\n", s->from, s->to, s->node + 1);
+    EACH_ROW(x, t->transfers) printf("  %d transfer\n", x->from);
     EACH_ROW(q, t->requests) print_request(q);
     EACH_ROW(s, t->samples) {
         printf("  %d indices", s->from);
@@ -171,7 +205,8 @@ void table_shrink(struct table *t, bool (*fails)(const struct table *, const voi
         size_t *count;
         char *rows;
         size_t row_size;
-    } lists[] = {LIST(t->late), LIST(t->samples), LIST(t->requests), LIST(t->roles), LIST(t->members), LIST(t->faults)};
+    } lists[] = {LIST(t->late),       LIST(t->samples),   LIST(t->requests), LIST(t->roles),
+                 LIST(t->recoveries), LIST(t->transfers), LIST(t->members),  LIST(t->faults)};
 
     for (bool shrunk = true; shrunk;) {
         shrunk = false;

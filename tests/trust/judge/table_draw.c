@@ -59,7 +59,8 @@ static struct table_fault draw_fault(const struct drawing *d, enum fault_severit
     f.cuts = severity == SEVERITY_STOPS && on_links;
     f.pauses = severity == SEVERITY_STOPS && !on_links && one_in(d->r, 2);
     f.destroys = severity == SEVERITY_STOPS && !on_links && !f.pauses && one_in(d->r, 3);
-    if (f.destroys) f.to = TABLE_NEVER;
+    if (f.destroys && one_in(d->r, 2)) f.to = TABLE_NEVER;
+    if (severity == SEVERITY_STOPS && !on_links && !f.pauses && one_in(d->r, 2)) f.startup = draw_time(d, 1, 40);
     if ((severity == SEVERITY_HINDERS || (severity == SEVERITY_SLIGHT && on_links)) && one_in(d->r, 2))
         f.lingers = draw_time(d, 1, 10);
     return f;
@@ -67,7 +68,7 @@ static struct table_fault draw_fault(const struct drawing *d, enum fault_severit
 
 /* Hits the nodes or links of a fault again soon after its end, often before a write has succeeded. */
 static void draw_repetition(const struct drawing *d, struct table_fault f) {
-    if (f.to == TABLE_NEVER) return;
+    if (f.to == TABLE_NEVER || f.destroys) return;
     f.continues = one_in(d->r, 2);
     f.from = draw_time(d, f.to, f.to + 30);
     f.to = draw_time(d, f.from, d->t->end);
@@ -101,7 +102,7 @@ static void draw_members(const struct drawing *d) {
 static bool is_stopped(const struct table *t, uint8_t node, int tick, bool by_pause) {
     EACH_ROW(f, t->faults)
         if (f->severity == SEVERITY_STOPS && !f->changes_members && f->pauses == by_pause && in_mask(f->nodes, node) &&
-            f->from <= tick && tick < f->to)
+            f->from <= tick && (tick < f->to + f->startup || f->destroys))
             return true;
     return false;
 }
@@ -115,13 +116,15 @@ static bool is_member(const struct table *t, uint8_t node, int tick) {
     return in_mask(members, node);
 }
 
-static void record_role(struct table *t, struct table_role role) {
-    EACH_ROW(s, t->roles)
-        if (s->to == role.from && s->node == role.node && s->role == role.role && s->term == role.term) {
-            s->to = role.to;
-            return;
-        }
-    if (t->roles.count < TABLE_ROWS) ADD_ROW(t->roles, role);
+/* Extends the node's latest row if it can. */
+static void record_role(struct table *t, struct table_role **latest, struct table_role role) {
+    struct table_role *s = *latest;
+    if (s && s->to == role.from && s->role == role.role && s->term == role.term) {
+        s->to = role.to;
+    } else if (t->roles.count < TABLE_ROWS) {
+        *latest = &t->roles.at[t->roles.count];
+        ADD_ROW(t->roles, role);
+    }
 }
 
 static void draw_roles(const struct drawing *d) {
@@ -130,12 +133,15 @@ static void draw_roles(const struct drawing *d) {
          is_leaderless = !t->several_leaders && one_in(d->r, 30);
     int steps_per_event = draw_between(d->r, 20, 80) / d->grid;
     uint8_t role[TABLE_NODES] = {0};
+    struct table_role *latest[TABLE_NODES] = {0};
     uint32_t term[TABLE_NODES] = {0}, highest = 0, silent = 0;
 
     for (int tick = 0; tick < t->end + SETTLE_TICKS; tick += d->grid) {
         if (one_in(d->r, highest ? steps_per_event : 2)) {
             uint8_t chosen = draw_node(d);
             bool keeps_term = highest && one_in(d->r, 5);
+            if (!keeps_term && one_in(d->r, 6))
+                highest += (uint32_t)draw_between(d->r, 1, 2); /* terms that nobody saw */
             if (role[chosen] != ROLE_CANDIDATE) term[chosen] = keeps_term ? highest : ++highest;
             role[chosen] = one_in(d->r, 3) ? ROLE_CANDIDATE : ROLE_LEADER;
             EACH_NODE(n, t)
@@ -153,9 +159,54 @@ static void draw_roles(const struct drawing *d) {
                 seen.role = ROLE_DOWN, seen.term = 0, role[n] = ROLE_FOLLOWER;
             else if (in_mask(silent, n) || (is_polled && is_stopped(t, n, tick, true)))
                 continue;
-            record_role(t, seen);
+            record_role(t, &latest[n], seen);
         }
     }
+}
+
+static void draw_recoveries(const struct drawing *d) {
+    uint32_t drawn = 0;
+    EACH_ROW(f, d->t->faults) {
+        if (f->severity != SEVERITY_STOPS || f->pauses || f->destroys || f->to == TABLE_NEVER) continue;
+        int from = f->to + f->startup + (one_in(d->r, 2) ? draw_time(d, 1, 10) : 0);
+        EACH_PLACE(n, f->nodes & ~drawn)
+            ADD_ROW(d->t->recoveries, (struct table_role){from, from + draw_time(d, 1, 40), (uint8_t)n});
+        drawn |= f->nodes;
+    }
+    SORT_ROWS(d->t->recoveries);
+}
+
+static void draw_transfers(const struct drawing *d) {
+    for (int left = draw_between(d->r, 1, 3); left > 0; left--)
+        ADD_ROW(d->t->transfers, (struct table_transfer){draw_time(d, 0, d->t->end - 1)});
+    SORT_ROWS(d->t->transfers);
+}
+
+/* Adds a round of last calls or of final operations. They resemble a request of the workload. */
+static void draw_round(const struct drawing *d, int from, bool is_last_call) {
+    struct table *t = d->t;
+    struct table_request q = t->requests.at[prng_below(d->r, t->requests.count)];
+    if (is_last_call && q.class == REQUEST_OTHER) return;
+    q.from = from, q.is_last_call = is_last_call, q.tries_count = 1;
+
+    bool fails = one_in(d->r, 2);
+    EACH_PLACE(n, draw_nodes(d)) {
+        q.to = from + draw_time(d, 1, 30);
+        q.served = !fails && !is_stopped(t, (uint8_t)n, q.to - 1, false) && !is_stopped(t, (uint8_t)n, q.to - 1, true);
+        q.ok = q.served && !(q.class == REQUEST_WRITE && one_in(d->r, 6));
+        if (!q.served && one_in(d->r, 10)) q.to = TABLE_NEVER;
+        q.tries[0] = (struct table_try){from, q.to, (uint8_t)n};
+        ADD_ROW(t->requests, q);
+    }
+}
+
+static void draw_rounds(const struct drawing *d) {
+    int end = d->t->end;
+    for (int left = draw_between(d->r, -3, 5); left > 0; left--)
+        draw_round(d, draw_time(d, d->t->requests.at[0].from, end + SETTLE_TICKS), true);
+    for (int left = draw_between(d->r, -2, 2); left > 0; left--)
+        draw_round(d, draw_time(d, end, end + 2 * SETTLE_TICKS), false);
+    SORT_ROWS(d->t->requests);
 }
 
 static void draw_requests(const struct drawing *d) {
@@ -257,6 +308,7 @@ void table_draw(struct table *t, struct prng *r) {
     t->end = draw_time(&d, 100, 280);
     t->failover = one_in(r, 4) ? 0 : draw_time(&d, 1, 40);
     t->retry = draw_time(&d, 1, 20);
+    t->settle = draw_time(&d, 10, 60);
     t->several_leaders = one_in(r, 30);
     if (!one_in(r, 4)) {
         t->messages.clients = (uint64_t)draw_between(r, 1, 100);
@@ -272,7 +324,10 @@ void table_draw(struct table *t, struct prng *r) {
     if (one_in(r, 4)) draw_members(&d);
     SORT_ROWS(t->faults);
     if (!one_in(r, 30)) draw_roles(&d);
+    if (one_in(r, 4)) draw_recoveries(&d);
+    if (one_in(r, 3)) draw_transfers(&d);
     draw_requests(&d);
+    if (t->requests.count) draw_rounds(&d);
     if (!one_in(r, 30)) draw_samples(&d);
     if (one_in(r, 4)) draw_late_windows(&d);
 }
@@ -291,6 +346,29 @@ void table_add_services(struct table *t, struct prng *r) {
         t->failover_of_service[t->services.count] = one_in(r, 3) ? 0 : 5 * draw_between(r, 1, 4);
         t->services.list[t->services.count++] = s;
     }
+}
+
+static void add_group(struct table *t, struct prng *r, uint32_t nodes) {
+    struct shape_group g = {{(char)('a' + t->shape.count)}, nodes, .leaders = LEADERS_ONE};
+    if (one_in(r, 2)) g.voters = nodes & (uint32_t)prng_next(r);
+    if (one_in(r, 2)) g.quorum = (uint32_t)draw_between(r, 1, (int)mask_count(group_voters(&g)));
+    if (t->shape.count) g.leaders = (uint8_t)draw_between(r, LEADERS_NONE, LEADERS_ANY);
+    EACH_PLACE(n, nodes) t->groups[n] = nodes;
+    t->shape.groups[t->shape.count++] = g;
+}
+
+void table_add_shape(struct table *t, struct prng *r) {
+    uint32_t all = first_nodes(t->nodes), first = first_nodes((uint32_t)draw_between(r, 1, (int)t->nodes));
+    add_group(t, r, first);
+    if (first != all) add_group(t, r, all & ~first);
+    t->third_party = true;
+    t->several_leaders = false;
+    t->asked = one_in(r, 4) ? draw_nodes(&(struct drawing){t, r, 1}) : all;
+
+    t->shape.has_keys = t->shape.count > 1 && !one_in(r, 4);
+    if (!t->shape.has_keys) return;
+    int lowest = !one_in(r, 3), highest = one_in(r, 4) ? 1 : TABLE_GROUPS;
+    EACH_ROW(q, t->requests) q->group = (uint8_t)draw_between(r, lowest, highest);
 }
 
 void table_add_slight_fault(struct table *t, struct prng *r) {
@@ -330,6 +408,11 @@ void table_renumber(struct table *t, struct prng *r) {
         s->nodes = renumbered(s->nodes, number);
         s->needs = renumbered(s->needs, number);
     }
+    t->asked = renumbered(t->asked, number);
+    for (struct shape_group *g = t->shape.groups; g < t->shape.groups + t->shape.count; g++) {
+        g->nodes = renumbered(g->nodes, number);
+        g->voters = renumbered(g->voters, number);
+    }
     EACH_ROW(f, t->faults) {
         f->nodes = renumbered(f->nodes, number);
         renumber_masks(f->links, t->endpoints, number);
@@ -339,6 +422,7 @@ void table_renumber(struct table *t, struct prng *r) {
         m->learners = renumbered(m->learners, number);
     }
     EACH_ROW(s, t->roles) s->node = number[s->node];
+    EACH_ROW(s, t->recoveries) s->node = number[s->node];
     qsort(t->roles.at, t->roles.count, sizeof t->roles.at[0], order_roles);
     EACH_ROW(q, t->requests) {
         q->endpoint = number[q->endpoint];

@@ -80,7 +80,7 @@ static enum outcome reference_latency(const struct period *p, int percent, int l
     int fast = count_within(p->served, limit), left_out = count_within(p->cut, limit);
     int all = count_within(p->served, TIMEOUT) + count_within(p->cut, TIMEOUT);
     if (100 * (fast + left_out) < percent * all) return IS_INVALID;
-    return all > left_out && 100 * fast >= percent * (all - left_out) ? IS_VALID : IS_NOT_EXERCISED;
+    return all && 2 * left_out <= all && 100 * fast >= percent * (all - left_out) ? IS_VALID : IS_NOT_EXERCISED;
 }
 
 static enum outcome reference_success(const struct period *p, int percent) {

@@ -45,23 +45,37 @@ static uint32_t leaders_among(const struct health_facts *h, uint32_t nodes) {
     return leaders;
 }
 
-static bool follows_a_leader(const struct health_facts *h, uint32_t node) {
-    for (int steps = h->nodes[node].third_party ? NODES_MAX : 1; steps >= 0 && in_mask(h->members, node); steps--) {
+static bool follows_a_leader(const struct health_facts *h, uint32_t among, uint32_t node) {
+    for (int steps = h->nodes[node].third_party ? NODES_MAX : 1; steps >= 0 && in_mask(among, node); steps--) {
         if (h->nodes[node].role == ROLE_LEADER) return true;
         node = h->nodes[node].leader;
     }
     return false;
 }
 
-static bool leaders_are_in_order(const struct recovery_facts *v, const struct health_facts *h) {
+static uint32_t electing_nodes(const struct health_facts *h) {
+    uint32_t nodes = 0;
+    EACH_PLACE(n, h->members)
+        if (h->nodes[n].leaders != LEADERS_NONE && h->nodes[n].leaders != LEADERS_ANY) nodes |= 1u << n;
+    return nodes;
+}
+
+static bool has_declared_leaders(const struct health_facts *h) {
+    EACH_PLACE(n, h->members)
+        if (h->nodes[n].led_with && !leaders_among(h, h->nodes[n].led_with)) return false;
+    return true;
+}
+
+static bool roles_agree(const struct recovery_facts *v, const struct health_facts *h) {
     if (v->several_leaders && !leaders_among(h, h->members)) return false;
-    EACH_PLACE(n, h->members) {
+    uint32_t judged = electing_nodes(h);
+    EACH_PLACE(n, judged) {
         const struct node_view *node = &h->nodes[n];
-        uint32_t leaders = mask_count(leaders_among(h, node->group));
-        if ((node->role == ROLE_CANDIDATE || node->service_was_led) && !leaders_among(h, h->members)) return false;
+        uint32_t leaders = mask_count(leaders_among(h, node->group & judged));
+        if ((node->role == ROLE_CANDIDATE || node->service_was_led) && !leaders_among(h, judged)) return false;
         if (leaders > 1 || (!leaders && !node->third_party && node->role != ROLE_PEER)) return false;
-        EACH_PLACE(other, node->group & h->members)
-            if (!v->several_leaders && node->leader != NODE_NONE && !follows_a_leader(h, other)) return false;
+        EACH_PLACE(other, node->group & judged)
+            if (!v->several_leaders && node->leader != NODE_NONE && !follows_a_leader(h, judged, other)) return false;
     }
     return true;
 }
@@ -89,12 +103,13 @@ static bool is_behind(const struct recovery_facts *v, const struct health_facts 
 
 struct survey { /* masks of nodes */
     uint32_t absent, behind, gaining, running, may_await_restart, dead;
-    bool in_order, differ, lacks_index, is_healthy;
+    bool in_order, lacks_leader, differ, lacks_index, is_healthy;
 };
 
 static struct survey survey_of(const struct facts *f, const struct health_facts *h) {
     const struct recovery_facts *v = &f->recovery;
-    struct survey s = {.in_order = leaders_are_in_order(v, h)};
+    struct survey s = {.in_order = roles_agree(v, h) && has_declared_leaders(h)};
+    s.lacks_leader = !s.in_order && (roles_agree(v, h) || !leaders_among(h, electing_nodes(h)));
     EACH_PLACE(n, h->members) {
         const struct node_view *node = &h->nodes[n];
         if (!node->up || node->paused || node->silent) s.absent |= 1u << n;
@@ -123,15 +138,25 @@ static bool may_not_be_stuck(const struct health_facts *h, struct survey s) {
         if (!(h->nodes[n].group & h->members & ~(failing & s.running))) waiting |= 1u << n;
 
     if (s.differ) return false;
-    if (!s.in_order && !waiting) return !s.absent && gaining && !leaders_among(h, h->members);
+    if (!s.in_order && !waiting) return !s.absent && gaining && s.lacks_leader;
     return (failing || s.lacks_index) && !(failing & ~waiting & ~gaining);
+}
+
+static bool may_lead_shards(const struct facts *f, const struct health_facts *h) {
+    if (f->history->faults_count || f->application.count) return false;
+    EACH_PLACE(n, h->members) {
+        const struct node_view *node = &h->nodes[n];
+        if (node->third_party && node->leaders == LEADERS_UNSTATED && mask_count(leaders_among(h, node->group)) > 1)
+            return true;
+    }
+    return false;
 }
 
 static struct range wait_for_nodes(const struct facts *f, const struct health_facts *h) {
     if (!h->wait.began) return NO_WAIT;
     struct survey s = survey_of(f, h);
     struct range length = wait_length(f, h->wait, !s.is_healthy);
-    if (may_not_be_stuck(h, s)) length.least = 0;
+    if (may_not_be_stuck(h, s) || (!s.absent && may_lead_shards(f, h))) length.least = 0;
     EACH_PLACE(n, h->members)
         if (h == &f->recovery.replicas && s.is_healthy && h->nodes[n].gained_ns) length.least = 0;
     return length;
@@ -155,10 +180,38 @@ static struct range time_in_crash_loop(const struct facts *f) {
     return longest;
 }
 
-static struct range time_refusing(const struct facts *f) {
-    const struct refusals *r = &f->recovery.refusals;
-    struct range length = elapsed(f, r->first_ns, r->last_ns);
-    return (struct range){length.least - MIN(length.least, r->pause_ns), length.greatest - r->pause_ns};
+/* The generated requests follow each other, and the last calls come last. test_service_level.c has the other cases. */
+static const struct request *request_at(const struct service_facts *s, size_t i) {
+    if (i < s->requests_count) return &s->requests[i];
+    return i - s->requests_count < s->last_calls_count ? &s->last_calls[i - s->requests_count] : NULL;
+}
+
+static uint64_t proven_without_service_ns(const struct facts *f) {
+    const struct service_facts *s = &f->service;
+    const struct request *q, *first = NULL, *last = NULL;
+    uint64_t healed_ns = f->recovery.healed_ns, from_ns = 0, pause_ns = 0;
+    size_t i, failures = 0;
+    for (i = 0; (q = request_at(s, i)); i++) {
+        if (i == 0 || request_at(s, i - 1)->served) from_ns = MAX(healed_ns, q->sent_ns);
+        if (q->served && q->ended_ns > healed_ns) break;
+        if (q->sent_ns < healed_ns) continue;
+        if (last) pause_ns = MAX(pause_ns, elapsed(f, last->ended_ns, q->sent_ns).least);
+        if (!failures++) first = q;
+        last = q;
+    }
+    if (!q || q->sent_ns < healed_ns) return 0;
+
+    if (i >= s->requests_count && 8 * elapsed(f, q->sent_ns, q->ended_ns).least >= f->recovery.limit_ns)
+        return elapsed(f, from_ns, q->ended_ns).least;
+    uint64_t waiting_ns = elapsed(f, q->sent_ns, q->ended_ns).least;
+    if (failures < 3) return waiting_ns;
+    if (i > s->requests_count) return waiting_ns + elapsed(f, from_ns, last->sent_ns).least;
+    return waiting_ns + elapsed(f, first->sent_ns, last->sent_ns).least - pause_ns;
+}
+
+static struct range time_without_service(const struct facts *f) {
+    uint64_t proven_ns = f->setup.target.bundled ? 0 : proven_without_service_ns(f);
+    return (struct range){proven_ns, proven_ns};
 }
 
 static bool is_served_early(const struct facts *f, const struct request_wait *q) {
@@ -216,7 +269,7 @@ static struct judgement recovers(const struct facts *f) {
 
     sum = range_max(sum, range_max(time_down(f, &v->health), time_down(f, &v->replicas)));
     sum = range_max(sum, time_in_crash_loop(f));
-    sum = range_max(sum, time_refusing(f));
+    sum = range_max(sum, time_without_service(f));
     sum = range_max(sum, early_tries(f, &v->final_reads.wait));
     EACH_FACT(probe, v->probes) sum = range_max(sum, early_tries(f, probe));
     if (v->stopped || v->doubtful_jobs || v->final_reads.stalled_ns) sum.greatest = UNBOUNDED;
@@ -261,12 +314,14 @@ static struct judgement members(const struct facts *f) {
     return judgement_of_time(longest, limit_ns);
 }
 
-struct shape { /* of the generated system */
+struct system { /* of the generated system */
     bool third_party, has_leader, has_indices;
     uint32_t members, shard;
+    uint8_t leaders[2]; /* enum leader_count, of the other nodes and of the shard */
+    bool was_led[2];
 };
 
-static uint32_t group_of(const struct shape *s, uint32_t node) {
+static uint32_t group_of(const struct system *s, uint32_t node) {
     return s->members & (in_mask(s->shard, node) ? s->shard : ~s->shard);
 }
 
@@ -283,7 +338,7 @@ static struct wait draw_wait(const struct drawn_facts *d, uint64_t *now_ns, bool
     return w;
 }
 
-static void draw_defect(const struct drawn_facts *d, const struct shape *s, struct node_view *node, uint8_t number,
+static void draw_defect(const struct drawn_facts *d, const struct system *s, struct node_view *node, uint8_t number,
                         uint64_t now_ns) {
     enum { NOT_READY, EXITED, PAUSED, SILENT, LEADS, FOLLOWS_OTHER, OTHER_STATE, NO_INDEX, BEHIND };
     int defect = draw_between(d->r, NOT_READY, BEHIND + 3), limit_s = (int)(d->facts->recovery.limit_ns / NS_PER_S);
@@ -295,6 +350,8 @@ static void draw_defect(const struct drawn_facts *d, const struct shape *s, stru
                                    .third_party = s->third_party,
                                    .leader = NODE_NONE,
                                    .group = node->group,
+                                   .leaders = node->leaders,
+                                   .led_with = node->led_with,
                                    .started_ns = node->started_ns};
     if (defect == EXITED) {
         node->exited = true;
@@ -314,7 +371,7 @@ static void draw_defect(const struct drawn_facts *d, const struct shape *s, stru
     }
 }
 
-static bool draw_health(const struct drawn_facts *d, const struct shape *s, struct health_facts *h, uint64_t *now_ns) {
+static bool draw_health(const struct drawn_facts *d, const struct system *s, struct health_facts *h, uint64_t *now_ns) {
     uint8_t leaders[2] = {NODE_NONE, NODE_NONE};
     uint64_t index = prng_between(d->r, 10, 12);
     h->members = s->members;
@@ -322,10 +379,13 @@ static bool draw_health(const struct drawn_facts *d, const struct shape *s, stru
         if (!in_mask(s->members, *n)) continue;
         size_t group = in_mask(s->shard, *n);
         if (s->has_leader && leaders[group] == NODE_NONE) leaders[group] = *n;
+        bool needs_leader = s->leaders[group] == LEADERS_ONE && s->was_led[group];
         h->nodes[*n] = (struct node_view){.up = true,
                                           .third_party = s->third_party,
                                           .leader = leaders[group],
                                           .group = group_of(s, *n),
+                                          .leaders = s->leaders[group],
+                                          .led_with = needs_leader ? group_of(s, *n) : 0,
                                           .role = leaders[group] == *n              ? ROLE_LEADER
                                                   : s->has_leader || s->third_party ? ROLE_FOLLOWER
                                                                                     : ROLE_PEER,
@@ -374,7 +434,7 @@ static bool draw_requests(const struct drawn_facts *d, struct recovery_facts *v,
     return true;
 }
 
-static void draw_digests(const struct drawn_facts *d, const struct shape *s, uint64_t *now_ns) {
+static void draw_digests(const struct drawn_facts *d, const struct system *s, uint64_t *now_ns) {
     struct recovery_facts *v = &d->facts->recovery;
     uint32_t missing = drawn_nodes(d, 10), without_data = drawn_nodes(d, 10), upgraded = drawn_nodes(d, 10),
              wrong = drawn_nodes(d, 6);
@@ -391,7 +451,7 @@ static void draw_digests(const struct drawn_facts *d, const struct shape *s, uin
     if (incomparable && !differ) v->digest_wait.missing_ns = 0;
 }
 
-static void draw_members(const struct drawn_facts *d, const struct shape *s, struct member_facts *m) {
+static void draw_members(const struct drawn_facts *d, const struct system *s, struct member_facts *m) {
     *m = (struct member_facts){.changes = 1,
                                .voters = s->members,
                                .conflict_text = "conflict",
@@ -424,7 +484,7 @@ static void draw_disk_fault(const struct drawn_facts *d, struct exit_facts *e) {
             (struct delivery){.first_ns = start_ns, .last_ns = end_ns, .node = (uint8_t)n, .kind = kind};
 }
 
-static void draw_exits(const struct drawn_facts *d, const struct shape *s, struct exit_facts *e) {
+static void draw_exits(const struct drawn_facts *d, const struct system *s, struct exit_facts *e) {
     uint64_t now_ns = d->facts->recovery.healed_ns - drawn_ns(d, 2);
     e->may_exit = one_in(d->r, 8);
     for (int left = draw_between(d->r, 2, 6); left > 0; left--) {
@@ -441,19 +501,41 @@ static void draw_exits(const struct drawn_facts *d, const struct shape *s, struc
     }
 }
 
-static void draw_refusals(const struct drawn_facts *d, struct recovery_facts *v) {
-    struct refusals *r = &v->refusals;
-    r->first_ns = r->last_ns = v->healed_ns + drawn_ns(d, 2);
-    for (int left = draw_between(d->r, 2, 6); left > 0; left--) {
-        uint64_t pause_ns = drawn_ns(d, (int)(v->limit_ns / NS_PER_S));
-        r->last_ns += pause_ns;
-        r->pause_ns = MAX(r->pause_ns, pause_ns);
+static void add_request(const struct drawn_facts *d, uint64_t sent_ns, uint64_t ended_ns, bool served,
+                        bool is_last_call) {
+    struct service_facts *s = &d->facts->service;
+    uint8_t node = drawn_node(d);
+    uint32_t op = history_invoke(d->history, sent_ns, sent_ns, 0, node, OP_READ, NO_STRING, VALUE_OF_NIL);
+    history_complete(d->history, op, ended_ns, served ? OP_OK : OP_FAIL, VALUE_OF_NIL, NO_STRING);
+    struct request *q = is_last_call ? &s->last_calls[s->last_calls_count++] : &s->requests[s->requests_count++];
+    *q = (struct request){sent_ns, ended_ns, op, REQUEST_READ, node, node, served, served, (uint8_t)d->facts->nodes};
+}
+
+static void draw_outage(const struct drawn_facts *d, const struct recovery_facts *v) {
+    DRAWN_ARRAY(d, d->facts->service.requests);
+    DRAWN_ARRAY(d, d->facts->service.last_calls);
+    add_request(d, 0, NS_PER_S, true, false);
+
+    uint64_t now_ns = v->healed_ns - drawn_ns(d, 5);
+    int last_calls = draw_between(d->r, -2, 3);
+    for (int left = draw_between(d->r, 1, 8); left > 0; left--) {
+        uint64_t sent_ns = now_ns + drawn_ns(d, (int)(v->limit_ns / NS_PER_S) / 2);
+        now_ns = sent_ns + NS_PER_S / 2 + drawn_ns(d, 3);
+        add_request(d, sent_ns, now_ns, one_in(d->r, 8) != (left == 1), left <= last_calls);
+    }
+}
+
+/* Declares the number of leaders of each group. */
+static void draw_declaration(const struct drawn_facts *d, struct system *s) {
+    for (int group = 0; group < 2; group++) {
+        s->leaders[group] = (uint8_t)draw_between(d->r, LEADERS_UNSTATED, LEADERS_ANY);
+        s->was_led[group] = s->has_leader || one_in(d->r, 2);
     }
 }
 
 static void draw(const struct drawn_facts *d) {
     struct recovery_facts *v = &d->facts->recovery;
-    struct shape s = {.third_party = !one_in(d->r, 3)};
+    struct system s = {.third_party = !one_in(d->r, 3)};
     s.has_leader = !one_in(d->r, 4);
     s.has_indices = !s.third_party || !one_in(d->r, 4);
     s.members = (first_nodes(d->facts->nodes) & ~drawn_nodes(d, 10)) | 1u << d->number[0];
@@ -470,7 +552,9 @@ static void draw(const struct drawn_facts *d) {
     if (one_in(d->r, 3)) draw_exits(d, &s, &d->facts->exits);
     if (!one_in(d->r, 4)) draw_disk_fault(d, &d->facts->exits);
     if (one_in(d->r, 2)) draw_members(d, &s, &v->members);
-    if (s.third_party && one_in(d->r, 4)) draw_refusals(d, v);
+    if (one_in(d->r, 4)) draw_outage(d, v);
+    if (s.third_party && !v->several_leaders && one_in(d->r, 2)) draw_declaration(d, &s);
+    d->facts->setup.target.bundled = !s.third_party;
 
     if (!draw_health(d, &s, &v->health, &now_ns)) return;
     if (one_in(d->r, 4)) v->other_waits[v->other_waits_count++] = draw_wait(d, &now_ns, false);
@@ -494,7 +578,7 @@ static void draw_services(const struct drawn_facts *given) {
 
     for (uint32_t first = 0, size; first < f->nodes; first += size) {
         size = (uint32_t)draw_between(d.r, 1, (int)(f->nodes - first));
-        struct shape s = {.third_party = true, .has_leader = !one_in(d.r, 3), .members = first_nodes(size) << first};
+        struct system s = {.third_party = true, .has_leader = !one_in(d.r, 3), .members = first_nodes(size) << first};
         struct health_facts own = {0};
         draw_health(&d, &s, &own, &(uint64_t){v->healed_ns});
         bool names_nobody = one_in(d.r, 3), several_leaders = s.has_leader && one_in(d.r, 6);
@@ -512,7 +596,7 @@ static void draw_services(const struct drawn_facts *given) {
     v->health.wait = draw_wait(&d, &(uint64_t){v->healed_ns}, first_unhealthy_service(f) != NULL);
     if (first_unhealthy_service(f)) return;
 
-    if (one_in(d.r, 2)) draw_exits(&d, &(struct shape){.members = v->health.members}, &f->exits);
+    if (one_in(d.r, 2)) draw_exits(&d, &(struct system){.members = v->health.members}, &f->exits);
     for (size_t i = 0; i < f->exits.exits_count; i++) f->exits.exits[i].status = !one_in(d.r, 3);
     for (uint32_t i = 0; i < f->application.count; i++) f->application.list[i].may_exit = one_in(d.r, 2);
     v->doubtful_jobs = one_in(d.r, 10);

@@ -13,6 +13,7 @@
 static const enum service_kind kinds[] = {SERVICE_AVAILABLE,  SERVICE_MAJORITY_SERVES, SERVICE_MINORITY_REFUSES,
                                           SERVICE_NEW_LEADER, SERVICE_STABLE_LEADER,   SERVICE_LAG,
                                           SERVICE_CATCHES_UP, SERVICE_MESSAGES};
+enum { CHECKS = sizeof kinds / sizeof *kinds };
 
 struct trial { /* a table in all the forms that are judged */
     struct ticks ticks;
@@ -24,7 +25,8 @@ static void trial_open(struct trial *x, const struct table *t, uint64_t seed) {
     struct prng r;
     prng_seed(&r, seed, 1);
     for (int i = 0; i < 3; i++) x->histories[i] = history_new();
-    ticks_of_table(t, &x->ticks);
+    x->ticks.table = t;
+    if (!t->shape.count) ticks_of_table(t, &x->ticks);
     table_to_facts(t, x->histories[0], &x->original);
 
     struct table changed = *t;
@@ -49,10 +51,15 @@ static struct judgement judge(const struct trial *x, const struct facts *f, cons
     return judgement_of_result(result, x->ticks.table->tick_ns);
 }
 
+static struct judgement reference(const struct trial *x, const struct service_check *k) {
+    const struct table *t = x->ticks.table;
+    return t->shape.count ? reference_judge_groups(t, k) : reference_judge(&x->ticks, k);
+}
+
 static bool passes(const struct trial *x, const struct service_check *k, enum outcome *outcome) {
     struct judgement j = judge(x, &x->original, k);
     *outcome = j.outcome;
-    return judgement_is(j, reference_judge(&x->ticks, k)) && judgement_is(j, judge(x, &x->renumbered, k)) &&
+    return judgement_is(j, reference(x, k)) && judgement_is(j, judge(x, &x->renumbered, k)) &&
            (j.outcome != IS_INVALID || judge(x, &x->with_slight_fault, k).outcome == IS_INVALID);
 }
 
@@ -76,12 +83,12 @@ static void print_failure(const struct table *t, uint64_t seed, const struct ser
     table_shrink(&small, still_fails, &(struct failure){seed, k});
     printf("seed %llu, %s", (unsigned long long)seed, service_name(k->kind));
     if (k->kind == SERVICE_AVAILABLE) printf(", misses %u%s", k->misses, k->during ? ", during" : "");
-    printf("\n");
+    printf(", limit %g s\n", ns_to_seconds(k->limit_ns));
     table_print(&small);
 
     struct trial x;
     trial_open(&x, &small, seed);
-    struct judgement j = judge(&x, &x.original, k), expected = reference_judge(&x.ticks, k);
+    struct judgement j = judge(&x, &x.original, k), expected = reference(&x, k);
     judgement_print("harrow", j);
     if (judgement_is(j, expected)) {
         judgement_print("renumbered", judge(&x, &x.renumbered, k));
@@ -103,9 +110,17 @@ static struct service_check draw_check(enum service_kind kind, const struct tabl
     return k;
 }
 
-static void the_judge_agrees_with_the_reference(void **state) {
-    (void)state;
-    enum { CHECKS = sizeof kinds / sizeof *kinds };
+static void draw_with_fixed_members(struct table *t, struct prng *r) {
+    do table_draw(t, r);
+    while (t->members.count || t->nodes < 3);
+}
+
+static void draw_with_shape(struct table *t, struct prng *r) {
+    draw_with_fixed_members(t, r);
+    table_add_shape(t, r);
+}
+
+static bool all_checks_pass(void (*draw)(struct table *t, struct prng *r)) {
     struct outcome_tally tallies[CHECKS] = {0};
     for (int i = 0; i < CHECKS; i++) tallies[i].check = service_name(kinds[i]);
 
@@ -114,7 +129,7 @@ static void the_judge_agrees_with_the_reference(void **state) {
         struct table t;
         struct trial x;
         prng_seed(&r, seed, 0);
-        table_draw(&t, &r);
+        draw(&t, &r);
         trial_open(&x, &t, seed);
         for (int i = 0; i < CHECKS; i++) {
             struct service_check k = draw_check(kinds[i], &t, &r);
@@ -127,7 +142,17 @@ static void the_judge_agrees_with_the_reference(void **state) {
 
     bool all_pass = true;
     for (int i = 0; i < CHECKS; i++) all_pass &= outcome_tally_passes(&tallies[i]);
-    assert_true(all_pass);
+    return all_pass;
+}
+
+static void the_judge_agrees_with_the_reference(void **state) {
+    (void)state;
+    assert_true(all_checks_pass(table_draw));
+}
+
+static void the_judge_agrees_with_the_reference_on_shapes(void **state) {
+    (void)state;
+    assert_true(all_checks_pass(draw_with_shape));
 }
 
 static void draw_subject(const struct table *t, struct service_check *k, struct prng *r) {
@@ -139,37 +164,49 @@ static void draw_subject(const struct table *t, struct service_check *k, struct 
     if (is_of_clients || k->kind == SERVICE_NEW_LEADER) k->quorum = one_in(r, 3);
 }
 
+/* The ticks take most of the time, so checks with the same subject share them. */
+static void choose_subject(struct table *t, const struct service_check *k, struct ticks *ticks) {
+    uint32_t not_judged = t->not_judged, needed[TABLE_NODES];
+    memcpy(needed, t->needed, sizeof needed);
+    reference_choose_subject(t, k);
+    if (not_judged != t->not_judged || memcmp(needed, t->needed, sizeof needed) != 0) ticks_of_table(t, ticks);
+}
+
 static void the_judge_agrees_with_the_reference_on_services(void **state) {
     (void)state;
-    bool all_pass = true;
-    for (const enum service_kind *kind = kinds; *kind != SERVICE_MESSAGES; kind++) {
-        struct outcome_tally tally = {.check = service_name(*kind)};
-        for (uint64_t seed = drawn_options.first_seed; seed <= drawn_options.last_seed; seed++) {
-            struct prng r;
-            struct table t;
-            prng_seed(&r, seed, 2);
-            do table_draw(&t, &r);
-            while (t.members.count || t.nodes < 3); /* services have fixed members */
-            table_add_services(&t, &r);
-            struct service_check k = draw_check(*kind, &t, &r);
-            draw_subject(&t, &k, &r);
-            reference_choose_subject(&t, &k);
+    struct outcome_tally tallies[CHECKS] = {0};
+    for (int i = 0; i < CHECKS; i++) tallies[i].check = service_name(kinds[i]);
 
-            struct trial x;
+    for (uint64_t seed = drawn_options.first_seed; seed <= drawn_options.last_seed; seed++) {
+        struct prng r;
+        struct table t;
+        struct trial x;
+        prng_seed(&r, seed, 2);
+        draw_with_fixed_members(&t, &r);
+        table_add_services(&t, &r);
+        trial_open(&x, &t, seed);
+        for (int i = 0; kinds[i] != SERVICE_MESSAGES; i++) {
+            struct prng own = r;
+            struct service_check k = draw_check(kinds[i], &t, &own);
+            draw_subject(&t, &k, &own);
+            choose_subject(&t, &k, &x.ticks);
+
             enum outcome outcome;
-            trial_open(&x, &t, seed);
             bool passed = passes(&x, &k, &outcome);
-            if (outcome_tally_add(&tally, outcome, passed)) print_failure(&t, seed, &k);
-            trial_close(&x);
+            if (outcome_tally_add(&tallies[i], outcome, passed)) print_failure(&t, seed, &k);
         }
-        all_pass &= outcome_tally_passes(&tally);
+        trial_close(&x);
     }
+
+    bool all_pass = true;
+    for (int i = 0; kinds[i] != SERVICE_MESSAGES; i++) all_pass &= outcome_tally_passes(&tallies[i]);
     assert_true(all_pass);
 }
 
 int main(int argc, char **argv) {
     drawn_options_parse(argc, argv, 3000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference),
+                                       cmocka_unit_test(the_judge_agrees_with_the_reference_on_shapes),
                                        cmocka_unit_test(the_judge_agrees_with_the_reference_on_services)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

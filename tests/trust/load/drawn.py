@@ -128,7 +128,7 @@ def measure_ranges(case, checks):
     pathlib.Path("checked.lua").write_text(case.scenario(checks))
     with tempfile.TemporaryDirectory(dir=".") as store:
         result, _ = harrow("run", "checked.lua", "--target", "./planned.lua", "--seed", case.seed, "--no-report",
-                           "--out", store)
+                           "--out", store, "--set", "extra_reads=false")  # the reference makes no last calls
     names = {check.split()[0] for check in checks}
     ranges = [c["measured"] for c in result["checks"] if c["name"] in names]
     return {check: (m["least"], math.inf if m["greatest"] is None else m["greatest"])

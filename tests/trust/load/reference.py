@@ -202,13 +202,13 @@ def metrics(case, requests):
 
 
 def longest_outage(case, requests):
-    longest = 0
+    longest, first_answer = 0, min(r.ended for r in requests if r.answered)
     for kind in [None, *set(case.kinds)]:
         sent = [r for r in requests if r.sent is not None and kind in (None, r.kind)]
         answers, last = [r.ended for r in sent if r.answered], max(r.ended for r in sent)
         for request in sent:
             end = min((time for time in answers if time > request.sent), default=last)
-            longest = max(longest, min(end, case.time) - request.sent)
+            longest = max(longest, end - max(request.sent, first_answer))
     return longest
 
 

@@ -7,22 +7,14 @@
 
 #include "harness/run/judge/results.h"
 
-static bool is_of_leaders(const struct service_check *k) {
-    return k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_STABLE_LEADER;
-}
-
-static bool judges_each_service(const struct service_check *k) {
-    return is_of_leaders(k) || k->kind == SERVICE_LAG || k->kind == SERVICE_CATCHES_UP;
-}
-
 static bool is_selected(const struct service *s, const struct service_check *k) {
     if (k->service) return strcmp(s->name, k->service) == 0;
-    return !s->once && (judges_each_service(k) ? s->has_leader && mask_count(s->nodes) > 1 : s->serves);
+    return !s->once && (judges_replicas(k) ? s->has_leader && mask_count(s->nodes) > 1 : s->serves);
 }
 
 static int check_selected(const struct service *s, const struct service_check *k, struct error *e) {
     if (s->once) return error_set(e, "%s has ended before the run begins; name another service", s->name);
-    if (judges_each_service(k) && !s->has_leader)
+    if (judges_replicas(k) && !s->has_leader)
         return error_set(e, "the service %s has neither `status` nor `leader`; add one to the target file", s->name);
     if (k->quorum <= mask_count(s->nodes)) return 0;
     return error_set(e, "quorum is %u, but the service %s has only %u", k->quorum, s->name, mask_count(s->nodes));
@@ -49,7 +41,7 @@ int service_check_fits(const struct services *all, const struct service_check *k
                          names);
     if (k->kind == SERVICE_MESSAGES)
         return error_set(e, "harrow counts only the messages of node programs; remove this check");
-    if (selects || !judges_each_service(k)) return 0;
+    if (selects || !judges_replicas(k)) return 0;
     return error_set(e, "no service has several nodes, and `status` or `leader`; add one, or remove this check");
 }
 
@@ -63,7 +55,7 @@ static uint32_t unused_nodes(const struct services *all, const struct service *s
 
 struct subject subject_of(const struct facts *f, const struct service_check *k, const struct service *service) {
     const struct services *all = &f->application;
-    if (!all->count) return (struct subject){UINT32_MAX, .failover_ns = f->service.failover_ns};
+    if (!all->count) return subject_of_group(f, k, 0);
 
     struct subject out = {service ? service->nodes : services_serving_nodes(all)};
     uint32_t unused = !service ? 0 : k->kind == SERVICE_MINORITY_REFUSES ? ~service->nodes : unused_nodes(all, service);
@@ -87,62 +79,32 @@ struct subject subject_of(const struct facts *f, const struct service_check *k, 
     return out;
 }
 
-/* `status` need not tell roles, so only the run shows whether a service has one leader. */
-static bool has_one_leader(const struct service_facts *f, const struct service *s) {
-    for (size_t i = 0; i < f->roles_count && !(f->with_several_leaders & s->nodes); i++)
-        if (has_node(s->nodes, f->roles[i].node) && f->roles[i].role == ROLE_LEADER) return true;
-    return false;
-}
-
-/* A scenario usually aims its faults at one service, so it is enough that the check was exercised in one. */
-static int weight(const struct check_result *c) {
-    if (c->verdict == VERDICT_INVALID) return 4;
-    if (c->verdict == VERDICT_UNKNOWN) return c->not_exercised ? 1 : 3;
-    return c->measured.unit ? 2 : 0; /* or else it was skipped */
-}
-
 static struct check_result judge_each_service(const struct facts *f, const struct service_check *k) {
-    struct check_result decides = NOTHING_TO_REPORT;
-    const char *name = service_name(k->kind);
-    struct buffer details = {0};
-    bool weakened = false;
+    struct parts parts = {0};
     EACH_SERVICE(s, &f->application) {
         if (!is_selected(s, k)) continue;
-        buffer_printf(&details, "%s%s: ", details.size ? "; " : "", s->name);
-        if (is_of_leaders(k) && !k->service && !has_one_leader(&f->service, s)) {
-            buffer_printf(&details, "not checked: it has several leaders, or never reported one");
-            weakened = true;
+        /* `status` need not tell roles, so only the run shows whether a service has one leader. */
+        bool has_one_leader = !(f->service.with_several_leaders & s->nodes) && was_led(&f->service, s->nodes);
+        if (is_of_leaders(k) && !k->service && !has_one_leader) {
+            parts_skip(&parts, s->name, "it has several leaders, or never reported one");
             continue;
         }
 
         struct subject subject = subject_of(f, k, s);
         struct check_result result = judge_subject(f, k, &subject);
         result.lies_in = s->nodes;
-        weakened |= result.weakened || result.caveats;
-        buffer_printf(&details, "%s", result.detail);
-        bool replaces = !decides.name || weight(&result) > weight(&decides);
-        check_result_free(replaces ? &decides : &result);
-        if (replaces) decides = result;
+        parts_add(&parts, s->name, result);
     }
-
-    if (!decides.name)
-        decides = as_weakened(check_result_new(name, k->optional ? VERDICT_VALID : VERDICT_UNKNOWN,
-                                               "not checked: no service has several nodes, and `status` or `leader`"));
-    if (details.size && decides.verdict != VERDICT_INVALID) {
-        service_describe(&decides, "%s", (char *)details.data);
-        free(decides.caveats); /* they are no longer the end of the detail */
-        decides.caveats = NULL;
-    }
-    buffer_free(&details);
-    decides.weakened |= weakened;
-    return decides;
+    return parts_result(&parts, k, "no service has several nodes, and `status` or `leader`");
 }
 
 void service_judge(const struct facts *f, const struct service_check *k, struct check_result *out) {
     const struct service *named = k->service ? service_named(&f->application, k->service) : NULL;
-    if (f->application.count && judges_each_service(k)) {
+    if (!f->application.count) {
+        *out = judge_groups(f, k);
+    } else if (judges_replicas(k)) {
         *out = judge_each_service(f, k);
-    } else if (f->application.count && k->kind == SERVICE_MINORITY_REFUSES && !named) {
+    } else if (k->kind == SERVICE_MINORITY_REFUSES && !named) {
         const char *name = service_name(k->kind);
         *out = as_weakened(check_result_new(name, VERDICT_VALID, "not checked: it is optional, and has no `service`"));
     } else {

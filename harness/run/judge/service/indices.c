@@ -206,6 +206,27 @@ static void follow_node(const struct timeline *t, const struct index_sample *all
     }
 }
 
+/* Only reaching an index ends the wait for it. So its upper bound is the sum of the times between two samples in which
+ * the node owed progress, whatever faults came in between. */
+static void add_sums(const struct timeline *t, const struct index_sample *all, size_t count, uint8_t node,
+                     struct longest_wait *longest) {
+    uint64_t *owed_ns = xcalloc(count, sizeof *owed_ns); /* from the start until each sample */
+    struct obligation obligation = {t->periods};
+    size_t oldest = 0; /* the first sample whose goal the node has not reached */
+    for (size_t i = 0; i < count; i++) {
+        const struct index_sample *s = &all[i];
+        uint64_t since_ns = owed_since_ns(t->facts, node, s, &obligation);
+        if (i) owed_ns[i] = owed_ns[i - 1] + (since_ns <= s[-1].time_ns ? s->time_ns - s[-1].time_ns : 0);
+        longest_wait_add(longest, (struct owed_wait){
+                                      {0, owed_ns[i] - owed_ns[oldest]}, all[oldest].time_ns, s->time_ns, 1u << node});
+
+        uint64_t highest = 0;
+        EACH_PLACE(other, other_replicas(t->facts, node)) highest = MAX(highest, s->index[other]);
+        while (oldest <= i && MIN(goal_of(t->facts, &all[oldest], node), highest) <= s->index[node]) oldest++;
+    }
+    free(owed_ns);
+}
+
 /* A node that reports no index may be behind, even if the others are silent, too. */
 static void add_silences(const struct timeline *t, const struct index_sample *all, size_t count, uint8_t node,
                          struct longest_wait *longest) {
@@ -230,6 +251,7 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
     for (uint8_t node = 0; node < t->facts->nodes; node++) {
         if (!(other_replicas(t->facts, node) & reporting)) continue;
         follow_node(t, all, count, node, &c);
+        add_sums(t, all, count, node, &c.longest);
         add_silences(t, all, count, node, &c.longest);
     }
     free(all);
@@ -249,7 +271,10 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
     else
         service_describe(out, "no node without a fault stayed behind for more than %.1f s; the limit is %.14g s",
                          ns_to_seconds(w->ns.greatest), limit);
-    explain_range(t->facts, w->from_ns, w->to_ns, "no answer to `status` shows its index for the rest of that time",
+    explain_range(t->facts, w->from_ns, w->to_ns,
+                  period_at(t, w->to_ns)->stretch_ns > w->from_ns
+                      ? SUM_OF_PARTS
+                      : "no answer to `status` shows its index for the rest of that time",
                   out);
 
     if (c.behind & ~c.advanced)

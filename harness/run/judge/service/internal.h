@@ -14,24 +14,48 @@ struct damage {                /* what some faults do; sets of nodes are masks *
     uint32_t links[NODES_MAX]; /* for each node, the endpoints with which it has a faulty link, in either direction */
 };
 
-/* What a check judges in a target with services. Without services, it judges all nodes, and there are no quorums. */
+/* What a check judges: a service, a group or all nodes. Without quorums, it needs a majority of the current voters. */
 struct subject {
     uint32_t nodes;
     struct quorum { /* a majority must have so many of these nodes */
         uint32_t nodes, size;
-    } quorums[NODES_MAX];
+    } quorums[NODES_MAX + 1];
     uint32_t quorums_count;
+    bool one_suffices;    /* a set with any of these quorums is not a minority */
+    uint8_t group;        /* it judges only the requests with this `group`; 0: all */
+    uint8_t leaders;      /* enum leader_count */
     uint64_t failover_ns; /* the time that it promises, with that of the services that it uses; 0: no promise */
 };
 /* `service` is NULL for the view of the clients. */
 struct subject subject_of(const struct facts *f, const struct service_check *k, const struct service *service);
+struct subject subject_of_group(const struct facts *f, const struct service_check *k,
+                                uint8_t group); /* 0: all groups */
+struct check_result judge_groups(const struct facts *f, const struct service_check *k);
+bool is_of_leaders(const struct service_check *k);
+bool judges_replicas(const struct service_check *k); /* their leaders or indices, and not what clients get */
+bool was_led(const struct service_facts *f, uint32_t nodes);
+
+static inline bool is_for_subject(const struct subject *s, const struct request *r) {
+    return !s->group || r->group == s->group;
+}
+
+struct parts {          /* joins the results for several services or groups; zero-initialize */
+    bool names_failure; /* an invalid result names its part */
+    struct check_result decides;
+    struct buffer details;
+    bool weakened;
+    bool needs_each; /* the check is exercised only if it was in each part */
+};
+void parts_add(struct parts *p, const char *name, struct check_result result);
+void parts_skip(struct parts *p, const char *name, const char *why);
+struct check_result parts_result(struct parts *p, const struct service_check *k, const char *why_none);
 
 struct period { /* a time in which no fault starts or ends, and the members stay */
     const struct subject *subject;
     uint64_t from_ns, to_ns;
     uint64_t stretch_ns; /* if there are healthy nodes: when the longest stretch began that includes this period */
     bool faulty;         /* some fault is active */
-    bool during;         /* one has not ended, or its links still hold messages: what `when` selects */
+    bool during;         /* the same, but without destroyed nodes whose fault has ended: what `when` selects */
     bool impaired;       /* `available` owes nothing, unless it has `during` */
     uint32_t members, voters;
     uint32_t changing;         /* nodes of an open change: each may or may not have a vote already */
@@ -48,7 +72,8 @@ struct timeline { /* the facts, divided into periods from time 0 to UINT64_MAX *
     struct period *periods, *end;
     const struct subject *subject;
 };
-struct timeline timeline_of(const struct facts *f, const struct subject *subject); /* the caller frees `periods` */
+/* A destroyed node impairs the system for takeover_ns. The caller frees `periods`. */
+struct timeline timeline_of(const struct facts *f, const struct subject *subject, uint64_t takeover_ns);
 /* Adds a remark if wrong wall clocks alone left no healthy majority for some time, in which nothing was owed. */
 void report_wrong_clocks(const struct timeline *t, struct check_result *out);
 const struct period *period_at(const struct timeline *t, uint64_t time_ns);
@@ -61,6 +86,12 @@ void times_add(struct times *t, uint64_t time_ns);            /* fast if the tim
 uint64_t times_next(const struct times *t, uint64_t time_ns); /* the first from then on, or UINT64_MAX */
 uint64_t times_last(const struct times *t, uint64_t time_ns); /* the last until then, or 0 */
 
+struct request_cursor { /* zero-initialize it */
+    size_t requests, last_calls;
+};
+/* Returns the requests and the last calls in the order in which they were sent, and then NULL. */
+const struct request *next_sent_request(const struct service_facts *s, struct request_cursor *c);
+
 struct roles {                                 /* what is known of the nodes at one time; zero-initialize it */
     size_t next;                               /* the first role span that begins later */
     uint64_t until_ns;                         /* nothing changes before this time */
@@ -70,21 +101,23 @@ struct roles {                                 /* what is known of the nodes at 
 };
 void roles_advance(struct roles *r, const struct facts *f, uint64_t time_ns); /* the time must not go back */
 
-static inline bool has_quorums(const struct subject *s, uint32_t set) {
+static inline uint32_t count_quorums(const struct subject *s, uint32_t set) {
+    uint32_t count = 0;
     for (uint32_t i = 0; i < s->quorums_count; i++)
-        if (mask_count(set & s->quorums[i].nodes) < s->quorums[i].size) return false;
-    return true;
+        count += mask_count(set & s->quorums[i].nodes) >= s->quorums[i].size;
+    return count;
 }
 
 /* Whether the set is a majority of the voters, however far the open changes have come. */
 static inline bool is_majority(const struct period *p, uint32_t set) {
-    if (p->subject->quorums_count) return has_quorums(p->subject, set);
+    if (p->subject->quorums_count) return count_quorums(p->subject, set) == p->subject->quorums_count;
     uint32_t certain = set & p->voters & ~p->changing;
     return 2 * mask_count(certain) > mask_count(certain | ((p->voters | p->changing) & ~set));
 }
 
 static inline bool is_minority(const struct period *p, uint32_t set) {
-    if (p->subject->quorums_count) return !has_quorums(p->subject, set);
+    const struct subject *s = p->subject;
+    if (s->quorums_count) return count_quorums(s, set) < (s->one_suffices ? 1 : s->quorums_count);
     return mask_count(set & (p->voters | p->changing)) <= mask_count(p->voters & ~p->changing & ~set);
 }
 
@@ -105,12 +138,38 @@ struct longest_wait { /* the waits with the highest least value and with the hig
 void longest_wait_add(struct longest_wait *l, struct owed_wait w);
 /* Sets the measurement and the verdict. Returns the wait that decides, after recording its times and nodes. */
 const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out);
+#define SUM_OF_PARTS "that adds up several parts, between which faults may have set it back; use rarer faults"
 struct phrase show_longest_wait(const struct longest_wait *l);
+
+#define ANY_CLASS REQUEST_OTHER /* as the class of a wait, this matches reads and writes too */
+static inline bool is_of_class(const struct request *r, uint8_t class) {
+    return class == ANY_CLASS || r->class == class;
+}
+
+struct interval {
+    uint64_t from_ns, to_ns;
+};
+struct owed { /* when `available` or `majority_serves` is owed service */
+    const struct timeline *timeline;
+    const struct service_check *check;
+    struct interval *intervals, *end; /* both their starts and their ends ascend; they may overlap */
+};
+struct owed owed_of(const struct timeline *t, const struct service_check *k); /* the caller frees `intervals` */
+const struct interval *owed_after(const struct owed *o, uint64_t time_ns);    /* the first that ends later, or o->end */
+uint64_t owed_time_ns(const struct owed *o, struct interval within);
+bool is_delivery(const struct owed *o, const struct request *r);
+
+struct outages {
+    struct longest_wait longest;
+    /* These two are exact only above the limit. */
+    uint64_t seen_ns; /* the longest wait, with the time that was not owed */
+    uint64_t gap_ns;  /* the most owed time between two deliveries, with the time before the wait began */
+};
+struct outages find_outages(const struct owed *owed);
 
 struct due_operations requests_of(const struct timeline *t); /* the caller frees them */
 uint64_t start_end_ns(const struct facts *f); /* the checks of performance leave out the time until then */
 
-uint64_t default_limit_ns(const struct facts *f, const struct subject *subject, enum service_kind kind);
 struct check_result judge_subject(const struct facts *f, const struct service_check *k, const struct subject *subject);
 void service_decide(struct check_result *out, struct measurement m); /* sets the measurement and the verdict */
 void service_describe(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -1,11 +1,14 @@
 /* The checks new_leader and stable_leader, from the roles that the nodes reported. */
 #include "harness/run/judge/service/internal.h"
 
+#define TRANSFER_WITHIN_NS (5 * NS_PER_S) /* a later election is not the one that harrow asked for */
+
 /* Sets the result and returns false if the target does not have one leader, or does not report it. */
 static bool has_one_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     const struct service_facts *s = &t->facts->service;
     bool several_leaders =
         t->facts->application.count ? s->with_several_leaders & t->subject->nodes : s->several_leaders;
+    if (t->subject->leaders) several_leaders = t->subject->leaders == LEADERS_ANY;
     uint32_t roles = 0;
     for (size_t i = 0; i < s->roles_count; i++)
         if (has_node(t->subject->nodes, s->roles[i].node)) roles |= 1u << s->roles[i].role;
@@ -13,7 +16,7 @@ static bool has_one_leader(const struct timeline *t, const struct service_check 
         service_skip(out, "the target has several leaders");
     else if (several_leaders)
         service_cannot_check(out, "not checked: the target has several leaders");
-    else if (roles >> ROLE_PEER & 1 && !(roles >> ROLE_LEADER & 1))
+    else if (t->subject->leaders == LEADERS_NONE || (roles >> ROLE_PEER & 1 && !(roles >> ROLE_LEADER & 1)))
         service_skip(out, "this protocol has no leader");
     else if (!(roles & ~(1u << ROLE_DOWN)))
         service_cannot_check(
@@ -54,11 +57,11 @@ struct writes {
     uint64_t last_end_ns;
 };
 
-static struct writes find_writes(const struct service_facts *s) {
+static struct writes find_writes(const struct service_facts *s, const struct subject *subject) {
     struct writes w = {0};
-    for (size_t i = 0; i < s->requests_count; i++) {
-        const struct request *r = &s->requests[i];
-        if (r->class != REQUEST_WRITE) continue;
+    struct request_cursor cursor = {0};
+    for (const struct request *r; (r = next_sent_request(s, &cursor));) {
+        if (r->class != REQUEST_WRITE || !is_for_subject(subject, r)) continue;
         times_add(&w.sent, r->sent_ns);
         if (r->served) times_add(&w.served, r->ended_ns);
         w.last_end_ns = MAX(w.last_end_ns, r->ended_ns);
@@ -81,12 +84,12 @@ static struct write_outage write_outage_at(const struct writes *w, uint64_t time
 }
 
 /* Walks through the times in which neither a role, nor a fault, nor the state of the writes changes. */
-static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t first_ns) {
+static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t first_ns, uint64_t limit_ns) {
     const struct facts *f = t->facts;
-    struct writes writes = find_writes(&f->service);
+    struct writes writes = find_writes(&f->service, t->subject);
     struct longest_wait longest = {0};
     struct roles roles = {0};
-    uint64_t led_until_ns = first_ns, maybe_led_until_ns = 0;
+    uint64_t led_until_ns = first_ns, maybe_led_until_ns = 0, owed_ns = 0; /* the last counts from the first */
     for (uint64_t at_ns = first_ns, until_ns; at_ns < f->end_ns; at_ns = until_ns) {
         const struct period *p = period_at(t, at_ns);
         struct write_outage outage = write_outage_at(&writes, at_ns);
@@ -97,11 +100,13 @@ static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t fi
         uint32_t leaders = roles.with[ROLE_LEADER] & p->can_lead;
         if (leaders & p->unhindered || (leaders && !in_outage)) led_until_ns = until_ns;
         if (leaders || p->can_lead & ~roles.seen) maybe_led_until_ns = until_ns;
-        if (p->healthy) {
+        if (led_until_ns >= at_ns) owed_ns = 0;
+        if (p->healthy && led_until_ns < until_ns) {
             uint64_t from_ns = MAX(led_until_ns, p->stretch_ns);
-            struct range ns = {time_between(&f->late, MAX(maybe_led_until_ns, from_ns), until_ns).least,
-                               until_ns - from_ns};
-            longest_wait_add(&longest, (struct owed_wait){ns, from_ns, until_ns, p->healthy});
+            owed_ns += until_ns - at_ns;
+            struct range ns = {time_between(&f->late, MAX(maybe_led_until_ns, from_ns), until_ns).least, owed_ns};
+            longest_wait_add(
+                &longest, (struct owed_wait){ns, ns.least > limit_ns ? from_ns : led_until_ns, until_ns, p->healthy});
         }
         if (leaders && outage.is_answered && until_ns == outage.to_ns) led_until_ns = until_ns;
     }
@@ -113,7 +118,7 @@ static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t fi
 void judge_new_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     if (!has_one_leader(t, k, out)) return;
     struct successions all = find_successions(t);
-    struct longest_wait longest = longest_vacancy(t, all.first_ns);
+    struct longest_wait longest = longest_vacancy(t, all.first_ns, k->limit_ns);
 
     const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
     if (out->verdict == VERDICT_VALID)
@@ -123,8 +128,10 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
         service_describe(out, "from %.3f s on, a healthy majority had no leader for %s; the limit is %.14g s",
                          ns_to_seconds(w->from_ns), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
     explain_range(t->facts, w->from_ns, w->to_ns,
-                  "for the rest of that time, harrow did not see a node's role, or a node with a fault claimed to lead "
-                  "but served no write; `majority_serves` judges such an outage",
+                  period_at(t, w->to_ns - 1)->stretch_ns > w->from_ns
+                      ? SUM_OF_PARTS
+                      : "for the rest of that time, harrow did not see a node's role, or a node with a fault claimed "
+                        "to lead but served no write; `majority_serves` judges such an outage",
                   out);
     if (all.count == 0)
         service_not_exercised(
@@ -138,22 +145,31 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
 
 struct elections {
     struct range count;
+    uint64_t seen;
     const struct role_span *excess; /* it shows the first election beyond the limit */
     bool led;
 };
 
-/* Reports of one instant have no order, so together they show at most one election. */
+/* Whether harrow asked for a transfer of the leadership shortly before this election, and not before since_ns. */
+static bool is_requested(const struct service_facts *s, uint64_t since_ns, uint64_t election_ns) {
+    size_t later = first_at_or_after(s->transfers_ns, s->transfers_count, election_ns + 1);
+    return later && s->transfers_ns[later - 1] >= since_ns &&
+           election_ns - s->transfers_ns[later - 1] <= TRANSFER_WITHIN_NS;
+}
+
+/* Reports of one instant have no order, so together they prove at most one election. A third-party system may have had
+ * one for each term between two reports. */
 static struct elections count_elections(const struct timeline *t, uint64_t allowed) {
     const struct facts *f = t->facts;
     const struct role_span *r = f->service.roles, *end = r + f->service.roles_count, *previous[NODES_MAX] = {NULL};
     struct elections e = {0};
-    uint64_t term = 0;
-    uint32_t leaders = 0;  /* the nodes that last began to lead */
-    uint64_t led_term = 0; /* their highest term */
+    uint64_t term = 0, since_ns = 0; /* just after the previous election */
+    uint32_t leaders = 0;            /* the nodes that last began to lead */
+    uint64_t led_term = 0;           /* their highest term */
     while (r < end && r->from_ns < f->end_ns) {
         const struct role_span *election = NULL;
         uint32_t new_leaders = 0;
-        uint64_t new_led_term = 0;
+        uint64_t new_led_term = 0, old_term = term;
         bool was_led = e.led;
         for (uint64_t now_ns = r->from_ns; r < end && r->from_ns == now_ns; r++) {
             bool begins = begins_to_lead(previous[r->node], r) || (!was_led && r->role == ROLE_LEADER);
@@ -171,8 +187,14 @@ static struct elections count_elections(const struct timeline *t, uint64_t allow
             led_term = new_led_term;
         }
         if (!election || !was_led) continue;
-        if (e.count.greatest++ == allowed) e.excess = election;
-        e.count.least += !follows_lateness(&f->late, election->from_ns);
+        bool requested = is_requested(&f->service, since_ns, election->from_ns);
+        since_ns = election->from_ns + 1;
+
+        uint64_t possible = f->exits.has_target_file && old_term && term > old_term ? term - old_term : 1;
+        e.count.least += !requested && !follows_lateness(&f->late, election->from_ns);
+        e.count.greatest += possible - requested;
+        e.seen += !requested;
+        if (!e.excess && e.count.greatest > allowed) e.excess = election;
     }
     return e;
 }
@@ -187,14 +209,15 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
     struct elections e = count_elections(t, allowed);
     service_decide(out, count_measurement(e.count, allowed, "elections"));
     if (e.excess) {
-        service_describe(out, "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s",
-                         e.count.greatest, plural(e.count.greatest), allowed, ns_to_seconds(e.excess->from_ns));
+        service_describe(out, "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s", e.seen,
+                         plural(e.seen), allowed, ns_to_seconds(e.excess->from_ns));
         result_period(out, e.excess->from_ns, e.excess->from_ns);
         out->nodes = 1u << e.excess->node;
     } else {
-        service_describe(out, "%lu election%s after the first leader; the limit is %lu", e.count.greatest,
-                         plural(e.count.greatest), allowed);
+        service_describe(out, "%lu election%s after the first leader; the limit is %lu", e.seen, plural(e.seen),
+                         allowed);
     }
+    if (e.count.greatest > e.seen) result_caveat(out, "the rise of the term allows for up to %lu", e.count.greatest);
     explain_range(f, 0, f->end_ns, NULL, out);
     if (!e.led) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
 }

@@ -28,9 +28,10 @@ static struct minority_writes count_writes(const struct timeline *t) {
     const struct service_facts *s = &t->facts->service;
     struct minority_writes n = {0};
     struct roles roles = {0};
-    for (size_t i = 0; i < s->requests_count; i++) {
-        const struct request *r = &s->requests[i];
-        uint32_t minorities = r->class == REQUEST_WRITE ? lasting_minorities(t, r->sent_ns, r->sent_ns) : 0;
+    struct request_cursor cursor = {0};
+    for (const struct request *r; (r = next_sent_request(s, &cursor));) {
+        if (r->class != REQUEST_WRITE || !is_for_subject(t->subject, r)) continue;
+        uint32_t minorities = lasting_minorities(t, r->sent_ns, r->sent_ns);
         if (!minorities) continue;
 
         roles_advance(&roles, t->facts, r->sent_ns);
@@ -95,8 +96,8 @@ static bool client_stayed(const struct service_facts *s, uint8_t node, uint64_t 
 }
 
 bool clients_left_minorities(const struct facts *f) {
-    struct subject subject = subject_of(f, &(struct service_check){0}, NULL);
-    struct timeline t = timeline_of(f, &subject);
+    struct subject subject = subject_of(f, &(struct service_check){SERVICE_MINORITY_REFUSES}, NULL);
+    struct timeline t = timeline_of(f, &subject, 0);
     bool was_cut = false, stayed = false;
     for (uint8_t node = 0; node < f->nodes; node++) {
         for (const struct period *p = t.periods; p < t.end && !stayed; p++) {

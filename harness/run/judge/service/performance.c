@@ -253,7 +253,7 @@ static struct percentile_range latency_range(const struct timeline *t, const str
     double permille = 10 * limit.percent;
     uint64_t rank = percentile_rank(all, permille), so_far_ns = bound_at_rank(so_far, d->count, rank);
     uint64_t kept_ns =
-        left_out < all ? bound_at_rank(kept, d->count, percentile_rank(all - left_out, permille)) : UNBOUNDED;
+        2 * left_out <= all ? bound_at_rank(kept, d->count, percentile_rank(all - left_out, permille)) : UNBOUNDED;
     struct range ns = {bound_at_rank(least, d->count, rank), MAX(so_far_ns, kept_ns)};
     free(least);
     return (struct percentile_range){ns, left_out, so_far_ns <= limit.ns && kept_ns > limit.ns};
@@ -561,8 +561,9 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
             continue;
         }
         /* It would have been dropped, unless the system was back before harrow asked again. */
-        bool starves = r->sent_ns - r->due_ns > ordinary_ns && r->due_ns > silence.from_ns &&
-                       r->due_ns < silence.to_ns && silence.to_ns - r->due_ns >= t->facts->service.timeout_ns;
+        bool is_watched = silence.to_ns != UINT64_MAX || r->sent_ns - r->due_ns > ordinary_ns;
+        bool starves = is_watched && r->due_ns > silence.from_ns && r->due_ns < silence.to_ns &&
+                       silence.to_ns - r->due_ns >= t->facts->service.timeout_ns;
         *(r->dropped || starves ? &n.dropped : &n.waiting) += r->count;
         n.starved += starves && !r->dropped ? r->count : 0;
         if (!r->hopeless || !r->dropped) continue;

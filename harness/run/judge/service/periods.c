@@ -9,6 +9,10 @@
 
 struct sweep { /* the state of the walk through the periods */
     const struct facts *facts;
+    uint64_t takeover_ns;
+    struct role_span *starts; /* the times in which a node was not ready after a fault, by their start */
+    size_t starts_count, starts_capacity, next_start;
+    uint64_t ready_ns[NODES_MAX];   /* when those that have begun end */
     uint32_t *active, active_count; /* the active faults */
     uint32_t next_fault, next_sample;
     struct members members; /* until the first sample, all nodes are voters */
@@ -66,13 +70,44 @@ static uint32_t healthy_nodes(const struct facts *f, const struct period *p, con
 
 static uint64_t end_of_effect_ns(const struct facts *f, uint32_t fault) {
     uint64_t end_ns = f->history->faults[fault].end_ns, lingers_ns = f->scopes[fault].lingers_ns;
-    return end_ns > UINT64_MAX - lingers_ns ? UINT64_MAX : end_ns + lingers_ns;
+    return f->scopes[fault].destroys || end_ns > UINT64_MAX - lingers_ns ? UINT64_MAX : end_ns + lingers_ns;
 }
 
 /* A destroyed node never returns, so the others must take over its work. Returns when they should have done so. */
-static uint64_t taken_over_ns(const struct facts *f, const struct subject *subject, uint32_t fault) {
-    if (!f->scopes[fault].destroys) return UINT64_MAX;
-    return f->history->faults[fault].start_ns + default_limit_ns(f, subject, SERVICE_MAJORITY_SERVES);
+static uint64_t taken_over_ns(const struct sweep *s, uint32_t fault) {
+    return s->facts->scopes[fault].destroys ? s->facts->history->faults[fault].start_ns + s->takeover_ns : UINT64_MAX;
+}
+
+static void add_start(struct sweep *s, struct role_span span) {
+    ARRAY_ROOM(s->starts, s->starts_count, s->starts_capacity);
+    s->starts[s->starts_count++] = span;
+}
+
+/* A node that never becomes ready must not excuse the others for ever, so it gets `settle`. */
+static void find_starts(struct sweep *s) {
+    const struct facts *f = s->facts;
+    for (size_t i = 0; i < f->service.recoveries_count; i++) add_start(s, f->service.recoveries[i]);
+    for (size_t i = 0; i < f->service.roles_count; i++) {
+        const struct role_span *down = &f->service.roles[i];
+        for (uint32_t fault = 0; down->role == ROLE_DOWN && fault < f->history->faults_count; fault++) {
+            uint64_t end_ns = f->history->faults[fault].end_ns;
+            if (end_ns < down->from_ns || end_ns >= down->to_ns) continue;
+            if (f->scopes[fault].severity == SEVERITY_STOPS && has_node(f->scopes[fault].nodes, down->node))
+                add_start(
+                    s, (struct role_span){end_ns, MIN(down->to_ns, end_ns + f->recovery.limit_ns), .node = down->node});
+        }
+    }
+    if (s->starts_count) qsort(s->starts, s->starts_count, sizeof *s->starts, order_u64);
+}
+
+static uint32_t starting_nodes(struct sweep *s, uint64_t time_ns) {
+    for (; s->next_start < s->starts_count && s->starts[s->next_start].from_ns <= time_ns; s->next_start++) {
+        const struct role_span *start = &s->starts[s->next_start];
+        s->ready_ns[start->node] = MAX(s->ready_ns[start->node], start->to_ns);
+    }
+    uint32_t nodes = 0;
+    for (uint32_t node = 0; node < s->facts->nodes; node++) nodes |= (uint32_t)(time_ns < s->ready_ns[node]) << node;
+    return nodes;
 }
 
 static void find_members(struct sweep *s, struct period *p) {
@@ -106,9 +141,9 @@ static void apply_faults(const struct sweep *s, struct period *p) {
     p->faulty = s->active_count > 0;
     for (uint32_t i = 0; i < s->active_count; i++) {
         const struct fault_scope *scope = &f->scopes[s->active[i]];
-        p->during |= !scope->nodes || p->from_ns < f->history->faults[s->active[i]].end_ns;
+        p->during |= !scope->destroys || p->from_ns < f->history->faults[s->active[i]].end_ns;
         if (scope->severity == SEVERITY_SLIGHT) continue;
-        p->impaired |= p->from_ns < taken_over_ns(f, p->subject, s->active[i]);
+        p->impaired |= p->from_ns < taken_over_ns(s, s->active[i]);
         has_destroyed |= scope->destroys;
         *(scope->severity == SEVERITY_WALL_CLOCK ? &wrong_clocks : &p->damage.nodes) |= scope->nodes;
         add_links(f, scope, &p->damage);
@@ -181,9 +216,12 @@ static void find_stretch(struct sweep *s, struct period *p, uint32_t first_new) 
 }
 
 /* Returns the sorted times at which something changes, from 0 to UINT64_MAX. A time may repeat. */
-static uint64_t *boundaries_of(const struct facts *f, const struct subject *subject, size_t *count) {
+static uint64_t *boundaries_of(const struct sweep *s, size_t *count) {
+    const struct facts *f = s->facts;
     const struct history *h = f->history;
-    uint64_t *times = xmalloc((4 * (size_t)h->faults_count + h->samples_count + 3) * sizeof *times), *end = times;
+    uint64_t *times =
+        xmalloc((4 * (size_t)h->faults_count + 2 * s->starts_count + h->samples_count + 3) * sizeof *times);
+    uint64_t *end = times;
     *end++ = 0;
     *end++ = f->end_ns;
     *end++ = UINT64_MAX;
@@ -191,25 +229,29 @@ static uint64_t *boundaries_of(const struct facts *f, const struct subject *subj
         *end++ = h->faults[i].start_ns;
         *end++ = h->faults[i].end_ns;
         *end++ = end_of_effect_ns(f, i);
-        *end++ = taken_over_ns(f, subject, i);
+        *end++ = taken_over_ns(s, i);
     }
     for (uint32_t i = 0; i < h->samples_count; i++)
         if (h->samples[i].kind == SAMPLE_MEMBERS) *end++ = h->samples[i].time_ns;
+    for (size_t i = 0; i < s->starts_count; i++) {
+        *end++ = s->starts[i].from_ns;
+        *end++ = s->starts[i].to_ns;
+    }
     *count = (size_t)(end - times);
     qsort(times, *count, sizeof *times, order_u64);
     return times;
 }
 
-struct timeline timeline_of(const struct facts *f, const struct subject *subject) {
+struct timeline timeline_of(const struct facts *f, const struct subject *subject, uint64_t takeover_ns) {
+    struct sweep s = {f, takeover_ns, .active = xcalloc(f->history->faults_count + (size_t)1, sizeof *s.active)};
+    find_starts(&s);
     size_t count;
-    uint64_t *times = boundaries_of(f, subject, &count);
-    struct sweep s = {f, .active = xcalloc(f->history->faults_count + (size_t)1, sizeof *s.active)};
+    uint64_t *times = boundaries_of(&s, &count);
     struct timeline t = {f, .periods = xmalloc(count * sizeof *t.periods), .subject = subject};
     s.stretch = t.end = t.periods;
-    for (size_t i = 0; i < f->service.requests_count; i++) {
-        const struct request *r = &f->service.requests[i];
-        if (r->ok && r->class == REQUEST_WRITE) times_add(&s.writes, r->ended_ns);
-    }
+    struct request_cursor cursor = {0};
+    for (const struct request *r; (r = next_sent_request(&f->service, &cursor));)
+        if (r->ok && r->class == REQUEST_WRITE && is_for_subject(subject, r)) times_add(&s.writes, r->ended_ns);
 
     for (size_t i = 0; i + 1 < count; i++) {
         if (times[i] == times[i + 1]) continue;
@@ -218,10 +260,12 @@ struct timeline timeline_of(const struct facts *f, const struct subject *subject
         *p = (struct period){subject, .from_ns = times[i], .to_ns = times[i + 1]};
         find_members(&s, p);
         find_active_faults(&s, p->from_ns);
+        p->damage.nodes = starting_nodes(&s, p->from_ns);
         apply_faults(&s, p);
         find_stretch(&s, p, first_new);
     }
     free(s.writes.ns);
+    free(s.starts);
     free(s.active);
     free(times);
     return t;

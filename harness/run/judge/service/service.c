@@ -1,6 +1,8 @@
 /* What the service-level checks share: their table, their default limits and their results. */
 #include "harness/run/judge/service/internal.h"
 
+#include "harness/run/judge/results.h"
+
 #define WITHIN_DEFAULT_NS (5 * NS_PER_S)
 
 static const struct {
@@ -130,9 +132,25 @@ const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit
     return w;
 }
 
-uint64_t default_limit_ns(const struct facts *f, const struct subject *subject, enum service_kind kind) {
-    uint64_t ns = subject->failover_ns && kind != SERVICE_AVAILABLE ? subject->failover_ns : WITHIN_DEFAULT_NS;
-    return kind == SERVICE_MAJORITY_SERVES ? ns + f->service.retry_ns : ns;
+static struct service_check with_limit(const struct facts *f, const struct subject *subject, struct service_check k) {
+    if (k.limit_ns) return k;
+    k.limit_ns = subject->failover_ns && k.kind != SERVICE_AVAILABLE ? subject->failover_ns : WITHIN_DEFAULT_NS;
+    if (k.kind == SERVICE_MAJORITY_SERVES) k.limit_ns += f->service.retry_ns;
+    return k;
+}
+
+struct owed_time service_owed_between(const struct facts *f, const struct service_check *k, uint8_t group,
+                                      uint64_t from_ns, uint64_t to_ns) {
+    struct subject subject = f->application.count ? subject_of(f, k, NULL) : subject_of_group(f, k, group);
+    if (k->optional && !subject.failover_ns) return (struct owed_time){0};
+    struct service_check limited = with_limit(f, &subject, *k);
+    struct timeline t = timeline_of(f, &subject, limited.limit_ns);
+    struct owed owed = owed_of(&t, &limited);
+    struct owed_time out = {limited.limit_ns, owed_time_ns(&owed, (struct interval){from_ns, to_ns}),
+                            owed_time_ns(&owed, (struct interval){to_ns, to_ns + 1}) > 0};
+    free(owed.intervals);
+    free(t.periods);
+    return out;
 }
 
 struct check_result judge_subject(const struct facts *f, const struct service_check *k, const struct subject *subject) {
@@ -142,12 +160,66 @@ struct check_result judge_subject(const struct facts *f, const struct service_ch
         return out;
     }
 
-    struct service_check limited = *k;
-    if (!k->limit_ns) limited.limit_ns = default_limit_ns(f, subject, k->kind);
-    struct timeline t = timeline_of(f, subject);
+    struct service_check limited = with_limit(f, subject, *k);
+    struct timeline t = timeline_of(f, subject, limited.limit_ns);
     kinds[k->kind].judge(&t, &limited, &out);
     free(t.periods);
     if (out.verdict != VERDICT_UNKNOWN) out.reason = NULL;
     if (out.verdict == VERDICT_INVALID) result_anomaly(&out, "%s", kinds[k->kind].anomaly);
+    return out;
+}
+
+bool is_of_leaders(const struct service_check *k) {
+    return k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_STABLE_LEADER;
+}
+
+bool judges_replicas(const struct service_check *k) {
+    return is_of_leaders(k) || k->kind == SERVICE_LAG || k->kind == SERVICE_CATCHES_UP;
+}
+
+bool was_led(const struct service_facts *f, uint32_t nodes) {
+    for (size_t i = 0; i < f->roles_count; i++)
+        if (has_node(nodes, f->roles[i].node) && f->roles[i].role == ROLE_LEADER) return true;
+    return false;
+}
+
+/* A scenario usually aims its faults at one part, so only that one may have had an election. */
+static int weight(const struct parts *p, const struct check_result *c) {
+    if (c->verdict == VERDICT_INVALID) return 5;
+    if (c->verdict == VERDICT_UNKNOWN) return !c->not_exercised ? 4 : p->needs_each ? 3 : 1;
+    return c->measured.unit ? 2 : 0; /* or else it was skipped */
+}
+
+void parts_add(struct parts *p, const char *name, struct check_result result) {
+    p->weakened |= result.weakened || result.caveats;
+    buffer_printf(&p->details, "%s%s: %s", p->details.size ? "; " : "", name, result.detail);
+    if (p->names_failure) {
+        char *named = xformat("%s: %s", name, result.detail);
+        free(result.detail);
+        result.detail = named;
+    }
+    bool replaces = !p->decides.name || weight(p, &result) > weight(p, &p->decides);
+    check_result_free(replaces ? &p->decides : &result);
+    if (replaces) p->decides = result;
+}
+
+void parts_skip(struct parts *p, const char *name, const char *why) {
+    buffer_printf(&p->details, "%s%s: not checked: %s", p->details.size ? "; " : "", name, why);
+    p->weakened = true;
+}
+
+struct check_result parts_result(struct parts *p, const struct service_check *k, const char *why_none) {
+    struct check_result out = p->decides;
+    const char *name = service_name(k->kind);
+    if (!out.name)
+        out = as_weakened(
+            check_result_new(name, k->optional ? VERDICT_VALID : VERDICT_UNKNOWN, "not checked: %s", why_none));
+    if (p->details.size && out.verdict != VERDICT_INVALID) {
+        service_describe(&out, "%s", (char *)p->details.data);
+        free(out.caveats); /* they are no longer the end of the detail */
+        out.caveats = NULL;
+    }
+    buffer_free(&p->details);
+    out.weakened |= p->weakened;
     return out;
 }

@@ -3,7 +3,9 @@
  *
  *   periods.c      when the system owes service, from the faults alone
  *   application.c  which services of a target a check judges, and what they need
+ *   groups.c       the same for the groups of its shape
  *   outages.c      available and majority_serves
+ *   waits.c        how long clients waited, for those two and for `recovers`
  *   minority.c     minority_refuses
  *   leaders.c      new_leader and stable_leader
  *   indices.c      lag and catches_up
@@ -21,3 +23,18 @@ int service_check_fits(const struct services *all, const struct service_check *k
 
 /* Whether nodes were cut off from the majority, and each time all clients turned to other nodes. */
 bool clients_left_minorities(const struct facts *f);
+
+struct owed_time {
+    uint64_t limit_ns; /* of the check; 0 if it is skipped */
+    uint64_t ns;
+    bool goes_on; /* service is still owed at the end of that time */
+};
+/* Returns for how long `available` or `majority_serves` is owed service. `group` is as in struct request. */
+struct owed_time service_owed_between(const struct facts *f, const struct service_check *k, uint8_t group,
+                                      uint64_t from_ns, uint64_t to_ns);
+
+/* Returns the lower bound of the wait for the first answer after the faults, or 0 if none came. */
+uint64_t proven_outage_after_faults_ns(const struct facts *f);
+
+bool lacks_group_of(const struct facts *f); /* the target seems to have shards, but does not say which has a key */
+#define DECLARE_GROUP_OF "to judge each shard, declare `groups` and `group_of` in the target file's `shape`"

@@ -1,5 +1,5 @@
 -- raft/disturbed-by-the-cut-off fails available.
--- harrow: --target raft --seed 9318 --time 4
+-- harrow: --target raft --seed 9318 --time 5
 local scenario = (function()
 -- Links work in only one direction. A leader that cannot send must be replaced, and one that cannot receive must stop
 -- acting as leader.
@@ -26,7 +26,7 @@ end)()
 local changes = {
   min_ops = 1, stable = true,
   nemesis = timeline {
-    { "link", at = 0.8, lasts = 3, cut = true, from = { 1, 2, 3, 5 }, to = { 4 } },
+    { "link", at = 0.8, lasts = 4, cut = true, from = { 1, 2, 3, 5 }, to = { 4 } },
   },
 }
 for field, value in pairs(changes) do scenario[field] = value end

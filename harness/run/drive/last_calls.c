@@ -1,0 +1,200 @@
+/* Decides when the last calls of last_calls.h are due, and sends them. */
+#include "harness/run/drive/drive.h"
+
+#include <sys/param.h>
+
+#define ROUNDS_PER_LIMIT 8u /* a call waits for at most one limit, so that many can be open at a node */
+#define ROUNDS_TO_DECIDE 3u
+#define CLIENTS_PER_NODE_MAX 32u /* each takes a file descriptor */
+#define ROUND_NS_MIN NS_PER_MS   /* or a tiny limit would stop the time */
+
+static bool is_outage_check(const struct scenario_check *k) {
+    return k->kind == CHECK_SERVICE &&
+           (k->service.kind == SERVICE_AVAILABLE || k->service.kind == SERVICE_MAJORITY_SERVES);
+}
+
+uint32_t outage_checks_count(const struct scenario *s) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < s->checks_count; i++) count += is_outage_check(&s->checks[i]);
+    return count;
+}
+
+/* Returns how many rows of `awaited` follow row 0. */
+static uint32_t groups_with_keys(const struct runner *r) {
+    return r->declared.shape.has_keys ? r->declared.shape.count : 0;
+}
+
+uint32_t last_calls_reserve(struct runner *r, uint32_t first_client) {
+    const struct scenario *s = r->scenario;
+    if (!s->workload_config || !s->world.extra_reads || counts_messages(r)) return 0;
+
+    uint32_t per_node = r->target->transparent ? 0 : ROUNDS_TO_DECIDE;                     /* for `recovers` */
+    uint32_t rounds = r->target->has_client_program ? ROUNDS_TO_DECIDE : ROUNDS_PER_LIMIT; /* each needs a process */
+    if (outage_checks_count(s)) per_node = MIN(2 * rounds * MAX(groups_with_keys(r), 1), CLIENTS_PER_NODE_MAX);
+    r->calls.first_client = first_client;
+    r->calls.clients = per_node * s->world.nodes;
+    return r->calls.clients;
+}
+
+void last_calls_begin(struct runner *r) {
+    const struct scenario *s = r->scenario;
+    struct last_calls *c = &r->calls;
+    if (!c->clients) return;
+    c->is_watching = true;
+    c->open = xcalloc(c->clients, sizeof *c->open);
+    c->limits_ns = xcalloc(s->checks_count + 1, sizeof *c->limits_ns);
+    for (size_t i = 0; i < s->checks_count; i++)
+        if (is_outage_check(&s->checks[i])) c->limits_ns[i] = r->owed_since(r, &s->checks[i].service, 0, 0).limit_ns;
+}
+
+void last_calls_free(struct last_calls *c) {
+    if (!c->clients) return;
+    free(c->limits_ns);
+    free(c->open);
+    free(c->log);
+    *c = (struct last_calls){0};
+}
+
+static struct watched *awaited_by(struct runner *r, const struct request *q) {
+    return &r->calls.awaited[q->group][operation_is_read(r->history, q->op) ? REQUEST_READ : REQUEST_WRITE];
+}
+
+void last_calls_on_sent(struct runner *r, const struct request *q) {
+    struct watched *a = awaited_by(r, q);
+    if (!a->model) a->succeeded_ns = q->sent_ns;
+    a->model = q->op + 1;
+    a->is_open = true;
+}
+
+void last_calls_on_served(struct runner *r, const struct request *q) {
+    struct watched *a = awaited_by(r, q);
+    r->calls.served_ns = q->ended_ns;
+    a->is_open = false;
+    if (q->ok) *a = (struct watched){a->model, .was_served = true, .succeeded_ns = q->ended_ns};
+}
+
+void last_calls_on_ended(struct runner *r, const struct completion *done) {
+    struct last_calls *c = &r->calls;
+    size_t *open = &c->open[done->client - c->first_client];
+    assert(*open && c->open_count);
+    struct request *q = &c->log[*open - 1];
+    *open = 0;
+    c->open_count--;
+
+    q->ended_ns = now_ns(r);
+    q->last_node = done->has_route ? done->last_node : done->node;
+    if (done->has_route) q->first_node = done->first_node;
+    q->served = q->ok = done->status == OP_OK;
+    if (q->served) last_calls_on_served(r, q);
+}
+
+/* A call follows no redirect, and a leader with a fault may still serve. So the unhealthy nodes get one, too. */
+static void send_round(struct runner *r, uint8_t group, uint8_t class, uint64_t limit_ns) {
+    const struct world_config *w = &r->scenario->world;
+    struct last_calls *c = &r->calls;
+    struct watched *a = &c->awaited[group][class];
+    a->called_before_ns = a->called_ns;
+    a->called_ns = now_ns(r);
+    EACH_PLACE(node, serving_nodes(r) & ~r->world->activity.vacant) {
+        uint32_t slot = node; /* an extra client is in the region of the node `slot % nodes` */
+        while (slot < c->clients && c->open[slot]) slot += w->nodes;
+        if (slot >= c->clients) continue;
+
+        struct gen_op call = workload_similar_op(r->scenario->workload, r->history, a->model - 1);
+        call.client = c->first_client + slot;
+        uint32_t op = loop_send_last_call(r, (uint8_t)node, call, MIN(limit_ns, w->op_timeout_ns));
+        ARRAY_ROOM(c->log, c->count, c->capacity);
+        c->log[c->count++] = (struct request){a->called_ns,
+                                              UINT64_MAX,
+                                              op,
+                                              class,
+                                              (uint8_t)node,
+                                              NODE_NONE,
+                                              .endpoint = regions_client_endpoint(&w->regions, w->nodes, call.client),
+                                              .group = group};
+        c->open[slot] = c->count;
+        c->open_count++;
+        a->is_open = true;
+    }
+}
+
+static uint64_t patience_ns(uint64_t limit_ns) {
+    return MAX(limit_ns / 4 * 3 + NS_PER_US, ROUND_NS_MIN);
+}
+
+/* Beyond twice the limit, the verdict is clear, and the rounds become rarer. */
+static uint64_t next_round_ns(const struct watched *a, uint64_t limit_ns) {
+    return a->called_ns ? a->called_ns + MAX(MAX(limit_ns, a->owed_ns / 2) / ROUNDS_PER_LIMIT, ROUND_NS_MIN) : 0;
+}
+
+/* Sends a round if it is due. Returns when one can next be due. Only a long wait makes it ask what was owed, since
+ * that takes a pass over the run. */
+static uint64_t watch_check(struct runner *r, const struct service_check *k, uint64_t limit_ns, uint8_t group,
+                            uint8_t class) {
+    struct watched *a = &r->calls.awaited[group][class];
+    uint64_t now = now_ns(r), needed_ns = r->calls.hurries ? 0 : patience_ns(limit_ns);
+    if (r->main_end_ns && (!a->is_open || k->kind != SERVICE_AVAILABLE)) return UINT64_MAX;
+    if (!a->model) return now + patience_ns(limit_ns);
+    if (r->calls.hurries) limit_ns = MIN(limit_ns, r->scenario->settle_ns);
+    uint64_t due_ns = MAX(a->succeeded_ns + needed_ns, next_round_ns(a, limit_ns));
+    if (now < due_ns) return MIN(due_ns, now + patience_ns(limit_ns));
+
+    struct owed_time owed = r->owed_since(r, k, group, a->succeeded_ns);
+    uint64_t lacking_ns = needed_ns - MIN(needed_ns, owed.ns);
+    if (!owed.goes_on && !r->calls.hurries)
+        return now + MAX(lacking_ns, MAX(limit_ns / ROUNDS_PER_LIMIT, ROUND_NS_MIN));
+    if (lacking_ns) return now + lacking_ns;
+
+    a->owed_ns = r->calls.hurries ? 0 : owed.ns;
+    send_round(r, group, class, limit_ns);
+    return MIN(next_round_ns(a, limit_ns), now + patience_ns(limit_ns));
+}
+
+/* `recovers` owes any request. A read is preferred, since a write could hide a lost one from the final reads. */
+static uint64_t watch_recovery(struct runner *r) {
+    uint64_t now = now_ns(r), limit_ns = r->scenario->settle_ns;
+    if (!r->main_end_ns) return now + patience_ns(limit_ns);
+    if (r->calls.served_ns > r->main_end_ns) return UINT64_MAX;
+
+    for (uint8_t group = 0; group <= groups_with_keys(r); group++) {
+        const struct watched *both = r->calls.awaited[group];
+        if (!both[REQUEST_READ].is_open && !both[REQUEST_WRITE].is_open) continue;
+        uint8_t class = both[REQUEST_READ].was_served ? REQUEST_READ : REQUEST_WRITE;
+        if (!both[class].was_served) continue;
+        uint64_t due_ns = MAX(r->main_end_ns + patience_ns(limit_ns), next_round_ns(&both[class], limit_ns));
+        if (now < due_ns) return due_ns;
+        send_round(r, group, class, limit_ns);
+        return next_round_ns(&both[class], limit_ns);
+    }
+    return UINT64_MAX;
+}
+
+void last_calls_step(struct runner *r) {
+    struct last_calls *c = &r->calls;
+    c->next_ns = r->target->transparent ? UINT64_MAX : watch_recovery(r);
+    for (size_t i = 0; i < r->scenario->checks_count; i++) {
+        for (uint8_t group = 0; c->limits_ns[i] && group <= groups_with_keys(r); group++) {
+            const struct service_check *k = &r->scenario->checks[i].service;
+            uint64_t reads_ns = watch_check(r, k, c->limits_ns[i], group, REQUEST_READ);
+            uint64_t writes_ns = watch_check(r, k, c->limits_ns[i], group, REQUEST_WRITE);
+            c->next_ns = MIN(c->next_ns, MIN(reads_ns, writes_ns));
+        }
+    }
+}
+
+bool last_calls_hurry(struct runner *r, uint64_t *missing_ns) {
+    struct last_calls *c = &r->calls;
+    bool is_checked = false, is_open = false;
+    for (size_t i = 0; i < r->scenario->checks_count; i++)
+        is_checked |= c->limits_ns[i] && r->scenario->checks[i].service.kind == SERVICE_AVAILABLE;
+    for (uint8_t group = 0; is_checked && group <= groups_with_keys(r); group++) {
+        for (const struct watched *a = c->awaited[group]; a < c->awaited[group] + 2; a++) {
+            if (!a->is_open || !a->was_served) continue;
+            is_open = true;
+            *missing_ns = MAX(*missing_ns, a->called_before_ns);
+        }
+    }
+    if (is_open && !c->hurries) c->next_ns = now_ns(r);
+    c->hurries = is_open;
+    return is_open;
+}

@@ -1,0 +1,56 @@
+/* Last calls: fresh requests that harrow sends before a verdict would depend on a wait.
+ *
+ * The workload alone cannot show when an outage ends. For example, a system loses all requests for 1.5 s. Soon every
+ * client waits for a lost one, until its timeout of 5 s. An outage of 4.5 s would look the same. So once reads or
+ * writes have been owed for three quarters of a check's limit without being served, harrow sends one through each node,
+ * and repeats this after each further eighth. The third round leaves just after the limit, and decides.
+ *
+ * Last calls have their own clients. They are in the history, marked as extra, and count in no metric. */
+#pragma once
+
+#include "harness/run/judge/service/service.h"
+
+struct runner;
+
+struct watched {    /* the reads or the writes of one group */
+    uint32_t model; /* the workload's latest such operation, plus one */
+    bool is_open;   /* one has been sent since the last one was served */
+    bool was_served;
+    uint64_t succeeded_ns;                /* the last success, or else when the first one was sent */
+    uint64_t called_ns, called_before_ns; /* the last two rounds of calls since then, or 0 */
+    uint64_t owed_ns;                     /* for how long it had been owed at the last round */
+};
+
+struct last_calls {
+    bool is_watching;
+    bool hurries;                                    /* see last_calls_hurry */
+    uint64_t next_ns;                                /* when to call last_calls_step */
+    uint64_t served_ns;                              /* when any request was last served */
+    struct watched awaited[SHAPE_GROUPS_MAX + 1][2]; /* by request.group and request.class */
+    uint64_t *limits_ns;                             /* for each check of the scenario; 0 if it needs no calls */
+
+    uint32_t first_client, clients, open_count;
+    size_t *open; /* for each of these clients, the index of its call in `log`, plus one */
+    struct request *log;
+    size_t count, capacity;
+};
+
+uint32_t outage_checks_count(const struct scenario *s); /* `available` and `majority_serves` */
+
+/* Returns how many clients the world must have from first_client on. That is 0 if the run gets no last calls. */
+uint32_t last_calls_reserve(struct runner *r, uint32_t first_client);
+void last_calls_begin(struct runner *r);
+void last_calls_free(struct last_calls *c);
+
+static inline bool is_last_call(const struct last_calls *c, uint32_t client) {
+    return client >= c->first_client && client < c->first_client + c->clients;
+}
+
+void last_calls_on_sent(struct runner *r, const struct request *q); /* these two take the workload's requests */
+void last_calls_on_served(struct runner *r, const struct request *q);
+void last_calls_on_ended(struct runner *r, const struct completion *c);
+void last_calls_step(struct runner *r);
+
+/* After the main phase: returns whether a wait of `available` is still open, and sends its calls from now on. Raises
+ * *missing_ns to the start of the latest round that has been in vain. */
+bool last_calls_hurry(struct runner *r, uint64_t *missing_ns);

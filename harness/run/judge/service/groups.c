@@ -1,0 +1,103 @@
+/* Applies a service-level check to each group of a target's shape. */
+#include "harness/run/judge/service/internal.h"
+
+#include "harness/run/judge/results.h"
+
+static bool is_of_outages(const struct service_check *k) {
+    return k->kind == SERVICE_AVAILABLE || k->kind == SERVICE_MAJORITY_SERVES;
+}
+
+/* Returns the mask of the groups that requests went to. */
+static uint32_t groups_with_requests(const struct service_facts *s) {
+    uint32_t groups = 0;
+    for (size_t i = 0; i < s->requests_count; i++)
+        if (s->requests[i].group && s->requests[i].group <= SHAPE_GROUPS_MAX)
+            groups |= 1u << (s->requests[i].group - 1);
+    return groups;
+}
+
+struct subject subject_of_group(const struct facts *f, const struct service_check *k, uint8_t group) {
+    struct subject out = {UINT32_MAX, .failover_ns = f->service.failover_ns};
+    if (!f->service.evidence.slots) return out;
+    struct shape shape = shape_complete(&f->service.declared, &f->service.evidence);
+    const struct shape_group *own = &shape.groups[group ? group - 1 : 0];
+    out.leaders = own->leaders;
+
+    /* If all nodes are alike, a majority is one of the current voters. */
+    const struct shape_evidence *e = &f->service.evidence;
+    if (shape.count == 1 && own->nodes == e->slots && !own->voters && !own->quorum &&
+        (e->is_one_cluster || e->asked == e->slots))
+        return out;
+
+    /* A group without keys may be a tier that all requests use. */
+    uint32_t needed = group ? 1u << (group - 1) : first_nodes(shape.count);
+    if (group && is_of_outages(k)) needed |= first_nodes(shape.count) & ~groups_with_requests(&f->service);
+    EACH_PLACE(i, needed)
+        out.quorums[out.quorums_count++] =
+            (struct quorum){group_voters(&shape.groups[i]), group_quorum(&shape.groups[i])};
+    out.one_suffices = k->kind == SERVICE_MINORITY_REFUSES;
+    out.group = shape.has_keys ? group : 0;
+
+    if (judges_replicas(k)) out.nodes = own->nodes;
+    if (is_of_outages(k)) out.quorums[out.quorums_count++] = (struct quorum){e->asked, 1};
+    return out;
+}
+
+bool lacks_group_of(const struct facts *f) {
+    const struct shape_evidence *e = &f->service.evidence;
+    const struct shape *declared = &f->service.declared;
+    if (declared->has_keys || f->application.count) return false;
+    EACH_PLACE(node, e->asked & e->slots) {
+        const struct shape_group *g = group_of_node(declared, node);
+        if (e->kinds[node] & e->asked & ~(declared->count > 1 && g ? g->nodes : e->named[node])) return true;
+    }
+    return false;
+}
+
+static void add_group(const struct facts *f, const struct service_check *k, const struct shape_group *g, uint8_t number,
+                      struct parts *parts) {
+    struct phrase name = show("group %s (%s)", g->name, node_names_of(g->nodes).text);
+    bool has_leader = g->leaders ? g->leaders == LEADERS_ONE : was_led(&f->service, g->nodes);
+    if (is_of_leaders(k) && !has_leader) {
+        parts_skip(parts, name.text, "it has several leaders, or none");
+        return;
+    }
+    struct subject subject = subject_of_group(f, k, number);
+    struct check_result result = judge_subject(f, k, &subject);
+    if (!result.nodes && result.verdict == VERDICT_INVALID) result.nodes = g->nodes;
+    parts_add(parts, name.text, result);
+}
+
+static struct check_result judge_each_group(const struct facts *f, const struct service_check *k,
+                                            const struct shape *shape) {
+    struct parts parts = {.names_failure = true, .needs_each = is_of_outages(k)};
+    uint32_t groups = judges_replicas(k) ? first_nodes(shape->count) : groups_with_requests(&f->service);
+    EACH_PLACE(i, groups & first_nodes(shape->count)) add_group(f, k, &shape->groups[i], (uint8_t)(i + 1), &parts);
+
+    bool has_others = !groups;
+    for (size_t i = 0; i < f->service.requests_count && !judges_replicas(k); i++)
+        has_others |= !f->service.requests[i].group;
+    if (has_others) {
+        struct subject all = subject_of_group(f, k, 0);
+        parts_add(&parts, "all groups", judge_subject(f, k, &all));
+    }
+    return parts_result(&parts, k, "no group has one leader");
+}
+
+struct check_result judge_groups(const struct facts *f, const struct service_check *k) {
+    bool is_of_requests = is_of_outages(k) || k->kind == SERVICE_MINORITY_REFUSES;
+    if (f->service.evidence.slots) {
+        struct shape shape = shape_complete(&f->service.declared, &f->service.evidence);
+        if (shape.count > 1 && (judges_replicas(k) || (is_of_requests && shape.has_keys)))
+            return judge_each_group(f, k, &shape);
+    }
+
+    struct subject all = subject_of_group(f, k, 0);
+    struct check_result out = judge_subject(f, k, &all);
+    if (is_of_requests && out.measured.unit && lacks_group_of(f))
+        result_caveat(&out, "all keys were judged together; " DECLARE_GROUP_OF);
+    else if (is_of_requests && k->kind != SERVICE_AVAILABLE && out.verdict == VERDICT_INVALID &&
+             f->setup.target.has_file && !f->service.declared.count)
+        result_caveat(&out, "harrow guessed that a quorum is a majority; declare the target file's `shape`");
+    return out;
+}

@@ -1,0 +1,304 @@
+/* Measures how long clients waited for service that was owed.
+ *
+ * A wait begins with the first try after an answer, and only the next answer ends it. Its upper bound is all the time
+ * in it during which service was owed. Its lower bound is what the tries prove within one owed interval, since a fault
+ * in between may have set a correct system back. For example, with a limit of 3 s:
+ *
+ *     owed      [0 s ....... 2 s)   fault   [4 s ....... 6 s ...
+ *     tries      x   x   x   x    x   x   x  x   x   x   served
+ *
+ * This wait lasted 2 to 4 s, so the check is undecided. */
+#include "harness/run/judge/service/internal.h"
+
+#define FAILURES_MIN 3u /* one or two tries can be lost with their connection */
+#define CALL_PARTS 8u   /* a last call is late if it waits for one such part of the limit */
+
+struct view { /* the requests among which a wait is measured */
+    uint8_t class;
+    bool skips_mismatches; /* successes may rightly be rare, so only the lower bound counts */
+    bool trusts_unknown;   /* an answer from an unknown node ends a wait, so again only the lower bound counts */
+};
+
+struct seen_try {
+    uint64_t start_ns, end_ns; /* start_ns is the key for sorting */
+    const struct request *request;
+    uint8_t node;
+    bool served, is_last_call;
+};
+
+struct tries { /* by their start */
+    struct seen_try *first, *end;
+};
+
+struct search { /* for the waits in one view */
+    const struct owed *owed;
+    struct view view;
+    struct tries tries;
+    struct times answers;
+    bool has_unknown; /* answers that may have ended a wait, so that this view proves nothing */
+
+    struct owed_wait *waits; /* only if the check allows misses */
+    size_t waits_count, waits_capacity;
+};
+
+const struct request *next_sent_request(const struct service_facts *s, struct request_cursor *c) {
+    bool has_request = c->requests < s->requests_count, has_call = c->last_calls < s->last_calls_count;
+    if (has_call && (!has_request || s->last_calls[c->last_calls].sent_ns < s->requests[c->requests].sent_ns))
+        return &s->last_calls[c->last_calls++];
+    return has_request ? &s->requests[c->requests++] : NULL;
+}
+
+static void add_tries(struct tries *all, const struct request *r, const struct request_try *first, size_t count,
+                      bool is_last_call) {
+    if (!count) *all->end++ = (struct seen_try){r->sent_ns, r->ended_ns, r, r->first_node, r->served, is_last_call};
+    for (size_t i = 0; i < count; i++)
+        *all->end++ =
+            (struct seen_try){first[i].start_ns, first[i].end_ns, r, first[i].node, r->served && i + 1 == count};
+}
+
+static int order_tries(const void *left, const void *right) {
+    const struct seen_try *a = left, *b = right;
+    return a->start_ns != b->start_ns ? order_u64(a, b) : order_u32(&a->request->op, &b->request->op);
+}
+
+/* Returns the tries of the subject's requests and last calls. The caller frees `first`. */
+static struct tries gather_tries(const struct timeline *t) {
+    const struct service_facts *s = &t->facts->service;
+    struct tries all;
+    all.first = all.end = xmalloc((s->requests_count + s->tries_count + s->last_calls_count + 1) * sizeof *all.first);
+    for (size_t i = 0, next = 0; i < s->requests_count; i++) {
+        size_t first = next;
+        while (next < s->tries_count && s->tries[next].request == i) next++;
+        if (is_for_subject(t->subject, &s->requests[i]))
+            add_tries(&all, &s->requests[i], next > first ? &s->tries[first] : NULL, next - first, false);
+    }
+    for (size_t i = 0; i < s->last_calls_count; i++)
+        if (is_for_subject(t->subject, &s->last_calls[i])) add_tries(&all, &s->last_calls[i], NULL, 0, true);
+    if (s->tries_count || s->last_calls_count)
+        qsort(all.first, (size_t)(all.end - all.first), sizeof *all.first, order_tries);
+    return all;
+}
+
+static bool is_mismatch(const struct request *r) {
+    return r->served && !r->ok;
+}
+
+static struct search search_open(const struct owed *owed, struct tries all, struct view view) {
+    struct search s = {owed, view};
+    s.tries.first = s.tries.end = xmalloc((size_t)(all.end - all.first + 1) * sizeof *all.first);
+    for (const struct seen_try *try = all.first; try < all.end; try++) {
+        const struct request *r = try->request;
+        if (!is_of_class(r, view.class) || (view.skips_mismatches && is_mismatch(r))) continue;
+        *s.tries.end++ = *try;
+        if (!try->served) continue;
+        if (is_delivery(owed, r) || (view.trusts_unknown && r->last_node == NODE_NONE))
+            times_add(&s.answers, r->ended_ns);
+        else
+            s.has_unknown |= r->last_node == NODE_NONE;
+    }
+    return s;
+}
+
+static void search_close(struct search *s) {
+    free(s->tries.first);
+    free(s->answers.ns);
+    free(s->waits);
+}
+
+/* Whether the try reached the nodes that owe service. */
+static bool try_counts(const struct owed *owed, const struct seen_try *try) {
+    const struct timeline *t = owed->timeline;
+    uint8_t client = try->request->endpoint;
+    if (owed->check->kind == SERVICE_MAJORITY_SERVES) {
+        const struct period *p = period_at(t, try->start_ns);
+        return has_node(p->healthy, try->node) && !(p->damage.links[try->node] >> client & 1);
+    }
+    if (!owed->check->during) return true;
+
+    for (const struct period *p = period_at(t, try->start_ns); p < t->end && p->from_ns < try->end_ns; p++) {
+        uint32_t reachable = 0;
+        EACH_PLACE(node, p->healthy) reachable |= ~p->damage.links[node] >> client & 1;
+        if (p->healthy && !reachable) return false;
+    }
+    return true;
+}
+
+/* Returns the time that the failures before until_ns prove. Two short outages with an idle time between them look like
+ * one, so the longest pause does not count. But if a last call has failed, harrow has looked, and all time counts. */
+static uint64_t proven_by_failures_ns(const struct owed *owed, struct tries tries, uint64_t from_ns,
+                                      uint64_t until_ns) {
+    const struct lateness *late = &owed->timeline->facts->late;
+    uint64_t first_ns = 0, last_ns = 0, open_until_ns = 0, pause_ns = 0;
+    size_t failures = 0;
+    bool has_last_call = false;
+    for (const struct seen_try *try = tries.first; try < tries.end && try->start_ns < until_ns; try++) {
+        if (try->served || !try_counts(owed, try)) continue;
+        if (failures++ == 0) first_ns = open_until_ns = try->start_ns;
+        last_ns = try->start_ns;
+        if (last_ns > open_until_ns) pause_ns = MAX(pause_ns, time_between(late, open_until_ns, last_ns).least);
+        open_until_ns = MAX(open_until_ns, try->end_ns);
+        has_last_call |= try->is_last_call;
+    }
+    if (failures < FAILURES_MIN) return 0;
+    return has_last_call ? time_between(late, from_ns, last_ns).least
+                         : time_between(late, first_ns, last_ns).least - pause_ns;
+}
+
+/* Returns the time that the tries of a wait prove of one part of it. A try that was served in the end proves the time
+ * for which it waited. One that was not may have been lost, and proves only the moment at which it was sent. A failure
+ * beside a try that was served proves nothing: a follower refuses what the leader serves. */
+static uint64_t proven_ns(const struct owed *owed, struct tries tries, struct interval part) {
+    const struct lateness *late = &owed->timeline->facts->late;
+    BISECT(size_t, first, 0, (size_t)(tries.end - tries.first), tries.first[first].start_ns < part.from_ns);
+    tries.first += first;
+
+    uint64_t served_from_ns = part.to_ns;
+    for (const struct seen_try *try = tries.first; try < tries.end && try->start_ns < part.to_ns; try++) {
+        if (!try->served || try->end_ns < part.to_ns || !try_counts(owed, try)) continue;
+        served_from_ns = MIN(served_from_ns, try->start_ns);
+        if (try->is_last_call &&
+            time_between(late, try->start_ns, part.to_ns).least >= owed->check->limit_ns / CALL_PARTS)
+            return time_between(late, part.from_ns, part.to_ns).least;
+    }
+    return proven_by_failures_ns(owed, tries, part.from_ns, served_from_ns) +
+           time_between(late, served_from_ns, part.to_ns).least;
+}
+
+/* If only writes failed, a wait for any request says nothing about reads. */
+static uint8_t missing_class(struct view view, struct tries tries) {
+    uint32_t failed = 0;
+    for (const struct seen_try *try = tries.first; try < tries.end; try++)
+        if (!try->request->served) failed |= 1u << try->request->class;
+    return failed == 1u << REQUEST_WRITE ? REQUEST_WRITE : failed == 1u << REQUEST_READ ? REQUEST_READ : view.class;
+}
+
+/* The result has the times of the part that proves most, if that decides. Otherwise it has those of all owed parts. */
+static struct owed_wait measure_wait(const struct search *s, struct tries tries, struct interval wait) {
+    const struct owed *owed = s->owed;
+    struct owed_wait w = {
+        .from_ns = UINT64_MAX, .op = tries.first->request->op, .class = missing_class(s->view, tries)};
+    struct interval proven = {0};
+    for (const struct interval *i = owed_after(owed, wait.from_ns); i < owed->end && i->from_ns < wait.to_ns; i++) {
+        struct interval part = {MAX(i->from_ns, wait.from_ns), MIN(i->to_ns, wait.to_ns)};
+        uint64_t least_ns = s->has_unknown ? 0 : proven_ns(owed, tries, part);
+        w.from_ns = MIN(w.from_ns, part.from_ns);
+        w.to_ns = part.to_ns;
+        if (least_ns <= w.ns.least) continue;
+        w.ns.least = least_ns;
+        proven = part;
+    }
+    bool has_upper_bound = !s->view.skips_mismatches && !s->view.trusts_unknown;
+    w.ns.greatest = has_upper_bound ? owed_time_ns(owed, wait) : w.ns.least;
+    assert(w.ns.least <= w.ns.greatest);
+
+    if (w.ns.least > owed->check->limit_ns) {
+        w.from_ns = proven.from_ns;
+        w.to_ns = proven.to_ns;
+    }
+    if (owed->check->kind == SERVICE_MAJORITY_SERVES) w.nodes = period_at(owed->timeline, w.from_ns)->healthy;
+    return w;
+}
+
+/* Without an answer, a wait is watched until its last try ends. After the main phase, harrow may send nothing for a
+ * long time while it waits for the nodes. That time says nothing if it is followed by a success at once. */
+static uint64_t watched_until_ns(const struct facts *f, struct tries tries, uint64_t answer_ns) {
+    if (answer_ns <= f->end_ns) return answer_ns;
+    uint64_t until_ns = answer_ns == UINT64_MAX ? 0 : f->end_ns;
+    for (const struct seen_try *try = tries.first; try < tries.end; try++) {
+        bool is_final = !try->is_last_call && try->request->sent_ns >= f->end_ns;
+        if (is_final && try->request->served) continue;
+        until_ns = MAX(until_ns, try->end_ns == UINT64_MAX ? MAX(f->end_ns, try->start_ns) : try->end_ns);
+    }
+    return MIN(until_ns, answer_ns);
+}
+
+static int longest_certain_first(const void *a, const void *b) {
+    const struct owed_wait *x = a, *y = b;
+    return x->ns.least != y->ns.least ? order_u64(&y->ns.least, &x->ns.least) : order_u64(&x->from_ns, &y->from_ns);
+}
+
+static int longest_possible_first(const void *a, const void *b) {
+    const struct owed_wait *x = a, *y = b;
+    return x->ns.greatest != y->ns.greatest ? order_u64(&y->ns.greatest, &x->ns.greatest)
+                                            : order_u64(&x->from_ns, &y->from_ns);
+}
+
+static void add_without_misses(struct search *s, struct longest_wait *longest) {
+    uint32_t misses = s->owed->check->misses;
+    if (s->waits_count <= misses) return;
+    qsort(s->waits, s->waits_count, sizeof *s->waits, longest_certain_first);
+    if (s->waits[misses].ns.least > longest->certain.ns.least) longest->certain = s->waits[misses];
+    qsort(s->waits, s->waits_count, sizeof *s->waits, longest_possible_first);
+    if (s->waits[misses].ns.greatest > longest->possible.ns.greatest) longest->possible = s->waits[misses];
+}
+
+static void add_wait(struct search *s, struct tries tries, uint64_t previous_ns, uint64_t answer_ns,
+                     struct outages *out) {
+    const struct owed *owed = s->owed;
+    struct interval wait = {tries.first->start_ns, watched_until_ns(owed->timeline->facts, tries, answer_ns)};
+    assert(wait.from_ns <= wait.to_ns);
+    if (wait.to_ns - previous_ns > owed->check->limit_ns && !s->view.skips_mismatches) {
+        uint64_t gap_ns = owed_time_ns(owed, (struct interval){previous_ns, wait.to_ns});
+        out->gap_ns = MAX(out->gap_ns, gap_ns);
+        if (previous_ns) out->seen_ns = MAX(out->seen_ns, wait.to_ns - wait.from_ns);
+    }
+
+    if (wait.to_ns - wait.from_ns <= out->longest.certain.ns.least) return; /* it can change neither bound */
+    struct owed_wait w = measure_wait(s, tries, wait);
+    if (owed->check->misses && answer_ns != UINT64_MAX) {
+        ARRAY_ROOM(s->waits, s->waits_count, s->waits_capacity);
+        s->waits[s->waits_count++] = w;
+    } else {
+        longest_wait_add(&out->longest, w);
+    }
+}
+
+/* Adds the waits that begin in the main phase. Returns search.has_unknown. */
+static bool search_view(const struct owed *owed, struct tries all, struct view view, struct outages *out) {
+    struct search s = search_open(owed, all, view);
+    struct tries wait = {s.tries.first, s.tries.first};
+    for (size_t next = 0; wait.first < s.tries.end && wait.first->start_ns < owed->timeline->facts->end_ns;
+         wait.first = wait.end) {
+        while (next < s.answers.count && s.answers.ns[next] <= wait.first->start_ns) next++;
+        uint64_t answer_ns = next < s.answers.count ? s.answers.ns[next] : UINT64_MAX;
+        while (wait.end < s.tries.end && wait.end->start_ns < answer_ns) wait.end++;
+        add_wait(&s, wait, next ? s.answers.ns[next - 1] : 0, answer_ns, out);
+    }
+    add_without_misses(&s, &out->longest);
+    search_close(&s);
+    return s.has_unknown;
+}
+
+struct outages find_outages(const struct owed *owed) {
+    static const struct view views[] = {
+        {ANY_CLASS}, {REQUEST_WRITE}, {REQUEST_READ}, {REQUEST_WRITE, .skips_mismatches = true}};
+    struct tries all = gather_tries(owed->timeline);
+    struct outages out = {0};
+    bool has_mismatches = false;
+    for (const struct seen_try *try = all.first; try < all.end; try++) has_mismatches |= is_mismatch(try->request);
+
+    for (const struct view *view = views; view < views + sizeof views / sizeof *views; view++) {
+        if (view->skips_mismatches && !has_mismatches) continue; /* it is the view of the writes */
+        if (search_view(owed, all, *view, &out))
+            search_view(owed, all, (struct view){view->class, view->skips_mismatches, .trusts_unknown = true}, &out);
+    }
+    free(all.first);
+    return out;
+}
+
+uint64_t proven_outage_after_faults_ns(const struct facts *f) {
+    struct timeline t = {f, .subject = &(struct subject){0}}; /* this check needs no periods */
+    struct owed owed = {&t, &(struct service_check){SERVICE_AVAILABLE, .limit_ns = f->recovery.limit_ns}};
+    struct tries all = gather_tries(&t), wait = all;
+    uint64_t healed_ns = f->recovery.healed_ns, previous_ns = 0, answer_ns = UINT64_MAX, least_ns = 0;
+    for (const struct seen_try *try = all.first; try < all.end; try++) {
+        if (try->served && try->end_ns <= healed_ns) previous_ns = MAX(previous_ns, try->end_ns);
+        if (try->served && try->end_ns > healed_ns) answer_ns = MIN(answer_ns, try->end_ns);
+    }
+
+    while (wait.first < wait.end && wait.first->start_ns < previous_ns) wait.first++;
+    if (answer_ns != UINT64_MAX && wait.first < wait.end && wait.first->start_ns < answer_ns)
+        least_ns = proven_ns(&owed, wait, (struct interval){MAX(wait.first->start_ns, healed_ns), answer_ns});
+    free(all.first);
+    return least_ns;
+}
