@@ -148,7 +148,8 @@ return {
   end,
 
   shape = function(cluster)
-    return { leaders = "one", serves = "any", serves_reads = cluster.settings.reads == "any" and "all" or "any" }
+    local standbys_read = cluster.settings.reads == "any" and cluster.settings.isolation ~= "serializable"
+    return { leaders = "one", serves = "any", serves_reads = standbys_read and "all" or "any" }
   end,
 
   node = function(cluster, node)

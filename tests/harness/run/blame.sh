@@ -223,7 +223,7 @@ check_starvation() {
     write_store ''
     sed -Ei 's/^    (read|write) = .*/& if math.abs(os.clock() - began - 1.2) < 0.6 then return fail("busy") end/
         s/^local versions/local began = os.clock()\n&/' store.lua
-    write_scenario 'checks = { available { within = 0.5 } },'
+    write_scenario 'checks = { available { within = 0.5 } }, extra_reads = false,' # each client has its own `began`
     go s.lua --target ./store.lua --world local --time 2
     expect_run "nodes that starve make a timed check unknown" 2 \
         'why +available: .*nodes waited for a CPU.*use a less busy machine'
