@@ -80,10 +80,13 @@ static uint64_t scale_work(uint64_t work, uint64_t took_ns, uint64_t permitted_n
 
 /* Quick answers to a light load say nothing about a much heavier one, so they must not widen the window for ever. For
  * example, single writes take 5 ms of CPU time, and 100 ms are permitted. If a surge found room for 100 of them, they
- * would keep the leader from sending heartbeats for half a second. */
+ * would keep the leader from sending heartbeats for half a second. But distant replicas without a leader wait for each
+ * other however little work they have, so their answers understate what they can serve. */
 static uint64_t proven_window(const struct admission *a) {
     uint64_t first = WINDOW_FIRST / a->entry_points;
-    uint64_t proven = MIN(first + 2 * a->waiting_max, MAX(first, a->servable));
+    uint64_t proven = first + 2 * a->waiting_max;
+    bool waits_for_peers = a->entry_points > 1 && admission_allowance_ns(a) == 2 * a->fastest_ns;
+    if (!waits_for_peers) proven = MIN(proven, MAX(first, a->servable));
     return MIN(proven, WINDOW_MAX / a->entry_points);
 }
 

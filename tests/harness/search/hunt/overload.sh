@@ -33,6 +33,9 @@ for target in paxos epaxos; do
     expect "the repeated payloads of $target are found" is_found $target $target/repeats-payloads
 done
 
+run run anything --target paxos --seed 612 --no-report
+expect_said "distant Paxos admits a surge that it can serve" 0 'latency +valid +p50 [0-9]{3} ms'
+
 for set in overload=none nodes=3; do
     run draw --seed "${seeds[0]}" --set $set
     expect_said "--set $set gives an ordinary run instead" 0 'nemesis = \{$'
