@@ -7,6 +7,8 @@
 #include <unistd.h>
 #include <zlib.h>
 
+#include "harness/run/facts/collect.h"
+
 /* Raise this when a field changes its meaning, or when the judge needs a new field for which zero is wrong. */
 #define FACTS_FORMAT 1
 
@@ -127,7 +129,11 @@ static int facts_from_json(const char *path, const json_t *root, struct history 
 
     const char *wrong = fields_from_json(facts_fields, json_object_get(root, "facts"), f, h, &f->arena);
     if (!wrong) wrong = wrong_reference(f);
-    return wrong ? error_set(e, "%s is damaged: \"%s\" has an impossible value", path, wrong) : 0;
+    if (wrong) return error_set(e, "%s is damaged: \"%s\" has an impossible value", path, wrong);
+
+    /* `recovers` needs the tries of a third-party system. A run of 0.4.0 may have them only in its history. */
+    if (!f->setup.target.bundled && !f->service.tries_count && h->tries_count) collect_tries(f);
+    return 0;
 }
 
 int facts_load(const char *path, struct history *h, struct facts *f, struct error *e) {

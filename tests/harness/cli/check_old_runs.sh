@@ -48,4 +48,6 @@ idle-unknown      unknown new_leader=unknown faults=unknown settings=valid
 crashes-unknown   unknown crashes=unknown
 tests-unknown     unknown tests=unknown
 END
+
+check_sample facts-refusals <<<'refusals-invalid invalid recovers=invalid'
 finish
