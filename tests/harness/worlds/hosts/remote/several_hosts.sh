@@ -31,7 +31,8 @@ run_on_hosts() { # scenario, options...
 }
 
 # Waits for 5 s. It counts its sleeps instead of reading the clock, so a machine that stands still does not fail a test.
-leftovers_after_5_s() {
+leftovers_after_5_s() { # hosts, by default all
+    local hosts=${1:-$hosts}
     for _ in $(seq 50); do
         [ -n "$(host_leftovers)" ] || return 0
         sleep 0.1
@@ -111,6 +112,7 @@ kill_ten_times() { # controller or ssh
         victim=$controller
         [ "$1" != ssh ] || victim=$(pgrep -f "^[^ ]*/ssh .* $host " || true) # sees only this test's processes
         kill -9 "$victim" || { echo "there is no $1 to kill"; break; }
+        [ "$1" != ssh ] || leftovers_after_5_s $host
         # The other hosts keep their agents for as long as the controller needs to fetch their files.
         if [ "$1" = ssh ]; then wait_for_unknown $host; else wait "$controller" || true; fi
         leftovers_after_5_s
