@@ -108,7 +108,7 @@ expect_says "a node that is not destroyed is named" "$out$err" 'process.destroy 
 run run region-loss --target chain --seed 9 --set clients=1 --no-report
 expect_check "a client that is cut off proves no outage" available valid
 run run region-loss --target chain --seed 9 --set clients=1 --set extra_reads=false --no-report
-expect_check "not even without last calls" available unknown
+expect_check "not even without last calls" available unknown 'made no last calls'
 
 # The planted liveness bugs.
 run run leader-kill --seed 1 --mutant raft/no-writes-after-failover --no-report

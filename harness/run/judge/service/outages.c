@@ -111,6 +111,8 @@ static void describe_outage(const struct owed *o, const struct owed_wait *w, con
     if (out->verdict == VERDICT_INVALID) service_name_operation(out, w->op);
     if (owed_after(o, w->from_ns)->to_ns < w->to_ns) advice = SUM_OF_PARTS;
     if (advice) explain_range(f, w->from_ns, w->to_ns, advice, out);
+    if (out->verdict == VERDICT_UNKNOWN && !f->service.last_calls_count)
+        result_caveat(out, "harrow made no last calls in this run (docs/reference/checks.md#outages)");
 }
 
 /* Says what a valid result does not cover. */
