@@ -230,8 +230,9 @@ static int prepare_run(struct runner *r, struct error *e) {
             e, "%s restores one node's backup on all nodes, which harrow cannot do across hosts; remove --hosts",
             o->scenario_name);
     uint32_t clients = r->scenario->world.clients;
-    if (clients == 0 || clients > CLIENTS_MAX)
-        return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, clients, CLIENTS_MAX);
+    if (clients == 0 || clients > SCENARIO_CLIENTS_MAX)
+        return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, clients,
+                         SCENARIO_CLIENTS_MAX);
     const struct world_config *w = &r->scenario->world;
     if (declared_shape_open(&r->declared, r->target->file, r->target->spec, w->nodes, w->spares, e)) return -1;
     loop_reset(r, clients);

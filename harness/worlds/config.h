@@ -7,6 +7,7 @@
 #include "nemesis/fault.h"
 
 #define REGION_NAME_MAX 32
+#define SCENARIO_CLIENTS_MAX 4096u
 
 /* The regions in which nodes and clients are, and the latencies between them. Clients prefer the nodes of their own
  * region. Clients are numbered region by region; a process belongs to the region of client `process % clients`. */

@@ -11,8 +11,6 @@
 #include "history/reads.h"
 #include "targets/runtime/shape_field.h"
 
-#define CLIENTS_MAX 4096u
-
 enum halt {
     HALT_NONE,
     HALT_DONE,        /* the generator is exhausted and all clients are idle */

@@ -388,11 +388,6 @@ void injector_start(struct injector *in, const struct run_options *o, const stru
 void injector_heal(struct injector *in) {
     in->healed = true;
     while (in->active_count) end_fault(&in->base, in->active[in->active_count - 1].record, &(uint64_t){0});
-    /* A destroyed node stays down even if its fault was lifted. From now on, no check expects it to run. */
-    for (uint32_t i = 0; in->base.scopes && i < in->base.history->faults_count; i++) {
-        struct fault_scope *scope = &in->base.scopes[i];
-        if (scope->destroys) scope->lingers_ns = world_now_ns(in->base.world) - in->base.history->faults[i].end_ns;
-    }
     if (in->base.membership) membership_heal(in->base.membership);
 }
 

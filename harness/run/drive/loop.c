@@ -459,7 +459,7 @@ void loop_free(struct loop *l) {
 }
 
 void loop_reset(struct runner *r, uint32_t clients) {
-    assert(clients > 0 && clients <= CLIENTS_MAX);
+    assert(clients > 0 && clients <= SCENARIO_CLIENTS_MAX);
     loop_free(&r->loop);
     r->loop = (struct loop){.clients = clients,
                             .clients_free = clients,

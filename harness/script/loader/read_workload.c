@@ -7,7 +7,6 @@
 #include "targets/target.h"
 
 #define START_MAX_S 1e6
-#define CLIENTS_MAX 4096
 
 static void read_operation_mix(struct fields *f, struct workload_config *c) {
     if (!fields_table(f, "mix")) return;
@@ -73,7 +72,7 @@ static int new_workload(lua_State *L) {
     struct workload_config c = {.kind = kind, .keys = workload_kinds[kind].keys, .clients = 10};
     double rate = 100;
     fields_count(&f, "keys", 1, WORKLOAD_KEYS_MAX, &c.keys);
-    fields_count(&f, "clients", 1, CLIENTS_MAX, &c.clients);
+    fields_count(&f, "clients", 1, SCENARIO_CLIENTS_MAX, &c.clients);
     bool has_rate = fields_number(&f, "rate", 0, RATE_MAX, &rate);
     fields_seconds(&f, "start", 0, START_MAX_S, &c.start_ns);
     fields_boolean(&f, "steady", &c.steady);
@@ -139,8 +138,8 @@ static bool read_set_number(lua_State *L, const char *name, double low, double h
 static uint32_t read_clients_field(struct fields *f, bool *given) {
     uint32_t clients = script_of(f->L)->scenario.world.clients;
     double override;
-    *given = fields_count(f, "clients", 1, CLIENTS_MAX, &clients);
-    if (!read_set_number(f->L, "clients", 1, CLIENTS_MAX, true, &override)) return clients;
+    *given = fields_count(f, "clients", 1, SCENARIO_CLIENTS_MAX, &clients);
+    if (!read_set_number(f->L, "clients", 1, SCENARIO_CLIENTS_MAX, true, &override)) return clients;
     *given = true;
     return (uint32_t) override;
 }
@@ -230,7 +229,7 @@ static bool read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     int value = lua_gettop(L);
     s->workload.rate = override_option(L, "rate", 0, RATE_MAX, false);
     s->workload.keys = override_option(L, "keys", 1, WORKLOAD_KEYS_MAX, true);
-    bool has_options = override_option(L, "clients", 1, CLIENTS_MAX, true) >= 0;
+    bool has_options = override_option(L, "clients", 1, SCENARIO_CLIENTS_MAX, true) >= 0;
 
     modules_push_field(L, "harness/script/generators/generator_run.lua", "prepare");
     lua_pushvalue(L, value);

@@ -89,7 +89,8 @@ static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t fi
     struct writes writes = find_writes(&f->service, t->subject);
     struct longest_wait longest = {0};
     struct roles roles = {0};
-    uint64_t led_until_ns = first_ns, maybe_led_until_ns = 0, owed_ns = 0; /* the last counts from the first */
+    uint64_t led_until_ns = first_ns, maybe_led_until_ns = 0;
+    uint64_t owed_ns = 0; /* for how long a leader has been owed since led_until_ns */
     for (uint64_t at_ns = first_ns, until_ns; at_ns < f->end_ns; at_ns = until_ns) {
         const struct period *p = period_at(t, at_ns);
         struct write_outage outage = write_outage_at(&writes, at_ns);

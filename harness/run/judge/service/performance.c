@@ -8,7 +8,6 @@
 #define THROUGHPUT_SAMPLE_MIN 10 /* operations; fewer may be missing by chance */
 #define KEEPING_UP 0.9           /* a system that serves this fraction of its load has not shown its limit */
 #define FIRST_ANSWER_WITHIN_NS (5 * NS_PER_S) /* after a node has taken charge; the default limit of `available` */
-#define CLIENTS_MAX 4096u                     /* the most that a scenario can have */
 #define BUT_IN_START ", except in the start"
 
 static const char *const when_texts[WHEN_COUNT] = {"in the whole run", "before the first fault", "during faults",
@@ -142,13 +141,13 @@ static void blame_clients(const struct timeline *t, struct check_result *out) {
                   "clients unless the system is saturated, or a lower rate",
                   t->facts->service.clients);
     uint32_t clients = deciding_clients(t);
-    if (clients <= CLIENTS_MAX)
+    if (clients <= SCENARIO_CLIENTS_MAX)
         result_caveat(out, "--set clients=%u should decide it either way", clients);
-    else if (t->facts->service.clients < CLIENTS_MAX)
-        result_caveat(out, "try --set clients=%u, which is the maximum", CLIENTS_MAX);
+    else if (t->facts->service.clients < SCENARIO_CLIENTS_MAX)
+        result_caveat(out, "try --set clients=%u, which is the maximum", SCENARIO_CLIENTS_MAX);
     else
         result_caveat(out, "that is the maximum of clients, so divide the rate or the client timeout by %.0f",
-                      ceil((double)clients / CLIENTS_MAX));
+                      ceil((double)clients / SCENARIO_CLIENTS_MAX));
     out->reason = "there were too few clients";
 }
 
