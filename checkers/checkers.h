@@ -99,6 +99,7 @@ enum awaited {
     AWAITED_WRITE,
     AWAITED_CLIENT,       /* progress of the client of the offending operations */
     AWAITED_EQUAL_STATES, /* replicas differ, which is a wrong value and not an outage */
+    AWAITED_PROBE,        /* a request that harrow repeated after the faults */
     AWAITED_KINDS
 };
 
@@ -134,7 +135,9 @@ struct check_result { /* every check initialises this itself */
      * services through which it was seen. */
     uint32_t lies_in, seen_through;
     struct measurement measured;
-    uint8_t awaited; /* enum awaited */
+    uint8_t awaited;    /* enum awaited */
+    uint64_t served_ns; /* with AWAITED_PROBE: when the workload last had such a request served, or 0 */
+    char part[64];      /* the group or service that failed a liveness check, if there are several; or "" */
     /* If the period is a window after a disturbance: when that began, and when it and its backlog had ended. */
     uint64_t disturbed_ns, quiet_ns;
     bool not_exercised; /* the verdict is unknown only because the run did not test this; else it is undecided */

@@ -37,7 +37,7 @@ void report_explanation_text(const json_t *explanation, struct buffer *out); /* 
 void report_contrast_findings(json_t *explanation); /* sums up its key "contrast" under "findings" */
 
 struct outage {       /* the wait of a failed liveness check */
-    struct span wait; /* it may end after the main phase */
+    struct span wait; /* it may end after the main phase; with a probe, it begins before the time that counts */
     uint64_t overdue_ns;
     enum overdue {
         OVERDUE_AT,    /* the wait passed the limit at overdue_ns */

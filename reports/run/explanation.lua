@@ -323,7 +323,7 @@ end
 
 function explanation.section(data)
   local x = data.explanation
-  local hint = not (x and (x.contrast or #(x.curve or {}) > 0)) and
+  local hint = not (x and (x.contrast or #(x.curve or {}) > 0)) and (not data.culprit.outage or #data.faults > 0) and
     { html.code { "harrow explain ", data.run.id },
       data.culprit.outage and " finds out which faults were needed." or " finds out when the failure became certain." }
   if not x then return { data.story, common.note(hint) } end

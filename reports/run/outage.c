@@ -30,6 +30,8 @@ bool outage_of(const struct check_result *c, struct outage *out) {
         *out = (struct outage){wait, c->from_ns + (uint64_t)(1e9 * MAX(0, MIN(after, seconds))),
                                is_exact ? OVERDUE_AT : OVERDUE_BY};
     }
+    /* harrow sends probes long after such requests have stopped working, and the cause lies at that earlier time. */
+    if (c->awaited == AWAITED_PROBE) out->wait.start_ns = MIN(c->served_ns, c->from_ns);
     return true;
 }
 
@@ -113,9 +115,11 @@ json_t *outage_json(const struct history *h, const struct check_result *c, uint3
     add_indexes(nodes, h, o.wait);
 
     /* json_real gives NULL for an infinite bound. */
-    return json_pack("{sf sf sf ss ss* so* so* so* so* so}", "start", ns_to_seconds(o.wait.start_ns), "stop",
-                     ns_to_seconds(o.wait.end_ns), "overdue", ns_to_seconds(o.overdue_ns), "passed", overdue[o.overdue],
-                     "awaited", awaited[c->awaited], "least", json_real(c->measured.least), "greatest",
-                     json_real(c->measured.greatest), "limit", json_real(c->measured.limit), "disturbed",
+    return json_pack("{so* so* sf sf sf ss ss* so* so* so* so* so}", "part", *c->part ? raw_text(c->part) : NULL,
+                     "probed", c->awaited == AWAITED_PROBE ? json_real(ns_to_seconds(c->from_ns)) : NULL, "start",
+                     ns_to_seconds(o.wait.start_ns), "stop", ns_to_seconds(o.wait.end_ns), "overdue",
+                     ns_to_seconds(o.overdue_ns), "passed", overdue[o.overdue], "awaited", awaited[c->awaited], "least",
+                     json_real(c->measured.least), "greatest", json_real(c->measured.greatest), "limit",
+                     json_real(c->measured.limit), "disturbed",
                      c->quiet_ns ? json_real(ns_to_seconds(c->disturbed_ns)) : NULL, "nodes", nodes);
 }

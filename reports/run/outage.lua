@@ -9,9 +9,11 @@ local lanes = require "reports.run.lanes"
 local scene = require "reports.run.scene"
 
 local ERROR_BYTES_MAX = 120
-local OUTCOMES = { answered = "answered", refused = "refused", timeout = "timed out", unknown = "with unknown outcome",
-  open = "still open at the end" }
+local OUTCOMES = { answered = "answered", refused = "refused or failed", timeout = "timed out",
+  unknown = "with unknown outcome", open = "still open at the end" }
 local ROLES = { up = "running", ["no answer"] = "role unknown" }
+local EACH_TRY = "Each try of a request counts, but harrow's own probes do not. A node may refuse a request just " ..
+  "because it does not lead."
 local NO_REQUESTS = "The history has no request to these nodes in that time; harrow's own probes are not part of it."
 
 local outage = {}
@@ -46,7 +48,8 @@ function outage.headline(check)
     return ("At most %d %% of the throughput was back %.6g s after a disturbance and its backlog; the limit is %.6g %%")
       :format(math.ceil(100 * o.greatest), o.overdue - o.start, 100 * o.limit)
   end
-  return ("%s for %s; the limit is %.14g s"):format(MISSING[check.name](check, o), length(o), o.limit)
+  return ("%s%s for %s; the limit is %.14g s"):format(MISSING[check.name](check, o),
+    o.part and " in " .. o.part or "", length(o), o.limit)
 end
 
 -- Returns the parts of a text. `moment` shows a time.
@@ -55,12 +58,22 @@ local function times(o, moment)
     return { "The disturbance began at ", moment(o.disturbed), ", and its backlog had ended at ", moment(o.start),
       ". The throughput was due at ", moment(o.overdue), ", and was measured until ", moment(o.stop), "." }
   end
+
+  local parts = not o.probed and { "The wait began at " } or o.start == 0 and
+    { "The workload had no such request served. The wait for harrow's own began at " } or
+    { "The workload last had such a request served at ", moment(o.start), ". The wait for harrow's own began at " }
+  local function add(...) table.move({ ... }, 1, select("#", ...), #parts + 1, parts) end
+  add(moment(o.probed or o.start))
+  if o.passed ~= "in_sum" then add(", passed the limit ", o.passed, " ", moment(o.overdue)) end
+  add(", and was measured until ", moment(o.stop), ".")
+
+  local others = o.least - (o.stop - (o.probed or o.start))
   if o.passed == "in_sum" then
-    return { "The wait began at ", moment(o.start), ", and was measured until ", moment(o.stop),
-      ". It passed the limit together with other waits." }
+    add " It passed the limit together with other waits."
+  elseif others > scene.ROUNDING then
+    add((" Other waits add %s."):format(seconds(others)))
   end
-  return { "The wait began at ", moment(o.start), ", passed the limit ", o.passed, " ", moment(o.overdue),
-    ", and was measured until ", moment(o.stop), "." }
+  return parts
 end
 
 local function faults(data, o)
@@ -150,10 +163,9 @@ function outage.section(data, check)
   local titles, rows = node_table(data, o)
   return {
     html.p { times(o, common.time_link), " ", faults(data, o) },
-    html.h3 "What each node did meanwhile",
+    html.h3 { "What each node did from ", common.moment(o.start), " to ", common.moment(o.stop) },
     page.table(list.map(titles, function(title, i) return { title, class = i == 1 and "k" } end), rows),
-    common.note(has_requests(o) and "Each try of a request counts. A node may refuse one just because it does not lead."
-      or NO_REQUESTS),
+    common.note(has_requests(o) and EACH_TRY or NO_REQUESTS),
   }
 end
 

@@ -12,8 +12,8 @@ from collections import Counter
 from pathlib import Path
 from typing import Any, Iterator
 
-OUTCOMES = {"answered": "answered", "refused": "refused", "timeout": "timed out", "unknown": "with unknown outcome",
-            "open": "still open at the end"}
+OUTCOMES = {"answered": "answered", "refused": "refused or failed", "timeout": "timed out",
+            "unknown": "with unknown outcome", "open": "still open at the end"}
 
 result = json.loads(Path(sys.argv[1]).read_text())
 terminal, shown = (Path(name).read_text() for name in sys.argv[2:])
@@ -123,7 +123,16 @@ def compare_outage(check: Any, lines: list[str], decides: bool) -> None:
     else:
         times = [wait.start, wait.start + m["limit"] * 1e9, wait.stop]
         same("headline", re.findall(r"[\d.]+ s", lines[0]), [seconds(m["least"]), f"{m['limit']:g} s"])
-    same("times", re.findall(r"([\d.]+) s", lines[1]), [f"{ns / 1e9:.3f}" for ns in times])
+    moments, _, others = lines[1].partition(" Other waits add ")
+    if not check["quiet_ns"]:
+        rest = m["least"] - len(wait) / 1e9
+        same("other waits", others, seconds(rest) + "." if rest > 0.001 else "")
+    said = times
+    if probed := re.match(r"no (\w+) .*succeeds through", check["detail"]):
+        served, = db.execute("SELECT ifnull(max(complete_ns), 0) FROM ops WHERE f = ? AND status = 'ok'",
+                             [probed[1]]).fetchone()
+        wait, said, times = range(served, wait.stop), [served] * bool(served) + times, [served] + times[1:]
+    same("times", re.findall(r"([\d.]+) s", moments), [f"{ns / 1e9:.3f}" for ns in said])
     compare_faults(lines[2], wait)
     for node in range(result["nodes"]):
         compare_node(node, lines[3 + node], wait)
@@ -141,8 +150,9 @@ def compare_outage(check: Any, lines: list[str], decides: bool) -> None:
         compare_traffic(explanation["traffic"])
 
 
-failed = db.execute("SELECT fields_json FROM checks NATURAL JOIN check_fields WHERE verdict = 'invalid'").fetchall()
-blocks = re.findall(r"^\S.*\n    The (?:wait|disturbance) began.*(?:\n    .*)+", terminal, re.M)
+failed = list(db.execute("SELECT fields_json, detail FROM checks NATURAL JOIN check_fields WHERE verdict = 'invalid'"))
+blocks = re.findall(r"^\S.*\n    The (?:wait|disturbance|workload) .*(?:\n    .*)+", terminal, re.M)
 same("outages", len(blocks), len(failed))
-for number, ((fields,), block) in enumerate(zip(failed, blocks)):
-    compare_outage({"quiet_ns": 0, "from_ns": 0} | json.loads(fields), re.split("\n +", block), number == 0)
+for number, ((fields, detail), block) in enumerate(zip(failed, blocks)):
+    stored = {"quiet_ns": 0, "from_ns": 0, "detail": detail} | json.loads(fields)
+    compare_outage(stored, re.split("\n +", block), number == 0)

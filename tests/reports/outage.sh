@@ -33,10 +33,12 @@ expect_says "the page then has the faults, too" "$page" 'applied index.*Which fa
 scenario 'checks = { available { within = 1 } }, settle = 2,
     nemesis = function(c) sleep(1) c:during(process.kill(c:leader()), 1) end' >failover.lua
 outage "no writes" 'No write was served for' failover.lua --seed 1 --mutant raft/no-writes-after-failover
-expect_says "the page shows a leader that refuses writes" "$page" 'leader in term 2 throughout [^;]* read; refused: '
+expect_says "the page shows a leader that refuses writes" "$page" 'leader in term 2 throughout [^;]* read; refused or f'
 
 planted raft/one-node-refuses-writes 'The cluster did not recover for'
 expect_says "the page shows the node that refuses" "$page" 'n2 request [-a-z0-9 ]* → answer busy'
+planted raft/transfer-never-ends 'The cluster did not recover for'
+expect_says "the page begins where writes stopped" "$page" 'served at 0\.9.*n2 leader[^;]*; refused or failed'
 planted raft/follower-never-catches-up 'n5 did not catch up for'
 expect_says "the page shows the follower's refusals" "$page" 'n5 append term=[^?]* no [0-9]+ to n'
 planted raft/election-livelock 'was served by the healthy majority for'

@@ -52,6 +52,20 @@ static const struct field health_facts_fields[] = {
     {0},
 };
 
+static const struct field probe_context_fields[] = {
+    {FIELD(probe_context, is_custom, AS_FLAG)},
+    {FIELD(probe_context, is_failed_write, AS_FLAG)},
+    {FIELD(probe_context, lacks_key, AS_FLAG)},
+    {FIELD(probe_context, was_refused, AS_FLAG)},
+    {FIELD(probe_context, has_unused_nodes, AS_FLAG)},
+    {FIELD(probe_context, has_declared_duty, AS_FLAG)},
+    {FIELD(probe_context, adds_to_key, AS_FLAG)},
+    {FIELD(probe_context, kind_works, AS_FLAG)},
+    {FIELD(probe_context, key_failures, AS_INTEGER)},
+    {FIELD(probe_context, refused_by_all, AS_FLAG)},
+    {0},
+};
+
 static const struct field request_wait_fields[] = {
     {FIELD(request_wait, tries, AS_INTEGER)},
     {FIELD(request_wait, served, AS_FLAG)},
@@ -63,6 +77,8 @@ static const struct field request_wait_fields[] = {
     {FIELD(request_wait, key, AS_STRING)},
     {FIELD(request_wait, error, AS_STRING)},
     {FIELD(request_wait, target_file_error, AS_FLAG)},
+    {FIELD(request_wait, last_nodes, AS_NODES)},
+    {FIELD(request_wait, context, AS_OBJECT), probe_context_fields},
     {FIELD(request_wait, may_fail, AS_FLAG)},
     {FIELD(request_wait, last_served_ns, AS_INTEGER)},
     {0},

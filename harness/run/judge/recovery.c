@@ -237,8 +237,27 @@ static bool has_waited(const struct request_wait *q, uint32_t nodes) {
     return q->served && !q->refused ? q->tries > FREE_TRIES && q->tries > nodes : q->tries > 0;
 }
 
+bool key_may_refuse(const struct probe_context *c) {
+    return c->was_refused && c->adds_to_key && c->kind_works && c->key_failures < LASTING_FAILURES;
+}
+
+static bool is_refused_by_key(const struct request_wait *q) {
+    return key_may_refuse(&q->context) && q->context.refused_by_all;
+}
+
+static bool may_be_witness(const struct request_wait *q) {
+    if (q->may_fail) return q->node != NODE_NONE && !q->last_served_ns;
+    return q->context.was_refused && q->context.has_unused_nodes && !q->context.has_declared_duty;
+}
+
+bool probe_may_fail(const struct request_wait *q) {
+    const struct probe_context *c = &q->context;
+    return q->may_fail || c->is_custom || c->is_failed_write || c->lacks_key || is_refused_by_key(q) ||
+           may_be_witness(q);
+}
+
 static bool is_unserved(const struct request_wait *q) {
-    return q->tries && !q->served && !q->may_fail;
+    return q->tries && !q->served && !probe_may_fail(q);
 }
 
 static struct wait wait_of(const struct request_wait *q) {
@@ -278,7 +297,8 @@ static void judge_final_reads(struct judgement *j) {
 static bool is_left_out(const struct history *h, const struct request_wait *q) {
     if (q->served || is_unserved(q)) return false;
     if (!q->tries) return true;
-    if (q->node != NODE_NONE && !q->last_served_ns) return false; /* this node may be a witness, or broken */
+    if (may_be_witness(q)) return false; /* it may also be broken */
+    if (is_refused_by_key(q)) return true;
     return !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
 }
 
@@ -287,7 +307,7 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
     if (q->served || is_left_out(j->f->history, q)) return;
     const char *name = or_empty(q->name);
     struct check_result out = blank_result();
-    if (q->may_fail) {
+    if (probe_may_fail(q)) {
         if (q->node == NODE_NONE)
             detail_append(&out, "no %s succeeds any more; repeating one gives: %s", name, or_empty(q->error));
         else
@@ -302,6 +322,12 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
     result_anomaly(&out, "no %s succeeds through %s node", name, out.nodes ? "a" : "any");
     detail_append(&out, "no %s%s%s succeeds through %s; the last try: %s", name, q->key ? " of key " : "",
                   or_empty(q->key), out.nodes ? node_names_of(out.nodes).text : "any node", or_empty(q->error));
+    if (q->last_nodes) {
+        detail_append(&out, ", at %s", node_names_of(q->last_nodes).text);
+        if (out.nodes) out.nodes = q->last_nodes;
+    }
+    out.awaited = AWAITED_PROBE;
+    out.served_ns = MIN(q->last_served_ns, q->from_ns);
     add_failure(j, wait_of(q), out);
 }
 
@@ -418,7 +444,7 @@ static uint64_t last_wait_end_ns(const struct recovery_facts *v, uint32_t nodes,
     uint64_t end_ns = v->health.wait.until_ns;
     if (any_failure || has_waited(&v->final_reads.wait, nodes)) end_ns = MAX(end_ns, v->final_reads.wait.failed_ns);
     for (size_t i = 0; i < v->probes_count; i++)
-        if ((any_failure || has_waited(&v->probes[i], nodes)) && !v->probes[i].may_fail)
+        if ((any_failure || has_waited(&v->probes[i], nodes)) && !probe_may_fail(&v->probes[i]))
             end_ns = MAX(end_ns, v->probes[i].failed_ns);
     for (size_t i = 0; i < v->other_waits_count; i++) end_ns = MAX(end_ns, v->other_waits[i].until_ns);
     if (v->replicas.wait.missing_ns) end_ns = MAX(end_ns, v->replicas.wait.until_ns);

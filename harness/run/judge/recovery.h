@@ -54,3 +54,9 @@ const char *recovery_target_file_error(const struct facts *f); /* of a probe tha
 
 struct check_result members_check(const struct facts *f);
 uint64_t members_limit_ns(const struct recovery_facts *v); /* how long the members may make no progress */
+
+#define LASTING_FAILURES 3u /* fewer in a row can be lost connections */
+/* Whether a healthy system may refuse this probe. harrow then stops repeating it. */
+bool probe_may_fail(const struct request_wait *q);
+/* Whether the state of its key may be why a probe was refused: a list is full, a balance is 0, or a key is unique. */
+bool key_may_refuse(const struct probe_context *c);

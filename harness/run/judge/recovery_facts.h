@@ -42,6 +42,19 @@ struct health_facts {
     struct node_view nodes[NODES_MAX];
 };
 
+struct probe_context {      /* what harrow saw around a probe that failed; see probe_may_fail */
+    bool is_custom;         /* only the target file knows the operation */
+    bool is_failed_write;   /* it repeats a write of the workload that failed, and not one that was served */
+    bool lacks_key;         /* the workload deletes keys, and has no request that could write this one again */
+    bool was_refused;       /* the last try ended with a definite failure */
+    bool has_unused_nodes;  /* it needed certain nodes, and none of them has served any request in the run */
+    bool has_declared_duty; /* the target says which nodes must serve */
+    bool adds_to_key;       /* it appends or adds, or it writes in a run that has overwritten no value */
+    bool kind_works;        /* a request of its kind has been served since the faults ended */
+    uint32_t key_failures;  /* how many of the workload's latest such requests on the key failed in a row */
+    bool refused_by_all;    /* the other nodes were asked, too, and did not serve it */
+};
+
 struct request_wait { /* a request that harrow repeated until it was served, or gave up */
     uint32_t tries;   /* including one that was served; 0 if it was not sent */
     bool served;
@@ -50,8 +63,10 @@ struct request_wait { /* a request that harrow repeated until it was served, or 
     uint8_t node;                   /* the node that had to serve it, or NODE_NONE for any */
     const char *name, *key, *error; /* the error is that of the last try that failed */
     bool target_file_error;         /* that error is a bug in the target file */
-    bool may_fail;                  /* a healthy system may refuse to repeat it */
-    uint64_t last_served_ns;        /* with may_fail: when such requests were last known to work, or 0 */
+    uint32_t last_nodes;            /* as a mask, the node at which that try ended after a redirect; or 0 */
+    uint64_t last_served_ns;        /* when the workload last had such a request served, or 0 */
+    struct probe_context context;
+    bool may_fail; /* harrow 0.4.0 stored this conclusion instead of the context */
 };
 
 struct final_read_facts {

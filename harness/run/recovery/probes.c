@@ -5,11 +5,11 @@
 
 #include <sys/param.h>
 
+#include "harness/run/judge/recovery.h"
 #include "history/lists.h"
 
 #define PROBE_RETRY_NS (100 * NS_PER_MS)
 #define REQUEST_ROUND_TRIPS 3 /* one round trip from the client, and two between the nodes */
-#define LASTING_FAILURES 3u   /* fewer in a row can be lost connections */
 #define LEASE_MS 60000
 #define PROBE_VALUE_BASE 2000000000 /* above the workloads' numbers, and fits into 32 bits */
 #define PROBED_KEYS_MAX 64u         /* of each kind of request */
@@ -29,11 +29,11 @@ struct prober {
 
 struct probe_plan {
     const char *name;
-    uint8_t node;         /* the first to ask */
-    bool any_node;        /* each try begins at the next node; otherwise each takes the next key */
-    bool answer_suffices; /* the node may refuse the request */
-    uint32_t among;       /* if not 0, the mask of the nodes to try in turn, of which one must serve */
-    bool may_fail;
+    uint8_t node;              /* the first to ask */
+    bool any_node;             /* each try begins at the next node; otherwise each takes the next key */
+    bool answer_suffices;      /* the node may refuse the request */
+    uint32_t among;            /* if not 0, the mask of the nodes to try in turn, of which one must serve */
+    bool lacks_key;            /* as in struct probe_context */
     size_t key;                /* the first to use, as an index of prober.keys */
     const struct world_op *op; /* if not NULL, the request to send */
     struct value *lease;       /* if not NULL, each try grants a new lease, and stores its name here */
@@ -168,8 +168,8 @@ static bool try_on_key(struct prober *p, struct probe_plan *plan, const struct s
     if (r->loop.probe.status != OP_FAIL || !needs_key || !workload_deletes(r)) return false;
 
     struct served_key creation;
-    plan->may_fail = !find_creation(r, key->key, &creation);
-    if (plan->may_fail) return false;
+    plan->lacks_key = !find_creation(r, key->key, &creation);
+    if (plan->lacks_key) return false;
     try_request(r, make_request(p, &r->seen.requests.kinds[creation.kind], &creation),
                 &(struct probe_plan){.node = plan->node, .any_node = true});
     return try_request(r, make_request(p, p->kind, key), plan);
@@ -191,7 +191,7 @@ static void record_probe(struct runner *r, struct request_wait q) {
     struct recovery *v = r->recovery;
     ARRAY_ROOM(v->facts.probes, v->facts.probes_count, v->probes_capacity);
     v->facts.probes[v->facts.probes_count++] = q;
-    v->gave_up |= q.tries && !q.served && !q.may_fail;
+    v->gave_up |= q.tries && !q.served && !probe_may_fail(&q);
 }
 
 static const char *key_text(struct runner *r, struct value key) {
@@ -199,24 +199,18 @@ static const char *key_text(struct runner *r, struct value key) {
     return key.kind == VALUE_STRING ? recovery_keep_text(r, history_text(r->history, key.string)) : NULL;
 }
 
-/* Whether the state of its key may be why the latest try failed: a list is full, a balance is 0, or a key is unique. */
-static bool key_may_refuse(struct prober *p, const struct probe_plan *plan) {
+/* Records what the workload has shown about the probe's key. If that may be why one node refused, asks the others. */
+static void observe_key(struct prober *p, const struct probe_plan *plan, struct probe_context *c) {
     struct runner *r = p->r;
-    if (!p->keys_count || !p->kind_works || r->loop.probe.status != OP_FAIL) return false;
     const struct served_key *key = &p->keys[plan->key];
-    const struct served_keys *s = &r->seen.served;
     uint16_t f = request_kind_function(r->history, p->kind);
-    if (p->kind->class != REQUEST_WRITE || !creates_key(f) || (f == OP_WRITE && s->overwrites)) return false;
-    if (key->failures >= LASTING_FAILURES) return false;
-    if (plan->any_node) return true;
+    c->adds_to_key = p->kind->class == REQUEST_WRITE && creates_key(f) && !(f == OP_WRITE && r->seen.served.overwrites);
+    c->kind_works = p->kind_works;
+    c->key_failures = key->failures;
+    if (!key_may_refuse(c)) return;
 
     struct probe_plan elsewhere = {.node = serving_node_from(r, plan->node + 1u), .any_node = true};
-    return !try_request(r, make_request(p, p->kind, key), &elsewhere);
-}
-
-/* Whether the latest probe was refused by nodes that no request has shown to serve at all. */
-static bool may_be_witness(const struct runner *r, uint32_t nodes) {
-    return !r->target->known_store && r->loop.probe.status == OP_FAIL && !(nodes & r->seen.served.nodes);
+    c->refused_by_all = plan->any_node || !try_request(r, make_request(p, p->kind, key), &elsewhere);
 }
 
 struct probe_tries {
@@ -240,14 +234,13 @@ static struct next_try try_probe(void *ctx) {
     q->failed_ns = now_ns(r);
     q->error = history_text(r->history, r->loop.probe.error);
     q->target_file_error = r->loop.probe.error_kind == ERROR_TARGET_FILE;
-    q->may_fail = t->plan->may_fail;
+    q->context.lacks_key = t->plan->lacks_key;
+    q->context.was_refused = r->loop.probe.status == OP_FAIL;
 
     uint32_t tries_min = MAX(mask_count(t->among), 2);
-    if (q->tries == tries_min && key_may_refuse(t->prober, t->plan)) {
-        q->may_fail = true;
-        q->last_served_ns = now_ns(r);
-    }
-    if (q->tries >= tries_min && (q->may_fail || wait_is_over(r, q->from_ns, q->failed_ns, r->scenario->settle_ns)))
+    if (q->tries == tries_min && t->prober->keys_count) observe_key(t->prober, t->plan, &q->context);
+    if (q->tries >= tries_min &&
+        (probe_may_fail(q) || wait_is_over(r, q->from_ns, q->failed_ns, r->scenario->settle_ns)))
         return (struct next_try){.is_waiting = true};
     t->plan->node = node_from(t->among, t->plan->node + 1u);
     return (struct next_try){.is_waiting = true, .again = true, .pause_ns = PROBE_RETRY_NS};
@@ -259,7 +252,8 @@ static struct request_wait repeat_request(struct prober *p, struct probe_plan *p
     uint32_t among = plan->any_node ? serving_nodes(r) : plan->among | 1u << plan->node;
     uint64_t due_ns = MAX(p->due_ns, now_ns(r));
     struct probe_tries t = {p, plan, among, .wait = {.from_ns = now_ns(r), .name = plan->name}};
-    t.wait.last_served_ns = p->kind ? p->kind->ended_ns : 0;
+    t.wait.last_served_ns = p->kind && p->kind->served ? p->kind->ended_ns : 0;
+    t.wait.context.is_custom = p->kind && p->kind->f >= OP_CUSTOM;
     repeat_tries(r, try_probe, &t);
 
     struct request_wait q = t.wait;
@@ -267,16 +261,12 @@ static struct request_wait repeat_request(struct prober *p, struct probe_plan *p
     if (q.served) q.from_ns = MAX(q.from_ns, MIN(due_ns, q.failed_ns));
     p->due_ns = MAX(due_ns, q.failed_ns) + p->pace_ns;
     q.node = plan->any_node ? NODE_NONE : plan->node;
+    if (q.served) return q;
+
     uint8_t last = r->loop.probe.node;
-    if (!q.served && q.error && r->target->known_store && last != plan->node && last != NODE_NONE) {
-        char *redirected = xformat("%s, at %s", q.error, node_name(last).text);
-        q.error = recovery_keep_text(r, redirected);
-        free(redirected);
-    }
-    if (!q.served && !plan->any_node && !p->duty.is_declared && may_be_witness(r, among)) {
-        q.may_fail = true;
-        q.last_served_ns = 0;
-    }
+    if (r->target->known_store && last != plan->node && last != NODE_NONE) q.last_nodes = 1u << last;
+    q.context.has_unused_nodes = !plan->any_node && !(among & r->seen.served.nodes);
+    q.context.has_declared_duty = p->duty.is_declared || r->target->known_store;
     return q;
 }
 
@@ -385,7 +375,7 @@ static bool has_ended(const struct runner *r) {
 
 static bool probe_key(struct prober *p, const char *name, size_t key) {
     uint8_t node = serving_node_from(p->r, p->keys_count ? p->keys[key].last_node : 0);
-    return probe(p, &(struct probe_plan){name, node, true, .may_fail = p->kind->f >= OP_CUSTOM, .key = key});
+    return probe(p, &(struct probe_plan){name, node, true, .key = key});
 }
 
 /* Probes the keys that the final operations have not covered. If there are too many, it spreads its choice. */
@@ -416,7 +406,7 @@ static bool probe_kind(struct prober *p, const char *name) {
     r->recovery->facts.some_nodes |= !each_node;
     if (each_node && !(by_group ? probe_each_group(p, name) : probe_each_node(p, name, lease))) return false;
     if (p->keys_count && request_kind_function(r->history, k) < OP_TXN) return probe_each_key(p, name);
-    struct probe_plan plan = {name, serving_node_from(r, 0), true, .may_fail = custom};
+    struct probe_plan plan = {name, serving_node_from(r, 0), true};
     return each_node || (lease ? probe_lease(p, plan) : probe(p, &plan));
 }
 
@@ -524,7 +514,7 @@ static void probe_failing_writes(struct runner *r) {
         struct probe_plan plan = {name, serving_node_from(r, 0), true, .op = &op};
         if (f == OP_CAS) restore_expected_value(r, op, &plan);
         struct request_wait q = repeat_request(&(struct prober){r}, &plan);
-        q.may_fail = !q.served; /* the system has never served this very request */
+        q.context.is_failed_write = !q.served;
         if (q.tries > 1 && !runner_stopped(r)) record_probe(r, q);
     }
 }

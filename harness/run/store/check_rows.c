@@ -48,6 +48,8 @@ const struct field check_result_fields[] = {
     {FIELD(check_result, table_line, AS_INTEGER)},
     {FIELD(check_result, measured, AS_OBJECT), measurement_fields},
     {FIELD(check_result, awaited, AS_INTEGER), .below = AWAITED_KINDS},
+    {FIELD(check_result, served_ns, AS_INTEGER)},
+    {FIELD(check_result, part, AS_TEXT)},
     {FIELD(check_result, disturbed_ns, AS_INTEGER)},
     {FIELD(check_result, quiet_ns, AS_INTEGER)},
     {FIELD_LIST(check_result, left_out, left_out_count, AS_OBJECT), left_out_fields},

@@ -3,7 +3,8 @@
 
 #include "reports/reports.h"
 
-#define LOOK_BACK_NS (15 * NS_PER_S) /* in a run with too many events to record them all */
+#define TRAFFIC_NS_MAX (60 * NS_PER_S) /* the messages of an outage are kept in memory to be counted */
+#define LOOK_BACK_NS (15 * NS_PER_S)   /* in a run with too many events to record them all */
 enum { WHOLE_RUN_EVENTS_MAX = 300000, FAULTS_SHOWN = 6, FINDINGS_MAX = 6 };
 
 struct story {
@@ -105,7 +106,8 @@ void story_write(struct run_options o, const struct run_result *failure, const s
     struct outage outage;
     bool is_outage = outage_of(check, &outage);
     uint64_t from_ns = is_outage ? outage.wait.start_ns : whole ? 0 : certain_ns - LOOK_BACK_NS;
-    struct story s = {.graph = graph_new(from_ns, failure_ns), .history = h};
+    uint64_t to_ns = is_outage && failure_ns > from_ns + TRAFFIC_NS_MAX ? from_ns + TRAFFIC_NS_MAX : failure_ns;
+    struct story s = {.graph = graph_new(from_ns, to_ns), .history = h};
     s.graph->opaque = target->routed;
     o.observers.interrupts = &interrupt_at_once;
     if (!interrupt_count && (target->runs_in_process || target->routed)) graph_record(s.graph, &o);

@@ -222,13 +222,28 @@ static struct range early_tries(const struct facts *f, const struct request_wait
     return is_served_early(f, q) ? (struct range){0, q->failed_ns - q->from_ns} : NO_WAIT;
 }
 
+static bool is_refused_for_key(const struct probe_context *c) {
+    return c->adds_to_key && c->was_refused && c->refused_by_all && c->kind_works && c->key_failures <= 2;
+}
+
+static bool is_refused_by_witness(const struct request_wait *q) {
+    if (q->may_fail) return q->node != NODE_NONE && !q->last_served_ns;
+    return !q->context.has_declared_duty && q->context.has_unused_nodes && q->context.was_refused;
+}
+
+static bool may_rightly_fail(const struct request_wait *q) {
+    const struct probe_context *c = &q->context;
+    return c->is_custom || c->lacks_key || is_refused_for_key(c) || is_refused_by_witness(q) || c->is_failed_write ||
+           q->may_fail;
+}
+
 static struct range wait_for_request(const struct facts *f, const struct request_wait *q) {
     const struct history *h = f->history;
     if (!q->tries || is_served_early(f, q)) return NO_WAIT;
-    if (!q->served && q->may_fail) {
+    if (!q->served && may_rightly_fail(q)) {
         bool is_left_out = !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
-        bool never_served_there = q->node != NODE_NONE && !q->last_served_ns;
-        return is_left_out && !never_served_there ? NO_WAIT : (struct range){0, UNBOUNDED};
+        is_left_out |= is_refused_for_key(&q->context);
+        return is_left_out && !is_refused_by_witness(q) ? NO_WAIT : (struct range){0, UNBOUNDED};
     }
     struct range length = elapsed(f, q->from_ns, q->failed_ns);
     return q->served ? length : (struct range){length.least + 1, UNBOUNDED};
@@ -415,6 +430,19 @@ static bool draw_request(const struct drawn_facts *d, struct request_wait *q, ui
     return q->served;
 }
 
+static void draw_context(const struct drawn_facts *d, struct probe_context *c) {
+    c->is_custom = one_in(d->r, 10);
+    c->is_failed_write = one_in(d->r, 10);
+    c->lacks_key = one_in(d->r, 10);
+    c->was_refused = !one_in(d->r, 4);
+    c->has_unused_nodes = one_in(d->r, 3);
+    c->has_declared_duty = one_in(d->r, 2);
+    c->adds_to_key = !one_in(d->r, 3);
+    c->kind_works = !one_in(d->r, 4);
+    c->key_failures = (uint32_t)draw_between(d->r, 0, 3);
+    c->refused_by_all = !one_in(d->r, 4);
+}
+
 static bool draw_requests(const struct drawn_facts *d, struct recovery_facts *v, uint64_t *now_ns) {
     if (one_in(d->r, 30)) {
         v->final_reads.stalled_ns = 120 * NS_PER_S;
@@ -427,9 +455,10 @@ static bool draw_requests(const struct drawn_facts *d, struct recovery_facts *v,
         struct request_wait *q = &v->probes[v->probes_count++];
         bool served = draw_request(d, q, now_ns);
         q->refused = one_in(d->r, 4);
-        q->may_fail = one_in(d->r, 2);
+        q->may_fail = one_in(d->r, 8);
+        if (!q->may_fail) draw_context(d, &q->context);
         q->last_served_ns = drawn_ns(d, 10);
-        if (!served && !q->may_fail) return false;
+        if (!served && !may_rightly_fail(q)) return false;
     }
     return true;
 }

@@ -197,6 +197,7 @@ void parts_add(struct parts *p, const char *name, struct check_result result) {
         char *named = xformat("%s: %s", name, result.detail);
         free(result.detail);
         result.detail = named;
+        snprintf(result.part, sizeof result.part, "%s", name);
     }
     bool replaces = !p->decides.name || weight(p, &result) > weight(p, &p->decides);
     check_result_free(replaces ? &p->decides : &result);
