@@ -44,7 +44,8 @@ struct watchdog {
     } stretch;
     struct standstill {
         uint64_t at_ns; /* in simulated time */
-        uint64_t first_cpu_ns, asleep_ns;
+        uint64_t last_cpu_ns, asleep_ns;
+        uint64_t used_ns[KERNEL_HOSTS_MAX]; /* sampled; many nodes that start together are not a standstill */
     } standstill;
     uint64_t checked_ns, interrupted_ns; /* in real time */
 };
@@ -181,9 +182,11 @@ static void check_progress(struct thread *t) {
     } else {
         uint64_t limit_ns = compute_limit_ns(k);
         uint64_t cpu_ns = kernel_cpu_ns(k) + clock_ns(CLOCK_THREAD_CPUTIME_ID);
-        if (!s->first_cpu_ns || cpu_ns < s->first_cpu_ns) s->first_cpu_ns = cpu_ns;
+        uint64_t *used_ns = &s->used_ns[t->program->host];
+        if (s->last_cpu_ns && cpu_ns > s->last_cpu_ns) *used_ns += cpu_ns - s->last_cpu_ns;
+        s->last_cpu_ns = cpu_ns;
         if (is_asleep(t)) s->asleep_ns += CHECK_NS;
-        if (cpu_ns - s->first_cpu_ns >= limit_ns || s->asleep_ns >= limit_ns) handle_standstill(t);
+        if (*used_ns >= limit_ns || s->asleep_ns >= limit_ns) handle_standstill(t);
     }
 }
 
