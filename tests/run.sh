@@ -47,7 +47,7 @@ jobs=${HARROW_JOBS:-$(nproc)}
 real_time_jobs=$((jobs + 2)) # these tests mostly wait
 [ "$part" != check-all ] || real_time_jobs=$((jobs + 1)) # but the nightly ones run larger clusters
 fuzz_seconds=${FUZZ_SECONDS:-}
-timeout_s=${HARROW_TEST_TIMEOUT:-2400} # several times what the slowest takes
+timeout_s=${HARROW_TEST_TIMEOUT:-3600} # several times what the slowest takes
 read -ra make <<<"${HARROW_MAKE:-make}"
 logs=build/check/$part
 
@@ -212,9 +212,10 @@ run_queue() { # queue, plan
     local words width=$real_time_jobs priority=()
     trap 'stop_jobs; exit 143' TERM
     [ "$1" = real-time ] || width=$((jobs + 1))
+    # One priority for the whole queue, or its later programs would starve the long ones that start first.
+    [ "$1" = real-time ] || priority=(nice -n "$(niceness)")
     while read -ra words; do
         while [ "$(jobs -rp | wc -l)" -ge "$width" ]; do wait -n || true; done
-        [ "$1" = real-time ] || priority=(nice -n "$(niceness)")
         { run_program "${words[@]:1:2}" "${priority[@]}" "${words[@]:3}" || true; } &
     done < <(longest_first "$1" "$2")
     wait

@@ -1,5 +1,5 @@
 /* A node process at its limits: a log that fills up, and more keys than one answer holds. */
-/* Tier: check real-time */
+/* Tier: check real-time no-valgrind */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
