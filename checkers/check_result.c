@@ -15,6 +15,7 @@ void check_result_free(struct check_result *r) {
     free(r->left_out);
     for (uint32_t i = 0; i < r->exercises_count; i++) free(r->exercises[i].name);
     free(r->exercises);
+    free(r->limits);
     *r = (struct check_result){0};
 }
 

@@ -86,6 +86,13 @@ struct measurement {        /* what a check compared with its limit */
     double limit;
     bool is_minimum; /* the limit is the lowest value that is allowed, not the highest */
 };
+struct percentile_limit {           /* one limit of a check of latency */
+    double percent, seconds, limit; /* `seconds` is what the clients got */
+    bool at_least;                  /* or more, since some got no answer */
+    bool too_few_clients;           /* more clients would have made it much lower */
+    enum verdict verdict;
+    char operation[32], region[32], period[64]; /* what it applies to; "" means all */
+};
 struct exercise { /* a part of a test that needs evidence of its own, such as a kind of fault or an expectation */
     char *name;   /* the same for every seed of a scenario; owned */
     bool done;
@@ -135,6 +142,8 @@ struct check_result { /* every check initialises this itself */
      * services through which it was seen. */
     uint32_t lies_in, seen_through;
     struct measurement measured;
+    struct percentile_limit *limits; /* owned */
+    uint32_t limits_count;
     uint8_t awaited;    /* enum awaited */
     uint64_t served_ns; /* with AWAITED_PROBE: when the workload last had such a request served, or 0 */
     char part[64];      /* the group or service that failed a liveness check, if there are several; or "" */

@@ -158,6 +158,7 @@ void history_clear(struct history *h) {
     history_forget_origin(h);
     h->count = h->pool_count = h->custom_count = h->faults_count = h->samples_count = h->moments_count = 0;
     h->pool_shared = h->tries_count = h->parts_count = h->unsent_count = h->loops = 0;
+    h->parts_floor_ns = h->first_parts_ns = 0;
     h->untimed = h->open_loop = h->faults_revised = false;
     h->file_unit_ns = h->clients = 0;
     if (h->lists_read.count) map64_clear(&h->lists_read);

@@ -110,8 +110,10 @@ struct try_record { /* one request of an operation to one node */
     uint32_t op;
     uint8_t node, outcome;
 };
-enum latency_part { PART_NETWORK, PART_DISK, PART_QUEUE, PART_LEADER, LATENCY_PARTS };
-struct try_parts { /* of an answered try; they add up to its time */
+enum latency_part { PART_NETWORK, PART_DISK, PART_QUEUE, PART_LEADER, PART_CPU, PART_CLIENT, LATENCY_PARTS };
+extern const char *const history_part_names[LATENCY_PARTS];
+#define SLOWEST_PARTS_KEPT 200u
+struct try_parts { /* of the latency of an operation, up to an answered try */
     uint64_t ns[LATENCY_PARTS];
     uint32_t op;
 };
@@ -173,14 +175,15 @@ struct history {
     uint32_t samples_count, samples_capacity;
     struct try_record *tries; /* in the order of their ends; imported histories and old runs have none */
     uint32_t tries_count, tries_capacity;
-    struct try_parts *parts; /* in the same order; in memory only, and only if the world knows them */
+    struct try_parts *parts; /* only if the world knows them; an operation of several steps has one for each */
+    uint64_t parts_floor_ns, first_parts_ns; /* see history_add_parts */
     uint32_t parts_count, parts_capacity;
     struct unsent_requests *unsent; /* in no particular order */
     uint32_t unsent_count, unsent_capacity;
     uint8_t loops; /* mask of enum loop_kind; 0 in imports and runs of earlier releases, which lack `unsent`, too */
-    bool faults_revised;          /* faults have changed after their end, so they must be stored again */
-    bool keeps_tries;             /* false in hunts, which need none */
-    bool keeps_parts;             /* only comparisons and baselines need them */
+    bool faults_revised; /* faults have changed after their end, so they must be stored again */
+    bool keeps_tries;    /* false in hunts, which need none */
+    enum { PARTS_OF_NONE, PARTS_OF_SLOWEST, PARTS_OF_ALL } keeps_parts;
     struct moment_count *moments; /* in memory only */
     uint32_t moments_count, moments_capacity;
     char *caveats; /* see history_caveat; NULL if there are none */
@@ -278,8 +281,10 @@ uint32_t history_fault_start(struct history *h, uint64_t now_ns, const char *nam
 uint32_t history_fault_add(struct history *h, struct fault_record fault); /* for importers */
 void history_fault_end(struct history *h, uint32_t fault, uint64_t now_ns, uint64_t affected, uint64_t offered);
 void history_sample(struct history *h, struct sample s);
-void history_add_try(struct history *h, struct try_record t);  /* ignores tries of probes, which are no operations */
-void history_add_parts(struct history *h, struct try_parts p); /* likewise */
+void history_add_try(struct history *h, struct try_record t); /* ignores tries of probes, which are no operations */
+/* Likewise. `p` covers the answered tries; this adds the rest of the operation's time until now_ns. */
+void history_add_parts(struct history *h, struct try_parts p, uint64_t now_ns);
+uint64_t parts_sum_ns(const struct try_parts *p);
 void history_add_unsent(struct history *h, struct unsent_requests u);
 #define APPLIED_UNKNOWN UINT64_MAX
 void history_add_applied(struct history *h, uint64_t time_ns, const uint64_t *applied, uint32_t nodes);

@@ -11,10 +11,38 @@ void history_add_try(struct history *h, struct try_record t) {
     h->tries[h->tries_count++] = t;
 }
 
-void history_add_parts(struct history *h, struct try_parts p) {
-    if (p.op >= h->count) return;
+const char *const history_part_names[LATENCY_PARTS] = {"network", "disk", "queue", "retry", "cpu", "client"};
+
+uint64_t parts_sum_ns(const struct try_parts *p) {
+    uint64_t sum_ns = 0;
+    for (size_t part = 0; part < LATENCY_PARTS; part++) sum_ns += p->ns[part];
+    return sum_ns;
+}
+
+static int slowest_first(const void *left, const void *right) {
+    const struct try_parts *a = left, *b = right;
+    uint64_t a_ns = parts_sum_ns(a), b_ns = parts_sum_ns(b);
+    return a_ns != b_ns ? order_u64(&b_ns, &a_ns) : order_u32(&a->op, &b->op);
+}
+
+/* Operations that were due before the first answer are not among the slowest, because reports leave out the start. */
+void history_add_parts(struct history *h, struct try_parts p, uint64_t now_ns) {
+    if (p.op >= h->count || !history_is_load(h, p.op)) return;
+    uint64_t due_ns = h->intended_ns[p.op];
+    bool only_slowest = h->keeps_parts == PARTS_OF_SLOWEST;
+    if (!h->first_parts_ns) h->first_parts_ns = now_ns;
+    if (only_slowest && (due_ns < h->first_parts_ns || now_ns - due_ns <= h->parts_floor_ns)) return;
+
+    p.ns[PART_CLIENT] = h->invoke_ns[p.op] - due_ns;
+    assert(parts_sum_ns(&p) <= now_ns - due_ns);
+    p.ns[PART_LEADER] += now_ns - due_ns - parts_sum_ns(&p);
     ARRAY_ROOM(h->parts, h->parts_count, h->parts_capacity);
     h->parts[h->parts_count++] = p;
+
+    if (!only_slowest || h->parts_count < 2 * SLOWEST_PARTS_KEPT) return;
+    qsort(h->parts, h->parts_count, sizeof *h->parts, slowest_first);
+    h->parts_count = SLOWEST_PARTS_KEPT;
+    h->parts_floor_ns = parts_sum_ns(&h->parts[h->parts_count - 1]);
 }
 
 void history_add_unsent(struct history *h, struct unsent_requests u) {

@@ -82,19 +82,48 @@ local function shade(c, s)
   }
 end
 
+local function shade_name(c, s)
+  return s.name and html.text { class = "upright", x = percent(axis.place(c.x, s.from)), y = 3, dx = -7, s.name }
+end
+
+-- Every other label is on the left, so that close limits stay readable.
+local function limit(c, line, index)
+  local y, is_right = percent(1 - axis.place(c.y, line.y)), index % 2 == 1
+  return html.g { class = "limit", html.line { x2 = "100%", y1 = y, y2 = y },
+    html.text { x = is_right and "100%" or 4, y = y, dy = -4, text_anchor = is_right and "end", line.label } }
+end
+
+-- The cells of one darkness are one path, which keeps the page small.
+local function heat(c)
+  local function outline(cell)
+    local left, right = SIZE * axis.place(c.x, cell.from), SIZE * axis.place(c.x, cell.to)
+    return ("M%.0f %.0fH%.0fV%.0fH%.0f"):format(left, SIZE * (1 - axis.place(c.y, cell.low)), right,
+      SIZE * (1 - axis.place(c.y, cell.high)), left)
+  end
+  return html.svg { class = "heat", viewBox = ("0 0 %d %d"):format(SIZE, SIZE), preserveAspectRatio = "none",
+    list.map(list.groups(c.cells, function(cell) return cell.opacity end), function(cells)
+      return html.path { fill_opacity = cells.key, d = table.concat(list.map(cells, outline)) }
+    end) }
+end
+
 -- A chart has a `title`, the axes `x` and `y`, and `series`. Each of those has a `name`, `points`, and optionally the
 -- number of its `colour`. A point has x and y, and may have `low` and `high`, and be `hollow` or have a `ring`.
 -- `bands` and `markers` show these, and `scattered` leaves out the lines. Each of the `shades` has from, to, colour,
--- opacity and label.
+-- opacity and label, and a `name` that is always visible. Each of the `limits` has y and a label. Each of the `cells`
+-- of a heat map has from, to, low, high and opacity. With `legend`, the chart has its own.
 function chart.lines(c)
   return html.figure {
     class = c.x.label and "labelled",
     html.figcaption { c.title, c.note and html.small { " ", c.note } },
+    c.legend and legend(c.series),
     html.div { class = "frame", html.svg {
       class = "plot", role = "img", aria_label = c.name,
       list.map(c.shades, function(s) return shade(c, s) end),
       grid(c),
+      c.cells and heat(c),
       list.map(c.series, function(series, i) return curve(c, series, i) end),
+      list.map(c.shades, function(s) return shade_name(c, s) end),
+      list.map(c.limits, function(line, i) return limit(c, line, i) end),
     } },
   }
 end
@@ -108,13 +137,13 @@ end
 function chart.bar(bar, most)
   most = most > 0 and most or 1
   return html.svg {
-    class = "bar",
+    class = bar.colour and ("bar coloured c%d"):format((bar.colour - 1) % COLOURS) or "bar",
     html.rect { width = percent(bar.value / most), height = "100%", rx = 2 },
     bar.low and html.line { x1 = percent(bar.low / most), x2 = percent(bar.high / most), y1 = "50%", y2 = "50%" },
   }
 end
 
--- Each bar has a name, a value and its `text`, and may be `marked`.
+-- Each bar has a name, a value and its `text`, and may be `marked` or have the number of a `colour`.
 function chart.bars(bars, most)
   return html.div { class = "bars", list.map(bars, function(bar)
     return html.p { class = bar.marked and "marked", html.span(bar.name), chart.bar(bar, most), html.span(bar.text) }

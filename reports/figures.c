@@ -71,6 +71,15 @@ static const struct compare_row figures[MEASURES] = {
     [MEASURE_PARTS + (int) PART_DISK] = {.metric = "time_disk", .unit = "ms", .label = "mean time: disk"},
     [MEASURE_PARTS + (int) PART_QUEUE] = {.metric = "time_queue", .unit = "ms", .label = "mean time: queue"},
     [MEASURE_PARTS + (int) PART_LEADER] = {.metric = "time_leader", .unit = "ms", .label = "mean time: leader, retry"},
+    [MEASURE_PARTS + (int) PART_CPU] = {.metric = "time_cpu", .unit = "ms", .label = "of the queue: CPU"},
+    [MEASURE_PARTS + (int) PART_CLIENT] = {.metric = "time_client", .unit = "ms", .label = "of the queue: no client"},
+    [MEASURE_BUSIEST_DISK] = {.metric = "busiest_disk", .unit = "%", .label = "busiest disk, busy"},
+    [MEASURE_BUSIEST_LINK] = {.metric = "busiest_link", .unit = "%", .label = "busiest link, busy"},
+    [MEASURE_REGION_AVAILABILITY] = {.metric = "region_availability",
+                                     .unit = "%",
+                                     .label = "availability",
+                                     .more_is_better = true},
+    [MEASURE_QUORUM_ROUND_TRIP] = {.metric = "quorum_round_trip", .unit = "ms", .label = "nearest majority"},
 };
 const char *const compared_setting_names[COMPARED_SETTINGS] = {
     "nodes", "clients", "latency", "sync", "election_timeout", "heartbeat", "client_timeout", "reads", "leader"};
@@ -102,6 +111,10 @@ static const struct latency *find_latency(const struct measured *m, const char *
 }
 
 double compare_value(const struct compare_row *row, const struct measured *m) {
+    for (const struct measured_region *r = m->regions; row->measure != MEASURES && r < m->regions + m->regions_count;
+         r++)
+        if (*row->region && strcmp(r->name, row->region) == 0)
+            return row->measure == MEASURE_REGION_AVAILABILITY ? r->availability : r->quorum_ms;
     if (row->measure != MEASURES) return m->values[row->measure];
     const struct latency *l = find_latency(m, row->operation, row->region);
     if (!l) return NAN;
@@ -136,7 +149,7 @@ struct rows { /* in the order of the table */
 static int place_of(const struct compare_row *row) {
     if (row->measure == MEASURE_THROUGHPUT) return 0;
     if (row->measure == MEASURES) return 1;
-    return (int)row->measure + (row->measure >= MEASURE_PARTS ? 0 : MEASURES);
+    return (int)row->measure + (row->measure >= MEASURE_PARTS && row->measure < MEASURE_BUSIEST_DISK ? 0 : MEASURES);
 }
 
 static int order_rows(const struct compare_row *a, const struct compare_row *b) {
@@ -157,6 +170,13 @@ static void add_row_once(struct rows *r, struct compare_row row) {
 static void add_rows_of_run(struct rows *r, const struct measured *m) {
     for (enum measure measure = 0; measure < MEASURES; measure++)
         if (!isnan(m->values[measure])) add_row_once(r, compare_row_of(measure));
+    for (uint32_t i = 0; i < m->regions_count; i++) {
+        for (enum measure measure = MEASURE_REGION_AVAILABILITY; measure < MEASURES; measure++) {
+            struct compare_row row = compare_row_of(measure);
+            memcpy(row.region, m->regions[i].name, sizeof row.region);
+            if (!isnan(m->regions[i].availability)) add_row_once(r, row);
+        }
+    }
     for (uint32_t i = 0; i < m->latencies_count; i++) {
         for (size_t q = 0; q < sizeof quantiles / sizeof *quantiles; q++) {
             struct compare_row row = latency_row(q);
@@ -202,7 +222,8 @@ struct spread compare_spread(const struct compare_row *row, const struct compare
 }
 
 const char *compare_row_label(const struct compare_row *row) {
-    if (row->measure != MEASURES) return text_printf("%s, %s", row->label, row->unit);
+    if (row->measure != MEASURES)
+        return text_printf("%s%s%s, %s", row->label, *row->region ? " in " : "", row->region, row->unit);
     return text_printf("%s%s%s %s, %s", text_or(row->operation, "latency"), *row->region ? " in " : "", row->region,
                        row->label, row->unit);
 }

@@ -21,6 +21,11 @@ set grid xtics ytics lt 1 lw 0.8 lc rgb "$line"
 set key above right Left reverse samplen 3 textcolor rgb "$muted"
 ]]
 local SHADE = 'set object rect from %.9g, graph 0 to %.9g, graph 1 fc rgb "%s" fs transparent solid %.3f noborder'
+local SHADE_NAME = 'set label "%s" at %.9g, graph 0.99 rotate by -90 offset -1, 0 font ",9" front'
+local LIMIT = [[
+set arrow from graph 0, first $y to graph 1, first $y nohead dt 2 lc rgb "$colour" front
+set label "$label" at graph 1, first $y right offset 0, 0.6 textcolor rgb "$colour" front]]
+local HEAT = 'set palette defined (0 "white", 1 "%s")\nset cbrange [0:1]\nunset colorbox'
 local PNG = 'set term pngcairo size %d,%d font "sans,18" linewidth 2 noenhanced\nset output "%s.png"\nreplot\n'
 
 local gnuplot = {}
@@ -104,20 +109,40 @@ local function curves_of(chart, series, index)
   end), ", \\\n     ")
 end
 
+local function settings_of(chart)
+  local settings = { axis_settings("x", chart.x), axis_settings("y", chart.y) }
+  for _, shade in ipairs(chart.shades or {}) do
+    table.insert(settings, SHADE:format(shade.from, shade.to, gnuplot.colour(shade.colour), shade.opacity))
+    if shade.name then table.insert(settings, SHADE_NAME:format(gnuplot.label(shade.name), shade.from)) end
+  end
+  for _, line in ipairs(chart.limits or {}) do
+    local values = { y = ("%.9g"):format(line.y), label = gnuplot.label(line.label), colour = gnuplot.colour "bad" }
+    table.insert(settings, (LIMIT:gsub("$(%a+)", values)))
+  end
+  return settings
+end
+
+local function plot_of(chart)
+  local plot = { name = chart.name, png = chart.png, settings = settings_of(chart) }
+  if chart.cells then
+    table.insert(plot.settings, HEAT:format(gnuplot.colour "curve0"))
+    plot.curves = {
+      ('"%s.dat" using 1:3:1:2:3:4:6 with boxxyerror fs solid noborder lc palette notitle'):format(chart.name) }
+    plot.data = "# from to low high count darkness\n" .. table.concat(list.map(chart.cells, function(c)
+      return ("%.9g %.9g %.6g %.6g %d %.2f\n"):format(c.from, c.to, c.low, c.high, c.count, c.opacity)
+    end))
+  else
+    plot.curves = list.map(chart.series, function(series, i) return curves_of(chart, series, i) end)
+    plot.data = "# x y low high hollow ring; one block for each curve\n"
+      .. table.concat(list.map(chart.series, data_of))
+  end
+  return plot
+end
+
 -- Saves charts as chart.lines takes them. Returns a warning if plots are missing.
 function gnuplot.save_charts(folder, charts)
   for _, chart in ipairs(charts) do
-    local shades = list.map(chart.shades, function(shade)
-      return SHADE:format(shade.from, shade.to, gnuplot.colour(shade.colour), shade.opacity)
-    end)
-    local plot = {
-      name = chart.name,
-      png = chart.png,
-      settings = { axis_settings("x", chart.x), axis_settings("y", chart.y), table.concat(shades, "\n") },
-      curves = list.map(chart.series, function(series, i) return curves_of(chart, series, i) end),
-      data = "# x y low high hollow ring; one block for each curve\n" .. table.concat(list.map(chart.series, data_of)),
-    }
-    gnuplot.save(folder, { plot }) -- a chart may have millions of points, so each gets the whole timeout
+    gnuplot.save(folder, { plot_of(chart) }) -- a chart may have millions of points, so each gets the whole timeout
   end
   return failure and ("the plots in %s are missing: %s"):format(folder, failure)
 end

@@ -42,6 +42,11 @@ struct latencies latencies_after_start(struct run_requests *r, struct latency_gr
 /* Returns pairs of n and the latency in ms that one in n requests exceeds. */
 json_t *latency_curve_json(const struct latencies *l);
 
+/* latency_details.c */
+json_t *latency_limits_json(const struct report_input *in);
+json_t *latency_slowest_json(const struct run_requests *r);
+json_t *latency_over_time_json(const struct run_requests *r, uint64_t step_ns);
+
 /* latency_caveats.c */
 bool latency_is_supported(uint64_t operations, uint32_t permille);
 json_t *latency_notes(struct run_requests *r, const struct measured *m); /* an array of sentences */

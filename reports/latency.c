@@ -153,22 +153,37 @@ static json_t *details_json(struct work *w, json_t *options) {
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
         if (s->kind == SAMPLE_LATE)
             json_array_append_new(late, json_integer((json_int_t)(s->time_ns / LATE_WINDOW_NS)));
-    struct latencies rest = latencies_after_start(&w->requests, ALL_REQUESTS);
-    json_t *curve = latency_curve_json(&rest);
+    json_t *curves = json_array();
+    for (struct latency_group g = ALL_REQUESTS; g.faults <= WITH_FAULTS; g.faults++) {
+        struct latencies rest = latencies_after_start(&w->requests, g);
+        json_array_append_new(curves, latency_curve_json(&rest));
+    }
     struct latencies l = latencies_of(&w->requests.due, ALL_REQUESTS, start, PHASE_START);
-    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:f, s:O?}", "target", json_text(w->in->run->target), "verdict",
-                     json_text(text_or(w->in->run->verdict, "unknown")), "start",
-                     with_span(percentiles_json(&l), start), "curve", curve, "faults", faults, "late_windows", late,
-                     "window_seconds", ns_to_seconds(LATE_WINDOW_NS), "options", options);
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:f, s:O?, s:o, s:o}", "target", json_text(w->in->run->target),
+                     "verdict", json_text(text_or(w->in->run->verdict, "unknown")), "start",
+                     with_span(percentiles_json(&l), start), "curves", curves, "faults", faults, "late_windows", late,
+                     "window_seconds", ns_to_seconds(LATE_WINDOW_NS), "options", options, "slowest",
+                     latency_slowest_json(&w->requests), "bins",
+                     latency_over_time_json(&w->requests, nice_step(history_end_ns(h), INTERVALS_MAX)));
 }
 
 static json_t *other_figures_json(const struct measured *m) {
-    static const enum measure wanted[] = {MEASURE_AVAILABILITY, MEASURE_FAILOVER_MEDIAN, MEASURE_FIRST_ANSWER};
+    static const enum measure wanted[] = {MEASURE_AVAILABILITY, MEASURE_OUTAGE, MEASURE_FAILOVER_MEDIAN,
+                                          MEASURE_FIRST_ANSWER};
     json_t *figures = json_object();
     for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++)
         if (!isnan(m->values[wanted[i]]))
             json_object_set_new(figures, compare_row_of(wanted[i]).metric, json_real(m->values[wanted[i]]));
     return figures;
+}
+
+static json_t *regions_json(const struct measured *m) {
+    json_t *regions = json_array();
+    for (const struct measured_region *r = m->regions; r < m->regions + m->regions_count; r++)
+        if (!isnan(r->availability))
+            json_array_append_new(regions,
+                                  json_pack("{s:o, s:f}", "name", json_text(r->name), "availability", r->availability));
+    return regions;
 }
 
 static json_t *run_json(const struct report_input *in, struct buffer *log) {
@@ -191,6 +206,7 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
     json_t *o = json_pack("{s:o, s:o, s:s?, s:b, s:o, s:o, s:o}", "run", json_text(run->run), "title", json_text(title),
                           "worthless", latency_worthless(h, m.main_ns), "closed_loop", m.closed_loop, "groups",
                           w.groups, "figures", other_figures_json(&m), "notes", latency_notes(&w.requests, &m));
+    json_object_update_new(o, json_pack("{s:o, s:o}", "regions", regions_json(&m), "limits", latency_limits_json(in)));
     if (log) json_object_update_new(o, details_json(&w, options));
     run_requests_free(&w.requests);
     json_decref(options);

@@ -3,10 +3,12 @@
 -- The caller sets the report's `command` and `verbose`; and of each of its `runs` the `settings`, the `replay` command
 -- and the `baseline`.
 local native = require "native"
-local axis = require "reports.axis"
 local chart = require "reports.chart"
 local gnuplot = require "reports.gnuplot"
 local html = require "reports.html"
+local charts = require "reports.latency.charts"
+local limits = require "reports.latency.limits"
+local slowest = require "reports.latency.slowest"
 local list = require "reports.list"
 local page = require "reports.page"
 local text = require "reports.text"
@@ -14,11 +16,8 @@ local text = require "reports.text"
 local RANKS = { "p50", "p90", "p99", "p99.9", "max" }
 local PHASES = { "before", "during", "after" }
 local FAULTS_SHOWN_MAX = 40 -- on the page; the CSV has all
-local SHADE_STEPS = 500 -- across a chart
-local PERCENTILE_TICKS = { { 2, "p50" }, { 10, "p90" }, { 100, "p99" }, { 1e3, "p99.9" }, { 1e4, "p99.99" },
-  { 1e5, "p99.999" } }
-local OTHER_FIGURES = { { "availability", "availability", "%" }, { "failover_median", "failover, median", "ms" },
-  { "first_answer", "first answer after", "ms" } }
+local OTHER_FIGURES = { { "availability", "availability", "%" }, { "longest_outage", "longest outage", "ms" },
+  { "failover_median", "failover, median", "ms" }, { "first_answer", "first answer after", "ms" } }
 
 local latency = {}
 
@@ -121,25 +120,36 @@ local function faults_text(run)
   return rows[1] and text.table(list.flat { { heads }, rows }, text.pad_right, text.pad_left)
 end
 
+local function worst_region(run)
+  local worst = list.sorted(run.regions, function(region) return region.availability end)[1]
+  return worst and text.figure(worst.availability) ~= "100" and worst
+end
+
 -- Returns the metrics besides latency, as for page.facts.
 local function service_facts(run)
-  return list.map(OTHER_FIGURES, function(f)
+  local facts = list.map(OTHER_FIGURES, function(f)
     local metric, name, unit = table.unpack(f)
     local now, before = run.figures[metric], ((run.baseline or {}).figures or {})[metric]
-    if not now or metric == "failover_median" and not list.pluck(run.faults, "has_effect")[1] then return nil end
+    if not now or metric == "longest_outage" and not run.faults[1] and run.figures.availability == 100 then return end
     local remarks = list.present {
       before and ("baseline: %s %s"):format(text.figure(before), unit),
-      metric == "failover_median" and run.figures.availability == 100
-        and "no fault caused an outage, so this is the time to the next write",
+      metric == "availability" and run.regions[2] and "in at least one region",
+      metric == "longest_outage" and run.groups[1].timeout.max and "the clients' timeouts can add to it",
     }
     return { name, text.figure(now) .. " " .. unit, remarks[1] and "(" .. table.concat(remarks, "; ") .. ")" }
   end)
+  return list.flat { list.map(run.regions, function(region)
+    return { "availability in " .. region.name, text.figure(region.availability) .. " %",
+      region == worst_region(run) and "(the worst region)" or nil }
+  end), facts }
 end
 
 local function summary_text(run, verbose)
   local baseline, shown = run.baseline or {}, {}
   local lines = list.present {
     run.run .. ": " .. title_of(run),
+    run.verdict ~= "valid" and ("The run is %s."):format(run.verdict),
+    run.limits[1] and text.lines(limits.lines(run)),
     baseline.title and "baseline: " .. baseline.title,
     ("%-18s %9s %14s %8s  %8s  %8s  %8s  %8s"):format("latency, ms", "answered", "not answered", table.unpack(RANKS)),
   }
@@ -210,46 +220,6 @@ function latency.table(groups, names)
   return { page.table(columns(table.unpack(heads)), rows), page.notes { note } }
 end
 
--- A logarithmic axis has no zero.
-local function drawn(ms) return ms and math.max(ms, 1e-6) end
-
-local function over_time(group, rank, name)
-  return { name = name, points = list.map(group.intervals, function(interval)
-    return { x = (interval.from + interval.to) / 2, y = drawn(interval.ms[rank]) }
-  end) }
-end
-
--- Adds the axes to a chart whose y values are latencies. Returns nil if there are none.
-local function with_axes(c)
-  local points = list.flat(list.pluck(c.series, "points"))
-  c.x = c.x or axis.of(list.pluck(points, "x"), { log = false, format = axis.seconds })
-  c.y = axis.of(list.pluck(points, "y"), { log = true, format = axis.milliseconds })
-  c.png = true
-  return list.pluck(points, "y")[1] and c
-end
-
--- Keeps one of the shades that would look the same, since a long run may have thousands.
-local function thinned(shades, end_s)
-  local function key(shade) return shade.from * SHADE_STEPS // end_s .. " " .. shade.to * SHADE_STEPS // end_s end
-  return list.pluck(list.groups(shades, key), 1)
-end
-
-local function group_chart(run, group, name)
-  local faults = thinned(list.map(run.faults, function(f)
-    return f.has_effect and { from = f.from, to = f.to, colour = "fail", opacity = 0.13,
-      label = fault_title(f) }
-  end), group.to)
-  local late = thinned(list.map(run.late_windows, function(window)
-    local from = window * run.window_seconds
-    return { from = from, to = from + run.window_seconds, colour = "late", opacity = 0.3 }
-  end), group.to)
-  return with_axes {
-    name = name, title = "Over time", shades = list.flat { faults, late },
-    note = text.list(list.present { faults[1] and "faults are pink", late[1] and "harrow was late where it is grey" }),
-    series = list.map(RANKS, function(rank) return over_time(group, rank, rank) end),
-  }
-end
-
 local function phase_cell(part)
   local unanswered = part.not_answered > 0 and html.small { html.br {}, part.not_answered, " not answered" }
   return { cell(part, "p50"), " / ", cell(part, "p99"), unanswered }
@@ -301,15 +271,12 @@ end
 -- Also adds to `saved` the charts that become files.
 local function run_section(report, run, number, saved)
   local is_alone = not report.runs[2]
-  local charts = {}
-  for i, group in ipairs(run.groups) do
-    local name = ("run%d_%d"):format(number, i - 1)
-    charts[i] = (group.operation == "" or group.region == "") and group_chart(run, group, name) or false
-    table.insert(saved, charts[i])
-  end
+  local by_group, overview = charts.of_run(run, "run" .. number, RANKS, fault_title)
+  for _, one in ipairs(list.flat { by_group, overview }) do table.insert(saved, one) end
   local others = list.map(run.groups, function(group, i)
     return i > 1 and html.details {
-      html.summary { "Only ", html.value(group.name) }, chart.grid { charts[i] }, faults_table(run, group),
+      html.summary { "Only ", html.value(group.name) }, by_group[i] and chart.lines(by_group[i]),
+      faults_table(run, group),
     }
   end)
   run.start.name = "the start"
@@ -317,28 +284,16 @@ local function run_section(report, run, number, saved)
     title = not is_alone and { "Run ", number, " ", page.chip(run.verdict) },
     note = not is_alone and title_of(run),
     not is_alone and { page.facts(facts_of(run)), run.replay and page.command("Replay", run.replay) },
-    chart.grid { charts[1] },
-    page.notes { ("Each point covers the operations that were due within %s, so latency can rise just before a fault.")
+    html.div { class = "aligned", list.map(list.present { by_group[1], table.unpack(overview) }, chart.lines) },
+    page.notes { ("Each latency covers the operations that were due within %s, so it can rise just before a fault.")
       :format(text.duration(run.groups[1].intervals[1].to * 1e9)) },
     html.h3 "The run after its start",
     latency.table(list.flat { list.slice(run.groups, is_alone and 1 or 2), { run.start } }),
     page.notes(run.notes),
     faults_table(run, run.groups[1]),
+    slowest.table(run),
     others,
     page.notes { { run.run, ": ", html.a { href = ("run%d.hlog"):format(number), "HdrHistogram log" } } },
-  }
-end
-
-local function overlay_charts(runs, names)
-  local by_rank = list.map(runs, function(run, i)
-    return { name = names[i], points = list.map(run.curve, function(p) return { x = p[1], y = drawn(p[2]) } end) }
-  end)
-  local x = axis.of(list.pluck(list.flat(list.pluck(by_rank, "points")), "x"), { log = true })
-  x.low, x.ticks = 1, list.filter(PERCENTILE_TICKS, function(tick) return tick[1] <= x.high end)
-  local by_time = list.map(runs, function(run, i) return over_time(run.groups[1], "p99", names[i]) end)
-  return list.present {
-    with_axes { name = "runs_percentiles", title = "Latency by percentile", series = by_rank, x = x },
-    with_axes { name = "runs_p99", title = "p99 over time", series = by_time },
   }
 end
 
@@ -372,6 +327,12 @@ local function add_answer(p, runs)
     p.headline = ("The median latency is %s, and the p99 is %s"):format(in_words(all, "p50"), in_words(all, "p99"))
     p.lead = before and ("A suite found worse metrics than its baseline, in which these two are %s and %s.")
       :format(in_words(before, "p50"), in_words(before, "p99")) or describe_worst_fault(best)
+    local missed, region = limits.missed(best)[1], worst_region(best)
+    if missed then p.headline, p.lead = limits.sentence(missed):gsub("^t", "T"), { p.headline, ". ", p.lead } end
+    if region then
+      p.headline = ("%s. The worst region is %s, with an availability of %s %%")
+        :format(p.headline, region.name, text.figure(region.availability))
+    end
   end
   if failed and not spoilt[1] then p.verdict, p.badge = failed.verdict, failed.verdict .. " run" end
 end
@@ -381,13 +342,14 @@ function latency.write(report)
   local runs = report.runs
   for i, run in ipairs(runs) do run.name = ("run %d on %s"):format(i, run.target) end
   local names = list.pluck(runs, "name")
-  local overlay = runs[2] and overlay_charts(runs, names) or {}
+  local overlay = runs[2] and charts.overlay(runs, names) or {}
   local saved = list.slice(overlay, 1)
   local p = {
     kind = "latency report",
     about = { runs[2] and text.plural(#runs, "run") or title_of(runs[1]) },
     facts = not runs[2] and facts_of(runs[1]),
     command = not runs[2] and runs[1].replay,
+    limits.section(runs),
     describe_loop(runs) and page.section { class = "unknown", describe_loop(runs) },
     runs[2] and page.section {
       id = "overlay", chart.grid(overlay, "cards fitted"), html.h3 "The runs after their starts",

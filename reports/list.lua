@@ -60,6 +60,12 @@ function list.spread(numbers)
   if #sorted > 0 then return sorted[1], (sorted[(#sorted + 1) // 2] + sorted[#sorted // 2 + 1]) / 2, sorted[#sorted] end
 end
 
+function list.sum(numbers)
+  local sum = 0
+  for _, number in ipairs(numbers) do sum = sum + number end
+  return sum
+end
+
 function list.pluck(items, key)
   return list.map(items, function(item) return item[key] end)
 end

@@ -9,7 +9,7 @@ local USES = {
   { "To", "start with", "and read" },
   { "inject faults", "harrow run leader-kill", "write-a-scenario.md" },
   { "test in CI", "harrow test DIR --junit results.xml", "ci.md" },
-  { "compare systems", "harrow compare geo-3 --out geo", "compare.md" },
+  { "compare systems", "harrow compare slow-replica --out DIR", "compare.md" },
   { "report latency", "harrow report --latency last", "latency.md" },
 }
 

@@ -19,6 +19,8 @@ static struct world_counters counted_since(struct world_counters before, struct 
         now.node[i].busy_ns -= before.node[i].busy_ns;
         now.node[i].messages -= before.node[i].messages;
         now.node[i].bytes -= before.node[i].bytes;
+        now.node[i].disk_ns -= before.node[i].disk_ns;
+        now.node[i].link_ns -= before.node[i].link_ns;
     }
     return now;
 }

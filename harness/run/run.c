@@ -241,7 +241,7 @@ static int prepare_run(struct runner *r, struct error *e) {
     r->history->clients = clients;
     r->history->keeps_tries =
         o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line || checks_need_tries(r);
-    r->history->keeps_parts = o->measured;
+    r->history->keeps_parts = o->measured ? PARTS_OF_ALL : o->rundb ? PARTS_OF_SLOWEST : PARTS_OF_NONE;
     r->warmup_ns = o->measured && !o->warmup_ns ? UINT64_MAX : o->warmup_ns;
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
     if (has_folder && make_folder(r, e)) return -1;

@@ -56,12 +56,23 @@ static const struct field latency_fields[] = {
     {FIELD(latency, faulty_p99_ns, AS_INTEGER)},   {0},
 };
 static const struct field fault_time_fields[] = {
-    {FIELD(fault_time, name, AS_TEXT)},
-    {FIELD(fault_time, start_ns, AS_INTEGER)},
-    {FIELD(fault_time, end_ns, AS_INTEGER)},
-    {FIELD(fault_time, failover_ns, AS_INTEGER)},
-    {FIELD(fault_time, recovery_ns, AS_INTEGER)},
-    {FIELD(fault_time, recovery_known, AS_FLAG)},
+    {FIELD(fault_time, name, AS_TEXT)},           {FIELD(fault_time, start_ns, AS_INTEGER)},
+    {FIELD(fault_time, end_ns, AS_INTEGER)},      {FIELD(fault_time, failover_ns, AS_INTEGER)},
+    {FIELD(fault_time, recovery_ns, AS_INTEGER)}, {FIELD(fault_time, recovery_known, AS_FLAG)},
+    {FIELD(fault_time, moved, AS_FLAG)},          {0},
+};
+static const struct field region_fields[] = {
+    {FIELD(measured_region, name, AS_TEXT)},
+    {FIELD(measured_region, availability, AS_REAL)},
+    {FIELD(measured_region, quorum_ms, AS_REAL)},
+    {0},
+};
+static const struct field around_fields[] = {
+    {FIELD(around_faults, name, AS_TEXT)},
+    {FIELD_ARRAY(around_faults, faults, AS_INTEGER)},
+    {FIELD_ARRAY(around_faults, answers, AS_INTEGER)},
+    {FIELD_ARRAY(around_faults, requests, AS_INTEGER)},
+    {FIELD_ARRAY(around_faults, latency_us, AS_INTEGER)},
     {0},
 };
 static const struct field measured_fields[] = {
@@ -85,7 +96,10 @@ static const struct field measured_fields[] = {
     {FIELD_ARRAY(measured, settings, AS_TEXT)},
     {FIELD(measured, remark, AS_TEXT)},
     {FIELD_MATRIX(measured, parts_ms, AS_REAL)},
-    {FIELD_ARRAY(measured, unsent_ms, AS_REAL)},
+    {FIELD(measured, regions_count, AS_INTEGER)},
+    {FIELD(measured, around_count, AS_INTEGER)},
+    {FIELD_ARRAY(measured, regions, AS_OBJECT), region_fields},
+    {FIELD_ARRAY(measured, around, AS_OBJECT), around_fields},
     {FIELD_ARRAY(measured, latencies, AS_OBJECT), latency_fields},
     {FIELD_ARRAY(measured, faults, AS_OBJECT), fault_time_fields},
     {0},
@@ -106,7 +120,8 @@ json_t *measured_to_json(const struct measured *m) {
 bool measured_from_json(const json_t *detail, struct measured *m) {
     fields_from_json(measured_fields, detail, m, NULL, NULL);
     bool sound = json_object_get(detail, "values") && m->latencies_count <= MEASURE_LATENCIES_MAX &&
-                 m->faults_count <= MEASURE_FAULTS_MAX && m->bins_count <= MEASURE_BINS_MAX;
+                 m->faults_count <= MEASURE_FAULTS_MAX && m->bins_count <= MEASURE_BINS_MAX &&
+                 m->regions_count <= MEASURE_REGIONS_MAX && m->around_count <= AROUND_KINDS_MAX;
     if (!sound) memset(m, 0, sizeof *m);
     return sound;
 }

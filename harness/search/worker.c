@@ -197,6 +197,15 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
     return runner_history(runner);
 }
 
+static double quorum_round_trip_ms(const struct regions *all, uint32_t from, uint32_t nodes) {
+    uint64_t round_trips_ns[NODES_MAX] = {0};
+    for (uint32_t i = 0; i < nodes; i++)
+        round_trips_ns[i] = all->one_way_ns[from][all->of_node[i]] + all->one_way_ns[all->of_node[i]][from];
+    qsort(round_trips_ns, nodes, sizeof *round_trips_ns, order_u64);
+    uint64_t majority_ns = round_trips_ns[nodes / 2];
+    return (double)majority_ns / 1e6;
+}
+
 static void get_figures(const struct run_result *r, const struct history *h, bool warmup_is_start,
                         struct measured *out) {
     const char *names[REGIONS_MAX];
@@ -209,6 +218,8 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .warmup_is_start = warmup_is_start,
                                         .busiest_ns = r->busiest.busy_ns,
                                         .busiest_messages = r->busiest.messages,
+                                        .busiest_disk_ns = r->busiest.disk_ns,
+                                        .busiest_link_ns = r->busiest.link_ns,
                                         .main_ns = r->main_ns,
                                         .clients = r->clients,
                                         .pinned_nodes = pinned ? r->world.nodes : 0,
@@ -224,6 +235,8 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .cpu_ns = r->counters.cpu_ns},
                 out);
     free(region_of_client);
+    for (uint32_t i = 0; i < out->regions_count; i++)
+        out->regions[i].quorum_ms = quorum_round_trip_ms(&r->regions, i, r->world.nodes - r->world.spares);
 }
 
 static void set_seconds(struct measured *m, enum compared_setting which, double seconds) {

@@ -137,9 +137,10 @@ struct node_status {
     struct observation seen; /* only if `opaque`; bundled nodes report each change, and form one group */
 };
 
-struct node_counters {        /* only the simulator of the bundled protocols counts these; elsewhere they are 0 */
-    uint64_t busy_ns;         /* simulated time in which its processor worked; 0 if the scenario has no costs */
-    uint64_t messages, bytes; /* sent and received, including the requests and answers of clients */
+struct node_counters {         /* only the simulator of the bundled protocols counts these; elsewhere they are 0 */
+    uint64_t busy_ns;          /* simulated time in which its processor worked; 0 if the scenario has no costs */
+    uint64_t messages, bytes;  /* sent and received, including the requests and answers of clients */
+    uint64_t disk_ns, link_ns; /* the time of its syncs; that in which its busiest link sent at a limited rate */
 };
 
 struct world_counters { /* totals over all nodes; counting starts before time 0 */

@@ -7,24 +7,29 @@
 #include "base/node_names.h"
 #include "history/figures/figures.h"
 
+#define ROLE_LAG_NS NS_PER_S /* harrow polls the roles of third-party nodes, so it sees an election late */
+
 struct search {
     const struct measure_input *in;
     const struct try_record *tries; /* in the order of their ends */
     uint32_t count;
     bool writes_only; /* reads may be served throughout, as by the tail of a chain or under a lease */
+    bool has_leaders;
+    uint64_t first_answer_ns[UINT8_MAX + 1]; /* by node; 0 if it gave none */
 };
 
 static int by_end(const void *left, const void *right) {
     return order_u64(&((const struct try_record *)left)->end_ns, &((const struct try_record *)right)->end_ns);
 }
 
-/* In a history without tries, each answered operation stands for one. */
+/* In a history without tries, each operation that has ended stands for one. */
 static struct try_record *tries_of_operations(const struct measure_input *in, uint32_t *count) {
     const struct history *h = in->history;
     struct try_record *tries = xmalloc((h->count + (size_t)1) * sizeof *tries);
     for (uint32_t op = 0; op < h->count; op++)
-        if (history_answered(in->history, op))
-            tries[(*count)++] = (struct try_record){h->invoke_ns[op], h->complete_ns[op], op, h->node[op]};
+        if (h->status[op] != OP_PENDING)
+            tries[(*count)++] = (struct try_record){h->invoke_ns[op], h->complete_ns[op], op, h->node[op],
+                                                    history_answered(h, op) ? TRY_ANSWERED : TRY_UNKNOWN};
     qsort(tries, *count, sizeof *tries, by_end);
     return tries;
 }
@@ -34,13 +39,18 @@ static uint32_t first_ending_after(const struct search *s, uint64_t at_ns) {
     return at;
 }
 
+static bool is_telling(const struct search *s, const struct try_record *t) {
+    return !s->in->history->extra[t->op] && (!s->writes_only || s->in->history->f[t->op] != OP_READ);
+}
+
+static bool is_answer(const struct search *s, const struct try_record *t) {
+    return t->outcome == TRY_ANSWERED && is_telling(s, t) && history_answered(s->in->history, t->op);
+}
+
 static const struct try_record *first_answer(const struct search *s, uint64_t from_ns) {
     for (uint32_t i = first_ending_after(s, from_ns); i < s->count && s->tries[i].end_ns < s->in->main_ns; i++) {
         const struct try_record *t = &s->tries[i];
-        if (s->in->history->extra[t->op]) continue;
-        bool telling = !s->writes_only || s->in->history->f[t->op] != OP_READ;
-        if (t->start_ns >= from_ns && t->outcome == TRY_ANSWERED && telling && history_answered(s->in->history, t->op))
-            return t;
+        if (t->start_ns >= from_ns && is_answer(s, t)) return t;
     }
     return NULL;
 }
@@ -101,6 +111,32 @@ static uint64_t next_fault_ns(const struct measure_input *in, uint32_t fault) {
     return in->main_ns;
 }
 
+/* Without a leader, service moves if the clients of a region leave a node: it used to serve, fails one of their tries,
+ * and then another node answers them. */
+static bool clients_moved(const struct search *s, struct span when) {
+    const struct measure_input *in = s->in;
+    uint32_t failed[UINT8_MAX + 1] = {0}; /* by region, a mask of nodes */
+    for (uint32_t i = first_ending_after(s, when.start_ns); i < s->count && s->tries[i].end_ns <= when.end_ns; i++) {
+        const struct try_record *t = &s->tries[i];
+        if (t->node >= NODES_MAX || in->history->extra[t->op]) continue;
+        bool has_regions = in->region_of_client && in->clients;
+        uint32_t *left = &failed[has_regions ? in->region_of_client[in->history->process[t->op] % in->clients] : 0];
+        uint64_t served_ns = s->first_answer_ns[t->node];
+        if (t->outcome >= TRY_REFUSED && served_ns && served_ns <= when.start_ns) *left |= 1u << t->node;
+        if (*left & ~(1u << t->node) && is_answer(s, t)) return true;
+    }
+    return false;
+}
+
+/* What happens after the next fault has begun counts only if the first answer was still missing then. */
+static bool service_moved(const struct search *s, uint32_t fault, uint64_t answered_ns) {
+    const struct fault_record *f = &s->in->history->faults[fault];
+    uint64_t lag_ns = s->has_leaders ? ROLE_LAG_NS : 0, next_ns = next_fault_ns(s->in, fault);
+    uint64_t over_ns = MAX(fault_end_ns(f, s->in->main_ns), answered_ns) + lag_ns;
+    struct span when = {f->start_ns, next_ns < answered_ns ? answered_ns + lag_ns : MIN(over_ns, next_ns)};
+    return s->has_leaders ? first_new_leader_ns(s->in->history, when) != MEASURE_NEVER : clients_moved(s, when);
+}
+
 struct failover *failovers_find(const struct measure_input *in) {
     const struct history *h = in->history;
     struct failover *all = xmalloc((h->faults_count + (size_t)1) * sizeof *all);
@@ -108,6 +144,11 @@ struct failover *failovers_find(const struct measure_input *in) {
     struct try_record *derived = s.count ? NULL : tries_of_operations(in, &s.count);
     if (derived) s.tries = derived;
     for (uint32_t op = 0; op < h->count; op++) s.writes_only |= h->f[op] != OP_READ && history_is_load(h, op);
+    s.has_leaders = last_elected_ns(h, (struct span){0, UINT64_MAX}) != MEASURE_NEVER;
+    for (uint32_t i = s.has_leaders || !h->faults_count ? 0 : s.count; i-- > 0;)
+        if (is_answer(&s, &s.tries[i])) s.first_answer_ns[s.tries[i].node] = s.tries[i].end_ns;
+
+    uint64_t moved_ns = 0; /* the end of the latest failover */
     for (uint32_t i = 0; i < h->faults_count; i++) {
         const struct fault_record *f = &h->faults[i];
         const struct try_record *t = first_answer(&s, f->start_ns);
@@ -117,6 +158,8 @@ struct failover *failovers_find(const struct measure_input *in) {
         if (!t) continue;
         all[i].answered_ns = t->end_ns;
         all[i].ready_ns = earliest_start_ns(&s, f, t) + (t->end_ns - t->start_ns);
+        all[i].moved = f->start_ns >= moved_ns && service_moved(&s, i, t->end_ns);
+        if (all[i].moved) moved_ns = t->end_ns;
     }
     free(derived);
     return all;

@@ -20,7 +20,8 @@ uint64_t nice_step(uint64_t span, uint32_t parts);
 #define MEASURE_WINDOW_NS (500 * NS_PER_MS) /* the window for the rate after a recovery */
 /* Raise this number when a figure gets another definition, or when a correction of the simulator moves figures.
  * Baselines record it. */
-#define FIGURES_MODEL 5
+#define FIGURES_MODEL 6
+#define SATURATED_PERCENT 80 /* if a CPU or a link is this busy, more clients only make its queue longer */
 #define MEASURE_REGIONS_MAX 15u
 #define MEASURE_LATENCIES_MAX 160u /* kinds of operations times regions */
 #define MEASURE_FAULTS_MAX 200u    /* faults per run that the page can show; the figures include all */
@@ -32,10 +33,10 @@ uint64_t nice_step(uint64_t span, uint32_t parts);
 enum measure {
     MEASURE_THROUGHPUT,   /* committed operations per second */
     MEASURE_CALM_LATENCY, /* ms; the median of the operations that overlap no fault */
-    MEASURE_AVAILABILITY, /* percent of the time without an outage; see measure.c */
-    MEASURE_OUTAGE,       /* ms; the longest time without a success while a client was waiting */
+    MEASURE_AVAILABILITY, /* percent of the time without downtime; see downtime.c */
+    MEASURE_OUTAGE,       /* ms; the longest wait for any request, for a read or for a write */
     /* Failover: from the start of a fault until the cluster answers a write that was sent after it; see failover.c. */
-    MEASURE_FAILOVER_MEDIAN, /* ms, over the faults that interrupted the service; if none did, over all */
+    MEASURE_FAILOVER_MEDIAN, /* ms, over the faults after which service moved */
     MEASURE_FAILOVER_MAX,
     /* Recovery: from the end of a fault until one window reaches half the throughput measured without faults. */
     MEASURE_RECOVERY_MEDIAN, /* ms */
@@ -58,7 +59,11 @@ enum measure {
     MEASURE_BUSIEST_MESSAGES, /* sent and received by the node with the most, per committed operation */
     MEASURE_FIRST_ANSWER,     /* ms from the first request, in the warm-up too */
     MEASURE_PARTS,            /* ms; the mean of each enum latency_part, in that order */
-    MEASURES = MEASURE_PARTS + (int)LATENCY_PARTS,
+    MEASURE_BUSIEST_DISK = MEASURE_PARTS + (int)LATENCY_PARTS, /* percent of the time */
+    MEASURE_BUSIEST_LINK,
+    MEASURE_REGION_AVAILABILITY, /* this and the next are in measured.regions */
+    MEASURE_QUORUM_ROUND_TRIP,
+    MEASURES,
 };
 
 /* The operations whose parts are averaged: all, or those whose latency is near the median or the p99. */
@@ -85,7 +90,22 @@ struct fault_time {
     uint64_t start_ns, end_ns;         /* end_ns at most the end of the main phase */
     uint64_t failover_ns, recovery_ns; /* MEASURE_NEVER if it did not happen in the main phase */
     bool recovery_known;               /* the fault ended early enough, and throughput without faults is known */
+    bool moved;                        /* as in struct failover */
 };
+struct measured_region {
+    char name[MEASURE_NAME_BYTES];
+    double availability; /* NAN if it has no clients */
+    double quorum_ms;    /* the round trip to the nearest majority of the nodes; the caller of measure_run sets it */
+};
+#define AROUND_KINDS_MAX 12u
+#define AROUND_BINS 56u
+struct around_faults { /* sums over the faults with this name, for each bin of the time since their starts */
+    char name[MEASURE_NAME_BYTES];
+    uint32_t faults[AROUND_BINS]; /* those for which the bin lies in the measured time */
+    uint64_t answers[AROUND_BINS];
+    uint64_t requests[AROUND_BINS], latency_us[AROUND_BINS]; /* of the requests that were due in it */
+};
+int64_t around_edge_ms(uint32_t edge); /* where that bin begins, and the one before ends */
 
 enum compared_setting {
     COMPARED_NODES,
@@ -113,7 +133,9 @@ struct measured {            /* one run; has no pointers, so that it can be in s
     struct latency latencies[MEASURE_LATENCIES_MAX];
     uint32_t latencies_count;
     double parts_ms[PARTS_BANDS][LATENCY_PARTS]; /* NAN if the world does not know them */
-    double unsent_ms[PARTS_BANDS];               /* the share of PART_QUEUE that is a wait for a free client */
+    struct measured_region regions[MEASURE_REGIONS_MAX];
+    struct around_faults around[AROUND_KINDS_MAX];
+    uint32_t regions_count, around_count;
     struct fault_time faults[MEASURE_FAULTS_MAX];
     uint32_t faults_count;
     uint32_t buckets[LATENCY_BUCKETS]; /* latencies of all operations */
@@ -139,7 +161,8 @@ struct measure_input {
     const bool *last_step_answered; /* by operation; if it is NULL, the tries tell */
     /* Totals over all nodes for the main phase after the warm-up; UINT64_MAX if unknown. */
     uint64_t messages, message_bytes, syncs, fast_commits, slow_commits, cpu_ns;
-    uint64_t busiest_ns, busiest_messages; /* the maxima over the nodes; 0 if unknown */
+    uint64_t busiest_ns, busiest_messages, busiest_disk_ns,
+        busiest_link_ns; /* the maxima over the nodes; 0 if unknown */
 };
 /* Describes a stored run, with its start as the warm-up and without totals. The arena holds the regions. */
 struct measure_input measure_input_of(const struct history *h, uint64_t main_ns, const char *options_json,
@@ -200,6 +223,11 @@ struct latency_group {
     uint32_t f, region; /* or LATENCY_ALL */
     enum { FAULTS_OR_NOT, WITHOUT_FAULTS, WITH_FAULTS } faults;
 };
+static inline bool is_in_group(const struct due_operation *op, struct latency_group g) {
+    return (g.f == LATENCY_ALL || g.f == op->f) && (g.region == LATENCY_ALL || g.region == op->region) &&
+           (g.faults == FAULTS_OR_NOT || op->overlaps_fault == (g.faults == WITH_FAULTS));
+}
+
 /* An interval has the requests that were due in it. The start ends at when.end_ns, and the rest of the run begins at
  * when.start_ns; see is_after_start. */
 enum latency_phase { PHASE_INTERVAL, PHASE_START, PHASE_REST };
@@ -228,6 +256,7 @@ struct failover {           /* after one fault; MEASURE_NEVER for what did not h
     uint64_t answered_ns;   /* when the first write that was sent after the fault's start was answered */
     uint64_t ready_ns;      /* when it would have been answered if no client had waited for its timeout */
     uint64_t new_leader_ns; /* from the fault's start until a node became the leader, before the next fault */
+    bool moved;             /* service moved to another node, and no earlier fault has the same failover */
 };
 struct failover *failovers_find(const struct measure_input *in); /* one for each fault; the caller frees them */
 /* The part of this time in which the cluster could serve, but the clients waited for their timeout. */
@@ -235,6 +264,38 @@ uint64_t failovers_hidden_ns(const struct failover *all, uint32_t count, struct 
 /* A leader that only begins another term is not new, unless it has restarted. */
 bool sample_is_new_leader(const struct history *h, const struct sample *s);
 
-/* measure.c and latency_parts.c */
+/* A wait begins with the first try after an answer, and ends with the next answer. The metrics and the liveness checks
+ * both find their waits with this cursor, so they agree on the length of an outage. */
+struct wait_cursor {
+    const void *tries; /* each begins with its start as a uint64_t, by which they are sorted */
+    size_t try_size, tries_count;
+    const uint64_t *answers_ns; /* sorted */
+    size_t answers_count;
+
+    /* The latest wait. Without an answer, it ends at UINT64_MAX. */
+    struct span wait;
+    size_t first_try, end_try, answer;
+};
+
+static inline uint64_t wait_try_ns(const struct wait_cursor *c, size_t try) {
+    return *(const uint64_t *)(const void *)((const char *)c->tries + try * c->try_size);
+}
+
+/* Moves to the next wait. Returns false if none begins before end_ns. */
+static inline bool wait_next(struct wait_cursor *c, uint64_t end_ns) {
+    c->first_try = c->end_try;
+    if (c->first_try == c->tries_count || wait_try_ns(c, c->first_try) >= end_ns) return false;
+    c->wait.start_ns = wait_try_ns(c, c->first_try);
+    while (c->answer < c->answers_count && c->answers_ns[c->answer] <= c->wait.start_ns) c->answer++;
+    c->wait.end_ns = c->answer < c->answers_count ? c->answers_ns[c->answer] : UINT64_MAX;
+    while (c->end_try < c->tries_count && wait_try_ns(c, c->end_try) < c->wait.end_ns) c->end_try++;
+    return true;
+}
+
+/* The steps of measure_run. */
 bool measure_is_committed(const struct measure_input *in, uint32_t op); /* answered, and in the measured time */
 void measure_parts(const struct measure_input *in, struct measured *out);
+void measure_downtime(const struct measure_input *in, const struct due_operations *due,
+                      const struct failover *failovers, struct measured *out);
+void measure_around_faults(const struct due_operations *due, const uint64_t *answers_ns, size_t answers_count,
+                           struct measured *out); /* needs out->faults; the answers are sorted */

@@ -1,9 +1,10 @@
-/* Says why operations took as long as they did: the parts of their latencies in one run. The world splits each answered
- * try; this file adds the time before that try. */
+/* Says why operations took as long as they did: the means of the parts of their latencies in one run. */
 #include <math.h>
 #include <stdlib.h>
 
 #include "history/figures/figures.h"
+
+#define ROUNDING 1e-7 /* 0.55 has no exact binary form, which must not move a whole rank */
 
 static const struct {
     uint16_t f;      /* the kind of operations, or FUNCTION_NONE for all */
@@ -17,24 +18,8 @@ static const struct {
 struct split {
     uint64_t latency_ns;
     uint64_t parts_ns[LATENCY_PARTS];
-    uint64_t unsent_ns; /* the share of PART_QUEUE in which no client was free */
     uint16_t f;
 };
-
-/* `before` is the previous operation of the same client. A wait for that client is a queue, except as far as the client
- * itself was waiting for a leader. */
-static struct split split_operation(const struct history *h, uint32_t op, const struct try_parts *answer,
-                                    const struct split *before) {
-    struct split s = {h->complete_ns[op] - h->intended_ns[op], .f = h->f[op]};
-    uint64_t unsent_ns = h->invoke_ns[op] - h->intended_ns[op], known_ns = 0;
-    double leader_share = before->latency_ns ? (double)before->parts_ns[PART_LEADER] / (double)before->latency_ns : 0;
-    if (answer) memcpy(s.parts_ns, answer->ns, sizeof s.parts_ns);
-    s.unsent_ns = (uint64_t)((double)unsent_ns * (1 - leader_share));
-    s.parts_ns[PART_QUEUE] += s.unsent_ns;
-    for (size_t part = 0; part < LATENCY_PARTS; part++) known_ns += s.parts_ns[part];
-    s.parts_ns[PART_LEADER] += s.latency_ns - known_ns;
-    return s;
-}
 
 /* Returns for each operation the parts of its last answered try, or NULL. The caller frees the array. */
 static const struct try_parts **find_answers(const struct history *h) {
@@ -48,36 +33,35 @@ static void average(const struct split *sorted, size_t count, enum parts_band ba
     size_t kept_count = 0;
     for (size_t i = 0; i < count; i++)
         if (bands[band].f == FUNCTION_NONE || bands[band].f == sorted[i].f) kept[kept_count++] = sorted[i];
-    size_t from = (size_t)(bands[band].from * (double)kept_count),
-           to = (size_t)ceil(bands[band].to * (double)kept_count);
+    size_t from = (size_t)(bands[band].from * (double)kept_count + ROUNDING),
+           to = (size_t)ceil(bands[band].to * (double)kept_count - ROUNDING);
     struct split sum = {0};
-    for (size_t i = from; i < to; i++) {
+    for (size_t i = from; i < to; i++)
         for (size_t part = 0; part < LATENCY_PARTS; part++) sum.parts_ns[part] += kept[i].parts_ns[part];
-        sum.unsent_ns += kept[i].unsent_ns;
-    }
     double to_mean_ms = kept_count ? 1 / (double)(to - from) / (double)NS_PER_MS : NAN;
     for (size_t part = 0; part < LATENCY_PARTS; part++)
         out->parts_ms[band][part] = (double)sum.parts_ns[part] * to_mean_ms;
-    out->unsent_ms[band] = (double)sum.unsent_ns * to_mean_ms;
     free(kept);
 }
 
 void measure_parts(const struct measure_input *in, struct measured *out) {
     const struct history *h = in->history;
     const struct try_parts **answers = find_answers(h);
-    uint32_t clients = in->clients ? in->clients : 1;
-    struct split *all = xmalloc((h->parts_count + (size_t)1) * sizeof *all), *latest = xcalloc(clients, sizeof *latest);
+    struct split *all = xmalloc((h->parts_count + (size_t)1) * sizeof *all);
     size_t count = 0;
-    for (uint32_t op = 0; op < h->count; op++) {
-        if (h->complete_ns[op] == UINT64_MAX || h->extra[op]) continue;
-        struct split *s = &latest[h->process[op] % clients];
-        *s = split_operation(h, op, answers[op], s);
-        if (answers[op] && measure_is_committed(in, op)) all[count++] = *s;
+    for (uint32_t op = 0; op < h->count && h->keeps_parts == PARTS_OF_ALL; op++) {
+        if (!answers[op] || !measure_is_committed(in, op)) continue;
+        struct split *s = &all[count++];
+        *s = (struct split){h->complete_ns[op] - h->intended_ns[op], .f = h->f[op]};
+        memcpy(s->parts_ns, answers[op]->ns, sizeof s->parts_ns);
+        s->parts_ns[PART_LEADER] += s->latency_ns - parts_sum_ns(answers[op]); /* a pause after its last step */
     }
     qsort(all, count, sizeof *all, order_u64);
     for (enum parts_band band = 0; band < PARTS_BANDS; band++) average(all, count, band, out);
     memcpy(&out->values[MEASURE_PARTS], out->parts_ms[BAND_ALL], sizeof out->parts_ms[BAND_ALL]);
-    free(latest);
+    /* The released metric time_queue includes these two. */
+    out->values[MEASURE_PARTS + (int)PART_QUEUE] +=
+        out->parts_ms[BAND_ALL][PART_CPU] + out->parts_ms[BAND_ALL][PART_CLIENT];
     free(all);
     free(answers);
 }

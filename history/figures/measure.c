@@ -1,9 +1,4 @@
-/*
- * Reduces one run to numbers: throughput, availability, times to recover, latencies, and the cost of each operation.
- *
- * Availability: a wait without any answer is an outage if it is much longer than an operation normally takes. See
- * docs/reference/many-runs.md, under "Downtime and failover".
- */
+/* Reduces one run to numbers: throughput, times to recover, latencies, and the cost of each operation. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,21 +9,15 @@
 #include "base/node_names.h"
 #include "history/figures/figures.h"
 
-#define KEEPING_UP 0.9                 /* the share of the due operations that must end in the measured time */
-#define OUTAGE_MIN_NS (50 * NS_PER_MS) /* a busy machine or one slow sync can cause a shorter wait */
-#define OUTAGE_FACTOR 3                /* a normal operation may need a redirection and a second round */
-#define NORMAL_OPERATIONS_MIN 5u       /* fewer do not show how long their kind normally takes */
-#define FAILOVER_PATIENCE_NS NS_PER_S  /* a fault nearer to the end of the run may have had no time for a failover */
-#define SATURATED_PERCENT 80           /* if a processor is this busy, more clients only make its queue longer */
+#define KEEPING_UP 0.9                /* the share of the due operations that must end in the measured time */
+#define FAILOVER_PATIENCE_NS NS_PER_S /* a fault nearer to the end of the run may have had no time for a failover */
 
 struct work {
     const struct measure_input *in;
     struct due_operations due;
     uint64_t *ends_ns; /* of the operations that count and were answered in the main phase, in order */
     size_t ends_count;
-    uint32_t *calm, calm_count; /* see collect_calm */
-    uint32_t windows;           /* whole ones */
-    uint64_t tolerated_ns;      /* see tolerated_wait_ns */
+    uint32_t windows; /* whole ones */
     uint32_t *successes;
     bool *wanted;               /* by window: was there anything to answer */
     struct failover *failovers; /* by fault */
@@ -40,7 +29,9 @@ static bool is_measured(const struct measure_input *in, uint64_t at_ns) {
 }
 
 static bool counts(const struct measure_input *in, uint32_t op) {
-    return history_is_load(in->history, op) && is_measured(in, in->history->invoke_ns[op]);
+    const struct history *h = in->history;
+    struct due_operation times = {h->intended_ns[op], h->invoke_ns[op]};
+    return history_is_load(h, op) && is_after_start(&times, in->warmup_ns) && times.sent_ns < in->main_ns;
 }
 
 bool measure_is_committed(const struct measure_input *in, uint32_t op) {
@@ -79,105 +70,6 @@ static void collect_ends(struct work *w) {
     qsort(w->ends_ns, w->ends_count, sizeof *w->ends_ns, order_u64);
 }
 
-/* Lists the committed operations that overlap no fault. */
-static void collect_calm(struct work *w) {
-    w->calm = xmalloc((w->due.count + 1) * sizeof *w->calm);
-    for (const struct due_operation *op = w->due.ops; op < w->due.ops + w->due.count; op++)
-        if (op->answered && !op->overlaps_fault && measure_is_committed(w->in, op->op))
-            w->calm[w->calm_count++] = op->op;
-}
-
-/* Returns the p90 of the time from sending to the answer, over the calm operations of kind f, or of all kinds with
- * FUNCTION_NONE. If too few operations are calm, it uses all that were committed. Returns 0 if those are too few. */
-static uint64_t normal_duration_ns(const struct work *w, uint16_t f) {
-    const struct history *h = w->in->history;
-    bool only_calm = w->calm_count >= NORMAL_OPERATIONS_MIN;
-    uint32_t candidates = only_calm ? w->calm_count : h->count;
-    uint64_t *durations_ns = xmalloc((candidates + (size_t)1) * sizeof *durations_ns);
-    size_t count = 0;
-    for (uint32_t i = 0; i < candidates; i++) {
-        uint32_t op = only_calm ? w->calm[i] : i;
-        if ((f == FUNCTION_NONE || h->f[op] == f) && measure_is_committed(w->in, op))
-            durations_ns[count++] = h->complete_ns[op] - h->invoke_ns[op];
-    }
-    qsort(durations_ns, count, sizeof *durations_ns, order_u64);
-    uint64_t normal_ns = count < NORMAL_OPERATIONS_MIN ? 0 : durations_ns[(count - 1) * 9 / 10];
-    free(durations_ns);
-    return normal_ns;
-}
-
-/* Returns the longest wait that is no outage. The slowest kind of operation decides: reads under a lease can be a
- * hundred times as fast as writes. */
-static uint64_t tolerated_wait_ns(const struct work *w) {
-    uint64_t normal_ns = normal_duration_ns(w, FUNCTION_NONE);
-    for (uint32_t f = 0; f < OP_CUSTOM + w->in->history->custom_count; f++) {
-        uint64_t kind_ns = normal_duration_ns(w, (uint16_t)f);
-        if (kind_ns > normal_ns) normal_ns = kind_ns;
-    }
-    return OUTAGE_FACTOR * normal_ns > OUTAGE_MIN_NS ? OUTAGE_FACTOR * normal_ns : OUTAGE_MIN_NS;
-}
-
-static void want(struct work *w, uint64_t from_ns, uint64_t to_ns) {
-    for (uint64_t i = from_ns / MEASURE_WINDOW_NS; i < w->windows && i * MEASURE_WINDOW_NS <= to_ns; i++)
-        w->wanted[i] = true;
-}
-
-struct waits { /* the times in which requests waited and nothing was answered */
-    uint64_t count, longest_ns;
-    uint64_t outages_ns; /* the sum of those that were longer than work.tolerated_ns */
-    struct span tested;  /* from the start of the first to the end of the last */
-};
-
-static void add_wait(struct work *w, uint64_t from_ns, uint64_t to_ns, struct waits *all) {
-    from_ns = MAX(from_ns, w->in->warmup_ns);
-    if (from_ns > to_ns || to_ns == w->in->warmup_ns || from_ns >= w->in->main_ns) return;
-    if (all->count++ == 0) all->tested.start_ns = from_ns;
-    all->tested.end_ns = to_ns;
-    want(w, from_ns, to_ns);
-
-    uint64_t ns = to_ns - from_ns;
-    if (ns <= all->longest_ns && ns <= w->tolerated_ns) return;
-    ns -= hidden_ns(w, from_ns, to_ns);
-    if (ns > all->longest_ns) all->longest_ns = ns;
-    if (ns > w->tolerated_ns) all->outages_ns += ns;
-}
-
-/* A request waits until it is answered, or one that was due later; it does not matter whether it had a client. If a
- * request still counted after it was overtaken, then one lost message, or a region that is cut off, would turn every
- * pause between the other requests into a wait. */
-static struct waits find_waits(struct work *w) {
-    const struct due_operations *d = &w->due;
-    struct {
-        uint64_t at_ns;
-        size_t request;
-    } *answers = xmalloc((d->count + 1) * sizeof *answers);
-    size_t count = 0;
-    for (size_t i = 0; i < d->count; i++) {
-        answers[count].at_ns = d->ops[i].due_ns + d->ops[i].latency_ns;
-        answers[count].request = i;
-        count += d->ops[i].answered && answers[count].at_ns < w->in->main_ns;
-    }
-    qsort(answers, count, sizeof *answers, order_u64);
-
-    struct waits all = {0};
-    for (size_t i = 0, oldest = 0; i <= count && oldest < d->count; i++) {
-        uint64_t from_ns = MAX(d->ops[oldest].due_ns, i ? answers[i - 1].at_ns : 0);
-        add_wait(w, from_ns, i < count ? answers[i].at_ns : w->in->main_ns, &all);
-        if (i < count) oldest = MAX(oldest, answers[i].request + 1);
-    }
-    free(answers);
-    return all;
-}
-
-/* The time before the first request and after the last answer is left out, since nobody tested the cluster then. */
-static void measure_availability(struct work *w, struct measured *out) {
-    struct waits all = find_waits(w);
-    if (all.count == 0) return;
-    uint64_t tested_ns = all.tested.end_ns - all.tested.start_ns;
-    out->values[MEASURE_OUTAGE] = (double)all.longest_ns / (double)NS_PER_MS;
-    out->values[MEASURE_AVAILABILITY] = all.outages_ns ? 100 - 100 * (double)all.outages_ns / (double)tested_ns : 100;
-}
-
 /* The other figures leave out the start, so this one shows how long it took. */
 static void measure_first_answer(const struct measure_input *in, struct measured *out) {
     const struct history *h = in->history;
@@ -196,6 +88,13 @@ static void count_successes(struct work *w) {
     w->wanted = xcalloc(w->windows + 1u, sizeof *w->wanted);
     for (size_t i = 0; i < w->ends_count; i++)
         if (w->ends_ns[i] / MEASURE_WINDOW_NS < w->windows) w->successes[w->ends_ns[i] / MEASURE_WINDOW_NS]++;
+
+    uint64_t window = 0;
+    for (const struct due_operation *r = w->due.ops; r < w->due.ops + w->due.count; r++) {
+        window = MAX(window, r->due_ns / MEASURE_WINDOW_NS);
+        while (window < w->windows && window * MEASURE_WINDOW_NS <= r->due_ns + r->latency_ns)
+            w->wanted[window++] = true;
+    }
 }
 
 static void measure_rate(struct work *w) {
@@ -230,30 +129,13 @@ static void copy_name(char out[MEASURE_NAME_BYTES], const char *name) {
     snprintf(out, MEASURE_NAME_BYTES, "%s", name);
 }
 
-/* Under a light load, even a harmless fault has a long failover, so some operation must have waited that long, too. A
- * fault that begins during the failover of another one has nothing left to interrupt. */
-static bool interrupts_service(const struct work *w, uint32_t fault) {
-    const struct history *h = w->in->history;
-    const struct failover *v = &w->failovers[fault];
-    uint64_t start_ns = h->faults[fault].start_ns;
-    if (v->ready_ns == MEASURE_NEVER || v->ready_ns - start_ns <= w->tolerated_ns) return false;
-    if (fault && v[-1].answered_ns == v->answered_ns && is_measured(w->in, h->faults[fault - 1].start_ns)) return false;
-    for (size_t op = first_at_or_after(h->invoke_ns, h->count, v->answered_ns); op-- > 0;) {
-        if (h->extra[op]) continue;
-        if (h->status[op] == OP_PENDING) return true;
-        if (h->complete_ns[op] < start_ns) continue;
-        if (!history_answered(h, (uint32_t)op)) return true;
-        if (h->complete_ns[op] - MAX(h->invoke_ns[op], start_ns) > w->tolerated_ns) return true;
-    }
-    return false;
-}
-
 static struct fault_time time_of_fault(const struct work *w, uint32_t fault) {
     const struct fault_record *f = &w->in->history->faults[fault];
     uint64_t ready_ns = w->failovers[fault].ready_ns;
     struct fault_time t = {.start_ns = f->start_ns, .end_ns = MIN(f->end_ns, w->in->main_ns)};
     copy_name(t.name, history_text(w->in->history, f->name));
     t.failover_ns = ready_ns == MEASURE_NEVER ? MEASURE_NEVER : ready_ns - t.start_ns;
+    t.moved = w->failovers[fault].moved;
     t.recovery_known = t.end_ns + MEASURE_WINDOW_NS <= w->in->main_ns && !isnan(w->rate);
     t.recovery_ns = t.recovery_known ? back_at_rate(w, t.end_ns) : MEASURE_NEVER;
     return t;
@@ -261,7 +143,7 @@ static struct fault_time time_of_fault(const struct work *w, uint32_t fault) {
 
 static void measure_faults(struct work *w, struct measured *out) {
     static const enum measure medians[] = {MEASURE_FAILOVER_MEDIAN, MEASURE_RECOVERY_MEDIAN, MEASURE_REPLACED_MEDIAN};
-    enum { INTERRUPTIONS = 3, SERIES };
+    enum { SERIES = sizeof medians / sizeof *medians };
     const struct history *h = w->in->history;
     double *times_ms[SERIES];
     uint32_t counts[SERIES] = {0}, unrecovered = 0;
@@ -270,8 +152,8 @@ static void measure_faults(struct work *w, struct measured *out) {
     for (uint32_t i = 0; i < h->faults_count; i++) {
         if (!is_measured(w->in, h->faults[i].start_ns)) continue;
         struct fault_time t = time_of_fault(w, i);
-        const uint64_t times_ns[] = {t.failover_ns, t.recovery_ns, w->failovers[i].new_leader_ns,
-                                     interrupts_service(w, i) ? t.failover_ns : MEASURE_NEVER};
+        const uint64_t times_ns[] = {t.moved ? t.failover_ns : MEASURE_NEVER, t.recovery_ns,
+                                     w->failovers[i].new_leader_ns};
         for (size_t k = 0; k < SERIES; k++)
             if (times_ns[k] != MEASURE_NEVER) times_ms[k][counts[k]++] = (double)times_ns[k] / (double)NS_PER_MS;
         if (t.failover_ns != MEASURE_NEVER) patience_ns = MAX(patience_ns, 2 * t.failover_ns);
@@ -281,8 +163,8 @@ static void measure_faults(struct work *w, struct measured *out) {
     }
     for (size_t k = 0; k < SERIES; k++) {
         struct spread s = spread_of(times_ms[k], counts[k]);
-        if (s.count) out->values[k == INTERRUPTIONS ? MEASURE_FAILOVER_MEDIAN : medians[k]] = s.median;
-        if (s.count && k != INTERRUPTIONS) out->values[medians[k] + 1] = s.max; /* in this order in enum measure */
+        if (s.count) out->values[medians[k]] = s.median;
+        if (s.count) out->values[medians[k] + 1] = s.max; /* in this order in enum measure */
         free(times_ms[k]);
     }
     if (out->faults_count) out->values[MEASURE_UNRECOVERED] = unrecovered;
@@ -358,7 +240,7 @@ static void measure_clients(const struct work *w, struct measured *out) {
     out->clients = w->in->clients;
     out->closed_loop = w->in->history->loops & LOOP_CLOSED;
     out->overloaded = is_overloaded(w);
-    if (out->values[MEASURE_BUSIEST] >= SATURATED_PERCENT) return;
+    if (fmax(out->values[MEASURE_BUSIEST], out->values[MEASURE_BUSIEST_LINK]) >= SATURATED_PERCENT) return;
     for (uint32_t i = 0; i < out->latencies_count; i++) out->too_few_clients |= out->latencies[i].too_few_clients != 0;
     if (out->too_few_clients) out->clients_needed = MAX(clients_needed(&w->due, w->in->warmup_ns), 2 * out->clients);
 }
@@ -370,7 +252,7 @@ static void measure_elections(const struct measure_input *in, struct measured *o
     uint32_t elections = 0, leaders = 0;
     uint8_t role_of[UINT8_MAX + 1] = {ROLE_FOLLOWER};
     struct map64 terms = {0};
-    bool any = false;
+    bool any = false, is_counted = false; /* an election since the last leader */
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
         if (s->time_ns >= in->main_ns) continue;
@@ -380,6 +262,9 @@ static void measure_elections(const struct measure_input *in, struct measured *o
         bool changed = s->role != role_of[s->node], new_term = changed && s->role == ROLE_CANDIDATE;
         uint64_t service = (uint64_t)__builtin_ctz(node_siblings(s->node)); /* each counts its own terms */
         if (new_term && s->term) map64_put(&terms, s->term ^ service << 56, &new_term);
+        /* The winner may have been a candidate since an earlier election, or have begun with an earlier term. */
+        new_term |= s->role == ROLE_LEADER && role_of[s->node] == ROLE_CANDIDATE && !is_counted;
+        is_counted = s->role != ROLE_LEADER && (is_counted || new_term);
         elections += new_term && is_measured(in, s->time_ns);
         leaders += changed && is_measured(in, s->time_ns) && sample_is_new_leader(h, s);
         role_of[s->node] = s->role;
@@ -388,6 +273,11 @@ static void measure_elections(const struct measure_input *in, struct measured *o
     if (!any) return;
     if (elections || !leaders) out->values[MEASURE_ELECTIONS] = elections; /* or no node reports its candidacy */
     out->values[MEASURE_LEADERS] = leaders;
+}
+
+static double busy_percent(const struct measure_input *in, uint64_t busy_ns) {
+    if (!busy_ns || in->main_ns <= in->warmup_ns) return NAN;
+    return fmin(100, 100.0 * (double)busy_ns / (double)(in->main_ns - in->warmup_ns));
 }
 
 static void measure_costs(const struct measure_input *in, struct measured *out) {
@@ -400,9 +290,9 @@ static void measure_costs(const struct measure_input *in, struct measured *out) 
     out->values[MEASURE_CPU] /= (double)NS_PER_US;
     if (in->busiest_messages && committed)
         out->values[MEASURE_BUSIEST_MESSAGES] = (double)in->busiest_messages / (double)committed;
-    if (in->busiest_ns && in->main_ns > in->warmup_ns)
-        out->values[MEASURE_BUSIEST] =
-            fmin(100, 100.0 * (double)in->busiest_ns / (double)(in->main_ns - in->warmup_ns));
+    out->values[MEASURE_BUSIEST] = busy_percent(in, in->busiest_ns);
+    out->values[MEASURE_BUSIEST_DISK] = busy_percent(in, in->busiest_disk_ns);
+    out->values[MEASURE_BUSIEST_LINK] = busy_percent(in, in->busiest_link_ns);
     uint64_t commands = in->fast_commits + in->slow_commits;
     if (commands && in->fast_commits)
         out->values[MEASURE_FAST_PATH] = 100.0 * (double)in->fast_commits / (double)commands;
@@ -492,15 +382,14 @@ void measure_run(const struct measure_input *in, struct measured *out) {
     out->main_ns = in->main_ns;
     due_operations_init(&w.due, in);
     collect_ends(&w);
-    collect_calm(&w);
-    w.tolerated_ns = tolerated_wait_ns(&w);
     count_successes(&w);
     out->committed = w.ends_count;
     measure_throughput(&w, out);
-    measure_availability(&w, out);
+    measure_downtime(in, &w.due, w.failovers, out);
     measure_first_answer(in, out);
     measure_rate(&w);
     measure_faults(&w, out);
+    measure_around_faults(&w.due, w.ends_ns, w.ends_count, out);
     measure_latency(&w, out);
     arena_free(&w.due.sorted);
     measure_parts(in, out);
@@ -511,7 +400,6 @@ void measure_run(const struct measure_input *in, struct measured *out) {
     free(w.failovers);
     due_operations_free(&w.due);
     free(w.ends_ns);
-    free(w.calm);
     free(w.successes);
     free(w.wanted);
 }

@@ -19,11 +19,6 @@ struct ranked_latency { /* small, since a long run has two for each operation */
     };
 };
 
-static bool is_in_group(const struct due_operation *op, struct latency_group g) {
-    return (g.f == LATENCY_ALL || g.f == op->f) && (g.region == LATENCY_ALL || g.region == op->region) &&
-           (g.faults == FAULTS_OR_NOT || op->overlaps_fault == (g.faults == WITH_FAULTS));
-}
-
 static bool is_in_phase(const struct due_operation *op, struct span when, enum latency_phase phase) {
     return phase == PHASE_START ? !is_after_start(op, when.end_ns) : is_after_start(op, when.start_ns);
 }

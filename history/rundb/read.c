@@ -342,6 +342,16 @@ static int load_try(void *ctx, sqlite3_stmt *row) {
     return 0;
 }
 
+static int load_parts(void *ctx, sqlite3_stmt *row) {
+    struct loader *l = ctx;
+    if (column_u64(row, 0) >= l->h->count) return row_error(l, "latency parts", sqlite3_column_int64(row, 0), "op");
+    struct try_parts p = {.op = (uint32_t)column_u64(row, 0)};
+    for (int part = 0; part < LATENCY_PARTS; part++) p.ns[part] = column_u64(row, 1 + part);
+    ARRAY_ROOM(l->h->parts, l->h->parts_count, l->h->parts_capacity);
+    l->h->parts[l->h->parts_count++] = p;
+    return 0;
+}
+
 static int load_extra_read(void *ctx, sqlite3_stmt *row) {
     struct loader *l = ctx;
     if (column_u64(row, 0) >= l->h->count) return row_error(l, "extra read", sqlite3_column_int64(row, 0), "op");
@@ -421,6 +431,8 @@ int rundb_load(struct rundb *s, const char *run, struct history *out, struct err
         {"SELECT ops_ok + ops_fail + ops_info, faults FROM runs WHERE id = ?", check_row_counts},
         {"SELECT fault, nodes, links, parameters FROM fault_scopes WHERE run_id = ?", load_scope, "fault_scopes"},
         {"SELECT try, op, node, start_ns, end_ns, outcome FROM tries WHERE run_id = ? ORDER BY try", load_try, "tries"},
+        {"SELECT op, network_ns, disk_ns, queue_ns, retry_ns, cpu_ns, client_ns FROM latency_parts WHERE run_id = ?",
+         load_parts, "latency_parts"},
         {"SELECT op FROM extra_reads WHERE run_id = ?", load_extra_read, "extra_reads"},
         {"SELECT op, kind FROM error_kinds WHERE run_id = ?", load_error_kind, "error_kinds"},
         {"SELECT open_loop, closed_loop FROM loads WHERE run_id = ?", load_loops, "loads"},

@@ -40,6 +40,7 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
     [INSERT_LOAD] = "INSERT INTO loads (run_id, open_loop, closed_loop) VALUES (?, ?, ?)",
     [INSERT_UNSENT] = "INSERT INTO unsent (run_id, number, requests, first_ns, last_ns, waited_ns, client)"
                       " VALUES (?, ?, ?, ?, ?, ?, ?)",
+    [INSERT_PARTS] = "INSERT OR REPLACE INTO latency_parts VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_SCOPE] = "REPLACE INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
     [INSERT_CHECK_FIELDS] = "INSERT INTO check_fields (run_id, number, fields_json) VALUES (?, ?, ?)",
@@ -358,6 +359,17 @@ static bool insert_tries(struct rundb *s, uint64_t run_id, const struct history 
     return true;
 }
 
+static bool insert_parts(struct rundb *s, uint64_t run_id, const struct history *h) {
+    for (const struct try_parts *p = h->parts; p && p < h->parts + h->parts_count; p++) {
+        if (h->intended_ns[p->op] + parts_sum_ns(p) != h->complete_ns[p->op]) continue; /* an earlier step */
+        if (!WRITE_ROW(s, INSERT_PARTS, int_cell(run_id), int_cell(p->op), int_cell(p->ns[PART_NETWORK]),
+                       int_cell(p->ns[PART_DISK]), int_cell(p->ns[PART_QUEUE]), int_cell(p->ns[PART_LEADER]),
+                       int_cell(p->ns[PART_CPU]), int_cell(p->ns[PART_CLIENT])))
+            return false;
+    }
+    return true;
+}
+
 static bool insert_load(struct rundb *s, uint64_t run_id, const struct history *h) {
     for (uint32_t i = 0; i < h->unsent_count; i++) {
         const struct unsent_requests *u = &h->unsent[i];
@@ -392,7 +404,8 @@ int rundb_finish(struct rundb *s, const struct run_info *run, const struct histo
     if (!w->next && w == s->writers) sqlite3_wal_autocheckpoint(s->db, LOG_PAGES_IDLE);
     if (rundb_begin_transaction(s, action, e)) return -1;
     struct batch p = {.s = s, .run_id = w->id, .h = h, .done = &w->done};
-    bool written = (!h || (batch_write(&p) && insert_tries(s, w->id, h) && insert_load(s, w->id, h))) &&
+    bool written = (!h || (batch_write(&p) && insert_tries(s, w->id, h) && insert_parts(s, w->id, h) &&
+                           insert_load(s, w->id, h))) &&
                    update_run(s, w->id, run) && insert_checks(s, w->id, checks, checks_count);
     int rc = rundb_end_transaction(s, written ? 0 : rundb_fail(s, e, action), action, e);
     if (h) batch_end(&p, &w->done, rc == 0);

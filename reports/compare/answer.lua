@@ -22,15 +22,15 @@ local TOPICS = {
   { metric = "messages_per_op", price = "more messages per operation" },
   { metric = "syncs_per_op", price = "more disk syncs per operation" },
 }
+local OF_FAULTS = { "failover_median", "availability", "longest_outage", "region_availability" }
 local MEDIAN, WRITES, READS = TOPICS[1], TOPICS[2], TOPICS[3]
 
 local answer = {}
 
--- Returns the topics by which the targets can be compared, each with its row and its ranking. The median of a mix of
--- reads and writes can lie anywhere between their medians, so each kind is a topic of its own.
+-- Returns the topics by which the targets can be compared, each with its row and its ranking.
 local function rank_topics(c, conditions)
   local first = c.targets[1]
-  local by_kind = figure.of(first, WRITES).runs > 0 and figure.of(first, READS).runs > 0
+  local by_kind = figure.by_kind(c.targets)
   return list.map(list.without(TOPICS, by_kind and { MEDIAN } or { WRITES, READS }), function(topic)
     local row = figure.row(c.targets, topic == MEDIAN and figure.of(first, MEDIAN).runs == 0 and "latency_p50" or topic)
     return row and figure.is_apt(conditions, row)
@@ -74,7 +74,40 @@ local function make_claims(topics, conditions)
       made.price = price_of(winners, topics, conditions, failover)
     end
   end
-  return claims, failover or claims[1]
+  if not conditions.faults then return claims, claims[1] end
+  return claims, failover or list.find(claims, function(made) return made.row.metric == "availability" end)
+end
+
+local function describe_outages(c)
+  local row = figure.row(c.targets, "longest_outage")
+  if not row then return nil end
+  local values = c.targets[4] and figure.medians(figure.measured(c.targets, row), row)
+  return ("Under these faults, the median of each run's longest outage is %s.")
+    :format(values or figure.standings(c.targets, row))
+end
+
+local function describe_worst_region(c)
+  local cells = list.flat(list.map(figure.region_rows(c.targets), function(row)
+    return list.map(figure.measured(c.targets, row), function(t) return { t = t, f = figure.of(t, row) } end)
+  end))
+  local worst = list.sorted(cells, function(cell) return cell.f.median end)[1]
+  return worst and figure.text(worst.f) ~= "100"
+    and ("The worst region is %s, with an availability of %s %% for %s.")
+      :format(worst.f.region, figure.text(worst.f), worst.t.name)
+end
+
+local function describe_no_failover(c)
+  local without = list.without(c.targets, figure.measured(c.targets, "failover_median"))
+  return without[1] and ("No fault moved the service of %s to another node, so there is no failover to measure.")
+    :format(figure.names(without))
+end
+
+local function describe_rare_failovers(c)
+  local sentences = list.map(figure.measured(c.targets, "failover_median"), function(t)
+    local runs = figure.of(t, "failover_median").runs
+    return runs < #t.runs and ("Only %d of the %d runs of %s had a failover."):format(runs, #t.runs, t.name)
+  end)
+  return sentences[1] and table.concat(sentences, " ")
 end
 
 local function describe_timeouts(c, conditions)
@@ -117,7 +150,7 @@ local function describe_agreement(c)
 end
 
 -- Returns the ranked `topics`, the `claims` and the `main` one, the paragraphs of the `method`, and `notes`. Without
--- a claim, `summary` is the answer.
+-- a main claim, `summary` is the answer. With faults, both are about those. `region` names the worst region.
 function answer.of(c)
   local conditions = figure.conditions(c)
   local a = { conditions = conditions, topics = rank_topics(c, conditions), claims = {}, method = {} }
@@ -137,23 +170,31 @@ function answer.of(c)
   else
     a.method = method.describe(c, conditions)
     a.claims, a.main = make_claims(a.topics, conditions)
-    a.summary = describe_undecided(a.topics)
+    a.summary = conditions.faults and describe_outages(c) or describe_undecided(a.topics)
     a.notes = list.present {
+      conditions.faults and not a.main and describe_outages(c),
+      conditions.faults and describe_no_failover(c),
       describe_timeouts(c, conditions),
-      a.summary,
-      not conditions.saturated and "Throughput is not compared: no node is saturated, so the clients set it.",
+      describe_undecided(a.topics),
+      not conditions.saturated and "Throughput is not compared, because no CPU or link is saturated.",
     }
   end
+  if c.all_valid then a.notes[#a.notes + 1] = describe_rare_failovers(c) end
+  a.region = c.all_valid and describe_worst_region(c)
   a.summary = a.summary or a.notes[1] or "These runs show no clear winner."
   return a
 end
 
--- Returns the topics that are not 0 for all targets: the main one, then the others that have a claim, then the rest.
+-- Returns the topics that are not 0 for all targets: the main one, those about faults, those with a claim, the rest.
 function answer.shown_topics(c, a)
   local shown = list.filter(a.topics, function(topic)
     return list.find(c.targets, function(t) return figure.median(t, topic.row) > 0 end)
   end)
-  return list.sorted(shown, function(topic) return not topic.claim and 3 or topic.claim == a.main and 1 or 2 end)
+  local regions = list.map(a.region and figure.region_rows(c.targets), function(row) return { row = row } end)
+  return list.sorted(list.flat { shown, regions }, function(topic)
+    if topic.claim and topic.claim == a.main then return 1 end
+    return list.has(OF_FAULTS, topic.row.metric) and 2 or topic.claim and 3 or 4
+  end)
 end
 
 -- Returns the paragraphs of the method that a reader of the figures must know.
@@ -165,7 +206,7 @@ end
 function answer.conclusions(c)
   local a = answer.of(c)
   local claims = list.map(a.claims, function(made) return table.concat({ made.text, made.price }, " ") end)
-  return list.flat { list.pluck(a.method, 1), claims, a.notes }
+  return list.flat { list.pluck(a.method, 1), claims, { a.region or nil }, a.notes }
 end
 
 return answer

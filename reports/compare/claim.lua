@@ -2,80 +2,51 @@
 local figure = require "reports.compare.figure"
 local method = require "reports.compare.method"
 local list = require "reports.list"
+local parts = require "reports.parts"
 local text = require "reports.text"
 
 local UNEXPLAINED = 0.5 -- the share of a difference by which the sum of its parts may miss it
 local SECOND_CAUSE_SHARE = 0.25 -- of a difference; a smaller second part is not named
-local QUEUE, UNSENT = 3, 5 -- places in the parts of a run
-local PLACES = { "on the network", "waiting for disks", "queued for a CPU or a round",
-  "waiting for a leader or a retry" }
 
 local claim = {}
 
 local function band_of(row) return row.operation or row.metric == "latency_p99" and "p99" or "p50" end
 
-local function parts_of(target, band)
-  return list.map(target.runs, function(run) return run.parts[band] end)
-end
-
-local function median_part(target, band, part)
-  return select(2, list.spread(list.pluck(parts_of(target, band), part))) or 0 / 0
-end
-
--- Returns true if most of the time in queues is a wait for harrow's own clients.
-local function lacks_clients(target, band)
-  local excess_ms = 0
-  for _, parts in ipairs(parts_of(target, band)) do excess_ms = excess_ms + 2 * parts[UNSENT] - parts[QUEUE] end
-  return excess_ms > 0
-end
-
 -- Says where one target spends its extra time, if the parts of both latencies add up to about their figures.
 local function explain_latency(row, slow, fast)
-  local band, slow_sum, fast_sum = band_of(row), 0, 0
-  local parts = list.map(PLACES, function(place, i)
-    local part = { place = place, slow = median_part(slow, band, i), fast = median_part(fast, band, i) }
-    slow_sum, fast_sum = slow_sum + part.slow, fast_sum + part.fast
-    return part
-  end)
+  local more, less = figure.parts(slow, band_of(row)), figure.parts(fast, band_of(row))
+  if not (more and less) then return nil end
   local slow_ms, fast_ms = figure.median(slow, row), figure.median(fast, row)
-  local explains = math.abs(slow_ms - slow_sum) + math.abs(fast_ms - fast_sum) <= UNEXPLAINED * (slow_ms - fast_ms)
-  if not (explains and slow_sum > fast_sum) then return nil end
-  -- In a stall, any number of clients would be waiting. So they are too few only if typical operations wait, too.
-  if lacks_clients(slow, band) and lacks_clients(slow, "p50") then parts[QUEUE].place = "waiting for a free client" end
-  parts = list.sorted(parts, function(part) return part.fast - part.slow end)
-  local named = parts[2].slow - parts[2].fast < SECOND_CAUSE_SHARE * (slow_sum - fast_sum) and 1 or 2
-  local places = list.map(list.slice(parts, 1, named), function(part)
-    return ("%s (%s ms against %s)"):format(part.place, text.figure(part.slow), text.figure(part.fast))
+  local missed = math.abs(slow_ms - parts.sum(more)) + math.abs(fast_ms - parts.sum(less))
+  if missed > UNEXPLAINED * (slow_ms - fast_ms) then return nil end
+
+  local function excess(part) return more[part.key] - less[part.key] end
+  local sorted = list.sorted(parts.ALL, function(part) return -excess(part) end)
+  local named = excess(sorted[2]) < SECOND_CAUSE_SHARE * (parts.sum(more) - parts.sum(less)) and 1 or 2
+  local places = list.map(list.slice(sorted, 1, named), function(part)
+    return ("%s (%s ms against %s)"):format(part.place, text.figure(more[part.key]), text.figure(less[part.key]))
   end)
   return ("%s spends more time than %s %s."):format(slow.name, fast.name, text.list(places))
 end
 
--- The median of all clients can hide that some gain nothing over the next best targets. A target that is far behind may
+-- The median of all clients can hide that some gain little over the next best targets. A target that is far behind may
 -- favour one region by chance, so it does not count.
-local function explain_region(row, r, next_best)
-  if row.metric ~= "latency_p50" or row.operation or not row.region then return nil end
-  local others, own = figure.rank(next_best, row), figure.median(r.first, row)
-  return others.first and figure.median(others.first, row) - own <= figure.NEGLIGIBLE * own
-    and ("Clients in %s gain nothing: their median is %s, against %s for %s.")
-      :format(row.region, figure.medians(r.best, row), figure.medians(others.best, row), figure.names(others.best))
+local function explain_region(operation, region, r, next_best)
+  local row = { metric = "latency_p50", operation = operation, region = region }
+  local own, other = figure.sorted(r.best, row)[1], figure.sorted(next_best, row)[1]
+  return own and other and figure.median(other, row) <= (1 + figure.NEGLIGIBLE) * figure.median(own, row)
+    and ("But in %s, the median of %ss is %s.")
+      :format(region, operation or "all operation", figure.standings({ own, other }, row))
 end
 
-local function explain_idle(targets)
-  local idle = list.filter(targets, function(t) return figure.median(t, "busiest_node") < figure.SATURATED_PERCENT end)
-  return idle[1] and ("But the busiest node of %s works only %s of the time: the limit is the number of clients or of "
-    .. "commands in flight."):format(figure.names(idle), figure.medians(idle, "busiest_node"))
-end
-
--- Names the targets whose failover is about the time until they have a new leader.
-local function explain_elections(row, targets)
-  local electing = list.filter(targets, function(t)
-    local failover = figure.median(t, row)
-    return figure.median(t, "leaders") > 0
-      and math.abs(failover - figure.median(t, "new_leader_median")) <= figure.ALIKE * failover
-  end)
-  local least, _, most = list.spread(list.flat(list.map(electing, function(t) return figure.of(t, row).values end)))
-  return least and ("The failover of %s is the time to get a new leader, including the election timeout; the seeds "
-    .. "give %s to %s ms."):format(figure.names(electing), text.figure(least), text.figure(most))
+-- The parts and the regions cover all operations, so they say nothing about those that met no fault.
+local function add_latency(row, r, next, worst, cause, caveat)
+  if row.metric == "calm_latency_p50" and list.flat(list.pluck(r.first.runs, "faults"))[1] then return end
+  cause(explain_latency(row, next.first, r.first))
+  cause(worst[1] and explain_latency(row, figure.rank(worst, row).first, r.first))
+  for _, regional in ipairs(row.metric ~= "latency_p99" and figure.region_rows(r.best) or {}) do
+    caveat(explain_region(row.operation, regional.region, r, next.best))
+  end
 end
 
 -- A failover ends with the first answer, but a cluster may stall after that.
@@ -84,22 +55,17 @@ local function explain_stalls(winners)
     local failover = figure.median(t, "failover_max")
     return figure.median(t, "longest_outage") > failover + figure.margin({ metric = "longest_outage" }, failover, t)
   end)
-  return stalling[1] and ("But %s can stall after the first answer: the longest outage is %s.")
+  return stalling[1] and ("But for %s, the median of each run's longest outage is %s.")
     :format(figure.names(stalling), figure.medians(stalling, "longest_outage"))
 end
 
--- If no leader is lost, the failover is only the wait for the next write.
-local function add_failover(row, r, cause, caveat)
-  local spared = list.filter(r.best, function(t) return figure.median(t, row) <= figure.margin(row, 0, t) end)
-  local leaderless = list.filter(spared, function(t)
-    return figure.of(t, "leaders").runs == 0 and not t.runs[1].third_party
-  end)
-  spared = list.without(spared, leaderless)
-  cause(explain_elections(row, r.worse))
-  caveat(leaderless[1] and ("There is no leader to replace in %s, so this is only the time until another node answers "
-    .. "a write. Commands that conflict with those of the lost node may wait much longer.")
-    :format(figure.names(leaderless)))
-  cause(spared[1] and ("Most of these faults do not interrupt %s at all."):format(figure.names(spared)))
+local function add_failover(r, cause, caveat)
+  local electing = figure.measured(r.measured, "new_leader_median")
+  local leaderless = list.without(r.best, figure.measured(r.best, "leaders"))
+  cause(electing[1] and ("The time until there is a new leader is %s.")
+    :format(figure.standings(electing, "new_leader_median")))
+  caveat(leaderless[1] and ("No node of %s reports that it leads, so this is only the time until some node answers a "
+    .. "write."):format(figure.names(leaderless)))
   caveat(explain_stalls(r.best))
 end
 
@@ -137,15 +103,8 @@ function claim.make(row, r, best)
     :format(figure.names(unclear), figure.medians(unclear, row)))
   caveat(figure.text(figure.of(r.first, row)):find "%+"
     and ("But the value of %s is only a lower bound, since some operations got no answer."):format(r.first.name))
-  if row.metric:find "latency" then
-    cause(explain_latency(row, next.first, r.first))
-    cause(worst[1] and explain_latency(row, figure.rank(worst, row).first, r.first))
-  end
-  if row.metric:find "latency_p50" and row.operation ~= "read" then
-    for _, regional in ipairs(r.first.figures) do caveat(explain_region(regional, r, next.best)) end
-  end
-  if row.metric == "throughput" then caveat(explain_idle(r.worse)) end
-  if row.metric == "failover_median" then add_failover(row, r, cause, caveat) end
+  if row.metric:find "latency" then add_latency(row, r, next, worst, cause, caveat) end
+  if row.metric == "failover_median" then add_failover(r, cause, caveat) end
   if row.metric == "failover_median" or row.metric == "availability" then
     local _, differs = method.setting(r.measured, "election_timeout")
     caveat(differs and "With different election timeouts, this compares settings rather than systems.")

@@ -5,18 +5,19 @@
 -- the difference is large enough to matter, and it is significant and greater than the spread of the runs.
 local native = require "native"
 local list = require "reports.list"
+local parts = require "reports.parts"
 local text = require "reports.text"
 
 local SIGNIFICANT = 2.3 -- standard deviations; four runs of each target can reach it
 local SHORTEST_OUTAGE_MS = 50 -- a shorter difference may be just the wait for the next operation
 local FEWEST_MESSAGES = 0.5 -- for each operation; a smaller difference shows only the size of batches
+local SATURATED_PERCENT = 80
 local P99_OPERATIONS_MIN = 200
 local MISSING = { runs = 0, median = 0 / 0 } -- so every comparison with it is false
 
 local figure = {
   NEGLIGIBLE = 0.05, -- of the better median
   ALIKE = 0.25, -- a median further than this from the best is not called best, even if it may be noise
-  SATURATED_PERCENT = 80,
   RUNS_MIN = 4, -- of each target; fewer cannot tell a difference from noise
 }
 
@@ -42,6 +43,20 @@ function figure.row(targets, row)
   local target = figure.measured(targets, row)[1]
   return target and figure.of(target, row)
 end
+
+-- The median of a mix of reads and writes can lie anywhere between their medians, so each kind is compared by itself.
+function figure.by_kind(targets)
+  return figure.row(targets, { metric = "latency_p50", operation = "write" })
+    and figure.row(targets, { metric = "latency_p50", operation = "read" })
+end
+
+-- Returns the row of the availability of each region that has clients.
+function figure.region_rows(targets)
+  return list.filter(targets[1].figures, function(row) return row.metric == "region_availability" end)
+end
+
+-- Returns where the time of the operations in a band went: "p50", "p99", "write" or "read". It is nil if unknown.
+function figure.parts(target, band) return parts.mean(list.pluck(list.pluck(target.runs, "parts_ms"), band)) end
 
 function figure.text(f) return text.figure(f.median) .. (f.marks or "") end
 
@@ -108,7 +123,10 @@ end
 -- The conditions of a comparison decide which figures can tell its targets apart.
 function figure.conditions(c)
   local runs = list.filter(list.flat(list.pluck(c.targets, "runs")), function(run) return run.committed end)
-  local busy = list.find(c.targets, function(t) return figure.median(t, "busiest_node") >= figure.SATURATED_PERCENT end)
+  local busy = list.find(c.targets, function(t)
+    return figure.median(t, "busiest_node") >= SATURATED_PERCENT
+      or figure.median(t, "busiest_link") >= SATURATED_PERCENT
+  end)
   return {
     faults = list.find(runs, function(run) return run.faults[1] end) ~= nil,
     closed_loop = list.find(runs, function(run) return run.closed_loop end) ~= nil,
@@ -155,6 +173,13 @@ function figure.sorted(targets, row)
   return list.sorted(figure.measured(targets, row), function(t) return sign(row) * figure.median(t, row) end)
 end
 
+-- "2.41 ms for raft and 3.10 ms for epaxos", the best first.
+function figure.standings(targets, row)
+  return text.list(list.map(figure.sorted(targets, row), function(t)
+    return figure.in_words(t, row) .. " for " .. t.name
+  end))
+end
+
 -- Returns the target with the best median as `first`, and the lists `measured`, `best` and `worse`. A target that is
 -- neither best nor worse has a worse median, but its runs vary too much.
 function figure.rank(targets, row)
@@ -162,7 +187,8 @@ function figure.rank(targets, row)
   r.worse = list.filter(r.measured, function(t) return is_worse(row, t, r.first) end)
   r.best = list.filter(list.without(r.measured, r.worse), function(t)
     local best = figure.median(r.first, row)
-    return math.abs(figure.median(t, row) - best) <= math.max(figure.ALIKE * best, figure.margin(row, best, t))
+    local alike = row.unit == "%" and 0 or figure.ALIKE * best -- an availability of 80 % is not like one of 100 %
+    return math.abs(figure.median(t, row) - best) <= math.max(alike, figure.margin(row, best, t))
   end)
   return r
 end

@@ -2,6 +2,7 @@
 local axis = require "reports.axis"
 local chart = require "reports.chart"
 local answer = require "reports.compare.answer"
+local breakdown = require "reports.compare.breakdown"
 local figure = require "reports.compare.figure"
 local terminal = require "reports.compare.terminal"
 local gnuplot = require "reports.gnuplot"
@@ -24,6 +25,22 @@ function compare.runs_table(runs)
   end)
   local more = #runs > #rows and ("And %d more."):format(#runs - #rows)
   return html.div { class = "stacked", page.table(columns, rows), page.notes { more } }
+end
+
+-- Many runs in simulated time differ only in their seed, so the first few stand for all.
+function compare.runs_section(comparisons)
+  local targets = list.flat(list.pluck(comparisons, "targets"))
+  local most = comparisons[1].simulated_time and math.max(1, RUNS_SHOWN_MAX // #targets) or math.maxinteger
+  local rows = list.flat(list.map(targets, function(t)
+    return list.map(list.slice(t.runs, 1, most), function(run)
+      return { t.name, run.seed, html.code(terminal.opening_command(run)) }
+    end)
+  end))
+  return page.folded {
+    id = "runs", class = "stacked", title = "Open a run", note = "each command writes the report of one run",
+    page.table({ { "target", class = "k" }, { "seed", class = "r" }, "command" }, rows),
+    page.notes { #targets[1].runs > most and "For the other runs, change --seed." },
+  }
 end
 
 -- Like page.render, but adds the seeds and the verdict of the comparisons, and lists their runs that are not valid.
@@ -114,7 +131,7 @@ local function recovery_chart(c)
     local faults, points = list.flat(list.pluck(t.runs, "faults")), {}
     for n = 1, #faults, #faults // TIMES_MAX + 1 do
       local x = place + 0.12 * (n * 7 % 11 / 5 - 1)
-      local failover, recovery = faults[n].failover_ms, faults[n].recovery_ms
+      local failover, recovery = faults[n].moved and faults[n].failover_ms, faults[n].recovery_ms
       if failover then table.insert(points, { x = x - 0.18, y = math.max(failover, LEAST_TIME_MS) }) end
       if recovery then table.insert(points, { x = x + 0.18, y = math.max(recovery, LEAST_TIME_MS), hollow = true }) end
     end
@@ -128,7 +145,8 @@ local function recovery_chart(c)
   }
 end
 
-local function other_figures(c, shown)
+-- Returns a table of the figures whose keys are not among `shown`.
+function compare.other_figures(c, shown)
   local rows, zeros = {}, {}
   for _, row in ipairs(c.targets[1].figures) do
     local cells = list.map(c.targets, function(t)
@@ -142,8 +160,7 @@ local function other_figures(c, shown)
       table.insert(rows, { row.label, table.unpack(cells) })
     end
   end
-  return page.folded {
-    id = "figures", title = "Other metrics", note = "the median of the runs, and their range",
+  return {
     page.table(compare.columns("", c.targets), rows),
     page.notes(figure.explain_marks(list.pluck(c.targets, "figures"))),
     page.notes { zeros[1] and "Always 0: " .. table.concat(zeros, "; ") .. "." },
@@ -177,10 +194,13 @@ function compare.write(c)
   local shown = list.map(topics, function(topic) return figure.all(c.targets, topic.row) end)
   local notes = list.flat { a.notes, answer.caveats(a), figure.explain_marks(shown), c.warnings }
   if not a.main then notes = list.without(notes, { a.summary }) end
+  local time_went, around, saved = breakdown.parts(c.targets), breakdown.faults(c)
+  saved = latency and list.flat { list.present { latency, recovery }, throughput, saved } or {}
+  local headline = table.concat(list.present { a.main and a.main.headline .. "." or a.summary, a.region }, " ")
   return compare.render({ c }, {
     kind = "comparison",
     about = { c.scenario, c.world:gsub(",", " and ") .. (c.agreement and " worlds" or " world") },
-    headline = a.main and a.main.headline or a.summary:gsub("%.$", ""),
+    headline = headline:gsub("%.$", ""),
     lead = a.main and a.main.causes[1],
     command = c.again,
     page.section {
@@ -190,11 +210,14 @@ function compare.write(c)
       html.div { class = "cards", list.map(topics, function(topic) return card(c, topic, a) end) },
       #notes > 0 and html.aside(page.notes(notes)),
     },
+    around,
+    breakdown.regions(c),
+    time_went and page.section { id = "parts", title = "Where the time went", note = "ms", time_went },
     latency and page.section {
       title = "Latency", note = "the fraction of the operations that took at most this time", chart.grid { latency },
     },
     page.folded {
-      title = "Throughput over time", open = a.conditions.faults,
+      title = "Throughput over time",
       note = "ops/s: the median and the range of the runs; the darker the shade, the more runs had a fault",
       html.div { class = "cards small", list.map(throughput, chart.lines) },
     },
@@ -204,9 +227,13 @@ function compare.write(c)
       page.notes { "Failover lasts from the start of a fault until the cluster can answer a write. Recovery lasts from "
         .. "its end until throughput reaches half its normal level. Times below 1 ms are drawn at 1 ms." },
     },
-    other_figures(c, list.map(topics, function(topic) return figure.key(topic.row) end)),
+    page.folded {
+      id = "figures", title = "Other metrics", note = "the median of the runs, and their range",
+      compare.other_figures(c, list.map(topics, function(topic) return figure.key(topic.row) end)),
+    },
+    compare.runs_section { c },
     method(c, a),
-  }), gnuplot.save_charts(c.folder, latency and list.present { latency, recovery, table.unpack(throughput) } or {})
+  }), gnuplot.save_charts(c.folder, saved)
 end
 
 return compare

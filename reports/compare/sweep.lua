@@ -6,6 +6,7 @@ local list = require "reports.list"
 local text = require "reports.text"
 
 local LEADING_MAX = 3
+local NEAR_PEAK = 0.8
 local KEY_METRICS = { "throughput", "latency_p50", "latency_p99", "failover_median", "messages_per_op" }
 local NAMES = { -- of the figures that may lead
   failover_median = "failover", latency_p50 = "the median latency", latency_p99 = "the p99", throughput = "throughput",
@@ -13,8 +14,16 @@ local NAMES = { -- of the figures that may lead
   unanswered = "the fraction without an answer",
   messages_per_op = "the number of messages", syncs_per_op = "the number of disk syncs",
 }
-local PARTS = { time_network = "on the network", time_disk = "waiting for disks", time_queue = "in queues",
-  time_leader = "waiting for a leader or a retry" }
+local LIMITS = { -- each has the figure that shows it
+  cpu = { "a CPU, which is %s busy", "busiest_node" },
+  link = { "a link, which is %s busy", "busiest_link" },
+  disk = { "a disk, which is %s busy", "busiest_disk" },
+  conflicts = { "conflicts: only %s of the commands take the fast path", "fast_path" },
+  queue = { "the number of commands that it admits at once" },
+  clients = { "the clients: more clients would get more" },
+  load = { "the offered load: raise the rate to find its own limit" },
+  unknown = { "something that harrow has not measured" },
+}
 
 local sweep = {}
 
@@ -28,7 +37,7 @@ end
 function sweep.rows(s)
   local faults = list.find(s.points, function(point) return figure.conditions(point).faults end)
   return list.filter(s.figures, function(row)
-    return faults or (row.metric ~= "availability" and row.metric ~= "calm_latency_p50")
+    return faults or (not row.metric:find "availability" and row.metric ~= "calm_latency_p50")
   end)
 end
 
@@ -50,7 +59,7 @@ local function change_of(panel, target, row)
   local difference = most.median - least.median
   return difference > figure.margin(row, least.median, high) and most.low > least.high and {
     size = difference / (row.unit == "%" and 100 or most.median),
-    low = low, high = high, panel = panel, low_point = sorted[1], high_point = sorted[#sorted],
+    panel = panel, low_point = sorted[1], high_point = sorted[#sorted],
   }
 end
 
@@ -77,17 +86,6 @@ function sweep.leading(s)
   return list.slice(list.sorted(figures, function(f) return -f.sum end), 1, LEADING_MAX)
 end
 
--- Names the part of the time that grows with a latency or a failover.
-local function cause_of(row, change)
-  local function growth(metric) return figure.median(change.high, metric) - figure.median(change.low, metric) end
-  if row.metric == "failover_median" and growth "new_leader_median" > growth(row) / 2 then
-    return ("For %s, most of the difference is the time until there is a new leader."):format(change.high.name)
-  end
-  if not row.metric:find "latency" or figure.of(change.high, "time_network").runs == 0 then return nil end
-  local part = list.sorted(list.keys(PARTS), function(metric) return -growth(metric) end)[1]
-  return growth(part) > 0 and ("For %s, what grows most is the time %s."):format(change.high.name, PARTS[part]) or nil
-end
-
 -- Names the targets that are clearly best at a point, if any are.
 local function winners(point, row)
   local r, conditions = figure.rank(point.targets, row), figure.conditions(point)
@@ -98,10 +96,7 @@ end
 
 -- Gives the figure of each target at a point, the best first.
 local function standings(s, point, row)
-  local figures = list.map(figure.sorted(point.targets, row), function(t)
-    return figure.in_words(t, row) .. " for " .. t.name
-  end)
-  return ("With %s=%s, it is %s."):format(s.sweep[1], point.values[1], text.list(figures))
+  return ("With %s=%s, it is %s."):format(s.sweep[1], point.values[1], figure.standings(point.targets, row))
 end
 
 -- The headline names a winner only if it wins at every value.
@@ -114,7 +109,7 @@ local function answer_by_change(s)
   local changes = ("%s changes most with %s%s"):format(text.capital(name), s.sweep[1], panel)
   local easy, hard = change.low_point, change.high_point
   if row.more_is_better then easy, hard = hard, easy end
-  local lead = table.concat({ standings(s, hard, row), standings(s, easy, row), cause_of(row, change) }, " ")
+  local lead = table.concat({ standings(s, hard, row), standings(s, easy, row) }, " ")
   local best = winners(hard, row)
   if not best or list.find(change.panel, function(point) return winners(point, row) ~= best end) then
     return changes, lead
@@ -134,9 +129,16 @@ local function knee_text(curve)
     or curve.has_knee and ("knee at %s ops/s with a p50 of %s ms; peak %%s ops/s")
       :format(rate_text(curve.throughput), text.figure(curve.latency_p50))
     or "no knee up to %s ops/s"
-  return said:format(rate_text(curve.highest_throughput)) .. (not curve.all_valid and ", but some runs are not valid"
-    or curve.limited_by_rate and ", which is the rate of the workload: raise --set rate"
-    or curve.limited_by_clients and ", which is the limit of the clients: raise --set clients" or "")
+  return said:format(rate_text(curve.highest_throughput))
+    .. (curve.all_valid and "" or ", but some runs are not valid")
+end
+
+local function limit_text(s, curve)
+  local point, limit = s.points[curve.limit_point + 1], LIMITS[curve.limit]
+  local target = list.find(point.targets, function(t) return t.name == curve.target end)
+  local clients = s.sweep[1] ~= "clients" and target.runs[1].settings and method.setting({ target }, "clients")
+  return ("With %s=%s%s, it is limited by %s."):format(s.sweep[1], point.values[1],
+    clients and " and clients=" .. clients or "", limit[1]:format(limit[2] and figure.medians({ target }, limit[2])))
 end
 
 local function curve_name(s, curve)
@@ -145,21 +147,11 @@ end
 
 local function curves_by_peak(s) return list.sorted(s.curves, function(curve) return -curve.highest_throughput end) end
 
--- Returns a sentence for each curve of a sweep of the load.
+-- Returns the knee and the limit of each curve of a sweep of the load.
 function sweep.knees(s)
-  return list.map(curves_by_peak(s), function(curve) return curve_name(s, curve) .. ": " .. knee_text(curve) end)
-end
-
--- A node's processor is the limit, so fewer messages at the busiest node are a cause of a higher peak.
-local function cause_of_peak(s, best, worst)
-  local function at_knee(curve)
-    return list.find(s.points[curve.point + 1].targets, function(t) return t.name == curve.target end)
-  end
-  local fewer, more = figure.median(at_knee(best), "busiest_node_messages"),
-    figure.median(at_knee(worst), "busiest_node_messages")
-  return best.has_knee and worst.has_knee and more > fewer * (1 + figure.ALIKE)
-    and ("At the knee, the busiest node of %s handles %s messages for each operation, against %s for %s.")
-      :format(curve_name(s, best), text.figure(fewer), text.figure(more), curve_name(s, worst)) or nil
+  return list.map(curves_by_peak(s), function(curve)
+    return ("%s: %s. %s"):format(curve_name(s, curve), knee_text(curve), limit_text(s, curve))
+  end)
 end
 
 local function answer_by_peak(s)
@@ -168,26 +160,25 @@ local function answer_by_peak(s)
   local best = list.filter(curves, function(c) return c.highest_throughput >= (1 - figure.NEGLIGIBLE) * peak end)
   local names = text.list(list.map(best, function(curve) return curve_name(s, curve) end))
   local headline = ("%s %s %s ops/s"):format(names, best[2] and "reach about" or "reaches", rate_text(peak))
-  if curves[1].limited_by_clients then return headline, "That is the limit of the clients, not of the target." end
-  if curves[1].limited_by_rate then
-    return headline, "That is the rate of the workload, not the limit of the target."
-  end
-  if not curves[1].has_knee then return headline, "The curve has no knee yet, so the limit may be higher." end
-  if #best == #curves then return headline end
   local open = list.map(curves, function(c)
-    return (c.limited_by_clients or c.limited_by_rate or not c.has_knee and c.throughput > 0) and curve_name(s, c)
+    return (list.has({ "clients", "load" }, c.limit) or not c.has_knee and c.throughput > 0) and curve_name(s, c)
   end)
-  if open[1] then return headline, ("There is no winner, since %s may reach more."):format(text.list(open)) end
-  return headline .. ", the highest throughput", cause_of_peak(s, curves[1], curves[#curves])
+  if open[1] then return headline, ("Beyond this sweep, %s may reach more."):format(text.list(open)) end
+  return headline .. (#best < #curves and ", the highest throughput with this workload" or "")
 end
 
--- Beyond the knee of a load, no number of clients is enough.
+-- Near the limit of a target, no number of clients is enough.
+local function is_near_limit(s, t)
+  return s.curves[1] and t.overloaded or list.find(s.curves, function(c)
+    return c.target == t.name and not list.has({ "clients", "load" }, c.limit)
+      and figure.median(t, "throughput") > NEAR_PEAK * c.highest_throughput
+  end)
+end
+
 local function describe_too_few_clients(s)
   local lacking = {}
   local values = list.map(s.points, function(point)
-    local here = list.filter(figure.lacking_clients(point.targets), function(t)
-      return not (s.curves[1] and t.overloaded)
-    end)
+    local here = list.filter(figure.lacking_clients(point.targets), function(t) return not is_near_limit(s, t) end)
     lacking = list.flat { lacking, here }
     return here[1] and table.concat(point.values, "/")
   end)
@@ -224,7 +215,8 @@ sweep.MARKS = "each metric: median of all runs; + a lower bound; ^ set by a clie
 local function as_text(s, rows, last_line)
   local headline, cause = sweep.answer(s)
   local heads = { s.sweep[1], table.unpack(list.map(s.points[1].targets, function(t) return t.name .. " " end)) }
-  local parts = { { s.all_valid and text.wrap(table.concat({ headline .. ".", cause }, " ")) }, sweep.knees(s) }
+  local parts = { { s.all_valid and text.wrap(table.concat({ headline .. ".", cause }, " ")) },
+    list.map(sweep.knees(s), text.wrap), { s.curves[1] and "Finer steps can move the knee and the peak." } }
   for _, row in ipairs(rows) do
     for _, panel in ipairs(sweep.panels(s)) do
       table.insert(parts, { "", row.label .. (panel.key ~= "" and ", with " .. panel.key or "") })

@@ -97,12 +97,15 @@ local function explain_marks(s)
     overloaded ~= nil and "A hollow marker means overload: the target fell behind the rate. Its latency then includes "
       .. "the wait for a client, which grows until it reaches the clients' timeout.",
     s.curves[1] and "A ring marks the knee: the measured point with the highest ratio of throughput to median latency. "
-      .. "Finer steps place it more exactly.",
+      .. "Finer steps can move the knee and the peak.",
   }, " ")
 end
 
 local function tables(s)
-  return list.map(sweep.key_rows(s), function(row)
+  local cited = list.flat { list.pluck(sweep.leading(s), "row"), list.filter(sweep.rows(s), function(row)
+    return s.curves[1] and list.has({ "busiest_node", "busiest_link", "busiest_disk", "fast_path" }, row.metric)
+  end) }
+  return list.map(list.pluck(list.groups(list.flat { sweep.key_rows(s), cited }, figure.key), 1), function(row)
     return list.map(sweep.panels(s), function(panel)
       local columns = compare.columns(s.sweep[1], panel[1].targets)
       return { html.h3 { row.label, html.small(panel.key) }, page.table(columns, sweep.cells(panel, row)) }
@@ -137,6 +140,7 @@ function sweep_page.write(s)
       page.notes { constants[1] and "The same in all runs that have them: " .. table.concat(constants, "; ") .. "." },
     },
     page.folded { id = "figures", title = "Tables", note = sweep.MARKS, tables(s) },
+    compare.runs_section(s.points),
     #slow > 0 and page.folded {
       id = "slow", title = text.plural(#slow, "run") .. " missed the scenario's limits on speed",
       note = "they are points of the curves; their other checks passed", compare.runs_table(slow),

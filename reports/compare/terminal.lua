@@ -1,6 +1,7 @@
 -- A comparison as text for a terminal, and as CSV.
 local native = require "native"
 local answer = require "reports.compare.answer"
+local breakdown = require "reports.compare.breakdown"
 local figure = require "reports.compare.figure"
 local list = require "reports.list"
 local text = require "reports.text"
@@ -54,6 +55,14 @@ local function agreement_table(c)
   return text.table({ heads, table.unpack(rows) }, text.pad_right, text.pad_right)
 end
 
+-- A run in simulated time is not stored, but the same command repeats it exactly.
+function terminal.opening_command(run) return run.open or run.replay end
+
+local function opening_lines(c)
+  return { "", c.simulated_time and "To open a run with its report (any seed works):" or "To open the first runs:",
+    table.unpack(list.map(c.targets, function(t) return "  " .. terminal.opening_command(t.runs[1]) end)) }
+end
+
 function terminal.whole(c)
   return text.lines(list.flat {
     list.map(c.conclusions, text.wrap),
@@ -61,6 +70,8 @@ function terminal.whole(c)
     c.agreement and list.flat { agreement_table(c), { "" } } or {},
     { "each metric: median  minimum..maximum of all runs" },
     figures_table(c, c.targets[1].figures, with_range, text.pad_right),
+    breakdown.parts_text(c.targets),
+    opening_lines(c),
   })
 end
 
@@ -70,7 +81,10 @@ function terminal.brief(c)
   if a.main then
     table.insert(claims, 1, table.concat(list.flat { { a.main.verdict .. "." }, list.slice(a.main.causes, 1, 1),
       a.main.caveats }, " "))
+  elseif a.conditions.faults and a.summary == a.notes[1] and not c.agreement then
+    table.insert(claims, 1, table.remove(a.notes, 1))
   end
+  if a.region then table.insert(claims, math.min(2, #claims + 1), a.region) end
   local rows = list.pluck(answer.shown_topics(c, a), "row")
   return text.lines(list.flat {
     list.map(claims, text.wrap),
@@ -79,6 +93,7 @@ function terminal.brief(c)
     { "" },
     list.map(list.flat { a.notes, answer.caveats(a) }, text.wrap),
     { "These are medians. --verbose prints the method, all causes and caveats, and all metrics." },
+    opening_lines(c),
   })
 end
 

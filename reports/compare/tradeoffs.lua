@@ -1,5 +1,6 @@
 -- Answers the questions of `harrow tradeoffs`, as sentences, as text for a terminal, and as a page.
 local chart = require "reports.chart"
+local breakdown = require "reports.compare.breakdown"
 local claim = require "reports.compare.claim"
 local figure = require "reports.compare.figure"
 local method = require "reports.compare.method"
@@ -32,7 +33,8 @@ local function judge(study, question, e)
   local c = study.comparisons[e.comparison + 1]
   e.c, e.topic, e.protocols = c, question.topic, list.slice(c.targets, 1, study.protocols)
   e.row = figure.row(e.protocols, e.metric)
-  e.title = e.row and e.row.unit ~= "1/op" and e.label .. ", " .. e.row.unit or e.label
+  e.mark = ("[%d]"):format(e.comparison + 1)
+  e.title = ("%s%s %s"):format(e.label, e.row and e.row.unit ~= "1/op" and ", " .. e.row.unit or "", e.mark)
   local r = e.row and figure.is_apt(figure.conditions(c), e.row) and figure.rank(e.protocols, e.row)
   if not c.all_valid then
     e.why = "some runs are not valid, so the metrics are not comparable."
@@ -99,7 +101,9 @@ local function advice(evidence)
   if not list.find(evidence, function(e) return e.claim end) then return {} end
   local all = list.map(evidence[1].protocols, function(t)
     local wins, losses = telling_evidence(evidence, t.name, "best"), telling_evidence(evidence, t.name, "worst")
-    local function needs(some) return table.concat(list.pluck(some, "need"), ", or ") end
+    local function needs(some)
+      return table.concat(list.map(some, function(e) return e.need .. " " .. e.mark end), ", or ")
+    end
     return { name = t.name, wins = wins, choose = needs(wins), avoid = needs(losses) }
   end)
   return list.map(list.groups(all, function(a) return a.choose .. "\n" .. a.avoid end), function(same)
@@ -125,12 +129,20 @@ local function explain_marks(evidence)
   return figure.explain_marks(list.map(evidence, function(e) return figure.all(e.protocols, e.metric) end))
 end
 
+local function workloads(evidence)
+  return { "Each answer holds for its workload, and other workloads can rank the protocols differently:",
+    table.unpack(list.map(list.groups(evidence, function(e) return e.mark end), function(same)
+      return same.key .. " " .. same[1].workload
+    end)) }
+end
+
 local function matrix_text(evidence)
   local rows = list.map(evidence, function(e)
     return { e.title, table.unpack(list.map(figure.all(e.protocols, e.metric), figure.text)) }
   end)
   table.insert(rows, 1, { "medians", table.unpack(list.pluck(evidence[1].protocols, "name")) })
-  return list.flat { text.table(rows, text.pad_right, text.pad_left), explain_marks(evidence) }
+  return list.flat { text.table(rows, text.pad_right, text.pad_left), explain_marks(evidence), { "" },
+    workloads(evidence) }
 end
 
 function tradeoffs.brief(study)
@@ -182,7 +194,11 @@ local function question_section(q)
   return page.folded {
     title = q.topic, note = q.question,
     list.map(said, html.p), page.notes(unranked), page.notes { q.method },
-    list.map(commands, function(command) return page.command("Replay", command.key) end),
+    list.map(commands, function(command)
+      local e = command[1]
+      return { page.command("Replay " .. e.mark, command.key),
+        page.more { breakdown.parts(e.c.targets), compare.other_figures(e.c, {}) } }
+    end),
   }
 end
 
@@ -208,7 +224,7 @@ function tradeoffs.write(study)
     page.section {
       id = "glance", class = "matrix", title = "The evidence",
       note = "medians of the runs" .. (list.flat(list.pluck(evidence, "best"))[1] and "; the best are marked" or ""),
-      matrix(evidence), page.notes(explain_marks(evidence)),
+      matrix(evidence), page.notes(explain_marks(evidence)), html.aside(page.notes(workloads(evidence))),
     },
     list.map(study.questions, question_section),
     page.folded {

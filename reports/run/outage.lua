@@ -60,8 +60,8 @@ local function times(o, moment)
   end
 
   local parts = not o.probed and { "The wait began at " } or o.start == 0 and
-    { "The workload had no such request served. The wait for harrow's own began at " } or
-    { "The workload last had such a request served at ", moment(o.start), ". The wait for harrow's own began at " }
+    { "This kind of request was never served. The wait for harrow's probe began at " } or
+    { "This kind of request was last served at ", moment(o.start), ". The wait for harrow's probe began at " }
   local function add(...) table.move({ ... }, 1, select("#", ...), #parts + 1, parts) end
   add(moment(o.probed or o.start))
   if o.passed ~= "in_sum" then add(", passed the limit ", o.passed, " ", moment(o.overdue)) end

@@ -13,7 +13,8 @@ reports() { # ARGUMENTS...: sets $shown, $run_page, $latency_page, and $out to t
     shown=$out
     run report --latency last --verbose
     run_page=$(text_of store/*/report.html)
-    latency_page=$(text_of store/*/latency/latency.html)
+    sed 's/<summary>more<.summary><p[^>]*>[^<]*//g' store/*/latency/latency.html >unfolded.html
+    latency_page=$(text_of unfolded.html)
 }
 
 cat >far.lua <<'LUA'
@@ -65,7 +66,7 @@ expect_says "a comparison says that the clients are too few" "$out" '^There are 
 expect_same "and names none" "$(count 'has the' "$out")" 0
 enough=$(tr -s ' \n' ' ' <out.txt | sed 's/.*Use --set clients=\([0-9]*\).*/\1/')
 run "${lost[@]}" --set "clients=$enough" --out enough
-expect_says "the number that it advises is enough" "$out" '^epaxos has the shortest failover'
+expect_says "the number that it advises is enough" "$out" '^epaxos has the highest availability'
 run "${lost[@]}" --set clients=4096 --out plenty
 # A percentile with * rests on so few operations that any other trace moves it. A few operations also decide the
 # mean time in queues, which differs twofold between seeds, so it only has to stay within their range.

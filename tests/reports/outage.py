@@ -151,7 +151,7 @@ def compare_outage(check: Any, lines: list[str], decides: bool) -> None:
 
 
 failed = list(db.execute("SELECT fields_json, detail FROM checks NATURAL JOIN check_fields WHERE verdict = 'invalid'"))
-blocks = re.findall(r"^\S.*\n    The (?:wait|disturbance|workload) .*(?:\n    .*)+", terminal, re.M)
+blocks = re.findall(r"^\S.*\n    Th(?:e wait|e disturbance|is kind) .*(?:\n    .*)+", terminal, re.M)
 same("outages", len(blocks), len(failed))
 for number, ((fields, detail), block) in enumerate(zip(failed, blocks)):
     stored = {"quiet_ns": 0, "from_ns": 0, "detail": detail} | json.loads(fields)

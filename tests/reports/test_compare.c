@@ -177,6 +177,7 @@ static void failover_is_from_the_start_of_a_fault_to_an_answer_to_what_was_asked
     act(h, 1990, 2050, 1, OP_READ, OP_OK); /* asked before the fault: says nothing about it */
     act(h, 2100, 2700, 0, OP_READ, OP_INFO);
     act(h, 2200, 2800, 1, OP_READ, OP_OK);
+    h->node[h->count - 1] = 1; /* the clients have moved to another node */
     steady(h, 3000, 6000, 100, 10);
     fault(h, "kill n1", 2000, 3000);
     fault(h, "kill n2", 5995, 6000); /* nothing is asked after it */
@@ -198,7 +199,8 @@ static void harmless_faults_are_not_in_the_median_failover(void **state) {
     steady(h, 0, 2000, 100, 10);
     fault(h, "skew", 510, 600); /* the next answer takes 100 ms only because the load is light */
     fault(h, "skew", 1510, 1600);
-    expect(measure(h, 2000).values[MEASURE_FAILOVER_MEDIAN], 100);
+    assert_true(isnan(measure(h, 2000).values[MEASURE_FAILOVER_MEDIAN]));
+    role(h, 2700, ROLE_LEADER);
     fault(h, "kill n1", 2000, 3000);
     fault(h, "skew", 2050, 2150);
     act(h, 2100, 2800, 0, OP_READ, OP_OK);
@@ -321,7 +323,7 @@ static void who_never_comes_back_to_the_rate_is_counted(void **state) {
     expect(m.values[MEASURE_UNRECOVERED], 1);
     assert_true(m.faults[0].recovery_ns == MEASURE_NEVER);
     assert_true(isnan(m.values[MEASURE_RECOVERY_MEDIAN]));
-    expect(m.values[MEASURE_FAILOVER_MAX], 10);
+    assert_true(m.faults[0].failover_ns == 10 * MS && !m.faults[0].moved);
     history_free(h);
 }
 
@@ -372,6 +374,8 @@ static void a_term_has_one_election_and_the_same_leader_is_not_new(void **state)
     expect(m.values[MEASURE_ELECTIONS], 2);
     expect(m.values[MEASURE_LEADERS], 1);
     assert_true(isnan(m.values[MEASURE_REPLACED_MEDIAN]));
+    history_sample(h, (struct sample){950 * MS, SAMPLE_ROLE, 2, ROLE_LEADER, 4, NO_STRING}); /* an old candidate wins */
+    expect(measure(h, 1000).values[MEASURE_ELECTIONS], 3);
     history_free(h);
 }
 
@@ -613,6 +617,7 @@ static void the_csv_is_a_line_per_target_seed_and_figure(void **state) {
 static char *table_of(const struct pair *p) {
     json_t *root = pair_json(p);
     char *text = xstrdup(strstr(render_text("compare.terminal.whole", root), "all runs\n") + strlen("all runs\n"));
+    *strstr(text, "\nTo open") = 0;
     json_decref(root);
     return text;
 }

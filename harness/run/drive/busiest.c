@@ -16,10 +16,14 @@ void busiest_add_up(struct runner *r) {
         const struct node_counters *warm = &r->seen.counted_before.node[i], *last = &b->counted[i];
         most.busy_ns = MAX(most.busy_ns, now.node[i].busy_ns - MAX(warm->busy_ns, last->busy_ns));
         most.messages = MAX(most.messages, now.node[i].messages - MAX(warm->messages, last->messages));
+        most.disk_ns = MAX(most.disk_ns, now.node[i].disk_ns - MAX(warm->disk_ns, last->disk_ns));
+        most.link_ns = MAX(most.link_ns, now.node[i].link_ns - MAX(warm->link_ns, last->link_ns));
         b->counted[i] = now.node[i];
     }
     b->sum.busy_ns += most.busy_ns;
     b->sum.messages += most.messages;
+    b->sum.disk_ns += most.disk_ns;
+    b->sum.link_ns += most.link_ns;
 }
 
 void busiest_watch_leader(struct runner *r) {

@@ -15,6 +15,18 @@ static const struct field measurement_fields[] = {
     {FIELD(measurement, greatest, AS_REAL)},   {FIELD(measurement, limit, AS_REAL)},
     {FIELD(measurement, is_minimum, AS_FLAG)}, {0},
 };
+static const struct field limit_fields[] = {
+    {FIELD(percentile_limit, percent, AS_REAL)},
+    {FIELD(percentile_limit, seconds, AS_REAL)},
+    {FIELD(percentile_limit, limit, AS_REAL)},
+    {FIELD(percentile_limit, at_least, AS_FLAG)},
+    {FIELD(percentile_limit, too_few_clients, AS_FLAG)},
+    {FIELD(percentile_limit, verdict, AS_INTEGER), .below = VERDICT_INVALID + 1},
+    {FIELD(percentile_limit, operation, AS_TEXT)},
+    {FIELD(percentile_limit, region, AS_TEXT)},
+    {FIELD(percentile_limit, period, AS_TEXT)},
+    {0},
+};
 static const struct field exercise_fields[] = {
     {FIELD(exercise, name, AS_STRING)},
     {FIELD(exercise, done, AS_FLAG)},
@@ -53,6 +65,7 @@ const struct field check_result_fields[] = {
     {FIELD(check_result, disturbed_ns, AS_INTEGER)},
     {FIELD(check_result, quiet_ns, AS_INTEGER)},
     {FIELD_LIST(check_result, left_out, left_out_count, AS_OBJECT), left_out_fields},
+    {FIELD_LIST(check_result, limits, limits_count, AS_OBJECT), limit_fields},
     {FIELD_LIST(check_result, exercises, exercises_count, AS_OBJECT), exercise_fields},
     {0},
 };

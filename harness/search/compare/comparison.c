@@ -360,10 +360,10 @@ static json_t *faults_json(const struct measured *m) {
     json_t *array = json_array();
     for (uint32_t i = 0; i < m->faults_count; i++) {
         const struct fault_time *f = &m->faults[i];
-        json_array_append_new(array,
-                              json_pack("{s:o, s:f, s:f, s:o, s:o}", "name", json_text(f->name), "start_ms",
-                                        (double)f->start_ns / 1e6, "end_ms", (double)f->end_ns / 1e6, "failover_ms",
-                                        time_json(f->failover_ns), "recovery_ms", time_json(f->recovery_ns)));
+        json_array_append_new(array, json_pack("{s:o, s:f, s:f, s:o, s:o, s:b}", "name", json_text(f->name), "start_ms",
+                                               (double)f->start_ns / 1e6, "end_ms", (double)f->end_ns / 1e6,
+                                               "failover_ms", time_json(f->failover_ns), "recovery_ms",
+                                               time_json(f->recovery_ns), "moved", f->moved));
     }
     return array;
 }
@@ -374,11 +374,29 @@ static json_t *parts_json(const struct measured *m) {
     json_t *bands = json_object();
     for (enum parts_band band = BAND_P50; band < PARTS_BANDS; band++) {
         if (isnan(m->parts_ms[band][0])) continue;
-        json_t *parts = numbers_json(m->parts_ms[band], LATENCY_PARTS);
-        json_array_append_new(parts, json_real(m->unsent_ms[band]));
+        json_t *parts = json_object();
+        for (size_t part = 0; part < LATENCY_PARTS; part++)
+            json_object_set_new(parts, history_part_names[part], json_real(m->parts_ms[band][part]));
         json_object_set_new(bands, names[band], parts);
     }
     return bands;
+}
+
+static json_t *around_json(const struct measured *m) {
+    json_t *kinds = json_object();
+    for (const struct around_faults *a = m->around; a < m->around + m->around_count; a++) {
+        json_t *bins = json_array(), *name = json_text(a->name);
+        for (uint32_t i = 0; i < AROUND_BINS; i++) {
+            double from = (double)around_edge_ms(i) / 1000, to = (double)around_edge_ms(i + 1) / 1000;
+            if (!a->faults[i]) continue;
+            json_t *ms = a->requests[i] ? json_real((double)a->latency_us[i] / 1000 / (double)a->requests[i]) : NULL;
+            json_array_append_new(
+                bins, json_pack("[f, f, o*]", (from + to) / 2, (double)a->answers[i] / a->faults[i] / (to - from), ms));
+        }
+        json_object_set_new(kinds, json_string_value(name), bins);
+        json_decref(name);
+    }
+    return kinds;
 }
 
 static json_t *rates_json(const struct measured *m) {
@@ -420,10 +438,11 @@ static json_t *run_json(const struct compared_run *run, const struct pool_report
     json_object_set_new(o, "settings", settings);
     json_object_set_new(o, "figures", figures);
     json_object_set_new(o, "faults", faults_json(m));
-    return with_unprinted(o, json_pack("{s:o, s:b, s:I, s:o, s:o*, s:f}", "remark", json_text(m->remark), "third_party",
-                                       m->third_party, "schedule_hash", (json_int_t)m->schedule_hash, "parts",
-                                       parts_json(m), "rates", rows ? rates_json(m) : NULL, "bin_seconds",
-                                       (double)m->bin_ns / 1e9));
+    json_object_set_new(o, "parts_ms", parts_json(m));
+    return with_unprinted(o, json_pack("{s:o, s:b, s:I, s:o*, s:o*, s:f}", "remark", json_text(m->remark),
+                                       "third_party", m->third_party, "schedule_hash", (json_int_t)m->schedule_hash,
+                                       "around", rows ? around_json(m) : NULL, "rates", rows ? rates_json(m) : NULL,
+                                       "bin_seconds", (double)m->bin_ns / 1e9));
 }
 
 static json_t *latencies_json(const struct compared_target *t) {
@@ -444,6 +463,16 @@ static json_t *latencies_json(const struct compared_target *t) {
     return points;
 }
 
+static json_t *opening_command(const struct compare *k, const char *stored_run) {
+    struct buffer command = {0};
+    buffer_printf(&command, "harrow report %s", stored_run);
+    run_add_option(&command, "--out", k->batch->store);
+    buffer_append(&command, "", 1);
+    json_t *text = json_text((char *)command.data);
+    buffer_free(&command);
+    return text;
+}
+
 static json_t *target_json(const struct compare *k, uint32_t number, const struct compare_row *rows, uint32_t count,
                            bool with_details) {
     const struct compared_target *t = &k->comparison.targets[number];
@@ -452,8 +481,10 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
     for (uint32_t i = 0; i < count; i++) json_array_append_new(figures, spread_json(&rows[i], t));
     for (uint32_t i = 0; i < t->runs_count; i++) {
         const struct shared_result *r = &k->results[i * k->sides_count + number];
-        if (!r->elsewhere)
-            json_array_append_new(runs, run_json(&t->runs[i], &r->report, with_details ? rows : NULL, count));
+        if (r->elsewhere) continue;
+        json_t *run = run_json(&t->runs[i], &r->report, with_details ? rows : NULL, count);
+        if (*r->report.run) json_object_set_new(run, "open", opening_command(k, r->report.run));
+        json_array_append_new(runs, run);
     }
     json_t *o = json_pack("{s:o, s:s, s:o, s:o, s:{s:i, s:i, s:i, s:i, s:o*}, s:o, s:o}", "name", result_text(t->name),
                           "world", t->world, "target", json_text(s->target), "mutant", json_text_or_null(s->mutant),

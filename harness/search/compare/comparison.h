@@ -4,18 +4,20 @@
  *   comparison.c  turns the list of targets into the options of their runs, runs them, and collects the results
  *   agreement.c   how well two worlds agree
  *   grid.c        a sweep: parses its values, and makes a comparison with a fitted scenario for each point
+ *   curves.c      the knee of each target in a sweep of the load, and what limits it
  *   questions.c   the comparisons that `harrow tradeoffs` runs
  *
  * For the modules in reports/compare/, these objects of the JSON have an unprinted part:
  *   a figure      label, more_is_better, values (of the runs), and the confidence interval of its median: low, high
- *   a run         remark, third_party, schedule_hash, parts (for each band those of enum latency_part and the wait for
- *                 a free client, in ms), and with details its rates (ops/s in each bin) and bin_seconds
+ *   a run         remark, third_party, schedule_hash, and with details its rates (ops/s in each bin), bin_seconds, and
+ *                 around (for each name of a fault: triples of the time since its start, ops/s and the mean latency)
  *   a target      not_valid, overloaded, latencies (pairs of ms and the percentage of operations up to there)
  *   a comparison  doc, simulated_time, seeds_count
  *   a cell        label (a cell of the agreement of two worlds); a reversal has the name of its figure
  *   a point       values (as they were typed, one for each parameter)
- *   a sweep       figures, confidence, curves (like knees, but one for each target and panel)
- *   evidence      need, change (see struct evidence in questions.c)
+ *   a sweep       figures, confidence
+ *   a curve       all_valid, and the indices of its knee and of its limit: point, limit_point
+ *   evidence      workload, need, change (see struct evidence in questions.c)
  *   a study       protocols (their number; they are the first targets of each comparison) */
 #pragma once
 
@@ -122,6 +124,8 @@ void grid_free(struct grid *s);
 /* These leave out the runs of other shards. Without `with_details`, a single run has no figures. */
 json_t *compare_json(const struct compare *k, bool with_details);
 json_t *grid_json(const struct grid *s, bool with_details);
+json_t *grid_parameters_json(const struct grid *s, uint32_t point);
+json_t *curve_json(const struct grid *s, uint32_t first_point, uint32_t target);
 json_t *agreement_json(const struct comparison *c);
 json_t *figure_json(const struct compare_row *row);        /* says which figure it is */
 json_t *with_unprinted(json_t *object, json_t *unprinted); /* returns `object` */

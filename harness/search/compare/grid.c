@@ -17,7 +17,6 @@
 #define OPS_WARMING 6         /* of each client */
 #define PATIENCE_MIN_S 0.02   /* see patience_s */
 #define PROCESS_SECONDS_MIN 5 /* measured of nodes that are processes, whose speed varies more */
-#define BENT 0.75             /* of its highest ratio of throughput to latency, below which a curve has bent */
 #define FITTED_SETS_MAX 4u    /* that fit_point adds */
 
 static bool parse_decimal(const char *text, double *out) {
@@ -228,6 +227,7 @@ static void fit_time(struct fitting *f, double rate, double clients, double pati
         set_number(f, "start", start);
         record(&f->choices->start, start);
     }
+    if (s->nemeses) return; /* the default warm-up ends at the first fault, which a fixed one could hide */
     if (f->options->warmup_ns || (!shorten && start + warmup >= time)) return;
     f->request->options.warmup_ns = whole_ms_as_ns(start + warmup);
     if (shorten) {
@@ -415,7 +415,7 @@ void grid_free(struct grid *s) {
     free(s->points);
 }
 
-static json_t *parameters_json(const struct grid *s, uint32_t point) {
+json_t *grid_parameters_json(const struct grid *s, uint32_t point) {
     json_t *o = json_object();
     for (uint32_t a = 0; a < s->sweep.axes_count; a++) {
         const char *value = grid_value(s, point, a);
@@ -426,65 +426,13 @@ static json_t *parameters_json(const struct grid *s, uint32_t point) {
 }
 
 static json_t *point_json(const struct grid *s, uint32_t point, bool with_details) {
-    json_t *o = json_pack("{s:o}", "parameters", parameters_json(s, point)), *values = json_array();
+    json_t *o = json_pack("{s:o}", "parameters", grid_parameters_json(s, point)), *values = json_array();
     json_object_update_new(o, compare_json(&s->points[point], with_details));
     for (uint32_t a = 0; a < s->sweep.axes_count; a++)
         json_array_append_new(values, result_text(grid_value(s, point, a)));
     json_object_set_new(json_object_get(o, UNPRINTED), "values", values);
     json_object_set_new(json_object_get(o, UNPRINTED), "warned", compare_warnings(&s->points[point]));
     return o;
-}
-
-struct knee {        /* the point with the highest ratio of throughput to median latency */
-    bool found;      /* false if the curve does not bend, or if the target is overloaded from the start */
-    bool by_clients; /* the number of clients, not the target, limits the throughput */
-    bool by_rate;    /* the sweep keeps one rate, and the target reaches it */
-    bool not_valid;  /* some runs are */
-    uint32_t point;
-    double throughput, latency_ms;
-    double most; /* the highest throughput of all points; also set without a knee */
-};
-
-/* The ratio of throughput to latency is Kleinrock's "power". By Little's law, n clients complete at most n operations
- * per latency. So a target that comes near this bound at its lowest latency was waiting for the clients, unless its
- * nodes were saturated. The first rate that overloads it tells which it was, or else the greatest number of clients. */
-static struct knee find_knee(const struct grid *s, uint32_t first_point, uint32_t target) {
-    const struct compare_row throughput = compare_row_of(MEASURE_THROUGHPUT), p50 = compare_key_figure(0);
-    struct knee k = {.point = first_point};
-    double best = 0, lowest_ms = INFINITY;
-    bool was_overloaded = false, of_clients = strcmp(s->sweep.axes[0].name, "clients") == 0;
-    for (uint32_t i = first_point; i < first_point + s->sweep.axes[0].count; i++) {
-        const struct compared_target *t = &s->points[i].targets[target];
-        double x = compare_spread(&throughput, t).median, y = compare_spread(&p50, t).median;
-        bool overloaded = target_is_overloaded(t);
-        k.most = fmax(k.most, x);
-        k.not_valid |= compare_not_valid(t) > 0;
-        lowest_ms = fmin(lowest_ms, y);
-        if ((of_clients || !was_overloaded) && t->runs[0].done) {
-            const struct measured *m = t->runs[0].measured;
-            k.by_clients = overloaded && m->too_few_clients && x * lowest_ms / 1000 > m->clients / 2.0;
-            k.by_rate = of_clients && !overloaded && !m->closed_loop && x > 0;
-        }
-        was_overloaded |= overloaded;
-        if (!overloaded && x / y > best) {
-            best = x / y;
-            k = (struct knee){false, k.by_clients, k.by_rate, k.not_valid, i, x, y, k.most};
-        } else if (best > 0) {
-            k.found |= overloaded || x / y < BENT * best;
-        }
-    }
-    return k;
-}
-
-static void add_curve(const struct grid *s, uint32_t first_point, uint32_t target, json_t *curves, json_t *knees) {
-    struct knee k = find_knee(s, first_point, target);
-    json_t *o = json_pack("{s:o, s:o, s:f, s:f, s:f, s:b}", "target", result_text(s->points->targets[target].name),
-                          "parameters", parameters_json(s, k.point), "throughput", k.throughput, "latency_p50",
-                          k.latency_ms, "highest_throughput", k.most, "limited_by_clients", k.by_clients);
-    with_unprinted(o, json_pack("{s:b, s:b, s:b, s:i}", "has_knee", k.found, "limited_by_rate", k.by_rate, "all_valid",
-                                !k.not_valid, "point", k.point));
-    if (k.found) json_array_append(knees, o);
-    json_array_append_new(curves, o);
 }
 
 static json_t *figures_json(const struct grid *s) {
@@ -510,12 +458,14 @@ json_t *grid_json(const struct grid *s, bool with_details) {
     for (uint32_t a = 0; a < w->axes_count; a++) json_array_append_new(names, result_text(w->axes[a].name));
     for (uint32_t i = 0; i < w->points_count; i++) json_array_append_new(points, point_json(s, i, with_details));
     for (uint32_t first = 0; w->axes[0].is_load && first < w->points_count; first += w->axes[0].count)
-        for (uint32_t t = 0; t < s->points->sides_count; t++) add_curve(s, first, t, curves, knees);
-    json_t *o =
-        json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o}", "scenario", json_text(s->source.name), "sweep", names,
-                  "all_valid", !compares_not_valid(s->points, w->points_count), "interrupted", (int)interrupt_count,
-                  "again", json_text(w->command), "method", json_text(w->method), "knees", knees, "points", points);
+        for (uint32_t t = 0; t < s->points->sides_count; t++) json_array_append_new(curves, curve_json(s, first, t));
+    for (size_t i = 0; i < json_array_size(curves); i++)
+        if (json_true_at(json_array_get(curves, i), "has_knee")) json_array_append(knees, json_array_get(curves, i));
+
+    json_t *o = json_pack("{s:o, s:o, s:b, s:b, s:o, s:o, s:o, s:o, s:o}", "scenario", json_text(s->source.name),
+                          "sweep", names, "all_valid", !compares_not_valid(s->points, w->points_count), "interrupted",
+                          (int)interrupt_count, "again", json_text(w->command), "method", json_text(w->method), "knees",
+                          knees, "curves", curves, "points", points);
     double confidence = median_confidence(s->points->seeds_count, &(uint32_t){0});
-    return with_unprinted(
-        o, json_pack("{s:o, s:f, s:o}", "figures", figures_json(s), "confidence", confidence, "curves", curves));
+    return with_unprinted(o, json_pack("{s:o, s:f}", "figures", figures_json(s), "confidence", confidence));
 }

@@ -63,12 +63,12 @@ static bool has_leases(const struct protocol *p) {
 
 static const struct question questions[] = {
     {"Load on the leader", "How many writes can the cluster take, and how much falls on one node?",
-     "Five nodes, and " DIGITS(FULL_LOAD_CLIENTS) " clients that never pause, which gives the peak of a sweep of the "
-     "rate. Each writes a key of its own, or all write the same one. With fewer clients, batches are smaller and the "
+     "Five nodes, and " DIGITS(FULL_LOAD_CLIENTS) " clients that never pause. "
+     "Each writes a key of its own, or all write the same one. With fewer clients, batches are smaller and the "
      "ranking can change. A node's messages include those of clients.",
      {{is_leaderless, "the CPU time that orders conflicting commands is not simulated"}},
      .evidence = {
-         {"writes at full load", "throughput", "saturation", {FULL_LOAD}, "the most writes"},
+         {"writes at full load", "throughput", "saturation", {FULL_LOAD}, "the most writes to separate keys"},
          {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD, {"conflict", "1"}},
           "the most writes to one key"},
          {"busiest node, messages for a write", "busiest_node_messages", "saturation", {FULL_LOAD},
@@ -103,8 +103,7 @@ static const struct question questions[] = {
     {"A slow replica", "Do writing clients notice one slow node?",
      "One of five nodes has a slow CPU, then a slow disk, then slow links, for 6 s each.",
      {{waits_for_all, "a write waits for every node"},
-      {is_leaderless, "there is no leader, so a random node is slow in both cases; it gets a fifth of the requests, "
-                      "and they set the p99"}},
+      {is_leaderless, "there is no leader, so a random node is slow in both cases"}},
      .evidence = {
          {"no slow node, p99", "latency_p99", "calm", {STEADY_WRITES, {"rate", "150"}}, "a low p99 in one data centre",
           .warmup_s = 3},
@@ -186,6 +185,13 @@ static json_t *method_json(const struct study *s, const struct question *q) {
     return json_string(text);
 }
 
+static const char *workload_text(const struct evidence *v) {
+    const char *text = v->scenario;
+    for (size_t i = 0; i < EVIDENCE_SETS_MAX && v->sets[i][0]; i++)
+        if (strcmp(v->sets[i][0], "time") != 0) text = text_printf("%s %s=%s", text, v->sets[i][0], v->sets[i][1]);
+    return text;
+}
+
 static int add_question(struct study *s, const struct question *q, struct error *e) {
     const char *targets = (char *)(q->with_session_reads ? s->with_session_reads : s->protocols).data;
     json_t *evidence = json_array();
@@ -196,8 +202,8 @@ static int add_question(struct study *s, const struct question *q, struct error 
         if (!k) return -1;
         json_t *o =
             json_pack("{s:s, s:s, s:i}", "label", v->label, "metric", v->metric, "comparison", (int)(k - s->compares));
-        json_array_append_new(evidence,
-                              with_unprinted(o, json_pack("{s:s*, s:s*}", "need", v->need, "change", v->change)));
+        json_array_append_new(evidence, with_unprinted(o, json_pack("{s:s, s:s*, s:s*}", "workload", workload_text(v),
+                                                                    "need", v->need, "change", v->change)));
     }
     return 0;
 }

@@ -301,6 +301,10 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     }
     if (!before.count && now.count >= RANK_VALUES_MIN && is_of_this_model(known))
         buffer_printf(&t->compared, "%s was not compared: the baseline lacks it\n", row.metric);
+    if (before.count && !now.count && row.measure == MEASURE_FAILOVER_MEDIAN && !is_of_this_model(known)) {
+        buffer_printf(&t->compared, "%s was not compared: no fault moved the service\n", row.metric);
+        return VERDICT_VALID; /* earlier models gave every fault a failover */
+    }
     if (before.count >= RANK_VALUES_MIN && now.count == 0) {
         buffer_printf(&t->compared, "%s is in the baseline, but no run has measured it\n", row.metric);
         return VERDICT_UNKNOWN;

@@ -24,7 +24,8 @@ struct client_rules client_rules_of(const struct world_config *c, const struct w
                                  .other_sides = c->clients_stay_on_side ? w->roster.other_sides : NULL,
                                  .backoff_ns = BACKOFF_NS,
                                  .pause_max_ns = pause_max_ns,
-                                 .has_regions = c->regions.count};
+                                 .has_regions = c->regions.count,
+                                 .leaderless = t->protocol && t->protocol->leaderless};
 }
 
 void client_reset(struct client *c, const uint8_t *nearest, uint32_t nodes) {

@@ -52,7 +52,7 @@ struct client_rules { /* how clients behave in this run */
     bool never_waits;            /* part of the planted bug store/no-admission */
     uint64_t backoff_ns;         /* mean pause before a refused try is repeated */
     uint64_t pause_max_ns;       /* limits client.pause_ns */
-    bool has_regions;
+    bool has_regions, leaderless;
 };
 
 struct client_rules client_rules_of(const struct world_config *c, const struct world *w);

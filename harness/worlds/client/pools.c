@@ -17,7 +17,7 @@ void pools_join(struct client_pools *all, const struct world_config *c, struct p
         m->rank = p->last->rank + 1;
         p->last->next = m;
     } else {
-        p->route.node = p->reads.node = p->local.node = home;
+        p->route = p->reads = p->local = (struct pool_route){.node = home, .is_starting = c->regions.count};
         p->endpoint = regions_client_endpoint(&c->regions, c->nodes, client);
         p->first = m;
     }
@@ -66,6 +66,9 @@ void route_served(struct pool_route *r, const struct world *w, uint64_t started_
                   bool hinted) {
     route_left(r, w, started_ns, r->node, node, hinted);
     if (node == home) r->returns = 0;
+    /* What a node answered while the cluster was starting is no reason to stay in another region. */
+    if (r->is_starting && !hinted) r->retry_ns = 0;
+    r->is_starting = false;
 }
 
 /* A request takes the free client with the lowest number, so the next ones are those that a burst will need. How many

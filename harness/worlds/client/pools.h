@@ -14,6 +14,7 @@ struct pool_member {
 struct pool_route {
     uint8_t node;
     bool hinted;                  /* another node has named it as the leader */
+    bool is_starting;             /* the run has regions, and no request on this route has been served yet */
     uint8_t returns;              /* to the own node, since that last served a request */
     uint64_t left_ns;             /* the start of the operation that last changed the node */
     uint64_t retry_ns;            /* when to try the own node again, even if no fault of it ends */

@@ -22,6 +22,10 @@ void slot_reset(struct client_slot *c, struct client_slots *all, uint32_t number
     client_reset(&client, nearest, config->nodes);
     *c = (struct client_slot){.all = all, .number = number, .client = client, .timer_ns = UINT64_MAX};
     pools_join(&all->pools, config, &c->member, number, nearest[0]);
+
+    struct client_pool *pool = c->member.pool;
+    if (pool && !all->rules.leaderless) /* the own node would only redirect these requests */
+        pool->route.is_starting = pool->reads.is_starting = false;
 }
 
 static void set_timer(struct client_slot *c) {
@@ -69,7 +73,7 @@ static void record_try(struct client_slot *c, struct history *h) {
     c->try.end_ns = now_ns(c);
     c->try.outcome = c->client.outcome;
     history_add_try(h, c->try);
-    if (c->is_split && c->try.outcome == TRY_ANSWERED) history_add_parts(h, c->parts);
+    if (c->is_split && c->try.outcome == TRY_ANSWERED) history_add_parts(h, c->parts, c->try.end_ns);
 }
 
 /* There is only one try: if no answer comes, the client's first write opens the session. */

@@ -19,7 +19,7 @@ struct client_slot {
     bool missed_session;   /* it was busy when it should have opened its session in advance */
     uint64_t token;        /* identifies the current try */
     struct try_record try; /* the current try; its end is UINT64_MAX while it is open */
-    bool is_split;         /* the world has set the parts of that try */
+    bool is_split;         /* the world has added that try to `parts` */
     struct try_parts parts;
     uint64_t try_deadline_ns, op_deadline_ns;
     uint64_t timer_ns;            /* when the one outstanding timer fires; UINT64_MAX: none */

@@ -66,15 +66,22 @@ void clients_free(struct sim *s) {
 uint8_t clients_submit(struct world *w, uint32_t slot, const struct world_op *op) {
     struct sim *s = (struct sim *)w;
     assert(slot < s->config.clients);
-    s->paths.wanted = w->caller.history->keeps_parts;
+    s->paths.wanted = w->caller.history->keeps_parts != PARTS_OF_NONE;
     if (s->config.invariants) s->clients[slot].read_floor = oracle_read_floor(s->oracle);
     return slot_submit(&s->clients[slot].slot, op);
 }
 
 /* The machine of a dead process answers in its place. The node has not taken the request, so the client treats the
- * refusal like the answer of a busy node. */
+ * refusal like the answer of a busy node.
+ *
+ * The nodes boot within the first milliseconds. Without a leader, a client that moved on then would be served in
+ * another region, only because the run began. So it is asked to wait. */
 void clients_refuse(struct sim *s, const struct frame *request) {
-    network_send(s, answer_new(s, request->to, request->token, STATUS_BUSY, bytes_str("connection refused")));
+    uint8_t node = request->to;
+    bool is_booting = s->now_ns < FIRST_BOOT_NS_MAX && !s->node[node].generation;
+    uint32_t answer = answer_new(s, node, request->token, STATUS_BUSY, bytes_str("connection refused"));
+    if (is_booting && s->config.regions.count && s->protocol->leaderless) s->frames[answer].leader = node;
+    network_send(s, answer);
 }
 
 /* The node may have taken the requests, so their outcome is unknown. */
@@ -93,8 +100,8 @@ void clients_on_answer(struct sim *s, const struct frame *f) {
     uint64_t session = c->client.session;
     uint8_t node = f->from; /* a new request may move the frames */
     if (slot_awaits(c, f->token, status, result)) {
-        if (s->paths.wanted && status == STATUS_OK && f->token == c->token) {
-            c->parts = path_split(s, f->wait, s->clients[f->client].arrives_ns, &c->try);
+        if (s->paths.wanted && status == STATUS_OK && f->token == c->token && c->client.state == CLIENT_BUSY) {
+            path_split(s, &s->clients[f->client], f->wait);
             c->is_split = true;
         }
         client_saw(&c->client, status, f->index);

@@ -100,13 +100,13 @@ static uint32_t frame_copy(struct sim *s, uint32_t id) {
     return copy;
 }
 
-/* A request is on no other request's path: to wait for it is to wait behind other work. */
 NEVER_INLINE static void record_wait(struct sim *s, struct frame *f, uint64_t arrives_ns) {
     bool is_request = is_client(s, f->from);
-    f->wait =
-        is_request ? NO_WAIT : path_add_wait(s, (struct wait){f->sent_ns, arrives_ns, f->cause, PART_NETWORK, f->to});
-    if (is_request && f->client != OPERATOR && !f->duplicate && f->token == s->clients[f->client].slot.token)
-        s->clients[f->client].arrives_ns = arrives_ns;
+    f->wait = path_add_wait(s, (struct wait){f->sent_ns, arrives_ns, is_request ? NO_WAIT : f->cause, PART_NETWORK,
+                                             f->to, is_request ? WAIT_REQUEST : WAIT_PLAIN});
+    if (!is_request || f->client == OPERATOR || f->duplicate || f->token != s->clients[f->client].slot.token) return;
+    s->clients[f->client].arrives_ns = arrives_ns;
+    s->clients[f->client].request_wait = f->wait;
 }
 
 static void schedule_arrival(struct sim *s, struct sim_link *l, uint32_t id, uint64_t delay_ns, bool in_order) {
@@ -156,6 +156,8 @@ NEVER_INLINE static void transmit_frame(struct sim *s, uint32_t id, bool was_hel
     struct frame_fate fate = decide_frame_fate(s, l, f);
     bool is_limited =
         link_queue_limit(&l->queue, l->condition.rate_bytes_per_s, s->now_ns, f->size + FRAME_HEADER_BYTES, &fate);
+    if (is_limited && fate.copies)
+        l->busy_ns += (f->size + (uint64_t)FRAME_HEADER_BYTES) * NS_PER_S / l->condition.rate_bytes_per_s;
     if (is_limited) world_queued(&s->world, l->queue.free_at_ns - s->now_ns);
     if (is_limited && !fate.copies && l->condition.rate_bytes_per_s == s->config.bandwidth)
         world_warn(&s->world, "the queue of an overloaded link was full, so messages were lost");
@@ -234,7 +236,7 @@ ALWAYS_INLINE void network_deliver(struct sim *s, uint32_t id, struct sim_node *
         return;
     }
     count_message(s, n->id, bytes.size);
-    s->paths.cause = f->wait;
+    path_take_input(n, f->wait);
     if (f->kind) oracle_input(s->oracle, bytes, f->from, f->incarnation);
     if (f->kind && checks_reads(s)) reads_observe_message(&s->reads, n->id, &f->read_note);
     if (!is_client(s, f->from))

@@ -188,6 +188,7 @@ static void env_before_step(void *ctx, const void *state, const struct event *ev
 static void schedule_sync(struct sim_node *n, struct sync_request *r, uint64_t from_ns, uint64_t to_ns) {
     r->hangs = false;
     r->ends_ns = to_ns;
+    n->sim->counters.node[n->id].disk_ns += to_ns - from_ns;
     r->wait = path_add_wait(n->sim, (struct wait){from_ns, to_ns, r->cause, PART_DISK, n->id});
     sim_schedule(n->sim, to_ns, r->payload);
 }
@@ -217,8 +218,8 @@ static void on_disk_sync(void *ctx, uint32_t file, uint64_t cookie) {
     uint32_t slot = 0;
     while (slot < SYNCS_MAX && n->syncs[slot].open) slot++;
     assert(slot < SYNCS_MAX);
-    n->syncs[slot] = (struct sync_request){
-        .file = file, .cookie = cookie, .began_ns = s->now_ns, .cause = s->paths.cause, .open = true};
+    n->syncs[slot] = (struct sync_request){.file = file, .cookie = cookie, .began_ns = s->now_ns, .open = true};
+    if (s->paths.wanted) n->syncs[slot].cause = path_cause_of_sync(n);
     uint64_t duration =
         prng_between(sim_random(s, &n->sync_prng, STREAM_SYNC, n->id), s->config.sync_min_ns, s->config.sync_max_ns);
     const struct disk_condition *slow = &n->disk.condition;
@@ -281,7 +282,7 @@ void node_reset(struct sim *s, uint8_t id) {
     memset(&n->probe, 0, sizeof n->probe);
     /* Each monotonic clock starts at a random value. */
     n->clock = (struct sim_clock){.base_local_ns = prng_below(&s->boot_prng, 1000 * NS_PER_S)};
-    if (!(s->world.activity.vacant >> id & 1)) node_schedule_boot(n, prng_below(&s->boot_prng, 10 * NS_PER_MS));
+    if (!(s->world.activity.vacant >> id & 1)) node_schedule_boot(n, prng_below(&s->boot_prng, FIRST_BOOT_NS_MAX));
 }
 
 void node_start_soon(struct sim_node *n) {
@@ -469,7 +470,7 @@ void node_on_sync(struct sim_node *n, uint32_t slot, uint32_t generation) {
     if (world_is_traced(&n->sim->world))
         trace_input(n, status ? TRACE_STEP_OTHER : TRACE_STEP_SYNCED, r.began_ns,
                     status ? "fails to sync" : "finishes a sync");
-    n->sim->paths.cause = r.wait;
+    path_take_input(n, r.wait);
     replica_synced(n->replica, node_clock(n), r.cookie, status);
     node_after_step(n);
 }

@@ -84,6 +84,7 @@ static void run_input(struct sim_node *n) {
 static void begin_turn(struct sim_node *n) {
     n->processor.in_turn = true;
     n->processor.has_turn_cause = false;
+    n->processor.turn_ns = n->sim->now_ns;
     n->processor.turn_inputs = n->processor.inputs_count - n->processor.inputs_first;
     replica_begin_turn(n->replica);
 }
@@ -93,6 +94,7 @@ static void end_turn(struct sim_node *n) {
     if (!n->up) return;
     if (world_is_traced(&n->sim->world)) trace_node(n->sim, NOTE_STEP, n->id, "ends its turn");
     n->sim->paths.cause = n->processor.turn_cause;
+    if (n->sim->paths.wanted) n->sim->paths.cause = path_add_batch(n, PART_CPU, n->processor.turn_ns, n->sim->now_ns);
     replica_end_turn(n->replica);
     node_after_step(n);
 }

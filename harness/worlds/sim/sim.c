@@ -1,6 +1,7 @@
 /* The simulator runs replicas, clients, network, disks and clocks in one thread, from one seed. Events are ordered by
  * (time, sequence). Every event is added to the trace hash, so one number shows whether two runs are equal. */
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "harness/worlds/sim/sim_internal.h"
@@ -193,6 +194,11 @@ static void read_counters(const struct world *w, struct world_counters *out) {
         out->syncs += s->node[i].disk.counters.syncs;
         out->fast_commits += s->node[i].probe.fast_commits;
         out->slow_commits += s->node[i].probe.slow_commits;
+        for (uint32_t peer = 0; peer < s->endpoints; peer++) {
+            uint64_t busy_ns =
+                MAX(s->links[i * s->endpoints + peer].busy_ns, s->links[peer * s->endpoints + i].busy_ns);
+            out->node[i].link_ns = MAX(out->node[i].link_ns, busy_ns);
+        }
     }
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
     out->cpu_ns = (uint64_t)used.tv_sec * NS_PER_S + (uint64_t)used.tv_nsec;

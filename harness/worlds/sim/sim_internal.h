@@ -35,6 +35,7 @@ enum {
 };
 enum stream { STREAM_NETWORK = 1, STREAM_CLIENTS, STREAM_BOOT, STREAM_NODE = 16, STREAM_DISK = 48, STREAM_SYNC = 80 };
 
+#define FIRST_BOOT_NS_MAX (10 * NS_PER_MS)
 #define OPERATOR UINT32_MAX /* the `client` that asks for changes of the members; its tokens are below 2^32 */
 
 enum { NO_WAIT = 0 };
@@ -43,6 +44,10 @@ struct wait { /* for a message, a sync or a timer */
     uint64_t cause; /* the wait whose end started this one */
     enum latency_part part;
     uint8_t node; /* where it ends */
+    enum { WAIT_PLAIN, WAIT_REQUEST, WAIT_BATCH } kind;
+    uint32_t search;   /* the last one that came by */
+    uint64_t taken_ns; /* when the node took it as an input; a batch has the inputs from start_ns until then */
+    uint64_t inputs;   /* the node's latest input before that */
 };
 
 struct critical_paths {
@@ -50,6 +55,8 @@ struct critical_paths {
     struct wait *waits;
     uint64_t count;
     uint64_t cause; /* the wait whose end started the present step */
+    uint32_t searches;
+    uint64_t latest_input[NODES_MAX], latest_sync[NODES_MAX];
 };
 
 struct frame {        /* a message in flight between nodes, or between a node and a client */
@@ -102,6 +109,7 @@ struct processor {
     uint64_t slice_ns;     /* the work that ends with the next EV_WORK */
     size_t turn_inputs;    /* the inputs that the present turn has yet to take */
     uint64_t turn_cause;   /* the wait of the turn's first input, which has waited longest */
+    uint64_t turn_ns;      /* when the latest turn began */
     bool working, in_turn, has_turn_cause;
 };
 
@@ -135,6 +143,7 @@ struct sim_node {
 struct sim_link {
     uint64_t base_ns;
     struct link_queue queue;
+    uint64_t busy_ns;                /* the time that its frames have taken at its limited rate */
     uint32_t faults;                 /* the number of active faults on this link; a bandwidth counts as one */
     struct link_condition condition; /* the combined effect of those faults, plus the link's own jitter */
 };
@@ -143,6 +152,7 @@ struct sim_client {
     struct client_slot slot;
     uint64_t read_floor;
     uint64_t arrives_ns; /* when the latest request reaches its node */
+    uint64_t request_wait;
 };
 
 struct change_request { /* a request for a change of the members that has not been answered */
@@ -311,8 +321,16 @@ uint64_t path_record_wait(struct critical_paths *p, struct wait w); /* returns i
 static inline uint64_t path_add_wait(struct sim *s, struct wait w) {
     return s->paths.wanted ? path_record_wait(&s->paths, w) : NO_WAIT;
 }
-/* Returns the parts of a try. Its request reached the node at arrived_ns, and `last` is the wait of its answer. */
-struct try_parts path_split(const struct sim *s, uint64_t last, uint64_t arrived_ns, const struct try_record *try);
+void path_record_input(struct sim_node *n, uint64_t wait);
+static inline void path_take_input(struct sim_node *n, uint64_t wait) {
+    n->sim->paths.cause = wait;
+    if (wait != NO_WAIT) path_record_input(n, wait);
+}
+/* Returns a cause that stands for the node's inputs since from_ns. Until to_ns, they waited for that part. */
+uint64_t path_add_batch(struct sim_node *n, enum latency_part part, uint64_t from_ns, uint64_t to_ns);
+uint64_t path_cause_of_sync(struct sim_node *n);
+/* Adds the client's try to the parts of its operation. `answer` is the wait of the try's answer. */
+void path_split(struct sim *s, struct sim_client *c, uint64_t answer);
 
 /* faults.c */
 void sim_faults_reset(struct sim *s);

@@ -100,12 +100,12 @@ else
 fi
 
 if command -v gnuplot >/dev/null; then
-    expect "the plots are saved" [ "$(grep -l '</svg>' one/compare_*.svg | wc -l)" -eq 4 ]
+    expect "the plots are saved" [ "$(grep -l '</svg>' one/compare_*.svg | wc -l)" -eq 6 ]
 fi
 mkdir nothing
 PATH=$temporary/nothing run compare "${two[@]}" --out three
 expect "without gnuplot a comparison is as valid" [ "$status" -eq 0 ]
-expect "the page has all its charts" [ "$(grep -o '<svg [^>]*class="plot"' three/compare.html | wc -l)" -eq 4 ]
+expect "the page has all its charts" [ "$(grep -o '<svg [^>]*class="plot"' three/compare.html | wc -l)" -eq 6 ]
 expect "and a note says what is missing" says "$out" '^note .*gnuplot is not installed'
 
 run compare cut.lua --targets raft,raft/commit-old-term --seeds 3..3

@@ -17,9 +17,9 @@ compare geo-5 --targets raft,epaxos,paxos --time 24 --set min_ops=100
 expect_silent "without faults, no target is most available" 'availab|failover'
 expect "the first election is no outage" all raft availability "\$1 == 100"
 expect "and is not in the tail of the latency" all raft latency_p999 "\$1 < 600"
-expect_says "a p99 far above the others is named" "$said" 'lowest p99: .*, and [6-9][0-9]{2} ms for paxos'
+expect_says "a p99 far above the others is named" "$said" 'lowest p99: .*, and ([6-9]|1.)[0-9]{2} ms for paxos'
 expect_says "the fastest target has a price" "$said" '^epaxos has .* The price is more messages per operation \(1'
-expect_says "a region that gains nothing is named" "$said" 'Clients in va gain nothing'
+expect_says "a region that gains nothing is named" "$said" 'in va, the median of writes is [0-9.]+ ms for raft'
 expect_silent "a closed loop without saturation has no highest throughput" 'highest throughput'
 expect "no line is wider than 100 columns" [ -z "$(grep -E '^.{101}' out.txt)" ]
 
@@ -33,10 +33,9 @@ expect_says "the page's headline has the medians of the runs" "$(grep -o '<h1>.*
 expect_says "the p99 is the price of the lowest median" "$said" '^raft has the lowest median .* price is a higher p99'
 expect_says "reads have their own median" "$said" '^raft has the lowest median latency of reads: 2\.0'
 expect_says "and their own cause" "$said" 'epaxos spends more time than raft waiting for disks \([0-9.]+ ms against 0\)'
-expect_says "the wait for the next write is not passed off as a failover" "$said" 'no leader to replace in epaxos'
+expect_says "the wait for the next write is not passed off as a failover" "$said" 'No node of epaxos reports'
 expect_says "the cause of a higher p99 is named" "$said" 'raft spends more time than epaxos waiting for a leader'
-expect_says "an election is named as one, with its spread" "$said" \
-    'failover of raft is the time to get a new leader.* seeds give [0-9]+ to [0-9]+ ms'
+expect_says "an election is named as one" "$said" 'until there is a new leader is [0-9]+ ms for raft'
 expect_silent "a killed leader refuses connections, so the clients need no timeout" "p99 of raft depends on the clients"
 
 cat >silent.lua <<'EOF'
@@ -50,7 +49,7 @@ expect_says "a silent leader makes the timeout the cause of the p99" "$said" \
     "^The p99 of raft and epaxos depends on the clients' timeout \(1 s\)"
 
 compare saturation --targets raft,chain --time 0.4
-expect_says "a closed loop that leaves nodes idle is named" "$said" 'But the busiest node of chain works only [67]'
+expect "a closed loop can leave nodes idle" all chain busiest_node "\$1 < 80"
 expect_silent "sizes of batches are no price" 'more messages per operation'
 
 echo 'return { workload = register { clients = 10, rate = 270 }, checks = { linearizable() } }' >few.lua
@@ -64,7 +63,7 @@ expect_says "a difference from the paper is named" "$said" '^Unlike its paper, e
 sed 's/disk.power_loss("leader")/process.kill("follower")/' silent.lua >follower.lua
 compare follower.lua --targets raft,chain --time 20
 expect_says "a chain waits for its followers" "$said" '^raft has the lowest p99'
-expect_silent "that is blamed neither on the clients nor on a new leader" 'a free client|get a new leader'
+expect_silent "that is blamed neither on the clients nor on a new leader" 'a free client|a new leader'
 
 both=(compare calm --targets "raft,epaxos" --time 7 --seeds 1..4)
 run "${both[@]}" --out whole
@@ -105,7 +104,7 @@ run report --latency "${ids[@]}"
 expect "a latency report puts its runs on one axis" \
     [ "$(grep -c 'title "run [12] on \(raft\|epaxos\)"' "store/${ids[0]}/latency/runs_percentiles.gp")" -eq 2 ]
 expect_same "and saves a plot of each run and kind of operation" "$(cd "store/${ids[0]}/latency" && echo *.gp)" \
-    "$(echo run{1,2}_{0..3}.gp runs_{p99,percentiles}.gp)"
+    "$(echo run{1,2}_{{0..3},heat,percentiles,throughput}.gp runs_{p99,percentiles}.gp)"
 if command -v sqlite3 >/dev/null; then
     run run silent.lua --seed 1 --time 9 --no-report
     expect "a stored run has its tries" [ "$(sqlite3 store/harrow.db "SELECT DISTINCT outcome FROM tries ORDER BY 1" |

@@ -93,7 +93,7 @@ expect_says "and after it" "$(median 'after read far')" '^4[0-9]\.'
 expect "and during it" [ "$(median 'during read near' | cut -d . -f 1)" -ge 120 ]
 expect_same "it plots all operations, each region and each kind, as PNG and SVG" \
     "$(find "$folder/latency" \( -name '*.png' -o -name '*.svg' \) -size +0 -printf '%f\n' | sort | xargs)" \
-    "$(echo run1_{0..3}.{png,svg})"
+    "$(echo run1_{{0..3},heat,percentiles,throughput}.{png,svg})"
 hdr=/usr/share/java/hdrhistogram.jar
 if command -v java >/dev/null && [ -f $hdr ]; then
     count=$(awk -F , '$2 $7 $8 ~ /^(run|start)$/ { sum += $9 } END { print sum }' "$folder/latency/latency.csv")
@@ -114,7 +114,7 @@ run report --latency last --verbose --plots
 expect_status "--plots is still accepted" 0
 expect_says "a latency report names the settings" "$out" 'seed 1, with --set try_timeout=0.2$'
 expect_says "and each fault" "$out" '^4.0 s  n[1-3] killed( +[0-9.]+[*+]*){3}$'
-expect_says "a failover that interrupted nothing says so" "$out" '^failover, median .*no fault caused an outage'
+expect_none "a fault that moved nothing has no failover" "$(grep '^failover' out.txt || true)"
 expect_says "the page has the load and the run's command" "$(tr -d '\n' <"$(sed -n 's/^report  *//p' out.txt)")" \
     '200 ops/s.*harrow run follower.lua [^<]*try_timeout=0.2.*n[1-3] killed'
 run run follower.lua --seed 1 --without kill --no-report

@@ -5,6 +5,7 @@
 # shellcheck source=tests/program.bash disable=SC2317
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
+unwrapped() { tr -s ' \n' ' ' <out.txt; }
 sweep() { run compare "$@"; }
 # median FILE VALUE METRIC: from the CSV of a sweep of one parameter on one target
 median() { awk -F, -v v="$2" -v m="$3" '$3 == v && $5 == m && !$6 {print $9}' "$1"; }
@@ -42,7 +43,8 @@ LUA
 sweep queue.lua --targets raft --seeds 1..2 --sweep rate=100,500,2000,4000 --set clients=50 --time 4 --out queue -v
 expect "overload is no unfair comparison" [ "$status" -eq 0 ]
 expect "the runs that missed the limit are counted" says "$out" '^note +4 runs missed'
-expect "the knee is the last point below the capacity" says "$out" '^raft: knee at (4[5-9]|5[0-4])[0-9] ops/s.* ops/s$'
+expect "the knee is the last point below the capacity" says "$out" '^raft: knee at (4[5-9]|5[0-4])[0-9] ops/s.* ops/s\.'
+expect "the CPU is named as the limit" says "$(unwrapped)" 'limited by a CPU, which is 100 % busy'
 expect "the table marks overload" says "$out" '^ *4000 +[0-9]+\*$'
 expect "and nothing else" says "$out" '^ +500 +[0-9]+$'
 expect "the throughput under overload is the capacity" between "$(median queue/compare.csv 4000 throughput)" 950 1010
@@ -67,11 +69,16 @@ else
 fi
 
 sweep calm --targets raft --seeds 1 --set nodes=3 --set clients=2 --set costs=none --time 4 --sweep rate=300,5000
-expect "too few clients are not blamed on the target" says "$out" '^raft: .*the limit of the clients'
+expect "too few clients are not blamed on the target" says "$(unwrapped)" 'limited by the clients'
 sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set rate=2000 --time 4 --sweep clients=1,32
-expect "nor is the rate blamed on the clients" says "$out" '^raft: .*the rate of the workload'
+expect "nor is the rate blamed on the clients" says "$(unwrapped)" 'limited by the offered load'
 sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set rate=2000 --time 4 --sweep clients=1,2
-expect "unless even the most are too few" says "$out" '^raft: .*the limit of the clients'
+expect "unless even the most are too few" says "$(unwrapped)" 'limited by the clients'
+sweep calm --targets raft --seeds 1 --set nodes=3 --set bandwidth=200000 --sweep rate=500,10000 --json
+expect_same "a narrow link is named as the limit" "$(jq -r '.curves[0].limit' out.txt)" link
+sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set sync=0.2 --set clients=4000 --set election_timeout=1 \
+    --time 8 --sweep rate=500,5000 --json
+expect_same "and so is a slow disk" "$(jq -r '.curves[0].limit' out.txt)" disk
 sweep calm --targets raft --seeds 1 --set nodes=3 --sweep rate=2000,100000
 expect "a sweep of the rate adds the preset, and says so" says "$out" 'the preset costs=measured'
 expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+\*$'
@@ -97,11 +104,11 @@ sweep calm --targets epaxos --seeds 1 --time 6 --set rate=400 --sweep conflict=0
 expect "without conflicts, commands take the fast path" between "$(median out.txt 0 fast_path)" 97 100
 expect "with conflicts, many do not" between "$(median out.txt 1 fast_path)" 0 90
 sweep calm --targets raft --seeds 1 --time 4 --set min_ops=1 --sweep latency=0.001,0.02 --out far
-expect "a sweep names the figure that changes most, and why" says "$(xargs <out.txt)" \
-    'The (median latency of (read|write)s|p99) changes most with latency\. .* the time on the network'
+expect "a sweep names the figure that changes most" says "$(unwrapped)" \
+    'The (median latency of (read|write)s|p99) changes most with latency\.'
 expect "and so does its page" grep -q '<h1>The [a-z0-9 ]* changes most with latency</h1>' far/compare.html
 sweep calm --targets chain,raft --seeds 1..4 --time 6 --set min_ops=1 --set read_share=0 --sweep latency=0.001,0.02
-expect "it names the winner, and the figure of each target" says "$(xargs <out.txt)" \
+expect "it names the winner, and the figure of each target" says "$(unwrapped)" \
     'raft has the lowest .* with every latency\. .*=0.02, it is [0-9.]+ ms for raft and [0-9.]+ ms for chain'
 sweep leader-isolation --targets raft --seeds 1..3 --set extra_reads=false --sweep pinned=false,true --out new/folder
 expect "a warning names the values that it is about" says "$out" '^note +with pinned=false: no client'

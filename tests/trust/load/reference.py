@@ -149,14 +149,16 @@ def possible_answers(case, requests):
 
 
 def waits(case, requests, start):
-    """Between two answers, no request stops waiting. So a wait lasts from the first one that waits to the second."""
-    answers = [r for r in requests if r.answered]
-    waiting = [(r.due, min((a.ended for a in answers if a.due >= r.due), default=math.inf)) for r in requests]
-    times = [start] + sorted(a.ended for a in answers if start < a.ended < case.time) + [case.time]
+    """A wait lasts from the first try that is sent after an answer until the next answer. A request has one try."""
+    times = [0] + sorted(r.ended for r in requests if r.answered and r.ended < case.time) + [case.time]
     for last, following in zip(times, times[1:]):
-        begins = [max(due, last) for due, until in waiting if due < following and until > last]
-        if begins:
-            yield min(begins), following
+        tries = [r.sent for r in requests if r.sent is not None and last <= r.sent < following]
+        if tries and following > start:
+            yield max(min(tries), start), following
+
+
+def lengths_of(stretches, possible):
+    return [min([end] + [time for time in possible if time > begin]) - begin for begin, end in stretches]
 
 
 def normal_duration(case, answers):
@@ -176,11 +178,13 @@ def metrics(case, requests):
 
     stretches = list(waits(case, requests, start))
     possible = list(possible_answers(case, requests))
-    lengths = [min([end] + [time for time in possible if time > begin]) - begin for begin, end in stretches]
+    classes = [requests] + [[r for r in requests if r.kind == kind] for kind in ("read", "write")]
+    lengths = [lengths_of(waits(case, group, start), possible) for group in classes]
     threshold = max(0.05, 3 * normal_duration(case, [r for r in counted if r.answered]))
+    downtime = max(sum(x for x in group if x > threshold) for group in lengths)
     totals = {
-        "availability": 100 - 100 * sum(x for x in lengths if x > threshold) / (stretches[-1][1] - stretches[0][0]),
-        "longest_outage": 1000 * max(lengths),
+        "availability": 100 - 100 * downtime / (stretches[-1][1] - stretches[0][0]),
+        "longest_outage": 1000 * max(sum(lengths, [])),
         "first_answer": 1000 * (min(a.ended for a in answers) - requests[0].due),
         "throughput": min(sum(start < a.ended < case.time for a in answers), sum(r.due >= start for r in requests))
         / (case.time - start),

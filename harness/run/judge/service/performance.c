@@ -293,14 +293,28 @@ static void judge_percentile(const struct timeline *t, const struct due_operatio
     }
 }
 
+static struct percentile_limit limit_result(const struct service_check *k, const struct latencies *l,
+                                            struct latency_limit limit, struct range ns) {
+    struct percentile p = latencies_percentile(l, 10 * limit.percent);
+    struct percentile_limit out = {limit.percent,           ns_to_seconds(p.ns),
+                                   ns_to_seconds(limit.ns), p.at_least,
+                                   p.too_few_clients,       measurement_verdict(time_measurement(ns, limit.ns))};
+    snprintf(out.operation, sizeof out.operation, "%s", k->operation ? k->operation : "");
+    snprintf(out.region, sizeof out.region, "%s", k->region ? k->region : "");
+    if (k->when || k->from_ns || k->to_ns) snprintf(out.period, sizeof out.period, "%.63s", describe_time(k).text);
+    return out;
+}
+
 /* Returns the most requests that one of the limits left out. */
 static uint64_t judge_percentiles(const struct timeline *t, const struct service_check *k,
                                   const struct due_operations *d, const struct latencies *l, struct check_result *out) {
     struct measurement untested = {0};
     uint64_t left_out = 0;
+    out->limits = xcalloc(k->percentiles_count, sizeof *out->limits);
     for (const struct latency_limit *limit = k->percentiles; limit < k->percentiles + k->percentiles_count; limit++) {
         struct percentile_range range = latency_range(t, k, d, *limit);
         left_out = MAX(left_out, range.left_out);
+        out->limits[out->limits_count++] = limit_result(k, l, *limit, range.ns);
         if (range.is_too_short)
             untested = time_measurement(range.ns, limit->ns);
         else

@@ -256,14 +256,11 @@ static void add_wait(struct search *s, struct tries tries, uint64_t previous_ns,
 /* Adds the waits that begin in the main phase. Returns search.has_unknown. */
 static bool search_view(const struct owed *owed, struct tries all, struct view view, struct outages *out) {
     struct search s = search_open(owed, all, view);
-    struct tries wait = {s.tries.first, s.tries.first};
-    for (size_t next = 0; wait.first < s.tries.end && wait.first->start_ns < owed->timeline->facts->end_ns;
-         wait.first = wait.end) {
-        while (next < s.answers.count && s.answers.ns[next] <= wait.first->start_ns) next++;
-        uint64_t answer_ns = next < s.answers.count ? s.answers.ns[next] : UINT64_MAX;
-        while (wait.end < s.tries.end && wait.end->start_ns < answer_ns) wait.end++;
-        add_wait(&s, wait, next ? s.answers.ns[next - 1] : 0, answer_ns, out);
-    }
+    struct wait_cursor c = {s.tries.first, sizeof *s.tries.first, (size_t)(s.tries.end - s.tries.first), s.answers.ns,
+                            s.answers.count};
+    while (wait_next(&c, owed->timeline->facts->end_ns))
+        add_wait(&s, (struct tries){s.tries.first + c.first_try, s.tries.first + c.end_try},
+                 c.answer ? s.answers.ns[c.answer - 1] : 0, c.wait.end_ns, out);
     add_without_misses(&s, &out->longest);
     search_close(&s);
     return s.has_unknown;

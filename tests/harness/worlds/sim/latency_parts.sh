@@ -32,13 +32,14 @@ for target in raft epaxos; do
 done
 
 measure raft,epaxos 's.cluster.write_cost = 0.004'
-expect_parts "the work of a processor counts as queue" raft '(.time_queue | near(4)) and ($sum | near(4))'
+expect_parts "the work of a processor is a part of the queue" raft \
+    '(.time_cpu | near(4)) and (.time_queue | near(4)) and ($sum | near(4))'
 
 measure raft,multipaxos 's.cluster.sync, s.network.latency, s.cluster.write_cost = 0.003, 0.002, 0.001'
 expect_parts "the parts add up to the latency" raft \
     '(.time_network | near(8)) and (.time_disk | near(3)) and (.time_queue | near(1)) and ($sum | near($p50))'
 
-measure raft,multipaxos 's.workload = register { clients = 2, rate = 100, start = 1 }
+measure raft,multipaxos 's.workload = register { clients = 100, rate = 100, start = 1 }
 s.nemesis = timeline { { "kill", at = 1.8, lasts = 1, nodes = "leader" } }'
 expect_parts "operations that pile up during an election wait for the leader" raft \
     '.time_leader > 10 and .time_leader > 0.95 * $sum'
@@ -47,4 +48,11 @@ measure raft,multipaxos 's.network.latency = 0.005
 s.workload = register { clients = 40, rate = 500, start = 1, mix = { read = 1 } }'
 expect_parts "a read that waits for an earlier round is in a queue" raft \
     '(.time_network | near(20)) and .time_queue > 2'
+
+# The syncs of other commands must not lead an operation's path away from its own messages.
+for costs in none measured; do
+    measure raft,epaxos "s.network.latency, s.cluster.sync, s.cluster.costs = 0.02, 0.002, '$costs'
+s.workload = register { clients = 200, rate = 500, start = 1, conflict = 0, mix = { write = 1 } }"
+    expect_parts "busy disks hide no message, with costs=$costs" epaxos '(.time_network | near(80)) and .time_disk > 4'
+done
 finish

@@ -1,0 +1,132 @@
+-- Sections that break a comparison down: by region, by kind of fault, and by where the time went.
+local axis = require "reports.axis"
+local chart = require "reports.chart"
+local figure = require "reports.compare.figure"
+local html = require "reports.html"
+local list = require "reports.list"
+local page = require "reports.page"
+local parts = require "reports.parts"
+local text = require "reports.text"
+
+local AFTER_FAULT_SECONDS = 2 -- that a chart shows after the longest fault has ended
+local BAND_TITLES = { p50 = "All operations at the median", write = "Writes at their median",
+  read = "Reads at their median", p99 = "All operations at the p99" }
+
+local breakdown = {}
+
+local function region_bars(c, region, operation)
+  local bars = list.map(c.targets, function(t, number)
+    local p50 = figure.of(t, { metric = "latency_p50", operation = operation, region = region })
+    local p99 = figure.of(t, { metric = "latency_p99", operation = operation, region = region })
+    return p50.runs > 0 and { name = t.name, value = p50.median, low = p50.median, high = p99.median, colour = number,
+      text = figure.text(p50) .. " / " .. figure.text(p99) }
+  end)
+
+  local quorum = { metric = "quorum_round_trip", region = region }
+  local distances = list.groups(figure.measured(c.targets, quorum), function(t) return figure.median(t, quorum) end)
+  for _, same in ipairs(distances) do
+    table.insert(bars, { name = "nearest majority" .. (distances[2] and " of " .. figure.names(same) or ""),
+      value = same.key, high = same.key, text = text.figure(same.key) })
+  end
+  return bars
+end
+
+-- After figure 4 of Moraru, Andersen and Kaminsky (SOSP 2013). All bars have the same scale.
+function breakdown.regions(c)
+  local regions = list.pluck(figure.region_rows(c.targets), "region")
+  local kinds = list.map(figure.by_kind(c.targets) and { "write", "read" } or { "operation" }, function(kind)
+    return list.map(regions, function(region)
+      return { title = ("%ss from %s"):format(text.capital(kind), region),
+        bars = region_bars(c, region, kind ~= "operation" and kind or nil) }
+    end)
+  end)
+  if not regions[1] then return nil end
+
+  local bars = list.flat(list.pluck(list.flat(kinds), "bars"))
+  local function greatest(key) return select(3, list.spread(list.pluck(bars, key))) end
+  local most = math.min(greatest "high", 2 * greatest "value") -- a p99 of seconds must not hide the medians
+  local function card(one) return html.div { html.h3(one.title), chart.bars(one.bars, most) } end
+  return page.section {
+    id = "regions", title = "Latency by region", note = "ms: the bar is the median, and the line leads to the p99",
+    list.map(kinds, function(cards) return html.div { class = "cards", list.map(cards, card) } end),
+    page.notes { "The grey bar is the round trip from the region to the nearest majority of the nodes." },
+    page.notes(text.explain_marks(table.concat(list.pluck(bars, "text")))),
+  }
+end
+
+local function bands_of(targets)
+  local bands = figure.by_kind(targets) and { "write", "read", "p50", "p99" } or { "p50", "p99" }
+  return list.map(bands, function(band)
+    local bars = list.map(targets, function(t)
+      local ms = figure.parts(t, band)
+      return ms and { name = t.name, ms = ms, sum = parts.sum(ms) }
+    end)
+    return bars[1] and { title = BAND_TITLES[band], bars = bars }
+  end)
+end
+
+function breakdown.parts_text(targets)
+  return list.flat(list.map(bands_of(targets), function(band)
+    return { "", band.title .. ", mean ms", table.unpack(list.map(band.bars, function(bar)
+      return ("  %s: %s = %s"):format(bar.name, text.figure(bar.sum), parts.text(bar.ms))
+    end)) }
+  end))
+end
+
+function breakdown.parts(targets)
+  local cards = list.map(bands_of(targets), function(band)
+    local _, _, most = list.spread(list.pluck(band.bars, "sum"))
+    return html.div { html.h3(band.title), html.div { class = "bars stacks", list.map(band.bars, function(bar)
+      return html.p { html.span(bar.name), parts.bar(bar.ms, most), html.span(text.figure(bar.sum)) }
+    end) } }
+  end)
+  return cards[1] and { parts.legend(), html.div { class = "cards pairs", cards }, page.notes {
+    "Each bar is the mean of the answered operations from the p45 to the p55, or from the p98.5 to the p99.5." } }
+end
+
+-- A bin is { seconds, ops/s, ms }, and `column` chooses one of the last two.
+local function around_series(target, name, column, last)
+  local bins = list.flat(list.map(target.runs, function(run) return run.around and run.around[name] end))
+  local points = list.map(list.groups(bins, function(bin) return bin[1] end), function(same)
+    local low, median, high = list.spread(list.pluck(same, column))
+    return median and same.key <= last and { x = same.key, y = median, low = low, high = high }
+  end)
+  return { name = target.name, points = list.sorted(points, function(p) return p.x end) }
+end
+
+local function around_charts(c, faults, number)
+  local _, usual, longest = list.spread(list.map(faults, function(f) return (f.end_ms - f.start_ms) / 1000 end))
+  return list.map({ "throughput", "latency" }, function(metric, i)
+    local series = list.map(c.targets, function(t)
+      return around_series(t, faults.key, i + 1, longest + AFTER_FAULT_SECONDS)
+    end)
+    local points = list.flat(list.pluck(series, "points"))
+    return points[1] and {
+      name = ("compare_fault%d_%s"):format(number, metric), series = series, bands = true,
+      title = { html.value(faults.key), i == 1 and ": answers per second" or ": mean latency" },
+      shades = { { from = 0, to = usual, colour = "fail", opacity = 0.1 } },
+      x = axis.of(list.pluck(points, "x"), { log = false, format = axis.seconds }),
+      y = axis.of(list.flat { list.pluck(points, "low"), list.pluck(points, "high") },
+        { log = i == 2, format = i == 2 and axis.milliseconds }),
+    }
+  end)
+end
+
+-- Returns the section, and its charts.
+function breakdown.faults(c)
+  local faults = list.flat(list.pluck(list.flat(list.pluck(c.targets, "runs")), "faults"))
+  local kinds = list.groups(faults, function(f) return f.name end)
+  local charts = list.map(kinds, function(kind, number) return around_charts(c, kind, number) end)
+  local missing = list.map(kinds, function(kind, i) return not charts[i][1] and kind.key end)
+  return faults[1] and page.section {
+    id = "faults", title = "Around each kind of fault", note = "the median and the range of the seeds",
+    chart.grid(list.flat(charts), "cards pairs"),
+    page.notes {
+      "Time counts from the start of each fault, and the shade has their median length. Other faults may fall into "
+        .. "the same time.",
+      missing[1] and "Not shown: " .. text.list(missing) .. ".",
+    },
+  }, list.flat(charts)
+end
+
+return breakdown

@@ -1,0 +1,279 @@
+"""Every sentence of a comparison, with its predicate. reading.py explains the patterns."""
+import re
+
+from comparison import (BANDS, Comparison, cards, check_bars, check_cells, check_fault_charts, check_metrics, key_of,
+                        labelled, read_json, shows_parts, sign, with_clients)
+from history import MS, harrow
+from reading import NAME, PLACEHOLDERS, VALUE, Reader, constant, constants, marks_in, shows, split, terminal, undrawn
+
+WRITES, READS = ("latency_p50", "write", None), ("latency_p50", "read", None)
+TOPICS = {
+    "median latency": "latency_p50", "median latency without faults": "calm_latency_p50", "p99": "latency_p99",
+    "median latency of writes": WRITES, "median latency of reads": READS, "failover": "failover_median",
+    "availability": "availability", "throughput": "throughput", "unanswered operations": "unanswered",
+}
+PRICES = {
+    "a higher median latency": "calm_latency_p50", "slower writes": WRITES, "slower reads": READS,
+    "a higher p99 of all operations under these faults": "latency_p99", "a higher p99 of all operations": "latency_p99",
+    "a longer failover": "failover_median", "a lower availability": "availability", "a lower throughput": "throughput",
+    "more unanswered operations": "unanswered", "a longer worst outage": "longest_outage",
+    "more load on the busiest node": "busiest_node", "more messages per operation": "messages_per_op",
+    "more disk syncs per operation": "syncs_per_op",
+}
+PLACES = {"on the network": "network", "waiting for disks": "disk", "working or waiting for a CPU": "cpu",
+          "queued behind other requests": "queue", "waiting for a leader or a retry": "retry",
+          "waiting for a free client": "client"}
+SETTINGS = {"nodes": "{} nodes", "clients": "{} clients", "latency": "one-way delays of {} for nodes and clients",
+            "sync": "syncs of {}", "election_timeout": "election timeout {}", "heartbeat": "heartbeat {}",
+            "client_timeout": "client timeout {}", "reads": "read mode {}"}
+BEST = f"<names> ha(?:s|ve) the (lowest|highest|shortest|fewest)(?: ({'|'.join(TOPICS)})| time)?"
+PLACE = rf"({'|'.join(PLACES)}) \(<N> ms against <N>\)"
+
+
+def medians(c, text, names, key):
+    return shows(text, *(c.median(name, key) for name in split(names)))
+
+
+def standings(c, text, key, is_complete=True):
+    """For example, "2.41 ms for raft and at least 3.10 ms for epaxos"."""
+    said = re.findall(f"({VALUE}) for ({NAME})", text)
+    return (not is_complete or {name for _, name in said} == set(c.ranked(key))) and all(
+        medians(c, value, name, key) and marks_in(value) == c.marks_of(name, key) - {"*"} for value, name in said)
+
+
+def best(c, names, superlative, topic):
+    c.key, c.winners = key_of(TOPICS[topic]) if topic else c.key, split(names)
+    return c.are_best(c.winners, c.key) and (superlative == "highest") == (sign(c.key) < 0)
+
+
+def best_against_next(c, names, superlative, topic, own, other):
+    return (best(c, names, superlative, topic) and medians(c, own, names, c.key)
+            and standings(c, f"{other} for {c.losers(c.key)[0]}", c.key, False))
+
+
+def best_against_all(c, names, superlative, topic, own, second, seconds, last, lasts):
+    return (best(c, names, superlative, topic) and medians(c, own, names, c.key) and medians(c, second, seconds, c.key)
+            and c.losers(c.key)[0] in split(seconds) and set(split(seconds) + split(lasts)) <= set(c.losers(c.key))
+            and (not last or medians(c, last, lasts, c.key) and c.losers(c.key)[-1] in split(lasts)))
+
+
+def spends_more(c, slow, fast, *places):
+    """The named parts differ most, in the band of the operations that the claim is about."""
+    band = c.key[1] or c.key[0][-3:]
+    more, less = c.parts(slow, band), c.parts(fast, band)
+    largest = sorted(more, key=lambda part: less[part] - more[part])
+    return slow in c.losers(c.key) and fast in c.winners and all(
+        PLACES[place] == part and more[part] > less[part] and shows(a, more[part]) and shows(b, less[part])
+        for (place, a, b), part in zip([places[:3], places[3:]], largest) if place)
+
+
+def region_gains_nothing(c, region, kind, text):
+    key, names = ("latency_p50", kind, region), sorted(re.findall(NAME, text), key=c.winners.count)
+    return (kind == c.key[1] and standings(c, text, key, False) and list(map(c.winners.count, names)) == [0, 1]
+            and c.median(names[0], key) <= 1.05 * c.median(names[1], key))
+
+
+def price(c, text):
+    item = re.compile(rf"({'|'.join(PRICES)})(?: \(({VALUE}), against ({VALUE}) for ({NAME})\))?(?:, | and |$)")
+    return not item.sub("", text) and all(
+        set(c.winners) <= set(c.losers(key := PRICES[what]))
+        and (not own or medians(c, own, ", ".join(c.winners), key) and medians(c, other, name, key))
+        for what, own, other, name in item.findall(text))
+
+
+def worst_region(c, region, value, name):
+    lowest = min(c.median(t, key) for t, key in c.samples if key[0] == "region_availability")
+    return c.median(name, ("region_availability", None, region)) == lowest < 100 and shows(value, lowest)
+
+
+def depends_on_timeout(c, names, timeout, delayed):
+    return medians(c, delayed, names, "delayed_by_timeout") and all(
+        "^" in c.marks_of(name, "latency_p99") and c.setting(name, "client_timeout") == timeout
+        for name in split(names))
+
+
+def shared_settings(c, text):
+    return all(set(text.split(", ")) <= {phrase.format(c.setting(name, s)) for s, phrase in SETTINGS.items()}
+               for name in c.names)
+
+
+def setting_is(c, setting, text):
+    groups = re.findall(f"(.+?) for ({PLACEHOLDERS['names']})(?:, |$)", text) or [(text, ", ".join(c.names))]
+    return all(c.setting(name, setting) == value for value, names in groups for name in split(names))
+
+
+def unequal_seeds(c, is_same):
+    return sum(not all(is_same(first, run) for run in others) for first, *others in zip(*c.runs.values()))
+
+
+def same_faults(a, b):
+    return len(a.faults) == len(b.faults) and all(
+        f.name == g.name and max(abs(f.start_ns - g.start_ns), abs(f.end_ns - g.end_ns)) <= 50 * MS
+        for f, g in zip(a.faults, b.faults))
+
+
+def same_load(a, b):
+    return sorted(r.due for r in a.requests) == sorted(r.due for r in b.requests)
+
+
+def not_valid(c):
+    return [run for run in c.all_runs if run["verdict"] != "valid" and not run.get("slow")]
+
+
+def count_not_valid(c, count, total):
+    return (int(count), int(total)) == (len(not_valid(c)), len(c.all_runs))
+
+
+def begin_band(c, title):
+    c.band = BANDS[title]
+    return True
+
+
+CLOSED_LOOP = "The load is a closed loop, so its latencies hide stalls. Give it a rate to see them"
+EVERYWHERE = {
+    r"Written by harrow \S+ This page needs no network": constant,
+    r"(?:page|report) \S+html": constant,
+    r"note the plots in \S+ are missing: gnuplot failed .*": constant,  # drawn.sh replaces gnuplot
+    **constants("A metric with + is a lower bound: it counts operations that got no answer",
+                "A percentile with ^ is set by the clients' timeout or try_timeout, not by the system",
+                "A percentile with ~ is more than 10 % too high, because requests waited for a free client",
+                "A percentile with * rests on fewer than 20 operations"),
+}
+
+# Sweeps have these, too.
+ABOUT_RUNS = {
+    r"\S+ in the sim world, seeds <n>\.\.(\d+)(?:, <n> runs)?(?:, with (.*))?": lambda c, first, last, count, sets:
+        {run["seed"] for run in c.all_runs} == set(range(int(first), int(last) + 1))
+        and count in (None, str(len(c.all_runs))) and all(s in c.json["again"] for s in re.split(",? ", sets or "")),
+    CLOSED_LOOP: lambda c: any(run["closed_loop"] for run in c.all_runs),
+    "(harrow run .*)": lambda c, command: any(run["replay"] == command for run in c.all_runs),
+    "<n> of <n> runs are not valid": count_not_valid,
+    "NOT A FAIR COMPARISON: <n> of <n> runs are not valid, so their metrics are not comparable": count_not_valid,
+    "This is not a fair comparison: the metrics of these runs are not comparable": not_valid,
+    r"<name>, seed (\d+): (\w+): (.*)": lambda c, name, seed, verdict, why: any(
+        (run["seed"], run["verdict"], run["why"]) == (int(seed), verdict, why) for run in c.reported[name]),
+    "([aA])nd <n> more": lambda c, a, count: len(not_valid(c)) == int(count) + (10 if a == "a" else 50),
+    r"note (?!the plots)(?:with \S+: )?(.*)": lambda c, warning: warning in c.json.get("warnings", []),
+    "This rate needs more clients than a run can have, so lower it": undrawn,
+    "Interrupted after <n> of <n> runs?|The metrics are incomplete|interrupted; no page was written": undrawn,
+    **constants("A drawn scenario", "each command writes the report of one run", "For the other runs, change --seed"),
+    **EVERYWHERE,
+}
+
+# `tradeoffs` has these, too. After the first three, each sentence is about the metric and the winners named before.
+CLAIMS = {
+    BEST: best,
+    BEST + ": <VALUE> against <VALUE>": best_against_next,
+    BEST + ": <VALUE>, against <VALUE> for <names>(?:, and (?:at worst )?<VALUE> for <names>)?": best_against_all,
+    r"The difference from <names> \(<VALUE>\) may be noise": lambda c, names, value:
+        medians(c, value, names, c.key) and not set(split(names)) & set(c.losers(c.key)),
+    "But the value of <name> is only a lower bound, since some operations got no answer": lambda c, name:
+        "+" in c.marks_of(name, c.key) and any(c.values(name, "unanswered")),
+    f"<name> spends more time than <name> {PLACE}(?: and {PLACE})?": spends_more,
+    r"But in (\w+), the median of (?:all operation|(\w+))s is <STANDINGS>": region_gains_nothing,
+    "The time until there is a new leader is <STANDINGS>": lambda c, text: standings(c, text, "new_leader_median"),
+    "No node of <names> reports that it leads, so this is only the time until some node answers a write":
+        lambda c, names: not any(c.values(t, "leaders") or any(r.leaders for r in c.runs[t]) for t in split(names)),
+    "But for <names>, the median of each run's longest outage is <VALUE>": lambda c, names, value:
+        medians(c, value, names, "longest_outage")
+        and all(c.median(t, "longest_outage") > c.median(t, "failover_max") for t in split(names)),
+    "With different election timeouts, this compares settings rather than systems":
+        lambda c: len({c.setting(t, "election_timeout") for t in c.names} - {None}) > 1,
+    "Always 0: <list>": lambda c, labels:
+        not any(any(c.values(t, labelled(label))) for t in c.names for label in labels.split("; ")),
+    f"Unlike its paper, {NAME} .*": constant,
+    **constants("Each bar is the mean of the answered operations from the p45 to the p55, or from the p98.5 to the "
+                "p99.5"),
+}
+
+SENTENCES = {
+    **ABOUT_RUNS, **CLAIMS,
+    "The price is <LIST>": price,
+    "Under these faults, the median of each run's longest outage is <STANDINGS>": lambda c, text:
+        c.has_faults and standings(c, text, "longest_outage"),
+    "Under these faults, the median of each run's longest outage is <VALUE>": lambda c, value:
+        c.has_faults and medians(c, value, ", ".join(c.names), "longest_outage"),
+    r"The worst region is (\w+), with an availability of <N> % for <name>": worst_region,
+    "Only <n> of the <n> runs of <name> had a failover": lambda c, count, seeds, name:
+        int(count) == len(c.values(name, "failover_median")) < int(seeds) == c.seeds,
+    "No fault moved the service of <names> to another node, so there is no failover to measure":
+        lambda c, names: set(split(names)) == set(c.names) - set(c.ranked("failover_median")),
+    r"The p99 of <names> depends on the clients' timeout \(<value>\), which delays <VALUE> of the operations":
+        depends_on_timeout,
+    "These runs show no clear winner in <list>": lambda c, topics: not any(c.losers(TOPICS[t]) for t in split(topics)),
+    "These runs show no clear winner": lambda c: not any(c.ranked(key) and c.losers(key) for key in TOPICS.values()),
+    "Throughput is not compared, because no CPU or link is saturated": lambda c: not c.is_saturated(),
+    "It takes at least 4 seeds to tell a difference from noise": lambda c: c.seeds < 4,
+    "Some runs are not valid, so their metrics are not comparable": not_valid,
+    "There are too few clients to name a winner": Comparison.lacking_clients,
+    "Requests to <names> waited for a free client": lambda c, names: split(names) == c.lacking_clients(),
+    "For example, that raised the <list> of <name> by more than 10 %": lambda c, label, name:
+        "~" in c.marks_of(name, labelled(label + ", ms")),
+    r"Use --set clients=(\d+), or a lower rate if the system is saturated": lambda c, clients:
+        not with_clients(c.json["again"], clients).lacking_clients(),
+
+    "Method: <list>": shared_settings,
+    r"The setting (\w+) is <list>": setting_is,
+    "The (leader) is <list>": setting_is,
+    "All targets get the same faults at the same times": lambda c: c.has_faults and not unequal_seeds(c, same_faults),
+    "The faults differ between the targets in <n> of <n> seeds?, since they depend on the state of the cluster":
+        lambda c, count, seeds: (int(count), int(seeds)) == (unequal_seeds(c, same_faults), c.seeds),
+    "The load differs between the targets: a closed loop or their settings make operations due at different times":
+        lambda c: unequal_seeds(c, same_load),
+    f"({'|'.join(BANDS)}), mean ms": begin_band,
+    "<name>: <N> = <LIST>": lambda c, name, total, text:
+        shows(total, sum(c.parts(name, c.band).values())) and shows_parts(text, c.parts(name, c.band)),
+
+    "The comparison was interrupted, so its metrics are incomplete": undrawn,
+    "The worlds agree within <n> % in <n> of <n> cells": undrawn,
+    "Where two targets differ by more than <n> %, the worlds rank them alike in <n> of <n> cases?": undrawn,
+    "No two targets differ by more than <n> % in either world|They disagree about <list>": undrawn,
+    "The simulator runs .* as whole programs over TCP, and <names> without a kernel or TCP. .*": undrawn,
+    "In the local world, messages and bytes are network frames between nodes, .*|To open the first runs:": undrawn,
+    "Not shown: <list>": undrawn,  # it takes more than 12 kinds of faults
+
+    "ms(?:: the bar is the median, and the line leads to the p99)?": constant,
+    **constants(
+        "excluding the start of each run, until its first answers", "The metrics leave out the start of each run",
+        "Failover, outage and availability leave that wait out", "each metric: median minimum..maximum of all runs",
+        "These are medians. --verbose prints the method, all causes and caveats, and all metrics",
+        "To open a run with its report (any seed works):", "medians, the best first; thin lines span all runs",
+        "the median and the range of the seeds", "the median of the runs, and their range", "● failover, ○ recovery",
+        "the fraction of the operations that took at most this time",
+        "ops/s: the median and the range of the runs; the darker the shade, the more runs had a fault",
+        "The grey bar is the round trip from the region to the nearest majority of the nodes",
+        "Time counts from the start of each fault, and the shade has their median length",
+        "Other faults may fall into the same time", "Times below 1 ms are drawn at 1 ms",
+        "Failover lasts from the start of a fault until the cluster can answer a write",
+        "Recovery lasts from its end until throughput reaches half its normal level",
+        "In the simulator, messages and bytes are those of the protocol",
+        "CPU time is that of the whole simulator, including clients, network and invariants; it is the only metric "
+        "that changes when you repeat the runs"),
+}
+
+
+def check(*arguments):
+    """Runs a comparison, and returns what is wrong with it."""
+    brief, rows = terminal(harrow("compare", *arguments, "--out", "compare"))
+    verbose, _ = terminal(harrow("compare", *arguments, "-v"))
+    c, reader = Comparison(read_json("compare/compare.json")), Reader(SENTENCES, "compare/compare.html")
+    check_metrics(reader, c)
+    for paragraph in brief + verbose + c.json["conclusions"]:
+        reader.read(c, paragraph)
+
+    titles = {note: (card, title) for card, title, _ in cards(reader.page, "#glance") for note in card.prose()}
+    for element in reader.page.prose():
+        if element in titles:
+            card, title = titles[element]
+            c.key, c.winners = labelled(title), [bar.children[0].text() for bar in card.all(".marked")]
+        if element.text() not in c.json.get("warnings", []):
+            reader.read(c, element.text(".chip"))
+    if c.has_faults and c.seeds >= 4 and not not_valid(c) and not c.lacking_clients():
+        headline = next(reader.page.all("h1")).text()
+        reader.expect(re.search("failover|highest availability|outage", headline), f"not about faults: {headline}")
+
+    for label, *cells in rows[2:] + next(reader.page.all("#figures")).rows()[1:]:
+        check_cells(reader, c, labelled(label), zip(c.names, cells))
+    check_bars(reader, c)
+    check_fault_charts(reader, c, "compare")
+    return reader.wrong

@@ -1,0 +1,244 @@
+"""The truth about a comparison, and the checks of its metrics, tables and charts.
+
+A metric comes from the stored runs if history.py can compute it, and from harrow's JSON otherwise.
+"""
+import collections
+import functools
+import json
+import pathlib
+import re
+import shlex
+import statistics
+
+import history
+from history import MS, PERCENTILES, S
+from reading import curves, is_close, shows
+
+LABELS = {
+    "committed, ops/s": "throughput", "p50 without faults, ms": "calm_latency_p50", "availability, %": "availability",
+    "longest outage, ms": "longest_outage", "failover, median, ms": "failover_median", "not answered, %": "unanswered",
+    "failover, longest, ms": "failover_max", "new leader, median, ms": "new_leader_median",
+    "new leader, latest, ms": "new_leader_max", "recovery to half the rate, median, ms": "recovery_median",
+    "recovery to half the rate, longest, ms": "recovery_max", "not recovered at the end, faults": "unrecovered",
+    "mean time: network, ms": "time_network", "mean time: disk, ms": "time_disk", "mean time: queue, ms": "time_queue",
+    "mean time: leader, retry, ms": "time_leader", "of the queue: cpu, ms": "time_cpu", "bytes, b/op": "bytes_per_op",
+    "of the queue: no client, ms": "time_client", "messages, 1/op": "messages_per_op", "new leaders, a run": "leaders",
+    "disk syncs, 1/op": "syncs_per_op", "cpu time of the host, us/op": "cpu_per_op", "elections, a run": "elections",
+    "on the fast path, %": "fast_path", "delayed by a timeout, %": "delayed_by_timeout",
+    "busiest node, messages, 1/op": "busiest_node_messages", "first answer after, ms": "first_answer",
+    "busiest node, busy, %": "busiest_node", "busiest disk, busy, %": "busiest_disk",
+    "busiest link, busy, %": "busiest_link",
+}
+BANDS = {"All operations at the median": "p50", "All operations at the p99": "p99", "Writes at their median": "write",
+         "Reads at their median": "read"}
+CHART_RESOLUTION = 0.0015  # the latencies are whole microseconds, and the files have six digits
+PART_NAMES = {"CPU": "cpu", "no free client": "client"}
+
+
+def key_of(metric):
+    """A key is (metric, kind of operation, region). The name of a metric stands for all kinds and regions."""
+    return (metric, None, None) if isinstance(metric, str) else metric
+
+
+def labelled(label):
+    label = label.lower()
+    if m := re.fullmatch(r"(?:latency|(\w+))(?: in (\w+))? (p[\d.]+), ms", label):
+        return "latency_" + m[3].replace(".", ""), m[1], m[2]
+    if m := re.fullmatch(r"(availability|nearest majority) in (\w+), .*", label):
+        return "region_availability" if m[1] == "availability" else "quorum_round_trip", None, m[2]
+    return key_of(LABELS[label])
+
+
+def by_key(figures, field):
+    return {(f["metric"], f["operation"], f["region"]): f.get(field) for f in figures}
+
+
+def sign(key):
+    return -1 if key_of(key)[0] in ("throughput", "availability", "region_availability", "fast_path") else 1
+
+
+def shows_parts(text, parts):
+    """For example, "network 85.5, disk 2.20"."""
+    said = {PART_NAMES.get(name, name): ms for name, ms in (part.rsplit(" ", 1) for part in text.split(", "))}
+    return all(shows(said.get(name, "0.000"), ms) for name, ms in parts.items())
+
+
+@functools.cache
+def with_clients(command, clients):
+    words = shlex.split(re.sub(r" --set clients=\d+", "", command))[1:]
+    return Comparison(json.loads(history.harrow(*words, "--set", f"clients={clients}", "--json", "-j1")), False)
+
+
+def settle_percentiles(run, said):
+    """Takes harrow's percentiles where the history gives only a range, if they are in it."""
+    groups = {(name, *pair): (group, p) for pair, group in run.groups.items() for name, p in PERCENTILES.items()}
+    groups[key_of("calm_latency_p50")] = list(filter(run.is_calm, run.counted)), 50
+    for key in groups.keys() & said.keys():
+        run.metrics[key] = history.nearest_possible_ms(*groups[key], said[key])
+
+
+class Comparison:
+    def __init__(self, result, repeats=True):
+        self.json, self.names = result, [t["name"] for t in result["targets"]]
+        self.reported = {t["name"]: t["runs"] for t in result["targets"]}
+        self.all_runs = sum(self.reported.values(), [])
+        self.marks = {t["name"]: by_key(t["figures"], "marks") for t in result["targets"]}
+        self.seeds = len(self.reported[self.names[0]])
+        self.has_faults = any(run["faults"] for run in self.all_runs)
+        self.key, self.winners, self.band = None, [], None  # what the sentences so far were about
+
+        self.runs, self.samples = collections.defaultdict(list), collections.defaultdict(list)
+        for name in self.names:
+            for reported in self.reported[name]:
+                metrics = by_key(reported["figures"], "value")
+                if repeats:
+                    run = history.repeat(reported["replay"])
+                    if warmup := re.search(r"--warmup (\S+)", result["again"]):
+                        run.start = round(float(warmup[1]) * S)
+                    self.runs[name].append(run)
+                    settle_percentiles(run, metrics)
+                    metrics |= run.metrics
+                for key, value in metrics.items():
+                    self.samples[name, key] += [] if value is None else [value]
+
+    def values(self, name, key):
+        return self.samples.get((name, key_of(key)), [])
+
+    def median(self, name, key):
+        return statistics.median(self.values(name, key) or [None])
+
+    def ranked(self, key):
+        """Returns the targets that have the metric, the best first."""
+        return sorted((t for t in self.names if self.values(t, key)), key=lambda t: sign(key) * self.median(t, key))
+
+    def marks_of(self, name, key):
+        return set(self.marks[name].get(key_of(key)) or "")
+
+    def lacking_clients(self):
+        return [t for t in self.names if any("~" in self.marks_of(t, key) for key in self.marks[t])]
+
+    def parts(self, name, band):
+        runs = [run["parts_ms"][band] for run in self.reported[name] if band in run["parts_ms"]]
+        return {part: statistics.fmean(run[part] for run in runs) for part in runs[0]}
+
+    def setting(self, name, setting):
+        return self.reported[name][0]["settings"].get(setting)
+
+    def is_saturated(self):
+        return any((self.median(t, m) or 0) >= 80 for t in self.names for m in ("busiest_node", "busiest_link"))
+
+    def suits(self, key):
+        return {"throughput": self.is_saturated(), "availability": self.has_faults, "failover_median": self.has_faults,
+                "latency_p99": all(run["committed"] >= 200 for run in self.all_runs)}.get(key_of(key)[0], True)
+
+    def threshold(self, key, better, worse_target):
+        metric = key_of(key)[0]
+        if metric in ("availability", "unanswered", "fast_path"):
+            return 1
+        if metric in ("failover_median", "longest_outage"):
+            return max(0.05 * better, 50, 2 * self.median(worse_target, "calm_latency_p50"))
+        return max(0.05 * better, 0.5 if "messages" in metric else 0)
+
+    def losers(self, key):
+        """Returns the targets that are worse than the best one, by "Conclusions" in the manual, for up to 8 seeds."""
+        best, *others = self.ranked(key)
+        own, median = self.values(best, key), self.median(best, key)
+        return [t for t in others if self.suits(key) and not self.lacking_clients()
+                and min(len(own), len(self.values(t, key))) >= 4
+                and all(sign(key) * (x - y) > 0 for x in self.values(t, key) for y in own)
+                and abs(self.median(t, key) - median) > self.threshold(key, median, t)]
+
+    def are_best(self, names, key):
+        losers = self.losers(key)
+        return losers and set(names) == set(self.ranked(key)[:len(names)]) and not set(names) & set(losers)
+
+
+def check_run(reader, run, reported):
+    said = by_key(reported["figures"], "value")
+    pairs = [(" ".join(filter(None, key)), said.get(key), value) for key, value in run.metrics.items()
+             if key in said or not key[1]]
+    pairs += [(f"the sum of the parts of {band}", sum(parts.values()), run.band_ms(band))
+              for band, parts in reported["parts_ms"].items()]
+    pairs += [("the sum of time_*", sum(said[key_of("time_" + p)] for p in ("network", "disk", "queue", "leader")),
+               statistics.fmean(r.latency for r in run.counted if r.answered) / MS),
+              ("the warm-up", reported["warmup_seconds"], run.start / S),
+              ("closed_loop", reported["closed_loop"], run.closed_loop),
+              *((name, int(reported["settings"][name]), run.options[name]) for name in ("nodes", "clients"))]
+    wrong = [f"{what} is {value}, not {truth}" for what, value, truth in pairs if not is_close(value, truth)]
+    reader.expect(not wrong, f"{reported['replay']}: {'; '.join(wrong[:4])}")
+    reader.expect((int(reported["trace_hash"], 16), reported["verdict"]) == (run.row.trace_hash % 2**64,
+                  run.row.verdict), f"{reported['replay']} is another run")
+
+
+def check_metrics(reader, c):
+    for name in c.names:
+        for run, reported in zip(c.runs[name], c.reported[name]):
+            check_run(reader, run, reported)
+        for key in c.marks[name]:
+            if key[0] in PERCENTILES and all(key[1:] in run.groups for run in c.runs[name]):
+                must, may = zip(*(history.marks(run.groups[key[1:]], PERCENTILES[key[0]]) for run in c.runs[name]))
+                allowed = {m for m in "+*^~" if sum(m in one for one in may) >= (1 if m in "+*" else c.seeds / 2)}
+                reader.expect(set().union(*must) <= c.marks_of(name, key) <= allowed, f"the marks of {key} of {name}")
+
+
+def check_cells(reader, c, key, cells):
+    """Each cell is a target and a median, which a range may follow."""
+    for name, cell in cells:
+        median, _, spread = cell.partition(" ")
+        reader.expect(shows(median, c.median(name, key)) and (not spread or shows(spread, *c.values(name, key))),
+                      f"the cell {key} of {name} is {cell}, not {c.median(name, key)}")
+
+
+def cards(page, section):
+    """Yields each card with its title, and the texts of each of its bars."""
+    for title in (title for found in page.all(section) for title in found.all("h3")):
+        bars = next(title.parent.all(".bars")).children
+        yield title.parent, title.text(), [[cell.text() for cell in bar.children] for bar in bars]
+
+
+def check_bars(reader, c):
+    for _, title, bars in cards(reader.page, "#glance"):
+        check_cells(reader, c, labelled(title), [(name, text) for name, _, text in bars])
+    for _, title, bars in cards(reader.page, "#regions"):
+        kind, region = re.fullmatch(r"(?:operation|(\w+))s from (\w+)", title.lower()).groups()
+        check_cells(reader, c, ("quorum_round_trip", None, region), [(name, bars[-1][2]) for name in c.names])
+        for i, metric in enumerate(["latency_p50", "latency_p99"]):
+            check_cells(reader, c, (metric, kind, region), [(bar[0], bar[2].split(" / ")[i]) for bar in bars[:-1]])
+    for _, title, bars in cards(reader.page, "#parts"):
+        for name, text, total in bars:
+            parts = c.parts(name, BANDS[title])
+            reader.expect(shows_parts(text, parts) and shows(total, sum(parts.values())), f"{title}: {name} {text}")
+
+
+def around(run, kind, offset, width):
+    """Returns the throughput and the mean latency in a bin that begins this long after each fault of a kind."""
+    begins = [f.start_ns + offset for f in run.faults if f.name == kind]
+    begins = [begin for begin in begins if run.start <= begin <= run.end - width]
+    answers = sum(begin <= a.ended < begin + width for begin in begins for a in run.answers)
+    latencies = [r.latency for begin in begins for r in run.counted if begin <= r.due < begin + width]
+    return {"throughput": answers * S / width / len(begins) if begins else None,
+            "latency": statistics.fmean(latencies) / MS if latencies else None}
+
+
+def check_fault_charts(reader, c, folder):
+    kinds = dict.fromkeys(f.name for name in c.names for run in c.runs[name] for f in run.faults)
+    for number, kind in enumerate(kinds, 1):
+        charts = {m: curves(f"{folder}/compare_fault{number}_{m}.dat") for m in ("throughput", "latency")}
+        for name in c.names:
+            times = [point[0] for point in charts["throughput"][name]]
+            edge, wrong = round((1.5 * times[0] - 0.5 * times[1]) * S), []
+            for time in times:
+                width = 2 * (round(time * S) - edge)  # a point is the middle of its bin, and later bins are wider
+                bins = [around(run, kind, edge, width) for run in c.runs[name]]
+                edge += width
+                for metric, chart in charts.items():
+                    values = [one[metric] for one in bins if one[metric] is not None] or [None]
+                    truth = statistics.median(values), min(values), max(values)
+                    drawn = next((point[1:4] for point in chart[name] if point[0] == time), [None] * 3)
+                    if not all(is_close(a, b, CHART_RESOLUTION) for a, b in zip(drawn, truth)):
+                        wrong.append(f"{metric} at {time} s is {drawn}, not {truth}")
+            reader.expect(times[0] < 0 < times[-1] and not wrong, f"around {kind}, for {name}: {wrong[:1]}")
+
+
+def read_json(path):
+    return json.loads(pathlib.Path(path).read_text())
