@@ -1,6 +1,6 @@
 /*
- * Writes one pcap file per endpoint, with the first bytes of each frame. The files are flushed every second, so a
- * killed run loses little. If a write fails, capturing stops and the run continues.
+ * Writes one pcap file per endpoint. The files are flushed every second, so a killed run loses little. If a write
+ * fails, capturing stops and the run continues.
  */
 #include "nemesis/switch/internal.h"
 

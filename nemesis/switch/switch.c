@@ -36,7 +36,6 @@
 #define RING_BYTES (8 << 20)
 #define POLL_FRAMES_MAX 64
 #define LATE_NS_DEFAULT (20 * NS_PER_MS)
-#define SNAP_BYTES_DEFAULT 128u
 
 enum { EVENT_TIMER = SWITCH_PORTS_MAX, EVENT_WAKE, EVENTS_MAX };
 
@@ -257,7 +256,8 @@ struct net_switch *switch_new(const struct switch_options *o, struct error *e) {
     assert(o->endpoints >= 1 && o->endpoints <= SWITCH_PORTS_MAX);
     struct net_switch *s = xcalloc(1, sizeof *s);
     s->options = *o;
-    if (!s->options.pcap_snap_bytes) s->options.pcap_snap_bytes = SNAP_BYTES_DEFAULT;
+    /* A message can begin anywhere in a segment, and Wireshark does not reassemble truncated segments. */
+    if (!s->options.pcap_snap_bytes) s->options.pcap_snap_bytes = FRAME_BYTES_MAX;
     if (!s->options.late_ns) s->options.late_ns = LATE_NS_DEFAULT;
     if (!s->options.start_ns) s->options.start_ns = clock_ns(CLOCK_MONOTONIC);
     prng_seed(&s->prng, o->seed, 0);

@@ -38,7 +38,7 @@ struct switch_options {
     /* An existing folder, or NULL. It gets n1.pcap, n2.pcap, ..., clients.pcap, clients-2.pcap, ..., each with the
      * frames that one endpoint sent and received. */
     const char *pcap_folder;
-    uint32_t pcap_snap_bytes; /* how many bytes of each frame are captured; 0: 128 */
+    uint32_t pcap_snap_bytes; /* how many bytes of each frame are captured; 0: all */
     uint64_t late_ns;         /* a frame sent more than this after its due time marks a late window; 0: 20 ms */
 };
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Captures and traces in simulated time: tshark reads the same packets, at the same times, as the trace shows.
+# In real time, it decodes every message of a default capture.
 # Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -24,6 +25,23 @@ decoded=$(tshark -r raft/*/n1.pcap -X lua_script:"$(dirname "$harrow")/wireshark
 expect "the dissector decodes each message of n1" test "$(grep -c MESSAGE <<<"$decoded")" = \
     "$(grep -cE 'n1 (sends|gets from) n' raft/*/trace.txt)"
 expect_none "and none is malformed" "$(grep -im 3 malformed <<<"$decoded" || true)"
+
+# Many clients put several messages into one segment, and large values make messages longer than a segment.
+if can "captures in real time" local; then
+    echo 'return { nodes = 3, time = 0.5, min_ops = 1,
+      workload = register { clients = 20, rate = 400, value_bytes = 8000 } }' >large.lua
+    run run large.lua --world local --seed 1 --no-report --pcap --out local
+    tshark -r local/*/n1.pcap -X lua_script:"$(dirname "$harrow")/wireshark.lua" -o tcp.reassemble_out_of_order:TRUE \
+        -Y 'tcp.len > 0' -T fields -e tcp.stream -e tcp.srcport -e tcp.nxtseq -e harrow.size -e _ws.col.Info \
+        >frames.txt 2>/dev/null
+    expect "in real time, the default capture shows appends" grep -q APPEND_REQUEST frames.txt
+    expect "several messages in one segment" grep -q , <(cut -f 4 frames.txt)
+    expect "and messages that span segments" grep -qE '[2-9][0-9]{3}' <(cut -f 4 frames.txt)
+    expect_none "the decoded messages add up to all bytes of each connection" "$(awk -F '\t' '
+        { flow = $1 ":" $2; if ($3 - 1 > sent[flow]) sent[flow] = $3 - 1 }
+        { for (i = split($4, sizes, ","); i > 0; i--) decoded[flow] += 16 + sizes[i] }
+        END { for (flow in sent) if (decoded[flow] < sent[flow]) print flow, decoded[flow], sent[flow] }' frames.txt)"
+fi
 
 can "captures of etcd" 'etcd|programs|confine' || finish
 run run s.lua --target etcd --seed 1 --no-report --out etcd
