@@ -24,6 +24,7 @@ struct report_input {
     uint32_t plot_timeout_ms;   /* for all plots together; 0 means 60,000 */
     struct span span;           /* if set, the page has only the charts of this interval */
     uint64_t main_ns;           /* the length of the main phase; with 0, it ends with its last operation */
+    struct rundb *rundb;        /* has the nodes' metrics; may be NULL */
 };
 
 /* Writes FOLDER/report.html and returns its path in `path`. Also writes the plots of latency, throughput, lag and

@@ -284,6 +284,8 @@ return {
     return json.encode { kvs = answer.kvs, count = answer.count }, answer.header.revision
   end,
 
+  metrics = function(_, node) return url(node, 2379) .. "/metrics" end,
+
   transfer = function(cluster, from, to)
     ask(cluster, from) -- fills in the member ids
     for member, id in pairs(numbers or {}) do

@@ -237,6 +237,7 @@ static int write_extra_report(const struct cli *c, const struct stored_run *runs
         in[i] = input_of(&runs[i]);
         in[i].folder = folder;
         in[i].span = span;
+        in[i].rundb = runs[i].rundb;
     }
     int failed = rundb_run_folder(runs->rundb, name, folder, sizeof folder, e);
     snprintf(path, size, "%s/latency.html", folder);

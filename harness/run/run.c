@@ -351,6 +351,9 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
         run_result_warn(out, third_party_warning(r->target->file, i));
     warn_of_images(r->target, out);
     services_warn(r->target, out);
+    if (r->scenario->world.metrics.count && r->maker == &sim_maker)
+        run_result_warn(out, "no metrics were recorded, because nodes inside the simulator have no metrics endpoint; "
+                             "add :process=true to the target, or use --world local");
     if (r->scenario->omits_cas)
         run_result_warn(out, "the target has no `cas`, so the workload used only reads and writes");
     for (size_t i = 0; script_warning(r->script, i); i++) run_result_warn(out, script_warning(r->script, i));

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "base/node_metrics.h"
 #include "harness/worlds/test_events.h"
 #include "nemesis/capture.h"
 #include "nemesis/fault.h"
@@ -69,7 +70,7 @@ struct world_output {         /* what a world keeps of a run; the caller owns th
     const char *folder;       /* for the run's files, or NULL */
     const char *disks_folder; /* the simulated disks are copied here at the end; may be NULL */
     bool pcap;                /* capture all links in pcap files */
-    uint32_t pcap_snap_bytes; /* bytes to capture of each frame; 0: the headers and a little more */
+    uint32_t pcap_snap_bytes; /* bytes to capture of each frame; 0: all */
     const char *pcap_folder;  /* for the captures in simulated time */
     bool record;              /* only in real time: record the inputs of each bundled node */
     bool skip_hash;           /* the caller does not need trace_hash, so the world may skip hashing */
@@ -128,6 +129,7 @@ struct world_config {
     uint64_t costs_ps[COSTS];          /* in picoseconds; if all are 0, a step takes no time */
     uint32_t processors;               /* how many a third-party node sees in simulated time */
 
+    struct metrics_request metrics;
     struct world_output output;
 };
 

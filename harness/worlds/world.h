@@ -273,6 +273,7 @@ struct world_activity {          /* what the nodes have done; the run only reads
     struct disk_effects disks;
     struct test_events tests;
     struct node_states states;     /* the world owns its lists */
+    struct metric_points metrics;  /* and this one */
     struct node_failure *failures; /* in the order of time; the world owns them */
     size_t failures_count, failures_capacity;
     bool has_assertions;         /* a node has reported the result of an assertion */

@@ -31,6 +31,15 @@ static int copy_tables(sqlite3 *db, const char *run) {
     return rc != SQLITE_DONE;
 }
 
+static int create_view(void *db, int columns, char **sql, char **names) {
+    return sqlite3_exec(db, sql[0], NULL, NULL, NULL);
+}
+
+/* A user's own view may need a table that the copy lacks. That fails only when the view is used. */
+static int copy_views(sqlite3 *db) {
+    return sqlite3_exec(db, "SELECT sql FROM store.sqlite_master WHERE type = 'view'", create_view, db, NULL);
+}
+
 int rundb_export(const struct rundb *s, const char *run, struct error *e) {
     if (s->of_one_run) return 0;
     char *path = xformat("%s/%s/" RUNDB_RUN_FILE, s->dir, run), *fresh = xformat("%s.new", path);
@@ -40,7 +49,8 @@ int rundb_export(const struct rundb *s, const char *run, struct error *e) {
     static const char what[] = "copying the run into its directory";
     unlink(fresh);
     int failed = sqlite3_open(fresh, &copy.db) || sqlite3_busy_timeout(copy.db, BUSY_TIMEOUT_MS) ||
-                         sqlite3_exec(copy.db, begin, NULL, NULL, NULL) || copy_tables(copy.db, run)
+                         sqlite3_exec(copy.db, begin, NULL, NULL, NULL) || copy_tables(copy.db, run) ||
+                         copy_views(copy.db)
                      ? rundb_fail(&copy, e, what)
                      : rundb_set_version(&copy, what, e) || rundb_sql(&copy, "COMMIT", what, e);
     sqlite3_close(copy.db);
@@ -53,9 +63,9 @@ int rundb_export(const struct rundb *s, const char *run, struct error *e) {
 }
 
 static const char action[] = "copying runs";
-static const char *const tables[] = {"runs",         "ops",          "faults",       "samples",     "checks",
-                                     "fault_scopes", "tries",        "extra_reads",  "error_kinds", "loads",
-                                     "unsent",       "check_fields", "latency_parts"};
+static const char *const tables[] = {"runs",         "ops",          "faults",        "samples",     "checks",
+                                     "fault_scopes", "tries",        "extra_reads",   "error_kinds", "loads",
+                                     "unsent",       "check_fields", "latency_parts", "node_metrics"};
 
 static int copy_file(const char *from, const char *to) {
     uint8_t block[65536];

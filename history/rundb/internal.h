@@ -27,6 +27,7 @@ enum statement {
     INSERT_SCOPE,
     INSERT_CHECK,
     INSERT_CHECK_FIELDS,
+    INSERT_METRIC,
     STATEMENTS_COUNT,
 };
 

@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "history/rundb/schema_internal.h"
+#include "history/rundb/views_internal.h"
 
 #define BUSY_RETRY_US 20000
 
@@ -168,7 +169,7 @@ static int open_for_writing(struct rundb *s, struct error *e) {
     if (enable_wal(s, e)) return -1;
     if (rundb_sql(s, "PRAGMA synchronous=NORMAL; PRAGMA foreign_keys=ON", opening_action, e)) return -1;
     if (version == 0 && create_schema(s, e)) return -1;
-    if (rundb_sql(s, rundb_added_schema, opening_action, e)) return -1;
+    if (rundb_sql(s, rundb_added_schema, opening_action, e) || rundb_sql(s, rundb_views, opening_action, e)) return -1;
     return version && version < RUNDB_VERSION ? rundb_set_version(s, opening_action, e) : 0;
 }
 

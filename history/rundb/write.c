@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "history/rundb/metrics.h"
 #include "history/syntax_internal.h"
 
 #define RUN_NAME_MAX 200u
@@ -44,6 +45,7 @@ static const char *const statement_sql[STATEMENTS_COUNT] = {
     [INSERT_TRY] = "INSERT INTO tries (run_id, try, op, node, start_ns, end_ns, outcome) VALUES (?, ?, ?, ?, ?, ?, ?)",
     [INSERT_SCOPE] = "REPLACE INTO fault_scopes (run_id, fault, nodes, links, parameters) VALUES (?, ?, ?, ?, ?)",
     [INSERT_CHECK_FIELDS] = "INSERT INTO check_fields (run_id, number, fields_json) VALUES (?, ?, ?)",
+    [INSERT_METRIC] = "REPLACE INTO node_metrics (run_id, time_ns, node, series, value) VALUES (?, ?, ?, ?, ?)",
     [INSERT_CHECK] = "INSERT INTO checks (run_id, number, name, verdict, detail, ops_json) VALUES (?, ?, ?, ?, ?, ?)",
 };
 
@@ -288,6 +290,19 @@ int rundb_progress(struct rundb *s, const char *run, const struct history *h, st
     int rc = rundb_end_transaction(s, written ? 0 : rundb_fail(s, e, action), action, e);
     batch_end(&p, &w->done, rc == 0);
     return rc;
+}
+
+int rundb_add_metrics(struct rundb *s, const char *run, const struct metric_point *points, size_t count,
+                      struct error *e) {
+    static const char action[] = "storing the nodes' metrics";
+    const struct run_writer *w = *find_writer(s, run);
+    if (!w) return not_begun_error(s, run, e);
+    if (rundb_begin_transaction(s, action, e)) return -1;
+    bool written = true;
+    for (const struct metric_point *p = points; written && p < points + count; p++) /* SQLite stores NAN as NULL */
+        written = WRITE_ROW(s, INSERT_METRIC, int_cell(w->id), int_cell(p->time_ns), int_cell(p->node),
+                            text_cell(p->series), real_cell(p->value));
+    return rundb_end_transaction(s, written ? 0 : rundb_fail(s, e, action), action, e);
 }
 
 static bool is_valid_run_name(const char *run) {

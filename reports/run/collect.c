@@ -10,6 +10,7 @@
 #include "base/program_output.h"
 #include "history/failures.h"
 #include "history/member_samples.h"
+#include "history/rundb/metrics.h"
 #include "reports/render.h"
 #include "reports/run/run.h"
 
@@ -17,6 +18,7 @@
 #define EXAMPLES_MAX 3u    /* operations that stand for an outage */
 #define SECONDS_MAX 1e10   /* a greater time is damaged, even as a date */
 #define ROUNDING_S 1e-5    /* of a time in explanation.json */
+#define POINTS_MAX 20000u  /* of the nodes' metrics; they take about 400 kB */
 #define NO_SPAN ((struct span){UINT64_MAX, 0})
 
 static void put(json_t *object, const char *key, json_t *value) {
@@ -382,6 +384,8 @@ static json_t *page_json(const struct report_input *in) {
     put(data, "outcomes", outcomes_json(v.h));
     put(data, "latency", latency_summary(in));
     put(data, "plots", plots_json(&v));
+    if (in->rundb)
+        put(data, "metrics", rundb_metrics_json(in->rundb, in->run->run, v.shown.start_ns, v.shown.end_ns, POINTS_MAX));
     put(data, "plot_timeout_ms", in->plot_timeout_ms ? json_integer(in->plot_timeout_ms) : NULL);
     put(data, "is_span", json_boolean(in->span.end_ns));
     put(data, "folder", raw_text(in->folder));

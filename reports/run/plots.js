@@ -1,4 +1,5 @@
-// The plots of the timeline: load, throughput, latency, lag and risk. They are drawn anew for the time that is shown.
+// The plots of the timeline: load, throughput, latency, lag, risk and the nodes' metrics. They are drawn anew for the
+// time that is shown.
 /* global data, ops, faults, duration, describeOp, firstIndex, nodeName, Pen, niceStep, timeScale, veil */
 /* exported plotPanels */
 const PLOT_HEIGHT = 96, PLOT_TOP = 8, OUTCOMES = ['ok', 'fail', 'info'];
@@ -141,4 +142,36 @@ function drawRisk(canvas) {
   return pen;
 }
 
+// The axis covers only the values that are shown, so that a small change of a large counter can be seen. Its step is
+// large enough for the five digits of a label.
+function openMetricPlot(canvas, values) {
+  const least = values.reduce((a, b) => Math.min(a, b), values[0] || 0);
+  const most = values.reduce((a, b) => Math.max(a, b), least), size = Math.max(-least, most);
+  const step = niceStep(Math.max(most / 3 - least / 3, size / 5e3, values.every(Number.isInteger) ? 1 : 1e-300));
+  const first = Math.floor(least / step), steps = Math.max(1, Math.ceil(most / step) - first);
+  const notation = step < 1e-6 || size >= 1e15 ? 'scientific' : 'compact';
+  return openPlot(canvas, value => (value / step - first) / steps,
+    Array.from({length: steps + 1}, (_, i) => (first + i) * step),
+    tick => tick.toLocaleString('en', {notation, maximumSignificantDigits: 5}));
+}
+
+function drawMetric(canvas, {from, to}, series) {
+  const after = (points, seconds) => firstIndex(points, ([time]) => time > seconds);
+  const lines = series.lines.map(({node, points}) =>
+    ({node, points: points.slice(Math.max(0, after(points, from) - 1), after(points, to) + 1)}));
+  const all = lines.flatMap(line => line.points);
+  const [pen, y] = openMetricPlot(canvas, all.map(([, value]) => value).filter(Number.isFinite));
+  for (const {node, points} of lines) drawCurve(pen, y, points, 'curve' + (node - 1) % 8);
+
+  // The nodes answer a scrape at slightly different times, so a tip includes the next two pixels.
+  const describe = time => lines.map(({node, points}) => {
+    const [, value] = points[after(points, time + 2 * (to - from) / pen.width) - 1] || [];
+    return `${nodeName(node)}: ${Number.isFinite(value) ? value : 'unknown'}`;
+  }).join('\n');
+  for (const [time] of all) pen.target({x: pen.x(time), y: 0, width: 1, height: PLOT_HEIGHT}, () => describe(time));
+  return pen;
+}
+
 const plotPanels = {load: drawLoad, throughput: drawThroughput, latency: drawLatency, lag: drawLag, risk: drawRisk};
+for (const [i, series] of data.metrics.entries())
+  plotPanels['metric' + (i + 1)] = (canvas, shown) => drawMetric(canvas, shown, series);

@@ -107,6 +107,27 @@ local function plot_panels(data, x)
   }
 end
 
+-- Returns the series that the nodes have reported. Each has a line of { time, value } for each node.
+local function recorded_series(data)
+  local function by_column(points, column) return list.groups(points, function(point) return point[column] end) end
+  return list.map(by_column(data.metrics and data.metrics.points or {}, 1), function(series)
+    return { name = series.key, lines = list.map(by_column(series, 2), function(line)
+      return { node = line.key, points = list.map(line, function(point) return { point[3], point[4] } end) }
+    end) }
+  end)
+end
+
+local function metric_panels(data, recorded)
+  return list.map(recorded, function(series, i)
+    local width = data.metrics.width
+    local keys = list.map(series.lines, function(line)
+      return { "curve" .. (line.node - 1) % 8, common.node(line.node) }
+    end)
+    return panel("metric" .. i, series.name,
+      { common.legend(keys), width and { " the highest of each ", common.duration(width) } })
+  end)
+end
+
 -- `scope` and `controls` are one more option, and more elements.
 local function list_section(l)
   local function option(value, label) return html.option { value = value, label } end
@@ -162,12 +183,12 @@ function timeline.lists(data)
   }
 end
 
-local function script_data(data, x, drawn, marks)
+local function script_data(data, x, drawn, marks, recorded)
   local lists, names = data.lists, {}
   while common.service(#names + 1) ~= "" do table.insert(names, common.node(#names + 1)) end
   return common.script_data("timeline-data", {
     start = data.start, stop = data.stop, lanes = drawn, marks = marks, late = data.late_bands, lag = data.plots.lag,
-    outcomes = common.outcomes, names = names, load = data.plots.load, loadCurves = LOAD_CURVES,
+    outcomes = common.outcomes, names = names, load = data.plots.load, loadCurves = LOAD_CURVES, metrics = recorded,
     percentiles = list.map(data.plots.bins, function(bin)
       return { start = bin.start, stop = bin.start + data.plots.width, p50 = bin.p50, p99 = bin.p99 }
     end),
@@ -190,7 +211,7 @@ end
 
 function timeline.section(data)
   local x, drawn, marks, op_cuts, line_cuts = data.explanation or {}, {}, timeline.marks(data), cuts_of(data.lists)
-  local panels = lane_panels(data, drawn)
+  local panels, recorded = lane_panels(data, drawn), recorded_series(data)
   local function button(name, label, sign) return html.button { id = "zoom-" .. name, aria_label = label, sign } end
   return page.section {
     id = "time",
@@ -201,7 +222,7 @@ function timeline.section(data)
           html.output { id = "shown" }, button("in", "zoom in", "+"), button("out", "zoom out", "−"),
           button("all", nil, "All"), #marks > 0 and button("failure", nil, "Failure") },
         canvas("axis", "time") },
-      panels, plot_panels(data, x), html.div { id = "cursor", hidden = true } },
+      panels, plot_panels(data, x), metric_panels(data, recorded), html.div { id = "cursor", hidden = true } },
     common.note {
       #data.faults == 0 and "No fault was injected in this run. " or "A stripe below a node is a fault on it. ",
       #marks > 0 and "Red bands mark the failure. ",
@@ -213,7 +234,7 @@ function timeline.section(data)
       html.code { "harrow report ", data.run.id, " --span ", html.b { id = "span", "FROM..TO" } },
       ". The plots that are saved as files cover all operations.",
     },
-    script_data(data, x, drawn, marks),
+    script_data(data, x, drawn, marks, recorded),
   }
 end
 

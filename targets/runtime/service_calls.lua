@@ -69,7 +69,7 @@ local function forward(name, default)
 end
 
 file.node, file.ready, file.status = forward "node", forward "ready", forward "status"
-file.digest = forward("digest", false)
+file.digest, file.metrics = forward("digest", false), forward "metrics"
 
 file.prepare = any_has "prepare" and function(cluster, node)
   local result = call("prepare", nil, cluster, node)

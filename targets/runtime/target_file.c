@@ -420,6 +420,11 @@ const struct schema_field target_fields[] = {
      *| @example digest = function(_, node) return (assert(redis.connect(node.address)):command("DEBUG", "DIGEST")) end
      */
     {"digest", SCHEMA_FUNCTION},
+    /*| @field Target.metrics fun(cluster: TargetCluster, node: Node): string|false|nil, Tls|nil
+     *| Returns the URL of the node's [Prometheus endpoint](node-metrics.md), or nil if it has none. For `https`, it
+     *| also returns the certificates.
+     *| @example metrics = function(_, node) return "http://" .. node.address .. ":9100/metrics" end */
+    {"metrics", SCHEMA_FUNCTION},
     /*| @field Target.promises Promises|(fun(settings: table, size: integer): Promises) [target-files/guarantees]
      *| The consistency that the system guarantees, if that is weaker than linearizability or strict serializability.
      *| @example promises = { reads = "stale", transactions = "snapshot-isolation" } */

@@ -9,6 +9,7 @@ struct recording {        /* the run in the run database */
     struct error failure; /* why storing failed; empty if it did not */
     uint64_t wall_stored_ns;
     uint32_t stored_ops, more_ops; /* how many are stored, and by how many the next batch may exceed the least */
+    size_t stored_points;          /* of the nodes' metrics */
 };
 
 /* The record_* functions never abort the run; r->record.failure says what could not be stored. */

@@ -11,6 +11,7 @@
 #include "harness/run/result/services.h"
 #include "harness/run/result/verdict.h"
 #include "history/import.h"
+#include "history/rundb/metrics.h"
 #include "reports/reports.h"
 
 #define STORE_OPS_MIN 128u
@@ -158,8 +159,18 @@ void record_begin(struct runner *r) {
     r->record->failure.text[0] = 0;
     if (!r->options->rundb) return;
     r->record->stored_ops = r->record->more_ops = 0;
+    r->record->stored_points = 0;
     r->record->info = make_run_row(r);
     if (rundb_begin(r->options->rundb, &r->record->info, &r->record->failure)) forget_row(r);
+}
+
+/* After a failure, the next call writes the same points again. */
+static void store_metrics(struct runner *r, struct error *e) {
+    const struct metric_points *all = &r->world->activity.metrics;
+    size_t stored = r->record->stored_points;
+    if (stored == all->count) return;
+    if (rundb_add_metrics(r->options->rundb, r->record->info.run, all->list + stored, all->count - stored, e) == 0)
+        r->record->stored_points = all->count;
 }
 
 /* In real time, the nodes get no messages while harrow stores operations, and may elect a new leader. So the batches
@@ -177,6 +188,7 @@ void record_progress(struct runner *r) {
     r->record->stored_ops = part.count;
     (void)rundb_progress(r->options->rundb, r->record->info.run, &part,
                          &r->record->failure); /* record_finish retries */
+    store_metrics(r, &r->record->failure);
 
     if (monotonic_ns() - wall > STORE_TIME_NS)
         r->record->more_ops /= 2;
@@ -244,6 +256,10 @@ void record_finish(struct runner *r, struct run_result *out) {
         if (r->record->failure.text[0]) run_add_unknown(out, "stored", r->record->failure.text);
         return;
     }
+    struct error note = {{0}}; /* the verdict does not rest on the metrics */
+    store_metrics(r, &note);
+    run_result_warn(out, note.text);
+
     finish_row(r, "done", verdict_name(out->verdict), out->why);
     r->record->info.virtual_seconds = out->virtual_seconds;
     r->record->info.events = out->events;
@@ -374,6 +390,7 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
         is_custom[i] = is_custom_check(script_scenario(script), checks[i].name);
     struct report_input in = {
         .run = info,
+        .rundb = s,
         .history = h,
         .checks = checks,
         .checks_count = checks_count,

@@ -1,4 +1,5 @@
 /* Reads the table that a scenario returns into struct scenario: its simple fields, nemeses and expected failures. */
+#include "base/lua_schema.h"
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"
 #include "targets/target.h"
@@ -6,6 +7,7 @@
 #define TIME_MIN_S 1e-9 /* like --time, it may be anything but 0 */
 #define SETTLE_MAX_S 86400.0
 #define SPARES_DEFAULT 4u
+#define SCRAPE_INTERVAL_MIN_S 0.01 /* more scrapes would be a workload of their own */
 
 /* Replaces a fault on top by a nemesis that repeats the fault. Returns whether the top is now a function. */
 static bool convert_top_to_nemesis(lua_State *L) {
@@ -94,6 +96,37 @@ static void read_expectations(struct fields *outer, struct scenario *out) {
         out->expectations[i] = x;
         lua_pop(L, listed ? 1 : 0);
     }
+    lua_pop(L, 1);
+}
+
+/*| @field Scenario.metrics RecordedMetrics [scenarios/scenario-fields]
+ *| The series to record from [the nodes' Prometheus endpoints](node-metrics.md). The report plots them.
+ *| @example metrics = { "harrow_term", "harrow_commit_index", interval = 0.1 }
+ *|
+ *| @type RecordedMetrics
+ *| The Prometheus series that a scenario records.
+ *| @option [integer] string -- the name of a metric, optionally with labels that a series must have
+ *| @option interval seconds = 0.5 -- the time between two scrapes of a node, at least 0.01 */
+static void read_metrics(struct fields *outer, struct metrics_request *out) {
+    static const char usage[] = "metrics must be a list of names: metrics = { \"harrow_term\", interval = 0.5 }";
+    lua_State *L = outer->L;
+    struct arena *memory = &script_of(L)->arena;
+    if (!fields_table(outer, "metrics")) return;
+    size_t count = lua_rawlen(L, -1);
+    if (!lua_list_is_whole(L, lua_gettop(L), count, "interval")) fields_fail(outer, "metrics", usage);
+    if (count > METRIC_SERIES_MAX)
+        fields_fail(outer, "metrics", "metrics can have at most %u names", METRIC_SERIES_MAX);
+
+    const char **selectors = arena_alloc(memory, (count + 1) * sizeof *selectors);
+    for (size_t i = 0; i < count; i++) {
+        if (lua_rawgeti(L, -1, (lua_Integer)i + 1) != LUA_TSTRING) fields_fail(outer, "metrics", usage);
+        selectors[i] = arena_copy(memory, lua_tostring(L, -1), lua_rawlen(L, -1) + 1);
+        lua_pop(L, 1);
+    }
+
+    *out = (struct metrics_request){selectors, (uint32_t)count, NS_PER_S / 2};
+    struct fields f = fields_within(outer, "metrics");
+    fields_seconds(&f, "interval", SCRAPE_INTERVAL_MIN_S, TIME_MAX_S, &out->interval_ns);
     lua_pop(L, 1);
 }
 
@@ -193,6 +226,7 @@ void scenario_read(lua_State *L) {
             out->world.topology = TOPOLOGY_GRID;
     checks_require_regions(&f);
     read_expectations(&f, out);
+    read_metrics(&f, &out->world.metrics);
     refuse_misplaced_fields(&f);
     fields_end(&f);
     params_finish(L);

@@ -359,6 +359,14 @@ static void put_switch(struct buffer *out, const struct plan *p, enum setting_id
         buffer_printf(out, "  %s = %s,\n", script_settings[id].name, value ? "true" : "false");
 }
 
+/* Scrapes are events of a run, so a failure may not repeat without them. */
+static void put_metrics(struct buffer *out, const struct metrics_request *m) {
+    if (!m->count) return;
+    for (uint32_t i = 0; i < m->count; i++) put_string(out, i ? ", " : "  metrics = { ", bytes_str(m->selectors[i]));
+    buffer_seconds(out, ", interval = ", m->interval_ns);
+    buffer_printf(out, " },\n");
+}
+
 struct run_options plan_write(const struct plan *p, struct buffer *out) {
     bool standalone = plan_is_standalone(p);
     struct run_options o = run_options_for(p, standalone), pinned = o;
@@ -384,6 +392,7 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
         put_settings(out, "cluster", &p->world);
         put_settings(out, "client", &p->world);
         put_settings(out, "network", &p->world);
+        put_metrics(out, &p->world.metrics);
         put_workload(out, p);
         if (!p->has_ops) put_surges(out, &p->origin->scenario->surges); /* listed operations have their times */
         if (failed_scenario_check(p->origin)) put_check(out, failed_scenario_check(p->origin));

@@ -47,6 +47,7 @@ struct bundled_nodes {
     } node[NODES_MAX];
     struct bundled_change *changes; /* those without an answer yet */
     uint64_t change_token;
+    struct third_party_target *metrics_file; /* NULL unless the scenario records metrics */
     struct client_slots slots;
     struct bundled_client clients[];
 };
@@ -227,6 +228,17 @@ static uint64_t schedule_client_timer(struct world *w, uint64_t time_ns, bool se
     return time_ns; /* the due time also serves as the timer's id, in slot->send_sequence */
 }
 
+/* The scrapers take the endpoints from a target file. They call none of its other functions. */
+static int load_metrics_file(struct cluster *c, struct error *e) {
+    char *text = xformat("return { doc = 'harrow node', node = error, ready = error, open = error,"
+                         " operations = { read = error },"
+                         " metrics = function(_, node) return 'http://' .. node.address .. ':%d/metrics' end }",
+                         WIRE_METRICS_PORT);
+    c->metrics_file = nodes_of(c)->metrics_file = third_party_load("harrow node", bytes_str(text), e);
+    free(text);
+    return c->metrics_file ? 0 : -1;
+}
+
 static int open_nodes(struct cluster *c, struct error *e) {
     const struct protocol *protocol;
     const struct mutant *mutant;
@@ -242,7 +254,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
                                      schedule_client_timer,
                                      .connect = connect_client};
     for (uint32_t i = 0; i < c->config.clients; i++) slot_reset(&b->clients[i].slot, &b->slots, i);
-    return 0;
+    return c->config.metrics.count ? load_metrics_file(c, e) : 0;
 }
 
 static void close_nodes(struct cluster *c) {
@@ -254,6 +266,7 @@ static void close_nodes(struct cluster *c) {
     }
     for (struct bundled_change *request; (request = b->changes); free(request)) b->changes = request->next;
     for (uint8_t node = 0; node < c->config.nodes; node++) reset_node(c, node);
+    third_party_free(b->metrics_file);
     free(b);
 }
 

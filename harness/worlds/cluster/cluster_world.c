@@ -73,7 +73,7 @@ static void on_timer(void *ctx, uint64_t tag) {
 
 static void on_calls(void *ctx) {
     struct cluster *c = ctx;
-    c->driver->on_calls(c);
+    if (c->driver->on_calls) c->driver->on_calls(c);
 }
 
 static void on_step(void *ctx, uint8_t node) {
@@ -105,6 +105,7 @@ static enum world_end run_until(struct world *w, uint64_t time_ns) {
     w->stopping = false;
     c->host->ops->run(c->host, c->start_ns + time_ns, &w->stopping);
     inside_read(c);
+    metrics_read(c);
     if (c->driver->after_slice) c->driver->after_slice(c);
     if (c->violation[0] && c->config.invariants) return WORLD_VIOLATION;
     return w->stopping ? WORLD_STOPPED : WORLD_TIME;
@@ -198,6 +199,7 @@ static void add_final_samples(struct world *w) {
     ask_all_disks(c, (struct disk_request){DISK_INSPECT});
     c->host->files->flush(c->host, NULL);
     inside_finish(c);
+    metrics_finish(c);
     log_times_close(c);
     c->host->ops->check_machine(c->host);
     if (c->host->ops->add_final_samples) c->host->ops->add_final_samples(c->host);
@@ -221,6 +223,7 @@ static void reseed(struct world *w, uint64_t seed) {
 static void free_world(struct world *w) {
     struct cluster *c = cluster_of(w);
     log_times_close(c);
+    metrics_close(c);
     if (c->driver_state) c->driver->close(c);
     if (c->host) c->host->ops->free(c->host);
     inside_close(c);
@@ -290,6 +293,7 @@ static int start_cluster(struct cluster *c, struct error *e) {
     inside_read(c);
     log_times_read(c);
     c->start_ns = host_now_ns(c);
+    metrics_begin(c);
     return 0;
 }
 

@@ -6,6 +6,7 @@
  *   inside.c         follows the logs and assertions of third-party nodes
  *   crashes.c        names their exits and failures by the place in the program
  *   log_times.c      gives the lines of all logs their times
+ *   metrics.c        records the nodes' own metrics
  *   bundled.c        the driver for the bundled protocols, whose nodes speak harrow's wire protocol
  *   target_file/     the driver for nodes that a target file describes
  *   node_program/    the driver for node programs */
@@ -160,6 +161,9 @@ struct cluster {
     uint64_t fast_commits, slow_commits; /* totals over all node processes so far */
     char violation[720];                 /* describes the first invariant that a bundled node broke, or is "" */
     const char *invariant;               /* its name */
+
+    const struct third_party_target *metrics_file; /* names the nodes' endpoints, or is NULL; the driver owns it */
+    struct scrapers *scrapers;                     /* NULL if nothing is scraped */
 };
 
 /* Like cluster_new, but takes the target and the driver as arguments. Tests use it. */
@@ -273,3 +277,9 @@ void log_times_read_node(struct cluster *c, uint8_t node, uint64_t time_ns); /* 
 void log_times_add(struct cluster *c, uint8_t node, const char *program, struct buffer *text);
 void log_times_on_timer(struct cluster *c);
 void log_times_close(struct cluster *c); /* reads the rest; may be called again */
+
+/* metrics.c */
+void metrics_begin(struct cluster *c);  /* call it at time 0 */
+void metrics_read(struct cluster *c);   /* adds the new points to world.activity */
+void metrics_finish(struct cluster *c); /* warns of what was not recorded */
+void metrics_close(struct cluster *c);  /* call it before the driver closes */

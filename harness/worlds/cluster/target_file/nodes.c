@@ -33,6 +33,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     struct target_file_nodes *f = c->driver_state = xcalloc(1, sizeof *f);
     if (!(f->file = third_party_load(t->name, t->text, e))) return -1;
     if (!(f->settings = third_party_settings(f->file, t->spec, e))) return -1;
+    c->metrics_file = f->file;
     h->layout.commands.log_folder = c->config.output.folder;
     h->layout.settings = (const char *const *)f->settings;
     if (t->changes_members) {

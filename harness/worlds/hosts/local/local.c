@@ -300,10 +300,10 @@ static int make_event_loop(struct local *l, struct error *e) {
     return watch_descriptor(l, &l->timer, l->timer_fd, on_timer_fd, l, e);
 }
 
-/* Creates the network and the switch, and leaves this thread in the clients' network namespace. Only
- * third-party nodes are polled over the network, from an endpoint after those that faults can name. */
+/* Creates the network and the switch, and leaves this thread in the clients' network namespace. Polls of
+ * third-party nodes and scrapes of metrics come from an endpoint after those that faults can name. */
 static int make_network(struct local *l, struct error *e) {
-    bool has_observer = l->host.user.target->third_party;
+    bool has_observer = l->host.user.target->third_party || l->config->metrics.count;
     uint32_t endpoints = regions_endpoints(&l->config->regions, l->nodes) + has_observer;
     struct network_options o = {.endpoints = endpoints,
                                 .remote = l->host.user.elsewhere & first_nodes(endpoints),

@@ -535,6 +535,7 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     a->config = start.config;
     a->config.target = a->config.mutant = ""; /* the controller's pointers mean nothing here */
     a->config.hosts = (struct hosts_options){0};
+    a->config.metrics.selectors = NULL;
     a->config.output.folder = folder;
     a->config.output.disks_folder = a->config.output.pcap_folder = NULL;
     a->target = (struct target){.spec = "",

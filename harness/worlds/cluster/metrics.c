@@ -1,0 +1,37 @@
+/* Records the series that the scenario's `metrics` names. Scrapes come from the observer, so they bypass the faults of
+ * the network. */
+#include "harness/worlds/cluster/internal.h"
+
+#include <stdlib.h>
+
+#include "targets/runtime/scrapers.h"
+
+void metrics_begin(struct cluster *c) {
+    struct host *h = c->host;
+    if (!c->config.metrics.count) return;
+    if (!c->metrics_file || !third_party_has(c->metrics_file, "metrics")) {
+        world_warn(&c->world, c->metrics_file
+                                  ? "no metrics were recorded, because the target file has no function `metrics`"
+                                  : "no metrics were recorded, because a node program has no metrics endpoint");
+        return;
+    }
+
+    h->ops->enter(h, OBSERVER_ENDPOINT);
+    c->scrapers = scrapers_start(c->metrics_file, &h->layout, &c->config.metrics, c->start_ns);
+    h->ops->enter(h, (uint8_t)c->config.nodes);
+}
+
+void metrics_read(struct cluster *c) {
+    if (c->scrapers) scrapers_take(c->scrapers, &c->world.activity.metrics);
+}
+
+void metrics_finish(struct cluster *c) {
+    if (!c->scrapers) return;
+    uint32_t nodes = first_nodes(c->config.nodes) & ~c->world.activity.vacant;
+    for (const char *const *note = scrapers_notes(c->scrapers, nodes); *note; note++) world_warn(&c->world, *note);
+}
+
+void metrics_close(struct cluster *c) {
+    scrapers_free(c->scrapers);
+    free(c->world.activity.metrics.list);
+}

@@ -1,0 +1,57 @@
+/* The views of the run database, which docs/reference/sql.md describes. They are for users; harrow reads only tables.
+ * They are added whenever a file is opened for writing. A file keeps a view that it has already, so a changed view
+ * needs a new name. */
+#pragma once
+
+/* Adds the run r and the node n to the table t. */
+#define JOIN_RUN_AND_NODE                                                                                              \
+    " JOIN runs r ON r.id = t.run_id LEFT JOIN v_nodes n ON n.run_id = t.run_id AND n.number = t.node"
+
+static const char rundb_views[] =
+    "CREATE VIEW IF NOT EXISTS v_nodes AS -- `number` is the column `node` of the tables\n"
+    "  WITH RECURSIVE\n"
+    "    options AS (SELECT id, run, CASE WHEN json_valid(options_json) THEN options_json END AS text FROM runs),\n"
+    "    numbers (number) AS (SELECT 0 UNION ALL SELECT number + 1 FROM numbers WHERE number < 31)\n"
+    "  SELECT run, id AS run_id, number, 'n' || (number + 1) AS node, NULL AS service FROM options, numbers\n"
+    "    WHERE json_type(text, '$.services') IS NULL\n"
+    "      AND number < json_extract(text, '$.nodes') + ifnull(json_extract(text, '$.spares'), 0)\n"
+    "  UNION ALL\n"
+    "  SELECT run, o.id, row_number() OVER (PARTITION BY o.id ORDER BY s.key, n.key) - 1, n.value,\n"
+    "      json_extract(s.value, '$.name')\n"
+    "    FROM options o, json_each(o.text, '$.services') s, json_each(s.value, '$.nodes') n;\n"
+    "CREATE VIEW IF NOT EXISTS v_ops AS\n"
+    "  SELECT r.run, t.run_id, op, process, n.node, f, status, key, argument, result, error,\n"
+    "    CASE WHEN EXISTS (SELECT 1 FROM extra_reads x WHERE x.run_id = t.run_id AND x.op = t.op) THEN 'extra'\n"
+    "      WHEN final_phase THEN 'final' ELSE 'main' END AS phase,\n"
+    "    intended_ns / 1e9 AS due_s, invoke_ns / 1e9 AS start_s, complete_ns / 1e9 AS end_s,\n"
+    "    (complete_ns - intended_ns) / 1e6 AS latency_ms\n"
+    "  FROM ops t" JOIN_RUN_AND_NODE ";\n"
+    "CREATE VIEW IF NOT EXISTS v_tries AS\n"
+    "  SELECT r.run, t.run_id, op, n.node, outcome, start_ns / 1e9 AS start_s, end_ns / 1e9 AS end_s,\n"
+    "    (end_ns - start_ns) / 1e6 AS duration_ms\n"
+    "  FROM tries t" JOIN_RUN_AND_NODE ";\n"
+    "CREATE VIEW IF NOT EXISTS v_latency_parts AS\n"
+    "  SELECT run, run_id, op, node, f, latency_ms, network_ns / 1e6 AS network_ms, disk_ns / 1e6 AS disk_ms,\n"
+    "    queue_ns / 1e6 AS queue_ms, retry_ns / 1e6 AS retry_ms, cpu_ns / 1e6 AS cpu_ms, client_ns / 1e6 AS client_ms\n"
+    "  FROM latency_parts JOIN v_ops USING (run_id, op);\n"
+    "CREATE VIEW IF NOT EXISTS v_faults AS\n"
+    "  SELECT r.run, t.run_id, t.fault, name, t.detail, parameters, group_concat(n.node, ' ') AS nodes,\n"
+    "    start_ns / 1e9 AS start_s, end_ns / 1e9 AS end_s, affected, offered\n"
+    "  FROM faults t JOIN runs r ON r.id = t.run_id LEFT JOIN fault_scopes s USING (run_id, fault)\n"
+    "    LEFT JOIN v_nodes n ON n.run_id = t.run_id AND s.nodes >> n.number & 1\n"
+    "  WHERE parameters IS NOT 'left out' GROUP BY t.run_id, t.fault;\n"
+    "CREATE VIEW IF NOT EXISTS v_roles AS\n"
+    "  SELECT r.run, t.run_id, n.node,\n"
+    "    CASE kind WHEN 'role' THEN role WHEN 'node-down' THEN 'down' ELSE 'unknown' END AS role,\n"
+    "    CASE kind WHEN 'role' THEN term END AS term, time_ns / 1e9 AS start_s,\n"
+    "    lead(time_ns) OVER (PARTITION BY t.run_id, t.node ORDER BY sample) / 1e9 AS end_s\n"
+    "  FROM samples t" JOIN_RUN_AND_NODE "\n"
+    "  WHERE kind IN ('role', 'node-down', 'node-up', 'no-answer');\n"
+    "CREATE VIEW IF NOT EXISTS v_checks AS\n"
+    "  SELECT r.run, t.run_id, name, t.verdict, t.detail, group_concat(n.node, ' ') AS nodes, ops_json\n"
+    "  FROM checks t JOIN runs r ON r.id = t.run_id LEFT JOIN check_fields USING (run_id, number)\n"
+    "    LEFT JOIN v_nodes n ON n.run_id = t.run_id AND json_extract(fields_json, '$.nodes') >> n.number & 1\n"
+    "  GROUP BY t.run_id, t.number;\n"
+    "CREATE VIEW IF NOT EXISTS v_metrics AS\n"
+    "  SELECT r.run, t.run_id, n.node, series, time_ns / 1e9 AS time_s, value\n"
+    "  FROM node_metrics t" JOIN_RUN_AND_NODE ";\n";
