@@ -25,7 +25,7 @@ json_t *latency_limits_json(const struct report_input *in) {
                                 "catches_up lag messages throughput_recovers progress";
     json_t *limits = json_array();
     for (const struct check_result *c = in->checks; c && c < in->checks + in->checks_count; c++) {
-        if (!is_word_of(names, c->name) || (!c->measured.unit && c->verdict == VERDICT_VALID)) continue;
+        if (!is_word_of(names, text_or(c->name, "?")) || (!c->measured.unit && c->verdict == VERDICT_VALID)) continue;
         struct measurement none = {"", NAN, NAN, NAN};
         if (!c->limits_count)
             json_array_append_new(

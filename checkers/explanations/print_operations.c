@@ -73,7 +73,6 @@ struct phrase show_duration(uint64_t ns) {
     } units[] = {{NS_PER_S, "s"}, {NS_PER_MS, "ms"}, {NS_PER_US, "us"}};
     for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
         if (ns < units[i].ns) continue;
-        if (ns < INT64_MAX) ns += units[i].ns / (ns < 100 * units[i].ns ? 20 : 2); /* rounds, as reports do */
         uint64_t whole = ns / units[i].ns, tenth = ns % units[i].ns * 10 / units[i].ns;
         if (whole < 100 && tenth) return show("%" PRIu64 ".%" PRIu64 " %s", whole, tenth, units[i].unit);
         return show("%" PRIu64 " %s", whole, units[i].unit);

@@ -15,6 +15,7 @@ struct search {
     uint32_t count;
     bool writes_only; /* reads may be served throughout, as by the tail of a chain or under a lease */
     bool has_leaders;
+    uint64_t longest_failure_ns;             /* of a try */
     uint64_t first_answer_ns[UINT8_MAX + 1]; /* by node; 0 if it gave none */
 };
 
@@ -88,20 +89,18 @@ static uint64_t last_elected_ns(const struct history *h, struct span when) {
 static uint64_t earliest_start_ns(const struct search *s, const struct fault_record *f,
                                   const struct try_record *answer) {
     uint64_t at_ns = last_elected_ns(s->in->history, (struct span){f->start_ns, answer->end_ns});
-    bool waiting = false;
     if (at_ns == MEASURE_NEVER) at_ns = f->end_ns;
+
+    uint64_t since_ns = at_ns, timeout_ns = 0;
     for (uint32_t i = first_ending_after(s, at_ns); at_ns < answer->start_ns && i < s->count; i++) {
         const struct try_record *t = &s->tries[i];
-        if (t->end_ns > answer->start_ns) break;
-        if (s->in->history->extra[t->op]) continue;
-        if (t->node == answer->node && t->outcome >= TRY_REFUSED && t->start_ns > at_ns) {
-            at_ns = t->outcome == TRY_REFUSED ? t->end_ns : t->start_ns;
-            waiting = false;
-        } else {
-            waiting |= t->outcome == TRY_TIMEOUT;
-        }
+        if (t->end_ns > answer->start_ns + s->longest_failure_ns) break;
+        if (s->in->history->extra[t->op] || t->outcome < TRY_REFUSED || t->start_ns >= answer->start_ns) continue;
+        if (t->outcome == TRY_TIMEOUT && t->end_ns <= answer->start_ns) timeout_ns = t->end_ns;
+        if (t->node == answer->node && t->start_ns >= since_ns)
+            at_ns = MAX(at_ns, t->outcome == TRY_TIMEOUT ? t->start_ns : t->end_ns);
     }
-    return waiting ? at_ns : answer->start_ns;
+    return timeout_ns > at_ns ? at_ns : answer->start_ns;
 }
 
 static uint64_t next_fault_ns(const struct measure_input *in, uint32_t fault) {
@@ -144,6 +143,9 @@ struct failover *failovers_find(const struct measure_input *in) {
     struct try_record *derived = s.count ? NULL : tries_of_operations(in, &s.count);
     if (derived) s.tries = derived;
     for (uint32_t op = 0; op < h->count; op++) s.writes_only |= h->f[op] != OP_READ && history_is_load(h, op);
+    for (uint32_t i = 0; i < s.count && h->faults_count; i++)
+        if (s.tries[i].outcome >= TRY_REFUSED)
+            s.longest_failure_ns = MAX(s.longest_failure_ns, s.tries[i].end_ns - s.tries[i].start_ns);
     s.has_leaders = last_elected_ns(h, (struct span){0, UINT64_MAX}) != MEASURE_NEVER;
     for (uint32_t i = s.has_leaders || !h->faults_count ? 0 : s.count; i-- > 0;)
         if (is_answer(&s, &s.tries[i])) s.first_answer_ns[s.tries[i].node] = s.tries[i].end_ns;

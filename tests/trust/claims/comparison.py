@@ -227,6 +227,8 @@ def check_fault_charts(reader, c, folder):
         for name in c.names:
             times = [point[0] for point in charts["throughput"][name]]
             edge, wrong = round((1.5 * times[0] - 0.5 * times[1]) * S), []
+            blur_ms = max(r.blur for run in c.runs[name] for r in run.requests) / MS
+            resolution = {"throughput": CHART_RESOLUTION, "latency": CHART_RESOLUTION + blur_ms}
             for time in times:
                 width = 2 * (round(time * S) - edge)  # a point is the middle of its bin, and later bins are wider
                 bins = [around(run, kind, edge, width) for run in c.runs[name]]
@@ -235,7 +237,7 @@ def check_fault_charts(reader, c, folder):
                     values = [one[metric] for one in bins if one[metric] is not None] or [None]
                     truth = statistics.median(values), min(values), max(values)
                     drawn = next((point[1:4] for point in chart[name] if point[0] == time), [None] * 3)
-                    if not all(is_close(a, b, CHART_RESOLUTION) for a, b in zip(drawn, truth)):
+                    if not all(is_close(a, b, resolution[metric]) for a, b in zip(drawn, truth)):
                         wrong.append(f"{metric} at {time} s is {drawn}, not {truth}")
             reader.expect(times[0] < 0 < times[-1] and not wrong, f"around {kind}, for {name}: {wrong[:1]}")
 

@@ -62,7 +62,7 @@ def select(requests, kind=None, region=None):
 def marks(requests, p):
     """Returns the marks that a percentile must have, and those that it may have."""
     value = percentile([r.latency for r in requests], p)
-    lost = max((sum(t.end_ns - t.start_ns for t in r.tries if t.outcome == "timeout")
+    lost = max((r.behind_timeout + sum(t.end_ns - t.start_ns for t in r.tries if t.outcome == "timeout")
                 for r in requests if r.latency == value))
     must = {"+": percentile([r.latency if r.answered else NEVER for r in requests], p) > 1.05 * value,
             "*": p < 100 and len(requests) - rank(len(requests), p) < 20}
@@ -82,6 +82,7 @@ class Request:
     row: tuple = None  # of the table ops
     tries: tuple = ()
     latency: int = None
+    behind_timeout: int = 0  # if it waited for a client: its time in which only timeouts prolonged a failover
     blur: int = 0  # the error of `due`: a row of the table unsent has only the first and the last of its times
 
 
@@ -113,6 +114,9 @@ class Run:
             r.latency = self.end_of_latency(r) - r.due
         self.leaders = [s for s in self.samples if s.kind == "role" and s.role == "leader"]
         self.start = self.end_of_warmup()
+        for r, (_, possible, real, _) in itertools.product(self.requests, self.failovers):
+            if r.sent > r.due:
+                r.behind_timeout += max(0, min(r.due + r.latency, real) - max(r.due, possible))
 
     def read_requests(self, table):
         homes = [r["name"] for r in self.regions for _ in range(r["clients"])] or [None]

@@ -112,17 +112,17 @@ def clients_would_do(report, clients):
 
 
 def sent_late(run):
-    return [r for r in run.counted if r.row and r.sent - r.due > 100 * MS]
+    return [r for r in run.requests if r.row and r.sent - r.due > 100 * MS]
 
 
 def is_worthless(run):
-    sent = sum(bool(r.row) for r in run.counted)
-    return 2 * len(sent_late(run)) > sent and sent < len(run.counted) and "~" in marks(run.counted, 50)[1]
+    sent = sum(bool(r.row) for r in run.requests)
+    return 2 * len(sent_late(run)) > sent and sent < len(run.requests) and "~" in marks(run.counted, 50)[1]
 
 
 def overloaded_clients(report, name, late, total):
     run = next(run for run in report.runs if run.row.run == name)
-    sent = sum(bool(r.row) for r in run.counted)
+    sent = sum(bool(r.row) for r in run.requests)
     return is_worthless(run) and shows(late, len(sent_late(run))) and shows(total, sent)
 
 
@@ -247,7 +247,7 @@ def check_charts(reader, report):
         reader.expect(not wrong, f'the curve "{name}" at {wrong[:3]}')
     for name, points in curves(report.data("percentiles")).items():
         group = [r for r in run.counted if name == "all operations" or run.is_calm(r) == ("no fault" in name)]
-        wrong = [(x, y) for x, y, *_ in points[:-1] if not is_close(y, latency_ms(group, 100 - 100 / x))]
+        wrong = [(x, y) for x, y, *_ in points[:-1] if not is_close(y, nearest_possible_ms(group, 100 - 100 / x, y))]
         reader.expect(not wrong and is_close(points[-1][1], latency_ms(group, 100)), f'the curve "{name}": {wrong[:3]}')
 
 

@@ -96,8 +96,14 @@ static struct phrase describe_time(const struct service_check *k) {
                 k->when ? when_texts[k->when] : "");
 }
 
+/* show_duration cuts digits off. A latency report shows the same times beside this check's, and rounds them. */
+static struct phrase show_rounded(uint64_t ns) {
+    uint64_t unit_ns = ns >= NS_PER_S ? NS_PER_S : ns >= NS_PER_MS ? NS_PER_MS : ns >= NS_PER_US ? NS_PER_US : 0;
+    return show_duration(ns + unit_ns / (ns < 100 * unit_ns ? 20 : 2));
+}
+
 static void name_start(uint64_t start_ns, uint64_t count, const char *what, struct check_result *out) {
-    result_left_out(out, count, what, show("the start, until %s", show_duration(start_ns).text).text);
+    result_left_out(out, count, what, show("the start, until %s", show_rounded(start_ns).text).text);
 }
 
 struct due_operations requests_of(const struct timeline *t) {
@@ -204,7 +210,7 @@ static bool is_open_ended(const struct timeline *t, const struct due_operation *
 }
 
 static void describe_percentile(struct percentile p, struct latency_limit limit, struct buffer *text) {
-    struct phrase value = show_duration(p.ns), most = show_duration(limit.ns);
+    struct phrase value = show_rounded(p.ns), most = show_rounded(limit.ns);
     if (p.ns > limit.ns && strcmp(value.text, most.text) == 0) { /* rounding hides the difference */
         value = show("%.12g ms", (double)p.ns / 1e6);
         most = show("%.12g ms", (double)limit.ns / 1e6);
