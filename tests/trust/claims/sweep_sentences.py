@@ -29,8 +29,12 @@ class Sweep:
         return max(c.median(name, "throughput") for c in self.points)
 
     def knee(self, name):
-        return max((c for c in self.points if not is_overloaded(c, name)), default=None,
-                   key=lambda c: c.median(name, "throughput") / c.median(name, "latency_p50"))
+        return max((c for c in self.points if not is_overloaded(c, name)), default=None, key=lambda c: power(c, name))
+
+    def keeps_rising(self, name):
+        knee = self.knee(name)
+        return knee and not any(is_overloaded(c, name) or power(c, name) < 0.75 * power(knee, name)
+                                for c in self.points[self.points.index(knee):])
 
     def limit_point(self, name):
         return next((c for c in self.points if self.parameter == "rate" and is_overloaded(c, name)), self.points[-1])
@@ -69,6 +73,10 @@ class Sweep:
         return max(self.change(key) for key in METRICS.values() if not skipped.get(key))
 
 
+def power(c, name):
+    return c.median(name, "throughput") / c.median(name, "latency_p50")
+
+
 def is_overloaded(c, name):
     behind = [run.metrics[key_of("throughput")] * (run.end - run.start) / S
               < 0.9 * sum(r.due >= run.start for r in run.requests) for run in c.runs[name] if not run.closed_loop]
@@ -86,7 +94,7 @@ def always_best(s, names, superlative, metric):
 
 
 def may_reach_more(s, name):
-    return s.limit(name) in ("clients", "load") or s.knee(name) is s.points[-1]
+    return s.limit(name) in ("clients", "load") or s.keeps_rising(name)
 
 
 def reaches(s, names, rate, is_winner):
@@ -145,7 +153,7 @@ SENTENCES = {
     "Beyond this sweep, <names> may reach more": lambda s, names: all(may_reach_more(s, t) for t in split(names)),
     "<name>: knee at <N> ops/s with a p50 of <N> ms; peak <N> ops/s" + VALIDITY: has_knee,
     "<name>: no knee up to <N> ops/s" + VALIDITY: lambda s, name, *rest:
-        curve(s, name, *rest) and s.knee(name) is s.points[-1],
+        curve(s, name, *rest) and s.keeps_rising(name),
     "<name>: overloaded at every value; peak <N> ops/s" + VALIDITY: lambda s, name, *rest:
         curve(s, name, *rest) and not s.knee(name),
     "<name>: no metrics" + VALIDITY: undrawn,
