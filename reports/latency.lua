@@ -74,7 +74,7 @@ function latency.notes(f)
     f.unsent > 0 and ("%s%s never sent, because all clients were busy.")
       :format(f.is_estimate and "About " or "", text.plural(f.unsent, "operation was", "operations were")),
     f.clients_needed > 0 and ("There were too few clients. About %s would do, unless the system is saturated.")
-      :format(text.count(f.clients_needed)),
+      :format(text.count(text.round_up(f.clients_needed))),
     f.late and ("The highest percentiles may be too high: %s."):format(f.late),
   }
 end

@@ -44,6 +44,12 @@ function text.count(count)
   return ("%s,%03d"):format(text.count(count // 1000), count % 1000)
 end
 
+-- Rounds an estimate up to one digit, and to at least 10.
+function text.round_up(estimate)
+  local step = 10 ^ math.max(1, math.floor(math.log(estimate, 10)))
+  return math.tointeger(math.ceil(estimate / step) * step)
+end
+
 -- "1 fault", "7 faults"
 function text.plural(count, noun, nouns)
   return text.count(count) .. " " .. (count == 1 and noun or nouns or noun .. "s")

@@ -98,9 +98,7 @@ end
 
 -- Returns a number of clients that would have been enough for all runs. It is rounded up, since it is an estimate.
 function figure.clients_needed(targets)
-  local most = select(3, list.spread(list.pluck(list.flat(list.pluck(targets, "runs")), "clients_needed")))
-  local step = 10 ^ math.max(1, math.floor(math.log(most, 10)))
-  return math.tointeger(math.ceil(most / step) * step)
+  return text.round_up(select(3, list.spread(list.pluck(list.flat(list.pluck(targets, "runs")), "clients_needed"))))
 end
 
 -- Returns the runs that are not valid, apart from those that were only slow; then those; the number of runs that ended;
