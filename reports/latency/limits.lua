@@ -1,5 +1,4 @@
 -- The limits of a run's scenario in a latency report: each with its measured value and its result.
-local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
 local text = require "reports.text"

@@ -427,7 +427,7 @@ run runs --out stopped
 expect_says "what it recorded is stored" "$out" '^long-[^ ]+ +unknown'
 
 status=0
-(trap '' XFSZ; ulimit -f 200; exec "$harrow" run long.lua --time 3000 --seed 5 --out full --no-report) \
+(trap '' XFSZ; ulimit -f 400; exec "$harrow" run long.lua --time 3000 --seed 5 --out full --no-report) \
     >out.txt 2>err.txt || status=$?
 out=$(cat out.txt) err=$(cat err.txt)
 expect_status "a store that fails in mid-run makes the run unknown" 2
