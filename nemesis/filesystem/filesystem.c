@@ -102,12 +102,23 @@ void filesystem_expire_reads(struct filesystem *f) {
     nodes_visit(f, drop_cache, &(bool){true});
 }
 
-void filesystem_condition(struct filesystem *f, const struct disk_condition *c) {
+static void set_condition(struct filesystem *f, struct disk_condition c) {
     pthread_mutex_lock(&f->state);
-    bool drop = reads_are_faulty(c) || reads_are_faulty(&f->condition);
-    f->condition = *c;
+    f->condition = c;
     pthread_mutex_unlock(&f->state);
-    if (drop) nodes_visit(f, drop_cache, &(bool){false});
+}
+
+/* A request that hangs keeps its page locked, and dropping the cache waits for that lock. Only the caller can end the
+ * hang, so that would be a deadlock. The cache is therefore dropped before a hang begins and after it has ended. */
+void filesystem_condition(struct filesystem *f, const struct disk_condition *c) {
+    struct disk_condition before = filesystem_condition_now(f), meanwhile = *c;
+    bool hangs = c->io_delay_ns >= DISK_HANG_NS, still_hangs = hangs && before.io_delay_ns >= DISK_HANG_NS;
+    if (!still_hangs && (reads_are_faulty(c) || reads_are_faulty(&before))) {
+        if (hangs) meanwhile.io_delay_ns = 1; /* any delay keeps reads from filling the cache again */
+        set_condition(f, meanwhile);
+        nodes_visit(f, drop_cache, &(bool){false});
+    }
+    set_condition(f, *c);
 }
 
 void filesystem_configure(struct filesystem *f, struct filesystem_settings s) {

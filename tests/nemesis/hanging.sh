@@ -29,5 +29,11 @@ if can "hanging disks of processes" 'local|programs|fuse'; then
     hangs "$stall" --target raft:process=true
     hangs "$stall" --world local
     hangs "$slow" --world local
+
+    echo "return { nodes = 3, time = 4, min_ops = 1, workload = register { rate = 200, mix = { write = 1 } },
+      nemesis = function(c) c:await_leader() for _ = 1, 5 do
+        sleep(0.2) c:start($slow) sleep(0.1) c:during($slow, 0.1) c:heal() end end }" >s.lua
+    run run s.lua --seed 1 --no-report --world local
+    expect_valid "a disk fault that begins while a write hangs causes no deadlock"
 fi
 finish
