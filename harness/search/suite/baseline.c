@@ -17,6 +17,7 @@
 #define ALL_FIGURES ((1u << KEY_FIGURES) - 1)
 #define DOWNTIME_RISE_MIN 0.1 /* in points of availability; one short wait can cost less than this */
 #define SIGNIFICANCE_MIN 3.1  /* in standard deviations; noise exceeds this once in a thousand comparisons */
+#define MODEL_OF_WAITS 6      /* the first with the present definitions of availability and failover */
 #define MODEL_OF_SCHEDULE 5   /* the first in which every request counts from when it was due */
 
 struct kind_latencies { /* of one run */
@@ -266,10 +267,12 @@ static bool is_of_this_model(const json_t *known) { /* releases before 0.3.0 rec
     return json_integer_at(known, "model") == FIGURES_MODEL;
 }
 
-/* Earlier models omitted requests that found no client. Those are in the tail and in the outages, and with faults they
- * can be enough to move the median. */
+/* Models before MODEL_OF_SCHEDULE omitted requests that found no client. Those are in the tail and in the outages, and
+ * with faults they can be enough to move the median. Failover is then all that is left to compare. */
 static bool was_redefined(struct compare_row row, const json_t *known) {
-    if (json_integer_at(known, "model") >= MODEL_OF_SCHEDULE || row.measure == MEASURE_FAILOVER_MEDIAN) return false;
+    json_int_t model = json_integer_at(known, "model");
+    if (model >= MODEL_OF_SCHEDULE) return model < MODEL_OF_WAITS && row.measure != MEASURES;
+    if (row.measure == MEASURE_FAILOVER_MEDIAN) return false;
     return row.permille != 500 || json_object_get(known, compare_row_of(MEASURE_FAILOVER_MEDIAN).metric);
 }
 
@@ -301,10 +304,6 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     }
     if (!before.count && now.count >= RANK_VALUES_MIN && is_of_this_model(known))
         buffer_printf(&t->compared, "%s was not compared: the baseline lacks it\n", row.metric);
-    if (before.count && !now.count && row.measure == MEASURE_FAILOVER_MEDIAN && !is_of_this_model(known)) {
-        buffer_printf(&t->compared, "%s was not compared: no fault moved the service\n", row.metric);
-        return VERDICT_VALID; /* earlier models gave every fault a failover */
-    }
     if (before.count >= RANK_VALUES_MIN && now.count == 0) {
         buffer_printf(&t->compared, "%s is in the baseline, but no run has measured it\n", row.metric);
         return VERDICT_UNKNOWN;
@@ -338,12 +337,15 @@ static enum verdict compare_kinds(const json_t *known, struct test *t, uint64_t 
 }
 
 static void name_uncompared(const json_t *known, struct test *t) {
-    if (json_integer_at(known, "model") >= MODEL_OF_SCHEDULE) return;
+    json_int_t model = json_integer_at(known, "model");
+    if (model >= MODEL_OF_WAITS) return;
     buffer_printf(&t->compared, "not compared, because harrow has corrected or added them since the baseline: ");
     for (size_t i = 0; i < KEY_FIGURES; i++)
         if (was_redefined(compare_key_figure(i), known))
             buffer_printf(&t->compared, "%s, ", compare_key_figure(i).metric);
-    buffer_printf(&t->compared, "and the latencies of each kind of operation; --update-baseline records them\n");
+    t->compared.size -= strlen(", ");
+    if (model < MODEL_OF_SCHEDULE) buffer_printf(&t->compared, ", and the latencies of each kind of operation");
+    buffer_printf(&t->compared, "; --update-baseline records them\n");
 }
 
 static bool shares_a_figure(const json_t *known, const struct test *t) {

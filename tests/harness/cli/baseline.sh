@@ -116,6 +116,10 @@ echo "return { nodes = 3, time = 4, min_ops = 1, workload = register { rate = 50
 suite reads.lua --baseline reads.json
 suite reads.lua --baseline reads.json --set sync=0.01
 expect_run "slow writes cannot hide among reads and failovers" 1 'calm_latency_p50 of write went[^:]*: a regression'
+jq 'walk(if type == "object" and has("model") then .model = 5 | .failover_median |= map(. / 3) else . end)' \
+    reads.json >model5.json
+suite reads.lua --baseline model5.json
+expect_run "a corrected metric is not a regression" 0 'not compared, [^:]*: availability, failover_median; '
 sed -i 's/"model": [0-9]*/"model": 4/' reads.json
 suite reads.lua --baseline reads.json
 expect_run "with faults, the median of model 4 is not compared" 0 'not compared, [^:]*: latency_p50'
