@@ -38,6 +38,7 @@ static void list_events(struct work *w) {
         if (r->op == UNSENT) continue;
         enum wanted class = r->f >= OP_CUSTOM ? ANY_REQUEST : operation_is_read(h, r->op) ? READS : WRITES;
         of_op[r->op] = (struct event){r->sent_ns, r->region, class};
+        /* An operation that took no time begins no wait, which only the next answer could end. */
         if (!r->answered || h->complete_ns[r->op] > r->sent_ns) w->tries[w->tries_count++] = of_op[r->op];
         if (r->answered) w->answers[w->answers_count++] = (struct event){h->complete_ns[r->op], r->region, class};
     }

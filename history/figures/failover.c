@@ -40,12 +40,10 @@ static uint32_t first_ending_after(const struct search *s, uint64_t at_ns) {
     return at;
 }
 
-static bool is_telling(const struct search *s, const struct try_record *t) {
-    return !s->in->history->extra[t->op] && (!s->writes_only || s->in->history->f[t->op] != OP_READ);
-}
-
 static bool is_answer(const struct search *s, const struct try_record *t) {
-    return t->outcome == TRY_ANSWERED && is_telling(s, t) && history_answered(s->in->history, t->op);
+    const struct history *h = s->in->history;
+    if (h->extra[t->op] || (s->writes_only && h->f[t->op] == OP_READ)) return false;
+    return t->outcome == TRY_ANSWERED && history_answered(h, t->op);
 }
 
 static const struct try_record *first_answer(const struct search *s, uint64_t from_ns) {
@@ -136,6 +134,14 @@ static bool service_moved(const struct search *s, uint32_t fault, uint64_t answe
     return s->has_leaders ? first_new_leader_ns(s->in->history, when) != MEASURE_NEVER : clients_moved(s, when);
 }
 
+static void survey_run(struct search *s) {
+    s->has_leaders = last_elected_ns(s->in->history, (struct span){0, UINT64_MAX}) != MEASURE_NEVER;
+    for (const struct try_record *t = s->tries; t < s->tries + s->count; t++) {
+        if (t->outcome >= TRY_REFUSED) s->longest_failure_ns = MAX(s->longest_failure_ns, t->end_ns - t->start_ns);
+        if (!s->first_answer_ns[t->node] && is_answer(s, t)) s->first_answer_ns[t->node] = t->end_ns;
+    }
+}
+
 struct failover *failovers_find(const struct measure_input *in) {
     const struct history *h = in->history;
     struct failover *all = xmalloc((h->faults_count + (size_t)1) * sizeof *all);
@@ -143,12 +149,7 @@ struct failover *failovers_find(const struct measure_input *in) {
     struct try_record *derived = s.count ? NULL : tries_of_operations(in, &s.count);
     if (derived) s.tries = derived;
     for (uint32_t op = 0; op < h->count; op++) s.writes_only |= h->f[op] != OP_READ && history_is_load(h, op);
-    for (uint32_t i = 0; i < s.count && h->faults_count; i++)
-        if (s.tries[i].outcome >= TRY_REFUSED)
-            s.longest_failure_ns = MAX(s.longest_failure_ns, s.tries[i].end_ns - s.tries[i].start_ns);
-    s.has_leaders = last_elected_ns(h, (struct span){0, UINT64_MAX}) != MEASURE_NEVER;
-    for (uint32_t i = s.has_leaders || !h->faults_count ? 0 : s.count; i-- > 0;)
-        if (is_answer(&s, &s.tries[i])) s.first_answer_ns[s.tries[i].node] = s.tries[i].end_ns;
+    if (h->faults_count) survey_run(&s);
 
     uint64_t moved_ns = 0; /* the end of the latest failover */
     for (uint32_t i = 0; i < h->faults_count; i++) {

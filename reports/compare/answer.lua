@@ -98,7 +98,7 @@ end
 
 local function describe_no_failover(c)
   local without = list.without(c.targets, figure.measured(c.targets, "failover_median"))
-  return without[1] and ("No fault moved the service of %s to another node, so there is no failover to measure.")
+  return without[1] and ("harrow saw no fault move the service of %s to another node, so there is no failover.")
     :format(figure.names(without))
 end
 

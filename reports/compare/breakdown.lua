@@ -123,7 +123,7 @@ function breakdown.faults(c)
     chart.grid(list.flat(charts), "cards pairs"),
     page.notes {
       "Time counts from the start of each fault, and the shade has their median length. Other faults may fall into "
-        .. "the same time.",
+        .. "the same time. At most the first 200 faults of each run count.",
       missing[1] and "Not shown: " .. text.list(missing) .. ".",
     },
   }, list.flat(charts)

@@ -152,6 +152,9 @@ void path_split(struct sim *s, struct sim_client *c, uint64_t answer) {
         add_chain(&search, first, s->now_ns, parts);
         return;
     }
+    if (!search.request || search.count == SEARCHED_MAX)
+        world_warn(&s->world,
+                   "some operations overlapped too many messages, so the parts of their latency are estimates");
     uint64_t taken_ns = search.request ? MAX(search.request->taken_ns, c->arrives_ns) : c->arrives_ns;
     parts->ns[PART_CPU] += taken_ns - c->arrives_ns;
     add_other_chain(s, answer, taken_ns, try->node, parts);

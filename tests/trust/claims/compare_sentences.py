@@ -196,7 +196,7 @@ SENTENCES = {
     r"The worst region is (\w+), with an availability of <N> % for <name>": worst_region,
     "Only <n> of the <n> runs of <name> had a failover": lambda c, count, seeds, name:
         int(count) == len(c.values(name, "failover_median")) < int(seeds) == c.seeds,
-    "No fault moved the service of <names> to another node, so there is no failover to measure":
+    "harrow saw no fault move the service of <names> to another node, so there is no failover":
         lambda c, names: set(split(names)) == set(c.names) - set(c.ranked("failover_median")),
     r"The p99 of <names> depends on the clients' timeout \(<value>\), which delays <VALUE> of the operations":
         depends_on_timeout,
@@ -243,6 +243,7 @@ SENTENCES = {
         "ops/s: the median and the range of the runs; the darker the shade, the more runs had a fault",
         "The grey bar is the round trip from the region to the nearest majority of the nodes",
         "Time counts from the start of each fault, and the shade has their median length",
+        "At most the first 200 faults of each run count",
         "Other faults may fall into the same time", "Times below 1 ms are drawn at 1 ms",
         "Failover lasts from the start of a fault until the cluster can answer a write",
         "Recovery lasts from its end until throughput reaches half its normal level",

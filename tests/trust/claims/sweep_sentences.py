@@ -161,7 +161,7 @@ SENTENCES = {
     LIMITED + "a link, which is <N> % busy": limited_by("link", "busiest_link"),
     LIMITED + "a disk, which is <N> % busy": limited_by("disk", "busiest_disk"),
     LIMITED + "conflicts: only <N> % of the commands take the fast path": limited_by("conflicts", "fast_path"),
-    LIMITED + "the number of commands that it admits at once": limited_by("queue"),
+    LIMITED + "queues and retries inside the store": limited_by("queue"),
     LIMITED + "the clients: more clients would get more": limited_by("clients"),
     LIMITED + "the offered load: raise the rate to find its own limit": limited_by("load"),
     LIMITED + "something that harrow has not measured": limited_by("unknown"),
