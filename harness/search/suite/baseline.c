@@ -267,12 +267,10 @@ static bool is_of_this_model(const json_t *known) { /* releases before 0.3.0 rec
     return json_integer_at(known, "model") == FIGURES_MODEL;
 }
 
-/* Models before MODEL_OF_SCHEDULE omitted requests that found no client. Those are in the tail and in the outages, and
- * with faults they can be enough to move the median. Failover is then all that is left to compare. */
+/* Earlier models omitted requests that found no client. Those are in the tail and in the outages, and with faults they
+ * can be enough to move the median. */
 static bool was_redefined(struct compare_row row, const json_t *known) {
-    json_int_t model = json_integer_at(known, "model");
-    if (model >= MODEL_OF_SCHEDULE) return model < MODEL_OF_WAITS && row.measure != MEASURES;
-    if (row.measure == MEASURE_FAILOVER_MEDIAN) return false;
+    if (json_integer_at(known, "model") >= MODEL_OF_SCHEDULE || row.measure == MEASURE_FAILOVER_MEDIAN) return false;
     return row.permille != 500 || json_object_get(known, compare_row_of(MEASURE_FAILOVER_MEDIAN).metric);
 }
 
@@ -304,6 +302,11 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     }
     if (!before.count && now.count >= RANK_VALUES_MIN && is_of_this_model(known))
         buffer_printf(&t->compared, "%s was not compared: the baseline lacks it\n", row.metric);
+    bool was_corrected = row.measure != MEASURES && json_integer_at(known, "model") < MODEL_OF_WAITS;
+    if (was_corrected && row.measure == MEASURE_FAILOVER_MEDIAN && before.count && !now.count) {
+        buffer_printf(&t->compared, "%s was not compared: harrow saw no fault move the service\n", row.metric);
+        return VERDICT_VALID; /* earlier models gave every fault a failover */
+    }
     if (before.count >= RANK_VALUES_MIN && now.count == 0) {
         buffer_printf(&t->compared, "%s is in the baseline, but no run has measured it\n", row.metric);
         return VERDICT_UNKNOWN;
@@ -312,6 +315,10 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     bool significant = sign * rank_distance(now.items, now.count, before.items, before.count) >= SIGNIFICANCE_MIN;
     bool too_few = !significant && (now.count < RANK_VALUES_MIN || before.count < RANK_VALUES_MIN);
     print_change(&t->compared, row, before.median, now.median);
+    if (significant && was_corrected) {
+        buffer_printf(&t->compared, "harrow has corrected this metric since the baseline, which may be the cause\n");
+        return VERDICT_UNKNOWN;
+    }
     if (significant)
         buffer_printf(&t->compared, "a regression (--tolerance is %lu %%; --update-baseline accepts it)\n", tolerance);
     else if (too_few)
@@ -337,15 +344,12 @@ static enum verdict compare_kinds(const json_t *known, struct test *t, uint64_t 
 }
 
 static void name_uncompared(const json_t *known, struct test *t) {
-    json_int_t model = json_integer_at(known, "model");
-    if (model >= MODEL_OF_WAITS) return;
+    if (json_integer_at(known, "model") >= MODEL_OF_SCHEDULE) return;
     buffer_printf(&t->compared, "not compared, because harrow has corrected or added them since the baseline: ");
     for (size_t i = 0; i < KEY_FIGURES; i++)
         if (was_redefined(compare_key_figure(i), known))
             buffer_printf(&t->compared, "%s, ", compare_key_figure(i).metric);
-    t->compared.size -= strlen(", ");
-    if (model < MODEL_OF_SCHEDULE) buffer_printf(&t->compared, ", and the latencies of each kind of operation");
-    buffer_printf(&t->compared, "; --update-baseline records them\n");
+    buffer_printf(&t->compared, "and the latencies of each kind of operation; --update-baseline records them\n");
 }
 
 static bool shares_a_figure(const json_t *known, const struct test *t) {

@@ -119,7 +119,7 @@ expect_run "slow writes cannot hide among reads and failovers" 1 'calm_latency_p
 jq 'walk(if type == "object" and has("model") then .model = 5 | .failover_median |= map(. / 3) else . end)' \
     reads.json >model5.json
 suite reads.lua --baseline model5.json
-expect_run "a corrected metric is not a regression" 0 'not compared, [^:]*: availability, failover_median; '
+expect_run "a corrected metric proves no regression" 2 'failover_median went[^:]*: harrow has corrected'
 sed -i 's/"model": [0-9]*/"model": 4/' reads.json
 suite reads.lua --baseline reads.json
 expect_run "with faults, the median of model 4 is not compared" 0 'not compared, [^:]*: latency_p50'
