@@ -33,7 +33,8 @@ enum {
 #define SHOWN_OPS_MAX 110000u                       /* in the report's timeline */
 #define MEMORY_MIN (16 * MB)
 #define MEMORY_STEP_MAX (64 * MB) /* by how much arrays and simulated disks may grow between two measurements */
-#define SMALL_RUN_BYTES (32 * MB) /* a run that needs less is left alone, since the estimates are too rough for it */
+#define SMALL_RUN_BYTES (32 * MB) /* for a run that needs less, the estimates are too rough */
+#define SMALL_RUN_MARGIN 3        /* they are at least so many times what it needs */
 #define REPORT_DISK_MIN (2 * MB)
 #define DATABASE_LOG_MAX (70 * MB) /* rows that are in the log of the run database, and have yet to be copied */
 
@@ -149,8 +150,8 @@ static uint64_t forecast_end_s(const struct supply *s, const struct first_measur
 static void watch_supply(struct runner *r, const struct supply *s, struct first_measurement *first) {
     if (!first->is_taken) *first = (struct first_measurement){s->left, s->held, .is_taken = true};
     uint64_t need = (uint64_t)need_after(s, 1);
-    bool is_small = excess(first->left, s->left) + need < SMALL_RUN_BYTES;
-    if (s->left < need && !is_small) {
+    if (excess(first->left, s->left) + need < SMALL_RUN_BYTES) need /= SMALL_RUN_MARGIN;
+    if (s->left < need) {
         snprintf(r->shortage, sizeof r->shortage,
                  "%s was running out: %lu MB were left (%s), and finishing the run needs about %lu MB", s->name,
                  s->left / MB, s->limit, need / MB + 1);
@@ -180,13 +181,16 @@ void headroom_watch(struct runner *r) {
     struct headroom *x = r->headroom;
     if (r->main_end_ns || r->halt != HALT_NONE || now_ns(r) >= r->time_ns) return;
     uint64_t wall_ns = clock_ns(CLOCK_MONOTONIC_COARSE);
-    if (wall_ns < MAX(x->wall_next_ns, r->wall_start_ns + MEASURE_WALL_NS)) return;
+    if (wall_ns < x->wall_next_ns) return;
+    /* Most runs of a hunt are over before they are first measured. A stored run can afford to measure at once. */
+    if (!r->record->info.run && wall_ns < r->wall_start_ns + MEASURE_WALL_NS) return;
     x->wall_next_ns = wall_ns + MEASURE_WALL_NS;
 
     struct supply memory = memory_supply(r);
     uint64_t step = x->memory.is_taken ? excess(x->last_memory_left, memory.left) : memory.left;
     if (memory.left < (uint64_t)need_after(&memory, 1) + 8 * MIN(step, MEMORY_STEP_MAX))
         x->wall_next_ns = wall_ns + MEASURE_OFTEN_NS;
+    if (memory.left < MEMORY_MIN) x->wall_next_ns = wall_ns; /* a fast machine uses up so little in milliseconds */
     x->last_memory_left = memory.left;
 
     struct statfs fs;

@@ -56,6 +56,13 @@ if [ "${1:-quick}" = quick ]; then
     limited -v 400000 run "${short[@]}"
     expect_same "a run that fits is the same under a limit" "0 $hash" "$status $(field trace_hash <out.txt)"
     expect "and gets no forecast" test -z "$(grep 'are left' err.txt)"
+
+    limited -d 65000 run leader-kill "${night[@]}" --no-report --json
+    expect_says "a run that starts with less than its reserve still ends with a verdict" "$(field why <out.txt)" \
+        '^complete: ended at [0-9.]+ s of 36000 s, because memory was running out'
+    hash=$(field trace_hash <out.txt)
+    limited -f 500000 replay last # the trace of all ten hours would fill the disk
+    expect_says "a replay ends at the same point" "$out" "$hash"
     finish
 fi
 
@@ -65,11 +72,6 @@ expect_bytes_per_operation 2800 60 140 orchestrator --set segment_bytes=65536
 limited -d 80000 run stale-reads --mutant raft/leader-reads-locally --no-invariants --seed 3 --set rate=60 --time 36000
 expect_said "a violation before the early end stays invalid" 1 '^why +linearizable' \
     'complete +unknown +ended .*ulimit -d'
-
-limited -d 65000 run leader-kill "${night[@]}" --no-report --json
-hash=$(field trace_hash <out.txt)
-run replay last
-expect_says "a replay ends at the same point" "$out" "$hash"
 
 in_namespace=(unshare --mount)
 [ "$(id -u)" -eq 0 ] || in_namespace+=(--map-root-user)
