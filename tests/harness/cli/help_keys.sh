@@ -19,7 +19,7 @@ while IFS='|' read -r name text; do
     expect_said "help $name" 0 "$text"
 done <<'END'
 eventually|^TestKind
-suite|^TestKind
+suite|options of: TestKind
 require|lib/faults.lua
 prune|^harrow runs
 runs prune|^harrow runs
