@@ -34,7 +34,7 @@ enum {
 #define MEMORY_MIN (16 * MB)
 #define MEMORY_STEP_MAX (64 * MB) /* by how much arrays and simulated disks may grow between two measurements */
 #define SMALL_RUN_BYTES (32 * MB) /* for a run that needs less, the estimates are too rough */
-#define SMALL_RUN_MARGIN 3        /* they are at least so many times what it needs */
+#define SMALL_RUN_MEMORY (6 * MB) /* what such a run keeps free instead; it can get a verdict on a full disk */
 #define REPORT_DISK_MIN (2 * MB)
 #define DATABASE_LOG_MAX (70 * MB) /* rows that are in the log of the run database, and have yet to be copied */
 
@@ -49,6 +49,7 @@ struct supply { /* of memory or of disk space, in bytes */
 
     /* What the rest of the run needs if the main phase ends now. Each part grows with the run, up to its bound. */
     uint64_t fixed_need;
+    uint64_t small_need; /* replaces all parts while the run is small */
     struct need {
         uint64_t bytes, bound;
     } needs[NEEDS_MAX];
@@ -100,6 +101,7 @@ static struct supply memory_supply(struct runner *r) {
         .counts_files = left.counts_files,
         .held = held,
         .fixed_need = MEMORY_MIN + excess(world / 2, MIN(held, MEMORY_STEP_MAX)),
+        .small_need = SMALL_RUN_MEMORY,
         .needs = {{memory_to_finish(r, world), UNBOUNDED},
                   {held, MEMORY_STEP_MAX},
                   timeline_need(r, MEMORY_PER_SHOWN_OP)},
@@ -150,7 +152,7 @@ static uint64_t forecast_end_s(const struct supply *s, const struct first_measur
 static void watch_supply(struct runner *r, const struct supply *s, struct first_measurement *first) {
     if (!first->is_taken) *first = (struct first_measurement){s->left, s->held, .is_taken = true};
     uint64_t need = (uint64_t)need_after(s, 1);
-    if (excess(first->left, s->left) + need < SMALL_RUN_BYTES) need /= SMALL_RUN_MARGIN;
+    if (excess(first->left, s->left) + need < SMALL_RUN_BYTES) need = s->small_need;
     if (s->left < need) {
         snprintf(r->shortage, sizeof r->shortage,
                  "%s was running out: %lu MB were left (%s), and finishing the run needs about %lu MB", s->name,
