@@ -135,9 +135,11 @@ def measure_ranges(case, checks):
             for check, m in zip(checks, ranges, strict=True)}
 
 
-def range_differences(truth, ranges, is_exact):
+def range_differences(truth, ranges, is_exact, refused_after):
     for check, (least, greatest) in ranges.items():
         low, high = truth[check] * (1 - TOLERANCE), truth[check] * (1 + TOLERANCE)
+        if check.startswith("available"):
+            high += refused_after
         if least > high or greatest < low:
             yield f"{check} measures {least:.4f} to {greatest:.4f}, which excludes {truth[check]:.4f}"
         elif is_exact and not check.startswith("available") and (least < low or greatest > high):
@@ -152,7 +154,7 @@ def compare_ranges(case, schedule):
         truth = reference.checked_values(case, requests, start)
         ranges = ranges or measure_ranges(case, list(truth))
         is_exact = all(r.answered and r.sent == r.due for r in requests) and any(r.ended <= start for r in requests)
-        wrong = list(range_differences(truth, ranges, is_exact))
+        wrong = list(range_differences(truth, ranges, is_exact, reference.final_refusals(case, requests)))
         if not wrong:
             return []
         first_wrong = first_wrong or wrong

@@ -216,6 +216,14 @@ def longest_outage(case, requests):
     return longest
 
 
+def final_refusals(case, requests):
+    """Returns how long final reads may still fail after the workload. They are not played, but prolong a wait."""
+    sent = [r for r in requests if r.sent is not None]
+    last, server = max(r.ended for r in sent), Server(case, min(r.sent for r in sent))
+    outage = server.outage(last, "refuse")
+    return server.reply(outage.end, "read")[0] - last if outage else 0
+
+
 def checked_values(case, requests, start):
     """Returns {check in Lua: the true value of what it measures}."""
     answers = [r for r in requests if r.answered]
