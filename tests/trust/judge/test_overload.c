@@ -190,8 +190,8 @@ static struct judgement reference(const struct planned_run *run, int within) {
         struct counts n = count(run, when, next);
         if (before.useful * n.ticks < 10 * before.ticks || (!run->closed_loop && n.offered < 10)) continue;
 
-        double least = run->closed_loop ? (n.useful / n.ticks) / (before.possible / before.ticks)
-                                        : (n.useful / n.offered) / (before.possible / before.sent);
+        double least = run->closed_loop ? (n.useful * before.ticks) / (n.ticks * before.possible)
+                                        : (n.useful * before.sent) / (n.offered * before.possible);
         j.measured = true;
         j.least = fmin(j.least, least);
         j.greatest = fmin(j.greatest, fmax(least, greatest_ratio(run, before, n, when)));

@@ -77,10 +77,12 @@ static double seconds_of(struct span when) {
     return ns_to_seconds(when.end_ns - when.start_ns);
 }
 
+/* With a single division, a ratio that equals the limit is not rounded to just below it. */
 static double least_ratio(const struct facts *f, const struct sample_counts *before,
                           const struct sample_counts *after) {
-    if (f->history->loops == LOOP_OPEN) return after->useful / after->offered / (before->possible / before->sent);
-    return after->useful / seconds_of(after->when) / (before->possible / seconds_of(before->when));
+    if (f->history->loops == LOOP_OPEN) return after->useful * before->sent / (after->offered * before->possible);
+    double before_ns = (double)(before->when.end_ns - before->when.start_ns);
+    return after->useful * before_ns / ((double)(after->when.end_ns - after->when.start_ns) * before->possible);
 }
 
 /* If two rates have the ratio x, and their times are equally long, an answer is in the second time with the probability
