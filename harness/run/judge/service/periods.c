@@ -152,8 +152,9 @@ static void apply_faults(const struct sweep *s, struct period *p) {
         const struct fault_scope *scope = &f->scopes[s->active[i]];
         p->during |= !scope->destroys || p->from_ns < f->history->faults[s->active[i]].end_ns;
         if (scope->severity == SEVERITY_SLIGHT) continue;
-        p->impaired |= p->from_ns < taken_over_ns(s, s->active[i]) && !is_irrelevant(f, p->subject, scope);
-        has_destroyed |= scope->destroys;
+        bool is_relevant = !is_irrelevant(f, p->subject, scope);
+        p->impaired |= is_relevant && p->from_ns < taken_over_ns(s, s->active[i]);
+        has_destroyed |= is_relevant && scope->destroys;
         *(scope->severity == SEVERITY_WALL_CLOCK ? &wrong_clocks : &p->damage.nodes) |= scope->nodes;
         add_links(f, scope, &p->damage);
         if (scope->changes_members) p->changing |= scope->nodes;
