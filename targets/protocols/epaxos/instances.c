@@ -102,7 +102,7 @@ struct instance *epaxos_open(struct epaxos *e, struct epaxos_id id) {
         struct instance *i = &e->instances[epaxos_slot(e, next)];
         memset(i, 0, offsetof(struct instance, p));
         i->p.phase = PHASE_IDLE;
-        i->sending.sent_to = 0;
+        i->sending.name = i->sending.sent_to = i->sending.repeated_to = 0;
         i->id = next;
         i->entry_kind = ENTRY_COMMAND;
         epaxos_enlist(e, &e->open, i);
