@@ -63,9 +63,9 @@ static bool is_expected(const struct crash_names *n, const char *text) {
 
 /* Calls the function on the stack. If it fails on some log, the crash still counts, and the error is its name. */
 static struct crash_name call(struct crash_names *n, int arguments) {
-    lua_pcall(n->L, arguments, 4, 0);
-    lua_settop(n->L, NAME_EXIT + 4);
-    bool is_runtime_error = lua_toboolean(n->L, -1);
+    lua_pcall(n->L, arguments, 5, 0);
+    lua_settop(n->L, NAME_EXIT + 5);
+    bool is_runtime_error = lua_toboolean(n->L, -2), is_lost_connection = lua_toboolean(n->L, -1);
     for (int i = 0; i < 3; i++) {
         const char *text = lua_tostring(n->L, NAME_EXIT + 1 + i);
         free(n->texts[i]);
@@ -73,33 +73,18 @@ static struct crash_name call(struct crash_names *n, int arguments) {
         make_lines_printable(n->texts[i]);
     }
     lua_settop(n->L, NAME_EXIT);
-    return (struct crash_name){n->texts[0], n->texts[1], n->texts[2],
-                               is_expected(n, n->texts[0]) || is_expected(n, n->texts[1]), is_runtime_error};
+    bool is_allowed = is_lost_connection || is_expected(n, n->texts[0]) || is_expected(n, n->texts[1]);
+    return (struct crash_name){n->texts[0], n->texts[1], n->texts[2], is_allowed, is_runtime_error};
 }
 
 static void push_bytes(lua_State *L, struct bytes text) {
     lua_pushlstring(L, text.size ? (const char *)text.data : "", text.size);
 }
 
-/* A server with a thread for each connection may let that thread end in this way, and harrow breaks connections in
- * every run. If the thread was needed for more, other checks show that. */
-static bool thread_lost_connection(struct bytes log, const char *cause) {
-    static const char thread[] = "Exception in thread ";
-    static const char *const exceptions[] = {"ConnectionResetError", "ConnectionAbortedError", "BrokenPipeError",
-                                             "SocketException"};
-    const char *space = strrchr(cause, ' '), *exception = space ? space + 1 : cause;
-    if (log.size < strlen(thread) || memcmp(log.data, thread, strlen(thread)) != 0) return false;
-    for (size_t i = 0; i < sizeof exceptions / sizeof *exceptions; i++)
-        if (strcmp(exception, exceptions[i]) == 0) return true;
-    return false;
-}
-
 struct crash_name crash_name_failure(struct crash_names *n, struct bytes log) {
     lua_pushvalue(n->L, NAME_FAILURE);
     push_bytes(n->L, log);
-    struct crash_name name = call(n, 1);
-    name.is_expected |= thread_lost_connection(log, name.cause);
-    return name;
+    return call(n, 1);
 }
 
 static void set_text(lua_State *L, const char *field, const char *text) {

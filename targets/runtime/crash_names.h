@@ -11,7 +11,7 @@ struct crash_name {        /* printable UTF-8, which lasts until the next call *
     const char *cause;     /* the same for each occurrence of a bug: without nodes, addresses and other values */
     const char *headline;  /* the place and the program's own message; "" if the log has no report */
     const char *stack;     /* a line for each of the top frames; may be "" */
-    bool is_expected;      /* a pattern of `may_crash` occurs in the cause or in the headline */
+    bool is_expected;      /* `may_crash` matches the cause or the headline, or a thread or task lost its connection */
     bool is_runtime_error; /* the report is of an error such as an index out of range, which fewer faults excuse */
 };
 

@@ -27,7 +27,7 @@ end
 local common = {
   object = { "^libc[.-]", "^libpthread", "^libstdc%+%+", "^libc%+%+", "^libgcc_s", "^ld%-", "^lib%a+san%." },
   path = { "/lib/python[%d.]+/[^/]*$", "/lib/python[%d.]+/[%w_]+/", "^<frozen ", "^/rustc/", "libsanitizer/",
-    "compiler%-rt/", "^%.%./sysdeps/" },
+    "compiler%-rt/", "^%.%./sysdeps/", "^node:" },
   name = { "^runtime%.", "^log%.", "^zap%.", "^zapcore%.", "^java%.", "^jdk%.", "^sun%.", "^__interceptor_",
     "^__%a+san", "^__GI_", "^__libc_", "^__pthread_kill", "^pthread_kill$", "^raise$", "^gsignal$", "^abort$",
     "[Pp]anic[%w_]*$", "[Ff]atal%w?$", "[Aa]ssert[%w_]*$" },
@@ -113,7 +113,8 @@ end
 
 -- The last "Caused by" is the one at which the failure began.
 local function read_java(lines, at)
-  local message = lines[at]:match('^Exception in thread ".*" ([%w_.$]+.*)')
+  local is_logged = lines[at]:find("^%l[%w_.]*%.%u[%w_$]*") and matches_any(lines[at + 1], { "^\tat " })
+  local message = lines[at]:match('^Exception in thread ".*" ([%w_.$]+.*)') or is_logged and lines[at]
   if not message then return end
   local frames = {}
   for i = at + 1, #lines do
@@ -131,6 +132,20 @@ local function read_java(lines, at)
     if not is_common(frame) then frame.name = frame.name:match("[^.]*$") end
   end
   return message:match("^[%w_.$]+"):match("[^.]*$"), message, frames
+end
+
+-- A rejected promise of Node.js. A frame is "at NAME (FILE:LINE:COLUMN)", or only the place.
+local function read_rejection(lines, at)
+  local message = lines[at]:match("UnhandledPromiseRejectionWarning: (%a*Error.*)")
+  if not message then return end
+  local frames = {}
+  for i = at + 1, #lines do
+    local name, place = lines[i]:match("^    at (.*) %((.*)%)$")
+    local file, line = (place or lines[i]:match("^    at (.*)") or ""):match("^(.*):(%d+):%d+$")
+    if not (place or file) then break end
+    frames[#frames + 1] = file and frame_at(name, file, line)
+  end
+  return message:match("^%a+"), message, frames
 end
 
 -- A panic, a fatal error or a race. A frame is a call, and its place on the next line. Only the first stack counts.
@@ -265,17 +280,42 @@ local function describe(report, stack)
     report.is_runtime_error or reports_runtime_error(report.message)
 end
 
+-- The first lines of the reports of event loops, as in log_patterns.c. Some lines of context precede the exception.
+local swallowed = { "Exception in callback ", "Task exception was never retrieved", "in client_connected_cb",
+  "Fatal error: protocol%.", "reached at the tail of the pipeline", "A task raised an exception",
+  "UnhandledPromiseRejectionWarning" }
+local CONTEXT_LINES_MAX = 40 -- in its debug mode, asyncio prints where the task was created
+
+-- A server may let the thread or task of a connection end in this way, and harrow breaks connections in every run. If
+-- it was needed for more, other checks show that. A task may also be the one that connects, or that waits for a reply.
+local of_thread = { "^ConnectionResetError$", "^ConnectionAbortedError$", "^BrokenPipeError$", "^SocketException$" }
+local of_task = { "Connection%a*Error$", "^BrokenPipeError$", "IncompleteReadError$", "TimeoutError$",
+  "CancelledError$", "gaierror$", "StreamClosedError$", "SocketException$", "ConnectException$", "TimeoutException$",
+  "ClosedChannelException$", "NoRouteToHostException$", "UnknownHostException$" }
+local network_errors = { "Connection reset", "Broken pipe", "Connection timed out", "Connect call failed",
+  "No route to host", "is unreachable", "ECONN%u+", "EPIPE", "ETIMEDOUT", "E%u+UNREACH", "socket hang up",
+  table.unpack(failed_fetches) }
+
+local function is_lost_connection(first_line, report)
+  if first_line:find("^Exception in thread ") then return matches_any(report.what, of_thread) end
+  return matches_any(first_line, swallowed)
+    and (matches_any(report.what, of_task) or matches_any(report.message, network_errors))
+end
+
 local function name_failure(text)
   local lines = split(text)
-  local report = read_report(lines, 1, { read_assertion, read_java, read_go, read_rust, read_sanitizer, read_python })
-  for at = 2, lines[1]:find("^Exception ") and not report and math.min(#lines, 4) or 0 do
-    report = report or read_report(lines, at, { read_python })
+  local report = read_report(lines, 1,
+    { read_assertion, read_java, read_rejection, read_go, read_rust, read_sanitizer, read_python })
+  local is_swallowed = matches_any(lines[1], swallowed)
+  for at = 2, math.min(#lines, is_swallowed and CONTEXT_LINES_MAX or lines[1]:find("^Exception ") and 4 or 0) do
+    report = report or read_report(lines, at, { read_python, is_swallowed and read_java or nil })
   end
   if not report then
     report = read_line(lines[1])
     report.is_runtime_error = quotes_runtime_error(lines[1])
   end
-  return describe(report)
+  local cause, headline, stack, is_runtime_error = describe(report)
+  return cause, headline, stack, is_runtime_error, is_lost_connection(lines[1], report)
 end
 
 local function last_report(lines, first, read)
@@ -300,9 +340,10 @@ local function final_node_exception(lines)
   end
 end
 
--- In Python and Java, a process outlives an exception in any thread but its main one.
+-- In Python and Java, a process outlives an exception in any thread but its main one, and in any task.
 local function ends_only_thread(failure)
   return failure:find("^Exception in thread ") and not failure:find('^Exception in thread "main"')
+    or matches_any(failure:match("[^\n]*"), swallowed)
 end
 
 local function name_exit(text, failure, last_line, signal, frames)

@@ -17,6 +17,15 @@ static const char *const default_failures[] = {
     "==%d+== ?%u+: %a+Sanitizer",              /* AddressSanitizer and its relatives */
     "WARNING: ThreadSanitizer: ",              /* which prints no process id */
     "%D:%d+:%d+: runtime error:",              /* UndefinedBehaviorSanitizer */
+
+    /* An event loop logs an exception and goes on, but the work that it has ended stays undone. */
+    "Exception in callback ",                                      /* asyncio and Tornado */
+    "Task exception was never retrieved",                          /* asyncio */
+    "Unhandled exception in client_connected_cb",                  /* its stream servers */
+    "Fatal error: protocol.",                                      /* its protocols */
+    "event was fired, and it reached at the tail of the pipeline", /* Netty's handlers */
+    "A task raised an exception",                                  /* its event loops */
+    "UnhandledPromiseRejectionWarning: %a*Error",                  /* Node.js, if it only warns of these */
 };
 
 /* Lua notices a malformed pattern only when a line matches up to the mistake, which may be never. */
@@ -111,9 +120,7 @@ void logs_read(const struct schema_reader *outer, void *patterns) {
 }
 
 const struct log_patterns *third_party_log_patterns(const struct third_party_target *t) {
-    static struct log_patterns defaults;
-    for (; !t && defaults.count < sizeof default_failures / sizeof *default_failures; defaults.count++)
-        defaults.items[defaults.count].pattern = default_failures[defaults.count];
+    static const struct log_patterns defaults = {{{LOG_DEFAULT_FAILURE, ""}}, 1};
     return t ? &t->logs : &defaults;
 }
 
@@ -156,6 +163,19 @@ static bool applies(const char *pattern, bool is_first, bool is_last) {
     return is_last || *pattern != '$';
 }
 
+/* Searches the window at index 2 of the stack. Returns 1 for a match, 0 for none, and -1 for an error. */
+static int search_window(lua_State *L, const char *pattern, bool is_first, bool is_last, struct error *e) {
+    if (!applies(pattern, is_first, is_last)) return 0;
+    lua_pushvalue(L, 1);
+    lua_pushvalue(L, 2);
+    lua_pushstring(L, pattern);
+    if (lua_pcall(L, 2, 1, 0) != LUA_OK)
+        return error_set(e, "the pattern \"%s\" of the target file is wrong: %s", pattern, lua_tostring(L, -1));
+    int found = lua_toboolean(L, -1);
+    lua_pop(L, 1);
+    return found;
+}
+
 /* The windows of a long line overlap by half. */
 int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matches, struct error *e) {
     lua_State *L = m->L;
@@ -166,15 +186,14 @@ int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matche
         lua_settop(L, 1);
         lua_pushlstring(L, (const char *)line.data + at, is_last ? line.size - at : LOG_WINDOW_BYTES);
         for (uint32_t i = 0; i < m->patterns->count; i++) {
-            const char *pattern = m->patterns->items[i].pattern;
-            if (!applies(pattern, at == 0, is_last)) continue;
-            lua_pushvalue(L, 1);
-            lua_pushvalue(L, 2);
-            lua_pushstring(L, pattern);
-            if (lua_pcall(L, 2, 1, 0) != LUA_OK)
-                return error_set(e, "the pattern \"%s\" of the target file is wrong: %s", pattern, lua_tostring(L, -1));
-            if (lua_toboolean(L, -1)) *matches |= UINT64_C(1) << i;
-            lua_pop(L, 1);
+            const struct log_pattern *p = &m->patterns->items[i];
+            bool is_default = p->kind == LOG_DEFAULT_FAILURE;
+            size_t count = is_default ? sizeof default_failures / sizeof *default_failures : 1;
+            int found = 0;
+            for (size_t k = 0; k < count && !found; k++)
+                found = search_window(L, is_default ? default_failures[k] : p->pattern, at == 0, is_last, e);
+            if (found < 0) return -1;
+            *matches |= (uint64_t)found << i;
         }
     }
     return 0;

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# A wrong clock, a kill or SIGTERM excuses a deliberate exit, but no runtime error of any language.
+# A wrong clock, a kill or SIGTERM excuses a deliberate exit, but no runtime error of any language. An exception that an
+# event loop swallows is a crash, too.
 # Tier: ci
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -42,6 +43,28 @@ exits|valid|exit 101|${rust}the clock went back
 exits|invalid|exit 1|TypeError: Cannot read properties of null (reading 'term')$node
 exits|valid|exit 1|TypeError: fetch failed$node
 exits|invalid|kill -FPE \$\$|
+END
+
+# An event loop logs an exception, and goes on. Any exception is a crash, unless it only reports a lost connection.
+task='ERROR:asyncio:Task exception was never retrieved\nfuture: <Task finished name=Task-2>\n'
+netty='WARN An exceptionCaught() event was fired, and it reached at the tail of the pipeline.\n'
+frames='\n\tat java.base/java.util.List.get(List.java:9)\n\tat org.example.Log.entry(Log.java:7)'
+rejected='(node:7) UnhandledPromiseRejectionWarning: '
+while IFS='|' read -r expected report; do
+    printf '%b\n' "$report" >report.txt
+    try 'process.pause(1)' "sleep 2.5; $print"
+    expect_says "logs is $expected after: $report" "$out" "^  logs +$expected"
+done <<END
+invalid .*a.py:1 in f: KeyError|Exception in callback f()\nhandle: <Handle f()>\n${python}KeyError: 7
+invalid .*a.py:1 in f: ValueError|$task${python}ValueError: no such term
+invalid .*a.py:1 in f: TypeError|Fatal error: protocol.data_received() call failed.\n${python}TypeError: x
+valid|$task${python}ConnectionResetError: [Errno 104] Connection reset by peer
+valid|$task${python}asyncio.exceptions.IncompleteReadError: 0 bytes read on a total of 4 expected bytes
+valid|$task${python}OSError: [Errno 113] Connect call failed ('10.0.0.2', 80)
+invalid .*Log.java:7 in entry: java.lang.IllegalStateException|${netty}java.lang.IllegalStateException: gap$frames
+valid|${netty}java.io.IOException: Connection reset by peer$frames
+invalid .*a.js:3 in vote: TypeError|${rejected}TypeError: x is undefined\n    at vote (/srv/a.js:3:9)
+valid|${rejected}Error: read ECONNRESET\n    at TCP.onStreamRead (node:internal/stream_base_commons:217:20)
 END
 
 for row in 'invalid ZeroDivisionError' 'valid FileExistsError'; do
