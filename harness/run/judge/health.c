@@ -192,7 +192,42 @@ static void describe_node(struct check_result *out, uint32_t node, const char *s
     result_anomaly(out, "a node %s", state);
 }
 
-static void describe_down(const struct node_view *n, uint32_t node, struct check_result *out) {
+static bool answers_status(const struct node_view *n) {
+    return n->third_party && !n->exited && !n->silent &&
+           (n->role != ROLE_FOLLOWER || n->leader != NODE_NONE || n->has_index);
+}
+
+/* Many files let `ready` wait for a leader. Endless elections and one stuck follower then look alike, but `status`
+ * tells them apart. Returns false if it does not. */
+static bool describe_by_status(const struct health_facts *h, uint32_t node, struct check_result *out) {
+    const struct node_view *n = &h->nodes[node];
+    uint32_t group = (n->led_with ? n->led_with : n->group) & electing_members(h);
+    if (!answers_status(n) || !(group >> node & 1)) return false;
+
+    uint32_t leaders = group & nodes_with_role(h, ROLE_LEADER), not_ready = 0, answering = 0;
+    EACH_PLACE(other, group) {
+        not_ready |= (uint32_t)!h->nodes[other].up << other;
+        answering |= (uint32_t)answers_status(&h->nodes[other]) << other;
+    }
+    if (leaders & ~not_ready) {
+        describe_node(out, node, "is stuck");
+        detail_append(out, ": %s leads, but this node is not ready to serve requests; see %s/log",
+                      node_name(first_of(leaders & ~not_ready)).text, node_name(node).text);
+        return true;
+    }
+
+    bool elects = n->led_with || n->service_was_led || group & nodes_with_role(h, ROLE_CANDIDATE);
+    if (leaders || !elects || not_ready & ~answering) return false;
+    out->nodes = out->lies_in = group;
+    result_anomaly(out, "there is no leader");
+    detail_append(out, "there is no leader, and %s %s not ready", node_names_of(not_ready).text,
+                  mask_count(not_ready) == 1 ? "is" : "are");
+    return true;
+}
+
+static void describe_down(const struct health_facts *h, uint32_t node, struct check_result *out) {
+    if (describe_by_status(h, node, out)) return;
+    const struct node_view *n = &h->nodes[node];
     bool runs = n->third_party && !n->exited;
     describe_node(out, node, runs ? "runs, but is not ready to serve requests" : "is down");
     if (runs) detail_append(out, "; see %s/log", node_name(node).text);
@@ -232,7 +267,7 @@ void health_describe(const struct recovery_facts *v, const struct health_facts *
         detail_append(out, "%s", out->anomaly);
         if (n->led_with && p.nodes != h->members) detail_append(out, " among %s", node_names_of(p.nodes).text);
         break;
-    case HEALTH_DOWN: describe_down(n, node, out); break;
+    case HEALTH_DOWN: describe_down(h, node, out); break;
     case HEALTH_PAUSED: describe_node(out, node, "is paused"); break;
     case HEALTH_SILENT: describe_node(out, node, "runs, but no longer reports its status"); break;
     case HEALTH_NO_INDEX: describe_node(out, node, "no longer reports an index, so it may be behind"); break;

@@ -163,7 +163,7 @@ static void a_node_that_runs_and_does_not_serve_is_not_called_down(void **state)
     history_sample(b.r->history, (struct sample){.kind = SAMPLE_NODE_UP, .node = 1, .text = NO_STRING});
     bench_run(&b, &g, NULL);
     assert_int_equal(b.result.verdict, VERDICT_INVALID);
-    assert_contains(b.result.why, "recovers: n2 runs, but is not ready to serve requests");
+    assert_contains(b.result.why, "recovers: n2 is stuck: n1 leads, but this node is not ready to serve requests");
     bench_free(&b);
 }
 
