@@ -186,6 +186,6 @@ return {
   end,
 
   client = function() return { argv = { python, "-c", client }, base64 = true } end,
-  lacks = { "compare", "range", "grant" },
+  lacks = { "compare", "range", "grant", "early_faults" }, -- one node must found the cluster, and the others join it
   operations = { "read", "write", "cas", "delete", "append", "add", "txn" },
 }

@@ -212,6 +212,7 @@ return {
     return { argv = { "nats-server", "-c", "nats.conf" }, files = { ["nats.conf"] = text } }
   end,
 
+  lacks = { "early_faults" }, -- `ready` also makes the bucket
   ready = function(cluster, node)
     if node.id == 1 and not made then made = make_bucket(cluster, node) end
     return (made or node.id > 1) and monitor(node):get("/healthz") == 200

@@ -58,9 +58,12 @@ static void store_if_missing(const struct cli *c, const struct hunt *h, bool shr
     if (!hunt_store_run(h, interrupts, &second)) return;
     hunt_take_second_run(h, &second, f);
     f->differs &= !interrupt_count; /* the first run may have been cut short */
-    json_t *cause = json_text(f->cause);
-    json_object_set_new(json_object_get(h->causes, json_string_value(cause)), "run", json_text_or_null(f->run));
-    json_decref(cause);
+    struct pool_report v;
+    for (size_t i = 0; report_violation(f, i, &v); i++) {
+        json_t *cause = json_text(v.cause);
+        json_object_set_new(json_object_get(h->causes, json_string_value(cause)), "run", json_text_or_null(f->run));
+        json_decref(cause);
+    }
 }
 
 /* Takes the whole reason from the stored run, since a worker's report may have cut it. */
@@ -362,6 +365,15 @@ static void adapt_to_fuse(const struct cli *c, struct source *source, struct run
     fprintf(cli_out(c), "note     power losses are left out (--set power=false): %s\n", why);
 }
 
+/* A generated scenario has this field itself. As a parameter, it is part of each command that repeats a run. */
+static void add_early_stop(const struct cli *c, struct source *source, struct run_options *o) {
+    if (!c->arguments_count || !target_of(o->target)->file || sets_find(o->sets, o->sets_count, "early_stop")) return;
+    struct script *s = run_load_script(o, &(struct error){""});
+    if (s && !script_scenario(s)->settings[SETTING_EARLY_STOP])
+        source->sets[o->sets_count++] = (struct script_set){"early_stop", "true"};
+    script_free(s);
+}
+
 /* The generated tests of overload have fixed settings; see choose_row in draw/overload.lua. */
 static bool leaves_out_overload(const struct cli *c, const struct run_options *o) {
     if (c->arguments_count || !target_of(o->target)->runs_in_process || cli_real_time(c)) return false;
@@ -376,6 +388,7 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
     o->seed = h->batch.seeds.first;
     o->report = cli_real_time(c) && !c->given[OPTION_NO_REPORT];
     adapt_to_fuse(c, source, o);
+    add_early_stop(c, source, o);
     if (choose_node_workload(c, source, o, e)) return -1;
     if (!c->quiet) {
         fprintf(cli_out(c), "first seed %lu\n", o->seed);

@@ -197,6 +197,8 @@ end
 
 function results.cut_seeds(out, hunt)
   if hunt.cut_seeds[1] then out:line("note     %s", hunt_report.cut_text(hunt.cut_seeds)) end
+  local cut = hunt.seeds_over_budget
+  if cut > 0 then out:line("note     %d run%s cut at the budget of events", cut, cut == 1 and " was" or "s were") end
 end
 
 function results.known_causes(out, hunt)
@@ -210,7 +212,7 @@ function results.known_causes(out, hunt)
 end
 
 function results.causes(out, hunt)
-  if out.brief and hunt.seeds_failed == 1 then return end -- its result follows
+  if out.brief and hunt.seeds_failed == 1 and #hunt.failures[1].causes == 1 then return end -- its result follows
   out:line("%d seed%s failed:", hunt.seeds_failed, hunt.seeds_failed == 1 and "" or "s")
   out:each(groups_of(hunt.causes), 5, function(cause)
     local others = cause.count > 1 and (" and %d more like it"):format(cause.count - 1) or ""

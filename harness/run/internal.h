@@ -9,6 +9,7 @@
 #pragma once
 
 #include "harness/run/early_checks.h"
+#include "harness/run/early_stop.h"
 #include "harness/run/recovery/recovery.h"
 #include "harness/run/store/recording.h"
 

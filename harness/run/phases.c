@@ -31,6 +31,7 @@ void phases_run(struct runner *r) {
     r->cut_off = (struct cut_off_reads){0};
     cut_off_watch(r);
     early_checks_begin(r);
+    early_stop_begin(r);
     last_calls_begin(r);
     loop_run(r, r->scenario->workload, r->time_ns, false);
     r->main_end_ns = now_ns(r);

@@ -2,6 +2,9 @@
  * world and the history, since a hunt makes thousands of runs a minute. The Lua state is new each time. */
 #include "harness/run/internal.h"
 
+#include <errno.h>
+#include <sys/stat.h>
+
 #include "base/clock.h"
 #include "base/file.h"
 #include "checkers/transactions/transactions.h"
@@ -30,6 +33,7 @@ static const struct world_maker simulated_maker = {.make = simulated_cluster}, l
 
 static void watch_run(struct runner *r) {
     early_checks_step(r);
+    early_stop_step(r);
     headroom_watch(r);
 }
 
@@ -44,6 +48,7 @@ struct runner *runner_new_with_maker(const struct world_maker *maker) {
     r->recovery = recovery_new(&early_judge);
     r->record = xcalloc(1, sizeof *r->record);
     r->early = xcalloc(1, sizeof *r->early);
+    r->stop = xcalloc(1, sizeof *r->stop);
     r->headroom = xcalloc(1, sizeof *r->headroom);
     return r;
 }
@@ -66,6 +71,7 @@ void runner_free(struct runner *r) {
     recovery_free(r->recovery);
     free(r->record);
     free(r->early);
+    free(r->stop);
     free(r->headroom);
     free(r->folder);
     free(r);
@@ -96,6 +102,7 @@ static int prepare_world(struct runner *r, struct error *e) {
     c.mutant = o->mutant ? o->mutant : "";
     c.seed = o->seed;
     c.invariants = o->invariants;
+    c.early_faults &= !r->only_starts;
     c.extra_clients = cut_off_reads_wanted(r) ? c.nodes : 0;
     c.idle_clients = last_calls_reserve(r, c.clients + c.extra_clients);
     c.extra_clients += c.idle_clients;
@@ -139,6 +146,16 @@ static int check_test_commands(const struct runner *r, struct error *e) {
         return error_set(e, "%s runs test commands, which %s does not have; name a target file with --target",
                          o->scenario_name, r->target->name);
     return o->hosts.names ? error_set(e, "test commands run on one machine; remove --hosts") : 0;
+}
+
+static int check_early_faults(const struct runner *r, struct error *e) {
+    const struct target *t = r->target;
+    const char *why = !r->scenario->world.early_faults               ? NULL
+                      : r->scenario->world.tests.enabled             ? "test commands need a cluster that is ready"
+                      : t->routed                                    ? "a node program must first answer `init`"
+                      : t->file && third_party_has(t->file, "setup") ? "the target's `setup` must run undisturbed"
+                                                                     : NULL;
+    return why ? error_set(e, "%s: %s; remove wait_for_ready = false", r->options->scenario_name, why) : 0;
 }
 
 /* Refuses what needs packets or harrow's own nodes. */
@@ -195,6 +212,14 @@ static int make_folder(struct runner *r, struct error *e) {
     return 0;
 }
 
+static int make_scratch_folder(struct runner *r, struct error *e) {
+    const char *scratch = r->options->keeper->scratch;
+    if (mkdir(scratch, 0777)) return error_set(e, "cannot make the directory %s: %s", scratch, strerror(errno));
+    r->record->scratch = scratch;
+    r->folder = xstrdup(scratch);
+    return 0;
+}
+
 /* Refuses a workload with an operation that the target lacks. That operation would always fail and test nothing. */
 static int check_workload(const struct runner *r, struct error *e) {
     if (scenario_needs_program(r->scenario) && !r->target->maelstrom_workloads)
@@ -224,6 +249,8 @@ static int prepare_run(struct runner *r, struct error *e) {
         return -1;
     if (check_membership(r, e) || check_test_commands(r, e) || (r->target->routed && check_node_program(r, e)))
         return -1;
+    const struct world_config *w = &r->scenario->world;
+    if (check_early_faults(r, e) || third_party_check_size(r->target->file, w->nodes - w->spares, e)) return -1;
     if (services_check_scenario(&r->target->services, r->scenario, o->scenario_name, e)) return -1;
     if (certain_needs(r) & FAULT_NEW_CLUSTER && o->hosts.names)
         return error_set(
@@ -233,22 +260,22 @@ static int prepare_run(struct runner *r, struct error *e) {
     if (clients == 0 || clients > SCENARIO_CLIENTS_MAX)
         return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, clients,
                          SCENARIO_CLIENTS_MAX);
-    const struct world_config *w = &r->scenario->world;
     if (declared_shape_open(&r->declared, r->target->file, r->target->spec, w->nodes, w->spares, e)) return -1;
     loop_reset(r, clients);
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
     r->history->clients = clients;
+    bool has_scratch = o->keeper && !o->rundb && r->maker == &simulated_maker, may_store = o->rundb || has_scratch;
     r->history->keeps_tries =
-        o->keeps_tries || o->measured || o->rundb || o->observers.on_log_line || checks_need_tries(r);
-    r->history->keeps_parts = o->measured ? PARTS_OF_ALL : o->rundb ? PARTS_OF_SLOWEST : PARTS_OF_NONE;
+        o->keeps_tries || o->measured || may_store || o->observers.on_log_line || checks_need_tries(r);
+    r->history->keeps_parts = o->measured ? PARTS_OF_ALL : may_store ? PARTS_OF_SLOWEST : PARTS_OF_NONE;
     r->warmup_ns = o->measured && !o->warmup_ns ? UINT64_MAX : o->warmup_ns;
     bool has_folder = r->maker == &local_maker || ((r->maker == &simulated_maker || o->output.pcap) && o->rundb);
-    if (has_folder && make_folder(r, e)) return -1;
+    if ((has_folder && make_folder(r, e)) || (has_scratch && make_scratch_folder(r, e))) return -1;
     if ((r->failed_start = prepare_world(r, e)) || check_workload(r, e)) return -1;
     loop_locate_clients(r);
     recovery_reset(r->recovery);
-    r->main_end_ns = r->interrupted_ns = r->failed_fast_ns = 0;
+    r->main_end_ns = r->interrupted_ns = r->failed_fast_ns = r->stopped_ns = 0;
     r->shortage[0] = 0;
     *r->headroom = (struct headroom){0};
     injector_start(&r->injector, o, r->scenario, r->world, r->history);
@@ -275,6 +302,7 @@ static void clean_up_run(struct runner *r, bool failed) {
     if (r->world) r->world->discards_disks = !failed && !r->options->keep_disks;
     if (!r->maker->reset || r->options->output.pcap) free_world(r); /* which closes the captures */
     if (r->maker == &local_maker && !failed && !r->options->keep_disks) remove_disks(r);
+    record_remove_scratch(r);
     injector_free(&r->injector);
     last_calls_free(&r->calls);
     declared_shape_close(&r->declared);
@@ -400,11 +428,16 @@ static int run_and_judge(struct runner *r, const struct run_options *o, bool jud
     r->wall_start_ns = r->record->wall_stored_ns = monotonic_ns();
     int status = EXIT_USAGE;
     r->seen.exits_count = 0;
-    r->failed_start = false;
+    r->failed_start = r->doubts_start = false;
     if (prepare_run(r, e)) {
         out->failed_start = r->failed_start;
         name_failed_start(r, out);
         if (r->script) out->refused_needs = certain_needs(r) | (r->scenario->world.spares ? 1u << FAULT_MEMBERS : 0);
+        goto out;
+    }
+    if (r->only_starts) {
+        status = 0;
+        record_discard(r);
         goto out;
     }
     record_begin(r);
@@ -420,7 +453,9 @@ static int run_and_judge(struct runner *r, const struct run_options *o, bool jud
     status = 0;
     if (!judges) goto out;
 
+    bool has_unready_node = r->world->activity.never_ready;
     judge_run(r, out);
+    r->doubts_start = has_unready_node && out->verdict != VERDICT_VALID && !r->interrupted_ns;
     out->wall_seconds = (double)(monotonic_ns() - r->wall_start_ns) / 1e9;
     collect_warnings(r, out);
     record_finish(r, out);
@@ -431,14 +466,38 @@ out:
     return status;
 }
 
+/* A node that never became ready under early faults may be unable to start at all, which is no bug of the system. So
+ * harrow starts the cluster once more, without faults. If that fails, too, the failed start replaces the run. */
+static int try_plain_start(const struct run_options *o, struct run_result *out, struct error *e) {
+    struct run_options plain = *o;
+    plain.observers = (struct world_observers){.interrupts = o->observers.interrupts};
+    plain.output = (struct world_output){0};
+    plain.journal = NULL;
+    plain.keeper = NULL;
+    struct run_result start;
+    struct runner *r = runner_new();
+    r->only_starts = true;
+    int status = run_and_judge(r, &plain, false, &start, e);
+    runner_free(r);
+    if (status == 0) return 0;
+
+    if (*out->run_id) rundb_remove(o->rundb, out->run_id, &(struct error){""}); /* at worst, it stays listed */
+    run_result_free(out);
+    *out = start;
+    return status;
+}
+
 int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e) {
-    return run_and_judge(r, o, true, out, e);
+    int status = run_and_judge(r, o, true, out, e);
+    return status == 0 && r->doubts_start ? try_plain_start(o, out, e) : status;
 }
 
 int run_once(const struct run_options *o, struct run_result *out, struct error *e) {
     struct runner *r = runner_new();
     struct run_result unused = {0};
-    int status = run_and_judge(r, o, out || o->rundb, out ? out : &unused, e ? e : &(struct error){""});
+    struct error ignored;
+    int status = out || o->rundb ? runner_run(r, o, out ? out : &unused, e ? e : &ignored)
+                                 : run_and_judge(r, o, false, &unused, e ? e : &ignored);
     run_result_free(&unused);
     runner_free(r);
     return status;

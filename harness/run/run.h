@@ -38,6 +38,15 @@ struct fault_choice { /* selects faults by their index in the history; all zero:
     const void *ctx;
 };
 
+/* Stores a simulated run of processes only if its result turns out to be worth it. Until then, its files are in a
+ * scratch folder, which costs far less than the run database. */
+struct run_keeper {
+    const char *scratch;                                            /* the run makes this folder, and removes it */
+    struct rundb *(*choose)(void *ctx, const struct run_result *r); /* returns where to store the run, or NULL */
+    void *ctx;
+    bool report; /* as in run_options, once it is stored */
+};
+
 struct run_options {
     const char *scenario_name; /* names the scenario in messages and the run database */
     struct bytes scenario_text;
@@ -71,7 +80,8 @@ struct run_options {
     /* Called for an invalid run before its report is written into the folder; may be NULL. */
     void (*explain)(const struct run_options *o, const struct run_result *r, const struct history *h,
                     const char *folder);
-    struct rundb *rundb; /* NULL: the run is neither stored nor reported, as in a hunt */
+    struct rundb *rundb;             /* NULL: the run is neither stored nor reported, as in a hunt */
+    const struct run_keeper *keeper; /* without `rundb`: may store it after all; or NULL */
     bool report;
     struct world_output output; /* the run sets `folder`, and a stored run keeps its captures there */
     struct world_observers observers;
@@ -81,6 +91,7 @@ struct known_result {      /* which of a run's violations the target file lists 
     uint64_t entries;      /* mask of its known causes */
     bool is_all;           /* the run is invalid only by these */
     bool has_consequences; /* it also failed to make progress, perhaps because of these */
+    size_t checks;         /* how many of the last checks of the run are invalid only by these */
 };
 
 struct run_result {
@@ -92,6 +103,7 @@ struct run_result {
     uint32_t refused_needs;  /* if a refused fault ended the run without a result: the capabilities that it needed */
     bool only_untested;      /* the run is unknown, but only because its operations or faults tested too little */
     bool failed_start;       /* the nodes or the test commands did not come up, and their logs tell why */
+    bool is_over_budget;     /* `early_stop` has cut the run, because it took too many events */
     bool is_idle;            /* nothing exercised the application, although its target does not say `tests = false` */
     struct known_result known;
     struct check_result *checks;

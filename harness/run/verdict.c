@@ -4,6 +4,7 @@
 #include "harness/run/facts/collect.h"
 #include "harness/run/internal.h"
 #include "harness/run/judge/judge.h"
+#include "harness/run/judge/recovery.h"
 #include "harness/run/result/services.h"
 
 #define EARLY_VERDICT_MS 2000 /* a longer search would cost more than the waits that it may spare */
@@ -31,6 +32,7 @@ static struct known_result known_result_of(const struct check_list *list) {
     bool has_other = false;
     for (const struct listed_check *c = list->items; c < list->items + list->count; c++) {
         out.entries |= c->known.entries;
+        out.checks += c->is_known;
         has_other |= c->result.verdict == VERDICT_INVALID && !c->is_known;
     }
     out.is_all = out.entries && !has_other;
@@ -78,6 +80,7 @@ void judge_run(struct runner *r, struct run_result *out) {
                                                       .expected_check = expected_check(r),
                                                       .tolerates_slowness = r->options->tolerates_slowness});
 
+    out->is_over_budget = r->stop->is_over_budget;
     out->state_fields = states_fields(&f.states.reported);
     out->checks = checks_results(&c);
     out->checks_count = c.count;
@@ -93,6 +96,7 @@ void judge_run(struct runner *r, struct run_result *out) {
     }
 
     if (f.tests.is_workload) add_tests(r, &f, out);
+    record_if_chosen(r, out);
     if (r->record->info.run) {
         keep_lua_results(&c, &f);
         record_facts(r, &f, out);
@@ -122,7 +126,15 @@ static bool history_is_invalid(const struct runner *r) {
     return invalid;
 }
 
-const struct early_judge early_judge = {has_failed_nodes, history_is_invalid};
+static uint64_t waited_before_ns(const struct runner *r, uint64_t time_ns) {
+    struct facts f;
+    facts_collect(r, &f);
+    uint64_t ns = recovery_waited_before_ns(&f, time_ns);
+    facts_free(&f);
+    return ns;
+}
+
+const struct early_judge early_judge = {has_failed_nodes, history_is_invalid, waited_before_ns};
 
 struct owed_time service_owed_so_far(const struct runner *r, const struct service_check *k, uint8_t group,
                                      uint64_t since_ns) {

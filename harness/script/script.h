@@ -86,6 +86,7 @@ struct service_check { /* a check of how the cluster serves under faults (docs/r
     uint64_t limit_ns;  /* `within`, or the highest limit of LATENCY; 0 derives it from the target's failover time */
     uint32_t most;      /* the upper limit: elections for STABLE_LEADER, log entries for LAG */
     uint32_t per_fault; /* STABLE_LEADER allows this many more elections for each fault */
+    uint64_t quiet_ns;  /* STABLE_LEADER counts only elections after so long a time without a fault; 0: all */
     double least;       /* the lower limit: operations a second for THROUGHPUT, and otherwise a fraction */
     double per_op;      /* the upper limit for MESSAGES */
     enum service_when when;
@@ -152,6 +153,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     bool ordered;                      /* the workload needs a total order of changes: ranges, revisions, leases */
     bool omits_cas;                    /* its workload has the default mix, but the target has no cas */
     bool lists_operations;             /* it has the field `operations`, as a shrunk scenario does */
+    bool early_stop;                   /* see run/early_stop.c */
     bool rate_unused;                  /* --set gave a rate, but the scenario lists its operations */
     uint64_t settings[SETTINGS_COUNT]; /* a hash of each setting's value; 0 if the scenario omits the setting */
 };

@@ -30,11 +30,12 @@ struct pool_report {
     uint32_t refused_needs;             /* as in struct run_result */
     bool only_speed, failed_start;      /* as in run_result */
     bool only_untested;                 /* the run is unknown, but only by checks that were not exercised */
+    bool is_over_budget;                /* as in run_result */
     bool is_early;                      /* it comes from pool_announce */
     bool tolerated;                     /* the run is invalid only by known causes, so it does not fail a hunt */
     bool known_has_consequences;        /* as in struct known_result */
     uint64_t known;                     /* mask of the known causes that a hunt's run has matched */
-    bool repeated, differs;             /* a hunt has run the seed again to store it; a second run was different */
+    bool repeated, differs;             /* a hunt has stored the seed's run, or tried to; a second run was different */
     uint64_t trace_lines;               /* of the stored run; 0 if it has no trace */
     uint32_t lies_in, seen_through;     /* of the deciding check */
     uint64_t ops, ops_ok, events, trace_hash, end_ns;
@@ -45,7 +46,7 @@ struct pool_report {
     char run[128];           /* the id of the run, if it was stored */
     bool measured;           /* `figures` is set */
     double figures[KEY_FIGURES];
-    char findings[2048]; /* for findings_collect and warnings_collect */
+    char findings[2048]; /* for findings_collect, warnings_collect and report_violation */
 };
 #define POOL_NO_INDEX UINT64_MAX
 struct pool_totals { /* of the reports so far */
@@ -86,6 +87,9 @@ const struct run_result *worker_last_result(void);
 void worker_measure(const char *rundb_path, const struct run_options *o, const volatile sig_atomic_t *interrupted,
                     struct pool_report *out, struct measured *m);
 
+/* A run may break several checks and rules. Sets `out` to a copy of the report whose check, cause and reason are those
+ * of one of them. Number 0 is the report itself. Returns false after the last. Known causes are left out. */
+bool report_violation(const struct pool_report *r, size_t number, struct pool_report *out);
 /* Adds the findings of a run to the array *all, which it creates if needed: kind, program, what, seed and seeds. */
 void findings_collect(json_t **all, const struct pool_report *r, uint64_t seed);
 /* The pool collects the warnings from all reports. If there are any, warnings_report prints them,

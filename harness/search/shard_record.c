@@ -27,6 +27,7 @@ static const struct field report_fields[] = {
     {FIELD(pool_report, crashed, AS_FLAG)},
     {FIELD(pool_report, only_speed, AS_FLAG)},
     {FIELD(pool_report, only_untested, AS_FLAG)},
+    {FIELD(pool_report, is_over_budget, AS_FLAG)},
     {FIELD(pool_report, tolerated, AS_FLAG)},
     {FIELD(pool_report, known_has_consequences, AS_FLAG)},
     {FIELD(pool_report, known, AS_INTEGER)},

@@ -3,7 +3,11 @@
 
 #include <math.h>
 
-#define WARNINGS_MAX 40 /* the text of a warning may differ from run to run */
+#include "harness/run/judge/judge.h"
+
+#define VIOLATIONS_BYTES_MAX 1400u /* of pool_report.findings */
+#define REASON_BYTES_MAX 160u      /* of each further violation; its stored run has the rest */
+#define WARNINGS_MAX 40            /* the text of a warning may differ from run to run */
 
 /* A worker reuses the runner and the run database for all its runs. */
 static struct runner *runner;
@@ -27,11 +31,55 @@ struct run_options options_with_fixed_end(struct run_options o, const struct run
     return o;
 }
 
-/* Packs into the report the simulated kernel's findings as arrays, then the warnings that fit as strings. */
+/* Returns the violations besides the one that decides. If there are many, their reasons make room for their causes. */
+static json_t *further_violations(const struct run_result *r, bool *is_cut) {
+    json_t *all = json_array(), *seen = json_object();
+    for (size_t i = 0; r->verdict == VERDICT_INVALID && i + r->known.checks < r->checks_count; i++) {
+        const struct check_result *c = &r->checks[i];
+        char cause[CAUSE_BYTES], why[REASON_BYTES_MAX] = "";
+        if (c->verdict != VERDICT_INVALID) continue;
+        cause_of_check(c, cause);
+        if (strcmp(cause, r->cause) == 0 || json_object_get(seen, cause)) continue;
+        json_object_set_new_nocheck(seen, cause, json_true());
+        string_append(why, sizeof why, "%s%s: %s", location_prefix(c).text, c->name, c->detail);
+        mark_if_cut(why, sizeof why);
+        json_array_append_new(all, json_pack("{s:o, s:o, s:o}", "check", json_text(c->name), "cause", json_text(cause),
+                                             "why", json_text(why)));
+    }
+    json_decref(seen);
+
+    for (size_t i = json_array_size(all); i-- > 0 && json_dumpb(all, NULL, 0, JSON_COMPACT) > VIOLATIONS_BYTES_MAX;)
+        json_object_del(json_array_get(all, i), "why");
+    for (*is_cut = false; json_dumpb(all, NULL, 0, JSON_COMPACT) > VIOLATIONS_BYTES_MAX; *is_cut = true)
+        json_array_remove(all, json_array_size(all) - 1);
+    return all;
+}
+
+bool report_violation(const struct pool_report *r, size_t number, struct pool_report *out) {
+    *out = *r;
+    json_t *item, *packed = number && *r->findings ? json_loads(r->findings, 0, NULL) : NULL;
+    size_t i;
+    json_array_foreach(packed, i, item) {
+        if (!json_is_object(item) || --number) continue;
+        snprintf(out->check, sizeof out->check, "%s", json_text_at(item, "check"));
+        snprintf(out->cause, sizeof out->cause, "%s", json_text_at(item, "cause"));
+        snprintf(out->why, sizeof out->why, "%s", json_text_at(item, json_object_get(item, "why") ? "why" : "cause"));
+        break;
+    }
+    json_decref(packed);
+    return number == 0;
+}
+
+/* Packs into the report the simulated kernel's findings as arrays, then the further violations as objects, and then
+ * the warnings that fit as strings. */
 static void findings_pack(const struct run_result *r, struct pool_report *out) {
     static const char cut[] = "a run has more warnings than fit here; run a seed to see all of them";
+    static const char more[] = "a run has more violations than fit here; run a failing seed to see all of them";
     const size_t room = sizeof out->findings - sizeof cut - strlen(",\"\"");
-    json_t *packed = json_array();
+    bool has_more;
+    json_t *packed = json_array(), *violations = further_violations(r, &has_more);
+    if (has_more) json_array_append_new(violations, json_string(more));
+    size_t kernel_room = room - json_dumpb(violations, NULL, 0, JSON_COMPACT);
     for (int kind = FINDING_KINDS - 1; kind >= 0; kind--) { /* the gravest first, in case not all of them fit */
         for (size_t i = 0; i < json_array_size(r->findings); i++) {
             const json_t *f = json_array_get(r->findings, i);
@@ -41,19 +89,22 @@ static void findings_pack(const struct run_result *r, struct pool_report *out) {
                     packed, json_pack("[O, O, O]", name, json_object_get(f, "program"), json_object_get(f, "what")));
         }
     }
-    for (size_t kept = json_array_size(packed); json_dumpb(packed, NULL, 0, JSON_COMPACT) > room;) {
+    for (size_t kept = json_array_size(packed); json_dumpb(packed, NULL, 0, JSON_COMPACT) > kernel_room;) {
         json_array_remove(packed, kept);
         json_array_set_new(packed, --kept,
                            json_pack("[s, s, s]", history_finding_names[FINDING_UNSUPPORTED], "some programs",
                                      "more findings than fit here; run a seed to see all of them"));
     }
+    json_array_extend(packed, violations);
+    json_decref(violations);
     for (size_t i = 0; i < r->batch_warnings; i++) {
         json_array_append(packed, json_array_get(r->warnings, i));
         if (json_dumpb(packed, NULL, 0, JSON_COMPACT) <= room) continue;
         json_array_set_new(packed, json_array_size(packed) - 1, json_string(cut));
         break;
     }
-    out->findings[json_dumpb(packed, out->findings, sizeof out->findings, JSON_COMPACT)] = 0;
+    if (json_array_size(packed))
+        out->findings[json_dumpb(packed, out->findings, sizeof out->findings, JSON_COMPACT)] = 0;
     json_decref(packed);
 }
 
@@ -150,7 +201,8 @@ void worker_describe(const struct run_result *r, struct pool_report *out) {
     snprintf(out->cause, sizeof out->cause, "%s", r->cause);
     snprintf(out->invariant, sizeof out->invariant, "%s", r->invariant);
     record_unknown_checks(r, out);
-    if (json_array_size(r->findings) || r->batch_warnings) findings_pack(r, out);
+    out->is_over_budget = r->is_over_budget;
+    if (json_array_size(r->findings) || r->batch_warnings || r->verdict == VERDICT_INVALID) findings_pack(r, out);
     out->lies_in = deciding ? deciding->lies_in : 0;
     out->seen_through = deciding ? deciding->seen_through : 0;
     out->events = r->events;

@@ -272,6 +272,7 @@ struct roster {               /* what the run has decided about the nodes; a wor
 struct world_activity {          /* what the nodes have done; the run only reads it */
     uint64_t queued_until_ns;    /* in simulated time: when the last message leaves the queue of a rate limit */
     uint32_t vacant;             /* mask of the places without a node; faults have no effect on them */
+    uint32_t never_ready;        /* with early_faults: mask of the founders that were never ready; set at the end */
     uint32_t doubtful_jobs;      /* mask of the nodes that may be servers, and exited with 0 only after a restart */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
     struct message_counts messages;
@@ -317,6 +318,7 @@ struct world {
     bool several_leaders; /* `leader` returns only one of them; their status has the role of a leader */
     uint32_t not_serving; /* mask of the nodes that clients never ask */
     bool stopping;        /* see world_stop */
+    bool discards_files;  /* set before `free`: nobody will read the run's folder */
     bool discards_disks;  /* set before `free`: the disks of nodes on other hosts need not come back */
 
     struct world_caller caller;

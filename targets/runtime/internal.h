@@ -36,6 +36,7 @@ struct third_party_target {
     uint64_t hash; /* of file_name and text */
     uint64_t failover_ns, compute_limit_ns, start_limit_ns, recovery_ns;
     const char *repaired_files;
+    uint32_t sizes;                       /* see third_party_sizes */
     uint32_t lacks;                       /* mask of the features in this field */
     struct third_party_setting *settings; /* sorted by name */
     size_t settings_count;

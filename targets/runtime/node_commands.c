@@ -394,7 +394,8 @@ bool third_party_outline(const struct third_party_target *t, const char *spec, u
     struct third_party_kinds kinds;
     struct third_party_cluster c;
     struct third_party_command nodes[NODES_MAX] = {0};
-    if (third_party_kinds(t, size, &kinds, &(struct error){""})) return false;
+    struct error unused;
+    if (third_party_check_size(t, size, &unused) || third_party_kinds(t, size, &kinds, &unused)) return false;
     third_party_settings_free(imagine_cluster(t, spec, size, &c, nodes));
     for (uint32_t i = 0; i < size; third_party_command_free(&nodes[i++])) {
         out[i] = (struct third_party_outline){.programs_count = nodes[i].programs_count};

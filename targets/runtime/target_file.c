@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/lua_bundle.h"
+#include "base/members.h"
 
 #define DEFAULT_START_LIMIT_NS (60 * NS_PER_S)
 #define WARNINGS_MAX 64 /* a status() that passes on a whole answer could cause any number of them */
@@ -123,10 +124,12 @@ int definition_line(const struct definition *all, const char *name) {
     return find_definition(all, name)->line;
 }
 
-/*| @type OptionalFeature = "compare"|"range"|"revision"|"grant"|"lock"|"failover"|"restarts"|"syncs"|"strings"
- *| A feature that a target file can list in `lacks`. */
-static const char *const optional_features[] = {"compare",  "range",    "revision", "grant",  "lock",
-                                                "failover", "restarts", "syncs",    "strings"};
+/*| @type OptionalFeature = ProtocolFeature|"restarts"|"syncs"|"strings"|"early_faults"
+ *| A feature that a target file can list in `lacks`.
+ *| @type ProtocolFeature = "compare"|"range"|"revision"|"grant"|"lock"|"failover"
+ *| An optional feature that clients can see. */
+static const char *const optional_features[] = {"compare",  "range",    "revision", "grant",   "lock",
+                                                "failover", "restarts", "syncs",    "strings", "early_faults"};
 
 bool third_party_is_assumed(const char *feature) {
     return !strcmp(feature, "failover") || !strcmp(feature, "restarts") || !strcmp(feature, "syncs") ||
@@ -146,12 +149,22 @@ static void read_lacks(const struct schema_reader *r, void *mask) {
         if (!feature_bit(name))
             schema_fail(
                 r, r->field,
-                "'lacks' can list compare, range, revision, grant, lock, failover, restarts, syncs and strings, but "
-                "not '%s'%s",
+                "'lacks' can list compare, range, revision, grant, lock, failover, restarts, syncs, strings and "
+                "early_faults, but not '%s'%s",
                 name,
                 did_you_mean(r->L, name, optional_features, sizeof optional_features / sizeof *optional_features));
         *(uint32_t *)mask |= feature_bit(name);
     }
+}
+
+static void read_sizes(const struct schema_reader *r, void *mask) {
+    for (lua_pushnil(r->L); lua_next(r->L, -2); lua_pop(r->L, 1)) {
+        lua_Integer size = lua_isinteger(r->L, -2) && lua_type(r->L, -1) == LUA_TNUMBER ? lua_tointeger(r->L, -1) : 0;
+        if (size < 1 || size > (lua_Integer)MEMBERS_MAX)
+            schema_fail(r, r->field, "'sizes' must list numbers of nodes from 1 to %u, as in { 3, 5 }", MEMBERS_MAX);
+        *(uint32_t *)mask |= 1u << size;
+    }
+    if (!*(uint32_t *)mask) schema_fail(r, r->field, "'sizes' is empty; list the numbers of nodes, as in { 3, 5 }");
 }
 
 static void read_negated(const struct schema_reader *r, void *member) {
@@ -268,6 +281,11 @@ const struct schema_field target_fields[] = {
      *| Divides the nodes into [kinds](target-file.md#kinds-of-nodes), such as metadata servers and data servers.
      *| @example kinds = { { name = "meta", nodes = 3, serves = false }, { name = "data", after = "meta" } } */
     {"kinds", SCHEMA_LIST, ITEMS(kinds), .item = &kind_item, .low = 1, .high = MEMBERS_MAX},
+    /*| @field Target.sizes integer[] = any size
+     *| The numbers of nodes with which a cluster can start. Hunts use only these, and their membership changes stay
+     *| between the smallest and the largest.
+     *| @example sizes = { 3, 5 } */
+    {"sizes", SCHEMA_TABLE, AT(sizes), .read = read_sizes},
     /*| @field Target.shape Shape|(fun(cluster: TargetCluster): Shape)
      *| Declares [what the nodes owe](target-file.md#the-shape-of-a-system): their groups, quorums and leaders, and
      *| which of them must serve.
@@ -692,6 +710,7 @@ const char *third_party_task(const struct third_party_target *t, size_t i) {
 bool third_party_supports(const struct third_party_target *t, const char *feature) {
     if (t->lacks & feature_bit(feature)) return false;
     if (third_party_is_assumed(feature)) return true;
+    if (strcmp(feature, "early_faults") == 0) return !third_party_has(t, "setup") && !t->services.count;
     if (strcmp(feature, "tests") == 0) return third_party_prefers_tests(t);
     if (strcmp(feature, "revision") == 0 && t->lacks & feature_bit("range")) return false; /* watches read ranges */
     if (strcmp(feature, "lock") == 0 && t->lacks & feature_bit("grant")) return false;     /* a lock needs a lease */
@@ -703,6 +722,23 @@ bool third_party_supports(const struct third_party_target *t, const char *featur
 
 const struct own_code *third_party_own_code(const struct third_party_target *t) {
     return &t->own_code;
+}
+
+uint32_t third_party_sizes(const struct third_party_target *t) {
+    return t ? t->sizes : 0;
+}
+
+int third_party_check_size(const struct third_party_target *t, uint32_t founders, struct error *e) {
+    if (!third_party_sizes(t) || t->sizes >> founders & 1) return 0;
+    char list[64] = "";
+    uint32_t rest = t->sizes, nearest = 0;
+    EACH_PLACE(size, t->sizes) {
+        rest &= ~(1u << size);
+        string_append(list, sizeof list, "%s%u", !*list ? "" : rest ? ", " : " or ", size);
+        if (!nearest || size < founders) nearest = size;
+    }
+    return error_set(e, "a cluster of %s can have %s node%s, not %u; try --set nodes=%u", t->name, list,
+                     t->sizes == 1u << 1 ? "" : "s", founders, nearest);
 }
 
 int third_party_kinds(const struct third_party_target *t, uint32_t size, struct third_party_kinds *out,

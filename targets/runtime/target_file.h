@@ -148,7 +148,7 @@ int third_party_timeouts(const struct third_party_target *t, const char *spec, u
 struct log_patterns {
     struct log_pattern {
         enum { LOG_DEFAULT_FAILURE, LOG_FAILURE, LOG_MOMENT } kind;
-        const char *pattern;
+        const char *pattern;   /* "" for LOG_DEFAULT_FAILURE, which stands for all of harrow's own */
         const char *moment;    /* its name; NULL for a failure */
         bool of_change;        /* it is one of `change_moments` */
         uint32_t exempt;       /* mask of the nodes whose service does not have it */
@@ -199,6 +199,10 @@ struct third_party_kinds {       /* all zero if the file has no `kinds` */
 int third_party_kinds(const struct third_party_target *t, uint32_t size, struct third_party_kinds *out,
                       struct error *e);
 
+/* Returns the field `sizes` with bit N for N nodes, or 0 if any size will do. Here and below, `t` may be NULL. */
+uint32_t third_party_sizes(const struct third_party_target *t);
+int third_party_check_size(const struct third_party_target *t, uint32_t founders, struct error *e);
+
 #define THIRD_PARTY_PROGRAMS_MAX 8 /* named programs of a node */
 #define THIRD_PARTY_NAME_MAX 32    /* bytes of the name of a program or kind, with its NUL */
 struct third_party_command {       /* how to start a node; freed by third_party_command_free */
@@ -226,8 +230,8 @@ struct third_party_outline { /* a node's kind, or "", and its named programs */
     size_t programs_count;
 };
 /* Describes the nodes of a cluster that does not exist yet. It calls node() with made-up addresses and folders, without
- * the network and without writing files; if that fails, the node has no programs. Returns false if the kinds do not fit
- * `size`. */
+ * the network and without writing files; if that fails, the node has no programs. Returns false if the sizes or kinds
+ * do not fit `size`. */
 bool third_party_outline(const struct third_party_target *t, const char *spec, uint32_t size,
                          struct third_party_outline out[NODES_MAX]);
 /* Calls `visit` with each command that node() and prepare() return for such a cluster. `argv` may be NULL. */

@@ -47,9 +47,9 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     uint64_t before_ns = total_cpu_ns();
     const struct history *history = worker_run(h->batch.store, &o, o.seed + index, interrupted, out, &result);
     outcome->cpu_ns = total_cpu_ns() - before_ns;
-    if (history && pool_failed(out)) {
-        struct failed_run run = {run_deciding_check(&result), history, &seen.logs};
-        outcome->bug = known_bug_of(h->system, &run);
+    for (size_t i = 0; history && pool_failed(out) && i < result.checks_count && !outcome->bug; i++) {
+        struct failed_run run = {&result.checks[i], history, &seen.logs};
+        if (run.check->verdict == VERDICT_INVALID) outcome->bug = known_bug_of(h->system, &run);
     }
     if (outcome->bug) atomic_fetch_and(&h->progress->missing, ~(UINT64_C(1) << (outcome->bug - h->system->bugs)));
     if (history) run_result_free(&result);

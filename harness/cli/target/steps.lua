@@ -45,7 +45,15 @@ local workloads = {
   tests = function() return tests {} end,
 }
 
-local services = target_facts().services
+local services, sizes = target_facts().services, target_facts().sizes or { 3 }
+
+-- Returns the smallest size with a majority that survives a crash, or else the largest. A node may have to join.
+local function cluster_size()
+  local last = math.max(#sizes - (step == "members" and 1 or 0), 1)
+  for i = 1, last do
+    if sizes[i] >= 3 or i == last then return sizes[i] end
+  end
+end
 
 -- The services that a hunt may kill.
 local function restartable_services()
@@ -59,14 +67,15 @@ end
 -- Finds the leader of the cluster or of the named service, and kills it. Returns the nemesis and its time.
 local function leader_trial(service, size, promised_failover)
   local demand = expect -- a scenario that calls expect by its name must do so in every run
+  local restarts, fails_over = service or supports("restarts"), service or supports("failover")
   local wait, suffix = 5 + 2 * promised_failover, service and " in " .. service or ""
   return function(cluster)
     local function leader() return cluster:leader(service) end
     demand("some node is the leader" .. suffix, function() return leader() ~= nil end, wait)
     local old = leader()
-    if not old then return end
+    if not (old and restarts) then return end
     cluster:kill(old)
-    if promised_failover > 0 and (size or cluster.size) >= 3 then
+    if promised_failover > 0 and fails_over and (size or cluster.size) >= 3 then
       demand("another node takes over" .. suffix, function() return (leader() or old) ~= old end, wait)
     end
     sleep(1)
@@ -76,7 +85,7 @@ end
 
 local scenario = {
   doc = "The step '" .. step .. "' of harrow target check.",
-  nodes = not services and 3 or nil, spares = 0, time = 2, settle = 60, min_ops = 1,
+  nodes = not services and cluster_size() or nil, spares = 0, time = 2, settle = 60, min_ops = 1,
   workload = workloads[step] and workloads[step]() or basic { read = 1, write = 1 },
 }
 

@@ -222,13 +222,24 @@ static void try_operations(struct trial *t) {
                      "harrow knows no operation of this name; only a generator can use it");
 }
 
-/* The last run must be that of the step `restart`. */
+static bool can_restart(const struct trial *t) {
+    return target_supports(t->target, "restarts");
+}
+
+/* Returns the step that shows most of a target, for the steps that repeat one. */
+static const char *fullest_step(const struct trial *t) {
+    return can_restart(t) ? restart.name : operations[0].name;
+}
+
+/* The last run must be that of the step `restart`, unless that was skipped. */
 static void try_repeating(struct trial *t) {
-    uint64_t hash = t->result.trace_hash;
     if (has_stopped(t)) return;
-    if (world_is_real_time(t->options.world))
+    bool is_real_time = world_is_real_time(t->options.world);
+    if (!can_restart(t) && !is_real_time) run_step(t, fullest_step(t));
+    uint64_t hash = t->result.trace_hash;
+    if (is_real_time)
         report(t, &repeats, SKIPPED, "runs in real time always differ");
-    else if (!run_step(t, restart.name) || interrupt_count)
+    else if (!run_step(t, fullest_step(t)) || interrupt_count)
         judge_run(t, &repeats);
     else
         report(t, &repeats, t->result.trace_hash == hash ? PASSED : FAILED, "two runs of one seed differ");
@@ -269,7 +280,8 @@ static void try_all_steps(struct trial *t) {
         try_step(t, &own_tests, own_tests.name, NULL);
         t->lacks_load = t->result.is_idle;
     }
-    try_step(t, is_readable(t->target) ? &restart : &idle_restart, restart.name, NULL);
+    try_step(t, is_readable(t->target) ? &restart : &idle_restart, restart.name,
+             can_restart(t) ? NULL : "the file lists \"restarts\" in `lacks`");
     try_repeating(t);
     if (!has_stopped(t) && !t->target->services.count) report_shape(t);
 
@@ -282,13 +294,15 @@ static void try_all_steps(struct trial *t) {
     try_step(t, &leader, leader.name, leads ? NULL : "without `leader` or `status`, no fault can aim at the leader");
     if (!t->target->services.count)
         try_step(t, &members, members.name,
-                 t->target->changes_members ? NULL : "without `list_members`, no scenario can change the membership");
+                 !t->target->changes_members ? "without `list_members`, no scenario can change the membership"
+                 : mask_count(third_party_sizes(t->target->file)) == 1 ? "`sizes` leaves no room for another node"
+                                                                       : NULL);
     if (!has_stopped(t)) report_rules(t);
 }
 
 static void try_local_world(struct trial *t) {
     t->options.world = "local";
-    try_step(t, &local, restart.name, NULL);
+    try_step(t, &local, fullest_step(t), NULL);
 }
 
 static int try_with_runner(struct trial *t, void (*steps)(struct trial *), struct error *e) {

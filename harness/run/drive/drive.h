@@ -224,7 +224,8 @@ struct runner {
     uint64_t signalled_wall_ns; /* when the run noticed that, in real time */
     uint64_t wall_start_ns;
     uint64_t failed_fast_ns; /* when the main phase ends because an early check has failed, or 0 */
-    char shortage[256];      /* what has ended the main phase, or "" */
+    uint64_t stopped_ns;     /* when `early_stop` ended the run, or 0 */
+    char shortage[256];      /* why the run has ended early, unless the user or --fail-fast has ended it; or "" */
     enum halt halt;
     struct error failure;
 
@@ -236,10 +237,13 @@ struct runner {
     struct injector injector;
     struct observed seen;
     bool failed_start; /* the world could not be made */
+    bool only_starts;  /* the run ends once its nodes are ready; see try_plain_start */
+    bool doubts_start; /* its faults began at once, and a node never became ready */
 
     struct recovery *recovery;
     struct recording *record;
     struct early_checks *early;
+    struct early_stop *stop;
     struct headroom *headroom;
 };
 

@@ -73,6 +73,7 @@ static const char *why_not_applied(const struct runner *r, enum setting_id id,
     if (out_of_scope) return out_of_scope;
     switch (id) {
     case SETTING_TIME: return r->time_ns == s->time_ns ? NULL : "--time replaces it";
+    case SETTING_EARLY_STOP: return s->early_stop && !t->file ? "only for target files" : NULL;
     case SETTING_READS: return why_read_mode_ignored(t, w->reads);
     case SETTING_LEADER:
         if (!s->leader_nodes || t->transfers) return NULL;

@@ -80,7 +80,10 @@ void collect_setup(const struct runner *r, struct facts *f) {
     const struct node_mistake *m = &r->world->activity.mistake;
     f->setup = (struct setup_facts){
         .time_ns = r->time_ns,
-        .interrupted_ns = r->interrupted_ns ? r->interrupted_ns : r->failed_fast_ns,
+        .interrupted_ns = r->interrupted_ns ? r->interrupted_ns
+                          : r->stopped_ns   ? r->stopped_ns
+                                            : r->failed_fast_ns,
+        .early_faults = r->scenario->world.early_faults,
         .shortage = *r->shortage ? r->shortage : NULL,
         .list_elements_max = KV_VALUE_BYTES_MAX / 8,
         .machine = {.real_time = r->world->real_time,

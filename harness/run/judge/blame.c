@@ -154,6 +154,8 @@ static uint32_t count_errors(const struct history *h, enum error_kind kind, uint
  * wrongly, for example without its password. */
 static bool never_answered(const struct facts *f) {
     if (f->tests.is_workload) return false; /* a command that fails is the verdict of the user's own check */
+    /* The faults may have wrecked the start. If the cluster cannot even start without them, the run has no verdict. */
+    if (f->setup.early_faults && health_problem(&f->recovery, &f->recovery.health).kind) return false;
     for (uint32_t op = 0; op < f->history->count; op++)
         if (history_answered(f->history, op)) return false;
     return !f->setup.target.known_store && !recovery_has_dead_node(f) && !has_unexcused_crash(f) &&
@@ -272,6 +274,9 @@ static void blame_simulator(const struct judge *j, struct check_list *c) {
 static struct check_result describe_early_end(const struct setup_facts *s) {
     double end_s = ns_to_seconds(s->interrupted_ns);
     if (!s->shortage) return check_result_new("complete", VERDICT_UNKNOWN, "interrupted at %.1f s", end_s);
+    if (s->interrupted_ns > s->time_ns)
+        return check_result_new("complete", VERDICT_UNKNOWN, "ended at %.1f s, during the recovery, because %s", end_s,
+                                s->shortage);
     return check_result_new("complete", VERDICT_UNKNOWN, "ended at %.1f s of %.14g s, because %s", end_s,
                             ns_to_seconds(s->time_ns), s->shortage);
 }

@@ -77,7 +77,12 @@ static void add_failure(struct judgement *j, struct wait w, struct check_result 
     struct range ns = wait_range(j->f, w, false);
     append_times(j->f, w, &result);
     if (ns.least <= j->f->recovery.limit_ns) append_lateness(j->f, w.from_ns, w.until_ns, &result);
-    add_result(j, ns, result);
+
+    /* harrow gives up once all waits together have reached the limit. */
+    add_time(j, ns);
+    if (ns.least <= j->f->recovery.limit_ns && j->sum.least > j->f->recovery.limit_ns)
+        detail_append(&result, "; in all, harrow waited for %s", show_time_range(j->sum).text);
+    keep_if_worst(j, j->sum, result);
 }
 
 static uint32_t dead_nodes(const struct health_facts *h) {
@@ -470,9 +475,10 @@ static struct check_result describe_recovery(const struct facts *f, struct range
     return out;
 }
 
-static struct check_result judge_waits(const struct facts *f) {
+static struct judgement add_up_waits(const struct facts *f) {
     const struct recovery_facts *v = &f->recovery;
     struct judgement j = {f};
+    for (size_t i = 0; i < v->other_waits_count; i++) add_time(&j, wait_range(f, v->other_waits[i], true));
     if (v->stopped || !v->health.wait.began) {
         struct check_result out = blank_result();
         detail_append(&out, v->certain ? "the run ended early, because it is invalid anyway"
@@ -489,8 +495,23 @@ static struct check_result judge_waits(const struct facts *f) {
     for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);
     judge_health(&j, &v->replicas);
     judge_digests(&j);
-    for (size_t i = 0; i < v->other_waits_count; i++) add_time(&j, wait_range(f, v->other_waits[i], true));
+    return j;
+}
 
+uint64_t recovery_waited_before_ns(const struct facts *f, uint64_t time_ns) {
+    struct facts earlier = *f;
+    struct recovery_facts *v = &earlier.recovery;
+    if (v->health.wait.from_ns >= time_ns) v->health = (struct health_facts){0};
+    if (v->replicas.wait.from_ns >= time_ns) v->replicas = (struct health_facts){0};
+    if (v->digest_wait.from_ns >= time_ns) v->digest_wait = (struct wait){0};
+    struct judgement j = add_up_waits(&earlier);
+    check_result_free(&j.worst);
+    return j.sum.least;
+}
+
+static struct check_result judge_waits(const struct facts *f) {
+    const struct recovery_facts *v = &f->recovery;
+    struct judgement j = add_up_waits(f);
     struct range ns = range_max(j.sum, j.floor);
     struct measurement measured = time_measurement(ns, v->limit_ns);
     struct check_result out = j.worst.name ? j.worst : describe_recovery(f, ns, measurement_verdict(measured));

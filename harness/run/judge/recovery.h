@@ -45,6 +45,8 @@ struct digest_problem {
 struct digest_problem digest_problem(const struct recovery_facts *v);
 
 struct check_result recovers_check(const struct facts *f);
+/* Returns how much of the limit the waits that began before this time have used up for certain. */
+uint64_t recovery_waited_before_ns(const struct facts *f, uint64_t time_ns);
 /* Returns the time that the result names: when the last wait of some length ended. */
 uint64_t recovery_end_ns(const struct recovery_facts *v, uint32_t nodes);
 bool recovery_has_failed(const struct facts *f); /* harrow gave up waiting for something that the system owed */

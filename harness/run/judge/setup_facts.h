@@ -65,8 +65,9 @@ struct setup_facts {
     size_t lua_results_count;
 
     uint64_t time_ns;                       /* the planned length of the main phase */
-    uint64_t interrupted_ns;                /* when the user or a shortage interrupted the run, or 0 */
-    const char *shortage;                   /* says what was about to run out, or is NULL */
+    uint64_t interrupted_ns;                /* when the run ended early, or 0 */
+    const char *shortage;                   /* says why, unless the user or --fail-fast ended it; or is NULL */
+    bool early_faults;                      /* time 0 did not wait for the nodes to be ready */
     bool lists_operations;                  /* the scenario has the field `operations`, as a shrunk one does */
     uint32_t list_elements_max;             /* in a list or set of the bundled store */
     uint64_t after_main_ns;                 /* how long the run went on after the main phase */

@@ -146,7 +146,7 @@ static struct next_try try_round(void *ctx) {
     wait->failed_ns = now_ns(r);
     if (a->count < repeated) /* the others may have had to wait for those that succeeded */
         wait->from_ns = MIN(wait->from_ns + (repeated - a->count) * a->pace_ns, wait->failed_ns);
-    bool again = (a->must_succeed && !wait_is_over(r, wait->from_ns, now_ns(r), r->scenario->settle_ns)) ||
+    bool again = (a->must_succeed && !settle_is_over(r, wait->from_ns, now_ns(r))) ||
                  (wait->tries < FREE_TRIES && now_ns(r) <= a->from_ns + FINAL_RETRY_NS);
     a->due_ns = now_ns(r) + retry_pause_ns(r, wait->tries); /* the generator makes the pause */
     return (struct next_try){.is_waiting = again && a->must_succeed, .again = again};

@@ -13,6 +13,7 @@ struct recovery {
     uint32_t probes_made; /* to make names and numbers unique */
     size_t events_judged; /* this and the next two: what end_wait_if_invalid has judged */
     uint32_t operations_judged, searches;
+    uint64_t wait_from_ns, waited_before_ns; /* the last answer of the judge to settle_is_over */
     bool gave_up, final_cut_short;
 };
 
@@ -25,6 +26,8 @@ struct next_try {
 void repeat_tries(struct runner *r, struct next_try (*try)(void *ctx), void *ctx);
 /* Whether the limit has passed between the two times. It is extended if harrow was late. */
 bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, uint64_t limit_ns);
+/* The same for a wait that counts for `recovers`, whose limit is what the earlier ones have left of `settle`. */
+bool settle_is_over(struct runner *r, uint64_t from_ns, uint64_t until_ns);
 /* Halts a run of a third-party system if the wait since from_ns is long, and a check that is listed before `recovers`
  * has failed. */
 void end_wait_if_invalid(struct runner *r, uint64_t from_ns);

@@ -239,8 +239,7 @@ static struct next_try try_probe(void *ctx) {
 
     uint32_t tries_min = MAX(mask_count(t->among), 2);
     if (q->tries == tries_min && t->prober->keys_count) observe_key(t->prober, t->plan, &q->context);
-    if (q->tries >= tries_min &&
-        (probe_may_fail(q) || wait_is_over(r, q->from_ns, q->failed_ns, r->scenario->settle_ns)))
+    if (q->tries >= tries_min && (probe_may_fail(q) || settle_is_over(r, q->from_ns, q->failed_ns)))
         return (struct next_try){.is_waiting = true};
     t->plan->node = node_from(t->among, t->plan->node + 1u);
     return (struct next_try){.is_waiting = true, .again = true, .pause_ns = PROBE_RETRY_NS};

@@ -1,6 +1,8 @@
 /* The steps of the recovery in their order, and what they share. */
 #include "harness/run/recovery/internal.h"
 
+#include <sys/param.h>
+
 #include "harness/run/judge/recovery.h"
 
 #define LONG_WAIT_NS (3 * NS_PER_S) /* most waits are shorter, so most runs are checked only once */
@@ -82,8 +84,18 @@ bool wait_is_over(const struct runner *r, uint64_t from_ns, uint64_t until_ns, u
     return waited.least >= limit_ns || waited.greatest >= SETTLE_LATE_FACTOR * limit_ns;
 }
 
-/* Returns how many of the failures have their place, on which their excuse may depend. */
-static size_t named_failures(const struct world_activity *a) {
+/* Only time that the judge counts for certain is taken off, so a wait ends early only if `recovers` has failed by then.
+ * Each wait still gets a moment, or the result would name something that was about to come. */
+bool settle_is_over(struct runner *r, uint64_t from_ns, uint64_t until_ns) {
+    struct recovery *v = r->recovery;
+    uint64_t limit_ns = v->facts.limit_ns;
+    if (until_ns - v->facts.healed_ns < limit_ns || until_ns - from_ns < MIN(limit_ns, PROMPT_NS)) return false;
+    if (v->wait_from_ns != from_ns) v->waited_before_ns = v->judge->waited_before_ns(r, from_ns);
+    v->wait_from_ns = from_ns;
+    return wait_is_over(r, from_ns, until_ns, limit_ns - MIN(v->waited_before_ns, limit_ns));
+}
+
+size_t named_failures(const struct world_activity *a) {
     size_t count = 0;
     while (count < a->failures_count && (a->failures[count].kind > FAILURE_PANIC || a->failures[count].place.cause))
         count++;

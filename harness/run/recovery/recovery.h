@@ -13,7 +13,11 @@
 struct early_judge { /* a long wait ends if the run is invalid anyway */
     bool (*nodes_have_failed)(const struct runner *r, size_t failures); /* judges only so many of the logged failures */
     bool (*history_is_invalid)(const struct runner *r);
+    uint64_t (*waited_before_ns)(const struct runner *r, uint64_t time_ns); /* see recovery_waited_before_ns */
 };
+
+/* Returns how many of the logged failures have their place, on which their excuse may depend. */
+size_t named_failures(const struct world_activity *a);
 
 struct recovery *recovery_new(const struct early_judge *judge);
 void recovery_reset(struct recovery *v);

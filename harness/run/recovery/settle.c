@@ -130,7 +130,7 @@ static void await_health(struct runner *r, struct health_facts *h) {
         if (runner_membership(r)) membership_step(runner_membership(r));
         if (look_at_nodes(r, &v->facts, h, backlogs)) return;
         end_wait_if_invalid(r, h->wait.from_ns);
-    } while (!v->gave_up && !has_timed_out(r, &h->wait) && await_next_poll(r));
+    } while (!v->gave_up && !settle_is_over(r, h->wait.from_ns, h->wait.until_ns) && await_next_poll(r));
     v->gave_up = true;
     add_process_events(r, h);
 }
@@ -246,6 +246,7 @@ static bool has_old_answer(const struct runner *r) {
 
 void replicas_await(struct runner *r) {
     struct recovery *v = r->recovery;
+    if (v->facts.replicas.wait.began) return; /* see digests_await */
     if (health_problem(&v->facts, &v->facts.health).kind || (r->target->transparent && !v->gave_up)) return;
     for (uint64_t until_ns = now_ns(r) + DRAIN_MAX_NS; !v->gave_up && has_old_answer(r) && now_ns(r) < until_ns;)
         if (!await_next_poll(r)) return;
@@ -323,16 +324,28 @@ static void look_at_digests(struct runner *r) {
     }
 }
 
+/* Digests cannot be compared while a replica is behind. If it stays behind for the whole wait, that is what has failed,
+ * even if one of the later probes would free it. So this also watches the indices. */
 void digests_await(struct runner *r) {
-    struct wait *w = &r->recovery->facts.digest_wait;
+    struct recovery_facts *v = &r->recovery->facts;
+    struct wait *w = &v->digest_wait;
     if (!r->target->has_digest || !r->options->invariants || r->recovery->gave_up) return;
-    *w = (struct wait){true, now_ns(r)};
+    struct recovery_facts seen = *v;
+    struct backlog backlogs[NODES_MAX] = {0};
+    struct digest_problem p;
+    *w = seen.replicas.wait = (struct wait){true, now_ns(r)};
     do {
         look_at_digests(r);
         w->until_ns = now_ns(r);
-        struct digest_problem p = digest_problem(&r->recovery->facts);
+        p = digest_problem(v);
         if (p.kind == DIGESTS_EQUAL) return;
         if (p.kind == DIGESTS_DIFFER) w->missing_ns = w->until_ns;
+        look_at_nodes(r, &seen, &seen.replicas, backlogs);
         end_wait_if_invalid(r, w->from_ns);
-    } while (!has_timed_out(r, w) && await_next_poll(r));
+    } while (!settle_is_over(r, w->from_ns, w->until_ns) && await_next_poll(r));
+
+    if (p.kind != DIGESTS_OF_TWO_VERSIONS || health_problem(&seen, &seen.replicas).kind != HEALTH_BEHIND) return;
+    v->replicas = seen.replicas;
+    *w = (struct wait){0};
+    r->recovery->gave_up = true;
 }

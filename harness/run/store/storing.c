@@ -4,9 +4,12 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <limits.h>
 #include <sys/random.h>
+#include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "harness/run/facts/store.h"
 #include "harness/run/result/services.h"
 #include "harness/run/result/verdict.h"
@@ -284,6 +287,45 @@ void record_finish(struct runner *r, struct run_result *out) {
     snprintf(out->run_id, sizeof out->run_id, "%s", r->record->info.run);
     const volatile sig_atomic_t *interrupted = r->options->observers.interrupts;
     if (r->options->report && (!interrupted || *interrupted < 2)) write_report(r, out);
+    forget_row(r);
+}
+
+/* The world writes some more files when it is freed, so a link to the run's folder takes the scratch folder's place. */
+static int leave_scratch(struct runner *r, struct error *e) {
+    char folder[PATH_MAX], absolute[PATH_MAX];
+    if (rundb_run_folder(r->options->rundb, r->record->info.run, folder, sizeof folder, e)) return -1;
+    const char *scratch = r->record->scratch;
+    uint64_t unused;
+    if (realpath(folder, absolute) && folder_copy(scratch, folder, &unused) == 0 && folder_remove(scratch) == 0 &&
+        symlink(absolute, scratch) == 0)
+        return 0;
+    return error_set(e, "cannot move the logs to %s: %s", folder, strerror(errno));
+}
+
+void record_if_chosen(struct runner *r, const struct run_result *result) {
+    if (!r->record->scratch) return;
+    const struct run_keeper *keeper = r->options->keeper;
+    bool is_final = !r->world->activity.never_ready; /* see try_plain_start */
+    struct rundb *chosen = is_final ? keeper->choose(keeper->ctx, result) : NULL;
+    r->world->discards_files = !chosen;
+    if (!chosen) return;
+
+    r->record->kept = *r->options;
+    r->record->kept.rundb = chosen;
+    r->record->kept.report = keeper->report;
+    r->options = &r->record->kept;
+    record_begin(r);
+    if (r->record->info.run && leave_scratch(r, &r->record->failure)) record_discard(r);
+}
+
+void record_remove_scratch(struct runner *r) {
+    if (r->record->scratch && unlink(r->record->scratch)) folder_remove(r->record->scratch);
+    r->record->scratch = NULL;
+}
+
+void record_discard(struct runner *r) {
+    if (!r->record->info.run) return;
+    rundb_remove(r->options->rundb, r->record->info.run, &(struct error){""}); /* at worst, it stays listed */
     forget_row(r);
 }
 

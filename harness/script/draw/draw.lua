@@ -144,6 +144,12 @@ function Draw:settle_time()
   return math.ceil(math.max(30 + 40 * self.timeout, self.stated.recovery and self.stated.recovery + self.time or 0))
 end
 
+-- Returns the fewest and the most nodes that a cluster may have.
+function Draw:size_limits()
+  local sizes = self.stated.sizes or { 1, 15 }
+  return sizes[1], sizes[#sizes]
+end
+
 -- A third-party system keeps its own timeouts. One that states only its failover may take ten of them for it.
 function Draw.stated_timeout(stated) return stated.election_timeout or (stated.failover or 10) / 10 end
 
@@ -179,8 +185,8 @@ end
 --| @term faults
 --| With `--set faults=kill,late`, a [generated scenario](many-runs.md) chooses only among these faults.
 --| @term size
---| With `--set size=long,heavy`, a [generated scenario](many-runs.md) chooses only among these run sizes. The third
---| size is `small`.
+--| With `--set size=long,heavy`, a [generated scenario](many-runs.md) chooses only among these run sizes. The others
+--| are `small`, and for a third-party system `short` and `quiet`.
 --| @term procedure
 --| With `--set procedure=restart,restore`, a [generated scenario](many-runs.md) chooses only among these operator
 --| procedures. `none` turns them off.

@@ -30,14 +30,15 @@ end
 -- Returns a row, or false.
 function operators.choose_procedure(d)
   local conditions, asked = d.conditions, d:selection "procedure"
-  conditions.changes = supports "membership" and given "members" ~= "false" and d.nodes >= 3 and d.nodes <= 12
+  conditions.changes = supports "membership" and given "members" ~= "false" and d.nodes >= 3
+    and d.nodes + 3 <= select(2, d:size_limits())
   conditions.settings = not d.bundled and #d.varied > 0
   conditions.regions = given "regions" ~= "false" and not given "latency"
   conditions.backup = asked ~= nil
     or d:may_use "power" and d.any_fault and d.workload.name == "register" and param("workload", "any") == "any"
 
   local rows = d:offered(procedures(d.nodes), "procedure", true)
-  local has_room = d.small and d.any_fault and not d.members_wanted and given "quorum" ~= "true"
+  local has_room = d.size == "small" and d.any_fault and not d.members_wanted and given "quorum" ~= "true"
     and given "elections" ~= "true"
   -- Only some workloads can give way to that of a restore, so it gets additional turns.
   local restore = d.where(rows, function(row) return row.name == "restore" end)[1]
@@ -81,12 +82,15 @@ end
 -- Adds membership changes to some runs. Returns the number of spare slots that they need, or nil.
 function operators.add_changes(d)
   local fits = d.any_fault and d:may_use "members" and supports "membership" and not (d.faults_end or d.loses_data)
-  if not param("members", d.members_wanted or fits and chance(d.bundled and 0.17 or 0.3)) then return nil end
+  local smallest, largest = d:size_limits()
+  local is_drawn = fits and smallest < largest and chance(d.bundled and 0.17 or d.dense and 0.06 or 0.3)
+  if not param("members", d.members_wanted or is_drawn) then return nil end
 
-  local spares = math.min(d.bundled and pick(1, 1, 2, 3, 4) or pick(1, 2, 2), 15 - d.nodes) -- one is soon reused
-  local fewest = math.min(d.nodes, param("min_voters", pick(1, 2, 3, 3)))
+  local spares = math.min(d.bundled and pick(1, 1, 2, 3, 4) or pick(1, 2, 2), largest - d.nodes) -- one is soon reused
+  local fewest = math.min(d.nodes, math.max(smallest, param("min_voters", pick(1, 2, 3, 3))))
   local most = math.max(d.nodes, d.nodes + spares - random(0, 1))
-  if fewest < 3 and chance(0.5) then most = fewest + 1 end -- clusters of one or two voters have their own bugs
+  -- Clusters of one or two voters have their own bugs.
+  if fewest < 3 and chance(0.5) then most = math.min(fewest + 1, largest) end
   local sizes = ("size = { %d, %d }"):format(fewest, most)
   local how = ("at_once = %d, keep_running = %s"):format(pick(1, 1, 2, 3), pick(0, 0.5, 1))
   local changes = d.bundled and either("", "", "", 'changes = "replace", ', 'changes = { "add", "remove" }, ',

@@ -12,9 +12,20 @@ local pick = core.import("harness/script/draw/code.lua").pick
 
 local NODES_MAX = 15
 
+-- Returns the largest of the ascending sizes that does not exceed the wanted one. It has three nodes if any size has.
+local function nearest(sizes, wanted)
+  local found = sizes[1]
+  for _, size in ipairs(sizes) do
+    if size <= wanted or found < 3 then found = size end
+  end
+  return found
+end
+
 -- A run costs about as much as it has nodes, so large clusters are rare.
 local function third_party_nodes(d)
   local usual, fewest = pick(3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 5, 5, 5, 7), 1
+  if d.dense and chance(0.88) then usual = 3 end
+  if d.stated.sizes then return nearest(d.stated.sizes, usual) end
   local outline = nodes_of(usual)
   if outline and outline[1].kind == outline[usual].kind then return usual end
 
@@ -66,15 +77,26 @@ local function offer_faults(d)
   end
 end
 
--- Most runs are small, because many cheap runs find most bugs. Only long and heavy ones fill logs, queues and tables.
+-- Many cheap runs find most bugs. Only long and heavy ones fill logs, queues and tables.
+--
+-- For a third-party system, the weights share out the CPU time. A small run costs about six times as much as a short
+-- one, and a quiet run a little more than one. So short runs get four fifths of it, and small ones most of the rest.
+-- Within short runs, too, what costs much is rare: large clusters, maintenance, membership changes and large values.
 local function choose_size(d)
-  d.conditions.long_runs = given "size" ~= nil or d.bundled and not d.bundled_process -- processes cost too much
+  local conditions, wants_procedure = d.conditions, given "procedure" and given "procedure" ~= "none"
+  conditions.long_runs = given "size" ~= nil or d.bundled and not d.bundled_process -- processes cost too much
+  conditions.short_runs = not (d.bundled or wants_procedure or given "quorum" == "true")
+  conditions.promises = d.stated.failover ~= nil and supports "failover" and supports "status"
+  conditions.shared = conditions.short_runs and not given "size"
   d.size = d:use(choose(d:offered({
-    { name = "small", weight = 95 },
+    { name = "short", weight = 94, needs = "short_runs" },
+    { name = "small", weight = 95, weight_if = { shared = 3 } },
+    { name = "quiet", weight = 3, needs = "short_runs promises" },
     { name = "long", weight = 4, needs = "long_runs" },
     { name = "heavy", needs = "long_runs bundled" },
   }, "size"))).name
-  d.small = d.size == "small"
+  d.dense = d.size == "short" or d.size == "quiet" -- a quiet run begins like a short one
+  d.small = d.dense or d.size == "small"
 end
 
 -- A run has at most one theme: an operator's procedure, many elections, or a quorum that must keep serving.
@@ -83,14 +105,14 @@ local function choose_theme(d)
   d.workload = d.procedure and d.procedure.workload or d.workload
 
   local fits = d.workload.simple == true and d.nodes >= 3
-  d.elections = param("elections", d.elections and fits and d.small and not d.procedure)
+  d.elections = param("elections", d.elections and fits and d.small and d.size ~= "quiet" and not d.procedure)
   if d.elections and d.nodes < 3 then error("--set elections=true needs --set nodes=3 or more", 0) end
 
   -- With shards or kinds of nodes, a majority of all nodes is no quorum.
   local can_test_quorum = fits
     and (d.bundled or d.stated.failover ~= nil and supports "failover" and not supports "leaders" and #d.kinds == 0)
-  d.quorum = param("quorum", can_test_quorum and d.size ~= "heavy" and d.any_fault and d:may_use "cut"
-    and not (d.members_wanted or d.procedure or d.elections) and chance(d.bundled and 0.25 or 0.15))
+  d.quorum = param("quorum", can_test_quorum and d.size ~= "heavy" and not d.dense and d.any_fault and d:may_use "cut"
+    and not (d.members_wanted or d.procedure or d.elections) and chance(0.25))
 
   if d.elections and (d.quorum or d.procedure) then
     error("--set elections=true needs quorum=false and procedure=none", 0)
@@ -112,10 +134,34 @@ local function quorum_limit(d)
   return (d.stated.recovery or 10) + (d.stated.failover or 0) + client_timeout
 end
 
+-- The time after a fault in which a system may still elect leaders and copy data. It may back off for as long as the
+-- faults have lasted.
+local function recovery_limit(d)
+  if #d.nemeses == 0 and not d.is_early then return d.stated.failover end
+  return d.stated.failover + (d.stated.recovery or 10) + (d.faults_end or d.time)
+end
+
+-- Faults begin at once, in some runs before the nodes are ready. A workload that is not simple first sets itself up.
+local function plan_dense_time(d)
+  local can_be_early = d:holds "early_faults" and d.workload.simple and #d.faults > 0
+  d.is_early = not param("wait_for_ready", not (can_be_early and chance(0.4)))
+  d.calm = d.is_early and 0 or d.workload.simple and pick(0, 0.5 * d.timeout) or 0.5 * d.timeout + 0.5
+  if d.size ~= "quiet" then
+    d.time = param("time", d.time)
+    return
+  end
+  local faulty = d.time / 2
+  d.time = param("time", math.ceil(3 * faulty + d.stated.failover + (d.stated.recovery or 10) + 10 * d.timeout))
+  d.faults_end = math.min(faulty, d.time / 4)
+end
+
 -- Faults start between d.calm and d.faults_end, or else d.time.
 local function plan_time(d)
+  if d.dense then return plan_dense_time(d) end
+  d.is_early = not d.bundled and not param("wait_for_ready", true)
+
   -- The system first gets time to serve, or the faults might leave nothing to check. A few runs disturb its start, too.
-  local calm = chance(0.03) and 0 or 3 * d.timeout + (d.workload.simple and 0.5 or 2)
+  local calm = (chance(0.03) or d.is_early) and 0 or 3 * d.timeout + (d.workload.simple and 0.5 or 2)
   local ending = d.bundled and 2 * quorum_limit(d) or quorum_limit(d) + 6 * d.timeout -- without new faults
   local time = d.time
   if d.procedure then time = time + 4 * d.nodes * d.timeout + (d.bundled and 0 or 15) end
@@ -130,8 +176,18 @@ local function plan_time(d)
   d.faults_end = d.quorum and d.time - ending or d.procedure and d.time / 2
 end
 
+-- Only a run with a long time without faults can show that a follower stays behind, or that a leader is not stable.
+local function checks_of_quiet_time(d)
+  local is_quiet = d.size == "quiet" or #d.nemeses == 0
+  if d.bundled or not (is_quiet and d.conditions.promises and d.workload.simple and d.nodes > 1) then return end
+  local limit = recovery_limit(d)
+  if d.time <= limit + (d.faults_end or 0) then return end
+  return ("%s {}, catches_up { within = %g, optional = true }, stable_leader { quiet = %g, optional = true }")
+    :format(d.workload.name, limit, limit)
+end
+
 local function checks_of(d)
-  local checks = d.procedure and d.procedure.checks
+  local checks = d.procedure and d.procedure.checks or checks_of_quiet_time(d)
   if d.quorum then
     checks = (d.bundled and "linearizable(), majority_serves { within = %g }, catches_up { within = %g }"
       or "linearizable(), majority_serves { within = %g, optional = true }"):format(quorum_limit(d), quorum_limit(d))
@@ -139,10 +195,17 @@ local function checks_of(d)
   return checks and "  checks = { " .. checks .. " },\n" or ""
 end
 
+-- Returns the fields that only a third-party system has.
+local function start_and_stop(d)
+  if d.bundled then return "" end
+  return (" early_stop = %s,%s"):format(Draw.field("early_stop", true), d.is_early and " wait_for_ready = false," or "")
+end
+
 local function for_cluster(d, own_settings)
+  if not d.bundled then choose_size(d) end -- the number of nodes depends on it
   choose_cluster(d)
   offer_faults(d)
-  choose_size(d)
+  if d.bundled then choose_size(d) end
   d.workload = workloads.choose(d)
   choose_theme(d)
   workloads.size(d)
@@ -172,14 +235,16 @@ return {
 %s  },
 %s}
 ]]):format(d.nodes, spares > 0 and " spares = " .. Draw.field("spares", spares) .. "," or "", d.time, settle,
-    Draw.field("min_ops", 1), cluster .. own_settings, client, links, workload, table.concat(d.nemeses), checks_of(d))
+    Draw.field("min_ops", d.size == "short" and 0 or 1), start_and_stop(d) .. cluster .. own_settings, client, links,
+    workload, table.concat(d.nemeses), checks_of(d))
 end
 
 -- An application has its own nodes and timeouts, so only a light workload is drawn here. anything {} does the rest.
 local function for_services(d, own_settings)
   d.workload, d.timeout, d.small = workloads.choose(d), 1, true
   d.clients, d.rate, d.keys = pick(4, 8), pick(5, 10, 20), pick(1, 2, 5)
-  return ("return {%s\n  workload = %s,\n  nemesis = anything {},\n}\n"):format(own_settings, workloads.write(d))
+  return ("return {%s\n  workload = %s,\n  nemesis = anything {},\n}\n")
+    :format(start_and_stop(d) .. own_settings, workloads.write(d))
 end
 
 -- Returns the source text and the seed's choices.

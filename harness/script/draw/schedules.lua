@@ -25,6 +25,9 @@ local durations = { { 0.2, 1 }, { 1, 4 }, { 2, 8 }, { 5, 20 } }
 
 -- Other faults hide mild ones, so these come more often, and last longer.
 function schedules.any(d, is_mild)
+  if d.dense then -- a few faults must outlast a lease or a stalled leader
+    return until_faults_end(d, chance(0.8) and timed(0, 1.5, 0.5, 3) or timed(0, 1.5, 2, 8))
+  end
   local rest = d.size == "long" and random(2, 4) or random(1, (is_mild or d.size == "heavy") and 2 or 3)
   local duration = durations[random(is_mild and 2 or 1, rest == 1 and 3 or 4)]
   return until_faults_end(d, timed(rests[rest][1], rests[rest][2], duration[1], duration[2]))
@@ -77,6 +80,7 @@ local function nemesis_count(d)
   if #d.faults == 0 or d.procedure and d.procedure.alone then return 0 end
   if d.elections then return pick(0, 0, 0, 1) end
   if d.faults_end then return pick(0, 1, 2) end
+  if d.dense then return pick(1, 2, 2, 3, 3) end
   return d.bundled_process and pick(1, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 end
 
@@ -105,7 +109,7 @@ function schedules.add_faults(d, fears)
       at_moment = i < #rows and #d.moments > 0 and chance(0.3)
     end
     local aim = at_moment and code("when = %s", text.name_from(d.moments)) or (composed or row.focus) and on_one
-    d:add_every(fault, d.calm + (begins_mildly and 0 or math.min(3 * d.timeout, d.time / 8)),
+    d:add_every(fault, d.calm + ((begins_mildly or d.dense) and 0 or math.min(3 * d.timeout, d.time / 8)),
       schedules.any(d, begins_mildly), aim)
   end
 end
@@ -177,7 +181,8 @@ end
 -- Maintenance comes on top of the faults, so that they interrupt it.
 function schedules.add_upkeep(d)
   local tasks = param("upkeep", not d.avoid) and upkeep_tasks() or {}
-  for _ = 1, #tasks > 0 and pick(0, 1, 1, 3) or 0 do
+  if #tasks == 0 or d.size == "quiet" then return end
+  for _ = 1, d.dense and pick(0, 0, 0, 0, 1) or pick(0, 1, 1, 3) do
     local task = code("upkeep(%s, %s)", text.name_from(tasks), text.word "some")
     local interrupted = #d.plain_faults > 0 and chance(0.25)
     if interrupted then

@@ -12,7 +12,9 @@ function settings.of_target(d)
   -- Those of a bundled protocol may rule out the faults or workloads that --set asks for.
   if d.bundled and (d.wanted_faults or d:selection "workload" or d:selection "procedure") then d.varied = {} end
 
-  local fraction, values, lines = d.bundled and 0.25 or pick(0.3, 0.6, 0.9), {}, {}
+  -- The defaults of a real system make snapshots and the like too rare for a short run.
+  local fraction = d.bundled and 0.25 or target_facts().services and pick(0.3, 0.6, 0.9) or pick(0.6, 0.9, 0.9, 1)
+  local values, lines = {}, {}
   for _, setting in ipairs(d.varied) do
     if chance(fraction) then
       values[setting.name] = choose(setting.values)
@@ -52,8 +54,10 @@ end
 
 -- A client of a bundled protocol tries another node after `patience` election timeouts.
 function settings.client(d, patience)
-  local timeout = param("timeout", Draw.at_least("try_timeout", 1,
-    d.bundled and d.timeout * pick(4, 10, 20) or math.max(8 * d.timeout, 2)))
+  -- The few clients of a short run must not spend it waiting. But on slow links, a healthy cluster needs longer.
+  local is_hasty = d.size == "short" and d.workload.simple and not (d.elections or given "latency")
+  local timeout = param("timeout", Draw.at_least("try_timeout", 1, d.bundled and d.timeout * pick(4, 10, 20)
+    or is_hasty and math.max(d.timeout * pick(2, 2, 4), 1) or math.max(8 * d.timeout, 2)))
   local fields = ("timeout = %g, pinned = %s"):format(timeout, d.sided and '"side"' or d.pinned)
   if not d.bundled then return fields end
   return ("%s, try_timeout = %g"):format(fields, param("try_timeout", math.min(timeout, d.timeout * patience)))
@@ -93,7 +97,7 @@ local function third_party(d)
   local fields = {}
   if d:calls "disk.power_loss" then
     -- Linux may write files back at any time, and does so after 30 seconds. That needs a longer run.
-    local writeback = pick(false, 3, 3, 30)
+    local writeback = pick(false, 3, 3, not d.dense and 30)
     if writeback == 30 then d.time = d.time + 20 end
     fields[1] = ("writeback = %s, folder_sync = %s"):format(field("writeback", writeback),
       field("folder_sync", not d.avoid and chance(0.3)))

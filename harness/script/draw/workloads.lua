@@ -42,7 +42,7 @@ local rows = {
     code("election { %s, ttl = %s, reign = %s }", clients, either(1, 2), either(0.2, 1)) } },
   { name = "leases", weight = 2, weight_if = { third_party = 4 }, needs = "range grant", fears = stopped_time,
     timed = true, forms = {
-    code("leases { %s, ttl = %s, renewals = %s, pause = 0.5 }", word "crowd", T(2, 3), either(3, 40, 40)) } },
+    code("leases { %s, ttl = %s, renewals = %s, pause = 0.5 }", word "crowd", T(2, 3), word "renewals") } },
   { name = "watch", weight = 3, weight_if = { third_party = 6 }, needs = "revision", fears = gaps, forms = {
     code("watch { %s, watchers = %s, compact = %s }", load, watchers, either(0, 0, 0.05, 0.2)) } },
   { name = "registry", needs = "revision grant", fears = gaps, timed = true, forms = {
@@ -78,7 +78,8 @@ function workloads.choose(d)
   local offered = d:offered(rows, "workload")
   d.has_only_tests = #d.where(offered, function(row) return row.name ~= "tests" end) == 0
   if d.has_only_tests and given "rate" then error("--set rate: test commands have no rate; try --set clients", 0) end
-  return in_turn(offered)
+  local simple = d.size == "quiet" and d.where(offered, function(row) return row.simple end) or {}
+  return in_turn(simple[1] and simple or offered)
 end
 
 -- Returns whether there are many clients that are pinned to their nodes, so that some still ask a deposed leader. Not
@@ -95,6 +96,14 @@ local function place_clients(d)
   if not d.pinned or d.bundled_process then return false end
   if d.bundled then return supports "transfer" end
   return not supports "client"
+end
+
+-- Operations are most of the cost of a real system's run, and most bugs need few of them.
+local function size_dense_run(d, simple)
+  local unit = math.max(d.timeout, 0.25)
+  d.clients = simple and d.pinned and d.nodes + 2 or pick(3, 4)
+  d.rate, d.keys = math.ceil((d.size == "quiet" and 2 or pick(3, 5, 5, 10)) / unit), pick(1, 1, 2)
+  d.time = math.ceil(math.max(8 * unit, d.workload.timed and 8 or 0))
 end
 
 local function size_small_run(d, simple, crowded)
@@ -120,6 +129,8 @@ function workloads.size(d)
   elseif d.size == "long" then
     d.clients, d.rate = crowded and 60 or 10, simple and pick(150, 300) or 100
     d.keys, d.time = pick(6, 16), pick(40, 60)
+  elseif d.dense then
+    size_dense_run(d, simple)
   else
     size_small_run(d, simple, crowded)
   end
@@ -148,7 +159,7 @@ end
 local function draw_value_bytes(d)
   if d.bulky then return 65000 end
   local is_affordable = d.bundled or not d.stated.services and d.rate * d.time * d.nodes < 4000
-  if not (supports "strings" and is_affordable and (d.congested or chance(0.15))) then return 0 end
+  if not (supports "strings" and is_affordable and (d.congested or chance(d.dense and 0.04 or 0.15))) then return 0 end
   return d.bundled and pick(300, 2000, 20000) or 60000
 end
 
@@ -166,10 +177,12 @@ function workloads.write(d)
   d.rate = param("rate", d.small and d.rate or math.min(d.rate, math.ceil(20000 / d.time)))
 
   words.clients, words.watchers = "clients = " .. d.clients, d.clients // 2
-  words.crowd = "clients = " .. param("clients", d.small and not supports "client" and 4 * d.clients or d.clients)
+  local is_crowded = d.small and not d.dense and not supports "client"
+  words.crowd = "clients = " .. param("clients", is_crowded and 4 * d.clients or d.clients)
+  words.renewals = either(3, d.dense and 8 or 40, d.dense and 8 or 40) -- a run waits for the last lease
   words.load = words.clients .. ", rate = " .. d.rate
   words.keys, words.jobs = param("keys", d.keys), param("rate", d.bundled and 10 or 5)
-  words.mix = draw_mix(d, d.quorum or on_disk or d.bundled_process or d.many_keys or not d.small)
+  words.mix = draw_mix(d, d.quorum or on_disk or d.bundled_process or d.many_keys or d.dense or not d.small)
   local value_bytes = param("value_bytes", draw_value_bytes(d))
   words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
   return d:write(d:form_of(d.workload))

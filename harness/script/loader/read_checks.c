@@ -224,6 +224,7 @@ static int new_lua_check(lua_State *L) {
  *| Checks that the leader does not change unnecessarily. It limits the number of elections after the first one.
  *| @option elections integer = 0 -- how many elections are allowed
  *| @option per_fault integer = 0 -- how many more elections are allowed for each fault
+ *| @option quiet seconds -- count only elections that follow this much time without a fault
  *| @option service string = each replicated service -- with services: the service to check
  *| @options CheckOptions
  *| @example stable_leader { per_fault = 1 } */
@@ -367,6 +368,7 @@ static int new_service_check(lua_State *L) {
     case SERVICE_STABLE_LEADER:
         fields_count(&f, "elections", 0, INT32_MAX, &check.most);
         fields_count(&f, "per_fault", 0, INT32_MAX, &check.per_fault);
+        fields_seconds(&f, "quiet", 0.000001, SECONDS_MAX, &check.quiet_ns);
         break;
     case SERVICE_LAG: has_limit = fields_count(&f, "entries", 0, INT32_MAX, &check.most); break;
     case SERVICE_LATENCY:

@@ -217,6 +217,10 @@ void scenario_read(lua_State *L) {
     out->world.extra_reads = out->world.preconnect = !out->lists_operations;
     fields_boolean(&f, "extra_reads", &out->world.extra_reads);
     fields_boolean(&f, "preconnect", &out->world.preconnect);
+    bool waits_for_ready = true;
+    fields_boolean(&f, "wait_for_ready", &waits_for_ready);
+    out->world.early_faults = !waits_for_ready;
+    fields_boolean(&f, "early_stop", &out->early_stop);
     read_nemeses(&f);
     checks_read(&f);
     read_spares(&f, &out->world);

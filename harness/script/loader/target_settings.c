@@ -130,6 +130,14 @@ static void push_facts(lua_State *L, const struct target *t) {
     set_if_known(L, "failover", ns_to_seconds(t->failover_ns));
     set_if_known(L, "recovery", ns_to_seconds(t->recovery_ns));
     if (t->repaired_files) set_string(L, "repaired_files", t->repaired_files);
+    if (!third_party_sizes(t->file)) return;
+
+    lua_newtable(L);
+    EACH_PLACE(size, third_party_sizes(t->file)) {
+        lua_pushinteger(L, size);
+        append_top(L);
+    }
+    lua_setfield(L, -2, "sizes");
 }
 
 static void push_service(lua_State *L, const struct target *t, uint32_t index) {
@@ -166,7 +174,8 @@ static void push_service(lua_State *L, const struct target *t, uint32_t index) {
 
 /*| @function target_facts() -> table
  *| Returns what the target file declares: `election_timeout`, `failover` and `recovery` in seconds,
- *| `repaired_files`, the list `services`, and `only_suites` (true if suites are the only load). Each may be nil.
+ *| `repaired_files`, the lists `sizes` and `services`, and `only_suites` (true if suites are the only load). Each may
+ *| be nil.
  *| @example settle = 2 * (target_facts().recovery or 10) */
 static int describe_target(lua_State *L) {
     load_options(L, "target_facts");

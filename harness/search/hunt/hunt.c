@@ -2,6 +2,7 @@
  * each of Maelstrom's workloads first shows which one to hunt with. */
 #include "harness/search/hunt/hunt.h"
 
+#include "base/file.h"
 #include "harness/coverage/coverage.h"
 #include "harness/run/result/services.h"
 #include "harness/search/internal.h"
@@ -12,6 +13,7 @@
 #define FAILURES_MAX 1000u          /* further failures are only counted */
 #define LONG_SEED_NS (2 * NS_PER_S) /* the progress then shows how far it is */
 #define SAMPLE_MAX 500u             /* seeds whose draws are compared; each takes a few milliseconds */
+#define OVER_BUDGET_PARTS 4u        /* a hunt is unknown if more than one in so many runs is cut */
 #define REPEATED_BYTES 32768u       /* room for over 200 causes, each of which takes a stored run */
 
 static bool restore_seed(void *ctx, const struct pool_report *r, const json_t *detail) {
@@ -79,6 +81,13 @@ static bool announces(struct hunt *h, const char *label, const char *subject) {
     return is_new && h->stores_causes && !h->is_quiet && !(h->batch.shard && !h->batch.shard->start_ns);
 }
 
+static bool stores_new_cause(struct hunt *h, const struct pool_report *r) {
+    bool is_new = false;
+    struct pool_report v;
+    for (size_t i = 0; report_violation(r, i, &v); i++) is_new |= announces(h, "stored", cause_of(&v));
+    return is_new;
+}
+
 /* Prints each cause once, so that a hunt that is killed has still named it. */
 static void announce(void *ctx, const struct pool_report *r) {
     struct hunt *h = ctx;
@@ -88,9 +97,10 @@ static void announce(void *ctx, const struct pool_report *r) {
     for (size_t i = 0; i < known.count; i++)
         if (r->known >> i & 1 && announces(h, "known", known.items[i].name))
             fprintf(out, "known    seed %lu: %s\n", seed, known.items[i].name);
-    if (pool_failed(r) && announces(h, "found", cause_of(r)))
-        fprintf(out, "found    seed %lu: %s\n", seed, cause_of(r));
-    if (pool_failed(r) && *r->run && h->keep_going && announces(h, "stored", cause_of(r)))
+    struct pool_report v;
+    for (size_t i = 0; pool_failed(r) && report_violation(r, i, &v); i++)
+        if (announces(h, "found", cause_of(&v))) fprintf(out, "found    seed %lu: %s\n", seed, cause_of(&v));
+    if (pool_failed(r) && *r->run && h->keep_going && stores_new_cause(h, r))
         fprintf(out, "stored   seed %lu: %s\n", seed, r->run);
     if (out) fflush(out);
 }
@@ -109,21 +119,29 @@ static void add_known(struct hunt *h, const struct pool_report *r) {
 }
 
 static void add_to_sample(struct hunt *h, const struct pool_report *r) {
-    struct sampled_seed s = {h->batch.seeds.first + r->index, pool_failed(r) ? hash_of_cause(cause_of(r)) : 0,
-                             r->known};
+    struct sampled_seed s = {h->batch.seeds.first + r->index, r->known};
     if (h->sample_count == SAMPLE_MAX && s.seed > h->sample[SAMPLE_MAX - 1].seed) return;
+    struct pool_report v;
+    for (size_t i = 0; pool_failed(r) && i < SAMPLED_CAUSES_MAX && report_violation(r, i, &v); i++)
+        s.cause_hashes[i] = hash_of_cause(cause_of(&v));
+
     size_t at = h->sample_count < SAMPLE_MAX ? h->sample_count++ : SAMPLE_MAX - 1;
     for (; at > 0 && h->sample[at - 1].seed > s.seed; at--) h->sample[at] = h->sample[at - 1];
     h->sample[at] = s;
 }
 
-static void add_failure(struct hunt *h, const struct pool_report *r) {
+static void add_cause(struct hunt *h, const struct pool_report *r) {
     json_t *group = add_to_group(h, h->causes, cause_of(r), r);
     bool is_lowest = (uint64_t)json_integer_at(group, "seed") == h->batch.seeds.first + r->index;
-    h->failed++;
     json_object_set_new(group, "check", json_text(r->check));
     if (!json_string_at(group, "run") || (is_lowest && *r->run))
         json_object_set_new(group, "run", json_text_or_null(r->run));
+}
+
+static void add_failure(struct hunt *h, const struct pool_report *r) {
+    struct pool_report v;
+    for (size_t i = 0; report_violation(r, i, &v); i++) add_cause(h, &v);
+    h->failed++;
     if (h->failures_count == FAILURES_MAX) { /* keep the lowest seeds, which may arrive late in a merge */
         if (r->index > h->failures[FAILURES_MAX - 1].index) return;
         h->failures_count--;
@@ -139,6 +157,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     h->events += r->events;
     h->ops += r->ops;
     h->ops_ok += r->ops_ok;
+    h->over_budget += r->is_over_budget;
     if (r->index == 0) h->first_hash = r->trace_hash;
     if (r->index == 0) h->first_differs = r->differs;
     findings_collect(&h->findings, r, h->batch.seeds.first + r->index);
@@ -195,6 +214,12 @@ static json_t *known_groups(const struct hunt *h) {
     return groups;
 }
 
+static bool sample_has_cause(const struct sampled_seed *s, uint64_t hash) {
+    for (size_t i = 0; i < SAMPLED_CAUSES_MAX; i++)
+        if (s->cause_hashes[i] == hash) return true;
+    return false;
+}
+
 /* Adds "common" to each cause, and to each known one. */
 static void add_commonalities(const struct hunt *h) {
     struct commonalities *c = commonalities_new(h);
@@ -204,7 +229,7 @@ static void add_commonalities(const struct hunt *h) {
     size_t entry = 0;
     json_object_foreach(h->causes, name, group) {
         uint64_t hash = hash_of_cause(name);
-        for (size_t i = 0; i < h->sample_count; i++) has_cause[i] = h->sample[i].cause_hash == hash;
+        for (size_t i = 0; i < h->sample_count; i++) has_cause[i] = sample_has_cause(&h->sample[i], hash);
         json_object_set_new(group, "common", commonalities_of(c, has_cause));
     }
     json_object_foreach(h->known, name, group) {
@@ -214,6 +239,17 @@ static void add_commonalities(const struct hunt *h) {
         entry++;
     }
     commonalities_free(c);
+}
+
+/* Without this folder, the hunt runs a failing seed again to store it. */
+static char *make_scratch(const struct hunt *h) {
+    if (!h->keep_going || !h->stores_causes || h->batch.real_time || target_of(h->options.target)->runs_in_process)
+        return NULL;
+    const char *temporary = getenv("TMPDIR");
+    char *path = xformat("%s/harrow-hunt-XXXXXX", temporary && *temporary == '/' ? temporary : "/tmp");
+    if (mkdtemp(path)) return path;
+    free(path);
+    return NULL;
 }
 
 int hunt_run(struct hunt *h, struct error *e) {
@@ -237,7 +273,9 @@ int hunt_run(struct hunt *h, struct error *e) {
     h->sample = xcalloc(SAMPLE_MAX, sizeof *h->sample);
     h->repeated = tally_new(REPEATED_BYTES);
     h->coverage = coverage_new(&h->options);
+    h->scratch = make_scratch(h);
     int failed = hunt_code_open(h, e) ? -1 : batch_run(&h->batch, p, e);
+    if (h->scratch) folder_remove(h->scratch);
     h->reasons = sort_groups(h->reasons);
     h->undecided_reasons = sort_groups(h->undecided_reasons);
     h->not_exercised_reasons = sort_groups(h->not_exercised_reasons);
@@ -255,12 +293,22 @@ static const char *why_unknown(const struct hunt *h, const json_t *untested) {
     if (b->shard && !shard_is_part(b->shard) && !b->for_ns && runs <= b->seeds.last - b->seeds.first)
         return "the records of the shards lack some seeds; start the shards again";
     if (h->unknown > tolerated) return json_string_at(json_object_iter_value(json_object_iter(h->reasons)), "why");
+    if (h->over_budget > runs / OVER_BUDGET_PARTS)
+        return "more than a quarter of the runs used up their budget of events, and were cut; look for a node that "
+               "spins or floods the others, or let the runs go on with --set early_stop=false";
     if (h->contradicts_record) return "the first seed runs differently here than in its shard; has the system changed?";
     if (json_array_size(untested)) return json_string_value(json_array_get(untested, 0));
     return interrupt_count                 ? "interrupted"
            : runs                          ? ""
            : json_array_size(h->cut_seeds) ? "no run was completed within --for"
                                            : "no run was completed";
+}
+
+static json_t *causes_json(const struct pool_report *r) {
+    json_t *causes = json_array();
+    struct pool_report v;
+    for (size_t i = 0; report_violation(r, i, &v); i++) json_array_append_new(causes, json_text(cause_of(&v)));
+    return causes;
 }
 
 static json_t *failures_json(const struct hunt *h) {
@@ -271,7 +319,9 @@ static json_t *failures_json(const struct hunt *h) {
         json_array_append_new(array, json_pack("{s:I, s:o, s:o, s:o, s:o}", "seed", (json_int_t)seed, "check",
                                                json_text(f->check), "cause", json_text(cause_of(f)), "why",
                                                json_text(f->why), "replay", replay_command_json(&h->options, seed)));
-        json_add_location(json_array_get(array, json_array_size(array) - 1), f->lies_in, f->seen_through);
+        json_t *failure = json_array_get(array, json_array_size(array) - 1);
+        json_add_location(failure, f->lies_in, f->seen_through);
+        json_object_set_new(failure, "causes", causes_json(f));
     }
     return array;
 }
@@ -328,6 +378,7 @@ json_t *hunt_json(const struct hunt *h, int *status) {
     json_object_set_new(root, "seeds_not_exercised", json_integer((json_int_t)h->not_exercised));
     json_object_set_new(root, "seeds_failed", json_integer((json_int_t)h->failed));
     json_object_set_new(root, "seeds_known", json_integer((json_int_t)h->tolerated));
+    json_object_set_new(root, "seeds_over_budget", json_integer((json_int_t)h->over_budget));
     json_object_set(root, "cut_seeds", h->cut_seeds);
     json_object_set_new(root, "failures", failures);
     json_object_set(root, "causes", h->causes);
@@ -362,6 +413,7 @@ void hunt_free(struct hunt *h) {
     json_decref(h->cut_seeds);
     json_decref(h->announced);
     free(h->sample);
+    free(h->scratch);
     tally_free(h->repeated);
     coverage_free(h->coverage);
     code_coverage_free(h->code);

@@ -5,6 +5,8 @@
 #include "harness/run/judge/test_failures.h"
 #include "harness/search/run_batch.h"
 
+#define SAMPLED_CAUSES_MAX 6u
+
 struct hunt {
     struct run_batch batch; /* its seeds are those to run */
     struct run_options options;
@@ -20,17 +22,20 @@ struct hunt {
     size_t failures_count;
     uint64_t failed, unknown, events, ops, ops_ok;
     uint64_t not_exercised;   /* of the unknown runs; the others are undecided */
+    uint64_t over_budget;     /* the runs that `early_stop` has cut for their cost, whatever their verdict */
     json_t *causes, *reasons; /* failed runs by cause, unknown runs by reason; each is {lowest seed, why, count} */
     json_t *undecided_reasons, *not_exercised_reasons; /* `reasons` for each kind of unknown run */
     json_t *known;                                     /* the same for each known cause of the target, by its name */
     uint64_t tolerated;                                /* runs that are invalid only by those */
     json_t *cut_seeds;                                 /* those that --for has ended early, which do not count */
     struct sampled_seed {
-        uint64_t seed, cause_hash, known; /* cause_hash is 0 unless it failed; `known` as in its report */
-    } * sample;                           /* the lowest seeds that have run, in order */
+        uint64_t seed, known;                      /* `known` as in its report */
+        uint64_t cause_hashes[SAMPLED_CAUSES_MAX]; /* the unused ones are 0 */
+    } * sample;                                    /* the lowest seeds that have run, in order */
     size_t sample_count;
     json_t *announced;      /* the set of the lines that were printed for causes */
-    struct tally *repeated; /* the causes and reasons for which a seed has run again; see seed.c */
+    struct tally *repeated; /* the causes that have a stored run, and more; see seed.c */
+    char *scratch;          /* the folder for the files of runs that may be stored, or NULL; see seed.c */
     bool first_differs;     /* a second run of the first seed was different */
     json_t *findings;       /* as findings_collect sets it */
     struct coverage *coverage;

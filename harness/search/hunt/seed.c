@@ -1,6 +1,10 @@
-/* Runs one seed of a hunt in a worker. A simulated run is neither stored nor traced, because most seeds pass. So the
- * lowest seed of each cause runs a second time, and no other seed does. That run is stored, shows whether the failure
- * repeats, and has no breakpoints, which a program could notice. */
+/* Runs one seed of a hunt in a worker, and stores the lowest seed of each cause. Most seeds pass, so a simulated run is
+ * neither stored nor traced from its start. There are two ways to get the stored run:
+ *
+ *   - Run the seed again. That is cheap for a bundled protocol. It gives a trace, shows whether the failure repeats,
+ *     and has no breakpoints, which a program could notice.
+ *   - Keep the files of the first run. A hunt of processes with --keep-going does that, since it may have many costly
+ *     failures. With breakpoints, it first waits for one repetition that they have not changed. */
 #include "harness/search/hunt/hunt.h"
 
 #include <unistd.h>
@@ -10,7 +14,8 @@
 #include "harness/search/internal.h"
 #include "harness/search/tally.h"
 
-enum repeated_group { CAUSES, REASONS }; /* of hunt.repeated */
+enum repeated_group { CAUSES, REASONS, BREAKPOINTS }; /* of hunt.repeated */
+#define HARMLESS "harmless"                           /* the only name in the last group */
 
 static bool is_set(const volatile sig_atomic_t *interrupted) {
     return interrupted && *interrupted;
@@ -78,14 +83,25 @@ void hunt_take_second_run(const struct hunt *h, const struct pool_report *second
 }
 
 void hunt_note_repeated(const struct hunt *h, const struct pool_report *r) {
-    if (r->repeated && is_new_failure(r)) tally_count(h->repeated, CAUSES, r->cause, true, NULL);
+    struct pool_report v;
+    for (size_t i = 0; r->repeated && is_new_failure(r) && report_violation(r, i, &v); i++)
+        tally_count(h->repeated, CAUSES, v.cause, true, NULL);
+}
+
+/* Whether no stored run has this cause or reason yet. A failing run counts as new if any of its causes is. */
+static bool is_new(const struct hunt *h, enum repeated_group group, const struct pool_report *r) {
+    if (group == REASONS) return !tally_has(h->repeated, group, r->undecided);
+    struct pool_report v;
+    for (size_t i = 0; report_violation(r, i, &v); i++)
+        if (!tally_has(h->repeated, group, v.cause)) return true;
+    return false;
 }
 
 /* Waits for the lower seeds, since one of them may have the same cause. Returns whether this seed is the first. */
-static bool is_first_with(const struct hunt *h, enum repeated_group group, const char *name,
+static bool is_first_with(const struct hunt *h, enum repeated_group group, const struct pool_report *r,
                           const volatile sig_atomic_t *interrupted) {
     for (enum pool_turn turn = TURN_LATER; !*interrupted; turn = pool_await_turn()) {
-        if (tally_has(h->repeated, group, name) || tally_is_full(h->repeated)) return false;
+        if (!is_new(h, group, r) || tally_is_full(h->repeated)) return false;
         if (turn != TURN_LATER) return turn == TURN_NOW;
     }
     return false;
@@ -121,12 +137,12 @@ static void remove_run(const struct hunt *h, struct pool_report *r) {
 static void store_if_first(const struct hunt *h, bool watched, const volatile sig_atomic_t *interrupted,
                            struct pool_report *r) {
     struct pool_report second = {.index = r->index};
-    if (tally_has(h->repeated, CAUSES, r->cause)) return;
+    if (!is_new(h, CAUSES, r)) return;
     pool_announce(r, !watched);
-    if (!is_first_with(h, CAUSES, r->cause, interrupted)) return;
+    if (!is_first_with(h, CAUSES, r, interrupted)) return;
     if (!hunt_store_run(h, interrupted, &second)) return;
 
-    if (watched) prefer_unwatched(h, second, r);
+    if (watched && !prefer_unwatched(h, second, r)) tally_count(h->repeated, BREAKPOINTS, HARMLESS, true, NULL);
     hunt_take_second_run(h, &second, r);
     if (!is_new_failure(r)) remove_run(h, r);
     hunt_note_repeated(h, r);
@@ -143,7 +159,7 @@ static bool run_plainly(const struct hunt *h, const volatile sig_atomic_t *inter
 /* Breakpoints can also leave a run undecided. */
 static void confirm_if_first(const struct hunt *h, const volatile sig_atomic_t *interrupted, struct pool_report *r) {
     struct pool_report second = {.index = r->index};
-    if (is_first_with(h, REASONS, r->undecided, interrupted) && run_plainly(h, interrupted, &second) &&
+    if (is_first_with(h, REASONS, r, interrupted) && run_plainly(h, interrupted, &second) &&
         !prefer_unwatched(h, second, r))
         tally_count(h->repeated, REASONS, r->undecided, true, NULL);
 }
@@ -156,8 +172,50 @@ static void repeat_first_seed(const struct hunt *h, const volatile sig_atomic_t 
     r->differs = run_plainly(h, interrupted, &second) && second.trace_hash != r->trace_hash;
 }
 
+static bool is_watched(const struct hunt *h) {
+    return h->code && code_coverage_has_breakpoints(h->code);
+}
+
+struct first_run {
+    const struct hunt *hunt;
+    uint64_t index;
+    const volatile sig_atomic_t *interrupted;
+    struct rundb *rundb; /* open if the run was chosen */
+};
+
+static struct rundb *choose_first_run(void *ctx, const struct run_result *result) {
+    struct first_run *f = ctx;
+    const struct hunt *h = f->hunt;
+    struct pool_report r = {.index = f->index};
+    worker_describe(result, &r);
+    add_known(result, &r);
+    if (!is_new_failure(&r) || *f->interrupted || !is_new(h, CAUSES, &r)) return NULL;
+    if (is_watched(h) && !tally_has(h->repeated, BREAKPOINTS, HARMLESS)) return NULL;
+
+    struct error e;
+    pool_announce(&r, true);
+    if (!is_first_with(h, CAUSES, &r, f->interrupted)) return NULL;
+    if (!(f->rundb = rundb_open(h->batch.store, false, &e)))
+        fprintf(stderr, "harrow hunt: cannot store the failing run: %s\n", e.text);
+    return f->rundb;
+}
+
+/* Like worker_run, but also stores the run if the hunt keeps first runs, and this one has a new cause. */
+static const struct history *run_first(const struct hunt *h, struct run_options o,
+                                       const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+    if (!h->scratch) return worker_run(h->batch.store, &o, o.seed, interrupted, out, NULL);
+    char *scratch = xformat("%s/%lu", h->scratch, o.seed);
+    struct first_run first = {h, out->index, interrupted};
+    o.keeper = &(struct run_keeper){scratch, choose_first_run, &first, h->with_reports};
+    const struct history *history = worker_run(h->batch.store, &o, o.seed, interrupted, out, NULL);
+    out->repeated = history && first.rundb;
+    rundb_close(first.rundb);
+    free(scratch);
+    return history;
+}
+
 static void repeat_if_needed(const struct hunt *h, const volatile sig_atomic_t *interrupted, struct pool_report *r) {
-    bool watched = h->code && code_coverage_has_breakpoints(h->code);
+    bool watched = is_watched(h);
     if (watched && r->verdict == VERDICT_UNKNOWN && !r->only_untested) {
         pool_announce(r, false);
         confirm_if_first(h, interrupted, r);
@@ -189,8 +247,9 @@ void hunt_run_seed(void *hunt, uint64_t index, const volatile sig_atomic_t *inte
         o.observers.on_log_line = code_coverage_add_log_line;
         code_coverage_begin_run(h->code, o.seed);
     }
-    const struct history *history = worker_run(h->batch.store, &o, o.seed, interrupted, out, NULL);
+    const struct history *history = run_first(h, o, interrupted, out);
     if (history) add_known(worker_last_result(), out);
+    hunt_note_repeated(h, out);
     if (out->refused && out->known) { /* the run has tested nothing, so it is unknown */
         out->refused = false;
         snprintf(out->undecided, sizeof out->undecided, "start: a known crash kept the cluster from starting");

@@ -389,6 +389,8 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     put_switch(out, p, SETTING_PRECONNECT, p->world.preconnect);
     if (p->settings.count || (p->settings.given && !standalone)) put_target_settings(out, &p->settings);
     if (standalone) {
+        if (p->world.early_faults) buffer_printf(out, "  wait_for_ready = false,\n");
+        if (p->origin->scenario->early_stop) buffer_printf(out, "  early_stop = true,\n");
         put_settings(out, "cluster", &p->world);
         put_settings(out, "client", &p->world);
         put_settings(out, "network", &p->world);

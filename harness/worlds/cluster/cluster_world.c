@@ -209,6 +209,9 @@ static const char *first_violation(const struct world *w, const char **invariant
 
 static void add_final_samples(struct world *w) {
     struct cluster *c = cluster_of(w);
+    for (uint8_t node = 0; c->config.early_faults && node < founders_count(c); node++)
+        if (!c->node[node].has_served && !c->driver->report(c, node).has_served && !c->node[node].id.incarnation)
+            w->activity.never_ready |= 1u << node;
     ask_all_disks(c, (struct disk_request){DISK_INSPECT});
     c->host->files->flush(c->host, NULL);
     inside_finish(c);
@@ -307,7 +310,7 @@ static int start_cluster(struct cluster *c, struct error *e) {
         h->ops->check_machine(h);
         return -1;
     }
-    c->has_been_ready = true;
+    c->has_started = true;
     if (c->config.tests.enabled && c->driver->begin_tests(c, e)) return -1;
     if (h->ops->begin) h->ops->begin(h);
     inside_read(c);

@@ -148,7 +148,7 @@ struct cluster {
     struct inside *inside;                /* NULL unless the target is a third party's */
     struct crash_names *names[NODES_MAX]; /* NULL until there is something to name */
     struct log_times *log_times;          /* NULL if nobody wants the lines */
-    uint64_t start_ns;                    /* time 0 on the host's clock; 0 until all nodes are up */
+    uint64_t start_ns;                    /* time 0 on the host's clock; 0 until the run begins */
     uint64_t start_deadline_ns;           /* when they must be up, on the host's clock */
     struct heap wakes;                    /* the caller's pending timers, with their tags */
     uint64_t sequence;
@@ -163,8 +163,8 @@ struct cluster {
     struct world_op served_read; /* the latest one, if has_served_read */
     bool has_served_read;
     bool clients_started;
-    bool has_been_ready; /* all nodes have; test commands may still delay time 0 */
-    bool is_recovering;  /* the faults have ended */
+    bool has_started;   /* supervisor_start_all has returned; test commands may still delay time 0 */
+    bool is_recovering; /* the faults have ended */
     struct faults faults;
     struct machine machine;
     bool corruption_noted;
@@ -205,7 +205,7 @@ static inline const struct target *node_service(const struct cluster *c, uint8_t
 }
 
 /* supervisor.c */
-int supervisor_start_all(struct cluster *c, struct error *e);    /* returns when all nodes answer requests */
+int supervisor_start_all(struct cluster *c, struct error *e);    /* returns when the run can begin */
 int supervisor_check_starts(struct cluster *c, struct error *e); /* fails if harrow has given up on a node */
 void supervisor_halt(struct cluster *c, const char *why);        /* ends the run, with this note */
 int node_add_program(struct cluster *c, uint8_t node, const char *name, struct error *e);

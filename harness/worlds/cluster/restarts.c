@@ -26,7 +26,7 @@ void restart_at(struct cluster *c, uint8_t node, uint8_t program, uint64_t host_
 
 /* Before the run begins, a failure aborts the whole start. */
 void restart_later(struct cluster *c, uint8_t node, uint8_t program) {
-    if (c->has_been_ready)
+    if (c->has_started)
         restart_at(c, node, program, host_now_ns(c) + RESTART_DELAY_NS);
     else
         c->node[node].failed_to_start = true;

@@ -500,6 +500,11 @@ static int check_start_progress(struct cluster *c, uint8_t node, struct start_wa
     return 0;
 }
 
+static bool can_begin(const struct cluster *c, uint8_t node) {
+    const struct node *n = &c->node[node];
+    return (c->config.early_faults && n->runs == n->programs) || c->world.ops->node_status(&c->world, node).up;
+}
+
 int supervisor_start_all(struct cluster *c, struct error *e) {
     uint64_t limit_ns = c->target->start_limit_ns ? c->target->start_limit_ns : c->driver->start_ns_max;
     struct start_wait wait = {host_now_ns(c), limit_ns, monotonic_ns(), START_SILENT_NS};
@@ -509,10 +514,11 @@ int supervisor_start_all(struct cluster *c, struct error *e) {
     for (uint8_t node = 0; node < founders_count(c); node++) restart_at(c, node, 0, c->host->node[node].start_ns);
     for (;;) {
         uint8_t node = 0;
-        while (node < founders_count(c) && c->world.ops->node_status(&c->world, node).up) node++;
+        while (node < founders_count(c) && can_begin(c, node)) node++;
         bool all_up = node == founders_count(c);
         if (!all_up && check_start_progress(c, node, &wait, e)) return -1;
         if (c->world.caveats.halted) return 0;
+        if (all_up && c->config.early_faults) return 0; /* each client starts with its first operation */
         /* In simulated time, the kernel's watchdog handles an interrupt while the clients start. */
         bool gives_up = c->host->real_time && world_is_interrupted(&c->world);
         if (all_up && (!c->driver->start_clients || gives_up || c->driver->start_clients(c))) return 0;

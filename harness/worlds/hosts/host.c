@@ -71,9 +71,9 @@ void host_close_nodes(struct host *h, const char *temporary) {
         for (struct host_log *log = n->log; log < n->log + PROGRAMS_MAX; log++) host_close_log(log);
         for (size_t i = 0; i < HOST_OPENED_FILES_MAX; i++) free(n->opened[i]);
     }
-    const char *folder = h->user.config->output.folder;
+    const char *folder = h->user.world->discards_files ? NULL : h->user.config->output.folder;
     if (folder) programs_save(&h->programs, folder, temporary, h->user.target->folder);
-    if (h->libraries && h->programs.count && h->files == &local_files) save_platform(h, temporary);
+    if (folder && h->libraries && h->programs.count && h->files == &local_files) save_platform(h, temporary);
     json_decref(h->libraries);
     programs_free(&h->programs);
 }

@@ -26,6 +26,8 @@ min_ops|99999|seen seen seen seen|at least 99999
 stable|true|hash - - -
 extra_reads|false|hash shared shared shared||checks = { linearizable() }
 preconnect|false|hash shared hash shared||clients = 30
+wait_for_ready|false|shared shared hash shared
+early_stop|true|- - shared shared
 cluster.reads|"log"|hash argv - -|--reads log
 cluster.leader|1|hash shared - -
 cluster.sync|0.1|seen seen seen seen|writes are slow
@@ -63,7 +65,7 @@ others='doc needs clients workload surge operations nemesis checks expect cluste
 scenario() { # Lua statements that change the fields
     cat <<END
 local nodes, time, settle, min_ops, stable, clients, rate = 3, 1.5, 1, 1, nil, 6, 200
-local spares, nemesis, extra_reads, preconnect, checks
+local spares, nemesis, extra_reads, preconnect, wait_for_ready, early_stop, checks
 local cluster, client, network = {}, {}, {}
 local function kill_n2(c) sleep(0.8) c:during(process.kill(2), 0.2) end
 $1
@@ -79,6 +81,7 @@ local function facts(history)
 end
 return { nodes = nodes, time = time, settle = settle, min_ops = min_ops, stable = stable, cluster = cluster,
   spares = spares, client = client, network = network, workload = register { keys = 1, clients = clients, rate = rate },
+  wait_for_ready = wait_for_ready, early_stop = early_stop,
   extra_reads = extra_reads, preconnect = preconnect, nemesis = nemesis, checks = checks or { check("facts", facts) } }
 END
 }

@@ -36,7 +36,8 @@ static void report_nodes_at_zero(const struct facts *f, struct check_result *out
 }
 
 /* Returns all samples, which the caller frees. If there are none, sets the result and returns NULL. */
-static struct index_sample *index_samples(const struct timeline *t, size_t *count, struct check_result *out) {
+static struct index_sample *index_samples(const struct timeline *t, const struct service_check *k, size_t *count,
+                                          struct check_result *out) {
     const struct history *h = t->facts->history;
     const struct service_facts *service = &t->facts->service;
     struct index_sample *all = NULL;
@@ -66,7 +67,8 @@ static struct index_sample *index_samples(const struct timeline *t, size_t *coun
             all[i].next_index[node] = all[i].reporting >> node & 1 ? all[i].index[node]
                                       : i + 1 < *count             ? all[i + 1].next_index[node]
                                                                    : 0;
-    if (!all) service_cannot_check(out, "no node reported an index; `status` in the target file must return `applied`");
+    static const char none[] = "no node reported an index; `status` in the target file must return `applied`";
+    if (!all) (k->optional ? service_skip : service_cannot_check)(out, none);
     return all;
 }
 
@@ -98,7 +100,7 @@ struct lag {
 void judge_lag(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     const struct facts *f = t->facts;
     size_t count, compared = 0, silent = 0;
-    struct index_sample *all = index_samples(t, &count, out);
+    struct index_sample *all = index_samples(t, k, &count, out);
     if (!all) return;
 
     struct lag certain = {0}, possible = {0};
@@ -243,7 +245,7 @@ static void add_silences(const struct timeline *t, const struct index_sample *al
 
 void judge_catches_up(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     size_t count;
-    struct index_sample *all = index_samples(t, &count, out);
+    struct index_sample *all = index_samples(t, k, &count, out);
     if (!all) return;
     struct catching_up c = {0};
     uint32_t reporting = 0;

@@ -158,9 +158,21 @@ static bool is_requested(const struct service_facts *s, uint64_t since_ns, uint6
            election_ns - s->transfers_ns[later - 1] <= TRANSFER_WITHIN_NS;
 }
 
+/* Whether no fault was active in the time before this election. The start of the run counts as the end of a fault. */
+static bool follows_quiet_time(const struct facts *f, uint64_t quiet_ns, uint64_t election_ns) {
+    if (election_ns < quiet_ns) return false;
+    for (uint32_t i = 0; i < f->history->faults_count; i++) {
+        const struct fault_record *fault = &f->history->faults[i];
+        if (fault->start_ns > election_ns) continue;
+        uint64_t since_ns = election_ns - MIN(fault->end_ns, election_ns);
+        if (since_ns - MIN(since_ns, f->scopes[i].lingers_ns) < quiet_ns) return false;
+    }
+    return true;
+}
+
 /* Reports of one instant have no order, so together they prove at most one election. A third-party system may have had
  * one for each term between two reports. */
-static struct elections count_elections(const struct timeline *t, uint64_t allowed) {
+static struct elections count_elections(const struct timeline *t, uint64_t quiet_ns, uint64_t allowed) {
     const struct facts *f = t->facts;
     const struct role_span *r = f->service.roles, *end = r + f->service.roles_count, *previous[NODES_MAX] = {NULL};
     struct elections e = {0};
@@ -190,6 +202,7 @@ static struct elections count_elections(const struct timeline *t, uint64_t allow
         if (!election || !was_led) continue;
         bool requested = is_requested(&f->service, since_ns, election->from_ns);
         since_ns = election->from_ns + 1;
+        if (quiet_ns && !follows_quiet_time(f, quiet_ns, election->from_ns)) continue;
 
         uint64_t possible = f->exits.has_target_file && old_term && term > old_term ? term - old_term : 1;
         e.count.least += !requested && !follows_lateness(&f->late, election->from_ns);
@@ -200,6 +213,15 @@ static struct elections count_elections(const struct timeline *t, uint64_t allow
     return e;
 }
 
+/* A quiet time ends when a fault begins, or with the main phase. */
+static bool has_quiet_time(const struct facts *f, uint64_t quiet_ns) {
+    for (uint32_t i = 0; i < f->history->faults_count; i++) {
+        uint64_t start_ns = f->history->faults[i].start_ns;
+        if (start_ns && follows_quiet_time(f, quiet_ns, start_ns - 1)) return true;
+    }
+    return follows_quiet_time(f, quiet_ns, f->end_ns - 1);
+}
+
 void judge_stable_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     const struct facts *f = t->facts;
     if (!has_one_leader(t, k, out)) return;
@@ -207,18 +229,21 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
     uint64_t allowed = k->most;
     for (const struct fault_scope *s = f->scopes; s && s < f->scopes + f->history->faults_count; s++)
         if (s->severity == SEVERITY_STOPS || (s->severity != SEVERITY_SLIGHT && !s->continues)) allowed += k->per_fault;
-    struct elections e = count_elections(t, allowed);
+    struct elections e = count_elections(t, k->quiet_ns, allowed);
+    struct phrase when = k->quiet_ns ? show("after %.14g s without a fault", ns_to_seconds(k->quiet_ns))
+                                     : show("after the first leader");
     service_decide(out, count_measurement(e.count, allowed, "elections"));
     if (e.excess) {
-        service_describe(out, "%lu election%s after the first leader; the limit of %lu was exceeded at %.3f s", e.seen,
-                         plural(e.seen), allowed, ns_to_seconds(e.excess->from_ns));
+        service_describe(out, "%lu election%s %s; the limit of %lu was exceeded at %.3f s", e.seen, plural(e.seen),
+                         when.text, allowed, ns_to_seconds(e.excess->from_ns));
         result_period(out, e.excess->from_ns, e.excess->from_ns);
         out->nodes = 1u << e.excess->node;
     } else {
-        service_describe(out, "%lu election%s after the first leader; the limit is %lu", e.seen, plural(e.seen),
-                         allowed);
+        service_describe(out, "%lu election%s %s; the limit is %lu", e.seen, plural(e.seen), when.text, allowed);
     }
     if (e.count.greatest > e.seen) result_caveat(out, "the rise of the term allows for up to %lu", e.count.greatest);
     explain_range(f, 0, f->end_ns, NULL, out);
     if (!e.led) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
+    if (k->quiet_ns && !has_quiet_time(f, k->quiet_ns))
+        service_not_exercised(out, "the main phase had no %.14g s without a fault", ns_to_seconds(k->quiet_ns));
 }

@@ -71,7 +71,7 @@ counts='[.verdict, .seeds_failed, .seeds_known, .seeds_unknown, (.known | map_va
 
 target ''
 hunt_toy -k --no-report --out two
-expect_same "only one seed of each cause runs again" "$(wc -l <runs)" 8
+expect_same "no seed runs twice" "$(wc -l <runs)" 6
 expect_same "each cause is printed once" "$(grep -c '^found ' err.txt)" 2
 stored=$(json '[.causes[] | [.seed, .run]] | sort')
 run runs --out two --json
@@ -135,7 +135,7 @@ target '"log is broken"'
 expect_refused "a list of texts" "known.* not a list" hunt s.lua -t ./toy.lua --for 1
 
 target ''
-run hunt s.lua --target ./toy.lua:crashes=log --time 80000 --set rate=500 --for 1 -j 1 --json
+run hunt s.lua --target ./toy.lua:crashes=log --time 80000 --set rate=500 --set early_stop=false --for 1 -j 1 --json
 expect_same "--for ends a seed, which then does not count" \
     "$(json '[.cut_seeds, .seeds_run, .seeds_failed]')" '[[1],0,0]'
 expect_said "and says so" 2 '^note +the time of --for ran out during seed 1,'

@@ -17,11 +17,13 @@ never() { expect_none "$1" "$(grep -E "$2" drawn.lua || true)"; }
 restarts='process\.(kill|restart|terminate|start_failure)|power_loss|operator\.(restart|upgrade|restore)'
 
 draws 100 ''
+expect "most runs are short" between "$(grep -c ' time = 8,' drawn.lua)" 90 99
+draws 100 '' --set size=small,short
 expect_same "clusters of four sizes are drawn" "$(values '^  nodes')" '3 4 5 7'
-expect_same "and several loads" "$(values rate)" '3 10 30 100'
+expect_same "and several loads" "$(values rate)" '3 5 10 30 100'
 has "without lacks" power_loss 'disk\.stall' value_bytes 'process\.restart\("all"' 'network\.reset \{ nodes = "there"'
 never "without a promise, no quorum must serve, and no data is lost" 'majority_serves|disk\.(damage|trunc|wipe|restore)'
-draws 100 'failover = 5, lacks = { "restarts", "strings" },'
+draws 100 'failover = 5, lacks = { "restarts", "strings" },' --set size=small,short
 never "a system without restarts or strings gets neither" "$restarts|disk\\.(error|full)|value_bytes"
 has "with failover" 'majority_serves \{ within = 19,'
 draws 60 'lacks = { "syncs" },'
@@ -37,7 +39,7 @@ expect_same "a run settles for longer than the stated recovery" "$(values settle
 draws 60 'survives_wipe = true, survives_truncation = true, repaired_files = "*.wal",' --set faults=-cut,-lag,-stall
 has "what the file survives" 'disk\.wipe\(1\)' 'disk\.truncate\(1, .*file = "\*\.wal"'
 
-draws 100 'failover = 5,' --set faults=-kill,-power,-stop --set workload=-append
+draws 100 'failover = 5,' --set faults=-kill,-power,-stop --set workload=-append --set size=small
 never "--set excludes faults and workloads" "$restarts|append"
 has "and keeps the others" 'partition\.' 'process\.pause' majority_serves
 expect_refused "a misspelt exclusion" 'faults=-kil: .* kill,' draw --target ./t.lua --set faults=-kil

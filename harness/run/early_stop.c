@@ -1,0 +1,78 @@
+/* Ends a run of a target file whose rest would only waste a hunt's time. A system that has failed often goes wild: it
+ * restarts in a loop, or its nodes flood each other with messages. There are two reasons to stop:
+ *
+ *   - A node has crashed without an excuse, or has broken an assertion or a rule. The run is invalid anyway.
+ *   - The run has used up its budget of events. harrow judges what it has recorded so far.
+ *
+ * Both depend only on simulated time and on counts, so a replay stops at the same event. */
+#include "harness/run/early_stop.h"
+
+#include <sys/param.h>
+
+#include "harness/run/internal.h"
+
+/* One bug often breaks several rules in a row, and each is a cause that a hunt should list. */
+#define GRACE_NS (1500 * NS_PER_MS)
+#define LOOK_INTERVAL_NS_MIN (NS_PER_S / 2)
+#define LOOKS_PER_DOUBLING 16u /* a look judges all states so far, so a long run looks less often */
+
+/* The budget grows as the run goes on. Each part is several times what the shipped targets need. */
+#define EVENTS_AT_ONCE 100000u
+#define EVENTS_PER_OPERATION 500u
+#define EVENTS_PER_TEST_COMMAND 20000u /* it may be a whole suite */
+#define EVENTS_PER_NODE_SECOND 2000u
+
+void early_stop_begin(struct runner *r) {
+    *r->stop = (struct early_stop){r->world->activity.events};
+}
+
+static void stop_run(struct runner *r, enum halt why) {
+    r->stopped_ns = now_ns(r);
+    r->halt = why;
+}
+
+static uint64_t budget_of_events(const struct runner *r) {
+    const struct world_config *w = &r->scenario->world;
+    double per_second = EVENTS_PER_NODE_SECOND * w->nodes;
+    uint64_t per_operation = w->tests.enabled ? EVENTS_PER_TEST_COMMAND : EVENTS_PER_OPERATION;
+    return EVENTS_AT_ONCE + per_operation * r->history->count + (uint64_t)(per_second * ns_to_seconds(now_ns(r)));
+}
+
+static void watch_budget(struct runner *r) {
+    uint64_t budget = budget_of_events(r);
+    if (r->world->activity.events - r->stop->start_events <= budget) return;
+    snprintf(r->shortage, sizeof r->shortage,
+             "it had used up its budget of %lu events; look for a node that spins or floods the others, or let the run "
+             "go on with --set early_stop=false",
+             budget);
+    r->stop->is_over_budget = true;
+    stop_run(r, HALT_INTERRUPTED);
+}
+
+static bool has_failed_nodes(const struct runner *r) {
+    return early_judge.nodes_have_failed(r, named_failures(&r->world->activity));
+}
+
+static void watch_failures(struct runner *r) {
+    struct early_stop *s = r->stop;
+    const struct world_activity *a = &r->world->activity;
+    uint64_t now = now_ns(r);
+    if (now < s->next_look_ns) return;
+
+    size_t seen = r->seen.exits_count + named_failures(a) + (r->target->promises.log_rules ? a->states.count : 0);
+    bool has_failed = (s->stop_ns || seen != s->judged) && has_failed_nodes(r);
+    s->judged = seen;
+    if (has_failed && s->stop_ns) {
+        snprintf(r->shortage, sizeof r->shortage, "it was invalid already");
+        stop_run(r, HALT_CERTAIN);
+        return;
+    }
+    s->stop_ns = has_failed ? now + GRACE_NS : 0; /* an excuse may still turn up, so harrow looks again then */
+    s->next_look_ns = has_failed ? s->stop_ns : now + MAX(LOOK_INTERVAL_NS_MIN, now / LOOKS_PER_DOUBLING);
+}
+
+void early_stop_step(struct runner *r) {
+    if (!r->scenario->early_stop || !r->target->file || runner_stopped(r)) return;
+    if (!r->main_end_ns) watch_failures(r); /* the recovery ends its long waits by itself */
+    if (!r->world->real_time && !runner_stopped(r)) watch_budget(r);
+}

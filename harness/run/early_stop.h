@@ -1,0 +1,15 @@
+/* Private to harness/run: the scenario's field `early_stop`. */
+#pragma once
+
+#include "harness/run/drive/drive.h"
+
+struct early_stop {
+    uint64_t start_events; /* what the start of the nodes took */
+    uint64_t next_look_ns;
+    size_t judged;    /* how many exits, logged failures and states there were at the last look */
+    uint64_t stop_ns; /* when a failure that was found ends the run, or 0 */
+    bool is_over_budget;
+};
+
+void early_stop_begin(struct runner *r);
+void early_stop_step(struct runner *r); /* call it after each slice */

@@ -1,0 +1,97 @@
+#!/usr/bin/env bash
+# A hunt of a third-party system names all that a seed breaks, spends little on a seed that has gone wrong, and also
+# disturbs the start. The system is clockwork.lua.
+# Tier: ci
+here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
+# shellcheck source=tests/program.bash
+. "$here/../../../program.bash"
+
+can "hunts of third-party systems" programs || finish
+cp "$here/clockwork.lua" .
+workload='workload = register { clients = 2, rate = 5, mix = { read = 1 } }'
+echo "return { nodes = 3, time = 6, min_ops = 1, $workload }" >quiet.lua
+json() { jq -r "$1" out.txt; }
+hunt() { run hunt "${@:2}" --target "./clockwork.lua:defects=$1" -j 1 --no-shrink --no-report --no-coverage --json; }
+try() { run run "${@:2}" --target "./clockwork.lua:defects=$1" --seed 1 --no-report --json; }
+
+hunt term+commit quiet.lua --seeds 1..2 --keep-going --time 600
+expect_same "each broken rule is a cause" "1 2 2 2 2" \
+    "$status $(json '[(.causes | length), .causes[].count, (.failures[0].causes | length)] | join(" ")')"
+expect_same "and has the stored run" 1 "$(json '[.causes[].run | strings] | unique | length')"
+replay=$(json '.failures[0].replay') stored=$(json .run)
+expect_same "which has the logs of the nodes" started "$(cat "store/$stored/n1/log")"
+run replay "$stored"
+expect_said "and replays" 1 'the same as in the stored run' 'complete +unknown +ended at [23]\.[0-9] s of 600 s'
+hash=$(grep -oE '^hash +[0-9a-f]+' out.txt | awk '{print $2}')
+read -ra words <<<"${replay#harrow }"
+run "${words[@]}" --no-report --json
+expect_same "as does the command of the hunt" "$hash" "$(json .trace_hash)"
+hunt commit quiet.lua --seeds 1 --set early_stop=false
+run replay last
+expect_said "early_stop=false lets the run go on" 1 'recovers +valid'
+
+hunt storm quiet.lua --seeds 1..2 --time 600
+expect_same "a storm uses up the budget, and the hunt is unknown" "2 2" "$status $(json .seeds_over_budget)"
+try storm quiet.lua --time 600 --set early_stop=true
+expect_says "a run that was cut says so" "$(json .why)" '^complete: ended at [3-9]\.[0-9] s of 600 s, .* budget'
+expect_same "and is judged so far" valid "$(json '.checks[] | select(.name == "linearizable").verdict')"
+run replay last
+expect_said "and replays" 2 'the same as in the stored run'
+
+try no_leader quiet.lua
+expect_same "endless elections are a cause" "recovers: there is no leader" "$(json .cause)"
+try deaf quiet.lua
+expect_same "and a stuck follower is another" "recovers: a node is stuck" "$(json .cause)"
+cat >digest.lua <<'END'
+local target = require "clockwork"
+function target.digest(cluster, node) return "state", target.status(cluster, node).applied end
+return target
+END
+for file in clockwork digest; do
+    run run quiet.lua --target ./$file.lua:defects=stuck --seed 1 --no-report --json
+    expect_same "$file.lua: a replica must not stand still" "recovers: a node has not caught up" "$(json .cause)"
+done
+
+calm=(--seeds 1 --set nodes=3 --set faults=none --set rate=5 --set clients=3 --set time=23)
+hunt busy+lags "${calm[@]}"
+expect_same "a hunt notices a follower that lags" catches_up "$(json '.failures[0].check')"
+hunt busy+elects "${calm[@]}"
+expect_same "and an election without a reason" stable_leader "$(json '.failures[0].check')"
+try busy anything "${calm[@]:2}"
+expect_same "both checks pass without these defects" "valid valid" \
+    "$(json '[.checks[] | select(.name | test("catches_up|stable_leader")).verdict] | join(" ")')"
+for row in '1 invalid' '9 valid' '30 unknown'; do
+    echo "return { nodes = 3, time = 23, min_ops = 1, $workload, checks = { stable_leader { quiet = ${row% *} } },
+      nemesis = function(cluster) sleep(5) cluster:during(partition.one(2), 1) end }" >s.lua
+    try elects s.lua
+    expect_same "an election 5 s after a fault, with quiet = ${row% *}" "${row#* }" \
+        "$(json '.checks[] | select(.name == "stable_leader").verdict')"
+done
+
+echo "return { nodes = 3, time = 2, min_ops = 1, $workload,
+  nemesis = function(cluster) sleep(0.2) cluster:during(process.kill(1), 0.1) end }" >s.lua
+try fragile s.lua
+expect_status "faults usually wait until the nodes are ready" 0
+try fragile s.lua --set wait_for_ready=false
+expect_says "otherwise they hit the start" "$status $(json .why)" '^1 .*half a directory'
+try none s.lua --set wait_for_ready=false
+expect_status "which a correct system survives" 0
+try broken s.lua --set wait_for_ready=false --out broken
+expect_said "a cluster that cannot start anyway has no verdict" 254 'n1 still does not answer requests'
+run runs --out broken --json
+expect_same "nor has its stored run" failed "$(json '[.. | .state? | strings] | join(" ")')"
+
+draws() { for seed in $(seq 40); do "$harrow" draw --target "$1" --seed "$seed"; done; }
+draws ./clockwork.lua >draws.txt
+expect_same "hunts keep to the sizes" "3 5" "$(sed -nE 's/^  nodes = ([0-9]+).*/\1/p' draws.txt | sort -u | xargs)"
+expect "and disturb some starts" between "$(grep -c 'wait_for_ready = false' draws.txt)" 8 24
+sed 's/lacks = {/& "early_faults",/' clockwork.lua >careful.lua
+expect_same "unless the file says no" 0 "$(draws ./careful.lua | grep -c wait_for_ready)"
+expect_refused "another size is refused" 'can have 3 or 5 nodes, not 4; try --set nodes=3' \
+    run quiet.lua --target ./clockwork.lua --set nodes=4
+
+sed 's/, write = .* end },/ },/; s/sizes = { 3, 5 }/sizes = { 5 }/' clockwork.lua >reader.lua
+run target check reader.lua --world sim --json
+expect_same "target check skips what the file lacks" "0 skipped ok ok ok" \
+    "$status $(json '[.steps[] | select(.step | test("restart|repeats|leader|rules")).outcome] | join(" ")')"
+finish
