@@ -157,14 +157,27 @@ static void forget_row(struct runner *r) {
     r->record->info = (struct run_info){0};
 }
 
+static bool is_taken(struct rundb *s, const char *run) {
+    struct run_info other = {0};
+    bool taken = rundb_find(s, run, &other, &(struct error){""}) == 0;
+    run_info_free(&other);
+    return taken;
+}
+
+/* Two runs of one scenario in the same second get the same id once in 65,536 times. */
 void record_begin(struct runner *r) {
     if (r->record->info.run) return;
     r->record->failure.text[0] = 0;
     if (!r->options->rundb) return;
     r->record->stored_ops = r->record->more_ops = 0;
     r->record->stored_points = 0;
-    r->record->info = make_run_row(r);
-    if (rundb_begin(r->options->rundb, &r->record->info, &r->record->failure)) forget_row(r);
+    for (bool again = true; again;) {
+        r->record->failure.text[0] = 0;
+        r->record->info = make_run_row(r);
+        if (rundb_begin(r->options->rundb, &r->record->info, &r->record->failure) == 0) return;
+        again = is_taken(r->options->rundb, r->record->info.run);
+        forget_row(r);
+    }
 }
 
 /* After a failure, the next call writes the same points again. */
