@@ -1,5 +1,5 @@
-/* Ends a run of a target file whose rest would only waste a hunt's time. A system that has failed often goes wild: it
- * restarts in a loop, or its nodes flood each other with messages. There are two reasons to stop:
+/* Ends a run of a target file whose rest would only waste a hunt's time. After a failure, a system may restart in a
+ * loop, or its nodes may flood each other with messages. There are two reasons to stop:
  *
  *   - A node has crashed without an excuse, or has broken an assertion or a rule. The run is invalid anyway.
  *   - The run has used up its budget of events. harrow judges what it has recorded so far.
@@ -16,7 +16,7 @@
 #define LOOK_INTERVAL_NS_MIN (NS_PER_S / 2)
 #define LOOKS_PER_DOUBLING 16u /* a look judges all states so far, so a long run looks less often */
 
-/* The budget grows as the run goes on. Each part is several times what the shipped targets need. */
+/* The budget grows as the run goes on. Heavy maintenance can use it up, even in a correct system. */
 #define EVENTS_AT_ONCE 100000u
 #define EVENTS_PER_OPERATION 500u
 #define EVENTS_PER_TEST_COMMAND 20000u /* it may be a whole suite */

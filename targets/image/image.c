@@ -24,7 +24,6 @@ static const char **strings_of(const json_t *list) {
     return strings;
 }
 
-/* Returns the variable's place in the list, or else the list's end. */
 static void add_default(const char **env, const char *variable) {
     const char **place = env + (environment_find(env, variable) - env);
     if (!*place) *place = variable;

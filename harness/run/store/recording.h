@@ -4,9 +4,11 @@
 
 #include "harness/run/drive/drive.h"
 
+/* The run in the run database. */
 struct recording {
-    const char *scratch; /* the keeper's folder while it exists, or NULL */
-    struct run_options kept; /* the run's options once a keeper has chosen it */ /* the run in the run database */
+    const char *scratch;     /* the keeper's folder while it exists, or NULL */
+    struct run_options kept; /* the run's options once a keeper has chosen it */
+
     struct run_info info; /* its row; info.run is NULL when nothing is stored */
     struct error failure; /* why storing failed; empty if it did not */
     uint64_t wall_stored_ns;

@@ -164,7 +164,7 @@ static bool is_taken(struct rundb *s, const char *run) {
     return taken;
 }
 
-/* Two runs of one scenario in the same second get the same id once in 65,536 times. */
+/* Two runs of one scenario in the same second may get the same id (1 in 65,536). The later one then draws another. */
 void record_begin(struct runner *r) {
     if (r->record->info.run) return;
     r->record->failure.text[0] = 0;
