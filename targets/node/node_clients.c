@@ -189,7 +189,7 @@ static void on_hello(struct client *c, struct bytes payload) {
         accept_peer(c, from, n->config.founders.id[from]);
     } else {
         c->greeted = true;
-        if (is_visitor || n->changed) send_members(c);
+        if (is_visitor || n->changed || n->o->protocol->tolerates_byzantine) send_members(c);
     }
 }
 

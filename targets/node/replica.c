@@ -6,6 +6,7 @@
 
 #include "targets/node/backlog_store.h"
 #include "targets/node/catalogue.h"
+#include "targets/node/replies.h"
 #include "targets/node/requests.h"
 #include "targets/node/snapshot.h"
 
@@ -23,6 +24,7 @@ struct log_mark { /* the log's end as of a write */
 };
 struct pending_snapshot {
     uint64_t index, term, written; /* `written` is 0 if none is pending */
+    uint64_t state_hash;
     bool keeps_offer;
     struct snapshot content;
 };
@@ -55,6 +57,7 @@ struct replica {
     uint8_t *result;          /* KV_RESULT_BYTES_MAX */
     uint64_t session_counter; /* for kv_next_opening */
     struct requests requests;
+    struct reply_cache replies; /* only with tolerates_byzantine */
 };
 
 static const struct kv_rules *kv_rules_of(const struct replica *r) {
@@ -81,12 +84,30 @@ void replica_resize(struct replica *r, const struct config *c) {
     r->fx.scratch = at_least(r->fx.scratch, &r->scratch_bytes, r->fx.scratch_capacity);
 }
 
+static uint64_t hash_received(struct effects *fx, uint64_t offset, struct bytes chunk) {
+    struct replica *r = (void *)((char *)fx - offsetof(struct replica, fx));
+    assert(offset == 0 || offset == r->receiving.size);
+    r->receiving.size = offset;
+    buffer_append(&r->receiving, chunk.data, chunk.size);
+    struct kv *trial = kv_new(kv_rules_of(r));
+    uint64_t hash = kv_snapshot_hash(trial, snapshot_store(&(struct snapshot){.data = r->receiving}));
+    kv_free(trial);
+    r->receiving.size = offset;
+    return hash;
+}
+
+static bool ends_lease(struct bytes command) {
+    struct kv_command c;
+    return kv_command_decode(command, &c) && c.ops_count == 1 && c.ops[0].f == KV_EXPIRE;
+}
+
 struct replica *replica_new(const struct protocol *p, const struct mutant *m, const struct config *c) {
     struct replica *r = xcalloc(1, sizeof *r);
     r->protocol = p;
     r->mutant = m;
     replica_resize(r, c);
     r->fx.backlog = p->orders_all ? &r->backlog : NULL;
+    r->fx.hash_received = hash_received;
     r->kv = kv_new(kv_rules_of(r));
     r->leases.expires_at_failover = kv_rules_of(r)->expire_at_failover;
     kv_set_partial_order(r->kv, !p->orders_all);
@@ -120,6 +141,7 @@ void replica_stop(struct replica *r) {
     if (r->wal) wal_close(r->wal);
     r->wal = NULL;
     r->running = false;
+    reply_cache_clear(&r->replies);
 }
 
 bool replica_running(const struct replica *r) {
@@ -187,10 +209,12 @@ static void follow_leases(struct replica *r) {
     r->env.timer(r->env.ctx, TIMER_OF_LEASES, delay_ns);
 }
 
-/* Without a leader, every replica tracks the leases, and the first to see one expire ends it. */
+/* Without a leader, every replica tracks the leases, and the first to see one expire ends it. If the leader
+ * may lie, they all track them, too, and the protocol waits until enough of them agree. */
 static void take_role(struct replica *r, const struct effect *e) {
     requests_on_role_change(&r->requests);
     bool leads = e->role == ROLE_LEADER || e->role == ROLE_PEER || kv_rules_of(r)->expire_locally;
+    leads |= r->protocol->tolerates_byzantine;
     if (leads == r->leases.leads) return;
     lease_clock_lead(&r->leases, leads);
     if (kv_leases_stamp(r->kv)) follow_leases(r);
@@ -206,6 +230,7 @@ static void apply(struct replica *r, const struct effect *e) {
     if (e->entry_kind != ENTRY_COMMAND) return;
     size_t size = kv_apply(r->kv, e->bytes, r->result, KV_RESULT_BYTES_MAX);
     if (kv_leases_stamp(r->kv) != r->leases.stamp) follow_leases(r);
+    if (r->protocol->tolerates_byzantine) reply_cache_add(&r->replies, e->bytes, bytes_of(r->result, size), e->index);
     uint64_t token = requests_on_applied(&r->requests, e->token, e->bytes.size);
     if (token) answer(r, token, size, e->index);
 }
@@ -230,6 +255,7 @@ static void take_snapshot(struct replica *r, const struct effect *e) {
     /* A part continues the last file, so the store must have that file's state. */
     assert(!r->received.written || !kv_saves_parts(r->kv));
     s->keeps_offer = e->keeps_offer;
+    s->state_hash = kv_hash(r->kv);
     s->index = e->index;
     s->term = e->term;
     s->written = snapshot_take(&s->content, r->kv, r->wal, e);
@@ -334,6 +360,7 @@ static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now
     backlog_reset(&r->backlog, rec->snapshot_index, rec->snapshot_term);
     if (rec->snapshot_index && snapshot_load(&r->offered, r->kv, r->wal, rec, e)) return -1;
     snapshot_offer(&r->offered, &r->fx);
+    r->fx.snapshot_hash = kv_hash(r->kv);
     struct durable d = {.meta = bytes_of(rec->meta, rec->meta_size),
                         .snapshot_index = rec->snapshot_index,
                         .snapshot_term = rec->snapshot_term,
@@ -364,6 +391,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->config = *c;
     r->config.rules = r->mutant ? r->mutant->rules : NULL;
     r->config.footprint = kv_footprint;
+    r->config.rests_on_clock = ends_lease;
     r->config.founders = config_founders(c);
     if (!(r->protocol->reads_known >> c->reads & 1)) r->config.reads = READ_LOG;
     r->session_reads = variant_properties(r->protocol, c->settings).session_reads;
@@ -487,6 +515,21 @@ static void take_read(struct replica *r, const struct request *request) {
     step(r, &ev);
 }
 
+/* The client compares the answers of several replicas (replies.h), so even a watch is ordered. A client that sends no
+ * nonce does not know that, and could get the result of another's request. */
+static void take_byzantine(struct replica *r, const struct request *request) {
+    const struct kept_reply *kept = reply_cache_find(&r->replies, request->command);
+    if (!request->session && !(request->sequence & KV_SEQUENCE_TAGGED)) {
+        struct kv_result refusal = {.status = KV_UNSUPPORTED};
+        answer(r, request->token, kv_result_encode(&refusal, r->result, KV_RESULT_BYTES_MAX), NO_INDEX);
+    } else if (kept) {
+        memcpy(r->result, kept->result.data, kept->result.size);
+        answer(r, request->token, kept->result.size, kept->index);
+    } else {
+        take_proposal(r, request, false);
+    }
+}
+
 void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct bytes command) {
     assert(token != 0 && !(token & READ_TOKEN));
     if (!r->running) return;
@@ -505,13 +548,15 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
     if (known && refuse_if_full(r, token, &c)) return;
     bool read = known && c.session == 0 && kv_command_reads_only(&c) && kv_can_read(r->kv, &c);
     /* Any replica may serve this, since the answer includes its revision. */
-    if (read && c.ops_count == 1 && c.ops[0].f == KV_CHANGES) {
+    if (read && c.ops_count == 1 && c.ops[0].f == KV_CHANGES && !r->protocol->tolerates_byzantine) {
         answer(r, token, kv_read(r->kv, command, r->result, KV_RESULT_BYTES_MAX), NO_INDEX);
         return;
     }
 
     struct request request = {token, now_ns, command, known ? c.session : 0, known ? c.sequence : 0, r->fx.more_events};
-    if (read && r->config.reads != READ_LOG)
+    if (r->protocol->tolerates_byzantine)
+        take_byzantine(r, &request);
+    else if (read && r->config.reads != READ_LOG)
         take_read(r, &request);
     else
         take_proposal(r, &request, known && kv_command_opens_session(&c));
@@ -523,12 +568,13 @@ static void offer(struct replica *r, struct pending_snapshot *s) {
     s->content = swap;
     r->fx.snapshot_index = s->index;
     r->fx.snapshot_term = s->term;
+    r->fx.snapshot_hash = s->state_hash;
     snapshot_offer(&r->offered, &r->fx);
 }
 
 static struct event snapshot_event(struct pending_snapshot *s, enum event_kind kind, uint64_t now_ns) {
     s->written = 0;
-    return (struct event){.kind = kind, .now_ns = now_ns, .snapshot = {.index = s->index, .term = s->term}};
+    return (struct event){.kind = kind, .now_ns = now_ns, .snapshot = {.index = s->index, .term = s->term, .state_hash = s->state_hash}};
 }
 
 static void finish_snapshots(struct replica *r, uint64_t now_ns) {
@@ -546,10 +592,12 @@ static void finish_snapshots(struct replica *r, uint64_t now_ns) {
         struct event ev = snapshot_event(&r->received, EVENT_SNAPSHOT_INSTALLED, now_ns);
         snapshot_clear(&r->offered); /* first, or its image would keep the old store in memory beside the new one */
         snapshot_install(&r->received.content, r->kv);
+        ev.snapshot.state_hash = r->received.state_hash = kv_hash(r->kv);
         offer(r, &r->received);
         backlog_reset(&r->backlog, r->received.index, r->received.term);
         ev.snapshot.header = snapshot_header(&r->offered);
         step(r, &ev);
+        if (r->protocol->tolerates_byzantine && r->running) follow_leases(r);
     }
 }
 

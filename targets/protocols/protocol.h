@@ -93,6 +93,8 @@ struct config {
     /* For the driver: the largest store that is saved whole, and the store's quota. 0 means no limit. */
     uint32_t snapshot_bytes, quota_bytes;
     bool old_recording, recording_of_0_4; /* see OLD_RECORDING and REPLAYS_0_4 */
+    /* Whether a replica proposes this command because of its clock, so that others must confirm it. May be NULL. */
+    bool (*rests_on_clock)(struct bytes command);
 };
 
 static inline struct members config_founders(const struct config *c) {
@@ -170,6 +172,7 @@ struct event {
         struct {
             uint64_t index, term;
             struct bytes header; /* of an installed snapshot; valid during the step */
+            uint64_t state_hash; /* equal on all replicas that have this state */
         } snapshot;
         struct {
             uint8_t to; /* NODE_NONE lets the leader choose */
@@ -256,6 +259,9 @@ struct effects {
     struct moments_reached moments;
     uint64_t timeout_random; /* if not 0, election timeouts come from this number instead of the replica's prng */
     bool more_events;        /* this step is part of a turn, so end_turn will follow */
+    uint64_t snapshot_hash;  /* the state_hash of the snapshot on offer */
+    /* Returns the state_hash of the snapshot that this last chunk would complete; 0 if it is malformed. May be NULL. */
+    uint64_t (*hash_received)(struct effects *fx, uint64_t offset, struct bytes chunk);
 };
 
 static inline struct effect *effect_add(struct effects *fx, enum effect_kind kind) {
@@ -305,6 +311,7 @@ struct mutant {
     uint32_t unbarriered_mask; /* message kinds that are sent without waiting for the disk (bit per kind) */
     const struct kv_rules *kv_rules;
     const char *settings; /* those of the protocol with which alone the bug exists, such as "disk=none"; may be NULL */
+    bool trusts_one_reply; /* a bug of the clients; see tolerates_byzantine */
 };
 
 struct protocol_value {
@@ -384,6 +391,10 @@ struct protocol {
 
 static inline uint32_t byzantine_max(const struct protocol *p, uint32_t nodes) {
     return p->tolerates_byzantine ? (nodes - 1) / 3 : 0;
+}
+/* The least size at which any two quorums share a correct node: 2f + 1 of 3f + 1. */
+static inline uint32_t byzantine_quorum(uint32_t nodes, uint32_t f) {
+    return (nodes + f) / 2 + 1;
 }
 
 /* Former names, which users' protocols may still use. */

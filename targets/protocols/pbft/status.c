@@ -1,0 +1,86 @@
+/* Retransmission. As in the paper, no message is acknowledged. At each heartbeat, a replica tells the others how far it
+ * is, and they send again what it lacks.
+ *
+ * A STATUS echoes the time of the last one from its receiver. Links rarely reorder, so what was sent before that time
+ * has arrived or is lost. Only that is repeated, or copies would fill a slow link. */
+#include "targets/protocols/pbft/pbft_internal.h"
+
+void pbft_status_send(struct pbft *p, struct effects *fx) {
+    struct pbft_message m = {PBFT_STATUS, .data = bytes_of(&p->meta.checkpoints, sizeof p->meta.checkpoints)};
+    m.status = (struct pbft_status){.active = p->meta.active,
+                                    .suspects = p->suspicion.now,
+                                    .executed = p->executed,
+                                    .low = p->meta.low,
+                                    .top = p->meta.top,
+                                    .offer = fx->snapshot_index,
+                                    .offer_digest = fx->snapshot_hash | 1,
+                                    .restoring = p->restoring,
+                                    .stamp = p->now,
+                                    .reports = pbft_view_change_held(p),
+                                    .period = (uint16_t)p->meta.period};
+    EACH_PLACE(i, other_places(&p->c)) {
+        m.status.echo = p->peers[i].status.stamp;
+        pbft_send(p, 1u << i, m, 0, fx);
+    }
+}
+
+uint64_t pbft_known_executed(const struct pbft *p) {
+    uint64_t executed[MEMBERS_MAX];
+    for (uint8_t i = 0; i < p->c.nodes; i++) executed[i] = pbft_hears(p, i) ? p->peers[i].status.executed : 0;
+    return quorum_reaches(executed, p->c.nodes, p->weak);
+}
+
+/* Returns false if the batch is only in a checkpoint. */
+static bool send_executed(struct pbft *p, uint8_t to, uint64_t n, struct effects *fx) {
+    struct pbft_slot *s = pbft_log_find(p, n);
+    const struct backlog *b = fx->backlog;
+    struct pbft_message m = {PBFT_EXECUTED, .sequence = n};
+    if (s && s->committed)
+        m.data = pbft_log_batch(p, s, s->committed);
+    else if (b && n > b->base_index && n - b->base_index <= b->count)
+        m.data = backlog_entry(b, n).payload;
+    else
+        return false;
+    m.digest = pbft_digest(m.data);
+    pbft_send(p, 1u << to, m, 0, fx);
+    return true;
+}
+
+/* The peer has dropped the messages beyond its former high water mark, however recent they are. */
+static void resend_slots(struct pbft *p, uint8_t to, uint64_t former_high, struct effects *fx) {
+    struct pbft_peer *peer = &p->peers[to];
+    const struct pbft_status *has = &peer->status;
+    uint32_t scratch_end = fx->scratch_size + RESENT_BATCHES_MAX * p->c.limits.message_bytes_max;
+    bool needs_votes = peer->view == p->meta.view && has->active;
+    uint64_t known = pbft_known_executed(p), last = p->assigned > p->executed ? p->assigned : p->executed;
+    if (last > has->low + p->window) last = has->low + p->window;
+    if (peer->resent_ns < has->echo || peer->resent_up_to < has->executed) peer->resent_up_to = has->executed;
+
+    for (uint64_t n = peer->resent_up_to + 1; n <= last && fx->scratch_size < scratch_end; n++) {
+        struct pbft_slot *s = pbft_log_find(p, n);
+        bool is_recent = s && (s->written > p->durable || s->changed_ns + p->c.heartbeat_ns > has->echo);
+        if (is_recent && n <= former_high) return;
+        if (n <= p->executed && !send_executed(p, to, n, fx) && n <= p->meta.low) return;
+        if (s && needs_votes && (n > known || n > p->executed || n == has->executed + 1)) pbft_resend_votes(p, to, s, fx);
+        peer->resent_up_to = n;
+        peer->resent_ns = p->now;
+    }
+}
+
+void pbft_status_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
+    struct pbft_peer *peer = &p->peers[from];
+    uint64_t former_high = peer->status.low + p->window;
+    peer->view = m->view;
+    peer->status = m->status;
+    peer->status_ns = p->now;
+    memcpy(&peer->checkpoints, m->data.data, sizeof peer->checkpoints);
+    pbft_checkpoint_stabilize(p, fx);
+    pbft_follow_peers(p, fx);
+
+    bool may_repeat = m->status.echo > peer->resent_ns && m->status.echo > p->suspicion.view_ns;
+    resend_slots(p, from, former_high, fx);
+    if (m->view == p->meta.view && !m->status.active && may_repeat && p->meta_written <= p->durable) {
+        pbft_view_change_resend(p, from, fx);
+        peer->resent_ns = p->now;
+    }
+}
