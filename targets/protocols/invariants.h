@@ -30,6 +30,7 @@ struct observer {
     void *state; /* private to the protocol's invariants */
     uint32_t nodes;
     uint16_t founders;               /* the voters at the start; the other places are vacant then */
+    uint16_t faulty;                 /* Byzantine nodes; from then on, the observer sees none of their steps */
     uint32_t incarnation[NODES_MAX]; /* of the latest node in each place */
     struct node_seen node[NODES_MAX];
     struct bytes input; /* the message that caused the present step; empty for any other input */

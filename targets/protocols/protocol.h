@@ -377,7 +377,14 @@ struct protocol {
     /* Without orders_all: whether the driver may open replica sessions (kv.h), because no replica can be of a release
      * that lacks them. May be NULL. */
     bool (*allows_replica_sessions)(const void *state);
+    /* It stays correct while up to byzantine_max() replicas do anything at all. A client sends each request to all
+     * replicas, and needs the same answer from one more than that. */
+    bool tolerates_byzantine;
 };
+
+static inline uint32_t byzantine_max(const struct protocol *p, uint32_t nodes) {
+    return p->tolerates_byzantine ? (nodes - 1) / 3 : 0;
+}
 
 /* Former names, which users' protocols may still use. */
 #define PROTOCOL_NODES_MAX MEMBERS_MAX

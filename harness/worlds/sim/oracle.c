@@ -70,6 +70,7 @@ void oracle_reset(struct oracle *o, const struct protocol *p, uint32_t nodes, ui
     o->orders_all = p->orders_all;
     o->observer.nodes = nodes;
     o->observer.founders = founders;
+    o->observer.faulty = 0;
     memset(o->observer.incarnation, 0, sizeof o->observer.incarnation);
     o->observer.input.size = 0;
     memset(o->observer.node, 0, sizeof o->observer.node);
