@@ -3,6 +3,7 @@
 #include "harness/cli/kv/kv_internal.h"
 
 #include <time.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "targets/node/replica.h"
@@ -15,8 +16,11 @@ static bool same_address(const struct sockaddr_in *a, const struct sockaddr_in *
 
 void kv_routes_learn(struct kv_routes *r, struct bytes hello) {
     struct wire_members said;
-    if (!wire_members_decode(hello, &said) || !said.members.voters || said.index == 0) return;
-    if (said.index < r->index) return;
+    if (!wire_members_decode(hello, &said) || !said.members.voters) return;
+    const struct protocol *p = protocol_find(said.protocol);
+    uint32_t needed = p && p->tolerates_byzantine ? byzantine_max(p, mask_count(said.members.voters)) + 1 : 0;
+    if (needed > r->equal_replies) r->equal_replies = needed;
+    if (r->equal_replies || said.index == 0 || said.index < r->index) return;
     r->index = said.index;
     r->members = said.members;
     EACH_PLACE(place, members_all(&r->members)) r->of_member[place] = member_client_address(&r->members.id[place]);
@@ -53,6 +57,20 @@ uint32_t kv_route_after(const struct kv_routes *r, uint32_t route, uint32_t *tur
     return all[(*turn)++ % count];
 }
 
+struct tally kv_routes_tally(const struct kv_routes *r) {
+    uint32_t distinct = mask_of_first(r->given_count < MEMBERS_MAX ? r->given_count : MEMBERS_MAX);
+    for (uint32_t route = 0; route < r->given_count; route++)
+        for (uint32_t earlier = 0; earlier < route; earlier++)
+            if (same_address(&r->given[route], &r->given[earlier])) distinct &= ~(1u << route);
+    return tally_begin(distinct, r->equal_replies);
+}
+
+uint64_t kv_nonce(void) {
+    static uint64_t last;
+    if (!last) last = hash_mix(monotonic_ns(), (uint64_t)getpid());
+    return ++last | KV_SEQUENCE_TAGGED;
+}
+
 int kv_cluster_parse(struct kv_cluster *k, const char *text, struct error *e) {
     memset(k, 0, sizeof *k);
     int count = kv_addresses("nodes", text, k->routes.given, e);
@@ -78,12 +96,24 @@ void kv_cluster_close(struct kv_cluster *k) {
     buffer_free(&k->reply);
 }
 
+/* Returns whether this ends a request to all nodes. A broken connection has no payload. */
+static bool count_reply(struct kv_node *n, struct bytes payload) {
+    struct kv_cluster *k = n->cluster;
+    struct wire_reply r;
+    if (!wire_reply_decode(payload, &r)) r = (struct wire_reply){.status = STATUS_UNKNOWN};
+    enum status status = r.status;
+    if (n - k->nodes >= MEMBERS_MAX || !tally_add(&k->tally, (uint8_t)(n - k->nodes), &status, NODE_NONE, r.result)) return false;
+    k->tallied = status;
+    return true;
+}
+
 static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
     struct kv_cluster *k = ((struct kv_node *)ctx)->cluster;
     if (type == WIRE_HELLO) kv_routes_learn(&k->routes, payload);
     if (type != k->wanted) return;
     if (type == WIRE_REPLY && (payload.size < sizeof k->token || memcmp(payload.data, &k->token, sizeof k->token) != 0))
         return;
+    if (!k->asked && !count_reply(ctx, payload)) return;
     k->answer->size = 0;
     buffer_append(k->answer, payload.data, payload.size);
     k->answered = true;
@@ -92,6 +122,7 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
     struct kv_node *n = ctx;
     n->channel = NULL;
+    if (!n->cluster->asked) count_reply(n, bytes_of(NULL, 0));
     if (n != n->cluster->asked) return;
     n->cluster->sent = sent_all;
     snprintf(n->cluster->why, sizeof n->cluster->why, "%s: %s", n->name, why);
@@ -127,21 +158,25 @@ static bool request_done(const struct kv_cluster *k, const struct kv_node *n) {
            (k->wanted == WIRE_TYPES && channel_connected(n->channel) && !channel_queued_bytes(n->channel));
 }
 
-int kv_ask(struct kv_cluster *k, uint32_t node, enum wire_type type, struct bytes frame, enum wire_type want,
-           uint64_t try_ns, struct buffer *answer) {
-    struct kv_node *n = k->asked = node_on_route(k, node);
+static void start_try(struct kv_cluster *k, enum wire_type want, uint64_t try_ns, struct buffer *answer) {
     uint64_t now = monotonic_ns(), left_ns = k->deadline_ns > now ? k->deadline_ns - now : 0;
-    struct error e;
     k->wanted = want;
     k->answer = answer;
     k->answered = k->timed_out = k->sent = false;
+    uv_update_time(&k->loop);
+    uv_timer_start(&k->timer, on_timeout, (left_ns < try_ns ? left_ns : try_ns) / NS_PER_MS + 1, 0);
+}
+
+int kv_ask(struct kv_cluster *k, uint32_t node, enum wire_type type, struct bytes frame, enum wire_type want,
+           uint64_t try_ns, struct buffer *answer) {
+    struct kv_node *n = k->asked = node_on_route(k, node);
+    struct error e;
+    start_try(k, want, try_ns, answer);
     if (!ensure_connected(n, &e)) {
         snprintf(k->why, sizeof k->why, "%s: %.200s", n->name, e.text);
         return -1;
     }
     channel_send(n->channel, type, &frame, 1);
-    uv_update_time(&k->loop);
-    uv_timer_start(&k->timer, on_timeout, (left_ns < try_ns ? left_ns : try_ns) / NS_PER_MS + 1, 0);
     while (n->channel && !k->timed_out && !request_done(k, n)) uv_run(&k->loop, UV_RUN_ONCE);
     if (!n->channel) return -1;
     if (request_done(k, n)) return 0;
@@ -225,11 +260,42 @@ static int send_request_once(struct kv_cluster *k, struct bytes frame, struct bu
     return 0;
 }
 
+/* The same for a cluster whose nodes may lie. Each try has its own token, so that it counts only its own replies. */
+static int send_request_to_all(struct kv_cluster *k, struct bytes command, struct buffer *memory, struct kv_result *result) {
+    k->token++;
+    k->asked = NULL;
+    k->tally = kv_routes_tally(&k->routes);
+    k->tallied = STATUS_UNKNOWN;
+    if (mask_count(k->tally.awaited) < k->tally.needed) {
+        snprintf(k->why, sizeof k->why, "a result needs the replies of %u nodes; list all nodes in --nodes", k->tally.needed);
+        k->deadline_ns = 0;
+        return 0;
+    }
+
+    start_try(k, WIRE_REPLY, TRY_TIMEOUT_NS, memory);
+    struct bytes parts[] = {bytes_of(&k->token, sizeof k->token), command};
+    EACH_PLACE(route, k->tally.awaited) {
+        struct kv_node *n = node_on_route(k, route);
+        if (!ensure_connected(n, NULL) || !channel_send(n->channel, WIRE_REQUEST, parts, 2)) count_reply(n, bytes_of(NULL, 0));
+    }
+    while (k->tally.awaited && !k->timed_out) uv_run(&k->loop, UV_RUN_ONCE);
+
+    struct wire_reply r;
+    if (k->tallied == STATUS_OK && wire_reply_decode(bytes_of(memory->data, memory->size), &r) && kv_result_decode(r.result, result))
+        return 1;
+    k->ambiguous = true;
+    k->is_full = k->tallied == STATUS_REFUSED;
+    snprintf(k->why, sizeof k->why, "a result needs %u equal replies, but got %u", k->tally.needed, mask_count(k->tally.agreeing));
+    return 0;
+}
+
 int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *memory, struct kv_result *result) {
     struct buffer frame = {0};
     struct kv_command sent = *c;
     bool reads = kv_command_reads_only(c);
     if (reads && !c->session) sent.sequence = k->seen_index;
+    bool asks_all = k->routes.equal_replies;
+    if (asks_all && !c->session) sent.sequence = kv_nonce();
     if (k->served[reads]) k->node = k->served[reads] - 1;
     k->token++;
     k->ambiguous = k->is_full = false;
@@ -243,8 +309,13 @@ int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *mem
     frame.size += size;
     int found = 0;
     for (uint32_t tries = 1; !found && !kv_pause(k, 0) && monotonic_ns() < k->deadline_ns; tries++) {
-        uint8_t leader;
-        found = send_request_once(k, bytes_of(frame.data, frame.size), memory, result, &leader);
+        uint8_t leader = NODE_NONE;
+        found = asks_all ? send_request_to_all(k, bytes_of(frame.data + sizeof k->token, size), memory, result)
+            : send_request_once(k, bytes_of(frame.data, frame.size), memory, result, &leader);
+        if (!asks_all && k->routes.equal_replies) { /* the node has named its protocol, and refused the request */
+            buffer_free(&frame);
+            return kv_call(k, c, memory, result);
+        }
         if (k->is_full) break;
         if (!found) choose_next_node(k, leader, tries);
     }

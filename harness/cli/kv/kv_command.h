@@ -6,6 +6,7 @@
 #include "harness/run/command.h"
 #include "targets/kv/kv.h"
 #include "targets/node/channel.h"
+#include "targets/node/replies.h"
 
 #define KV_LOAD_CLIENTS_MAX 10000
 #define KV_FROM_NOW INT64_MAX
@@ -55,6 +56,7 @@ struct kv_routes {
     uint64_t index; /* of the newest configuration heard of; 0: none, and `members` is empty */
     struct members members;
     struct sockaddr_in of_member[NODES_MAX]; /* of the last member at each place */
+    uint32_t equal_replies; /* if not 0, a request goes to all given nodes, and needs so many equal results */
 };
 void kv_routes_learn(struct kv_routes *r, struct bytes hello);
 struct sockaddr_in kv_route_address(const struct kv_routes *r, uint32_t route);
@@ -62,6 +64,9 @@ uint32_t kv_route_to(const struct kv_routes *r, uint8_t place); /* prefers a giv
 uint32_t kv_routes_list(const struct kv_routes *r, uint32_t out[KV_ROUTES_MAX]); /* members first; returns the count */
 /* The route to try after this one has failed. Set *turn to 0 after a success, so that members are tried first. */
 uint32_t kv_route_after(const struct kv_routes *r, uint32_t route, uint32_t *turn);
+
+struct tally kv_routes_tally(const struct kv_routes *r); /* awaits each given address once */
+uint64_t kv_nonce(void);                                 /* see targets/node/replies.h */
 
 struct kv_node {
     char name[128]; /* the address as the user wrote it */
@@ -88,10 +93,12 @@ struct kv_cluster {
     uv_timer_t timer;
     struct channel_hub hub;
     /* The remaining fields hold the state of the current kv_ask call. */
-    struct kv_node *asked;
+    struct kv_node *asked; /* NULL if all are asked */
     enum wire_type wanted;
     struct buffer *answer;
     bool sent, answered, timed_out;
+    struct tally tally; /* of a request to all nodes */
+    enum status tallied;
 };
 
 /* Parses "HOST:PORT,HOST:PORT,...", the value of --`option`. Returns the number of addresses, or -1. */

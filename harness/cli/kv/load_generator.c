@@ -14,7 +14,7 @@ struct load_client {
     struct load *load;
     struct channel *channel; /* NULL while not connected */
     uint32_t node, turn;     /* its route; see kv_route_after */
-    bool connected, waiting;
+    bool connected, waiting, has_nonce;
     bool reads, served_other; /* the operation is a read; the channel has just served the other kind */
     /* Where reads and writes go to different nodes, the channel for the other kind of operation; or NULL. */
     struct channel *spare;
@@ -22,6 +22,9 @@ struct load_client {
     uint64_t token, started_ns, sent_ns;
     uint64_t retry_ns; /* when to retry; 0 if no retry is pending */
     struct buffer command;
+    /* With routes.equal_replies, `channel` has only told the protocol, and requests use these instead. */
+    struct channel *to_all[MEMBERS_MAX];
+    struct tally tally;
 };
 struct load {
     const struct kv_load_options *o;
@@ -40,6 +43,7 @@ struct load {
 };
 
 static void connect_client(struct load_client *c);
+static bool send_to_all(struct load_client *c, const struct bytes parts[2]);
 
 static void build_command(struct load_client *c) {
     const struct kv_load_options *o = c->load->o;
@@ -50,6 +54,8 @@ static void build_command(struct load_client *c) {
     int size = snprintf(key, sizeof key, "k%u", (unsigned)prng_below(&c->load->prng, o->keys));
     struct kv_command command;
     command.session = command.sequence = 0; /* use no session: a repeated write is harmless here */
+    c->has_nonce = c->load->routes.equal_replies;
+    if (c->has_nonce) command.sequence = kv_nonce();
     command.ops_count = 1;
     command.ops[0] = (struct kv_op){.f = get ? OP_READ : OP_WRITE,
                                     .key = bytes_of(key, (size_t)size),
@@ -64,7 +70,7 @@ static void send_command(struct load_client *c) {
     c->sent_ns = uv_hrtime();
     c->retry_ns = 0;
     struct bytes parts[] = {bytes_of(&c->token, sizeof c->token), bytes_of(c->command.data, c->command.size)};
-    c->waiting = channel_send(c->channel, WIRE_REQUEST, parts, 2);
+    c->waiting = c->has_nonce ? send_to_all(c, parts) : channel_send(c->channel, WIRE_REQUEST, parts, 2);
     if (!c->waiting) c->retry_ns = c->sent_ns + RETRY_MS * NS_PER_MS;
 }
 
@@ -94,11 +100,25 @@ static void switch_node(struct load_client *c, uint32_t node, uint64_t pause_ns)
     if (pause_ns == 0) connect_client(c);
 }
 
-static void on_reply(struct load_client *c, struct bytes payload) {
+static uint8_t route_of(const struct load_client *c, const struct channel *channel) {
+    uint8_t route = 0;
+    while (c->to_all[route] != channel) route++;
+    return route;
+}
+
+static void on_reply(struct load_client *c, const struct channel *channel, struct bytes payload) {
     struct load *l = c->load;
     struct wire_reply r;
     uint64_t now = uv_hrtime();
     if (!wire_reply_decode(payload, &r) || r.token != c->token || !c->waiting) return;
+    if (c->has_nonce) {
+        enum status status = r.status;
+        if (channel == c->channel || !tally_add(&c->tally, route_of(c, channel), &status, r.leader, r.result)) return;
+        r.status = (uint8_t)status;
+    } else if (l->routes.equal_replies) { /* the node has refused the command */
+        start_next_operation(c);
+        return;
+    }
     c->waiting = false;
     if (r.status == STATUS_OK) {
         l->out->ok++;
@@ -120,8 +140,27 @@ static void on_reply(struct load_client *c, struct bytes payload) {
 }
 
 static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
-    if (type == WIRE_REPLY) on_reply(ctx, payload);
+    if (type == WIRE_REPLY) on_reply(ctx, channel, payload);
     if (type == WIRE_HELLO) kv_routes_learn(&((struct load_client *)ctx)->load->routes, payload);
+}
+
+static void on_close_of_one(void *ctx, struct channel *channel, const char *why, bool sent_all) {
+    struct load_client *c = ctx;
+    c->to_all[route_of(c, channel)] = NULL;
+}
+
+static bool send_to_all(struct load_client *c, const struct bytes parts[2]) {
+    static const struct channel_events of_one = {.on_frame = on_frame, .on_close = on_close_of_one};
+    struct load *l = c->load;
+    uint32_t sent = 0;
+    c->tally = kv_routes_tally(&l->routes);
+    EACH_PLACE(route, c->tally.awaited) {
+        struct channel **channel = &c->to_all[route];
+        if (!*channel && (*channel = channel_connect(&l->hub, &l->routes.given[route], SEND_QUEUE_BYTES_MAX, &of_one, c, NULL)))
+            channel_send_client_hello(*channel, false);
+        sent += *channel && channel_send(*channel, WIRE_REQUEST, parts, 2);
+    }
+    return sent;
 }
 
 static void on_connect(void *ctx, struct channel *channel) {
@@ -170,6 +209,8 @@ static void stop_load(struct load *l) {
         if (l->clients[i].channel) channel_close(l->clients[i].channel);
         if (l->clients[i].spare) channel_close(l->clients[i].spare);
         l->clients[i].channel = l->clients[i].spare = NULL;
+        for (uint32_t route = 0; route < MEMBERS_MAX; route++)
+            if (l->clients[i].to_all[route]) channel_close(l->clients[i].to_all[route]);
     }
     uv_timer_stop(&l->tick);
     uv_stop(&l->loop);
@@ -249,6 +290,8 @@ int kv_load_run(const struct kv_load_options *o, struct kv_load_result *out, str
     free(l.clients);
     free(l.latencies);
     free(l.value);
+    if (mask_count(kv_routes_tally(&l.routes).awaited) < l.routes.equal_replies)
+        return error_set(e, "a result needs the replies of %u nodes; list all nodes in --nodes", l.routes.equal_replies);
     if (out->connects) return 0;
     *e = l.error;
     return -1;

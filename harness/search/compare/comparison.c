@@ -80,6 +80,34 @@ static int parse_worlds(struct compare *k, const char *worlds[2], struct error *
     return error_set(e, "--worlds takes two different worlds, as in --worlds sim,local");
 }
 
+static bool tolerates_byzantine(const struct target_runs *s) {
+    return protocol_find(s->target) && protocol_find(s->target)->tolerates_byzantine;
+}
+
+static uint32_t cluster_size(const struct run_options *o) { /* 0 if the scenario refuses these options */
+    struct script *s;
+    if (scenario_check(o, &s, &(struct error){""})) return 0;
+    uint32_t nodes = script_scenario(s)->world.nodes - script_scenario(s)->world.spares;
+    script_free(s);
+    return nodes;
+}
+
+/* Where the other targets tolerate f crashes with 2f + 1 nodes, a protocol for Byzantine faults gets 3f + 1. A size
+ * that the user has set stays, and so does one that the scenario depends on. */
+static void set_fair_size(const struct compare *k, struct target_runs *s) {
+    const struct target_runs *other = k->sides, *end = k->sides + k->sides_count;
+    while (other < end && tolerates_byzantine(other)) other++;
+    if (other == end || s->options.sets_count == 2 * SETS_MAX) return;
+    for (size_t i = 0; i < s->options.sets_count; i++)
+        if (strcmp(s->sets[i].key, "nodes") == 0) return;
+
+    uint32_t nodes = cluster_size(&other->options), fair = (nodes - 1) / 2 * 3 + 1;
+    if (fair <= nodes || cluster_size(&s->options) != nodes) return;
+    snprintf(s->fair_size, sizeof s->fair_size, "%u", fair);
+    s->sets[s->options.sets_count++] = (struct script_set){"nodes", s->fair_size};
+    if (cluster_size(&s->options) != fair) s->options.sets_count--;
+}
+
 static int add_sides(struct compare *k, struct error *e) {
     struct target_list list;
     const char *worlds[2] = {k->request.options.world};
@@ -89,6 +117,8 @@ static int add_sides(struct compare *k, struct error *e) {
         if (add_side(k, list.names[i], worlds[0], e)) return -1;
         if (worlds[1] && add_side(k, list.names[i], worlds[1], e)) return -1;
     }
+    for (struct target_runs *s = k->sides; s < k->sides + k->sides_count; s++)
+        if (tolerates_byzantine(s)) set_fair_size(k, s);
     if (k->sides_count < 2 && !k->sweep)
         return error_set(e, "--targets needs at least two targets to compare, such as --targets raft,%s",
                          strcmp(k->sides[0].name, "epaxos") == 0 ? "multipaxos" : "epaxos");

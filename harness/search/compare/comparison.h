@@ -34,6 +34,7 @@ struct target_runs {               /* one side of the comparison: a target and i
     const char *target, *mutant;
     struct run_options options;
     struct script_set sets[2 * SETS_MAX];
+    char fair_size[12]; /* the value of a set that harrow has added */
 };
 struct shared_result {         /* the result of one run, in shared memory */
     struct measured measured;  /* written by the worker */

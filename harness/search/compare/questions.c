@@ -10,7 +10,7 @@
 #define DEFAULT_SEEDS 4u /* fewer seeds cannot tell a difference from noise */
 #define COMPARISONS_MAX 32u
 
-enum { EVIDENCE_MAX = 4, EVIDENCE_SETS_MAX = 5, CAVEATS_MAX = 2 };
+enum { EVIDENCE_MAX = 4, EVIDENCE_SETS_MAX = 5, CAVEATS_MAX = 3 };
 
 struct evidence {               /* one figure of one comparison */
     const char *label, *metric; /* `metric` is as in struct compare_row; a latency is that of all operations */
@@ -44,7 +44,11 @@ static bool waits_for_all(const struct protocol *p) {
 }
 
 static bool reads_on_leader(const struct protocol *p) {
-    return !p->leaderless && !p->reads_elsewhere;
+    return !p->leaderless && !p->reads_elsewhere && !p->tolerates_byzantine;
+}
+
+static bool tolerates_byzantine(const struct protocol *p) {
+    return p->tolerates_byzantine;
 }
 
 static bool has_leases(const struct protocol *p) {
@@ -55,6 +59,7 @@ static bool has_leases(const struct protocol *p) {
 #define QUOTED(text) #text
 #define DIGITS(number) QUOTED(number)
 #define FULL_LOAD {"clients", DIGITS(FULL_LOAD_CLIENTS)}, {"time", "0.8"}
+#define SEVEN_NODES {tolerates_byzantine, "it takes seven nodes to tolerate two faults, so the cluster has seven"}
 #define WRITES {"read_share", "0"}
 #define MOSTLY_READS {"read_share", "0.95"}
 #define STEADY_WRITES {"time", "27"}, {"clients", "64"}, WRITES
@@ -66,7 +71,7 @@ static const struct question questions[] = {
      "Five nodes, and " DIGITS(FULL_LOAD_CLIENTS) " clients that never pause. "
      "Each writes a key of its own, or all write the same one. With fewer clients, batches are smaller and the "
      "ranking can change. A node's messages include those of clients.",
-     {{is_leaderless, "the CPU time that orders conflicting commands is not simulated"}},
+     {{is_leaderless, "the CPU time that orders conflicting commands is not simulated"}, SEVEN_NODES},
      .evidence = {
          {"writes at full load", "throughput", "saturation", {FULL_LOAD}, "the most writes to separate keys"},
          {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD, {"conflict", "1"}},
@@ -76,7 +81,8 @@ static const struct question questions[] = {
     {"Scaling of reads", "Do more nodes serve more reads?",
      "The same clients, but 95 % of their operations are linearizable reads, without leases. Only a protocol "
      "that answers reads on every node can gain. That depends on the implementation, so the protocols are not ranked.",
-     {{reads_on_leader, "only the leader answers reads"}},
+     {{reads_on_leader, "only the leader answers reads"},
+      {tolerates_byzantine, "reads are ordered like writes, and three nodes tolerate no Byzantine fault"}},
      .with_session_reads = true,
      .evidence = {
          {"mostly reads, 3 nodes", "throughput", "saturation", {MOSTLY_READS, {"nodes", "3"}, FULL_LOAD}},
@@ -85,7 +91,8 @@ static const struct question questions[] = {
     {"Wide-area latency", "How long does a write take when nodes and clients are on three continents?",
      "Five regions with round trips of 21 to 278 ms, each with a node and three clients. 2 % of the writes are on one "
      "common key, or all are. A leader that can hand over is moved to Virginia (va).",
-     {{waits_for_all, "a write passes all nodes, which are not ordered by distance, so the seed matters"}},
+     {{waits_for_all, "a write passes all nodes, which are not ordered by distance, so the seed matters"},
+      {tolerates_byzantine, "five nodes tolerate only one fault"}},
      .evidence = {
          {"five regions, median", "latency_p50", "geo-5", {WRITES}, "fast writes across regions"},
          {"five regions, p99", "latency_p99", "geo-5", {WRITES}, "a low p99 across regions"},
@@ -95,7 +102,8 @@ static const struct question questions[] = {
      "The leader's process is killed every few seconds. Failover is the time until some write is answered again. The "
      "election timeout is 0.3 s for all. For the outage, all clients write one key.",
      {{is_leaderless, "there is no leader, so a random node is killed. The others then wait only for a command that it "
-                      "left unfinished, and a timer of the implementation decides how long"}},
+                      "left unfinished, and a timer of the implementation decides how long"},
+      SEVEN_NODES},
      .evidence = {
          {"failover", "failover_median", "leader-kill", {LOST_LEADERS}, "a short failover"},
          {"longest outage of writes to one key", "longest_outage", "leader-kill",
@@ -103,7 +111,7 @@ static const struct question questions[] = {
     {"A slow replica", "Do writing clients notice one slow node?",
      "One of five nodes has a slow CPU, then a slow disk, then slow links, for 6 s each.",
      {{waits_for_all, "a write waits for every node"},
-      {is_leaderless, "there is no leader, so a random node is slow in both cases"}},
+      {is_leaderless, "there is no leader, so a random node is slow in both cases"}, SEVEN_NODES},
      .evidence = {
          {"no slow node, p99", "latency_p99", "calm", {STEADY_WRITES, {"rate", "150"}}, "a low p99 in one data centre",
           .warmup_s = 3},
@@ -114,7 +122,7 @@ static const struct question questions[] = {
     {"Messages for each operation", "How much do the nodes say to each other?",
      "Five nodes, one client and rare heartbeats, so that each message serves one operation. Reads use no lease. At "
      "full load, the metric shows only the size of the batches.",
-     {{has_leases, "a read could use a lease, and would then need no message"}},
+     {{has_leases, "a read could use a lease, and would then need no message"}, SEVEN_NODES},
      .evidence = {
          {"messages for a write", "messages_per_op", "saturation", {ONE_CLIENT}, "few messages for a write"},
          {"messages for a read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}},

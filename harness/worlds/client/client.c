@@ -8,6 +8,11 @@
 #define PAUSE_MAX_NS NS_PER_S
 #define COMMAND_BYTES_MIN 256
 
+static uint32_t equal_replies(const struct protocol *p, const struct mutant *m, uint32_t nodes) {
+    if (!p || !p->tolerates_byzantine) return 0;
+    return m && m->trusts_one_reply ? 1 : byzantine_max(p, nodes) + 1;
+}
+
 struct client_rules client_rules_of(const struct world_config *c, const struct world *w) {
     const struct mutant *m = c->mutant && *c->mutant ? mutant_find(c->mutant) : NULL;
     const struct target *t = target_of(target_for_mutant(c->target ? c->target : "", c->mutant));
@@ -24,7 +29,8 @@ struct client_rules client_rules_of(const struct world_config *c, const struct w
                                  .other_sides = c->clients_stay_on_side ? w->roster.other_sides : NULL,
                                  .backoff_ns = BACKOFF_NS,
                                  .pause_max_ns = pause_max_ns,
-                                 .has_regions = c->regions.count,
+                                 .equal_replies = equal_replies(t->protocol, m, c->nodes - c->spares),
+.has_regions = c->regions.count,
                                  .leaderless = t->protocol && t->protocol->leaderless};
 }
 
@@ -65,8 +71,8 @@ static struct client_action fail_op(struct client *c, struct history *h, enum er
 void client_request_session(struct client *c, const struct client_rules *rules) {
     c->command.size = 0;
     buffer_reserve(&c->command, COMMAND_BYTES_MIN);
-    c->command.size =
-        kv_command_encode(&(struct kv_command){.sequence = rules->clients}, c->command.data, c->command.capacity);
+    struct kv_command opening = {.sequence = rules->equal_replies ? ++c->nonce : rules->clients};
+    c->command.size = kv_command_encode(&opening, c->command.data, c->command.capacity);
 }
 
 void client_take_session(struct client *c, struct bytes result) {
@@ -93,6 +99,8 @@ static struct client_action encode_and_send(struct client *c, const struct clien
         command.sequence = ++c->sequence;
     } else if (rules->session_reads) {
         command.sequence = c->seen_index;
+    } else if (rules->equal_replies) {
+        command.sequence = ++c->nonce;
     }
     c->state = CLIENT_BUSY;
     buffer_reserve(&c->command, COMMAND_BYTES_MIN);

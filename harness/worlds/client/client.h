@@ -26,6 +26,7 @@ struct client {
     uint64_t pause_ns; /* between tries while the store is overloaded; otherwise 0 */
     uint32_t op;       /* the caller's number for the operation */
     uint64_t session, sequence;
+    uint64_t nonce; /* the last one; see targets/node/replies.h */
     struct buffer command; /* the encoded command; in CLIENT_OPENING, the command that opens a session */
     struct world_op pending;
 };
@@ -53,6 +54,7 @@ struct client_rules { /* how clients behave in this run */
     uint64_t backoff_ns;         /* mean pause before a refused try is repeated */
     uint64_t pause_max_ns;       /* limits client.pause_ns */
     bool has_regions, leaderless;
+    uint32_t equal_replies; /* if not 0, each try goes to all nodes, and needs so many equal results */
 };
 
 struct client_rules client_rules_of(const struct world_config *c, const struct world *w);

@@ -20,6 +20,7 @@ void slot_reset(struct client_slot *c, struct client_slots *all, uint32_t number
         nearest[0] = founders[0];
     }
     client_reset(&client, nearest, config->nodes);
+    client.nonce = kv_sequence_base(number);
     *c = (struct client_slot){.all = all, .number = number, .client = client, .timer_ns = UINT64_MAX};
     pools_join(&all->pools, config, &c->member, number, nearest[0]);
 
@@ -44,6 +45,22 @@ static bool expects_session(const struct client_slot *c, uint8_t node) {
     return c->early.token && c->early.node == node && now_ns(c) < c->early.deadline_ns;
 }
 
+static bool send_request(struct client_slot *c, struct tally *tally) {
+    const struct client_slots *all = c->all;
+    if (!all->rules.equal_replies) return all->send(c);
+
+    uint8_t own = c->client.node;
+    uint32_t nodes = mask_of_first(all->config->nodes - all->config->spares), asked = 0;
+    if (all->rules.other_sides) nodes &= ~all->rules.other_sides[c->client.nearest[0]];
+    EACH_PLACE(node, nodes) {
+        c->client.node = (uint8_t)node;
+        if (all->send(c)) asked |= 1u << node;
+    }
+    c->client.node = own;
+    *tally = tally_begin(asked, all->rules.equal_replies);
+    return asked;
+}
+
 static void send_now(struct client_slot *c) {
     uint32_t nodes = c->all->config->nodes, gone = c->all->world->roster.dead | c->all->world->activity.vacant;
     for (uint32_t i = 0; c->client.pending.anywhere && gone >> c->client.node & 1 && i < nodes; i++)
@@ -58,7 +75,7 @@ static void send_now(struct client_slot *c) {
     set_timer(c);
     /* A second request would leave a session unused, and enough of those make the store expire the others. */
     bool is_sent = c->client.state == CLIENT_OPENING && c->client.tries == 0 && expects_session(c, c->client.node);
-    c->waiting = is_sent || c->all->send(c);
+    c->waiting = is_sent || send_request(c, &c->tally);
 }
 
 /* A cluster that was restored from a backup may never reach the index that the client saw before. */
@@ -86,7 +103,7 @@ static void preconnect(struct client_slot *c, uint8_t node, bool needs_session) 
         c->client.op = UINT32_MAX;
         client_request_session(&c->client, &c->all->rules);
         renew_token(c);
-        if (c->all->send(c))
+        if (send_request(c, &c->early_tally))
             c->early = (struct early_session){c->token, now_ns(c) + c->all->config->try_timeout_ns, node};
     } else if (c->all->connect) {
         c->all->connect(c);
@@ -111,6 +128,13 @@ static void share_outcome(struct client_slot *c, const struct completion *done) 
     if (c->missed_session) preconnect(c, pool->route.node, true);
 }
 
+/* The client's node may have had no part in the result. */
+static void name_answering_node(const struct client_slot *c, struct completion *done) {
+    uint32_t agreeing = c->tally.agreeing;
+    if (c->client.outcome == TRY_ANSWERED && !c->client.pending.through && agreeing && !(agreeing >> done->node & 1))
+        done->node = (uint8_t)__builtin_ctz(agreeing);
+}
+
 static void slot_execute(struct client_slot *c, struct client_action a) {
     struct world *w = c->all->world;
     c->waiting = false;
@@ -120,6 +144,7 @@ static void slot_execute(struct client_slot *c, struct client_action a) {
         c->send_sequence = 0;
         if (c->client.pause_ns) c->rested_ns = now_ns(c) + (c->client.outcome == TRY_ANSWERED ? c->client.pause_ns : 0);
         a.completion.client = c->number;
+        if (c->all->rules.equal_replies) name_answering_node(c, &a.completion);
         if (c->all->ended) c->all->ended(w, &a.completion);
         if (c->route) share_outcome(c, &a.completion);
         w->caller.on_complete(w->caller.ctx, &a.completion);
@@ -146,6 +171,16 @@ static void note_late_answer(struct client_slots *all) {
         all->late_answers = 0;
     }
     if (++all->late_answers >= LATE_ANSWERS_MANY && all->had_many_late) all->congested_until_ns = now + 2 * period_ns;
+}
+
+bool slot_tally(struct client_slot *c, uint8_t node, uint64_t token, enum status *status, uint8_t *hint,
+                struct bytes result) {
+    bool is_early = token == c->early.token;
+    if (!is_early && !(c->waiting && token == c->token)) return false;
+    if (!tally_add(is_early ? &c->early_tally : &c->tally, node, status, *hint, result)) return false;
+    if (*status != STATUS_OK && !c->client.reads_only && c->client.state == CLIENT_BUSY) c->client.ambiguous = true;
+    *hint = *status == STATUS_BUSY ? c->client.node : NODE_NONE;
+    return true;
 }
 
 bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result) {

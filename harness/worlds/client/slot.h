@@ -3,6 +3,7 @@
 
 #include "harness/worlds/client/client.h"
 #include "harness/worlds/client/pools.h"
+#include "targets/node/replies.h"
 
 struct client_slot {
     struct client_slots *all;
@@ -27,6 +28,7 @@ struct client_slot {
     uint32_t restores;            /* world.restores when the client last forgot its seen_index */
     bool waiting;                 /* the try was sent, and its answer is awaited */
     struct client_action refusal; /* CLIENT_DONE if the store cannot express the operation; the timer delivers it */
+    struct tally tally, early_tally; /* with rules.equal_replies: of the current try, and of the early session */
 };
 struct client_slots { /* what all slots share; the world fills it in */
     struct world *world;
@@ -49,6 +51,10 @@ void slot_reset(struct client_slot *c, struct client_slots *all, uint32_t number
 uint8_t slot_submit(struct client_slot *c, const struct world_op *op); /* implements world_ops.submit */
 void slot_on_timer(struct client_slot *c);
 void slot_on_send(struct client_slot *c, uint64_t sequence);
+/* With rules.equal_replies, call this first for each answer or broken connection. If it returns true, all answers
+ * together count as this one, with the new *status and *hint, from the client's node. Otherwise drop the answer. */
+bool slot_tally(struct client_slot *c, uint8_t node, uint64_t token, enum status *status, uint8_t *hint,
+                struct bytes result);
 /* Call it with each answer. Returns whether the current try waits for it. Keeps an early session. */
 bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result);
 /* The next two end the try for which the slot is `waiting`. */

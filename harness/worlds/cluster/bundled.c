@@ -149,6 +149,20 @@ static uint8_t node_of(const struct bundled_client *c, const struct channel *cha
     return node;
 }
 
+static void take_reply(struct client_slot *slot, uint8_t node, struct wire_reply r) {
+    struct cluster *cluster = cluster_of(slot);
+    enum status status = r.status;
+    if (slot->all->rules.equal_replies) {
+        if (!slot_tally(slot, node, r.token, &status, &r.leader, r.result)) return;
+        node = slot->client.node;
+    }
+    if (!slot_awaits(slot, r.token, status, r.result) || node != slot->client.node)
+        return; /* ignores the reply to an earlier attempt */
+    cluster->world.activity.events++;
+    client_saw(&slot->client, status, r.index);
+    slot_on_reply(slot, &cluster->host->client_prng, status, r.leader, r.result);
+}
+
 static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
     struct bundled_client *c = ctx;
     struct client_slot *slot = &c->slot;
@@ -160,11 +174,7 @@ static void on_frame(void *ctx, struct channel *channel, enum wire_type type, st
         cluster_violate(cluster, "answers match requests",
                         "n%u answered a request that client %u had not sent on that connection", node + 1u,
                         slot->number + 1);
-    if (!slot_awaits(slot, r.token, r.status, r.result) || node != slot->client.node)
-        return; /* ignores the reply to an earlier attempt */
-    cluster->world.activity.events++;
-    client_saw(&slot->client, r.status, r.index);
-    slot_on_reply(slot, &cluster->host->client_prng, r.status, r.leader, r.result);
+    take_reply(slot, node, r);
 }
 
 static void on_close(void *ctx, struct channel *channel, const char *why, bool sent_all) {
@@ -174,6 +184,10 @@ static void on_close(void *ctx, struct channel *channel, const char *why, bool s
     uint8_t node = node_of(c, channel);
     c->channels[node] = NULL;
     if (channel_got_bad_frame(channel)) on_bad_frame(cluster, node, "sent a client", bytes_str(why));
+    if (slot->all->rules.equal_replies) {
+        take_reply(slot, node, (struct wire_reply){slot->token, STATUS_UNKNOWN, NODE_NONE});
+        return;
+    }
     if (!slot->waiting || slot->client.node != node) return;
     if (sent_all) /* the node may have executed the request */
         slot_on_connection_lost(slot, &cluster->host->client_prng);
