@@ -14,13 +14,14 @@
  *| Merely creating a fault, as in `local f = disk.full()`, does not cause this error. If a scenario creates a kind
  *| of fault but never starts or schedules it, the `faults` check reports it as "left out".
  *|
- *| Three features must exist from the start of a run. Built-in nemeses ask for them. For a function of your own, add a
+ *| Four features must exist from the start of a run. Built-in nemeses ask for them. For a function of your own, add a
  *| field to the scenario:
  *|
  *| - If the function changes the membership, it needs [spare slots](faults.md#slots): write `spares = 4`.
  *| - If the function starts a disk fault on processes in simulated time, it needs disks with FUSE: write
  *|   `disk_faults = true`.
  *| - If the function moves a node or disturbs lookups, the names must be only in DNS: write `name_faults = true`.
+ *| - If the function starts a twin, it needs a slot for that: write `twins = 1`.
  *|
  *| Without the field, harrow starts the run again when the function gets to that line, and says so. The result is
  *| the same, but the time of the first attempt is lost. Reading `cluster:members().vacant` counts as a need for
@@ -35,6 +36,7 @@ void faults_reset(struct faults *all, const struct fault_ops *ops, void *world) 
     all->world = world;
     all->begun = all->dead = 0;
     all->vacant = NULL;
+    all->twins = NULL;
     all->services = NULL;
     all->aims = false;
 }
@@ -79,7 +81,8 @@ struct node_condition faults_on_program(const struct faults *all, uint8_t node, 
 static bool apply_node_condition(struct faults *all, uint8_t node, enum fault_kind kind, const char *program) {
     struct node_condition c = faults_on_node(all, node);
     if (*program) c.program = program;
-    return kind != FAULT_KILL && kind != FAULT_POWER && all->ops->apply(all->world, node, kind, &c);
+    return kind != FAULT_KILL && kind != FAULT_POWER && kind != FAULT_TWIN &&
+           all->ops->apply(all->world, node, kind, &c);
 }
 
 void faults_reapply(struct faults *all, uint8_t node) {
@@ -119,8 +122,9 @@ static int check_survivors(const struct faults *all, uint32_t dead, struct error
     if (lost)
         return error_set(e, "only a minority of each service can be killed permanently, and %s has %u node%s",
                          lost->name, mask_count(lost->nodes), plural(mask_count(lost->nodes)));
-    if (2 * mask_count(dead) < all->nodes) return 0;
-    return error_set(e, "only a minority of the %u nodes can be killed permanently", all->nodes);
+    uint32_t nodes = all->twins && all->twins->end ? all->twins->first : all->nodes;
+    if (2 * mask_count(dead) < nodes) return 0;
+    return error_set(e, "only a minority of the %u nodes can be killed permanently", nodes);
 }
 
 static int validate_stream_fault(const struct fault_spec *spec, struct error *e) {
@@ -131,6 +135,16 @@ static int validate_stream_fault(const struct fault_spec *spec, struct error *e)
     bool selects =
         c->after || c->fraction_ppm || spec->http_method[0] || spec->http_path[0] || (c->port && !c->limit_bytes);
     if (selects && !is_http_fault(c)) return error_set(e, "this fault needs http_status, http_abort or http_delay");
+    return 0;
+}
+
+static int validate_twin(const struct twins *t, const struct fault_spec *spec, struct error *e) {
+    const struct twin_condition *c = &spec->twin;
+    if (!t->end) return error_set(e, "this run has no slot for a twin; write twins = 1 in the scenario");
+    if ((spec->nodes | c->peers | c->both) >> t->first)
+        return error_set(e, "this fault cannot name the slot of a twin; use nodes from n1 to n%u", t->first);
+    if (c->peers & c->both) return error_set(e, "peers and both must not have a node in common");
+    if (c->clients_ppm && c->clients_both) return error_set(e, "clients and clients_both exclude each other");
     return 0;
 }
 
@@ -159,6 +173,7 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
         return error_set(e, "flip and truncate cannot be combined in one fault");
     if (spec->file[0] && !disk_crash_damages(&spec->crash)) return error_set(e, "file needs flip or truncate");
     if (fault_needs(spec) & FAULT_STREAMS && validate_stream_fault(spec, e)) return -1;
+    if (spec->kind == FAULT_TWIN && validate_twin(all->twins, spec, e)) return -1;
     if (spec->nth && !spec->message[0])
         return error_set(e, "nth needs the name of a message, as in message = \"vote\"");
     if (spec->message[0] && (spec->link.hold || spec->link.reset_ns || spec->link.rate_bytes_per_s))
@@ -187,6 +202,22 @@ static int kill_nodes(struct faults *all, struct active_fault *f, struct error *
     return 0;
 }
 
+/* A twin runs while its node has a twin fault, and the latest of these gives its routes. */
+static int update_twins(struct faults *all, uint32_t nodes, struct error *e) {
+    EACH_PLACE(node, nodes) {
+        const struct active_fault *latest = NULL;
+        for (const struct active_fault *f = all->list; f < all->list + all->slots; f++)
+            if (applies_to_node(f, node) && f->spec.kind == FAULT_TWIN && (!latest || f->id > latest->id)) latest = f;
+
+        uint8_t slot = twins_assign(all->twins, (uint8_t)node);
+        bool runs = !(vacant_places(all) >> slot & 1);
+        all->twins->routes[node] = latest ? latest->spec.twin : (struct twin_condition){0};
+        if (!latest && runs) all->ops->stop_twin(all->world, slot);
+        if (latest && !runs && all->ops->start_twin(all->world, slot, latest->spec.twin.empty, e)) return -1;
+    }
+    return 0;
+}
+
 uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct error *e) {
     uint32_t slot = 0;
     if (validate_spec(all, spec, e)) return 0;
@@ -206,6 +237,8 @@ uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct 
         failed = all->ops->link(all->world, f, true, e);
     else if (spec->kind == FAULT_KILL || spec->kind == FAULT_POWER)
         failed = kill_nodes(all, f, e);
+    else if (spec->kind == FAULT_TWIN)
+        failed = update_twins(all, spec->nodes, e);
     for (uint8_t i = 0; i < all->nodes; i++)
         if (applies_to_node(f, i) && !(vacant_places(all) >> i & 1))
             f->evidence.affected += apply_node_condition(all, i, spec->kind, spec->program);
@@ -252,6 +285,7 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
     f->id = 0;
     while (all->slots && all->list[all->slots - 1].id == 0) all->slots--;
     if (f->spec.kind == FAULT_LINK) all->ops->link(all->world, f, false, NULL);
+    if (f->spec.kind == FAULT_TWIN) update_twins(all, f->spec.nodes, NULL);
     bool killed = f->spec.kind == FAULT_KILL || f->spec.kind == FAULT_POWER;
     for (uint8_t i = 0; i < all->nodes && f->spec.kind != FAULT_LINK; i++) {
         if (!(f->spec.nodes >> i & 1)) continue;

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "nemesis/fault.h"
+#include "nemesis/twins.h"
 
 #define FAULTS_MAX 256u
 
@@ -52,6 +52,9 @@ struct fault_ops {
     int (*check_program)(void *world, const char *name, struct error *e);
     /* Gives a node that is down a new address, and returns whether it has it. Only with the capability FAULT_MOVES. */
     bool (*move)(void *world, uint8_t node, const struct fault_spec *spec);
+    /* Starts a twin in its vacant slot. If that fails, the slot stays vacant. */
+    int (*start_twin)(void *world, uint8_t slot, bool is_empty, struct error *e);
+    void (*stop_twin)(void *world, uint8_t slot); /* kills it, and vacates its slot */
 };
 
 struct faults {
@@ -62,6 +65,7 @@ struct faults {
     uint32_t capabilities;           /* the world's capability mask */
     uint32_t dead;                   /* mask of nodes that never start again */
     const uint32_t *vacant; /* the world's mask of the places without a node, which count as down; may be NULL */
+    struct twins *twins;    /* the world's; only with the capability for twins */
     bool aims;              /* whether any fault in this run has named a message type */
     uint32_t begun;         /* the number of faults begun so far */
     uint32_t changing;      /* the id of the fault for which `ops` are being called, or 0 */

@@ -545,15 +545,26 @@ static void save_image(struct sim_disk_state *s) {
     }
 }
 
+static void append_durable_file(struct sim_disk_state *s, const char *name, struct bytes file) {
+    uint32_t inode = inode_new(s, name);
+    buffer_append(&s->inodes[inode].visible, file.data, file.size);
+    directory_insert(&s->visible, s->visible.count, inode);
+    directory_insert(&s->durable, s->durable.count, inode);
+}
+
 static void restore_image(struct sim_disk_state *s) {
     s->visible.count = s->durable.count = 0;
     for (struct reader r = {.data = s->image.data, .size = s->image.size}; r.offset < r.size;) {
         const char *name = (const char *)reader_take(&r, DISK_NAME_MAX + 1);
-        struct bytes file = read_bytes(&r);
-        uint32_t inode = inode_new(s, name);
-        buffer_append(&s->inodes[inode].visible, file.data, file.size);
-        directory_insert(&s->visible, s->visible.count, inode);
-        directory_insert(&s->durable, s->durable.count, inode);
+        append_durable_file(s, name, read_bytes(&r));
+    }
+}
+
+void sim_disk_copy(struct sim_disk *d, const struct sim_disk *from) {
+    assert(d->state->visible.count == 0);
+    for (size_t i = 0; i < from->state->visible.count; i++) {
+        const struct inode *inode = &from->state->inodes[from->state->visible.inodes[i]];
+        append_durable_file(d->state, inode->name, bytes_of(inode->visible.data, inode->visible.size));
     }
 }
 

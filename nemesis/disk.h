@@ -38,6 +38,8 @@ void sim_disk_power_loss(struct sim_disk *d, struct disk_crash fate);
 /* Call it right after a power loss. Returns false if no file that matches the pattern has data. */
 bool sim_disk_damage(struct sim_disk *d, struct disk_crash how, const char *pattern);
 void sim_disk_wipe(struct sim_disk *d); /* like a crash, but also removes all files for good */
+/* Gives an empty disk the files of another, as a process would find them after a crash. They are durable. */
+void sim_disk_copy(struct sim_disk *d, const struct sim_disk *from);
 /* Gives `d` the backup image of another disk. Returns false if that has none. */
 bool sim_disk_copy_image(struct sim_disk *d, const struct sim_disk *from);
 /* Counts the writes and name changes that a power loss could lose, except those that a failed sync has already lost. */

@@ -92,6 +92,7 @@ const char *fault_capability(uint32_t needs) {
     if (__builtin_ctz(needs) == FAULT_PREEMPT)
         return "preempt faults (these need simulated time, and a third-party system or process=true)";
     if (__builtin_ctz(needs) == FAULT_UPKEEP) return "upkeep (this needs a target file with the field `upkeep`)";
+    if (__builtin_ctz(needs) == FAULT_TWIN) return "twins (these need one machine, and a target without services)";
     if (__builtin_ctz(needs) == FAULT_DNS || (needs & -needs) == FAULT_DROPS_NAMES)
         return "faults of name lookups (these need a target file or a Compose file, on one machine)";
     if ((needs & -needs) == FAULT_MOVES)
@@ -140,7 +141,7 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     scope.severity = severity_of(spec);
     scope.changes_members = spec->kind == FAULT_MEMBERS;
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
-    scope.destroys = spec->kind == FAULT_KILL && spec->kill.forever;
+    scope.destroys = (spec->kind == FAULT_KILL && spec->kill.forever) || spec->kind == FAULT_TWIN;
     if (spec->kind == FAULT_DISK)
         scope.disk_delay_ns = outlasts_ns(spec->disk.sync_stall_ns) + outlasts_ns(spec->disk.io_delay_ns);
     scope.lingers_ns = scope.disk_delay_ns; /* an upper bound, which the injector replaces if the world can tell */

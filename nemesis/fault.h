@@ -102,6 +102,10 @@ struct dns_condition {
 #define DNS_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
 #include "nemesis/faults.def"
 };
+struct twin_condition {
+#define TWIN_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
+#include "nemesis/faults.def"
+};
 struct disk_crash { /* the effect of a power loss; an unsynced write that is neither kept nor torn is dropped */
 #define CRASH_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
 #include "nemesis/faults.def"
@@ -126,6 +130,7 @@ struct fault_spec {
     uint32_t slow_percent;   /* SLOW: 1..99 */
     struct preempt_condition preempt;
     struct dns_condition dns;
+    struct twin_condition twin;
     struct change_condition change; /* MEMBERS: carried out by harness/worlds/members/, not by a world */
 };
 
@@ -181,7 +186,7 @@ struct fault_scope {               /* the nodes and links that a fault affects *
     uint64_t disk_delay_ns;        /* by how much it delays a disk operation; 0 if that hangs until the fault ends */
     bool queues;                   /* the links have a rate limit */
     bool pauses;                   /* the nodes do not run */
-    bool destroys;                 /* the nodes never run again */
+    bool destroys;                 /* the nodes never run again, or never count as correct again */
     bool cuts;                     /* the links drop or hold all traffic */
     bool changes_members;          /* the nodes join, leave or get another role */
     /* It is a further part or repetition of a fault that the scenario started once. The first part that is not slight
@@ -211,6 +216,7 @@ struct node_names node_names_of(uint32_t mask);
  *   MEMBERS      1                            1 if the members changed
  *   UPKEEP       tasks                        those that have not failed
  *   DNS          queries for its names        those that got another answer, or none
+ *   TWIN         frames to the twin's peers   the same
  * A kill also counts its moves, and the queries that missed a name because of it.
  */
 struct fault_evidence {

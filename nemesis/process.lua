@@ -1,5 +1,5 @@
--- Process faults: kill, terminate, fail to start, move, pause, slow down and preempt. Each function returns a fault on
--- the nodes that `who` selects when it starts. With the option `program`, it hits only that program of each node.
+-- Process faults: kill, terminate, fail to start, move, twin, pause, slow down and preempt. Each function returns a
+-- fault on the nodes that `who` selects when it starts. With the option `program`, it hits only that program of each.
 local core = ...
 local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
@@ -172,6 +172,65 @@ function process.move(who, options)
       old_address = options.old_address and choose_heir(cluster, options.old_address, nodes) }
   end)
   return core.declare(fault, "kill", { move = true })
+end
+
+-- Returns the nodes that have had a twin, and those that can have one now.
+local function twin_candidates(cluster)
+  local twinned = {}
+  for _, node in ipairs(cluster.nodes) do twinned[#twinned + 1] = core.status(node).twin and node or nil end
+  local is_full = #twinned > 0 and #cluster.nodes + #twinned == #lib.everyone(cluster)
+  return twinned, is_full and twinned or cluster.nodes
+end
+
+local function random_half(nodes)
+  local half = table.move(shuffle(nodes), 1, (#nodes + random(0, 1)) // 2, 1, {})
+  table.sort(half)
+  return half
+end
+
+--| @function process.twin(who?, options?) -> Fault
+--| Runs a second copy of nodes, with their identity and address, which makes them [Byzantine](../guides/byzantine.md).
+--|
+--| The twin runs in a slot of its own, whose number is `cluster:status(node).twin`, and other faults can name that. It
+--| is killed when the fault ends. To change who reaches a running twin, start this fault on its node again: the latest
+--| active one counts. The twins of different nodes reach each other, and so do their originals.
+--|
+--| The node counts as faulty for the rest of the run. Its exits, log lines and states are not judged, and it need not
+--| recover. The scenario's `twins` limits how many nodes get one; harrow leaves out further faults, with a warning.
+--|
+--| Over TCP, `clients` is a fraction of the connections, and each connection of a peer that reaches both copies goes to
+--| one of them. A target file starts the twin with the original's `node`, but with another `node.folder`, and harrow
+--| does not ask it for its status. Twins need one machine, a target without services, and no membership changes.
+--| @arg who Who = a random node that can have a twin -- the nodes to copy
+--| @option empty boolean = false -- the twin starts with an empty disk. Otherwise it gets what the node would find
+--|   after a kill at this moment
+--| @option peers Who = a random half of the correct nodes -- the nodes that reach the twin instead of the original
+--| @option both Who = nobody -- the nodes that reach both copies
+--| @option clients Range<fraction>|"both" = 0.5 -- the fraction of the clients that reach the twin instead of the
+--|   original
+--| @example process.twin("leader", { clients = 0.3 })
+function process.twin(who, options)
+  local defaults = { empty = false, peers = args.none, both = args.none, clients = 0.5 }
+  options = args.options_of("process.twin", options, defaults)
+  local clients_both = options.clients == "both"
+  local has_no_peers = type(options.peers) == "table" and not next(options.peers)
+  local clients = clients_both and 0 or options.clients
+  args.check_range("process.twin: clients", clients)
+  lib.check_who(who)
+  lib.check_who(options.both)
+  if not has_no_peers then lib.check_who(options.peers) end
+
+  return core.declare(lib.primitive("twin", core.colours.twin, function(cluster)
+    local twinned, candidates = twin_candidates(cluster)
+    local nodes = (who or "random") == "random" and { choose(candidates) } or cluster:pick(who)
+    local both = options.both and cluster:pick(options.both) or {}
+    local function others(list) return core.without(core.without(list, nodes), both) end
+    local peers = has_no_peers and {} or options.peers and others(cluster:pick(options.peers))
+      or random_half(others(core.without(cluster.nodes, twinned)))
+    return { kind = "twin", nodes = nodes, empty = options.empty, peers = peers, both = both,
+      clients = args.draw("process.twin: clients", clients, cluster, nodes), clients_both = clients_both,
+      detail = core.names(nodes) .. (#peers > 0 and " for " .. core.names(peers) or "") }
+  end), "twin")
 end
 
 --| @function process.pause(who?, options?) -> Fault

@@ -271,6 +271,9 @@ static int apply_program_setting(struct target *t, const char *setting, struct e
     } else if (is_named(setting, "idle_links")) {
         if (strcmp(value, "=ok") != 0) return error_set(e, "%s: expected ok", setting);
         t->idle_links_ok = true;
+    } else if (is_named(setting, "tolerates_byzantine")) {
+        if (value[1] < '0' || value[1] > '9' || value[2]) return error_set(e, "%s: expected 0 to 9 nodes", setting);
+        t->promises.byzantine = (uint32_t)(value[1] - '0');
     } else if (is_named(setting, "leader_sends")) {
         if (!value[1] || strlen(value) > sizeof t->leader_sends)
             return error_set(e, "%s: expected the type of a message, such as append_entries", setting);

@@ -98,9 +98,13 @@ static inline const struct target *target_of_node(const struct target *t, uint32
     return s ? &t->of_service[s - t->services.list] : t;
 }
 
-/* Returns what a cluster of this many founders promises. Only `stale_reads` and `transactions` depend on that. */
+/* Returns what a cluster of this many founders promises. `log_rules` does not depend on that. */
 static inline const struct third_party_promises *target_promises(const struct target *t, uint32_t size) {
     return t->promises_by_size && size ? &t->promises_by_size[size - 1] : &t->promises;
+}
+
+static inline uint32_t target_byzantine_max(const struct target *t, uint32_t size) { /* how many it tolerates */
+    return t->protocol ? byzantine_max(t->protocol, size) : target_promises(t, size)->byzantine;
 }
 
 /* Loads the target at the first call, and keeps it until the process ends. NULL with e set: there is no such target, or

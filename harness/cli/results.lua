@@ -9,7 +9,7 @@ local results = {}
 local SCENARIO_GROUPS = {
   { "Start here", "calm leader-kill leader-isolation power-loss packet-storm swarm lua-workload lua-check" },
   { "Faults", [[bridge clock-skew disk-stall hot-key leader-restart majority-split one-way-cut races recovery-race
-    restart-in-election slow-follower snapshot-storm]] },
+    restart-in-election slow-follower snapshot-storm twins]] },
   { "Old leaders", "deposed-leader failover-reads figure-eight lagging-leader lease-reads lost-writes stale-reads" },
   { "Operating", [[backup-restore churn interrupted-change reconcile replace-node resize
     rolling-restart rolling-upgrade slow-region]] },

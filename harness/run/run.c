@@ -135,14 +135,15 @@ static int prepare_world(struct runner *r, struct error *e) {
 static int check_membership(const struct runner *r, struct error *e) {
     const struct target *t = r->target;
     bool changes = certain_needs(r) >> FAULT_MEMBERS & 1;
-    if (t->changes_members || (!changes && !r->scenario->world.spares)) return 0;
+    if (t->changes_members || (!changes && r->scenario->world.spares == r->scenario->world.twins)) return 0;
     return error_set(e, "%s %s, but %s has a fixed membership: %s", r->options->scenario_name,
                      changes ? "changes the membership" : "has spare slots", t->name, t->why_fixed);
 }
 
-static int check_name_faults(const struct runner *r, struct error *e) {
+static int check_address_faults(const struct runner *r, struct error *e) {
     const struct run_options *o = r->options;
     uint32_t missing = certain_needs(r) & FAULT_DYNAMIC_NAMES & ~name_capabilities(r->target, &o->hosts);
+    if (r->scenario->world.twins && !can_have_twins(r->target, &o->hosts)) missing = 1u << FAULT_TWIN;
     if (!missing) return 0;
     return error_set(e, "%s needs %s, so it cannot run with %s", o->scenario_name, fault_capability(missing),
                      o->hosts.names ? "--hosts" : r->target->name);
@@ -260,7 +261,7 @@ static int prepare_run(struct runner *r, struct error *e) {
         return -1;
     const struct world_config *w = &r->scenario->world;
     if (check_early_faults(r, e) || third_party_check_size(r->target->file, w->nodes - w->spares, e)) return -1;
-    if (check_name_faults(r, e) || services_check_scenario(&r->target->services, r->scenario, o->scenario_name, e))
+    if (check_address_faults(r, e) || services_check_scenario(&r->target->services, r->scenario, o->scenario_name, e))
         return -1;
     if (certain_needs(r) & FAULT_NEW_CLUSTER && o->hosts.names)
         return error_set(
@@ -324,6 +325,7 @@ static void clean_up_run(struct runner *r, bool failed) {
 
 const char *run_size_warning(const struct target *target, uint32_t nodes) {
     if (target->maelstrom_workloads || target->services.count) return NULL; /* most of them need no majority */
+    if (target_byzantine_max(target, nodes)) return NULL;                   /* its quorums are no majorities */
     switch (nodes) {
     case 1: return "a cluster of 1 node cannot serve while that node is down; test fault tolerance with 3 or 5 nodes";
     case 2: return "a majority of 2 nodes needs both, so it survives no crash and no partition; use 3 or 5 nodes";
@@ -383,11 +385,20 @@ static void warn_of_images(const struct target *t, struct run_result *out) {
     for (uint32_t i = 0; i < t->services.count; i++) warn_of_images(&t->of_service[i], out);
 }
 
+static void warn_of_twins(const struct runner *r, struct run_result *out) {
+    if (mask_count(out->byzantine) <= out->byzantine_max) return;
+    run_result_warn(out, text_printf("the scenario exceeds the fault model: %u of %u nodes had a twin, and %s "
+                                     "tolerates %u. A violation need not be a bug",
+                                     mask_count(out->byzantine), out->nodes, r->target->name, out->byzantine_max));
+    texts_free();
+}
+
 /* These are stored with the run, and a batch of runs passes them on. */
 static void collect_warnings(const struct runner *r, struct run_result *out) {
     const struct world *w = r->world;
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         run_result_warn(out, third_party_warning(r->target->file, i));
+    warn_of_twins(r, out);
     warn_of_images(r->target, out);
     services_warn(r->target, out);
     if (r->scenario->world.metrics.count && r->maker == &sim_maker)
@@ -457,7 +468,7 @@ int runner_attempt(struct runner *r, const struct run_options *o, bool judges, s
     if (prepare_run(r, e)) {
         out->failed_start = r->failed_start;
         name_failed_start(r, out);
-        if (r->script) out->refused_needs = certain_needs(r) | (r->scenario->world.spares ? 1u << FAULT_MEMBERS : 0);
+        if (r->script) out->refused_needs = certain_needs(r) | needs_of_slots(&r->scenario->world);
         goto out;
     }
     if (r->only_starts) {

@@ -133,16 +133,17 @@ struct run_result {
     json_t *hosts, *links; /* NULL unless the run was on several machines */
     uint64_t events, trace_hash;
     double virtual_seconds, wall_seconds;
-    uint64_t warmup_ns, main_ns;     /* when the warm-up and the main phase ended */
-    struct world_counters counters;  /* counted from warmup_ns to the end of the main phase */
-    struct node_counters busiest;    /* in that time, of whichever node was the busiest under each leader */
-    struct message_counts messages;  /* counted from the start of the nodes to the end of the final reads */
-    uint32_t nodes, spares, clients; /* `nodes` is the size at the start */
-    uint32_t state_fields;           /* mask of enum state_field: what third-party nodes have reported */
-    char workload[32];               /* a library workload's name, such as "bank"; "" for a custom workload */
-    uint64_t time_ns;                /* as the scenario and the options set it */
-    struct world_config world;       /* the scenario's settings; its pointers are not valid */
-    struct regions regions;          /* the regions of the nodes and the clients */
+    uint64_t warmup_ns, main_ns;       /* when the warm-up and the main phase ended */
+    struct world_counters counters;    /* counted from warmup_ns to the end of the main phase */
+    struct node_counters busiest;      /* in that time, of whichever node was the busiest under each leader */
+    struct message_counts messages;    /* counted from the start of the nodes to the end of the final reads */
+    uint32_t nodes, spares, clients;   /* `nodes` is the size at the start */
+    uint32_t byzantine, byzantine_max; /* the mask of the nodes that had a twin; how many the target tolerates */
+    uint32_t state_fields;             /* mask of enum state_field: what third-party nodes have reported */
+    char workload[32];                 /* a library workload's name, such as "bank"; "" for a custom workload */
+    uint64_t time_ns;                  /* as the scenario and the options set it */
+    struct world_config world;         /* the scenario's settings; its pointers are not valid */
+    struct regions regions;            /* the regions of the nodes and the clients */
 };
 
 /* A runner reuses its world and history for many runs, with the same results as a fresh one. */

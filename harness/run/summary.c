@@ -93,6 +93,8 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->messages = r->seen.final.messages;
     out->spares = r->scenario->world.spares;
     out->nodes = r->scenario->world.nodes - out->spares;
+    out->byzantine = twins_originals(&r->world->activity.twins);
+    out->byzantine_max = target_byzantine_max(r->target, out->nodes);
     out->regions = r->scenario->world.regions;
     out->clients = r->scenario->world.clients;
     const struct workload_config *config = r->scenario->workload_config;

@@ -68,6 +68,7 @@ struct hosts_options { /* --hosts, --connect and --links as they were given, or 
 
 struct target;
 uint32_t name_capabilities(const struct target *t, const struct hosts_options *hosts); /* of FAULT_DYNAMIC_NAMES */
+bool can_have_twins(const struct target *t, const struct hosts_options *hosts);
 
 struct world_output {         /* what a world keeps of a run; the caller owns the strings */
     const char *folder;       /* for the run's files, or NULL */
@@ -86,6 +87,7 @@ struct world_config {
     const char *mutant; /* "" for the correct code */
     uint32_t nodes;     /* all places, including the spare ones: 1..NODES_MAX */
     uint32_t spares;    /* the last places have no node at first; changes of the members use them */
+    uint32_t twins;     /* 0, or equal to `spares`: twins use those places instead (nemesis/twins.h) */
     uint32_t needs;     /* mask of the faults that the scenario may start */
     struct hosts_options hosts;
     uint64_t seed;
@@ -136,6 +138,10 @@ struct world_config {
     struct metrics_request metrics;
     struct world_output output;
 };
+
+static inline uint32_t needs_of_slots(const struct world_config *c) { /* the kind of fault that its spares are for */
+    return c->twins ? 1u << FAULT_TWIN : c->spares ? 1u << FAULT_MEMBERS : 0;
+}
 
 static inline bool world_has_costs(const struct world_config *c) {
     uint64_t any = 0;

@@ -16,6 +16,7 @@
 #include "harness/worlds/stops.h"
 #include "history/history.h"
 #include "history/logs.h"
+#include "nemesis/twins.h"
 #include "targets/digest.h"
 
 struct world;
@@ -276,6 +277,8 @@ struct world_activity {          /* what the nodes have done; the run only reads
     uint32_t doubtful_jobs;      /* mask of the nodes that may be servers, and exited with 0 only after a restart */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
     struct message_counts messages;
+    struct twins twins;
+    uint64_t twin_frames[NODES_MAX]; /* by original: what its twin has sent to those who reach it */
     struct disk_effects disks;
     struct test_events tests;
     struct node_states states;     /* the world owns its lists */
@@ -332,6 +335,7 @@ static inline void world_begin(struct world *w, const struct world_config *c) {
     uint32_t spares = first_nodes(c->nodes) & ~first_nodes(c->nodes - c->spares);
     w->roster = (struct roster){.non_voters = spares, .non_members = spares};
     w->activity = (struct world_activity){.vacant = spares};
+    if (c->twins) w->activity.twins = (struct twins){.first = (uint8_t)(c->nodes - c->twins), .end = (uint8_t)c->nodes};
     w->caveats = (struct world_caveats){0};
 }
 
@@ -342,6 +346,19 @@ static inline void world_stop(struct world *w) {
 
 static inline uint64_t world_now_ns(const struct world *w) {
     return w->ops->now_ns(w);
+}
+
+/* Whether the node has had a twin, or is one. Nothing that it does by itself is judged. */
+static inline bool world_is_byzantine(const struct world *w, uint32_t node) {
+    return twins_is_faulty(&w->activity.twins, node);
+}
+
+static inline uint8_t world_identity(const struct world *w, uint8_t endpoint) {
+    return twins_identity(&w->activity.twins, endpoint);
+}
+
+static inline void world_count_if_twin(struct world *w, uint8_t sender) {
+    if (twins_is_twin(&w->activity.twins, sender)) w->activity.twin_frames[world_identity(w, sender)]++;
 }
 
 static inline bool world_is_interrupted(const struct world *w) {
@@ -391,6 +408,11 @@ static inline void PRINTF_LIKE(3, 4) world_log(const struct world *w, uint8_t no
     free(text);
 }
 
+static inline void world_log_twin(const struct world *w, uint8_t slot, bool is_empty) {
+    world_log(w, slot, "starts as the twin of %s, with %s disk", node_name(world_identity(w, slot)).text,
+              is_empty ? "an empty" : "a copy of its");
+}
+
 /* Adds a sample at this time whose text is `object`, and frees that. */
 static inline void world_sample_json(const struct world *w, uint64_t time_ns, uint8_t kind, uint8_t node,
                                      json_t *object) {
@@ -428,7 +450,7 @@ static inline void world_wake_waiters(struct world *w, struct moment_waiters *al
 static inline void world_exit(const struct world *w, struct node_exit x, const char *how) {
     x.time_ns = world_now_ns(w);
     x.text = history_intern(w->caller.history, how);
-    if (w->caller.on_exit) w->caller.on_exit(w->caller.ctx, &x);
+    if (w->caller.on_exit && !world_is_byzantine(w, x.node)) w->caller.on_exit(w->caller.ctx, &x);
 }
 
 /* Logs why a fault had no effect on a node. If all faults of a kind have no effect, the run's result cites `why`. */

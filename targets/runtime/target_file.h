@@ -129,6 +129,7 @@ struct third_party_promises { /* a zeroed struct makes the strongest promises */
     bool stale_reads;         /* a read may return an earlier state */
     bool session_order;       /* with stale_reads: reads keep the order of their session, so it is sequential */
     char transactions[64];    /* a consistency model; "" means strict serializability */
+    uint32_t byzantine;       /* how many Byzantine nodes it tolerates */
     uint32_t log_rules;       /* mask of enum log_rule: those that its `rules` and `exact_terms` name */
 };
 /* Reads the consistency that the system promises with these settings (see third_party_settings). `out` has NODES_MAX

@@ -231,11 +231,14 @@ static void read_model(const struct schema_reader *r, void *promises) {
  *| @option reads "linearizable"|"stale" = "linearizable" -- with `"stale"`, a read or a read-only transaction may
  *|   return an earlier state. The final reads of a run may be 1 s old
  *| @option transactions string = strict serializability -- the [consistency model](models.md#transactions) for the
- *|   `list-append` and `rw-register` checks, such as `"snapshot-isolation"` */
+ *|   `list-append` and `rw-register` checks, such as `"snapshot-isolation"`
+ *| @option byzantine integer = 0 -- how many [Byzantine nodes](../guides/byzantine.md) it tolerates. Hunts give at most
+ *|   this many nodes a twin */
 static const char *const read_promise_names[] = {"linearizable", "stale", NULL};
 static const struct schema_field promise_fields[] = {
     {"reads", SCHEMA_CHOICE, SCHEMA_AT(struct third_party_promises, stale_reads), .choices = read_promise_names},
     {"transactions", SCHEMA_STRING, .read = read_model},
+    {"byzantine", SCHEMA_INTEGER, SCHEMA_AT(struct third_party_promises, byzantine), .high = NODES_MAX},
     {NULL},
 };
 

@@ -201,7 +201,7 @@ struct injector {
     size_t transfers_count, transfers_capacity;
 };
 
-#define RESTARTS_MAX 3u /* one each for spare slots, disks and dynamic names */
+#define RESTARTS_MAX 4u /* one each for spare slots, twins, disks and dynamic names */
 
 struct runner {
     const struct world_maker *maker;
@@ -268,7 +268,8 @@ static inline uint64_t client_try_timeout_ns(const struct runner *r) {
 
 /* Returns the mask of the places that the checks leave out: dead nodes, finished jobs, and what is not a member. */
 static inline uint32_t absent_nodes(const struct runner *r) {
-    return r->world->roster.dead | r->world->roster.non_members | services_one_shot_nodes(&r->target->services);
+    return r->world->roster.dead | r->world->roster.non_members | r->world->activity.twins.faulty |
+           services_one_shot_nodes(&r->target->services);
 }
 
 /* Returns the mask of the live voters that clients may ask. */

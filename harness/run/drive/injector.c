@@ -3,6 +3,7 @@
  * dead nodes, the sides of a partition, and what they can deliver to nodes. */
 #include "harness/run/drive/drive.h"
 
+#include "history/member_samples.h"
 #include "reports/reports.h"
 
 #define TRANSFER_TIMEOUT_NS (2 * NS_PER_S) /* a transfer must take effect within this time plus an election timeout */
@@ -141,6 +142,16 @@ static bool would_destroy_quorum(const struct script_cluster *c, const struct fa
     if (membership_may_destroy(c->membership, spec->nodes)) return false;
     world_no_effect(c->world, (uint8_t)__builtin_ctz(spec->nodes), name,
                     "only a minority of the voters can be killed permanently");
+    return true;
+}
+
+/* A scenario cannot know how many different nodes a selector such as "leader" will name. So this is not an error. */
+static bool lacks_twin_slot(struct world *w, const struct fault_spec *spec, const char *name) {
+    static const char why[] = "a twin was left out, because too few slots were free; raise `twins` in the scenario";
+    const struct twins *t = &w->activity.twins;
+    if (spec->kind != FAULT_TWIN || spec->nodes >> t->first || twins_have_room(t, spec->nodes)) return false;
+    world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name, why);
+    world_warn(w, why);
     return true;
 }
 
@@ -333,7 +344,8 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     bool skipped = is_skipped(in, r.spec.kind) || (r.takes_over && in->skipped[r.predecessor]);
     bool spared = !skipped && !r.takes_over && spare_majority(in, &r.spec);
     bool left_out = skipped || ((spared || r.takes_over) && !r.spec.nodes) ||
-                    would_destroy_quorum(c, &r.spec, r.name) || (!r.takes_over && would_lose_data(in, &r.spec, r.name));
+                    lacks_twin_slot(c->world, &r.spec, r.name) || would_destroy_quorum(c, &r.spec, r.name) ||
+                    (!r.takes_over && would_lose_data(in, &r.spec, r.name));
     if (r.spec.kind == FAULT_MEMBERS && !left_out) return begin_change(in, r, record, e);
     struct injected_fault fault = {0};
     if (!left_out && !(fault.world_id = c->world->ops->fault_begin(c->world, &r.spec, e))) return -1;
@@ -385,7 +397,10 @@ void injector_start(struct injector *in, const struct run_options *o, const stru
                             .options = o,
                             .config = &k->world};
     in->base.skips_changes = o->leave_out.has || o->without >> FAULT_MEMBERS & 1;
-    if (k->world.spares || k->needs >> FAULT_MEMBERS & 1) start_membership(in);
+    if (k->world.twins) /* their slots never have a vote */
+        history_add_members(h, 0, &(struct members){.voters = mask_of_first(w->activity.twins.first)});
+    else if (k->world.spares || k->needs >> FAULT_MEMBERS & 1)
+        start_membership(in);
 }
 
 /* All names follow their nodes when the recovery begins. Of the faults that stop nodes, only those of names linger. */

@@ -16,6 +16,7 @@ static bool supports_feature(const void *asked, const char *feature) {
     const struct asked_target *a = asked;
     bool on_simulated_kernel = !(*a->target)->runs_in_process && !world_is_real_time(a->options->world);
     if (strcmp(feature, "stream_faults") == 0) return run_has_stream_faults(a->options, *a->target);
+    if (strcmp(feature, "twins") == 0) return can_have_twins(*a->target, &a->options->hosts);
     if (a->options->hosts.names && (!strcmp(feature, "dns_faults") || !strcmp(feature, "new_address"))) return false;
     return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(*a->target, feature);
 }

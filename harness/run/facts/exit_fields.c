@@ -63,6 +63,7 @@ const struct field exit_facts_fields[] = {
     {FIELD(exit_facts, bundled, AS_FLAG)},
     {FIELD(exit_facts, has_oracle, AS_FLAG)},
     {FIELD(exit_facts, restored, AS_FLAG)},
+    {FIELD(exit_facts, byzantine, AS_NODES)},
     {FIELD(exit_facts, events, AS_INTEGER)},
     {FIELD(exit_facts, invariant, AS_STRING)},
     {FIELD(exit_facts, violation, AS_STRING)},

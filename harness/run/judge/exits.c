@@ -45,6 +45,9 @@ struct check_result invariants_check(const struct facts *f) {
     if (x->restored)
         return as_weakened(
             check_result_new(name, VERDICT_VALID, "checked only until the restore, which undoes commits"));
+    if (x->byzantine)
+        return check_result_new(name, VERDICT_VALID, "%lu events checked, except what rests on the Byzantine %s",
+                                x->events, node_names_of(x->byzantine).text);
     return check_result_new(name, VERDICT_VALID, "%lu events checked", x->events);
 }
 

@@ -77,6 +77,9 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
                           struct backlog backlogs[NODES_MAX]) {
     uint64_t snapshot_bytes[NODES_MAX] = {0};
     h->members = live_members(r);
+    h->byzantine = twins_originals(&r->world->activity.twins);
+    h->byzantine_leads = false;
+    EACH_PLACE(node, h->byzantine) h->byzantine_leads |= status_of(r, node).role == ROLE_LEADER;
     h->wait.until_ns = now_ns(r);
     EACH_PLACE(node, h->members) {
         struct node_status status = status_of(r, node);

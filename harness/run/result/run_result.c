@@ -173,6 +173,7 @@ static json_t *joined_warnings(const struct run_result *r) {
  *| @option nodes integer -- the number of nodes
  *| @option services any = absent -- the services of an application
  *| @option spares integer = absent -- the number of spare slots
+ *| @option byzantine table = absent -- if nodes had twins: their number `nodes`, and the number `tolerated`
  *| @option regions any[] -- the regions of the cluster
  *| @option hosts any = absent -- with `--hosts`: the machines
  *| @option links any = absent -- with `--hosts`: the links between the machines
@@ -220,6 +221,10 @@ void run_result_json(const struct run_result *r, const struct run_options *o, st
     json_object_set_new(root, "nodes", json_integer(r->nodes));
     if (r->services) json_object_set(root, "services", r->services);
     if (r->spares) json_object_set_new(root, "spares", json_integer(r->spares));
+    if (r->byzantine)
+        json_object_set_new(
+            root, "byzantine",
+            json_pack("{s:i, s:i}", "nodes", (int)mask_count(r->byzantine), "tolerated", (int)r->byzantine_max));
     json_object_set_new(root, "regions", regions_json(&r->regions, r->nodes + r->spares));
     if (r->hosts) json_object_set(root, "hosts", r->hosts);
     if (r->links) json_object_set(root, "links", r->links);

@@ -124,6 +124,7 @@ static char *options_json(const struct runner *r) {
     if (load) json_object_set_new(root, "load", load);
     if (o->fail_fast) json_object_set_new(root, "fail_fast", json_true());
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
+    if (w->twins) json_object_set_new(root, "twins", json_integer(w->twins));
     json_object_set_new(root, "revealed", json_integer(o->revealed.needs));
     if (o->revealed.served) json_object_set_new(root, "served_without_faults", json_integer(o->revealed.served));
     if (o->hosts.names) json_object_set_new(root, "hosts", json_text(o->hosts.names));
@@ -416,7 +417,7 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
         .hosts = {json_string_at(root, "hosts"), json_string_at(root, "connect"), json_string_at(root, "links")},
         .seed = info->seed,
         .time_ns = (uint64_t)json_integer_at(root, "time_ns"),
-        .revealed = {(json_integer_at(root, "spares") ? NEEDS_MEMBERS : 0) |
+        .revealed = {(json_integer_at(root, "spares") > json_integer_at(root, "twins") ? NEEDS_MEMBERS : 0) |
                          (uint32_t)json_integer_at(root, "revealed"),
                      (uint32_t)json_integer_at(root, "served_without_faults"),
                      json_object_get(root, "revealed") != NULL},

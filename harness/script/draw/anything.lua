@@ -103,7 +103,7 @@ end
 local function add_cluster_faults(d)
   d.time = d.time or math.ceil(math.max(10, 25 * math.min(d.timeout, 3)))
   d.calm = math.min(3 * d.timeout + 2, d.time / 4)
-  d.conditions.membership = false -- a scenario can list churn {} itself
+  d.conditions.membership, d.conditions.byzantine = false, false -- a scenario can list churn {} or twins itself
 
   local schedules = core.import("harness/script/draw/schedules.lua")
   core.import("harness/script/draw/aims.lua").find(d)

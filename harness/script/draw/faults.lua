@@ -60,7 +60,8 @@ end
 --|   (at a restart). Also `damage`, `truncate`, `wipe` and `restore`, if the target file says that the system survives
 --|   them.
 --| - cluster: `absence` (the others restart while a node is cut off), `behind` (a fault hits a node that is catching
---|   up; third-party only), `transfer`, `cascade`, `moment`, `members`.
+--|   up; third-party only), `transfer`, `cascade`, `moment`, `members`, and `twin` if the target tolerates Byzantine
+--|   nodes. `--set twins=N` gives N nodes a twin in every run, even if the target tolerates fewer.
 --| @term never-generated
 --| The few faults and settings that no hunt generates.
 --|
@@ -217,6 +218,7 @@ local function rows(d)
     { name = "wipe", weight = 2, needs = "survives_wipe restarts expendable", crashes = true, loses_data = true,
       forms = { code("disk.wipe(%s)", expendable) } },
     { name = "members", needs = "membership" }, -- operators.lua adds them on top of the other faults
+    { name = "twin", needs = "byzantine" }, -- and so does schedules.lua with these
     { name = "program", weight = 8, crashes = true, forms = on_programs(d, stop) },
     { name = "kind", weight = 6, needs = "kinds", crashes = true,
       forms = on_kinds(d, { stop, stop, crash, cut and "partition.one" }) },

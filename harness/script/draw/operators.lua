@@ -82,7 +82,7 @@ end
 -- Adds membership changes to some runs. Returns the number of spare slots that they need, or nil.
 function operators.add_changes(d)
   local fits = d.any_fault and d:may_use "members" and supports "membership"
-    and not (d.faults_end or d.loses_data or d.single_fault)
+    and not (d.faults_end or d.loses_data or d.single_fault or (d.twins or 0) > 0)
   local smallest, largest = d:size_limits()
   -- Changes double the cost of a short run. Their bugs are in the log, which the simple workloads test as well as any.
   local fraction = d.bundled and 0.17 or not d.dense and 0.3 or d.workload.simple and 0.2 or 0.02

@@ -61,20 +61,31 @@ local function choose_cluster(d)
   aims.find(d)
 end
 
+-- A node with a twin stays faulty. So a run with twins has no theme that needs all nodes, and loses no other node.
+local function choose_twins(d, offered)
+  local is_free = not (d.members_wanted or given "quorum" == "true" or (given "procedure" or "none") ~= "none")
+  local is_drawn = is_free and core.contains(offered, d.fault_row.twin) and (not d.any_fault or chance(0.5))
+  local most = math.min(core.byzantine_max(d.nodes), NODES_MAX - d.nodes)
+  d.twins = (is_drawn or given "twins") and param("twins", is_drawn and most or 0) or 0
+  if d.twins > 0 and not is_free then error("--set twins needs members=false, quorum=false and procedure=none", 0) end
+end
+
 local function offer_faults(d)
+  d.conditions.byzantine = (given "twins" ~= nil or core.byzantine_max(d.nodes) > 0) and supports "twins"
   local rows = faults.rows(d)
   d.fault_row = {}
   for _, row in ipairs(rows) do d.fault_row[row.name] = row end
   local offered = d:offered(rows, "faults", true)
-  d.faults = core.without(offered, { d.fault_row.members })
+  d.faults = core.without(offered, { d.fault_row.members, d.fault_row.twin })
 
-  d.members_wanted = param("members", not d.any_fault and #d.faults < #offered)
+  d.members_wanted = param("members", not d.any_fault and core.contains(offered, d.fault_row.members))
   if param("faults", "any") == "members" and not d.members_wanted then
     error("--set faults=members and --set members=false leave no fault", 0)
   end
   if d.members_wanted and not supports "membership" then
     error("--set members=true: this target's membership is fixed", 0)
   end
+  choose_twins(d, offered)
 end
 
 -- Many cheap runs find most bugs. Only long and heavy ones fill logs, queues and tables.
@@ -101,6 +112,7 @@ end
 -- A run has at most one theme: an operator's procedure, many elections, or a quorum that must keep serving.
 local function choose_theme(d)
   d.procedure = operators.choose_procedure(d)
+  if d.twins > 0 then d.procedure, d.choices.procedure = nil, {} end
   d.workload = d.procedure and d.procedure.workload or d.workload
 
   local fits = d.workload.simple == true and d.nodes >= 3
@@ -111,7 +123,7 @@ local function choose_theme(d)
   local can_test_quorum = fits
     and (d.bundled or d.stated.failover ~= nil and supports "failover" and not supports "leaders" and #d.kinds == 0)
   d.quorum = param("quorum", can_test_quorum and d.size ~= "heavy" and not d.dense and d.any_fault and d:may_use "cut"
-    and not (d.members_wanted or d.procedure or d.elections) and chance(0.25))
+    and not (d.members_wanted or d.procedure or d.elections or d.twins > 0) and chance(0.25))
 
   if d.elections and (d.quorum or d.procedure) then
     error("--set elections=true needs quorum=false and procedure=none", 0)
@@ -217,6 +229,7 @@ end
 --|   `small` run in 4.
 --| - an [operator procedure](faults.md#what-operators-do): 1 `small` run in 5; for a bundled protocol, 1 in 13, of
 --|   which a third restore a backup.
+--| - as many [twins](../guides/byzantine.md) as the target tolerates, in addition to the other faults: 1 run in 2.
 --| - repeated elections, while late messages from earlier terms keep arriving: 1 run in 8.
 --| - only a quorum is healed, as in TigerBeetle's simulator: 1 run in 8 of a bundled protocol. The quorum must serve
 --|   requests within 40 election timeouts, which exposes livelocks.
@@ -258,6 +271,7 @@ local function for_cluster(d, own_settings)
   plan_time(d)
 
   schedules.add_faults(d, d.workload.fears)
+  if d.twins > 0 then schedules.add_twins(d) end
   if d.elections then schedules.add_elections(d) end
   if d.bundled_process and d.any_fault and not d.procedure then schedules.add_io_faults(d) end
   schedules.add_upkeep(d)
@@ -269,6 +283,8 @@ local function for_cluster(d, own_settings)
   local client = settings.client(d, d.quorum and 2 or patience)
   local cluster = settings.cluster(d)
   local spares = operators.add_changes(d) or d.procedure and d.procedure.spares or 0
+  local slots = d.twins > 0 and " twins = " .. d.twins .. ","
+    or spares > 0 and " spares = " .. Draw.field("spares", spares) .. "," or ""
   local workload, settle = workloads.write(d), param("settle", d:settle_time())
   schedules.add_clock_faults(d)
   return ([[
@@ -280,7 +296,7 @@ return {
   nemesis = {
 %s  },
 %s}
-]]):format(d.nodes, spares > 0 and " spares = " .. Draw.field("spares", spares) .. "," or "", d.time, settle,
+]]):format(d.nodes, slots, d.time, settle,
     Draw.field("min_ops", 1), start_and_stop(d) .. cluster .. own_settings, client, links,
     workload, table.concat(d.nemeses), checks_of(d))
 end

@@ -64,7 +64,9 @@ end
 local function narrow(d)
   local function keep(condition) d.faults = where(d.faults, condition) end
   -- A node that is lost and the faulty minority could be a majority.
-  if d.quorum or d.procedure then keep(function(row) return not (row.lasting or row.loses_data) end) end
+  if d.quorum or d.procedure or (d.twins or 0) > 0 then
+    keep(function(row) return not (row.lasting or row.loses_data) end)
+  end
   -- A node needs the others to get its data back. So such a run destroys no node, and changes no members.
   d.loses_data = d.any_fault and #where(d.faults, function(row) return row.loses_data end) > 0
     and not d.members_wanted and chance(0.5)
@@ -119,6 +121,20 @@ function schedules.add_faults(d, fears)
     d:add_every(fault, d.calm + ((begins_mildly or d.dense) and 0 or math.min(3 * d.timeout, d.time / 8)),
       schedules.any(d, begins_mildly), aim)
   end
+end
+
+-- The same nodes get twins again and again. A second nemesis changes who reaches them while they run.
+function schedules.add_twins(d)
+  local nodes = {}
+  for node = 1, d.nodes do nodes[node] = node end
+  if chance(0.4) then nodes = shuffle(nodes) end -- otherwise the first ones, which lead first if leaders take turns
+  local faulty = table.concat(nodes, ", ", 1, math.min(d.twins, d.nodes))
+  local twin = code("process.twin({ %s }, { clients = %s%s%s })", faulty,
+    either(0.5, 0.5, 0.5, 0, 1, '"both"'), either("", "", "", ', both = "random"', ', both = "all"'),
+    d.stated.prepares and "" or either("", "", "", ", empty = true"))
+  d:use(d.fault_row.twin)
+  d:add_every(twin, d.calm, until_faults_end(d, pick(timed(0.2, 2, 4, 20), timed(0.2, 2, 1, 6))))
+  if chance(0.5) then d:add_every(twin, d.calm, schedules.any(d, true)) end
 end
 
 -- One election after another while messages are late, so that those of earlier terms keep arriving.

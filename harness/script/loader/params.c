@@ -265,7 +265,8 @@ void params_finish(lua_State *L) {
                             json_number_of(ns_to_seconds(out->time_ns)), "clients", (json_int_t)out->world.clients);
     if (s->workload.rate >= 0) json_object_set_new(all, "rate", json_number_of(s->workload.rate));
     if (s->workload.keys >= 0) json_object_set_new(all, "keys", json_number_of(s->workload.keys));
-    if (out->world.spares) json_object_set_new(all, "spares", json_integer(out->world.spares));
+    if (out->world.spares)
+        json_object_set_new(all, out->world.twins ? "twins" : "spares", json_integer(out->world.spares));
     json_object_update(all, s->load.params);
     char *text = shorten_json_numbers(json_dumps(all, JSON_COMPACT));
     out->options_json = script_keep(s, text);

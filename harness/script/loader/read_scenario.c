@@ -179,6 +179,26 @@ static void read_spares(struct fields *f, struct world_config *w) {
     w->nodes += w->spares;
 }
 
+/* Adds the slots for twins to world.nodes. They are the run's only spare slots. */
+static void read_twins(struct fields *f, struct scenario *k) {
+    struct world_config *w = &k->world;
+    if (k->needs & NEEDS_TWINS)
+        w->twins = twins_by_default(k->target, w->nodes - w->spares);
+    else if (fields_type(f, "twins") == LUA_TNIL)
+        k->open_needs |= NEEDS_TWINS;
+    fields_count(f, "twins", 0, w->nodes, &w->twins);
+    if (!w->twins) return;
+
+    if (w->spares || k->needs & NEEDS_MEMBERS)
+        fields_fail(f, "twins", "a run with twins cannot have `spares` or change the membership; use two scenarios");
+    if (w->nodes + w->twins > MEMBERS_MAX)
+        fields_fail(f, "twins", "twins: nodes and twins share %d slots, but would need %u; use fewer nodes",
+                    MEMBERS_MAX, w->nodes + w->twins);
+    k->open_needs &= ~NEEDS_MEMBERS;
+    w->spares = w->twins;
+    w->nodes += w->twins;
+}
+
 /*| @type Scenario [scenarios/scenario-fields]
  *| The table that a scenario file returns.
  *|
@@ -258,6 +278,7 @@ void scenario_read(lua_State *L) {
     read_nemeses(&f);
     checks_read(&f);
     read_spares(&f, &out->world);
+    read_twins(&f, out);
     world_settings_read(&f, &out->world);
     for (size_t i = 0; i < WORKLOAD_CHECKS_MAX && s->workload.checks[i]; i++) /* its nodes expect a topology */
         if (!out->world.topology && out->workload_source && strcmp(s->workload.checks[i], "broadcast") == 0)

@@ -130,6 +130,8 @@ static void push_facts(lua_State *L, const struct target *t) {
     set_if_known(L, "failover", ns_to_seconds(t->failover_ns));
     set_if_known(L, "recovery", ns_to_seconds(t->recovery_ns));
     if (t->repaired_files) set_string(L, "repaired_files", t->repaired_files);
+    if (target_byzantine_max(t, MEMBERS_MAX)) set_boolean(L, "byzantine", true);
+    if (t->has_prepare) set_boolean(L, "prepares", true);
     if (!third_party_sizes(t->file)) return;
 
     lua_newtable(L);
@@ -175,8 +177,8 @@ static void push_service(lua_State *L, const struct target *t, uint32_t index) {
 
 /*| @function target_facts() -> table
  *| Returns what the target file declares. The table has `election_timeout`, `failover` and `recovery` in seconds,
- *| `repaired_files`, the lists `sizes` and `services`, and `only_suites` (true if suites are the only load). Each
- *| may be nil.
+ *| `repaired_files`, the lists `sizes` and `services`, `prepares` (true if the file has `prepare`), `byzantine` (true if
+ *| it can tolerate Byzantine nodes), and `only_suites` (true if suites are the only load). Each may be nil.
  *| @example settle = 2 * (target_facts().recovery or 10) */
 static int describe_target(lua_State *L) {
     load_options(L, "target_facts");

@@ -523,6 +523,8 @@ static int core_node_status(lua_State *L) {
     set_boolean(L, "up", status.up);
     set_boolean(L, "dead", w->roster.dead >> node_argument(L, 1) & 1);
     set_boolean(L, "paused", status.paused);
+    if (twins_originals(&w->activity.twins) >> node_argument(L, 1) & 1)
+        set_integer(L, "twin", w->activity.twins.partner[node_argument(L, 1)] + 1);
     if (status.completed) set_boolean(L, "completed", true);
     if (status.kind) set_string(L, "kind", status.kind);
     bool is_silent = status.opaque && status.seen.has_answered && !status.seen.role_seen;
@@ -584,6 +586,15 @@ static int core_fixed(lua_State *L) {
     return 1;
 }
 
+/* byzantine_max(size): returns how many Byzantine nodes the target tolerates in a cluster of this size. */
+static int core_byzantine_max(lua_State *L) {
+    const struct script *s = script_of(L);
+    const struct target *t = s->scenario.target || s->loaded ? s->scenario.target : s->load.options->given_target;
+    lua_Integer size = lua_tointeger(L, 1);
+    lua_pushinteger(L, t && size >= 1 && size <= NODES_MAX ? target_byzantine_max(t, (uint32_t)size) : 0);
+    return 1;
+}
+
 void core_open(lua_State *L) {
     static const luaL_Reg functions[] = {{"begin", core_begin_fault},
                                          {"finish", core_finish_fault},
@@ -597,6 +608,7 @@ void core_open(lua_State *L) {
                                          {"members", core_members},
                                          {"member_nodes", core_member_nodes},
                                          {"fixed", core_fixed},
+                                         {"byzantine_max", core_byzantine_max},
                                          {"contains", core_list_contains},
                                          {"without", core_list_without},
                                          {"words", core_words},

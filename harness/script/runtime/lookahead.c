@@ -145,6 +145,7 @@ static void run_on_mock_cluster(struct script *s) {
         {.ops = &ops, .membership = &changeable, .capabilities = UINT32_MAX}, s, .now_ns = world_now_ns(s->world)};
     struct script_cluster cluster = {&a.world,         history_new(),       .skips_changes = true, .begin = begin_fault,
                                      .end = end_fault, .transfer = transfer};
+    a.world.activity.twins = s->world->activity.twins;
     for (uint8_t i = 0; i < s->scenario.world.nodes; i++) a.first[i] = s->world->ops->node_status(s->world, i);
 
     s->cluster = &cluster;

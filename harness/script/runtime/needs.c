@@ -79,7 +79,14 @@ bool would_get_spares(const struct scenario *k) {
     return k->open_needs & NEEDS_MEMBERS && !k->settings[SETTING_SPARES] && spares_by_default(k->world.nodes);
 }
 
+uint32_t twins_by_default(const struct target *t, uint32_t founders) {
+    uint32_t tolerated = t ? target_byzantine_max(t, founders) : 0;
+    while (tolerated && founders + tolerated > MEMBERS_MAX) tolerated--;
+    return tolerated ? tolerated : 1;
+}
+
 static const char *describe_need(uint32_t needs) {
+    if (needs == NEEDS_TWINS) return "a slot for a twin";
     return needs == NEEDS_DISKS ? "disks with FUSE" : needs == NEEDS_NAMES ? "names that can change" : "spare slots";
 }
 
@@ -92,6 +99,8 @@ static void note_unprepared(lua_State *L, uint32_t needs, bool is_guess) {
     strcpy(field, needs == NEEDS_DISKS ? "disk_faults = true" : "name_faults = true");
     if (u->needs && !u->is_guess) return; /* the nemesis has caught the error */
     if (of_slots) snprintf(field, sizeof field, "spares = %u", spares_by_default(s->scenario.world.nodes));
+    if (needs == NEEDS_TWINS)
+        snprintf(field, sizeof field, "twins = %u", twins_by_default(s->scenario.target, s->scenario.world.nodes));
     *u = (struct unprepared_need){needs, is_guess};
     if (of_slots && !would_get_spares(&s->scenario)) return; /* there is no field to add */
     error_set(&u->note,
@@ -104,6 +113,9 @@ void needs_ask(lua_State *L, uint32_t needs) {
     uint32_t missing = s->scenario.open_needs & needs;
     s->nemeses.asked |= needs;
     uint32_t first = missing & FAULT_DYNAMIC_NAMES ? NEEDS_NAMES : missing & NEEDS_DISKS ? NEEDS_DISKS : NEEDS_MEMBERS;
+    if (missing & NEEDS_TWINS) first = NEEDS_TWINS;
+    if (needs & NEEDS_MEMBERS && s->scenario.world.twins)
+        script_fail(L, "a run with twins cannot change the membership");
     if (!missing || (first == NEEDS_MEMBERS && s->world->real_time && !would_get_spares(&s->scenario))) return;
     note_unprepared(L, first, false);
     script_fail(L, "the run must start again with %s", describe_need(first));

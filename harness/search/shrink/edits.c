@@ -83,6 +83,8 @@ static uint32_t changed_places(const struct plan *p) {
 
 static uint32_t count_founder_pairs(const struct plan *p) {
     if (target_of(p->origin->options.target)->services.count) return 0; /* the target fixes their nodes */
+    /* A smaller cluster tolerates fewer twins, so it could fail without the bug. */
+    if (p->world.twins && target_byzantine_max(target_of(p->origin->options.target), plan_founders(p))) return 0;
     return plan_is_standalone(p) && plan_founders(p) > FOUNDERS_MIN ? plan_founders(p) * plan_founders(p) : 0;
 }
 
@@ -97,7 +99,7 @@ static bool remove_founders(struct plan *p, uint32_t n) {
 }
 
 static uint32_t count_spare_edits(const struct plan *p) {
-    return plan_is_standalone(p) && p->world.spares ? 1 + p->world.spares : 0;
+    return plan_is_standalone(p) && p->world.spares > p->world.twins ? 1 + p->world.spares : 0;
 }
 
 /* Removes all spares that no change names (n = 0), or one spare, the last one first. */

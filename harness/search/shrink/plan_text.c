@@ -370,10 +370,11 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     struct run_options o = run_options_for(p, standalone), pinned = o;
     const char *reachable = target_reachable_spec(o.target);
     if (!strpbrk(reachable, " \t\r\n")) pinned.target = reachable; /* a pragma cannot quote */
+    const char *slots = p->world.twins ? "twins" : "spares";
     pragma_write(&pinned, p->origin->script, out);
     if (standalone) {
         buffer_printf(out, "return {\n  nodes = %u", plan_founders(p));
-        if (p->world.spares) buffer_printf(out, ", spares = %u", p->world.spares);
+        if (p->world.spares) buffer_printf(out, ", %s = %u", slots, p->world.spares);
         buffer_printf(out, ", clients = %u", p->world.clients);
         buffer_seconds(out, ", time = ", p->time_ns);
         buffer_seconds(out, ", settle = ", p->origin->scenario->settle_ns);
@@ -382,7 +383,8 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     }
     buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
                   p->world.stable ? ", stable = true" : "");
-    if (!standalone) buffer_printf(out, "  spares = %u,\n", p->world.spares); /* the default depends on the nemeses */
+    if (!standalone)
+        buffer_printf(out, "  %s = %u,\n", slots, p->world.spares); /* the default depends on the nemeses */
     if (!standalone && p->origin->scenario->needs & NEEDS_DISKS && !target_of(o.target)->runs_in_process)
         buffer_printf(out, "  disk_faults = true,\n");
     if (!standalone && p->origin->scenario->needs & NEEDS_NAMES) buffer_printf(out, "  name_faults = true,\n");

@@ -110,6 +110,7 @@ static const char *missing_capability(const struct test *t, uint32_t needs) {
     if (needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return "all nodes on one machine";
     if (needs >> FAULT_MEMBERS & 1 && !target->changes_members) return "a target whose members can change";
     if (needs >> FAULT_UPKEEP & 1 && !target_task(target, 0)) return fault_capability(1u << FAULT_UPKEEP);
+    if (needs & NEEDS_TWINS && !can_have_twins(target, &t->options.hosts)) return fault_capability(NEEDS_TWINS);
     uint32_t of_names = needs & FAULT_DYNAMIC_NAMES & ~name_capabilities(target, &t->options.hosts);
     if (of_names) return fault_capability(of_names);
     bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
@@ -130,7 +131,7 @@ static char *unmet_need(const struct test *t, struct script *script) {
     if (scenario->operation && !target_has_operation(target, scenario->operation))
         return xformat("a target file with the operation `%s`", scenario->operation);
     if (!scenario->has_own_nemesis && skips_all_faults(t, needs)) return xstrdup(SKIPPED_FAULTS);
-    const char *lacks = missing_capability(t, needs | (scenario->world.spares ? 1u << FAULT_MEMBERS : 0));
+    const char *lacks = missing_capability(t, needs | needs_of_slots(&scenario->world));
     return lacks ? xstrdup(lacks) : NULL;
 }
 

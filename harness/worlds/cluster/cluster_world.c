@@ -304,7 +304,8 @@ int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e)
 static int start_cluster(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     c->world.real_time = h->real_time;
-    c->world.capabilities = (h->capabilities & ~(1u << FAULT_UPKEEP | FAULT_DYNAMIC_NAMES)) | FAULT_SETTINGS;
+    c->world.capabilities =
+        (h->capabilities & ~(1u << FAULT_UPKEEP | 1u << FAULT_TWIN | FAULT_DYNAMIC_NAMES)) | FAULT_SETTINGS;
     if (c->target->restores && h->files->copy_backup) c->world.capabilities |= FAULT_NEW_CLUSTER;
     if (target_task(c->target, 0)) c->world.capabilities |= 1u << FAULT_UPKEEP;
     if (h->dynamic_names) c->world.capabilities |= name_capabilities(c->target, &c->config.hosts);

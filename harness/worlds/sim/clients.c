@@ -114,7 +114,7 @@ void clients_refuse(struct sim *s, const struct frame *request) {
 void clients_disconnect(struct sim *s, uint8_t node) {
     for (uint32_t i = 0; i < s->config.clients; i++) {
         const struct client_slot *c = &s->clients[i].slot;
-        if (c->waiting && c->try.node == node)
+        if (c->waiting && c->try.node == world_identity(&s->world, node))
             network_send(s, answer_new(s, node, c->token, STATUS_UNKNOWN, bytes_str("connection closed")));
     }
 }

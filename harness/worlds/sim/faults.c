@@ -88,6 +88,8 @@ static struct fault_evidence collect_evidence(void *world, uint8_t node, const s
         bool off = asked && n->clock.wall_offset_ns;
         return (struct fault_evidence){n->clock_readings_off + off, n->clock_readings + asked};
     }
+    case FAULT_TWIN:
+        return (struct fault_evidence){s->world.activity.twin_frames[node], s->world.activity.twin_frames[node]};
     case FAULT_DISK: return disk_evidence(d);
     default: return (struct fault_evidence){0};
     }
@@ -98,12 +100,15 @@ static const struct fault_ops ops = {.link = update_links,
                                      .end_grace = end_grace_period,
                                      .start = start_node,
                                      .apply = apply_condition,
-                                     .count = collect_evidence};
+                                     .count = collect_evidence,
+                                     .start_twin = sim_start_twin,
+                                     .stop_twin = sim_stop_twin};
 
 void sim_faults_reset(struct sim *s) {
     faults_reset(&s->faults, &ops, s);
     s->faults.nodes = s->nodes;
     s->faults.vacant = &s->world.activity.vacant;
+    s->faults.twins = &s->world.activity.twins;
     s->faults.endpoints = s->endpoints;
     s->world.capabilities &= ~FAULT_NEW_CLUSTER;
     if (!s->protocol->leaderless && !s->protocol->lacks_restore && !s->variant.forgets)

@@ -124,7 +124,7 @@ static void corrupt_frame(struct sim *s, struct frame *f) {
     f->data[bit / 8] ^= (uint8_t)(1u << (bit % 8));
 }
 
-static uint32_t frame_copy(struct sim *s, uint32_t id) {
+uint32_t frame_copy(struct sim *s, uint32_t id) {
     uint32_t copy = frame_new(s, bytes_of(s->frames[id].data, s->frames[id].size));
     struct frame fresh = s->frames[copy];
     s->frames[copy] = s->frames[id];
@@ -168,6 +168,7 @@ bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind) {
     const struct sim_link *l = link_of(s, from, to);
     if (!l->faults || !l->condition.cut || l->condition.hold || s->faults.aims || world_is_traced(&s->world))
         return false;
+    if (s->world.activity.twins.faulty) return false; /* the message may take the link to a twin */
     link_random(s, from, to, kind); /* advances the stream like transmit_frame, so later draws are the same */
     count_loss(s, from, to);
     return true;
@@ -218,7 +219,7 @@ NEVER_INLINE static void hold_or_transmit(struct sim *s, uint32_t id) {
     s->held[s->held_count++] = id;
 }
 
-ALWAYS_INLINE void network_send(struct sim *s, uint32_t id) {
+ALWAYS_INLINE void network_send_direct(struct sim *s, uint32_t id) {
     struct frame *f = s->frames + id;
     struct sim_link *l = f->link = link_of(s, f->from, f->to);
     f->sent_ns = s->now_ns;
@@ -229,6 +230,13 @@ ALWAYS_INLINE void network_send(struct sim *s, uint32_t id) {
     }
     struct link_condition healthy = {.jitter_ns = s->config.jitter_ns};
     schedule_arrival(s, l, id, frame_delay(&healthy, l->base_ns, link_random(s, f->from, f->to, f->kind)), true);
+}
+
+ALWAYS_INLINE void network_send(struct sim *s, uint32_t id) {
+    if (s->world.activity.twins.faulty)
+        sim_send_to_copies(s, id);
+    else
+        network_send_direct(s, id);
 }
 
 /* Returns true if the node has no process, but its machine has power. */
@@ -256,12 +264,13 @@ NEVER_INLINE static bool is_received(struct sim *s, const struct frame *f, bool 
 }
 
 ALWAYS_INLINE void network_deliver(struct sim *s, uint32_t id, struct sim_node *n) {
-    const struct frame *f = s->frames + id;
+    struct frame *f = s->frames + id;
     struct bytes bytes = bytes_of(f->data, f->size);
     bool down = n && !n->up;
     if (!s->config.output.skip_hash) sim_hash_word(s, hash_bytes(bytes, (uint64_t)f->from << 8 | f->to));
     bool undisturbed = !f->link->faults && !f->corrupted && !f->duplicate && !down && !world_is_traced(&s->world);
     if (!undisturbed && !is_received(s, f, down)) return;
+    f->from = world_identity(&s->world, f->from); /* no receiver can tell a twin from its original */
     if (!n) {
         if (f->client == OPERATOR)
             members_on_answer(s, f);

@@ -86,8 +86,8 @@ static struct config replica_config(const struct sim *s, uint8_t id) {
     const struct world_config *c = &s->config;
     uint32_t entries = c->log_entries ? c->log_entries : node_log_entries(c);
     uint32_t snapshot = c->snapshot_entries < entries / 4 ? c->snapshot_entries : entries / 4;
-    struct config config = {.self = id,
-                            .nodes = (uint8_t)s->nodes,
+    struct config config = {.self = world_identity(&s->world, id),
+                            .nodes = (uint8_t)(s->nodes - c->twins),
                             .incarnation = s->node[id].incarnation,
                             .founders.voters = s->node[id].incarnation ? 0 : sim_founders(s),
                             .seed = hash_mix(c->seed, STREAM_NODE + (uint64_t)id),
@@ -147,7 +147,8 @@ static void env_respond(void *ctx, uint64_t token, enum status status, uint8_t l
     struct sim_node *n = ctx;
     struct sim *s = n->sim;
     uint32_t slot = client_of_token(token);
-    if (status == STATUS_OK && index != NO_INDEX && s->config.invariants && slot != OPERATOR) {
+    if (status == STATUS_OK && index != NO_INDEX && s->config.invariants && slot != OPERATOR &&
+        !world_is_byzantine(&s->world, n->id)) {
         const struct client_slot *c = &s->clients[slot].slot;
         bool current = c->token == token && c->client.state == CLIENT_BUSY;
         if (current && !c->client.reads_only) oracle_answered(s->oracle, index);
@@ -281,6 +282,7 @@ void node_init(struct sim *s, uint8_t id) {
     n->sim = s;
     n->id = id;
     struct config c = replica_config(s, id);
+    c.self = id < c.nodes ? id : 0; /* a twin gets its identity when it boots */
     c.limits = replica_limits(s, MESSAGE_BYTES_MAX, node_log_entries(&s->config));
     if (n->replica) {
         replica_resize(n->replica, &c);

@@ -30,7 +30,7 @@ struct repeats { /* the unanswered copies of one snapshot chunk */
 
 struct oracle {
     struct observer observer;
-    const struct invariants *invariants; /* the protocol's invariants, or NULL */
+    const struct invariants *invariants; /* the protocol's invariants while they apply, or NULL */
     bool orders_all;
     bool changed; /* the present step had an effect other than a message */
     bool elected; /* the present step made the node a leader */
@@ -49,10 +49,11 @@ struct oracle *oracle_new(void) {
 }
 
 static void choose_protocol(struct oracle *o, const struct protocol *p) {
-    if (o->observer.protocol == p) return;
-    if (o->invariants) o->invariants->destroy(o->observer.state);
-    o->observer.protocol = p;
+    const struct protocol *old = o->observer.protocol;
     o->invariants = p ? p->invariants : NULL;
+    if (old == p) return;
+    if (old && old->invariants) old->invariants->destroy(o->observer.state);
+    o->observer.protocol = p;
     o->observer.state = o->invariants ? o->invariants->create() : NULL;
 }
 
@@ -113,6 +114,18 @@ void oracle_reset_reads(struct sim *s) {
     for (uint8_t node = 0; node < s->nodes; node++) reads_observe_reset(&s->reads, node, true);
 }
 
+/* The invariants of a protocol for crashes rest on every node's disk and messages. With a Byzantine node, they would
+ * blame a correct one for believing it. Only the shared invariants remain then, such as "equal states". */
+void oracle_add_faulty(struct sim *s, uint32_t nodes) {
+    s->oracle->observer.faulty |= (uint16_t)nodes;
+    s->reads.observer = NULL;
+    if (!s->protocol->tolerates_byzantine) s->oracle->invariants = NULL;
+}
+
+static bool is_faulty(const struct oracle *o, uint8_t node) {
+    return o->observer.faulty >> node & 1;
+}
+
 void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation) {
     o->observer.node[node] = (struct node_seen){0};
     o->observer.incarnation[node] = incarnation;
@@ -120,12 +133,14 @@ void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation) {
 }
 
 void oracle_boot(struct oracle *o, uint8_t node, const struct durable *d) {
+    if (is_faulty(o, node)) return;
     o->changed = true;
     o->observer.node[node] = (struct node_seen){.commit = d->snapshot_index, .applied = d->snapshot_index};
     if (o->invariants && o->invariants->boot) o->invariants->boot(&o->observer, node, d);
 }
 
 void oracle_crash(struct oracle *o, uint8_t node) {
+    if (is_faulty(o, node)) return;
     o->observer.node[node].role = ROLE_FOLLOWER;
     if (o->invariants && o->invariants->crash) o->invariants->crash(&o->observer, node);
 }
@@ -154,6 +169,7 @@ NEVER_INLINE static void check_repeats(struct oracle *o, uint8_t node, const str
 }
 
 void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e) {
+    if (is_faulty(o, node)) return;
     if (e->kind != EFFECT_SEND)
         o->changed = true;
     else if (o->invariants && o->invariants->chunks >> e->message_kind % 32 & 1)
@@ -167,6 +183,7 @@ void oracle_effect(struct oracle *o, uint8_t node, const struct effect *e) {
 }
 
 void oracle_durable(struct oracle *o, uint8_t node, uint64_t written) {
+    if (is_faulty(o, node)) return;
     if (o->invariants && o->invariants->durable) o->invariants->durable(&o->observer, node, written);
 }
 
@@ -253,6 +270,11 @@ static void on_received(struct oracle *o, uint8_t node) {
 }
 
 void oracle_step(struct oracle *o, uint8_t node, const struct probe *p, const struct replica *r) {
+    if (is_faulty(o, node)) {
+        o->observer.input.size = 0;
+        return;
+    }
+
     struct node_seen *n = o->observer.node + node;
     if (o->observer.input.size && o->invariants) on_received(o, node);
     if (o->changed || p->term != n->term || p->last_index != n->last || p->commit_index != n->commit ||
@@ -299,6 +321,7 @@ void oracle_session(struct oracle *o, uint8_t node, uint64_t session) {
 }
 
 void oracle_assertion(struct oracle *o, uint8_t node, const char *text) {
+    if (is_faulty(o, node)) return;
     invariant_broken(&o->observer, "assertion", "n%u stopped itself: %s", node + 1u, text);
 }
 

@@ -292,7 +292,7 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
     if (c->nodes < 1 || c->nodes > MEMBERS_MAX)
         return error_set(e, "a cluster can have 1 to %d nodes, not %u", MEMBERS_MAX, c->nodes);
     if (c->spares >= c->nodes) return error_set(e, "a cluster needs at least one node besides its spares");
-    if (c->spares && !p->members)
+    if (c->spares > c->twins && !p->members)
         return error_set(e, "the membership of %s is fixed; to change the membership, use raft or multipaxos", p->name);
     if (s->protocol != p || s->mutant != m || memcmp(s->settings, settings, sizeof settings) != 0 ||
         node_log_entries(c) != node_log_entries(&s->config) ||
@@ -304,7 +304,8 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
         s->variant = variant_properties(p, settings);
         protocol_moments(p, s->moments);
     }
-    if (s->nodes != c->nodes) { /* as in most runs of a hunt, so the nodes keep their memory */
+    if (s->nodes != c->nodes ||
+        s->config.twins != c->twins) { /* as in most runs of a hunt, so the nodes keep their memory */
         s->nodes = c->nodes;
         s->config = *c;
         for (uint8_t i = 0; i < s->nodes; i++) node_init(s, i);
@@ -347,7 +348,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     for (uint32_t i = s->wakes_capacity; i-- > 0;) s->free_wakes[s->free_wakes_count++] = i;
     sim_faults_reset(s);
     network_reset(s);
-    oracle_reset(s->oracle, s->protocol, s->nodes, sim_founders(s));
+    oracle_reset(s->oracle, s->protocol, s->nodes - c->twins, sim_founders(s));
     oracle_reset_reads(s);
     s->reads.members = members_of_node;
     clients_reset(s);

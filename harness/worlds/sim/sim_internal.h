@@ -7,6 +7,7 @@
  *   critical_path.c   the parts of a request's latency
  *   faults.c          what faults do to links, processes, clocks and disks
  *   change_members.c  nodes that join and leave, and requests for changes of the members
+ *   twins.c           second copies of nodes
  *   trace.c           events as text, as notes and as captured frames
  *   oracle.c          the invariants */
 #pragma once
@@ -297,8 +298,10 @@ void sim_network_free(struct sim *s);
 void network_refresh(struct sim *s, const uint32_t *links);
 /* Returns true if the link is cut. The message has then been counted as lost, so the caller need not create a frame. */
 bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind);
+uint32_t frame_copy(struct sim *s, uint32_t frame);
 uint32_t frame_new(struct sim *s, struct bytes bytes);
-void network_send(struct sim *s, uint32_t frame);                         /* takes ownership of the frame */
+void network_send(struct sim *s, uint32_t frame);        /* takes ownership of the frame */
+void network_send_direct(struct sim *s, uint32_t frame); /* the same, but `to` is a slot and not an identity */
 void network_deliver(struct sim *s, uint32_t frame, struct sim_node *to); /* `to` is NULL for a client */
 static inline void frame_release(struct sim *s, uint32_t id) {
     s->frames[id].next_free = s->free_frame;
@@ -346,6 +349,11 @@ void members_on_no_answer(struct sim *s, uint64_t token);
 void members_on_crash(struct sim *s, uint8_t node); /* breaks the connections of the node's requests */
 void members_request_text(const struct frame *f, char *out, size_t size);
 
+/* twins.c */
+int sim_start_twin(void *sim, uint8_t slot, bool is_empty, struct error *e);
+void sim_stop_twin(void *sim, uint8_t slot);
+void sim_send_to_copies(struct sim *s, uint32_t frame); /* network_send for a run that has had a twin */
+
 /* trace.c. Except for frame_name, call these only while tracing is on. */
 void frame_name(const struct sim *s, const struct frame *f, char name[MESSAGE_NAME_MAX]);
 void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) PRINTF_LIKE(4, 5);
@@ -367,6 +375,8 @@ void oracle_reset_reads(struct sim *s); /* after oracle_reset */
 static inline bool checks_reads(const struct sim *s) {
     return s->config.invariants && s->reads.observer;
 }
+/* From now on, the oracle ignores what the nodes of this mask do. */
+void oracle_add_faulty(struct sim *s, uint32_t nodes);
 /* Call when a place gets a new node with an empty disk, before it boots. */
 void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation);
 
