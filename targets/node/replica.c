@@ -574,7 +574,8 @@ static void offer(struct replica *r, struct pending_snapshot *s) {
 
 static struct event snapshot_event(struct pending_snapshot *s, enum event_kind kind, uint64_t now_ns) {
     s->written = 0;
-    return (struct event){.kind = kind, .now_ns = now_ns, .snapshot = {.index = s->index, .term = s->term, .state_hash = s->state_hash}};
+    return (struct event){
+        .kind = kind, .now_ns = now_ns, .snapshot = {.index = s->index, .term = s->term, .state_hash = s->state_hash}};
 }
 
 static void finish_snapshots(struct replica *r, uint64_t now_ns) {

@@ -102,7 +102,8 @@ static bool count_reply(struct kv_node *n, struct bytes payload) {
     struct wire_reply r;
     if (!wire_reply_decode(payload, &r)) r = (struct wire_reply){.status = STATUS_UNKNOWN};
     enum status status = r.status;
-    if (n - k->nodes >= MEMBERS_MAX || !tally_add(&k->tally, (uint8_t)(n - k->nodes), &status, NODE_NONE, r.result)) return false;
+    if (n - k->nodes >= MEMBERS_MAX || !tally_add(&k->tally, (uint8_t)(n - k->nodes), &status, NODE_NONE, r.result))
+        return false;
     k->tallied = status;
     return true;
 }
@@ -261,13 +262,15 @@ static int send_request_once(struct kv_cluster *k, struct bytes frame, struct bu
 }
 
 /* The same for a cluster whose nodes may lie. Each try has its own token, so that it counts only its own replies. */
-static int send_request_to_all(struct kv_cluster *k, struct bytes command, struct buffer *memory, struct kv_result *result) {
+static int send_request_to_all(struct kv_cluster *k, struct bytes command, struct buffer *memory,
+                               struct kv_result *result) {
     k->token++;
     k->asked = NULL;
     k->tally = kv_routes_tally(&k->routes);
     k->tallied = STATUS_UNKNOWN;
     if (mask_count(k->tally.awaited) < k->tally.needed) {
-        snprintf(k->why, sizeof k->why, "a result needs the replies of %u nodes; list all nodes in --nodes", k->tally.needed);
+        snprintf(k->why, sizeof k->why, "a result needs the replies of %u nodes; list all nodes in --nodes",
+                 k->tally.needed);
         k->deadline_ns = 0;
         return 0;
     }
@@ -276,16 +279,19 @@ static int send_request_to_all(struct kv_cluster *k, struct bytes command, struc
     struct bytes parts[] = {bytes_of(&k->token, sizeof k->token), command};
     EACH_PLACE(route, k->tally.awaited) {
         struct kv_node *n = node_on_route(k, route);
-        if (!ensure_connected(n, NULL) || !channel_send(n->channel, WIRE_REQUEST, parts, 2)) count_reply(n, bytes_of(NULL, 0));
+        if (!ensure_connected(n, NULL) || !channel_send(n->channel, WIRE_REQUEST, parts, 2))
+            count_reply(n, bytes_of(NULL, 0));
     }
     while (k->tally.awaited && !k->timed_out) uv_run(&k->loop, UV_RUN_ONCE);
 
     struct wire_reply r;
-    if (k->tallied == STATUS_OK && wire_reply_decode(bytes_of(memory->data, memory->size), &r) && kv_result_decode(r.result, result))
+    if (k->tallied == STATUS_OK && wire_reply_decode(bytes_of(memory->data, memory->size), &r) &&
+        kv_result_decode(r.result, result))
         return 1;
     k->ambiguous = true;
     k->is_full = k->tallied == STATUS_REFUSED;
-    snprintf(k->why, sizeof k->why, "a result needs %u equal replies, but got %u", k->tally.needed, mask_count(k->tally.agreeing));
+    snprintf(k->why, sizeof k->why, "a result needs %u equal replies, but got %u", k->tally.needed,
+             mask_count(k->tally.agreeing));
     return 0;
 }
 
@@ -311,7 +317,7 @@ int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *mem
     for (uint32_t tries = 1; !found && !kv_pause(k, 0) && monotonic_ns() < k->deadline_ns; tries++) {
         uint8_t leader = NODE_NONE;
         found = asks_all ? send_request_to_all(k, bytes_of(frame.data + sizeof k->token, size), memory, result)
-            : send_request_once(k, bytes_of(frame.data, frame.size), memory, result, &leader);
+                         : send_request_once(k, bytes_of(frame.data, frame.size), memory, result, &leader);
         if (!asks_all && k->routes.equal_replies) { /* the node has named its protocol, and refused the request */
             buffer_free(&frame);
             return kv_call(k, c, memory, result);

@@ -156,7 +156,8 @@ static bool send_to_all(struct load_client *c, const struct bytes parts[2]) {
     c->tally = kv_routes_tally(&l->routes);
     EACH_PLACE(route, c->tally.awaited) {
         struct channel **channel = &c->to_all[route];
-        if (!*channel && (*channel = channel_connect(&l->hub, &l->routes.given[route], SEND_QUEUE_BYTES_MAX, &of_one, c, NULL)))
+        if (!*channel &&
+            (*channel = channel_connect(&l->hub, &l->routes.given[route], SEND_QUEUE_BYTES_MAX, &of_one, c, NULL)))
             channel_send_client_hello(*channel, false);
         sent += *channel && channel_send(*channel, WIRE_REQUEST, parts, 2);
     }
@@ -291,7 +292,8 @@ int kv_load_run(const struct kv_load_options *o, struct kv_load_result *out, str
     free(l.latencies);
     free(l.value);
     if (mask_count(kv_routes_tally(&l.routes).awaited) < l.routes.equal_replies)
-        return error_set(e, "a result needs the replies of %u nodes; list all nodes in --nodes", l.routes.equal_replies);
+        return error_set(e, "a result needs the replies of %u nodes; list all nodes in --nodes",
+                         l.routes.equal_replies);
     if (out->connects) return 0;
     *e = l.error;
     return -1;

@@ -30,7 +30,7 @@ struct client_rules client_rules_of(const struct world_config *c, const struct w
                                  .backoff_ns = BACKOFF_NS,
                                  .pause_max_ns = pause_max_ns,
                                  .equal_replies = equal_replies(t->protocol, m, c->nodes - c->spares),
-.has_regions = c->regions.count,
+                                 .has_regions = c->regions.count,
                                  .leaderless = t->protocol && t->protocol->leaderless};
 }
 

@@ -26,7 +26,7 @@ struct client {
     uint64_t pause_ns; /* between tries while the store is overloaded; otherwise 0 */
     uint32_t op;       /* the caller's number for the operation */
     uint64_t session, sequence;
-    uint64_t nonce; /* the last one; see targets/node/replies.h */
+    uint64_t nonce;        /* the last one; see targets/node/replies.h */
     struct buffer command; /* the encoded command; in CLIENT_OPENING, the command that opens a session */
     struct world_op pending;
 };

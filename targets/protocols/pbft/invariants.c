@@ -27,14 +27,14 @@
 #include "targets/protocols/pbft/pbft.h"
 
 enum { ANY = NODES_MAX }; /* in place of a node */
-enum fact { /* with a node, a view, a sequence number and a digest, or 0 for those that do not matter */
-    ACCEPTED, /* -> the digest that the node has durably pre-prepared */
-    PREPARED, /* -> the same for prepared; without a view, the last such view */
-    GOT_PREPARE, /* -> the senders */
-    GOT_COMMIT,
-    GOT_EXECUTED,
-    PREPARED_BY, /* -> the nodes */
-    REACHED_VIEW,
+enum fact {               /* with a node, a view, a sequence number and a digest, or 0 for those that do not matter */
+            ACCEPTED,     /* -> the digest that the node has durably pre-prepared */
+            PREPARED,     /* -> the same for prepared; without a view, the last such view */
+            GOT_PREPARE,  /* -> the senders */
+            GOT_COMMIT,
+            GOT_EXECUTED,
+            PREPARED_BY, /* -> the nodes */
+            REACHED_VIEW,
 };
 
 struct write {
@@ -46,7 +46,7 @@ struct pbft_node {
     uint32_t first, count, capacity;
     uint64_t reported_view, checkpoint;
 };
-struct outcome { /* of a sequence number */
+struct outcome {                  /* of a sequence number */
     uint64_t locked, locked_view; /* the digest that a quorum has prepared, and the first view in which it has */
     uint64_t committed;
 };
@@ -101,7 +101,8 @@ static void note_durable(struct observer *o, uint8_t node, uint64_t view, const 
         uint64_t *accepted = put(o, key_of(ACCEPTED, node, view, r->sequence, 0));
         if (*accepted && *accepted != r->digest)
             invariant_broken(o, "one batch a sequence number",
-                             "n%u accepted two batches for sequence number %llu in view %llu", node + 1u, U(r->sequence), U(view));
+                             "n%u accepted two batches for sequence number %llu in view %llu", node + 1u,
+                             U(r->sequence), U(view));
         *accepted = r->digest;
     }
     if (r->type != PBFT_PREPARED) return;
@@ -157,7 +158,8 @@ static void check_vote(struct observer *o, uint8_t node, uint64_t view, const st
                          node + 1u, U(view), U(node_of(o, node)->reported_view));
     if (outcome->locked && view > outcome->locked_view && r->digest != outcome->locked)
         invariant_broken(o, "later views keep what is committed",
-                         "n%u accepted a batch for sequence number %llu in view %llu, but a quorum had prepared another in view %llu",
+                         "n%u accepted a batch for sequence number %llu in view %llu, but a quorum had prepared "
+                         "another in view %llu",
                          node + 1u, U(r->sequence), U(view), U(outcome->locked_view));
     if (r->type != PBFT_PREPARED) return;
 
@@ -187,15 +189,17 @@ static void check_report(struct observer *o, uint8_t node, struct bytes data) {
         if (c->prepared) reported[c->sequence - r.low - 1] = c->prepared;
         if (!has_accepted(o, node, c->pre_prepared, c->sequence, c->digest) ||
             (c->prepared && !has_prepared(o, node, c->prepared, c->sequence, c->digest)))
-            invariant_broken(o, "reports are true", "n%u reported a vote for sequence number %llu that is not on its disk",
-                             node + 1u, U(c->sequence));
+            invariant_broken(o, "reports are true",
+                             "n%u reported a vote for sequence number %llu that is not on its disk", node + 1u,
+                             U(c->sequence));
     }
     for (uint64_t i = 0; i < PBFT_WINDOW_MAX; i++) {
         uint64_t view = get(o, key_of(PREPARED, node, 0, r.low + 1 + i, 0));
         if (view < r.view && view > reported[i])
-            invariant_broken(o, "reports are complete",
-                             "n%u prepared sequence number %llu in view %llu, but left it out of its report for view %llu",
-                             node + 1u, U(r.low + 1 + i), U(view), U(r.view));
+            invariant_broken(
+                o, "reports are complete",
+                "n%u prepared sequence number %llu in view %llu, but left it out of its report for view %llu",
+                node + 1u, U(r.low + 1 + i), U(view), U(r.view));
     }
 }
 
@@ -226,9 +230,10 @@ static void on_meta(struct observer *o, uint8_t node, struct bytes data) {
     if (meta.checkpoints.latest > node_of(o, node)->checkpoint) node_of(o, node)->checkpoint = meta.checkpoints.latest;
     for (uint8_t i = 0; i < o->nodes; i++) holders |= (uint32_t)(node_of(o, i)->checkpoint >= meta.low) << i;
     if (!is_quorum(o, holders))
-        invariant_broken(o, "stable certificate",
-                         "n%u discarded its log up to sequence number %llu, but only %u of %u replicas have that checkpoint",
-                         node + 1u, U(meta.low), mask_count(holders), o->nodes);
+        invariant_broken(
+            o, "stable certificate",
+            "n%u discarded its log up to sequence number %llu, but only %u of %u replicas have that checkpoint",
+            node + 1u, U(meta.low), mask_count(holders), o->nodes);
 }
 
 static void effect(struct observer *o, uint8_t node, const struct effect *e) {

@@ -29,7 +29,8 @@ static bool is_plausible(const struct pbft *p, uint8_t from, const struct pbft_m
     if (of_primary && from != pbft_primary_of(m->view, p->c.nodes)) return false;
     if (pbft_has_batch(m->kind)) return m->data.size <= pbft_batch_bytes_max(&p->c);
     if (m->kind == PBFT_STATUS) return m->status.period == p->meta.period && m->status.low <= m->status.executed;
-    if (m->kind == PBFT_VIEW_CHANGE_ACK || m->kind == PBFT_NEW_VIEW) return m->data.size == p->c.nodes * sizeof(uint64_t);
+    if (m->kind == PBFT_VIEW_CHANGE_ACK || m->kind == PBFT_NEW_VIEW)
+        return m->data.size == p->c.nodes * sizeof(uint64_t);
     return m->origin < p->c.nodes;
 }
 
@@ -110,7 +111,8 @@ static void start(void *state, const struct config *c, const struct durable *d, 
     static const struct pbft_rules correct;
     struct pbft *p = state;
     STATE_INIT(p, c, &correct, now_ns);
-    uint32_t period = c->snapshot_entries && c->snapshot_entries < PBFT_PERIOD_MAX ? c->snapshot_entries : PBFT_PERIOD_MAX;
+    uint32_t period =
+        c->snapshot_entries && c->snapshot_entries < PBFT_PERIOD_MAX ? c->snapshot_entries : PBFT_PERIOD_MAX;
     uint32_t f = byzantine_max(&pbft_protocol, c->nodes);
     p->weak = f + 1;
     p->quorum = byzantine_quorum(c->nodes, f) - (PLANTED_BUG(p, small_quorum) && f);

@@ -14,7 +14,7 @@ enum {
     REQUEST_BUCKETS = 1024,
 };
 
-struct version { /* a batch that was proposed for a sequence number */
+struct version {                             /* a batch that was proposed for a sequence number */
     uint64_t digest, pre_prepared, prepared; /* as in struct pbft_claim; all 0 if unused */
     uint32_t size;
 };
@@ -26,7 +26,7 @@ struct pbft_slot {
     struct version versions[PBFT_VERSIONS];
     uint64_t committed;             /* the digest, or 0 */
     uint64_t first_record, written; /* the index of its first record, and the write number of its last vote */
-    uint64_t changed_ns, fetch_ns; /* its last record, and when to ask for a missing batch */
+    uint64_t changed_ns, fetch_ns;  /* its last record, and when to ask for a missing batch */
     struct votes executions;
 
     /* These belong to the current view. The primary's PRE_PREPARE counts as its PREPARE. */

@@ -128,7 +128,8 @@ void pbft_requests_on_tick(struct pbft *p, struct effects *fx) {
     uint32_t count = 0;
     for (uint64_t i = q->log.first; i <= q->log.last; i++) {
         struct waiting_request *r = request_at(q, i);
-        uint64_t pause_ns = p->c.election_timeout_ns / 2 + (r->relayed_ns > r->since_ns ? r->relayed_ns - r->since_ns : 0);
+        uint64_t pause_ns =
+            p->c.election_timeout_ns / 2 + (r->relayed_ns > r->since_ns ? r->relayed_ns - r->since_ns : 0);
         if (!is_unordered(p, r) || p->now - r->relayed_ns < pause_ns) continue;
         if (!pack(p, i, &batch, &count)) break;
         r->relayed_ns = p->now;

@@ -61,7 +61,8 @@ static void resend_slots(struct pbft *p, uint8_t to, uint64_t former_high, struc
         bool is_recent = s && (s->written > p->durable || s->changed_ns + p->c.heartbeat_ns > has->echo);
         if (is_recent && n <= former_high) return;
         if (n <= p->executed && !send_executed(p, to, n, fx) && n <= p->meta.low) return;
-        if (s && needs_votes && (n > known || n > p->executed || n == has->executed + 1)) pbft_resend_votes(p, to, s, fx);
+        if (s && needs_votes && (n > known || n > p->executed || n == has->executed + 1))
+            pbft_resend_votes(p, to, s, fx);
         peer->resent_up_to = n;
         peer->resent_ns = p->now;
     }

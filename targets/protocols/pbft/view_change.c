@@ -108,7 +108,8 @@ void pbft_view_change_report(struct pbft *p, struct effects *fx) {
         const struct pbft_slot *s = pbft_log_find(p, n);
         if (!s) continue;
         for (const struct version *v = s->versions; v < s->versions + PBFT_VERSIONS; v++)
-            if (v->pre_prepared) r->claims[r->count++] = (struct pbft_claim){n, v->digest, v->pre_prepared, v->prepared};
+            if (v->pre_prepared)
+                r->claims[r->count++] = (struct pbft_claim){n, v->digest, v->pre_prepared, v->prepared};
     }
     self->report_digest = pbft_digest(pbft_report_bytes(r));
     self->is_first_hand = true;
