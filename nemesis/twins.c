@@ -1,6 +1,9 @@
 /* Assigns slots to twins, and routes messages to the copies of a node; see the header. */
 #include "nemesis/twins.h"
 
+#include <netinet/ip.h>
+#include <netinet/udp.h>
+
 #include "base/members.h"
 
 #define GOLDEN_RATIO_PPM 618034u
@@ -63,4 +66,18 @@ uint8_t twins_route_segment(const struct twins *t, struct map64 *connections, st
     if (twins_is_faulty(t, s.from))
         *map64_put(connections, connection_key(to, s.to_port, twins_identity(t, s.from), s.from_port), NULL) = s.from;
     return to;
+}
+
+/* Without a port, as in a later fragment, the client is unknown. Such a packet passes between it and both copies, and
+ * is useless to a receiver that lacks the first fragment. */
+uint32_t twins_route_datagram(const struct twins *t, uint8_t from, uint8_t to, struct bytes packet) {
+    struct iphdr ip;
+    struct udphdr udp;
+    if (from < t->end && to < t->end) return twins_receivers(t, from, to, 0);
+
+    memcpy(&ip, packet.data, sizeof ip);
+    if (ip.protocol != IPPROTO_UDP || ntohs(ip.frag_off) & IP_OFFMASK || packet.size < ip.ihl * 4u + sizeof udp)
+        return 1u << to | (twins_is_faulty(t, to) ? 1u << t->partner[to] : 0);
+    memcpy(&udp, packet.data + ip.ihl * 4u, sizeof udp);
+    return twins_receivers(t, from, to, ntohs(from >= t->end ? udp.source : udp.dest));
 }

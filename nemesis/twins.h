@@ -45,3 +45,5 @@ struct twin_segment { /* of TCP */
 /* Like twins_receivers, but a connection has only two ends. Returns one endpoint, or NODE_NONE. `connections` is the
  * caller's memory of which copy has which connection. */
 uint8_t twins_route_segment(const struct twins *t, struct map64 *connections, struct twin_segment s);
+/* twins_receivers for any other packet, which begins with a whole IPv4 header. */
+uint32_t twins_route_datagram(const struct twins *t, uint8_t from, uint8_t to, struct bytes packet);

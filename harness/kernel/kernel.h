@@ -88,7 +88,7 @@ struct kernel_options {
     uint32_t callers;                   /* how many of the hosts belong to the caller; they are the last ones */
     uint32_t hosts;                     /* host_names_address gives their addresses */
     const struct host_names *names;     /* borrowed; may be NULL */
-    struct faults *faults;              /* for the DNS servers, if the names are dynamic */
+    struct faults *faults;              /* for the DNS servers, if the names are dynamic, and for twins */
     uint32_t processors;                /* how many each host seems to have; 0 selects 1 */
     const char *folder;                 /* an empty directory, for the files that replace /etc/hosts and the like */
     const struct kernel_events *events; /* not copied; must outlive the kernel */
@@ -148,6 +148,8 @@ void kernel_signal(struct kernel *k, uint8_t host, uint8_t number, int signal); 
 void kernel_set_power(struct kernel *k, uint8_t host, bool on);
 /* Call it when the address table has moved a host that is down. The host forgets its connections. */
 int kernel_on_move(struct kernel *k, uint8_t host, struct error *e);
+/* Gives a twin the address of its original. From then on, packets follow the routes in options.faults. */
+int kernel_share_address(struct kernel *k, uint8_t twin, uint8_t original, struct error *e);
 void kernel_wake(struct kernel *k, uint8_t host); /* the caller has read or written a pipe of the host */
 void kernel_pause(struct kernel *k, uint8_t host, bool paused);
 void kernel_pause_programs(struct kernel *k, uint8_t host, uint32_t numbers); /* and resumes the others */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "harness/kernel/network.h"
+#include "nemesis/active.h"
 #include "nemesis/capture.h"
 
 /*| @term simulated-tcp [scenarios/simulated-kernel]
@@ -96,6 +97,7 @@ void net_free(struct net *net) {
     close(net->epoll_fd);
     map64_free(&net->ids);
     map64_free(&net->connections);
+    map64_free(&net->twin_connections);
     map64_free(&net->observer_ports);
     map64_free(&net->valid_options);
     free(net->awaiting);
@@ -131,7 +133,8 @@ void net_send(struct kernel *k, uint64_t arrival_ns, enum net_source source, voi
 }
 
 static bool has_moved_away(const struct kernel *k, const struct packet *p) {
-    return host_names_moves(k->options.names) && kernel_find_host(k, p->destination.ip.s6_addr32[3]) != p->to;
+    return host_names_moves(k->options.names) &&
+           kernel_find_host(k, p->destination.ip.s6_addr32[3]) != k->network.identity[p->to];
 }
 
 static void on_arrival(struct kernel *k, enum net_source source, size_t place) {
@@ -282,7 +285,17 @@ int address_bind(struct kernel *k, uint8_t host, int fd, struct raw_address a) {
 
 static uint8_t host_at(const struct socket *s, struct address a) {
     if (!IN6_IS_ADDR_V4MAPPED(&a.ip)) return IN6_IS_ADDR_LOOPBACK(&a.ip) ? s->host : HOST_NONE;
-    return a.ip.s6_addr[12] == LOOPBACK_FIRST_OCTET ? s->host : kernel_find_host(s->k, a.ip.s6_addr32[3]);
+    if (a.ip.s6_addr[12] == LOOPBACK_FIRST_OCTET) return s->host;
+    uint8_t host = kernel_find_host(s->k, a.ip.s6_addr32[3]);
+    return host == s->k->network.identity[s->host] ? s->host : host;
+}
+
+/* Ports are given out in order. A peer of both copies could not tell two connections from the same port apart. */
+int kernel_share_address(struct kernel *k, uint8_t twin, uint8_t original, struct error *e) {
+    if (k->network.identity[twin] == original) return 0;
+    k->net->twins = k->options.faults->twins;
+    k->net->ports_used[twin] = k->net->ports_used[original] + EPHEMERAL_PORTS / 2;
+    return network_share_address(&k->network, twin, original, e);
 }
 
 int kernel_on_move(struct kernel *k, uint8_t host, struct error *e) {

@@ -118,7 +118,9 @@ struct net {
     struct map64 ids;           /* by inode */
     struct map64 connections;   /* ids, by a hash of the host and both addresses */
     struct map64 valid_options; /* hashes of the options that a shadow has accepted */
-    struct socket **bound;      /* those with a shadow */
+    const struct twins *twins;  /* NULL until the first one starts */
+    struct map64 twin_connections;
+    struct socket **bound; /* those with a shadow */
     size_t bound_count, bound_capacity;
     struct socket **awaiting; /* those whose window or data waits for the program to read */
     size_t awaiting_count, awaiting_capacity;

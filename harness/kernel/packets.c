@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "harness/kernel/network.h"
+#include "nemesis/twins.h"
 
 #define HEADER_BYTES 66              /* of Ethernet, IP and TCP */
 #define JOINED_BYTES_MAX (64u << 10) /* as with Linux's offloading */
@@ -101,8 +102,22 @@ static void apply_stream_faults(struct kernel *k, const struct packet *p) {
     }
 }
 
+/* Returns the copy of its receiver that gets the packet, or HOST_NONE. The observer always reaches the original. */
+static uint8_t copy_reached(struct kernel *k, const struct packet *p) {
+    if (p->to == HOST_NONE || sender_of(k, p) == KERNEL_OBSERVER || receiver_of(k, p) == KERNEL_OBSERVER) return p->to;
+    return twins_route_segment(k->net->twins, &k->net->twin_connections,
+                               (struct twin_segment){p->from, p->to, p->source.port, p->destination.port});
+}
+
 static void transmit(struct kernel *k, const struct packet *p) {
     struct net *net = k->net;
+    struct packet routed;
+    if (net->twins) {
+        routed = *p;
+        routed.to = copy_reached(k, p);
+        p = &routed;
+    }
+
     if (p->from == p->to) {
         observe_packet(k, p, PACKET_SENT);
         QUEUE_ROOM(net->looped, net->looped_first, net->looped_count, net->looped_capacity);

@@ -16,8 +16,10 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "base/members.h"
 #include "harness/kernel/network.h"
 #include "nemesis/switch/dns.h"
+#include "nemesis/twins.h"
 
 #define DNS_PORT 53
 #define DNS_STREAM 0xd500u /* of random numbers; the host is added */
@@ -162,6 +164,14 @@ static void transmit(struct kernel *k, struct datagram *d) {
         net_send(k, k->now_ns + delay_ns[i], NET_DATAGRAM, memcpy(xmalloc(sizeof *d), d, sizeof *d));
 }
 
+static void transmit_to_copies(struct kernel *k, const struct datagram *d) {
+    EACH_PLACE(to, twins_route_datagram(k->net->twins, d->from, d->to, bytes_of(d->data, d->size))) {
+        struct datagram copy = *d;
+        copy.to = copy.receiver = (uint8_t)to;
+        if (net_is_reachable(k, copy.to)) transmit(k, &copy);
+    }
+}
+
 /* Other packets, such as those of ARP and IGMP, follow timers in real time. */
 static bool is_carried(struct datagram *d) {
     const struct iphdr *ip = header_of(d);
@@ -213,7 +223,9 @@ void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender) {
         ip->check = 0;
         d.to = kernel_find_host(k, ip->daddr);
         choose_link(k, &d);
-        if (net_is_reachable(k, d.to))
+        if (k->net->twins && d.to != HOST_NONE && d.sender != KERNEL_OBSERVER && d.receiver != KERNEL_OBSERVER)
+            transmit_to_copies(k, &d);
+        else if (net_is_reachable(k, d.to))
             transmit(k, &d);
         else if (sender && (IN_MULTICAST(ntohl(ip->daddr)) || (uint8_t)ntohl(ip->daddr) == UINT8_MAX))
             report_finding(sender, FINDING_UNSUPPORTED, "multicast and broadcast, which reach no other node");
@@ -221,7 +233,8 @@ void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender) {
 }
 
 void udp_on_arrival(struct kernel *k, struct datagram *d) {
-    if (!host_names_has_address(k->options.names, d->to, header_of(d)->daddr)) return; /* the host has moved */
+    if (!host_names_has_address(k->options.names, k->network.identity[d->to], header_of(d)->daddr))
+        return; /* the host has moved */
     if (net_is_reachable(k, d->to) &&
         k->events->on_arrival(k->events->ctx, d->sender, d->receiver, on_wire(d), d->sent_ns) && open_host(k, d->to)) {
         struct raw_address to = address_to_raw(address_of_ipv4(header_of(d)->daddr, 0), AF_INET);

@@ -550,6 +550,11 @@ bool confinement_is_mounted(const struct confinement *c, const char *path) {
     return false;
 }
 
+void confinement_rename(struct confinement *c, const char *host_name) {
+    free(c->host_name);
+    c->host_name = xstrdup(host_name);
+}
+
 const char *confinement_host_name(const struct confinement *c) {
     return c->host_name;
 }

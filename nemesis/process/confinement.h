@@ -70,7 +70,8 @@ const struct confinement_view *confinement_view(const struct confinement *c);
 /* Returns whether a path is the target of one of the view's mounts, or lies below it. */
 bool confinement_is_mounted(const struct confinement *c, const char *path);
 const char *confinement_host_name(const struct confinement *c);
-bool confinement_is_empty(const struct confinement *c); /* no program runs in it */
+void confinement_rename(struct confinement *c, const char *host_name); /* takes effect at its next reboot */
+bool confinement_is_empty(const struct confinement *c);                /* no program runs in it */
 
 /* Makes a folder of the machine visible at its absolute path, even below /run or in an image. If it is /tmp itself,
  * shows all that it holds now. */

@@ -166,6 +166,7 @@ static int add_neighbour(const struct network *n, uint32_t endpoint, uint32_t ot
 
 static int add_addresses_and_neighbours(const struct network *n, uint32_t endpoint, struct error *e) {
     uint32_t interface = if_nametoindex(ENDPOINT_INTERFACE);
+    endpoint = n->identity[endpoint];
     if (add_addresses(n, endpoint, interface, e)) return -1;
     for (uint32_t other = 0; other < n->endpoints; other++)
         if (other != endpoint && add_neighbour(n, endpoint, other, interface, e)) return -1;
@@ -295,6 +296,7 @@ static void assign_names(struct network *n, uint32_t endpoints, const struct hos
     *n = (struct network){.endpoints = endpoints, .fabric = -1, .names = names};
     for (uint32_t i = 0; i < endpoints; i++) {
         n->endpoint[i] = -1;
+        n->identity[i] = (uint8_t)i;
         snprintf(n->interface[i], sizeof n->interface[i], "port%u", i);
         memcpy(n->mac[i], (uint8_t[]){2, 'h', 'r', 0, 0, (uint8_t)(i + 1)}, sizeof n->mac[i]);
     }
@@ -319,7 +321,7 @@ static int update_endpoint(const struct network *n, uint32_t endpoint, struct er
     if (network_enter(n->endpoint[endpoint], e)) return -1;
     for (uint32_t i = 0; i < OWN_ADDRESSES; i++)
         if (n->owner[i] != n->names->table.owner[i] &&
-            remove_address(own_network_address(i), n->owner[i] == endpoint, e))
+            remove_address(own_network_address(i), n->owner[i] == n->identity[endpoint], e))
             return -1;
     return add_addresses_and_neighbours(n, endpoint, e);
 }
@@ -333,6 +335,18 @@ int network_update(struct network *n, struct error *e) {
     if (network_enter(original, failed ? NULL : e)) failed = -1;
     close(original);
     return failed;
+}
+
+int network_share_address(struct network *n, uint8_t twin, uint8_t original, struct error *e) {
+    int home = open_current_namespace();
+    if (home < 0) return error_set(e, "network: /proc/thread-self/ns/net: %s", strerror(errno));
+    n->identity[twin] = original;
+    bool failed = network_enter(n->endpoint[twin], e) ||
+                  remove_address(host_names_address(n->names, twin, 0), true, e) ||
+                  add_addresses_and_neighbours(n, twin, e);
+    if (network_enter(home, failed ? NULL : e)) failed = true;
+    close(home);
+    return failed ? -1 : 0;
 }
 
 void network_free(struct network *n) {

@@ -22,6 +22,7 @@ struct network {
     char interface[SWITCH_PORTS_MAX][16]; /* the names of the veth ends in the fabric */
     uint8_t mac[SWITCH_PORTS_MAX][6];
     char address[SWITCH_PORTS_MAX][16];
+    uint8_t identity[SWITCH_PORTS_MAX]; /* the endpoint whose addresses it has: itself, unless it is a twin */
     const struct host_names *names;
     uint8_t owner[OWN_ADDRESSES]; /* with dynamic names: the state of their table that Linux has */
     bool without_arp;
@@ -41,6 +42,8 @@ void network_free(struct network *n);
 int network_enter(int namespace_fd, struct error *e);
 /* Gives all endpoints the addresses, neighbours and routes that follow from a change of the address table. */
 int network_update(struct network *n, struct error *e);
+/* Gives `twin` the addresses of `original` in place of its own. The others still send to the original's MAC address. */
+int network_share_address(struct network *n, uint8_t twin, uint8_t original, struct error *e);
 /* Destroys all TCP sockets of an endpoint, as a restart of its machine would. Returns false if Linux cannot. */
 bool network_forget_connections(const struct network *n, uint32_t endpoint);
 struct sockaddr_in network_address(const struct network *n, uint32_t endpoint, uint16_t port);

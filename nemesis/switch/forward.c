@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <sys/timerfd.h>
 
+#include "base/members.h"
+
 #define DUE_FRAMES_PER_CALL_MAX 256u /* limits each batch of due frames, so that the thread also reads the ports */
 #define DRAIN_FRAMES_MAX 8192
 #define ARRIVAL_AGE_NS_MAX (10 * NS_PER_S) /* an older time stamp means that the wall clock jumped */
@@ -116,6 +118,42 @@ static void apply_stream_faults(struct net_switch *s, uint8_t from, uint8_t to, 
     enqueue_frame(s, to, from, reply, arrival_ns + fate.delay_ns, true);
 }
 
+static void pass_frame(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t arrival_ns) {
+    if (s->streams)
+        apply_stream_faults(s, from, to, frame, arrival_ns);
+    else
+        forward_frame(s, from, to, frame, arrival_ns, 0);
+}
+
+/* The observer always reaches the original. */
+static uint32_t copies_reached(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame) {
+    struct segment tcp;
+    uint32_t last = s->options.endpoints - 1;
+    if (s->options.has_observer && (from == last || to == last)) return 1u << to;
+    if (!read_segment(frame, &tcp))
+        return twins_route_datagram(&s->twins, from, to,
+                                    bytes_of(frame.data + ETHERNET_HEADER_BYTES, frame.size - ETHERNET_HEADER_BYTES));
+    to = twins_route_segment(&s->twins, &s->twin_connections,
+                             (struct twin_segment){from, to, tcp.from_port, tcp.to_port});
+    return to == NODE_NONE ? 0 : 1u << to;
+}
+
+static void pass_to_copies(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t arrival_ns) {
+    uint8_t data[FRAME_BYTES_MAX];
+    memcpy(data, frame.data, frame.size);
+    EACH_PLACE(copy, copies_reached(s, from, to, frame)) {
+        memcpy(data, s->options.ports[copy].mac, sizeof s->options.ports[copy].mac);
+        pass_frame(s, from, (uint8_t)copy, bytes_of(data, frame.size), arrival_ns);
+    }
+}
+
+void switch_set_twins(struct net_switch *s, const struct twins *twins) {
+    switch_lock(s);
+    forward_pending_frames(s);
+    s->twins = *twins;
+    switch_unlock(s);
+}
+
 static void on_frame(u_char *user, const struct pcap_pkthdr *header, const u_char *data) {
     const struct port_reader *in = (const struct port_reader *)(void *)user;
     struct net_switch *s = in->s;
@@ -132,10 +170,10 @@ static void on_frame(u_char *user, const struct pcap_pkthdr *header, const u_cha
     if (s->now_ns - arrival_ns > ARRIVAL_AGE_NS_MAX) arrival_ns = s->now_ns;
     struct bytes frame = bytes_of(data, header->caplen);
     capture_frame(s, in->from, frame, wall_ns);
-    if (s->streams)
-        apply_stream_faults(s, in->from, to, frame, arrival_ns);
+    if (s->twins.faulty)
+        pass_to_copies(s, in->from, to, frame, arrival_ns);
     else
-        forward_frame(s, in->from, to, frame, arrival_ns, 0);
+        pass_frame(s, in->from, to, frame, arrival_ns);
     s->last_frame_ns = s->now_ns;
 }
 
@@ -197,4 +235,5 @@ void forward_free(struct net_switch *s) {
     while (s->queue.count) free((void *)(uintptr_t)heap_pop(&s->queue).payload);
     heap_free(&s->queue);
     map64_free(&s->connections);
+    map64_free(&s->twin_connections);
 }

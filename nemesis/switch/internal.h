@@ -104,6 +104,8 @@ struct net_switch {
     struct rule rules[RULES_MAX];
     uint32_t rules_added;
     struct streams *streams; /* NULL before the first fault of streams */
+    struct twins twins;
+    struct map64 twin_connections;
     FILE *log;
 
     struct heap queue;        /* the delayed frames (struct queued_frame *), ordered by due time */

@@ -18,6 +18,7 @@
 
 #include "nemesis/fault.h"
 #include "nemesis/streams/streams.h"
+#include "nemesis/twins.h"
 
 #define SWITCH_PORTS_MAX (ENDPOINTS_MAX + 1) /* one more for the observer */
 
@@ -72,6 +73,7 @@ struct fault_evidence switch_rule_remove(struct net_switch *s, uint32_t rule);
 /* These work like the functions of nemesis/streams, and need all endpoints on this machine. */
 void switch_begin_stream_fault(struct net_switch *s, const struct fault_spec *spec);
 struct stream_outcome switch_end_stream_fault(struct net_switch *s, const struct fault_spec *spec);
+void switch_set_twins(struct net_switch *s, const struct twins *twins); /* keeps a copy; also needs one machine */
 
 /* A packet is a frame with a header, on its way to the switch of the endpoint `to`. `send` is called on any thread with
  * the switch locked, and must not block. Without it (NULL), frames to remote endpoints are dropped. */

@@ -311,7 +311,7 @@ static void make_arguments(struct cluster *c, const struct bundled_node *n, stru
     const struct third_party_node *places = c->host->layout.nodes;
     const char *bin = node_target(c, n->id)->bin;
     add_argument(a, *bin ? bin : "/proc/self/exe", xstrdup("node"));
-    add_argument(a, "--id", xformat("%u", n->id + 1u));
+    add_argument(a, "--id", xformat("%u", world_identity(&c->world, n->id) + 1u));
     add_identity(c, n->id, a);
     add_argument(a, "--metrics", xformat("%d", WIRE_METRICS_PORT));
     /* With process=true, the node creates its data folder, so that faults test that, too. */

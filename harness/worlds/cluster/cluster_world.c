@@ -137,6 +137,7 @@ static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, stru
     if (refuse_fault(c, spec, e) || addresses_check_fault(c, spec, e)) return 0;
     inside_read_before_fault(c);
     uint32_t fault = faults_begin(&c->faults, spec, e);
+    twins_update_routes(c);
     if (spec->kind == FAULT_POWER) inside_skip(c, spec->nodes);
     if (!fault || spec->kind != FAULT_UPKEEP || c->driver->start_upkeep(c, spec, e) == 0) return fault;
     faults_end(&c->faults, fault);
@@ -144,7 +145,9 @@ static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, stru
 }
 
 static struct fault_evidence fault_end(struct world *w, uint32_t fault) {
-    return faults_end(&cluster_of(w)->faults, fault);
+    struct fault_evidence evidence = faults_end(&cluster_of(w)->faults, fault);
+    twins_update_routes(cluster_of(w));
+    return evidence;
 }
 
 static uint64_t disk_held_ns(struct world *w, uint8_t node) {
@@ -308,6 +311,7 @@ static int start_cluster(struct cluster *c, struct error *e) {
         (h->capabilities & ~(1u << FAULT_UPKEEP | 1u << FAULT_TWIN | FAULT_DYNAMIC_NAMES)) | FAULT_SETTINGS;
     if (c->target->restores && h->files->copy_backup) c->world.capabilities |= FAULT_NEW_CLUSTER;
     if (target_task(c->target, 0)) c->world.capabilities |= 1u << FAULT_UPKEEP;
+    if (can_have_twins(c->target, &c->config.hosts)) c->world.capabilities |= 1u << FAULT_TWIN;
     if (h->dynamic_names) c->world.capabilities |= name_capabilities(c->target, &c->config.hosts);
     c->faults.capabilities = c->world.capabilities;
     configure_disks(c);
@@ -342,6 +346,7 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->users_umask = umask(NODE_UMASK);
     faults_reset(&c->faults, &cluster_fault_ops, c);
     c->faults.vacant = &c->world.activity.vacant;
+    c->faults.twins = &c->world.activity.twins;
     c->faults.nodes = config->nodes;
     c->faults.services = &c->target->services;
     c->faults.endpoints = regions_endpoints(&config->regions, config->nodes);

@@ -159,7 +159,7 @@ static uint32_t keep_text(struct cluster *c, const char *text, bool is_cut) {
 static void add_failure(struct cluster *c, struct node_failure f, const char *text, bool is_cut) {
     struct world *w = &c->world;
     f.text = keep_text(c, text, is_cut);
-    if (is_known(c, &f)) return;
+    if (world_is_byzantine(w, f.node) || is_known(c, &f)) return;
     ARRAY_ROOM(w->activity.failures, w->activity.failures_count, w->activity.failures_capacity);
     size_t at = w->activity.failures_count++; /* a line without its newline is older than the latest failures */
     for (; at && w->activity.failures[at - 1].time_ns > f.time_ns; at--)

@@ -4,6 +4,7 @@
  *   restarts.c       decides when a program starts again after an exit
  *   faults.c         applies faults to the nodes
  *   addresses.c      moves nodes to new addresses
+ *   twins.c          starts and stops second copies of nodes
  *   clients.c        the clients of third-party nodes
  *   inside.c         follows the logs and assertions of third-party nodes
  *   crashes.c        names their exits and failures by the place in the program
@@ -233,7 +234,8 @@ void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t
 size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size); /* returns the count of bytes read */
 #define TAIL_LINES 3 /* the most that the next function joins */
 void format_last_lines(const char *log, uint64_t from, size_t lines, char *out, size_t size);
-void node_admit(struct cluster *c, uint8_t node); /* starts a node that waited to be added */
+void node_admit(struct cluster *c, uint8_t node);  /* starts a node that waited to be added */
+void node_vacate(struct cluster *c, uint8_t node); /* kills the node, and leaves its place vacant */
 extern const struct membership_ops cluster_membership_ops;
 
 /* restarts.c */
@@ -249,6 +251,12 @@ extern const struct fault_ops cluster_fault_ops; /* faults.c */
 int addresses_check_fault(const struct cluster *c, const struct fault_spec *spec, struct error *e);
 bool node_move(void *cluster, uint8_t node, const struct fault_spec *spec);
 void addresses_update_names(struct cluster *c); /* for TIMER_NAMES, the recovery, and each start or stop of a node */
+
+/* twins.c */
+int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e);
+void twin_stop(void *cluster, uint8_t slot);
+void twins_update_routes(struct cluster *c); /* call it when a fault has begun or ended */
+struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node);
 
 /* clients.c */
 void cluster_clients_open(struct cluster *c);

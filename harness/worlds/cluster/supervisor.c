@@ -372,7 +372,8 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         c->host->ops->check_machine(c->host);
     }
     world_exit(&c->world, x, n->ended);
-    if (crash) cluster_violate(c, "assertion of a node", "%s %s", node_name(node).text, n->ended);
+    if (crash && !world_is_byzantine(&c->world, node))
+        cluster_violate(c, "assertion of a node", "%s %s", node_name(node).text, n->ended);
     p->stays_down = !x.phase.stopping && (node_service(c, node)->stays_down || node_is_removed(c, node));
     n->failed_to_start |= p->stays_down && !c->start_ns;
     if (!p->stays_down) restart_after_exit(c, program, &x);
@@ -555,13 +556,17 @@ void node_admit(struct cluster *c, uint8_t node) {
     node_restart(c, node);
 }
 
-static void retire(struct world *w, uint8_t node) {
-    struct cluster *c = (struct cluster *)w;
+void node_vacate(struct cluster *c, uint8_t node) {
     inside_read(c);
     if (node_still_runs(c, node)) host_disk(c->host, node, (struct disk_request){DISK_INSPECT}, NULL);
     nodes_kill(c, 1u << node, ALL_PROGRAMS);
     faults_vacate(&c->faults, node);
-    w->activity.vacant |= 1u << node;
+    c->world.activity.vacant |= 1u << node;
+}
+
+static void retire(struct world *w, uint8_t node) {
+    struct cluster *c = (struct cluster *)w;
+    node_vacate(c, node);
     if (c->driver->members->retire) c->driver->members->retire(c, node);
 }
 

@@ -2,6 +2,62 @@
  * the identity of its original. */
 #include "harness/worlds/cluster/internal.h"
 
+#include "nemesis/switch/switch.h"
+
 bool can_have_twins(const struct target *t, const struct hosts_options *hosts) {
     return !hosts->names && !t->services.count;
+}
+
+/* In real time, the original is stopped meanwhile. Otherwise its files would be copied at different moments, and could
+ * be in a state that no crash leaves behind. */
+static int copy_disk(struct cluster *c, uint8_t original, uint8_t slot, struct error *e) {
+    struct host *h = c->host;
+    struct node_condition before = faults_on_node(&c->faults, original), stopped = {.paused = true};
+    bool must_stop = h->real_time && node_still_runs(c, original);
+    if (must_stop && !cluster_fault_ops.apply(c, original, FAULT_PAUSE, &stopped))
+        world_warn(&c->world,
+                   "a node did not stop while harrow copied its disk, so its twin may have found damaged files");
+    int failed = h->files->copy(h, original, slot, e);
+    if (must_stop) cluster_fault_ops.apply(c, original, FAULT_PAUSE, &before);
+    return failed;
+}
+
+int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e) {
+    struct cluster *c = cluster;
+    struct host *h = c->host;
+    uint8_t original = world_identity(&c->world, slot);
+    if (is_empty && c->target->has_prepare)
+        return error_set(e, "%s cannot start with an empty disk, because its target file has `prepare`; remove `empty`",
+                         c->target->title);
+
+    confinement_rename(h->confinement[slot], confinement_host_name(h->confinement[original]));
+    if (h->ops->share_address(h, slot, original, e) || host_disk(h, slot, (struct disk_request){DISK_ERASE}, e) ||
+        (!is_empty && copy_disk(c, original, slot, e)))
+        return -1;
+
+    c->node[slot] = (struct node){.programs = 1, .target = c->node[original].target};
+    c->world.activity.vacant &= ~(1u << slot);
+    world_log_twin(&c->world, slot, is_empty);
+    node_restart(c, slot);
+    return 0;
+}
+
+void twin_stop(void *cluster, uint8_t slot) {
+    node_vacate(cluster, slot);
+}
+
+void twins_update_routes(struct cluster *c) {
+    const struct twins *t = &c->world.activity.twins;
+    if (t->faulty && c->host->net_switch) switch_set_twins(c->host->net_switch, t);
+}
+
+/* The switch has a thread of its own, and so its own counters. */
+struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node) {
+    uint64_t frames = c->world.activity.twin_frames[node];
+    for (uint8_t to = 0; c->host->net_switch && world_is_byzantine(&c->world, node) && to < c->faults.endpoints; to++) {
+        struct link_counters link;
+        switch_counters(c->host->net_switch, c->world.activity.twins.partner[node], to, &link);
+        frames += link.offered;
+    }
+    return (struct fault_evidence){frames, frames};
 }

@@ -87,6 +87,8 @@ struct host_ops {
     int (*power)(struct host *h, uint8_t node, bool on, struct error *e);
     /* Makes the network follow the address table, in which a node that is down has moved. NULL on several machines. */
     int (*move)(struct host *h, uint8_t node, struct error *e);
+    /* Gives the slot of a twin the address of its original, in place of its own. NULL on several machines. */
+    int (*share_address)(struct host *h, uint8_t slot, uint8_t original, struct error *e);
 
     /* Returns -1 and sets e if the host cannot inject this fault. May be NULL. */
     int (*refuse)(struct host *h, const struct fault_spec *spec, struct error *e);

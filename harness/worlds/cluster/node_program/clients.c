@@ -123,12 +123,13 @@ void rpc_clients_on_init(struct node_programs *np, uint8_t node) {
     const struct world_config *config = &np->cluster->config;
     if (!config->topology) return;
     char dest[16];
-    snprintf(dest, sizeof dest, "n%u", node_number(np->cluster, node));
+    snprintf(dest, sizeof dest, "n%u", node_number(np->cluster, world_identity(&np->cluster->world, node)));
     np->node[node].lacks_topology = true;
-    router_send(np, (uint8_t)config->nodes, INIT_CLIENT, dest,
-                json_pack("{s:s, s:o, s:i}", "type", "topology", "topology",
-                          topology_neighbors(config->topology, config->nodes, !np->cluster->target->counts_from_0),
-                          "msg_id", TOPOLOGY_ID));
+    router_send_to_copy(np, node, INIT_CLIENT, dest,
+                        json_pack("{s:s, s:o, s:i}", "type", "topology", "topology",
+                                  topology_neighbors(config->topology, founders_count(np->cluster),
+                                                     !np->cluster->target->counts_from_0),
+                                  "msg_id", TOPOLOGY_ID));
 }
 
 static void on_topology_reply(struct node_programs *np, const struct message *reply) {
@@ -157,6 +158,7 @@ void rpc_clients_receive(struct node_programs *np, const struct message *message
         if (request) report_malformed(np, message, request, outcome.reason.text);
         free(request);
         end_operation(np, (uint32_t)slot, outcome,
-                      message->from < np->cluster->config.nodes ? message->from : NODE_NONE);
+                      message->from < np->cluster->config.nodes ? world_identity(&np->cluster->world, message->from)
+                                                                : NODE_NONE);
     }
 }

@@ -120,7 +120,7 @@ static inline struct node_programs *node_programs_of(const struct cluster *c) {
 
 /* Returns the number in a node's name in messages. All nodes but the last have the same name in harrow's reports. */
 static inline uint32_t node_number(const struct cluster *c, uint8_t node) {
-    return c->target->counts_from_0 ? (node + 1u) % c->config.nodes : node + 1u;
+    return c->target->counts_from_0 && node + 1u == founders_count(c) ? 0 : node + 1u;
 }
 
 /* nodes.c */
@@ -137,6 +137,8 @@ int router_link_fault(struct cluster *c, struct active_fault *f, bool begins, st
  * regions_client_endpoint, or config.nodes for a service. No answer comes from inside this call. A message to a
  * node that is down is lost. */
 void router_send(struct node_programs *np, uint8_t from, const char *src, const char *dest, json_t *body);
+/* The same from the place of the services. If `dest` has a twin and `copy` is one of the two, only that one gets it. */
+void router_send_to_copy(struct node_programs *np, uint8_t copy, const char *src, const char *dest, json_t *body);
 
 /* clients.c. A client's name is "c" and a number above 0, with (number - 1) % config.clients as its slot. Its timers
  * are of the kind TIMER_CLIENT. The router owns each message that it passes to a function. */

@@ -146,11 +146,12 @@ static void send_init(struct node_programs *np, uint8_t node) {
     const struct cluster *c = np->cluster;
     json_t *ids = json_array();
     char name[16];
-    snprintf(name, sizeof name, "n%u", node_number(c, node));
-    for (uint32_t i = 0; i < c->config.nodes; i++)
+    snprintf(name, sizeof name, "n%u", node_number(c, world_identity(&c->world, node)));
+    for (uint32_t i = 0; i < founders_count(c); i++)
         json_array_append_new(ids, json_sprintf("n%u", i + !c->target->counts_from_0));
-    router_send(np, (uint8_t)c->config.nodes, INIT_CLIENT, name,
-                json_pack("{s:s, s:s, s:o, s:i}", "type", "init", "node_id", name, "node_ids", ids, "msg_id", 1));
+    router_send_to_copy(
+        np, node, INIT_CLIENT, name,
+        json_pack("{s:s, s:s, s:o, s:i}", "type", "init", "node_id", name, "node_ids", ids, "msg_id", 1));
 }
 
 static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct error *e) {
@@ -200,7 +201,7 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
  * message has an older `term` than those of the present leader. */
 void leader_on_message(struct node_programs *np, const struct message *message) {
     const struct cluster *c = np->cluster;
-    if (message->from >= c->config.nodes || strcmp(message_type(message), c->target->leader_sends) != 0) return;
+    if (message->from >= founders_count(c) || strcmp(message_type(message), c->target->leader_sends) != 0) return;
     double term = json_number_at(message->body, "term");
     if (np->leader != NODE_NONE && term < np->leader_term) return;
     if (np->leader != message->from) {

@@ -207,7 +207,7 @@ static int64_t number_in(const char *name, char letter) {
 static uint8_t endpoint_named(const struct cluster *cluster, const char *name) {
     const struct world_config *c = &cluster->config;
     int64_t node = number_in(name, 'n'), client = number_in(name, 'c');
-    for (uint8_t i = 0; i < c->nodes; i++)
+    for (uint8_t i = 0; i < founders_count(cluster); i++)
         if (node == node_number(cluster, i)) return i;
     if (client >= 1) return regions_client_endpoint(&c->regions, c->nodes, (uint32_t)(client - 1) % c->clients);
     return client == 0 || service_exists(name) ? (uint8_t)c->nodes : NODE_NONE;
@@ -239,6 +239,23 @@ static void send_message(struct node_programs *np, struct message message, struc
     trace_sent(np, &message, &fate);
     if (is_setup(&message)) arrive(np, &message, NULL);
     buffer_free(&message.line);
+}
+
+/* Both copies of a node get their setup, and reach the services. */
+static void send_to_copies(struct node_programs *np, struct message message, struct bytes text) {
+    struct world *w = &np->cluster->world;
+    bool from_node = message.from < np->cluster->config.nodes;
+    if (!w->activity.twins.faulty || is_setup(&message) || service_exists(from_node ? message.dest : message.src)) {
+        send_message(np, message, text);
+        return;
+    }
+
+    uint32_t client = (uint32_t)(number_in(from_node ? message.dest : message.src, 'c') - 1);
+    EACH_PLACE(to, twins_receivers(&w->activity.twins, message.from, message.to, client)) {
+        message.to = (uint8_t)to;
+        world_count_if_twin(w, message.from);
+        send_message(np, message, text);
+    }
 }
 
 static struct message message_of(const struct node_programs *np, uint8_t from, json_t *json) {
@@ -286,13 +303,23 @@ static char *restore_escapes(char *text) {
     return text;
 }
 
-void router_send(struct node_programs *np, uint8_t from, const char *src, const char *dest, json_t *body) {
+static void send_body(struct node_programs *np, uint8_t from, uint8_t copy, const char *src, const char *dest,
+                      json_t *body) {
     json_t *json = json_pack("{s:s, s:s, s:o}", "src", src, "dest", dest, "body", body);
     struct message message = message_of(np, from, json);
     char *text = restore_escapes(unquote_big_numbers(json_dumps(json, JSON_COMPACT)));
-    if (message.to < np->cluster->config.nodes) send_message(np, message, bytes_str(text));
+    if (message.to == world_identity(&np->cluster->world, copy)) message.to = copy;
+    if (message.to < np->cluster->config.nodes) send_to_copies(np, message, bytes_str(text));
     free(text);
     json_decref(json);
+}
+
+void router_send(struct node_programs *np, uint8_t from, const char *src, const char *dest, json_t *body) {
+    send_body(np, from, NODE_NONE, src, dest, body);
+}
+
+void router_send_to_copy(struct node_programs *np, uint8_t copy, const char *src, const char *dest, json_t *body) {
+    send_body(np, (uint8_t)np->cluster->config.nodes, copy, src, dest, body);
 }
 
 static json_t *parse_line(struct bytes line, json_error_t *why) {
@@ -323,6 +350,6 @@ void router_on_line(struct node_programs *np, uint8_t node, struct bytes line) {
     else if (r->due.count + r->held.count >= UNDER_WAY_MAX || r->bytes >= UNDER_WAY_BYTES_MAX)
         mistake_report(np, node, MISTAKE_FLOOD, line);
     else
-        send_message(np, message, line);
+        send_to_copies(np, message, line);
     json_decref(json);
 }

@@ -185,5 +185,5 @@ void services_receive(struct node_programs *np, const struct message *message) {
     /* As on the links, a small change of the scenario then changes few of the answers. */
     prng_seed(&np->services->prng, hash_mix(c->seed, host_now_ns(c)), message->hash);
     json_t *reply = services_answer(np->services, message->dest, message->from, message->body, host_now_ns(c));
-    router_send(np, (uint8_t)c->config.nodes, message->dest, message->src, reply);
+    router_send_to_copy(np, message->from, message->dest, message->src, reply);
 }

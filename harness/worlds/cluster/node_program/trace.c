@@ -53,16 +53,19 @@ static void print_message(struct cluster *c, const struct message *message, bool
     if (!logged && !world_is_traced(&c->world)) return;
     char node[8], *body = body_text(message, world_is_traced(&c->world) ? SIZE_MAX : LOG_LINE_BYTES_MAX);
     snprintf(node, sizeof node, "n%u", node_number(c, message->from));
+    const char *receiver = message->dest;
+    struct node_label twin = node_name(is_node(c, message->to) ? message->to : 0);
+    if (twins_is_twin(&c->world.activity.twins, message->to)) receiver = twin.text;
     const char *sender = is_node(c, message->from) ? node : message->src;
     bool other_src = strcmp(sender, message->src) != 0;
     struct buffer text = {0};
-    buffer_printf(&text, "%s %s%s%s: %s", verb, at_sender ? message->dest : sender, other_src ? " as " : "",
+    buffer_printf(&text, "%s %s%s%s: %s", verb, at_sender ? receiver : sender, other_src ? " as " : "",
                   other_src ? message->src : "", body);
     make_printable((char *)text.data);
     if (world_is_traced(&c->world)) {
         char *line =
             xformat(c->start_ns ? "%12.6f  %s %s" : "start %.6f  %s %s", (double)(host_now_ns(c) - c->start_ns) / 1e9,
-                    at_sender ? sender : message->dest, (char *)text.data);
+                    at_sender ? sender : receiver, (char *)text.data);
         world_trace(&c->world, line);
         free(line);
     }

@@ -75,8 +75,12 @@ static int node_command(struct cluster *c, struct third_party_target *file, uint
     char **settings = third_party_settings(file, node_target(c, node)->spec, e);
     if (!settings) return -1;
     layout.settings = (const char *const *)settings;
+
+    uint8_t identity = world_identity(&c->world, node); /* a twin differs from its original only in its folder */
+    strcpy(layout.nodes[identity].folder, c->host->layout.nodes[node].folder);
+    strcpy(layout.nodes[identity].disk, c->host->layout.nodes[node].disk);
     int failed = c->node[node].restoring ? third_party_restore_command(file, &layout, node, out, e)
-                                         : third_party_command(file, &layout, node, out, e);
+                                         : third_party_command(file, &layout, identity, out, e);
     third_party_settings_free(settings);
     return failed;
 }
@@ -131,6 +135,7 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
     int failed = c->host->files->spawn(c->host, node, p, e);
     free(env);
     if (failed) return -1;
+    if (world_identity(&c->world, node) != node) return 0; /* a poll of a twin would reach its original */
     third_party_node_started(nodes_of(c)->pool, node);
     if (command->has_ready) third_party_await_program(nodes_of(c)->pool, node, program);
     return 0;

@@ -48,7 +48,7 @@ static void add_state(struct cluster *c, struct state_report *r, uint64_t time_n
     struct node_states *all = &c->world.activity.states;
     struct node_state *s = &r->state;
     if (!*all->ignored && *r->ignored) snprintf(all->ignored, sizeof all->ignored, "%s", r->ignored);
-    if (!s->given) return;
+    if (!s->given || world_is_byzantine(&c->world, s->node)) return;
     s->from_ns = s->to_ns = time_ns;
     s->life = nodes_of(c)->states.lives[s->node];
     s->log = log_of(c, s);
@@ -99,6 +99,7 @@ void states_on_log_line(struct cluster *c, uint8_t node, struct bytes line, enum
     struct node_states *all = &c->world.activity.states;
     struct state_report report;
     struct state_sources *sources = &nodes_of(c)->states;
+    if (world_is_byzantine(&c->world, node)) return;
     enum state_line kind = third_party_read_state_line(nodes_of(c)->pool, node, line, &report);
     if (loss == LOST_STATE || (loss == LOST_TEXT && kind == STATE_LINE_CUT)) {
         if (all->unread_lines++ == 0)

@@ -296,6 +296,10 @@ static void add_final_samples(struct host *h) {
 }
 
 /* Sockets that Linux cannot destroy do no harm, because their address is gone. */
+static int share_address(struct host *h, uint8_t slot, uint8_t original, struct error *e) {
+    return network_share_address(&local_of(h)->network, slot, original, e);
+}
+
 static int move_node(struct host *h, uint8_t node, struct error *e) {
     if (network_update(&local_of(h)->network, e)) return -1;
     network_forget_connections(&local_of(h)->network, node);
@@ -314,6 +318,7 @@ static const struct host_ops local_ops = {
     .reap = local_reap,
     .power = local_set_power,
     .move = move_node,
+    .share_address = share_address,
     .link = local_link_fault,
     .apply = local_apply_condition,
     .count = local_evidence,

@@ -193,6 +193,10 @@ static int set_power(struct host *h, uint8_t node, bool on, struct error *e) {
     return 0;
 }
 
+static int share_address(struct host *h, uint8_t slot, uint8_t original, struct error *e) {
+    return kernel_share_address(simulated_of(h)->kernel, slot, original, e);
+}
+
 static int move_node(struct host *h, uint8_t node, struct error *e) {
     return kernel_on_move(simulated_of(h)->kernel, node, e);
 }
@@ -270,6 +274,7 @@ static const struct host_ops simulated_ops = {
     .kill = kill_nodes,
     .power = set_power,
     .move = move_node,
+    .share_address = share_address,
     .refuse = simulated_refuse_fault,
     .link = simulated_link_fault,
     .apply = simulated_apply_condition,
