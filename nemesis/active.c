@@ -141,7 +141,7 @@ static int validate_stream_fault(const struct fault_spec *spec, struct error *e)
 static int validate_twin(const struct twins *t, const struct fault_spec *spec, struct error *e) {
     const struct twin_condition *c = &spec->twin;
     if (!t->end) return error_set(e, "this run has no slot for a twin; write twins = 1 in the scenario");
-    if ((spec->nodes | c->peers | c->both) >> t->first)
+    if ((spec->nodes | c->peers | c->both | c->ignores) >> t->first)
         return error_set(e, "this fault cannot name the slot of a twin; use nodes from n1 to n%u", t->first);
     if (c->peers & c->both) return error_set(e, "peers and both must not have a node in common");
     if (c->clients_ppm && c->clients_both) return error_set(e, "clients and clients_both exclude each other");
@@ -174,6 +174,8 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
     if (spec->file[0] && !disk_crash_damages(&spec->crash)) return error_set(e, "file needs flip or truncate");
     if (fault_needs(spec) & FAULT_STREAMS && validate_stream_fault(spec, e)) return -1;
     if (spec->kind == FAULT_TWIN && validate_twin(all->twins, spec, e)) return -1;
+    if (spec->kind == FAULT_TWIN && spec->twin.lies && !all->ops->can_lie)
+        return error_set(e, "lies works only for a bundled protocol in the simulator; leave it out");
     if (spec->nth && !spec->message[0])
         return error_set(e, "nth needs the name of a message, as in message = \"vote\"");
     if (spec->message[0] && (spec->link.hold || spec->link.reset_ns || spec->link.rate_bytes_per_s))

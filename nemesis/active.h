@@ -55,6 +55,7 @@ struct fault_ops {
     /* Starts a twin in its vacant slot. If that fails, the slot stays vacant. */
     int (*start_twin)(void *world, uint8_t slot, bool is_empty, struct error *e);
     void (*stop_twin)(void *world, uint8_t slot); /* kills it, and vacates its slot */
+    bool can_lie;                                 /* it can falsify the results that a node sends to clients */
 };
 
 struct faults {

@@ -33,6 +33,8 @@ end
 local function can_spare(cluster, node, doomed)
   local service = services.of_node(node)
   local left = service and (#service.nodes - 1) // 2 or cluster.minority
+  local byzantine = service and 0 or core.byzantine_max(cluster.size)
+  if byzantine > 0 then left = (cluster.size - byzantine - 1) // 2 end -- its quorum is larger than a majority
   for _, other in ipairs((service or cluster).nodes) do
     if cluster:status(other).dead or core.contains(doomed, other) then left = left - 1 end
   end
@@ -208,9 +210,12 @@ end
 --| @option both Who = nobody -- the nodes that reach both copies
 --| @option clients Range<fraction>|"both" = 0.5 -- the fraction of the clients that reach the twin instead of the
 --|   original
+--| @option ignores Who = nobody -- the nodes to which neither copy sends anything
+--| @option lies boolean = false -- both copies give clients wrong results. Only for a bundled protocol in the simulator
 --| @example process.twin("leader", { clients = 0.3 })
 function process.twin(who, options)
-  local defaults = { empty = false, peers = args.none, both = args.none, clients = 0.5 }
+  local defaults = { empty = false, peers = args.none, both = args.none, clients = 0.5, ignores = args.none,
+    lies = false }
   options = args.options_of("process.twin", options, defaults)
   local clients_both = options.clients == "both"
   local has_no_peers = type(options.peers) == "table" and not next(options.peers)
@@ -218,6 +223,7 @@ function process.twin(who, options)
   args.check_range("process.twin: clients", clients)
   lib.check_who(who)
   lib.check_who(options.both)
+  lib.check_who(options.ignores)
   if not has_no_peers then lib.check_who(options.peers) end
 
   return core.declare(lib.primitive("twin", core.colours.twin, function(cluster)
@@ -228,6 +234,7 @@ function process.twin(who, options)
     local peers = has_no_peers and {} or options.peers and others(cluster:pick(options.peers))
       or random_half(others(core.without(cluster.nodes, twinned)))
     return { kind = "twin", nodes = nodes, empty = options.empty, peers = peers, both = both,
+      ignores = options.ignores and cluster:pick(options.ignores) or {}, lies = options.lies,
       clients = args.draw("process.twin: clients", clients, cluster, nodes), clients_both = clients_both,
       detail = core.names(nodes) .. (#peers > 0 and " for " .. core.names(peers) or "") }
   end), "twin")

@@ -38,6 +38,7 @@ static bool are_linked(const struct twins *t, uint8_t a, uint8_t b, uint32_t cli
     if (a >= t->end || b >= t->end) return reaches_client(t, a < b ? a : b, client);
     uint8_t x = twins_identity(t, a), y = twins_identity(t, b);
     if (x == y) return a == b;
+    if (t->routes[x].ignores >> y & 1) return false; /* `a` is the sender */
     if ((t->routes[x].both >> y | t->routes[y].both >> x) & 1) return true;
     bool is_crossed = (t->routes[x].peers >> y | t->routes[y].peers >> x) & 1;
     return is_crossed == (twins_is_twin(t, a) != twins_is_twin(t, b));

@@ -12,8 +12,8 @@ static uint64_t hash_of(struct bytes b) { /* never 0 */
 bool tally_add(struct tally *t, uint8_t node, enum status *status, uint8_t hint, struct bytes result) {
     if (!(t->awaited >> node & 1)) return false;
     t->awaited &= (uint16_t) ~(1u << node);
-    t->waiting += *status == STATUS_BUSY && hint == node;
-    t->full += *status == STATUS_REFUSED;
+    if (*status == STATUS_BUSY && hint == node) t->waiting++;
+    if (*status == STATUS_REFUSED) t->full++;
     if (*status == STATUS_OK) {
         uint32_t same = 0;
         t->results[node] = hash_of(result);

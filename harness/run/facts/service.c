@@ -72,6 +72,12 @@ void collect_service(const struct runner *r, struct facts *f) {
                                         .pinned = w->clients_pinned || w->clients_stay_on_side,
                                         .regions = w->regions,
                                         .surges = r->scenario->surges};
+    uint32_t size = w->nodes - w->spares;
+    uint32_t tolerated = r->target->protocol ? byzantine_max(r->target->protocol, size) : 0;
+    if (tolerated) {
+        f->service.byzantine_quorum = byzantine_quorum(size, tolerated);
+        f->service.correct_nodes = first_nodes(size) & ~r->world->activity.twins.faulty;
+    }
     EACH_PLACE(node, first_nodes(services_size(&r->target->services))) {
         const struct target *own = target_of_node(r->target, node);
         f->service.with_several_leaders |= (uint32_t)own->several_leaders << node;

@@ -127,6 +127,8 @@ const struct field service_facts_fields[] = {
     {FIELD(service_facts, several_leaders, AS_FLAG)},
     {FIELD(service_facts, with_several_leaders, AS_NODES)},
     {FIELD_ARRAY(service_facts, failover_of_node_ns, AS_INTEGER), .by_node = true},
+    {FIELD(service_facts, byzantine_quorum, AS_INTEGER)},
+    {FIELD(service_facts, correct_nodes, AS_NODES)},
     {FIELD(service_facts, failover_ns, AS_INTEGER)},
     {FIELD(service_facts, retry_ns, AS_INTEGER)},
     {FIELD(service_facts, timeout_ns, AS_INTEGER)},

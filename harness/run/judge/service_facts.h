@@ -54,6 +54,8 @@ struct service_facts {
     uint64_t *asked_ns;
     size_t asked_count;
     bool several_leaders;
+    uint32_t byzantine_quorum;     /* of a bundled protocol that needs more than a majority; otherwise 0 */
+    uint32_t correct_nodes;        /* with that: the nodes that never had a twin */
     uint64_t failover_ns;          /* the time in which the target promises to replace a leader; 0: no promise */
     uint64_t retry_ns;             /* how long a client waits for a node that does not answer */
     uint64_t timeout_ns;           /* how long it waits for the result of an operation */

@@ -38,7 +38,8 @@ end
 
 -- Two seeds in 53 have one or two nodes, which rule out most faults.
 local function bundled_nodes(d)
-  local usual = d.bundled_process and pick(3, 3, 3, 3, 3, 5) or d.elections and pick(3, 5, 5, 7)
+  local usual = d.stated.byzantine and pick(4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 7)
+    or d.bundled_process and pick(3, 3, 3, 3, 3, 5) or d.elections and pick(3, 5, 5, 7)
     or pick(3, 3, 3, 3, 5, 5, 5, 4, 7)
   if not d.any_fault or given "quorum" or given "procedure" or given "members" or given "elections" then
     return usual

@@ -129,9 +129,10 @@ function schedules.add_twins(d)
   for node = 1, d.nodes do nodes[node] = node end
   if chance(0.4) then nodes = shuffle(nodes) end -- otherwise the first ones, which lead first if leaders take turns
   local faulty = table.concat(nodes, ", ", 1, math.min(d.twins, d.nodes))
-  local twin = code("process.twin({ %s }, { clients = %s%s%s })", faulty,
+  local twin = code("process.twin({ %s }, { clients = %s%s%s%s })", faulty,
     either(0.5, 0.5, 0.5, 0, 1, '"both"'), either("", "", "", ', both = "random"', ', both = "all"'),
-    d.stated.prepares and "" or either("", "", "", ", empty = true"))
+    d.stated.prepares and "" or either("", "", "", ", empty = true"),
+    d.bundled and not d.bundled_process and either("", "", ", lies = true", ', ignores = "random"') or "")
   d:use(d.fault_row.twin)
   d:add_every(twin, d.calm, until_faults_end(d, pick(timed(0.2, 2, 4, 20), timed(0.2, 2, 1, 6))))
   if chance(0.5) then d:add_every(twin, d.calm, schedules.any(d, true)) end
@@ -222,7 +223,8 @@ function schedules.add_faulty_minority(d)
   local function add(fault, aim)
     d:add_every(fault, math.max(d.calm, d.faults_end - 6 * d.timeout), code("%s, duration = 86400", timed(1, 6)), aim)
   end
-  d.words.few = text.name_from { "leader", "leader", "follower", "minority" }
+  local byzantine = core.byzantine_max(d.nodes) -- then a quorum is larger than a majority
+  d.words.few = text.name_from { "leader", "leader", "follower", byzantine > 0 and "random" or "minority" }
   local few, kill, pause = text.word "few", d:may_use "kill" and "kill", d:may_use "pause" and "pause"
   local isolated = code("partition.isolate(%s)", few)
   local stopped = (kill or pause) and code("process.%s(%s)", either(kill, pause), few) or isolated
@@ -231,13 +233,13 @@ function schedules.add_faulty_minority(d)
     local hangs = d:holds "known_bugs" and d:may_use "stall" and chance(0.25)
     add(hangs and tagged("writes", code("disk.stall(%s, { by = math.huge })", few)) or pick(stopped, isolated))
   elseif chance(0.5) then
-    add(pick(stopped, isolated, "partition.bridge()",
+    add(pick(stopped, isolated, byzantine > 0 and isolated or "partition.bridge()",
       code("partition.one_way(%s)", either('"followers", "leader"', '"leader", "followers"', '"all", "follower"')),
       either('network.loss { p = 0.5, nodes = "follower" }',
         code('network.late { p = 0.5, by = { %s, %s }, nodes = "follower" }', T(1), T(10)))))
   else -- some nodes lose some of their links, in either direction
     local cut = code("partition.one_way(%s)", text.word "pair")
-    for _ = 1, random((d.nodes - 1) // 2) do
+    for _ = 1, random((d.nodes - byzantine - 1) // 2) do
       add(d:write(either(cut, code("all_of(%s, %s)", cut, cut)), d.focused), on_one)
     end
   end

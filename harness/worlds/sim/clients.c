@@ -114,7 +114,8 @@ void clients_refuse(struct sim *s, const struct frame *request) {
 void clients_disconnect(struct sim *s, uint8_t node) {
     for (uint32_t i = 0; i < s->config.clients; i++) {
         const struct client_slot *c = &s->clients[i].slot;
-        if (c->waiting && c->try.node == world_identity(&s->world, node))
+        uint32_t asked = s->slots.rules.equal_replies ? c->tally.awaited : 1u << c->try.node;
+        if (c->waiting && asked >> world_identity(&s->world, node) & 1)
             network_send(s, answer_new(s, node, c->token, STATUS_UNKNOWN, bytes_str("connection closed")));
     }
 }
@@ -125,13 +126,19 @@ void clients_on_answer(struct sim *s, const struct frame *f) {
     enum status status = (enum status)f->status;
     uint64_t session = c->client.session;
     uint8_t node = f->from; /* a new request may move the frames */
+    uint8_t hint = f->leader;
+    if (s->slots.rules.equal_replies) {
+        if (!slot_tally(c, node, f->token, &status, &hint, result)) return;
+        if (s->config.invariants && status == STATUS_OK && f->token != c->early.token)
+            oracle_believed(s->oracle, f->client, c->tally.agreeing);
+    }
     if (slot_awaits(c, f->token, status, result)) {
         if (s->paths.wanted && status == STATUS_OK && f->token == c->token && c->client.state == CLIENT_BUSY) {
             path_split(s, &s->clients[f->client], f->wait);
             c->is_split = true;
         }
         client_saw(&c->client, status, f->index);
-        slot_on_reply(c, sim_random(s, &s->clients_prng, STREAM_CLIENTS, f->client), status, f->leader, result);
+        slot_on_reply(c, sim_random(s, &s->clients_prng, STREAM_CLIENTS, f->client), status, hint, result);
     }
     if (s->config.invariants && c->client.session != session && c->client.session != 0)
         oracle_session(s->oracle, node, c->client.session);

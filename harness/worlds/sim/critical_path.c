@@ -166,6 +166,11 @@ void path_split(struct sim *s, struct sim_client *c, uint64_t answer) {
     const struct try_record *try = &c->slot.try;
     struct try_parts *parts = &c->slot.parts;
     if (parts->op != try->op) *parts = (struct try_parts){.op = try->op};
+    /* The path of a request to all nodes leads through the leader's copy, unless that was lost or not needed. */
+    if (s->slots.rules.equal_replies && (c->arrives_ns < try->start_ns || c->arrives_ns > s->now_ns)) {
+        add_other_chain(s, answer, try->start_ns, try->node, parts);
+        return;
+    }
     parts->ns[PART_NETWORK] += c->arrives_ns - try->start_ns;
 
     struct search search; /* too large to clear for each request */

@@ -102,7 +102,8 @@ static const struct fault_ops ops = {.link = update_links,
                                      .apply = apply_condition,
                                      .count = collect_evidence,
                                      .start_twin = sim_start_twin,
-                                     .stop_twin = sim_stop_twin};
+                                     .stop_twin = sim_stop_twin,
+                                     .can_lie = true};
 
 void sim_faults_reset(struct sim *s) {
     faults_reset(&s->faults, &ops, s);

@@ -139,6 +139,7 @@ NEVER_INLINE static void record_wait(struct sim *s, struct frame *f, uint64_t ar
     f->wait = path_add_wait(s, (struct wait){f->sent_ns, arrives_ns, is_request ? NO_WAIT : f->cause, PART_NETWORK,
                                              f->to, is_request ? WAIT_REQUEST : WAIT_PLAIN});
     if (!is_request || f->client == OPERATOR || f->duplicate || f->token != s->clients[f->client].slot.token) return;
+    if (s->slots.rules.equal_replies && s->node[f->to].probe.role != ROLE_LEADER) return; /* see path_split */
     s->clients[f->client].arrives_ns = arrives_ns;
     s->clients[f->client].request_wait = f->wait;
 }

@@ -320,6 +320,15 @@ void oracle_session(struct oracle *o, uint8_t node, uint64_t session) {
     *assigned_by = node + 1u;
 }
 
+/* With more faulty nodes than the protocol tolerates, they may well agree on the truth. */
+void oracle_believed(struct oracle *o, uint32_t client, uint32_t nodes) {
+    struct observer *seen = &o->observer;
+    uint32_t faulty = seen->faulty & mask_of_first(seen->nodes);
+    if (!(nodes & ~faulty) && mask_count(faulty) <= byzantine_max(seen->protocol, seen->nodes))
+        invariant_broken(seen, "reply certificate", "client %u accepted a result that no correct node had sent",
+                         client + 1);
+}
+
 void oracle_assertion(struct oracle *o, uint8_t node, const char *text) {
     if (is_faulty(o, node)) return;
     invariant_broken(&o->observer, "assertion", "n%u stopped itself: %s", node + 1u, text);

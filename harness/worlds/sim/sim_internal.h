@@ -377,6 +377,7 @@ static inline bool checks_reads(const struct sim *s) {
 }
 /* From now on, the oracle ignores what the nodes of this mask do. */
 void oracle_add_faulty(struct sim *s, uint32_t nodes);
+void oracle_believed(struct oracle *o, uint32_t client, uint32_t nodes); /* it accepts the result of these nodes */
 /* Call when a place gets a new node with an empty disk, before it boots. */
 void oracle_enlist(struct oracle *o, uint8_t node, uint32_t incarnation);
 

@@ -20,6 +20,15 @@ void sim_stop_twin(void *sim, uint8_t slot) {
     sim_membership.retire(sim, slot);
 }
 
+/* Claims that a failed compare-and-set has succeeded, and that all keys are absent. All liars say the same. */
+static void falsify_result(struct frame *f) {
+    struct kv_result r;
+    if (f->status != STATUS_OK || !kv_result_decode(bytes_of(f->data, f->size), &r)) return;
+    if (r.status == KV_CAS_MISMATCH) r.status = KV_OK;
+    for (uint8_t i = 0; i < r.values_count; i++) r.values[i] = (struct kv_value){.kind = KV_ABSENT};
+    f->size = (uint32_t)kv_result_encode(&r, f->data, f->size);
+}
+
 void sim_send_to_copies(struct sim *s, uint32_t id) {
     const struct frame *f = &s->frames[id];
     uint32_t receivers = twins_receivers(&s->world.activity.twins, f->from, f->to, f->client);
@@ -28,6 +37,8 @@ void sim_send_to_copies(struct sim *s, uint32_t id) {
         return;
     }
 
+    if (is_client(s, f->to) && s->world.activity.twins.routes[world_identity(&s->world, f->from)].lies)
+        falsify_result(&s->frames[id]);
     world_count_if_twin(&s->world, f->from);
     EACH_PLACE(to, receivers) {
         uint32_t copy = receivers >> to > 1 ? frame_copy(s, id) : id;

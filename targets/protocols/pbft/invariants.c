@@ -18,9 +18,8 @@
  *    Checked by `view change quorum`, `later views keep what is committed`.
  * 7. So correct replicas execute the same batches in the same order.
  *    Checked by `one committed batch a sequence number`, `executed means committed`.
- *
- * Finally, a client takes a result only from f + 1 replicas, which include a correct one. The simulator checks that for
- * any such protocol. */
+ * 8. A client takes a result only from f + 1 replicas, which include a correct one.
+ *    Checked by `reply certificate`. */
 #include <stdlib.h>
 
 #include "targets/protocols/invariants.h"
@@ -82,6 +81,10 @@ static struct outcome *outcome_of(struct observer *o, uint64_t sequence) {
     return &all->outcomes[sequence];
 }
 
+static uint32_t faulty(const struct observer *o) { /* without the slots of their twins */
+    return o->faulty & mask_of_first(o->nodes);
+}
+
 static bool is_quorum(const struct observer *o, uint64_t nodes) {
     return 2 * mask_count((uint32_t)nodes) > o->nodes + byzantine_max(o->protocol, o->nodes);
 }
@@ -117,7 +120,7 @@ static void note_durable(struct observer *o, uint8_t node, uint64_t view, const 
 
     /* With too many faulty replicas, counting them would report what they could do, not what they have done. */
     uint64_t nodes = *put(o, key_of(PREPARED_BY, ANY, view, r->sequence, r->digest)) |= 1u << node;
-    if (mask_count(o->faulty) <= byzantine_max(o->protocol, o->nodes)) nodes |= o->faulty;
+    if (mask_count(faulty(o)) <= byzantine_max(o->protocol, o->nodes)) nodes |= faulty(o);
     struct outcome *outcome = outcome_of(o, r->sequence);
     if (outcome->locked || !is_quorum(o, nodes)) return;
     outcome->locked = r->digest;
@@ -222,11 +225,11 @@ static void on_meta(struct observer *o, uint8_t node, struct bytes data) {
     struct pbft_meta meta;
     memcpy(&meta, data.data, sizeof meta);
     uint64_t reached = *put(o, key_of(REACHED_VIEW, ANY, meta.view, 0, 0)) |= 1u << node;
-    if (meta.active && meta.view > 1 && !is_quorum(o, reached | o->faulty))
+    if (meta.active && meta.view > 1 && !is_quorum(o, reached | faulty(o)))
         invariant_broken(o, "view change quorum", "n%u started view %llu before a quorum had left the earlier ones",
                          node + 1u, U(meta.view));
 
-    uint32_t holders = o->faulty;
+    uint32_t holders = faulty(o);
     if (meta.checkpoints.latest > node_of(o, node)->checkpoint) node_of(o, node)->checkpoint = meta.checkpoints.latest;
     for (uint8_t i = 0; i < o->nodes; i++) holders |= (uint32_t)(node_of(o, i)->checkpoint >= meta.low) << i;
     if (!is_quorum(o, holders))

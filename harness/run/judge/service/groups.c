@@ -32,6 +32,9 @@ static uint32_t groups_with_requests(const struct service_facts *s) {
  * for A. */
 struct subject subject_of_group(const struct facts *f, const struct service_check *k, uint8_t group) {
     struct subject out = {UINT32_MAX, .failover_ns = f->service.failover_ns};
+    if (f->service.byzantine_quorum && k->kind != SERVICE_MINORITY_REFUSES) /* a faulty node may help, but need not */
+        out.quorums[out.quorums_count++] =
+            (struct quorum){f->service.correct_nodes & first_nodes(f->nodes), f->service.byzantine_quorum};
     if (!f->service.evidence.slots) return out;
     struct shape shape = shape_complete(&f->service.declared, &f->service.evidence);
     const struct shape_group *own = &shape.groups[group ? group - 1 : 0];
