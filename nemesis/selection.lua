@@ -261,6 +261,7 @@ end
 --| @option up boolean = present -- whether the node is running
 --| @option paused boolean = present -- whether the node is paused
 --| @option dead boolean = present -- whether the node was destroyed
+--| @option twin integer -- the slot of the node's twin, once it has had one
 --| @option kind string -- the node's kind, if the target file defines kinds
 --| @option role string -- for example `"leader"` or `"follower"`. It is nil if the node is down or no longer answers
 --|   status requests

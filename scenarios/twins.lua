@@ -5,15 +5,13 @@ local twins = param("twins", 1)
 
 return {
   doc = "The leader runs twice, which only a protocol for Byzantine faults tolerates.",
-  nodes = target_facts().byzantine and 4 or 3, twins = twins, time = 20, min_ops = 100,
+  needs = "byzantine",
+  nodes = target_facts().byzantine and 4 or 3, twins = twins, time = 16, min_ops = 100,
   workload = register { clients = 8, rate = 50, keys = 3 },
   nemesis = function(cluster)
     sleep(2)
     local nodes = cluster:pick("leader")
     table.move(shuffle(cluster:without(nodes)), 1, twins - 1, 2, nodes)
-    while true do
-      cluster:during(process.twin(nodes), 6)
-      sleep(2)
-    end
+    cluster:during(process.twin(nodes), 12)
   end,
 }

@@ -107,6 +107,12 @@ function Cluster:follow(sample)
   end
 end
 
+local function has_twins(data) return data.options and data.options.twins end
+
+local function mark_as_twin(bars)
+  for _, bar in ipairs(bars) do bar.text, bar.short = "twin: " .. bar.text, "twin" end
+end
+
 -- Returns what the nodes did: `lanes` with their roles, and the services that are `led`. Each of those has counts, and
 -- the bars of the times that were `leaderless`.
 function lanes.cluster(data)
@@ -126,6 +132,7 @@ function lanes.cluster(data)
   for number = 1, 255 do
     local node = cluster:node(number)
     cluster:turn(node, "absent", 0)
+    if has_twins(data) and number > data.nodes then mark_as_twin(node.bars) end
     if #node.bars > 0 and #cluster.lanes == NODES_MAX then
       cluster.left_out = cluster.left_out + 1
     elseif #node.bars > 0 and not node.service.once then -- which has ended before the run
@@ -205,6 +212,7 @@ end
 
 -- There are none if the members are fixed.
 function lanes.members(data)
+  if has_twins(data) then return {} end
   local samples, all = common.samples(data, "members"), {}
   for number = 1, PLACES do all[#all + 1] = seat_lane(samples, number, data.duration) end
   local changes = list.map(data.changes, function(change)

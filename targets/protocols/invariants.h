@@ -57,6 +57,12 @@ struct meaning {
     uint64_t term; /* 0 if the protocol has none */
 };
 
+/* What a message commits its sender to. A correct node never sends two values for one subject, such as two candidates
+ * for its vote in a term. Both are hashes, and the subject is 0 if the message makes no such statement. */
+struct statement {
+    uint64_t subject, value;
+};
+
 struct invariants { /* `boot` and the functions after it may be NULL */
     void *(*create)(void);
     void (*destroy)(void *state);
@@ -84,6 +90,8 @@ struct invariants { /* `boot` and the functions after it may be NULL */
     /* If the sender of a snapshot decides when to repeat a chunk: one bit for each kind of message that carries a
      * chunk, or that answers one. A message's kind must be its first byte. Turns on "repeats back off". */
     uint32_t chunks, chunk_answers;
+    /* Lets the simulator name the messages in which a node and its twin contradict each other. */
+    struct statement (*statement)(struct bytes message, uint8_t to);
 };
 
 static inline uint64_t observed_time_ns(const struct observer *o, uint8_t node) {

@@ -215,7 +215,7 @@ static void read_twins(struct fields *f, struct scenario *k) {
  *|
  *| @field Scenario.needs string
  *| An operation that the target must have, such as `"members"`. On other targets, `harrow test` skips the scenario
- *| unless you name it on the command line.
+ *| unless you name it on the command line. With `"byzantine"`, the target must tolerate a Byzantine node.
  *| @example needs = "txn"
  *|
  *| @field Scenario.settings table<string, string|number|boolean>

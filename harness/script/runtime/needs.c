@@ -81,7 +81,7 @@ bool would_get_spares(const struct scenario *k) {
 
 uint32_t twins_by_default(const struct target *t, uint32_t founders) {
     uint32_t tolerated = t ? target_byzantine_max(t, founders) : 0;
-    while (tolerated && founders + tolerated > MEMBERS_MAX) tolerated--;
+    while (tolerated && (tolerated > founders || founders + tolerated > MEMBERS_MAX)) tolerated--;
     return tolerated ? tolerated : 1;
 }
 

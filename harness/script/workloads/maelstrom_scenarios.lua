@@ -200,6 +200,9 @@ function maelstrom.draw()
   local workload, nemeses = workload_text(param("workload", ""), o), draw_nemeses(nodes, pace, "any")
   local latency = param("latency", choose { 0.0005, 0.005, 0.02 })
   local timeout = param("timeout", math.max(choose { 1, 1, 5 }, 10 * latency))
+  if core.byzantine_max(nodes) > 0 and not given "faults" and chance(0.5) then -- the default of `twins` is the limit
+    nemeses[#nemeses + 1] = ("    every { fault = process.twin(), after = 2, max = 1, duration = %g },\n"):format(pace)
+  end
   return ([[
 return {
   nodes = %s, time = %g, min_ops = 1,

@@ -128,7 +128,10 @@ static char *unmet_need(const struct test *t, struct script *script) {
     uint32_t needs = scenario->certain_needs;
     const struct target *target = target_of(t->options.target);
     if (scenario_needs_program(scenario) && !target->maelstrom_workloads) return xstrdup("a node program");
-    if (scenario->operation && !target_has_operation(target, scenario->operation))
+    bool needs_tolerance = scenario->operation && strcmp(scenario->operation, "byzantine") == 0;
+    if (needs_tolerance && !target_byzantine_max(target, scenario->world.nodes - scenario->world.spares))
+        return xstrdup("a target that tolerates Byzantine nodes");
+    if (scenario->operation && !needs_tolerance && !target_has_operation(target, scenario->operation))
         return xformat("a target file with the operation `%s`", scenario->operation);
     if (!scenario->has_own_nemesis && skips_all_faults(t, needs)) return xstrdup(SKIPPED_FAULTS);
     const char *lacks = missing_capability(t, needs | needs_of_slots(&scenario->world));

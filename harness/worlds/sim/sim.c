@@ -237,6 +237,7 @@ static void sim_free(struct world *w) {
     oracle_free(s->oracle);
     map64_free(&s->reads.arrival_of);
     heap_free(&s->heap);
+    free(s->statements);
     free(s->paths.waits);
     free(w->activity.disks.list);
     free(s->wakes);
@@ -346,6 +347,8 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     prng_seed(&s->boot_prng, c->seed, STREAM_BOOT);
     s->free_wakes_count = 0;
     for (uint32_t i = s->wakes_capacity; i-- > 0;) s->free_wakes[s->free_wakes_count++] = i;
+    free(s->statements);
+    s->statements = NULL;
     sim_faults_reset(s);
     network_reset(s);
     oracle_reset(s->oracle, s->protocol, s->nodes - c->twins, sim_founders(s));

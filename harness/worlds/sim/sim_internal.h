@@ -199,6 +199,7 @@ struct sim {
     uint32_t *free_wakes, wakes_capacity, free_wakes_count;
     struct critical_paths paths;
     struct faults faults;
+    struct statements *statements; /* of the nodes with twins; NULL before the run's first twin */
     struct oracle *oracle;
     struct reads_observed reads;    /* its observer is NULL if this run has no such invariants */
     struct capture *capture;        /* NULL without --pcap */

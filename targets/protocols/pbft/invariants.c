@@ -263,6 +263,15 @@ static void boot(struct observer *o, uint8_t node, const struct durable *d) {
         if (pbft_record_decode(d->entries[i].payload, &r)) note_durable(o, node, d->entries[i].term, &r);
 }
 
+/* In one view, a replica proposes, prepares and commits one batch for each sequence number. */
+static struct statement statement(struct bytes message, uint8_t to) {
+    struct pbft_message m;
+    if (!pbft_message_decode(message, &m) ||
+        (m.kind != PBFT_PRE_PREPARE && m.kind != PBFT_PREPARE && m.kind != PBFT_COMMIT))
+        return (struct statement){0};
+    return (struct statement){hash_mix(hash_mix(hash_u64(m.view), m.kind), m.sequence), m.digest};
+}
+
 static uint64_t committed(const struct observer *o) {
     return ((const struct pbft_observed *)o->state)->committed;
 }
@@ -289,6 +298,7 @@ static void reset(struct observer *o) {
 
 const struct invariants pbft_invariants = {.create = create,
                                            .destroy = destroy,
+                                           .statement = statement,
                                            .reset = reset,
                                            .boot = boot,
                                            .effect = effect,

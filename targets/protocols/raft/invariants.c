@@ -367,6 +367,19 @@ static struct meaning meaning(struct bytes message) {
     }
 }
 
+/* In one term, a node votes for one candidate, and a leader has one entry at each index. */
+static struct statement statement(struct bytes message, uint8_t to) {
+    struct raft_message m;
+    struct entry first;
+    if (!raft_message_parse(message, &m)) return (struct statement){0};
+    uint64_t subject = hash_mix(hash_u64(m.term), m.kind);
+    if (m.kind == RAFT_VOTE_REPLY && m.success && !m.pre_vote) return (struct statement){subject, to};
+    if (m.kind != RAFT_APPEND_REQUEST || !m.data.size ||
+        !batch_next(&(struct reader){.data = m.data.data, .size = m.data.size}, &first))
+        return (struct statement){0};
+    return (struct statement){hash_mix(subject, m.index), hash_bytes(first.payload, first.term)};
+}
+
 /*| @term raft-invariants [targets/invariants]
  *| The rules that the simulator checks in each run of Raft.
  *|
@@ -411,6 +424,7 @@ static struct meaning meaning(struct bytes message) {
 const struct invariants raft_invariants = {
     LOG_INVARIANTS,
     .meaning = meaning,
+    .statement = statement,
     .create = create,
     .destroy = destroy,
     .reset = reset,

@@ -20,6 +20,7 @@ redis=redis:appendfsync=always:reads=any # its writes go to the primary, but its
 places=("raft sim" "raft local" "$redis sim" "$redis local")
 rows='nodes|1|seen seen seen seen|"nodes": 1,
 spares|2|seen seen refused refused|"spares": 2,
+twins|1|seen seen seen seen|"spares": 1,
 disk_faults|true|shared shared shared shared
 name_faults|true|shared shared shared shared
 time|0.5|seen seen seen seen|nothing was due after 0.5 s
@@ -67,7 +68,7 @@ others='doc needs clients workload surge operations nemesis checks expect cluste
 scenario() { # Lua statements that change the fields
     cat <<END
 local nodes, time, settle, min_ops, stable, clients, rate = 3, 1.5, 1, 1, nil, 6, 200
-local spares, nemesis, extra_reads, preconnect, wait_for_ready, early_stop, disk_faults, name_faults, checks
+local spares, twins, nemesis, extra_reads, preconnect, wait_for_ready, early_stop, disk_faults, name_faults, checks
 local cluster, client, network = {}, {}, {}
 local function kill_n2(c) sleep(0.8) c:during(process.kill(2), 0.2) end
 $1
@@ -84,6 +85,7 @@ end
 return { nodes = nodes, time = time, settle = settle, min_ops = min_ops, stable = stable, cluster = cluster,
   spares = spares, client = client, network = network, workload = register { keys = 1, clients = clients, rate = rate },
   wait_for_ready = wait_for_ready, early_stop = early_stop, disk_faults = disk_faults, name_faults = name_faults,
+  twins = twins,
   extra_reads = extra_reads, preconnect = preconnect, nemesis = nemesis, checks = checks or { check("facts", facts) } }
 END
 }

@@ -18,7 +18,8 @@ declare -A written_as=(
     [restore]='disk\.restore' [restore_from]='operator\.restore' [add]='changes = \{ "add"' [learners]='"learner"'
     [remove]='"remove"' [task]='upkeep\(' [leader]=', leader = [0-9]' [costs]='costs = "measured"'
     [truncate]='disk\.truncate' [wipe]='disk\.wipe' [http_status]='network\.http_error' [http_after]='after = true'
-    [http_fraction]='http_error.* p = ' [nxdomain]='"nxdomain"'
+    [http_fraction]='http_error.* p = ' [nxdomain]='"nxdomain"' [peers]='process\.twin'
+    [clients_both]='clients = "both"'
 )
 
 draw_seeds() { # count, options...
@@ -50,6 +51,7 @@ printf '#!/bin/sh\n' >node.sh && chmod +x node.sh
 {
     draw_seeds 500 --target raft
     draw_seeds 5 --target raft:process=true --set faults=cascade
+    draw_seeds 20 --target raft --set twins=1
     draw_seeds 60 --target etcd
     draw_seeds 90 --target etcd --set size=small
     draw_seeds 20 --target "$tree/docs/examples/billing/billing.lua"

@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+# Twins of real processes: their identity and disk, and who reaches which copy.
+# Tier: ci sim
+# Tier: ci real-time local
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
+world=${1:-sim}
+can "twins of processes" 'local|programs' || finish
+
+# A node counts its starts on its disk, and answers with its host name and that count. So n1 is "n1.1", and a twin with
+# its disk is "n1.2". At each restart, n2 prints who answers at the address of n1, over TCP and over UDP.
+cat >node.py <<'END'
+import select, socket, sys
+own, first, folder = sys.argv[1:4]
+with open(folder + "/starts", "a") as f:
+    f.write(".")
+    starts = f.tell()
+name = f"{socket.gethostname()}.{starts}".encode()
+udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.bind((own, 80))
+if own == first and starts > 1:
+    print("panic: nobody judges a twin")
+if own != first and starts > 1:
+    by_tcp = []
+    while len(by_tcp) < 30:
+        try:
+            by_tcp.append(socket.create_connection((first, 80)).recv(99))
+        except ConnectionRefusedError:
+            select.select([], [], [], 0.05)
+    udp.sendto(b"?", (first, 80))
+    by_udp = [udp.recv(99) for _ in set(by_tcp)]
+    print("sees", *(b"+".join(sorted(set(names))).decode() for names in (by_tcp, by_udp)))
+tcp = socket.create_server((own, 80))
+while True:
+    if udp in select.select([udp, tcp], [], [])[0]:
+        udp.sendto(name, udp.recvfrom(9)[1])
+    else:
+        with tcp.accept()[0] as peer:
+            peer.send(name)
+END
+cat >target.lua <<'END'
+return { doc = "a test", promises = { byzantine = 1 },
+  node = function(c, n)
+    return { argv = { "python3", "-uS", c.here .. "/node.py", n.address, c.nodes[1].address, n.folder } }
+  end,
+  ready = function(_, n) return tcp.connect(n.address, 80) ~= nil end,
+  open = function() return {} end, operations = { read = function() return ok(nil) end } }
+END
+cat >s.lua <<'END'
+return { nodes = 2, twins = 1, time = 12, min_ops = 1, disk_faults = true,
+  workload = register { rate = 2, mix = { read = 1 } },
+  nemesis = function(c)
+    local function look() c:during(process.kill(2), 0.01) repeat sleep(0.1) until c:status(2).up end
+    local function under(options) local twin = c:start(process.twin(1, options)) look() c:stop(twin) end
+    local twin = c:start(process.twin(1, { peers = 2 }))
+    look()
+    under { peers = {} }
+    under { both = 2 }
+    c:stop(twin)
+    look()
+  end }
+END
+run run s.lua --target ./target.lua --world "$world" --seed 1 --no-report --json
+expect_same "$world: a twin within the promise" '["valid",1,1]' "$(jq -c '[.verdict, .byzantine[]]' out.txt)"
+expect_same "$world: a peer reaches the twin, the original, both, and the original again" \
+    'n1.2 n1.2,n1.1 n1.1,n1.1+n1.2 n1.1+n1.2,n1.1 n1.1' "$(sed -n 's/^sees //p' store/s-*/n2/log | paste -sd ,)"
+[ "$world" = sim ] || finish
+
+for target in raft:process=true "$tree/tests/trust/toy/toy.py"; do
+    run run twins --target "$target" --seed 1 --time 6 --no-invariants --no-report --json
+    expect_said "a twin breaks ${target##*/}" 1 'linearizable: key'
+    hash=$(field trace_hash <out.txt)
+    run run twins --target "$target" --seed 1 --time 6 --no-invariants --no-report --json
+    expect_same "and the run repeats" "$hash" "$(field trace_hash <out.txt)"
+done
+finish
