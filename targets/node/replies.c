@@ -9,7 +9,7 @@ static uint64_t hash_of(struct bytes b) { /* never 0 */
     return hash_bytes(b, 0) | UINT64_C(1) << 63;
 }
 
-bool tally_add(struct tally *t, uint8_t node, enum status *status, uint8_t hint, struct bytes result) {
+bool reply_tally_add(struct reply_tally *t, uint8_t node, enum status *status, uint8_t hint, struct bytes result) {
     if (!(t->awaited >> node & 1)) return false;
     t->awaited &= (uint16_t) ~(1u << node);
     if (*status == STATUS_BUSY && hint == node) t->waiting++;

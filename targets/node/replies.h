@@ -8,7 +8,7 @@
 #include "targets/protocols/protocol.h"
 
 /* A client's count of the replies to one try. */
-struct tally {
+struct reply_tally {
     uint16_t awaited;      /* the replicas that have not answered */
     uint16_t agreeing;     /* the most that have sent one result */
     uint8_t needed;        /* f + 1 */
@@ -16,13 +16,13 @@ struct tally {
     uint64_t results[MEMBERS_MAX];
 };
 
-static inline struct tally tally_begin(uint32_t asked, uint32_t needed) {
-    return (struct tally){.awaited = (uint16_t)asked, .needed = (uint8_t)needed};
+static inline struct reply_tally reply_tally_begin(uint32_t asked, uint32_t needed) {
+    return (struct reply_tally){.awaited = (uint16_t)asked, .needed = (uint8_t)needed};
 }
 /* Counts a reply, and returns whether it ends the try. *status is then STATUS_OK if this result can be believed. If no
  * result can get enough replies any more, it is STATUS_REFUSED, STATUS_BUSY or STATUS_UNKNOWN. With any of those, the
  * request may still take effect. */
-bool tally_add(struct tally *t, uint8_t node, enum status *status, uint8_t hint, struct bytes result);
+bool reply_tally_add(struct reply_tally *t, uint8_t node, enum status *status, uint8_t hint, struct bytes result);
 
 /* A replica's latest results. It may execute a request before the client's own copy arrives, and must still answer. If
  * the result is gone by then, the request is ordered again. */

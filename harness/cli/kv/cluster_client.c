@@ -57,12 +57,12 @@ uint32_t kv_route_after(const struct kv_routes *r, uint32_t route, uint32_t *tur
     return all[(*turn)++ % count];
 }
 
-struct tally kv_routes_tally(const struct kv_routes *r) {
+struct reply_tally kv_routes_tally(const struct kv_routes *r) {
     uint32_t distinct = mask_of_first(r->given_count < MEMBERS_MAX ? r->given_count : MEMBERS_MAX);
     for (uint32_t route = 0; route < r->given_count; route++)
         for (uint32_t earlier = 0; earlier < route; earlier++)
             if (same_address(&r->given[route], &r->given[earlier])) distinct &= ~(1u << route);
-    return tally_begin(distinct, r->equal_replies);
+    return reply_tally_begin(distinct, r->equal_replies);
 }
 
 uint64_t kv_nonce(void) {
@@ -102,7 +102,8 @@ static bool count_reply(struct kv_node *n, struct bytes payload) {
     struct wire_reply r;
     if (!wire_reply_decode(payload, &r)) r = (struct wire_reply){.status = STATUS_UNKNOWN};
     enum status status = r.status;
-    if (n - k->nodes >= MEMBERS_MAX || !tally_add(&k->tally, (uint8_t)(n - k->nodes), &status, NODE_NONE, r.result))
+    if (n - k->nodes >= MEMBERS_MAX ||
+        !reply_tally_add(&k->tally, (uint8_t)(n - k->nodes), &status, NODE_NONE, r.result))
         return false;
     k->tallied = status;
     return true;

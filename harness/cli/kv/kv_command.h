@@ -65,8 +65,8 @@ uint32_t kv_routes_list(const struct kv_routes *r, uint32_t out[KV_ROUTES_MAX]);
 /* The route to try after this one has failed. Set *turn to 0 after a success, so that members are tried first. */
 uint32_t kv_route_after(const struct kv_routes *r, uint32_t route, uint32_t *turn);
 
-struct tally kv_routes_tally(const struct kv_routes *r); /* awaits each given address once */
-uint64_t kv_nonce(void);                                 /* see targets/node/replies.h */
+struct reply_tally kv_routes_tally(const struct kv_routes *r); /* awaits each given address once */
+uint64_t kv_nonce(void);                                       /* see targets/node/replies.h */
 
 struct kv_node {
     char name[128]; /* the address as the user wrote it */
@@ -97,7 +97,7 @@ struct kv_cluster {
     enum wire_type wanted;
     struct buffer *answer;
     bool sent, answered, timed_out;
-    struct tally tally; /* of a request to all nodes */
+    struct reply_tally tally; /* of a request to all nodes */
     enum status tallied;
 };
 

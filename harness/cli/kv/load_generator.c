@@ -24,7 +24,7 @@ struct load_client {
     struct buffer command;
     /* With routes.equal_replies, `channel` has only told the protocol, and requests use these instead. */
     struct channel *to_all[MEMBERS_MAX];
-    struct tally tally;
+    struct reply_tally tally;
 };
 struct load {
     const struct kv_load_options *o;
@@ -113,7 +113,8 @@ static void on_reply(struct load_client *c, const struct channel *channel, struc
     if (!wire_reply_decode(payload, &r) || r.token != c->token || !c->waiting) return;
     if (c->has_nonce) {
         enum status status = r.status;
-        if (channel == c->channel || !tally_add(&c->tally, route_of(c, channel), &status, r.leader, r.result)) return;
+        if (channel == c->channel || !reply_tally_add(&c->tally, route_of(c, channel), &status, r.leader, r.result))
+            return;
         r.status = (uint8_t)status;
     } else if (l->routes.equal_replies) { /* the node has refused the command */
         start_next_operation(c);

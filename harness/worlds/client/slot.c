@@ -45,7 +45,7 @@ static bool expects_session(const struct client_slot *c, uint8_t node) {
     return c->early.token && c->early.node == node && now_ns(c) < c->early.deadline_ns;
 }
 
-static bool send_request(struct client_slot *c, struct tally *tally) {
+static bool send_request(struct client_slot *c, struct reply_tally *tally) {
     const struct client_slots *all = c->all;
     if (!all->rules.equal_replies) return all->send(c);
 
@@ -57,7 +57,7 @@ static bool send_request(struct client_slot *c, struct tally *tally) {
         if (all->send(c)) asked |= 1u << node;
     }
     c->client.node = own;
-    *tally = tally_begin(asked, all->rules.equal_replies);
+    *tally = reply_tally_begin(asked, all->rules.equal_replies);
     return asked;
 }
 
@@ -177,7 +177,7 @@ bool slot_tally(struct client_slot *c, uint8_t node, uint64_t token, enum status
                 struct bytes result) {
     bool is_early = token == c->early.token;
     if (!is_early && !(c->waiting && token == c->token)) return false;
-    if (!tally_add(is_early ? &c->early_tally : &c->tally, node, status, *hint, result)) return false;
+    if (!reply_tally_add(is_early ? &c->early_tally : &c->tally, node, status, *hint, result)) return false;
     if (*status != STATUS_OK && !c->client.reads_only && c->client.state == CLIENT_BUSY) c->client.ambiguous = true;
     *hint = *status == STATUS_BUSY ? c->client.node : NODE_NONE;
     return true;

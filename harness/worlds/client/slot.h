@@ -23,12 +23,12 @@ struct client_slot {
     bool is_split;         /* the world has added that try to `parts` */
     struct try_parts parts;
     uint64_t try_deadline_ns, op_deadline_ns;
-    uint64_t timer_ns;               /* when the one outstanding timer fires; UINT64_MAX: none */
-    uint64_t send_sequence;          /* identifies the pending delayed send; 0: none */
-    uint32_t restores;               /* world.restores when the client last forgot its seen_index */
-    bool waiting;                    /* the try was sent, and its answer is awaited */
-    struct client_action refusal;    /* CLIENT_DONE if the store cannot express the operation; the timer delivers it */
-    struct tally tally, early_tally; /* with rules.equal_replies: of the current try, and of the early session */
+    uint64_t timer_ns;            /* when the one outstanding timer fires; UINT64_MAX: none */
+    uint64_t send_sequence;       /* identifies the pending delayed send; 0: none */
+    uint32_t restores;            /* world.restores when the client last forgot its seen_index */
+    bool waiting;                 /* the try was sent, and its answer is awaited */
+    struct client_action refusal; /* CLIENT_DONE if the store cannot express the operation; the timer delivers it */
+    struct reply_tally tally, early_tally; /* with rules.equal_replies: of the current try, and of the early session */
 };
 struct client_slots { /* what all slots share; the world fills it in */
     struct world *world;
