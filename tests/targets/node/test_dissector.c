@@ -15,6 +15,7 @@
 #include "targets/protocols/epaxos/epaxos.h"
 #include "targets/protocols/multipaxos/multipaxos.h"
 #include "targets/protocols/paxos/paxos.h"
+#include "targets/protocols/pbft/pbft.h"
 #include "targets/protocols/raft/raft.h"
 #include "targets/protocols/vr/vr.h"
 #include "targets/protocols/zab/zab.h"
@@ -170,7 +171,7 @@ static struct capture begin_capture(char *path) {
 
 /* Wireshark and the encoder read messages.def separately. If they disagree, a message ends too early or too late. */
 static void check_each_kind_of_message(void) {
-    char path[] = "/tmp/harrow-dissector-XXXXXX", shown[8192];
+    char path[] = "/tmp/harrow-dissector-XXXXXX", shown[16384];
     struct capture c = begin_capture(path);
     ADD_EACH_KIND(&c, raft, RAFT_TIMEOUT_NOW, raft_message_encode(&m, out, sizeof out));
     ADD_EACH_KIND(&c, multipaxos, MULTIPAXOS_HANDOVER, multipaxos_encode(&m, out, sizeof out));
@@ -178,6 +179,7 @@ static void check_each_kind_of_message(void) {
     ADD_EACH_KIND(&c, epaxos, EPAXOS_SNAPSHOT_CHUNK, epaxos_message_encode(&m, 3, out, sizeof out));
     ADD_EACH_KIND(&c, vr, VR_RECOVERY_RESPONSE, vr_message_encode(&m, out, sizeof out));
     ADD_EACH_KIND(&c, chain, CHAIN_HAND_OVER, chain_message_encode(&m, out, sizeof out));
+    ADD_EACH_KIND(&c, pbft, PBFT_STATE, pbft_message_encode(&m, out, sizeof out));
     ADD_EACH_KIND(&c, zab, ZAB_SYNCED, zab_message_encode(&m, out, sizeof out));
     fclose(c.file);
     assert_true(dissects(path, "harrow", "_ws.col.Info", shown, sizeof shown));

@@ -31,5 +31,6 @@ check_argument epaxos/{,recovery_}invariants.c
 check_argument {vr/,log_}invariants.c
 check_argument {zab/,log_}invariants.c
 check_argument {chain/,log_,read_}invariants.c
+check_argument pbft/invariants.c
 check_argument read_invariants.{h,c}
 finish

@@ -13,7 +13,7 @@ import pathlib
 import re
 
 NUMBER = r"\d+(?:,\d{3})*(?:\.\d+)?"
-NAME = r"(?:raft|multipaxos|epaxos|paxos|vr|zab|chain)(?::\w+=[\w.]*\w)?"
+NAME = r"(?:raft|multipaxos|epaxos|paxos|vr|zab|chain|pbft)(?::\w+=[\w.]*\w)?"
 AND = "(?:, | and )"
 VALUE = rf"(?:at least )?{NUMBER}(?: m?s| µs| %| ops/s)?(?: to {NUMBER})?(?: m?s| µs| ns| %| ops/s)?(?: \([a-z', ]+\))?"
 PLACEHOLDERS = {"n": NUMBER, "value": VALUE, "name": NAME, "names": f"{NAME}(?:{AND}{NAME})*",
