@@ -15,7 +15,7 @@
  * 5. It leaves out only what a checkpoint of a quorum covers.
  *    Checked by `stable certificate`.
  * 6. A view starts from the reports of a quorum, so it keeps each batch that a quorum has prepared (decision.c).
- *    Checked by `view change quorum`, `later views keep what is committed`.
+ *    Checked by `view change quorum`, `views follow the reports`, `later views keep what is committed`.
  * 7. So correct replicas execute the same batches in the same order.
  *    Checked by `one committed batch a sequence number`, `executed means committed`.
  * 8. A client takes a result only from f + 1 replicas, which include a correct one.
@@ -34,6 +34,8 @@ enum fact {               /* with a node, a view, a sequence number and a digest
             GOT_EXECUTED,
             PREPARED_BY, /* -> the nodes */
             REACHED_VIEW,
+            LAST_ACCEPTED, /* -> the last view in which any node has accepted the batch */
+            REPORTED,      /* -> the view that the node has named in its P */
 };
 
 struct write {
@@ -154,6 +156,20 @@ static void check_committed(struct observer *o, uint8_t node, uint64_t view, con
     if (r->sequence > all->committed) all->committed = r->sequence;
 }
 
+/* Conditions A and B both need a quorum that has prepared nothing since a correct replica last accepted this batch. */
+static void check_choice(struct observer *o, uint8_t node, uint64_t view, const struct pbft_record *r) {
+    uint64_t *latest = put(o, key_of(LAST_ACCEPTED, ANY, 0, r->sequence, r->digest)), since = *latest;
+    if (since >= view) return;
+    *latest = view;
+    uint64_t consenting = get(o, key_of(REACHED_VIEW, ANY, view, 0, 0));
+    for (uint8_t i = 0; i < o->nodes; i++)
+        if (get(o, key_of(REPORTED, i, view, r->sequence, 0)) > since) consenting &= ~(UINT64_C(1) << i);
+    if (view > 1 && !is_quorum(o, consenting | faulty(o)))
+        invariant_broken(o, "views follow the reports",
+                         "n%u accepted a batch for sequence number %llu in view %llu that no quorum of reports allows",
+                         node + 1u, U(r->sequence), U(view));
+}
+
 static void check_vote(struct observer *o, uint8_t node, uint64_t view, const struct pbft_record *r) {
     const struct outcome *outcome = outcome_of(o, r->sequence);
     if (view < node_of(o, node)->reported_view)
@@ -164,6 +180,7 @@ static void check_vote(struct observer *o, uint8_t node, uint64_t view, const st
                          "n%u accepted a batch for sequence number %llu in view %llu, but a quorum had prepared "
                          "another in view %llu",
                          node + 1u, U(r->sequence), U(view), U(outcome->locked_view));
+    check_choice(o, node, view, r);
     if (r->type != PBFT_PREPARED) return;
 
     uint64_t prepares = get(o, key_of(GOT_PREPARE, node, view, r->sequence, r->digest)) | 1u << node;
@@ -190,6 +207,7 @@ static void check_report(struct observer *o, uint8_t node, struct bytes data) {
     node_of(o, node)->reported_view = r.view;
     for (const struct pbft_claim *c = r.claims; c < r.claims + r.count; c++) {
         if (c->prepared) reported[c->sequence - r.low - 1] = c->prepared;
+        if (c->prepared) *put(o, key_of(REPORTED, node, r.view, c->sequence, 0)) = c->prepared;
         if (!has_accepted(o, node, c->pre_prepared, c->sequence, c->digest) ||
             (c->prepared && !has_prepared(o, node, c->prepared, c->sequence, c->digest)))
             invariant_broken(o, "reports are true",

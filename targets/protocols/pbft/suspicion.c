@@ -2,11 +2,14 @@
  *
  * - The timeout doubles with each view change, and runs only once 2f + 1 replicas have reached the view.
  * - A replica follows f + 1 others into a later view.
- * - So f faulty replicas cannot force a view change, unless one of them is the primary.
+ * - f faulty replicas cannot keep a view from serving, unless one of them is the primary.
  *
  * In the paper, a replica leaves its view as soon as its own timer expires. If nobody follows, it cannot vote again
  * until the next view change, so each brief partition would cost a replica. Here, it first only says that it *suspects*
- * the view, which promises nothing. It leaves once those who are content are no quorum. */
+ * the view, which promises nothing. It leaves once those who are content are no quorum.
+ *
+ * A faulty replica can still make a correct one leave alone. So the others follow even one replica, but only when their
+ * view has lasted for STARVED_TIMEOUTS. That bounds how often a liar can interrupt them. */
 #include "targets/protocols/pbft/pbft_internal.h"
 
 enum {
@@ -36,8 +39,10 @@ void pbft_suspicion_on_tick(struct pbft *p) {
     /* A request that has to be relayed takes two round trips, so it gets two timeouts. */
     bool is_stuck = p->now - s->progress_ns > timeout_ns << (s->doublings > 1 ? s->doublings : 1);
     bool is_silent = !pbft_is_primary(p) && p->now - s->heard_ns > timeout_ns;
-    bool starves = oldest && p->now - oldest->since_ns > starved_ns && p->now - s->view_ns > starved_ns;
-    s->now = is_stuck || is_silent || starves;
+    bool starves = oldest && p->now - oldest->since_ns > starved_ns;
+    bool strands = false;
+    EACH_PLACE(i, other_places(&p->c)) strands |= p->peers[i].view > p->meta.view && pbft_hears(p, (uint8_t)i);
+    s->now = is_stuck || is_silent || ((starves || strands) && p->now - s->view_ns > starved_ns);
     s->ever |= s->now;
 
     if (!p->meta.active || p->now - s->progress_ns > timeout_ns) s->calm_ns = p->now;

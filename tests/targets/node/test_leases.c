@@ -252,7 +252,7 @@ enum which { ALL_PROTOCOLS, WITH_A_LEADER };
 static void for_each_protocol(enum which which, void (*test)(struct cluster *c)) {
     uint32_t tested = 0;
     for (size_t i = 0; protocol_at(i); i++) {
-        if (!protocol_at(i)->orders_all) continue; /* it has no leases */
+        if (!protocol_at(i)->orders_all) continue;         /* it has no leases */
         if (protocol_at(i)->tolerates_byzantine) continue; /* a quorum ends its leases, not the leader */
         struct cluster *c = cluster_new(protocol_at(i));
         if (which == ALL_PROTOCOLS || role_of(leader(c)) == ROLE_LEADER) {
