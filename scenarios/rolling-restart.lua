@@ -2,7 +2,7 @@
 -- Clients should hardly notice.
 
 -- harrow asks a third-party leader to hand over, and sees that it did, only after a delay.
-local bundled = supports "cluster"
+local bundled = supports "cluster" and not target_facts().byzantine -- the primary of PBFT cannot hand over
 local expect_of_bundled = bundled and expect or function() end
 
 return {

@@ -270,7 +270,7 @@ has_first() { kv get first && [ "$status" -eq 0 ]; }
 few_refused() { awk -F '[:,]' '/"ok"/ { ok = $2 } /"refused"/ { no = $2 } END { exit !(no * 10 < ok) }' out.txt; }
 settles() { measures && few_refused; }
 for variant in $(variants | grep -Evx 'raft|multipaxos|paxos|epaxos'); do
-    [ "${1:-check}" = check-all ] || [[ $variant = *:* ]] || continue
+    [ "${1:-check}" = check-all ] || [[ $variant = *:* || $variant = pbft ]] || continue
     cluster "$variant"
     await serves || not_ok "kv: $variant: a cluster of three serves" "$(cat log1 log2 log3)"
     await has_first || true # a local read of a new client may be stale

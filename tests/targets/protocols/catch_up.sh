@@ -20,7 +20,7 @@ return {
   end,
 }
 LUA
-for target in raft multipaxos vr zab chain; do
+for target in raft multipaxos vr zab chain pbft; do
     run run s.lua --target "$target" --seed 1 --no-report
     expect_status "a follower of $target catches up" 0
 done

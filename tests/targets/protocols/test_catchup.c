@@ -70,8 +70,11 @@ static void comes_back_under_load(const struct protocol *p, uint64_t seed) {
 }
 
 static void a_long_snapshot_arrives_while_newer_ones_are_taken(void **state) {
-    for (size_t k = 0; protocol_at(k); k++)
+    for (size_t k = 0; protocol_at(k); k++) {
+        /* It cannot put off a checkpoint, so it needs the driver's backlog. catch_up.sh tests that. */
+        if (protocol_at(k)->tolerates_byzantine) continue;
         for (uint64_t seed = 1; seed <= 3; seed++) comes_back_under_load(protocol_at(k), seed);
+    }
 }
 
 /* Four times as many bytes as the log holds. */
