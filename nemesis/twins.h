@@ -34,8 +34,8 @@ static inline uint32_t twins_originals(const struct twins *t) {
 bool twins_have_room(const struct twins *t, uint32_t nodes); /* for the twins of this mask of nodes, too */
 uint8_t twins_assign(struct twins *t, uint8_t node);         /* returns the slot of its twin, which may be new */
 
-/* Returns the mask of the endpoints that get what `from` sends to the identity of `to`. It is 0 if `from` is a copy that
- * the receiver does not reach. If one end is a client, `client` is its number, or that of its port. */
+/* Returns the mask of the endpoints that get what `from` sends to the identity of `to`. It is 0 if `from` is a copy
+ * that the receiver does not reach. If one end is a client, `client` is its number, or that of its port. */
 uint32_t twins_receivers(const struct twins *t, uint8_t from, uint8_t to, uint32_t client);
 
 struct twin_segment { /* of TCP */

@@ -65,6 +65,8 @@ int filesystem_power_loss(struct filesystem *f, struct disk_crash fate, struct e
 int filesystem_damage(struct filesystem *f, struct disk_crash how, const char *pattern, struct error *e);
 /* Gives `f` the backup image of another disk, which must have one. */
 int filesystem_copy_image(struct filesystem *f, const struct filesystem *from, struct error *e);
+/* Gives `f`, which has just been erased, the files of a disk whose programs are all stopped. */
+int filesystem_copy(struct filesystem *f, struct filesystem *from, struct error *e);
 /* Like filesystem_power_loss, but removes all files. */
 int filesystem_erase(struct filesystem *f, struct error *e);
 

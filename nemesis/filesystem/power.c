@@ -79,6 +79,12 @@ int filesystem_copy_image(struct filesystem *f, const struct filesystem *from, s
     return error ? -1 : 0;
 }
 
+int filesystem_copy(struct filesystem *f, struct filesystem *from, struct error *e) {
+    mapped_store_all(from); /* a kill would not lose what they have written through mmap */
+    int error = replace_folder(f->backing, from->backing);
+    return error ? error_set(e, "cannot copy the disk %s: %s", from->backing, strerror(error)) : 0;
+}
+
 /* Backs up the disk or restores it, as `fate` requests. Returns 0 or an errno value. */
 static int change_while_off(struct filesystem *f, struct disk_crash fate) {
     char *image = xformat("%s.image", f->backing);

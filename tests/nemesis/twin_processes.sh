@@ -10,11 +10,13 @@ can "twins of processes" 'local|programs' || finish
 # A node counts its starts on its disk, and answers with its host name and that count. So n1 is "n1.1", and a twin with
 # its disk is "n1.2". At each restart, n2 prints who answers at the address of n1, over TCP and over UDP.
 cat >node.py <<'END'
-import select, socket, sys
+import os, select, socket, sys
 own, first, folder = sys.argv[1:4]
 with open(folder + "/starts", "a") as f:
     f.write(".")
-    starts = f.tell()
+    starts = f.seek(0, 2)
+open(folder + "/scratch", "w").close()
+os.remove(folder + "/scratch")  # a copied disk can still undo this
 name = f"{socket.gethostname()}.{starts}".encode()
 udp = socket.socket(type=socket.SOCK_DGRAM)
 udp.bind((own, 80))
@@ -64,6 +66,13 @@ run run s.lua --target ./target.lua --world "$world" --seed 1 --no-report --json
 expect_same "$world: a twin within the promise" '["valid",1,1]' "$(jq -c '[.verdict, .byzantine[]]' out.txt)"
 expect_same "$world: a peer reaches the twin, the original, both, and the original again" \
     'n1.2 n1.2,n1.1 n1.1,n1.1+n1.2 n1.1+n1.2,n1.1 n1.1' "$(sed -n 's/^sees //p' store/s-*/n2/log | paste -sd ,)"
+
+sed -i 's/print("panic/sys.exit("panic/' node.py
+echo 'return { nodes = 2, time = 3, min_ops = 1, workload = register { rate = 5, mix = { read = 1 } },
+  nemesis = timeline { { "twin", at = 0, nodes = 1, clients = 1 } } }' >s.lua
+sed -i 's/open = function() return/open = function(c) tcp.connect(c.nodes[1].address, 80) return/' target.lua
+run run s.lua --target ./target.lua --world "$world" --seed 1 --no-report
+expect_said "$world: a twin that cannot start proves nothing" 2 'faults +unknown'
 [ "$world" = sim ] || finish
 
 for target in raft:process=true "$tree/tests/trust/toy/toy.py"; do

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Twins in the simulator: what they break, what is judged, and when a run gets slots for them.
 # Tier: check
+# Tier: ci includes-lower shrink
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
@@ -51,6 +52,7 @@ expect_refused "a hunt draws no twin for a target that tolerates none" 'faults=t
 run draw --seed 1 --target pbft --set nodes=7 --set faults=twin
 expect_said "and otherwise as many as it tolerates" 0 'twins = 2,' 'process.twin\(\{ ., . \}'
 
+[ "${1:-}" = shrink ] || finish
 echo 'return { nodes = 3, time = 3, min_ops = 1, workload = register { rate = 5, keys = 1, clients = 2 },
   nemesis = timeline { { "slow", at = 0.5, lasts = 0.1, nodes = 1 },
     { "twin", at = 1, nodes = { 1, 2, 3 }, clients = 0.5, empty = true } }, twins = 3 }' >s.lua

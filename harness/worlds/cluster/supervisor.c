@@ -371,6 +371,8 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         machine_on_exit(&c->machine, node, status);
         c->host->ops->check_machine(c->host);
     }
+    if (!ordered && world_identity(&c->world, node) != node)
+        world_warn(&c->world, "a twin exited by itself; that is no failure, but see in its log whether it ever worked");
     world_exit(&c->world, x, n->ended);
     if (crash && !world_is_byzantine(&c->world, node))
         cluster_violate(c, "assertion of a node", "%s %s", node_name(node).text, n->ended);

@@ -4,6 +4,8 @@
 
 #include "nemesis/switch/switch.h"
 
+#define RESET_BYTES 54u /* of the frame with which Linux refuses a TCP segment */
+
 bool can_have_twins(const struct target *t, const struct hosts_options *hosts) {
     return !hosts->names && !t->services.count;
 }
@@ -17,7 +19,8 @@ static int copy_disk(struct cluster *c, uint8_t original, uint8_t slot, struct e
     if (must_stop && !cluster_fault_ops.apply(c, original, FAULT_PAUSE, &stopped))
         world_warn(&c->world,
                    "a node did not stop while harrow copied its disk, so its twin may have found damaged files");
-    int failed = h->files->copy(h, original, slot, e);
+    struct filesystem *disk = h->node[slot].filesystem;
+    int failed = disk ? filesystem_copy(disk, h->node[original].filesystem, e) : h->files->copy(h, original, slot, e);
     if (must_stop) cluster_fault_ops.apply(c, original, FAULT_PAUSE, &before);
     return failed;
 }
@@ -51,13 +54,14 @@ void twins_update_routes(struct cluster *c) {
     if (t->faulty && c->host->net_switch) switch_set_twins(c->host->net_switch, t);
 }
 
-/* The switch has a thread of its own, and so its own counters. */
+/* The switch has a thread of its own, and so its own counters. A twin that cannot start still refuses connections, so
+ * resets are no evidence. */
 struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node) {
     uint64_t frames = c->world.activity.twin_frames[node];
     for (uint8_t to = 0; c->host->net_switch && world_is_byzantine(&c->world, node) && to < c->faults.endpoints; to++) {
         struct link_counters link;
         switch_counters(c->host->net_switch, c->world.activity.twins.partner[node], to, &link);
-        frames += link.offered;
+        if (link.bytes > link.delivered * RESET_BYTES) frames += link.delivered;
     }
     return (struct fault_evidence){frames, frames};
 }

@@ -116,7 +116,7 @@ static uint32_t links_on_packet(void *ctx, uint8_t from, uint8_t to, struct wire
         s->counters.message_bytes += p.size;
         if (!p.segment || p.segment->flags == TH_SYN) s->node[from].callees |= 1u << to;
     }
-    world_count_if_twin(s->world, from);
+    if (!p.segment || !(p.segment->flags & TH_RST)) world_count_if_twin(s->world, from);
     s->corrupts = fate.corrupted;
     delay_ns[0] = link_queue_order(queue, now, &fate) - now;
     delay_ns[1] = fate.delay_ns[1];
