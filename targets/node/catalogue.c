@@ -16,11 +16,10 @@ static const struct protocol *const protocols[] = {
 #undef PROTOCOL
 
 const char *protocol_names(void) {
-#define PROTOCOL(name) "," #name
-    static const char names[] =
-#include "targets/protocols/protocols.def"
-        ;
-#undef PROTOCOL
+    static char names[sizeof protocols / sizeof *protocols * VARIANT_TEXT_MAX];
+    names[0] = 0;
+    for (size_t i = 0; protocol_at(i); i++)
+        if (!protocols[i]->tolerates_byzantine) string_append(names, sizeof names, ",%s", protocols[i]->name);
     return names + 1;
 }
 

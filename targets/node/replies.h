@@ -13,7 +13,7 @@ struct reply_tally {
     uint16_t agreeing;     /* the most that have sent one result */
     uint8_t needed;        /* f + 1 */
     uint8_t waiting, full; /* how many have asked the client to wait, or have reached their quota */
-    uint64_t results[MEMBERS_MAX];
+    uint64_t results[NODES_MAX];
 };
 
 static inline struct reply_tally reply_tally_begin(uint32_t asked, uint32_t needed) {

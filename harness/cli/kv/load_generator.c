@@ -23,7 +23,7 @@ struct load_client {
     uint64_t retry_ns; /* when to retry; 0 if no retry is pending */
     struct buffer command;
     /* With routes.equal_replies, `channel` has only told the protocol, and requests use these instead. */
-    struct channel *to_all[MEMBERS_MAX];
+    struct channel *to_all[NODES_MAX];
     struct reply_tally tally;
 };
 struct load {

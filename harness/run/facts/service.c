@@ -73,7 +73,7 @@ void collect_service(const struct runner *r, struct facts *f) {
                                         .regions = w->regions,
                                         .surges = r->scenario->surges};
     uint32_t size = w->nodes - w->spares;
-    uint32_t tolerated = r->target->protocol ? byzantine_max(r->target->protocol, size) : 0;
+    uint32_t tolerated = r->target->transparent ? target_byzantine_max(r->target, size) : 0;
     if (tolerated) {
         f->service.byzantine_quorum = byzantine_quorum(size, tolerated);
         f->service.correct_nodes = first_nodes(size) & ~r->world->activity.twins.faulty;

@@ -75,7 +75,7 @@ static bool choose_batch(const struct pbft *p, uint32_t senders, const struct cl
 /* The null requests after the last choice by A are left out: nothing can have committed there, so those sequence
  * numbers are free for new batches. */
 bool pbft_decide(const struct pbft *p, uint32_t senders, struct decision *out) {
-    struct claims of[MEMBERS_MAX];
+    struct claims of[NODES_MAX];
     if (!choose_checkpoint(p, senders, &out->checkpoint)) return false;
     out->top = out->checkpoint;
     EACH_PLACE(i, senders) of[i].end = p->peers[i].report->claims;

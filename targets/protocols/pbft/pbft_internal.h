@@ -19,7 +19,7 @@ struct version {                             /* a batch that was proposed for a 
     uint32_t size;
 };
 struct votes { /* the digest that each replica has named, or 0 */
-    uint64_t of[MEMBERS_MAX];
+    uint64_t of[NODES_MAX];
 };
 struct pbft_slot {
     uint64_t sequence;
@@ -77,7 +77,7 @@ struct pbft {
     struct pbft_slot *slots;     /* a ring of L */
     uint8_t *batches;
     struct request_queue requests;
-    struct pbft_peer peers[MEMBERS_MAX];
+    struct pbft_peer peers[NODES_MAX];
 
     bool has_new_view;
     struct votes new_view; /* the set V */

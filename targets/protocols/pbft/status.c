@@ -25,7 +25,7 @@ void pbft_status_send(struct pbft *p, struct effects *fx) {
 }
 
 uint64_t pbft_known_executed(const struct pbft *p) {
-    uint64_t executed[MEMBERS_MAX];
+    uint64_t executed[NODES_MAX];
     for (uint8_t i = 0; i < p->c.nodes; i++) executed[i] = pbft_hears(p, i) ? p->peers[i].status.executed : 0;
     return quorum_reaches(executed, p->c.nodes, p->weak);
 }

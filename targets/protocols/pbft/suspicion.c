@@ -24,7 +24,7 @@ void pbft_suspicion_reset(struct pbft *p) {
 }
 
 static uint64_t view_reached_by(const struct pbft *p, uint32_t replicas) {
-    uint64_t views[MEMBERS_MAX];
+    uint64_t views[NODES_MAX];
     for (uint8_t i = 0; i < p->c.nodes; i++) views[i] = i == p->c.self ? p->meta.view : p->peers[i].view;
     return quorum_reaches(views, p->c.nodes, replicas);
 }
