@@ -177,8 +177,8 @@ static void push_service(lua_State *L, const struct target *t, uint32_t index) {
 
 /*| @function target_facts() -> table
  *| Returns what the target file declares. The table has `election_timeout`, `failover` and `recovery` in seconds,
- *| `repaired_files`, the lists `sizes` and `services`, `prepares` (true if the file has `prepare`), `byzantine` (true if
- *| it can tolerate Byzantine nodes), and `only_suites` (true if suites are the only load). Each
+ *| `repaired_files`, the lists `sizes` and `services`, `prepares` (true if the file has `prepare`), `byzantine` (true
+ *| if it can tolerate Byzantine nodes), and `only_suites` (true if suites are the only load). Each
  *| may be nil.
  *| @example settle = 2 * (target_facts().recovery or 10) */
 static int describe_target(lua_State *L) {
