@@ -109,8 +109,9 @@ static void update_partition_sides(struct injector *in) {
 
 static void start_membership(struct injector *in) {
     struct script_cluster *c = &in->base;
-    if (!c->membership && c->world->membership)
-        c->membership = membership_new(c->world, in->config->nodes, in->config->spares, MEMBERS_TAG);
+    if (c->membership || !c->world->membership) return;
+    c->membership = membership_new(c->world, in->config->nodes, in->config->spares, MEMBERS_TAG);
+    if (in->config->early_faults) membership_await_founders(c->membership);
 }
 
 /* A change is not among the active faults: it ends by itself, and cannot be lifted. */
@@ -416,7 +417,7 @@ static void end_lag_of_names(struct script_cluster *c) {
 void injector_heal(struct injector *in) {
     in->healed = true;
     while (in->active_count) end_fault(&in->base, in->active[in->active_count - 1].record, &(uint64_t){0});
-    end_lag_of_names(&in->base);
+    if (in->base.scopes) end_lag_of_names(&in->base);
     if (in->base.membership) membership_heal(in->base.membership);
 }
 
