@@ -86,13 +86,8 @@ check_artifacts() { # name folder store
 
 # The process of node $1 of a run of ours.
 node_pid() {
-    local exe
-    for exe in /proc/[0-9]*/exe; do
-        [ "$(readlink "$exe" 2>/dev/null)" = "$harrow" ] || continue
-        if tr '\0' ' ' <"${exe%exe}cmdline" 2>/dev/null | grep -- "node --id $1 " >/dev/null; then
-            basename "${exe%/exe}"
-        fi
-    done
+    find /proc -maxdepth 2 -name exe -lname "$harrow" -printf '%h/cmdline\n' 2>/dev/null |
+        xargs -r grep -lsaP "node\x00--id\x00$1\x00" | cut -d / -f 3
 }
 # The run in this store is under way: clients have been served, and that is recorded.
 under_way() { # store
@@ -124,7 +119,8 @@ LUA
     for log in "$store"/stops-*/n?/log; do ! grep -q '"event_type":"stop"' "$log" || break; done
     expect_found "the log of the first says that it was told" '"event_type":"stop"' "$(cat "$log")"
 
-    "${as[@]}" "$harrow" run "$scenarios/calm.lua" --world local --time 20 --seed 1 --out "$store" --no-report \
+    # The crash ends this run. Until then, it must outlast the search for the process, however slow the machine is.
+    "${as[@]}" "$harrow" run "$scenarios/calm.lua" --world local --time 300 --seed 1 --out "$store" --no-report \
         >out.txt 2>err.txt </dev/null &
     local pid=$!
     await under_way "$store" || true
