@@ -23,7 +23,7 @@ static uint64_t certified(const struct pbft *p, const struct votes *v, uint32_t 
     return 0;
 }
 
-static bool is_prepared(const struct pbft *p, struct pbft_slot *s) {
+bool pbft_is_prepared(const struct pbft *p, struct pbft_slot *s) {
     return s->accepted && pbft_log_version(s, s->accepted)->prepared == p->meta.view;
 }
 
@@ -40,7 +40,7 @@ static uint8_t first_vote(const struct pbft *p, const struct pbft_slot *s) {
 
 void pbft_resend_votes(struct pbft *p, uint8_t to, struct pbft_slot *s, struct effects *fx) {
     if (s->accepted) send_vote(p, 1u << to, s->prepares.of[to] ? PBFT_PREPARE : first_vote(p, s), s, fx);
-    if (is_prepared(p, s)) send_vote(p, 1u << to, PBFT_COMMIT, s, fx);
+    if (pbft_is_prepared(p, s)) send_vote(p, 1u << to, PBFT_COMMIT, s, fx);
 }
 
 /* Returns whether the slot has the batch with this digest now. Takes it from `m`, or else asks for it. Votes often
@@ -73,7 +73,7 @@ static void try_pre_prepare(struct pbft *p, struct pbft_slot *s, const struct pb
 }
 
 static void try_prepare(struct pbft *p, struct pbft_slot *s, struct effects *fx) {
-    if (!s->accepted || is_prepared(p, s) || count_votes(p, &s->prepares, s->accepted) < p->quorum) return;
+    if (!s->accepted || pbft_is_prepared(p, s) || count_votes(p, &s->prepares, s->accepted) < p->quorum) return;
     pbft_log_mark(p, s, PBFT_PREPARED, s->accepted, fx);
     send_vote(p, other_places(&p->c), PBFT_COMMIT, s, fx);
 }
@@ -81,7 +81,7 @@ static void try_prepare(struct pbft *p, struct pbft_slot *s, struct effects *fx)
 /* The replica's own COMMIT counts only once a crash cannot undo it, like those of the others. */
 static void try_commit(struct pbft *p, struct pbft_slot *s, const struct pbft_message *m, struct effects *fx) {
     if (s->committed) return;
-    if (is_prepared(p, s) && s->written <= p->durable) s->commits.of[p->c.self] = s->accepted;
+    if (pbft_is_prepared(p, s) && s->written <= p->durable) s->commits.of[p->c.self] = s->accepted;
     uint64_t digest = certified(p, PLANTED_BUG(p, skips_commit_phase) ? &s->prepares : &s->commits, p->quorum);
     if (!digest) digest = certified(p, &s->executions, PLANTED_BUG(p, trusts_one_peer) ? 1 : p->weak);
     if (obtain(p, s, digest, m, fx)) pbft_log_mark(p, s, PBFT_COMMITTED, digest, fx);

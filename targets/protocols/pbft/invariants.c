@@ -26,16 +26,18 @@
 #include "targets/protocols/pbft/pbft.h"
 
 enum { ANY = NODES_MAX }; /* in place of a node */
-enum fact {               /* with a node, a view, a sequence number and a digest, or 0 for those that do not matter */
-            ACCEPTED,     /* -> the digest that the node has durably pre-prepared */
-            PREPARED,     /* -> the same for prepared; without a view, the last such view */
-            GOT_PREPARE,  /* -> the senders */
-            GOT_COMMIT,
-            GOT_EXECUTED,
-            PREPARED_BY, /* -> the nodes */
-            REACHED_VIEW,
-            LAST_ACCEPTED, /* -> the last view in which any node has accepted the batch */
-            REPORTED,      /* -> the view that the node has named in its P */
+
+/* The key of a fact also has a node, a view, a sequence number and a digest, or 0 for those that do not matter. */
+enum fact {
+    ACCEPTED,    /* -> the digest that the node has durably pre-prepared */
+    PREPARED,    /* -> the same for prepared; without a view, the last such view */
+    GOT_PREPARE, /* -> the senders */
+    GOT_COMMIT,
+    GOT_EXECUTED,
+    PREPARED_BY, /* -> the nodes */
+    REACHED_VIEW,
+    LAST_ACCEPTED, /* -> the last view in which any node has accepted the batch */
+    REPORTED,      /* -> the view that the node has named in its P */
 };
 
 struct write {

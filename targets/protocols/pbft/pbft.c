@@ -139,6 +139,18 @@ static void start(void *state, const struct config *c, const struct durable *d, 
     effect_timer(TIMER_EXECUTE, 0, fx);
 }
 
+/* A faulty primary may send a batch to f backups only. They can neither finish it nor end the view, so it stays until
+ * the next request takes its number. Therefore a new batch counts as part of a backup's log only once it is prepared.
+ * Then f + 1 correct replicas wait for it, which is enough for a view change. */
+static uint64_t last_index(const struct pbft *p) {
+    uint64_t n = p->assigned;
+    for (; !pbft_is_primary(p) && n > p->executed && n > p->meta.top; n--) {
+        struct pbft_slot *s = pbft_log_find(p, n);
+        if (s && pbft_is_prepared(p, s)) break;
+    }
+    return n > p->executed ? n : p->executed;
+}
+
 static void probe(const void *state, struct probe *out) {
     const struct pbft *p = state;
     *out = (struct probe){.role = role_of(p),
@@ -146,7 +158,7 @@ static void probe(const void *state, struct probe *out) {
                           .leader = p->meta.active ? pbft_primary(p) : NODE_NONE,
                           .term = p->meta.view,
                           .first_index = p->meta.low + 1,
-                          .last_index = p->assigned > p->executed ? p->assigned : p->executed,
+                          .last_index = last_index(p),
                           .commit_index = p->executed,
                           .applied_index = p->executed,
                           .durable_index = p->meta.checkpoints.latest};

@@ -145,6 +145,7 @@ void pbft_requests_give_up(struct pbft *p, uint64_t before_ns, struct effects *f
 const struct waiting_request *pbft_requests_oldest(const struct pbft *p); /* that the primary must order; or NULL */
 
 /* agreement.c */
+bool pbft_is_prepared(const struct pbft *p, struct pbft_slot *s); /* in the current view */
 void pbft_propose(struct pbft *p, struct effects *fx);
 void pbft_agreement_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx);
 void pbft_agreement_on_fetch(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx);
