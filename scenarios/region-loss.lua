@@ -34,7 +34,8 @@ return {
     end,
   },
   checks = {
-    linearizable(), available { within = 9, during = true },
+    -- PBFT needs more than two thirds of the nodes, so it cannot do without each of three regions.
+    linearizable(), available { within = 9, during = not target_facts().byzantine },
     majority_serves { optional = true }, catches_up { optional = true },
   },
 }

@@ -163,8 +163,8 @@ needs_peers='partition\.|isolate|follower|without|destroy|operator\.(replace|eva
 has_roles='gen\.reserve|workload = (log|jobs|leases|heartbeats|watch|registry) '
 load_grows='think =|each_client|gen\.reserve|workload = (jobs|lock|election|leases|heartbeats|registry) '
 not_bundled='^  needs = |process\.preempt|operator\.upgrade'
-mapfile -t bundled < <(protocols | grep -vx pbft) # the scenarios take a majority for a quorum
-mapfile -t with_order < <(protocols | grep -Evx 'epaxos|pbft')
+mapfile -t bundled < <(protocols)
+mapfile -t with_order < <(protocols | grep -vx epaxos)
 toy=tests/trust/toy/toy.lua
 if [ ! -x /usr/bin/python3 ]; then
     skip "the correct toy: python3 is not installed"

@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-enum { NODES = 3, TIMERS = REPLICA_TIMERS, TIMER_OF_LEASES = 3, TTL_MS = 1000 };
+enum { TIMERS = REPLICA_TIMERS, TIMER_OF_LEASES = 3, TTL_MS = 1000 };
 
 struct node {
     struct cluster *cluster;
@@ -31,7 +31,9 @@ struct mail {
     struct buffer bytes;
 };
 struct cluster {
-    struct node node[NODES];
+    struct node node[NODES_MAX];
+    uint8_t nodes;
+    bool byzantine; /* the protocol tolerates that */
     struct prng prng;
     uint64_t now_ms;
     struct mail *mail;
@@ -87,15 +89,15 @@ static void on_sync(void *ctx, uint32_t file, uint64_t cookie) {
     n->sync_cookie = cookie;
 }
 
-static struct config lease_config(uint8_t self) {
-    struct config c = replica_config(self, NODES, 1U + self);
+static struct config lease_config(uint8_t self, uint8_t nodes) {
+    struct config c = replica_config(self, nodes, 1U + self);
     c.clock_drift_ppm_max = 20000;
     return c;
 }
 
 static void boots(struct node *n) {
     struct error e;
-    struct config config = lease_config((uint8_t)(n - n->cluster->node));
+    struct config config = lease_config((uint8_t)(n - n->cluster->node), n->cluster->nodes);
     struct replica_env env = {.ctx = n,
                               .disk = &n->disk.base,
                               .send = env_send,
@@ -110,11 +112,13 @@ static void boots(struct node *n) {
 
 static struct cluster *cluster_new(const struct protocol *p) {
     struct cluster *c = xcalloc(1, sizeof *c);
-    struct config config = lease_config(0);
+    c->byzantine = p->tolerates_byzantine;
+    c->nodes = c->byzantine ? 4 : 3;
+    struct config config = lease_config(0, c->nodes);
     c->now_ms = 1000;
     c->isolated = NODE_NONE;
     prng_seed(&c->prng, 1, 0);
-    for (uint8_t i = 0; i < NODES; i++) {
+    for (uint8_t i = 0; i < c->nodes; i++) {
         struct node *n = &c->node[i];
         n->cluster = c;
         sim_disk_init(&n->disk, &c->prng, on_sync, n);
@@ -125,7 +129,7 @@ static struct cluster *cluster_new(const struct protocol *p) {
 }
 
 static void cluster_free(struct cluster *c) {
-    for (uint8_t i = 0; i < NODES; i++) {
+    for (uint8_t i = 0; i < c->nodes; i++) {
         replica_free(c->node[i].replica);
         sim_disk_free(&c->node[i].disk);
     }
@@ -156,12 +160,12 @@ static void settles(struct cluster *c) {
     bool busy = true;
     while (busy) {
         busy = carries(c);
-        for (uint8_t i = 0; i < NODES; i++) busy |= syncs(&c->node[i]);
+        for (uint8_t i = 0; i < c->nodes; i++) busy |= syncs(&c->node[i]);
     }
 }
 
 static void fires_timers(struct cluster *c) {
-    for (uint8_t i = 0; i < NODES; i++) {
+    for (uint8_t i = 0; i < c->nodes; i++) {
         struct node *n = &c->node[i];
         for (uint8_t id = 0; id < TIMERS; id++) {
             if (clock_of(n) < n->due_ns[id]) continue;
@@ -188,7 +192,7 @@ static uint8_t role_of(const struct node *n) {
 /* Of those that are not cut off; without a leader, anyone. */
 static struct node *leader(struct cluster *c) {
     for (uint32_t ms = 0; ms < 5000; ms++) {
-        for (uint8_t i = 0; i < NODES; i++) {
+        for (uint8_t i = 0; i < c->nodes; i++) {
             uint8_t role = role_of(&c->node[i]);
             if (i != c->isolated && (role == ROLE_LEADER || role == ROLE_PEER)) return &c->node[i];
         }
@@ -201,7 +205,7 @@ static struct node *leader(struct cluster *c) {
 /* Hands commands to a node, without waiting for anything. */
 static uint64_t proposes(struct node *n, const struct kv_op *ops, uint8_t count) {
     static uint64_t token;
-    struct kv_command c = {.ops_count = count};
+    struct kv_command c = {.sequence = n->cluster->byzantine ? token | KV_SEQUENCE_TAGGED : 0, .ops_count = count};
     uint8_t bytes[512];
     memcpy(c.ops, ops, count * sizeof *ops);
     replica_request(n->replica, clock_of(n), ++token, bytes_of(bytes, kv_command_encode(&c, bytes, sizeof bytes)));
@@ -212,7 +216,7 @@ static struct kv_value runs(struct cluster *c, const struct kv_op *ops, uint8_t 
     struct node *first = leader(c);
     c->redirected_to = NODE_NONE;
     uint64_t token = proposes(first, ops, count);
-    if (c->redirected_to < NODES) token = proposes(&c->node[c->redirected_to], ops, count); /* reads_elsewhere */
+    if (c->redirected_to < c->nodes) token = proposes(&c->node[c->redirected_to], ops, count); /* reads_elsewhere */
     settles(c);
     for (uint32_t ms = 0; c->answered != token && ms < 100; ms++) passes(c, 1); /* proposers without leader collide */
     assert_int_equal(c->answered, token);
@@ -248,14 +252,13 @@ static uint64_t remaining(struct cluster *c) {
 /* What the clock bound of 2 % adds. */
 enum { LIFE_MS = TTL_MS * 102 / 100 };
 
-enum which { ALL_PROTOCOLS, WITH_A_LEADER };
+enum which { ALL_PROTOCOLS, WITH_A_LEADER /* whose clock the others trust */ };
 static void for_each_protocol(enum which which, void (*test)(struct cluster *c)) {
     uint32_t tested = 0;
     for (size_t i = 0; protocol_at(i); i++) {
-        if (!protocol_at(i)->orders_all) continue;         /* it has no leases */
-        if (protocol_at(i)->tolerates_byzantine) continue; /* a quorum ends its leases, not the leader */
+        if (!protocol_at(i)->orders_all) continue; /* it has no leases */
         struct cluster *c = cluster_new(protocol_at(i));
-        if (which == ALL_PROTOCOLS || role_of(leader(c)) == ROLE_LEADER) {
+        if (which == ALL_PROTOCOLS || (role_of(leader(c)) == ROLE_LEADER && !c->byzantine)) {
             test(c);
             tested++;
         }
@@ -331,7 +334,7 @@ static void a_new_leader_waits_the_full_time_again(void **state) {
 static void only_the_leader_counts(struct cluster *c) {
     begins_lease(c);
     passes(c, 10);
-    for (uint8_t i = 0; i < NODES; i++) {
+    for (uint8_t i = 0; i < c->nodes; i++) {
         struct node *n = &c->node[i];
         assert_int_equal(n->lease_timers > 0, n == leader(c));
         if (n != leader(c)) replica_timer(n->replica, clock_of(n) + 2 * TTL_MS * NS_PER_MS, TIMER_OF_LEASES);
@@ -343,14 +346,26 @@ static void a_follower_ends_no_lease(void **state) {
     for_each_protocol(WITH_A_LEADER, only_the_leader_counts);
 }
 
+static void one_clock_neither_shortens_nor_extends_a_lease_of_pbft(void **state) {
+    for (uint8_t i = 0; i < 4; i++) { /* the primary and a backup, each fast and slow */
+        struct cluster *c = cluster_new(protocol_find("pbft"));
+        for (uint8_t k = 0; k < c->nodes; k++) c->node[k].fast_ppm = (k == i % 2) == (i < 2) ? PPM : 0;
+        passes(c, 1000);
+        begins_lease(c);
+        uint64_t expected_ms = i < 2 ? LIFE_MS : LIFE_MS / 2; /* by the clocks of the other three */
+        assert_in_range(remaining(c), expected_ms, expected_ms + 20);
+        cluster_free(c);
+    }
+}
+
 static void assert_no_lease_timer(const struct cluster *c) {
-    for (uint8_t i = 0; i < NODES; i++) assert_true(c->node[i].due_ns[TIMER_OF_LEASES] == UINT64_MAX);
+    for (uint8_t i = 0; i < c->nodes; i++) assert_true(c->node[i].due_ns[TIMER_OF_LEASES] == UINT64_MAX);
 }
 
 static void has_no_leases(struct cluster *c) {
     struct kv_op write = {.f = OP_WRITE, .key = bytes_str("x"), .value = {.kind = KV_COUNTER, .counter = 7}};
     for (int i = 0; i < 20; i++) runs(c, &write, 1);
-    for (uint8_t i = 0; i < NODES; i++) assert_int_equal(c->node[i].lease_timers, 0);
+    for (uint8_t i = 0; i < c->nodes; i++) assert_int_equal(c->node[i].lease_timers, 0);
     begins_lease(c);
     (void)remaining(c);
     passes(c, TTL_MS);
@@ -373,6 +388,7 @@ int main(void) {
         cmocka_unit_test(a_renewal_that_comes_after_the_end_finds_no_lease),
         cmocka_unit_test(a_new_leader_waits_the_full_time_again),
         cmocka_unit_test(a_follower_ends_no_lease),
+        cmocka_unit_test(one_clock_neither_shortens_nor_extends_a_lease_of_pbft),
         cmocka_unit_test(nothing_ticks_without_leases),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -46,4 +46,15 @@ with_twins 2 '{ 2, 3 }, { lies = true, both = "all" }'
 expect_said "two liars convince them" 1 'linearizable +invalid'
 with_twins 1 '1, { both = "all", ignores = { 2, 3 } }'
 expect_status "a primary that ignores two backups does not stop the service" 0
+
+with_down() { # nodes of five, limit in seconds
+    echo "return { nodes = 5, time = 7, min_ops = 1, workload = register { rate = 50 },
+      checks = { majority_serves { within = $2 } },
+      nemesis = function(cluster) sleep(1) cluster:during(process.kill { $1 }, 5) end }" >s.lua
+    run run s.lua --target pbft --seed 1 --no-report
+}
+with_down 1 0.1
+expect_said "a quorum must serve in time" 1 'majority_serves +invalid'
+with_down '1, 2' 2
+expect_said "a mere majority need not" 2 'majority_serves +unknown'
 finish

@@ -59,6 +59,7 @@ void step_free(struct step_cluster *c) {
         struct step_node *n = &c->node[i];
         buffer_free(&n->transcript);
         buffer_free(&n->receiving);
+        backlog_free(&n->backlog);
         free(n->entries);
         free(n->writes);
         free(n->withheld);
@@ -109,6 +110,8 @@ static struct bytes restore_snapshot(struct step_cluster *c, struct step_node *n
     }
     if (applied.size) memcpy(n->applied, applied.data, applied.size);
     n->applied_count = applied.size / sizeof *n->applied;
+    n->keeps_offer = false;
+    backlog_reset(&n->backlog, n->snapshot_index, n->snapshot_term);
     if (!c->compares_logs) return header;
     assert(n->applied_index == n->snapshot_index);
     compare_logs(c, n);
@@ -138,6 +141,7 @@ static void write_to_disk(struct step_node *n, const struct effect *w) {
         n->snapshot = w->bytes;
         n->snapshot_index = w->index;
         n->snapshot_term = w->term;
+        n->keeps_offer = n->fx.backlog && w->kind == EFFECT_SNAPSHOT_TAKE && w->keeps_offer;
         break;
     }
     }
@@ -234,6 +238,7 @@ static void execute(struct step_cluster *c, uint8_t id, const struct effect *e) 
                                    .incarnation = n->config.incarnation});
         break;
     case EFFECT_APPLY: apply(c, n, e); break;
+    case EFFECT_BACKLOG: backlog_add(&n->backlog, e); break;
     case EFFECT_READ_READY:
         assert(!c->compares_logs || n->applied_index >= e->index);
         n->reads_ready++;
@@ -278,9 +283,11 @@ static void step(struct step_cluster *c, uint8_t id, struct event ev) {
     struct step_node *n = &c->node[id];
     if (!n->up) return;
     ev.now_ns = step_clock(c, id);
-    n->fx.snapshot_index = n->snapshot_index;
-    n->fx.snapshot_term = n->snapshot_term;
-    n->fx.snapshot = n->snapshot;
+    if (!n->keeps_offer) {
+        n->fx.snapshot_index = n->snapshot_index;
+        n->fx.snapshot_term = n->snapshot_term;
+        n->fx.snapshot = n->snapshot;
+    }
     c->protocol->step(n->state, &ev, &n->fx);
     execute_all(c, id);
 }

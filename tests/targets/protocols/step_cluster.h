@@ -8,6 +8,7 @@
  *     refuse 7 not leader n2     leader of 2    take 8 keep 5@9    receive 8/2+0 4 bytes last reset@9    fatal why */
 #pragma once
 
+#include "targets/node/backlog_store.h"
 #include "targets/protocols/protocol.h"
 
 enum { STEP_NODES_MAX = 7, STEP_TIMERS = PROTOCOL_TIMERS_MAX, STEP_APPLIED_MAX = 8192 };
@@ -46,6 +47,8 @@ struct step_node {
     struct step_message *withheld; /* until their barriers are durable */
     size_t withheld_count, withheld_capacity;
     struct buffer receiving; /* the chunks of a snapshot so far */
+    struct backlog backlog;  /* in use if a test points fx.backlog at it */
+    bool keeps_offer;        /* of a snapshot that is older than the one on the disk */
 
     /* The state machine, and its answers. */
     uint64_t applied[STEP_APPLIED_MAX], applied_count; /* the hash of each applied command */

@@ -50,6 +50,8 @@ static void comes_back_under_load(const struct protocol *p, uint64_t seed) {
     config.snapshot_trailing = 5;
     struct load l = {.c = step_new(p, 5, &config, seed)};
     struct step_cluster *c = l.c;
+    /* PBFT cannot put off a checkpoint. It relies on the driver, which keeps an older one on offer. */
+    for (uint8_t i = 0; p->tolerates_byzantine && i < c->nodes; i++) c->node[i].fx.backlog = &c->node[i].backlog;
     step_run(c, 2 * NS_PER_S);
     uint8_t away = (uint8_t)(step_leader(c) == 4 ? 3 : 4);
     step_crash(c, away);
@@ -70,14 +72,30 @@ static void comes_back_under_load(const struct protocol *p, uint64_t seed) {
 }
 
 static void a_long_snapshot_arrives_while_newer_ones_are_taken(void **state) {
-    for (size_t k = 0; protocol_at(k); k++) {
-        /* It cannot put off a checkpoint, so it needs the driver's backlog. catch_up.sh tests that. */
-        if (protocol_at(k)->tolerates_byzantine) continue;
+    for (size_t k = 0; protocol_at(k); k++)
         for (uint64_t seed = 1; seed <= 3; seed++) comes_back_under_load(protocol_at(k), seed);
-    }
 }
 
-/* Four times as many bytes as the log holds. */
+static uint64_t wrong_hash(struct effects *fx, uint64_t offset, struct bytes chunk) {
+    return 1234;
+}
+
+static void pbft_installs_only_the_state_that_others_vouch_for(void **state) {
+    struct load l = {.c = step_new(protocol_find("pbft"), 4, NULL, 1)};
+    struct step_node *late = &l.c->node[3];
+    step_crash(l.c, 3);
+    commands(&l, 3, 300, 10 * NS_PER_MS);
+    late->fx.hash_received = wrong_hash;
+    step_boot(l.c, 3);
+    step_run(l.c, 3 * NS_PER_S);
+    assert_int_equal(late->applied_count, 0);
+
+    late->fx.hash_received = NULL;
+    step_run(l.c, 3 * NS_PER_S);
+    assert_int_equal(late->applied_count, 300);
+    step_free(l.c);
+}
+
 /* A round trip takes more than two heartbeats, and nothing new is asked that would tell who is behind. */
 static void lost_messages_are_resent_over_slow_links(void **state) {
     for (size_t k = 0; protocol_at(k); k++) {
@@ -97,6 +115,7 @@ static void lost_messages_are_resent_over_slow_links(void **state) {
     }
 }
 
+/* Four times as many bytes as the log holds. */
 static void large_commands_do_not_fill_the_memory_for_good(void **state) {
     char command[1000];
     for (size_t k = 0; protocol_at(k); k++) {
@@ -156,6 +175,7 @@ static void small_limits_never_stop_progress(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_snapshot_arrives_while_newer_ones_are_taken),
+        cmocka_unit_test(pbft_installs_only_the_state_that_others_vouch_for),
         cmocka_unit_test(lost_messages_are_resent_over_slow_links),
         cmocka_unit_test(large_commands_do_not_fill_the_memory_for_good),
         cmocka_unit_test(small_limits_never_stop_progress),

@@ -2,7 +2,7 @@
 # The correct protocols pass the generated tests of overload and the shipped scenario, and each planted cause of a
 # collapse fails a test that a hunt reaches within 500 seeds.
 # Tier: ci raft epaxos
-# Tier: nightly includes-lower raft multipaxos paxos epaxos vr zab chain
+# Tier: nightly includes-lower raft multipaxos paxos epaxos vr zab chain pbft
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 
