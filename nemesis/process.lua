@@ -201,7 +201,9 @@ end
 --| recover. The scenario's `twins` limits how many nodes get one; harrow leaves out further faults, with a warning.
 --|
 --| Over TCP, `clients` is a fraction of the connections, and each connection of a peer that reaches both copies goes to
---| one of them. A target file starts the twin with the original's `node`, but with another `node.folder`, and harrow
+--| one of them. So a client with several connections may reach the twin of one node and the original of another.
+--|
+--| A target file starts the twin with the original's `node`, but with another `node.folder`, and harrow
 --| does not ask it for its status. Twins need one machine, a target without services, and no membership changes.
 --| @arg who Who = a random node that can have a twin -- the nodes to copy
 --| @option empty boolean = false -- the twin starts with an empty disk. Otherwise it gets what the node would find
@@ -225,6 +227,9 @@ function process.twin(who, options)
   lib.check_who(options.both)
   lib.check_who(options.ignores)
   if not has_no_peers then lib.check_who(options.peers) end
+  if options.lies and select(2, pcall(supports, "lies")) == false then -- after the start, the world refuses it
+    error("process.twin: lies works only for a bundled protocol in the simulator; leave it out", 2)
+  end
 
   return core.declare(lib.primitive("twin", core.colours.twin, function(cluster)
     local twinned, candidates = twin_candidates(cluster)

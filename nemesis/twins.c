@@ -2,6 +2,7 @@
 #include "nemesis/twins.h"
 
 #include <netinet/ip.h>
+#include <netinet/tcp.h>
 #include <netinet/udp.h>
 
 #include "base/members.h"
@@ -54,9 +55,40 @@ static uint64_t connection_key(uint8_t peer, uint16_t peer_port, uint8_t identit
     return (uint64_t)peer << 40 | (uint64_t)identity << 32 | (uint64_t)peer_port << 16 | port;
 }
 
+/* The network does not know which client has a connection, so the port stands for it. But a client whose connection a
+ * copy has reset comes back from another port. If that could change its side, all clients that keep a connection open
+ * would end up at the original while the twin boots. So a new connection inherits the number of one that was reset.
+ *
+ * For each endpoint and identity, `connections` has the numbers by port, and a stack of those that are free. */
+enum client_key { NUMBER = 1, WAS_RESET, FREE_COUNT, FREE_NUMBER };
+
+static uint64_t *client_entry(struct map64 *connections, uint64_t link, enum client_key kind, uint64_t index) {
+    return map64_put(connections, (uint64_t)kind << 56 | link | (uint32_t)index, NULL);
+}
+
+static uint32_t client_number(const struct twins *t, struct map64 *connections, struct twin_segment s) {
+    bool from_client = s.from >= t->end;
+    uint8_t client = from_client ? s.from : s.to, copy = from_client ? s.to : s.from;
+    uint16_t port = from_client ? s.from_port : s.to_port;
+    if (client < t->end || !twins_is_faulty(t, copy)) return 0;
+
+    uint64_t link = connection_key(client, 0, twins_identity(t, copy), 0);
+    uint64_t number = *client_entry(connections, link, NUMBER, port);
+    uint64_t free_count = *client_entry(connections, link, FREE_COUNT, 0);
+    if (!number) {
+        bool inherits = from_client && (s.flags & (TH_SYN | TH_ACK)) == TH_SYN && free_count;
+        number = inherits ? *client_entry(connections, link, FREE_NUMBER, --free_count) : port;
+        *client_entry(connections, link, NUMBER, port) = number;
+    }
+    if (!from_client && s.flags & TH_RST && (*client_entry(connections, link, WAS_RESET, port))++ == 0)
+        *client_entry(connections, link, FREE_NUMBER, free_count++) = number;
+    *client_entry(connections, link, FREE_COUNT, 0) = free_count;
+    return (uint32_t)number;
+}
+
 /* A peer that reaches both copies answers the one that last used the connection. Its new connections go to either. */
 uint8_t twins_route_segment(const struct twins *t, struct map64 *connections, struct twin_segment s) {
-    uint32_t receivers = twins_receivers(t, s.from, s.to, s.from >= t->end ? s.from_port : s.to_port);
+    uint32_t receivers = twins_receivers(t, s.from, s.to, client_number(t, connections, s));
     if (!receivers) return NODE_NONE;
 
     uint8_t to = (uint8_t)__builtin_ctz(receivers); /* of two, the original */

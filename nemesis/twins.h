@@ -41,6 +41,7 @@ uint32_t twins_receivers(const struct twins *t, uint8_t from, uint8_t to, uint32
 struct twin_segment { /* of TCP */
     uint8_t from, to;
     uint16_t from_port, to_port;
+    uint8_t flags; /* TH_SYN and the like */
 };
 /* Like twins_receivers, but a connection has only two ends. Returns one endpoint, or NODE_NONE. `connections` is the
  * caller's memory of which copy has which connection. */

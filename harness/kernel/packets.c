@@ -105,8 +105,9 @@ static void apply_stream_faults(struct kernel *k, const struct packet *p) {
 /* Returns the copy of its receiver that gets the packet, or HOST_NONE. The observer always reaches the original. */
 static uint8_t copy_reached(struct kernel *k, const struct packet *p) {
     if (p->to == HOST_NONE || sender_of(k, p) == KERNEL_OBSERVER || receiver_of(k, p) == KERNEL_OBSERVER) return p->to;
-    return twins_route_segment(k->net->twins, &k->net->twin_connections,
-                               (struct twin_segment){p->from, p->to, p->source.port, p->destination.port});
+    return twins_route_segment(
+        k->net->twins, &k->net->twin_connections,
+        (struct twin_segment){p->from, p->to, p->source.port, p->destination.port, p->segment.flags});
 }
 
 static void transmit(struct kernel *k, const struct packet *p) {

@@ -271,7 +271,9 @@ static int prepare_run(struct runner *r, struct error *e) {
     if (clients == 0 || clients > SCENARIO_CLIENTS_MAX)
         return error_set(e, "%s: %u clients are not supported; use 1 to %u", o->scenario_name, clients,
                          SCENARIO_CLIENTS_MAX);
-    if (declared_shape_open(&r->declared, r->target->file, r->target->spec, w->nodes, w->spares, e)) return -1;
+    if (declared_shape_open(&r->declared, r->target->file, r->target->spec, w->nodes - w->twins, w->spares - w->twins,
+                            e))
+        return -1;
     loop_reset(r, clients);
     r->time_ns = o->time_ns ? o->time_ns : r->scenario->time_ns;
     history_clear(r->history);
@@ -386,10 +388,13 @@ static void warn_of_images(const struct target *t, struct run_result *out) {
 }
 
 static void warn_of_twins(const struct runner *r, struct run_result *out) {
-    if (mask_count(out->byzantine) <= out->byzantine_max) return;
-    run_result_warn(out, text_printf("the scenario exceeds the fault model: %u of %u nodes had a twin, and %s "
-                                     "tolerates %u. A violation need not be a bug",
-                                     mask_count(out->byzantine), out->nodes, r->target->name, out->byzantine_max));
+    uint32_t faulty = mask_count((out->byzantine | r->world->roster.dead) & first_nodes(out->nodes));
+    if (!out->byzantine || faulty <= out->byzantine_max) return;
+    run_result_warn(out,
+                    text_printf("the scenario exceeds the fault model: %u of %u nodes had a twin%s, and %s "
+                                "tolerates %u. A violation need not be a bug",
+                                faulty, out->nodes, faulty > mask_count(out->byzantine) ? " or were destroyed" : "",
+                                r->target->name, out->byzantine_max));
     texts_free();
 }
 

@@ -134,7 +134,7 @@ static uint32_t copies_reached(struct net_switch *s, uint8_t from, uint8_t to, s
         return twins_route_datagram(&s->twins, from, to,
                                     bytes_of(frame.data + ETHERNET_HEADER_BYTES, frame.size - ETHERNET_HEADER_BYTES));
     to = twins_route_segment(&s->twins, &s->twin_connections,
-                             (struct twin_segment){from, to, tcp.from_port, tcp.to_port});
+                             (struct twin_segment){from, to, tcp.from_port, tcp.to_port, tcp.flags});
     return to == NODE_NONE ? 0 : 1u << to;
 }
 

@@ -61,6 +61,7 @@ struct meaning {
  * for its vote in a term. Both are hashes, and the subject is 0 if the message makes no such statement. */
 struct statement {
     uint64_t subject, value;
+    uint64_t term; /* a correct node then makes no statement for an earlier one; 0 if the protocol has no such rule */
 };
 
 struct invariants { /* `boot` and the functions after it may be NULL */

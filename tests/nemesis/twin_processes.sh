@@ -41,7 +41,7 @@ while True:
             peer.send(name)
 END
 cat >target.lua <<'END'
-return { doc = "a test", promises = { byzantine = 1 },
+return { doc = "a test", promises = { byzantine = 1 }, shape = { quorum = 2 },
   node = function(c, n)
     return { argv = { "python3", "-uS", c.here .. "/node.py", n.address, c.nodes[1].address, n.folder } }
   end,
@@ -72,8 +72,43 @@ echo 'return { nodes = 2, time = 3, min_ops = 1, workload = register { rate = 5,
   nemesis = timeline { { "twin", at = 0, nodes = 1, clients = 1 } } }' >s.lua
 sed -i 's/open = function() return/open = function(c) tcp.connect(c.nodes[1].address, 80) return/' target.lua
 run run s.lua --target ./target.lua --world "$world" --seed 1 --no-report
-expect_said "$world: a twin that cannot start proves nothing" 2 'faults +unknown'
-[ "$world" = sim ] || finish
+expect_said "$world: a twin that cannot start proves nothing" 2 'faults +unknown.*its twin sent nothing'
+
+# This node takes a second to boot, and its clients keep their connections.
+cat >node.py <<'END'
+import select, socket, sys, time
+time.sleep(1)
+sockets = [socket.create_server((sys.argv[1], 80))]
+while True:
+    for s in select.select(sockets, [], [])[0]:
+        if s is sockets[0]:
+            sockets.append(s.accept()[0])
+        elif s.recv(9):
+            print("serves", s.getpeername()[1])
+            s.send(b"\n")
+        else:
+            sockets.remove(s)
+END
+cat >kept.lua <<'END'
+local target = require "target"
+target.shape = nil
+function target.open(c) return tcp.connect(c.nodes[1].address, 80) end
+function target.operations.read(link)
+  assert(link:send("?") and link:receive(1))
+  return ok(nil)
+end
+return target
+END
+echo 'return { nodes = 1, time = 8, min_ops = 1, workload = register { clients = 24, think = 0.1, mix = { read = 1 } },
+  nemesis = timeline { { "twin", at = 1, nodes = 1, clients = 0.5 } } }' >s.lua
+run run s.lua --target ./kept.lua --world "$world" --seed 1 --no-report --out kept
+expect "$world: clients stay on the side of a twin that boots" [ "$(sort -u kept/s-*/n2/log | grep -c serves)" -ge 3 ]
+
+if [ "$world" = local ]; then
+    run run twins --target "$tree/tests/trust/toy/toy.py" --world local --seed 1 --time 8 --no-report
+    expect_says "a node program has a twin in real time" "$out" 'every kind took effect'
+    finish
+fi
 
 for target in raft:process=true "$tree/tests/trust/toy/toy.py"; do
     run run twins --target "$target" --seed 1 --time 6 --no-invariants --no-report --json

@@ -13,9 +13,14 @@ try() { # FIELDS, CODE OF A NEMESIS, OPTIONS...
 
 run run twins --seed 1 --no-invariants
 expect_said "one twin breaks Raft" 1 'linearizable +invalid' '1 of 3 nodes had a twin, and raft tolerates 0'
+expect_says "its copies act in two terms" "$out" 'conflicting messages: the twin .*term=2.* the original .*term=1'
 expect "the page draws the twin" grep -q 'twin: leader' store/twins-*/report.html
 run replay last
 expect_says "the run replays" "$out" 'the same as in the stored run'
+run run twins --seed 1 --no-report
+expect_none "an invariant ends the run, so more time would not help" "$(grep 'last longer' out.txt || true)"
+run run calm --seed 1 --target pbft --time 2
+expect "the page knows the roles with which nodes boot" grep -Eq 'leader for [0-9.]+ ms in' store/calm-*/report.html
 run run twins --seed 1 --target pbft --no-report
 expect_said "PBFT holds although its primary equivocates" 0 'n1 sent conflicting messages: .*pre-prepare.*pre-prepare'
 run run twins --seed 1 --target pbft --no-report --set twins=2 --json
@@ -38,6 +43,13 @@ try 'twins = 1,' 'for _, empty in ipairs { false, true } do
   c:start(process.twin(2))'
 expect_said "a twin has a copied or an empty disk, and keeps its slot" 0 'a twin was left out'
 
+try 'twins = 3,' 'c:during(process.twin("all", { clients = 0 }), 2)'
+expect_status "nodes that are all faulty are not taken for dead" 0
+try 'twins = 1, settle = 2,' 'c:start(process.destroy(2)) c:start(process.twin(1))' --target pbft --set nodes=4
+expect_says "a destroyed node counts against the fault model" "$out" '2 of 4 nodes had a twin or were destroyed'
+try 'twins = 1,' 'c:during(process.twin(1, { peers = { 2 }, clients = 1 }), 9)' --target pbft --set nodes=4 --time 1.3
+expect_status "a batch that a faulty primary gave to one backup need not be executed" 0
+
 try 'twins = 0,' "$harmless"
 expect_said "a run without slots refuses twins" 254 'write twins = 1'
 try 'twins = 1,' 'c:start(process.twin(4))'
@@ -46,9 +58,11 @@ try 'twins = 1,' 'c:add()'
 expect_said "twins exclude membership changes" 254 'cannot change the membership'
 try 'twins = 1, spares = 1,' ''
 expect_said "and spares" 254 'cannot have .spares'
+echo 'return { workload = register {}, nemesis = every { fault = process.twin(1, { lies = true }) } }' >s.lua
+expect_refused "real processes cannot lie" 's.lua:1: process.twin: lies works only' run s.lua --world local
 expect_refused "--hosts refuses twins" 'needs twins.*--hosts' run twins --world local --hosts a,b --connect 'false {}'
 
-expect_refused "a hunt draws no twin for a target that tolerates none" 'faults=twin' draw --seed 1 --set faults=twin
+expect_refused "a hunt draws no twin for a target that tolerates none" 'set twins=1' draw --seed 1 --set faults=twin
 run draw --seed 1 --target pbft --set nodes=7 --set faults=twin
 expect_said "and otherwise as many as it tolerates" 0 'twins = 2,' 'process.twin\(\{ ., . \}'
 

@@ -116,9 +116,9 @@ static int find_leader(struct kv_cluster *k, struct node_status *out, bool *lead
     return leader;
 }
 
-static int refuse_leaderless(const struct kv_options *c) {
+static int refuse_transfer(const struct kv_options *c, const char *why) {
     if (c->json) kv_print_json(c, json_pack("{s:b, s:I}", "transferred", 0, "leader", (json_int_t)0));
-    fprintf(stderr, "harrow kv: the protocol of these nodes has no leader, so transfer does not apply\n");
+    fprintf(stderr, "harrow kv: the protocol of these nodes %s, so transfer does not apply\n", why);
     return EXIT_INVALID;
 }
 
@@ -130,7 +130,8 @@ int kv_transfer(const struct kv_options *c, struct kv_cluster *k) {
     while (monotonic_ns() < k->deadline_ns) {
         bool leaderless = false;
         int route = find_leader(k, &s, &leaderless);
-        if (leaderless) return refuse_leaderless(c);
+        if (leaderless) return refuse_transfer(c, "has no leader");
+        if (k->routes.equal_replies) return refuse_transfer(c, "does not let a leader choose its successor");
         if (k->routes.index && !(k->routes.members.voters >> to & 1))
             return kv_usage("n%u is not a voter; see harrow kv member list", to + 1u);
         if (kv_route_to(&k->routes, to) == KV_NO_ROUTE)

@@ -148,7 +148,8 @@ static bool would_destroy_quorum(const struct script_cluster *c, const struct fa
 
 /* A scenario cannot know how many different nodes a selector such as "leader" will name. So this is not an error. */
 static bool lacks_twin_slot(struct world *w, const struct fault_spec *spec, const char *name) {
-    static const char why[] = "a twin was left out, because too few slots were free; raise `twins` in the scenario";
+    static const char why[] = "a twin was left out, because more nodes would have had one than the scenario's `twins` "
+                              "allows; name the same nodes each time, or raise that limit";
     const struct twins *t = &w->activity.twins;
     if (spec->kind != FAULT_TWIN || spec->nodes >> t->first || twins_have_room(t, spec->nodes)) return false;
     world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name, why);

@@ -15,7 +15,9 @@ bool run_has_stream_faults(const struct run_options *o, const struct target *t) 
 static bool supports_feature(const void *asked, const char *feature) {
     const struct asked_target *a = asked;
     bool on_simulated_kernel = !(*a->target)->runs_in_process && !world_is_real_time(a->options->world);
+    bool in_simulator = (*a->target)->runs_in_process && !world_is_real_time(a->options->world);
     if (strcmp(feature, "stream_faults") == 0) return run_has_stream_faults(a->options, *a->target);
+    if (strcmp(feature, "lies") == 0) return in_simulator;
     if (strcmp(feature, "twins") == 0) return can_have_twins(*a->target, &a->options->hosts);
     if (a->options->hosts.names && (!strcmp(feature, "dns_faults") || !strcmp(feature, "new_address"))) return false;
     return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(*a->target, feature);

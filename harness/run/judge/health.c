@@ -191,7 +191,7 @@ static struct health_problem service_problem(const struct recovery_facts *v, con
 
 struct health_problem health_problem(const struct recovery_facts *v, const struct health_facts *h) {
     if (!h->wait.began) return no_problem;
-    if (!h->members) return (struct health_problem){HEALTH_NO_MEMBER};
+    if (!h->members && !h->byzantine) return (struct health_problem){HEALTH_NO_MEMBER};
     struct health_problem p = no_problem;
     for (uint32_t rest = h->members; rest && !p.kind; rest &= ~first_service(h, rest))
         p = service_problem(v, h, first_service(h, rest));

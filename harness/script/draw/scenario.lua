@@ -73,6 +73,9 @@ end
 
 local function offer_faults(d)
   d.conditions.byzantine = (given "twins" ~= nil or core.byzantine_max(d.nodes) > 0) and supports "twins"
+  if not d.conditions.byzantine and supports "twins" and (d:selection "faults" or {}).twin then
+    error("--set faults=twin: this target and cluster tolerate no twin; add --set twins=1 to have one anyway", 0)
+  end
   local rows = faults.rows(d)
   d.fault_row = {}
   for _, row in ipairs(rows) do d.fault_row[row.name] = row end

@@ -199,6 +199,8 @@ static void note_unfinished(struct script *s, const struct nemesis *n) {
     error_set(&text, "line %d%s%s", at.line, at.required ? " of " : "", at.required ? at.file : "");
     record->waits_at = script_keep(s, text.text);
     if (!record->has_faults || n->repeats || n->repeats_faults) return;
+    if (s->world->ops->violation && s->world->ops->violation(s->world, &(const char *){NULL}))
+        return; /* it ended the run */
     error_set(&text, "%s: a nemesis was still waiting at %s; if it had more to do, let the run last longer",
               s->short_name, record->waits_at);
     if (!s->nemeses.warnings) s->nemeses.warnings = json_array();

@@ -46,7 +46,12 @@ int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e) {
 }
 
 void twin_stop(void *cluster, uint8_t slot) {
-    node_vacate(cluster, slot);
+    struct cluster *c = cluster;
+    uint8_t original = world_identity(&c->world, slot);
+    if (!twin_evidence(c, original).affected)
+        world_no_effect(&c->world, original, "twin",
+                        "its twin sent nothing; read the twin's log, or give it more `peers` or `clients`");
+    node_vacate(c, slot);
 }
 
 void twins_update_routes(struct cluster *c) {

@@ -337,6 +337,12 @@ static void record_sample(struct sim_node *n, enum sample_kind kind) {
     world_sample(&n->sim->world, (struct sample){.kind = (uint8_t)kind, .node = n->id}, NULL);
 }
 
+static void trace_boot(const struct sim_node *n, uint8_t identity) {
+    char text[32] = "boots";
+    if (identity != n->id) string_append(text, sizeof text, " as the twin of n%u", identity + 1u);
+    trace_input(n, TRACE_STEP_BOOT, n->sim->now_ns, text);
+}
+
 void node_boot(struct sim_node *n) {
     struct sim *s = n->sim;
     if (n->up || faults_on_node(&s->faults, n->id).down) return;
@@ -367,7 +373,7 @@ void node_boot(struct sim_node *n) {
     struct config c = replica_config(s, n->id);
     c.seed = hash_mix(c.seed, n->generation);
     struct error e = {0};
-    if (world_is_traced(&s->world)) trace_input(n, TRACE_STEP_BOOT, s->now_ns, "boots");
+    if (world_is_traced(&s->world)) trace_boot(n, c.self);
     s->booting = s->config.invariants;
     n->up = true;
     n->traced_members = c.founders;

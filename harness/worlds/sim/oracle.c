@@ -311,6 +311,7 @@ void oracle_session_read(struct oracle *o, uint8_t node, uint64_t seen, uint64_t
 }
 
 void oracle_session(struct oracle *o, uint8_t node, uint64_t session) {
+    if (is_faulty(o, node)) return;
     bool fresh;
     uint64_t *assigned_by = map64_put(&o->sessions, session, &fresh);
     if (!fresh)

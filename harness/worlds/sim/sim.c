@@ -305,8 +305,8 @@ static int choose_target(struct sim *s, const struct world_config *c, struct err
         s->variant = variant_properties(p, settings);
         protocol_moments(p, s->moments);
     }
-    if (s->nodes != c->nodes ||
-        s->config.twins != c->twins) { /* as in most runs of a hunt, so the nodes keep their memory */
+    /* The size changes in most runs of a hunt, so the nodes keep their memory. */
+    if (s->nodes != c->nodes || s->config.twins != c->twins) {
         s->nodes = c->nodes;
         s->config = *c;
         for (uint8_t i = 0; i < s->nodes; i++) node_init(s, i);

@@ -13,6 +13,7 @@ struct statements {
         uint8_t from, to;
         char text[120];
     } recent[STATEMENTS_MAX];
+    struct sent_statement of_last_term[NODES_MAX]; /* by original: the first one for its highest term */
 };
 
 int sim_start_twin(void *sim, uint8_t slot, bool is_empty, struct error *e) {
@@ -26,7 +27,6 @@ int sim_start_twin(void *sim, uint8_t slot, bool is_empty, struct error *e) {
     s->world.activity.vacant &= ~(1u << slot);
     faults_reapply(&s->faults, slot);
     world_log_twin(&s->world, slot, is_empty);
-    if (world_is_traced(&s->world)) trace_node(s, NOTE_RARE_EFFECT, slot, "is the twin of n%u", original->id + 1u);
     node_start_soon(n);
     return 0;
 }
@@ -57,12 +57,12 @@ static void report_conflict(struct sim *s, uint8_t node, const struct sent_state
     s->statements->exposed |= 1u << node;
 }
 
-/* Names the first two messages in which the copies of a node contradict each other. Only a run with a page needs that;
- * a hunt would repeat it for each seed. */
+/* Names the first two messages in which the copies of a node contradict each other. Only a single stored run needs
+ * that; a hunt or a comparison would repeat it for each seed. */
 static void watch_for_conflict(struct sim *s, const struct frame *f) {
     const struct invariants *rules = s->protocol->invariants;
     uint8_t node = world_identity(&s->world, f->from);
-    bool has_page = s->world.caller.history->keeps_parts != PARTS_OF_NONE;
+    bool has_page = s->world.caller.history->keeps_parts == PARTS_OF_SLOWEST;
     if (!has_page || !rules || !rules->statement || s->statements->exposed >> node & 1) return;
     struct sent_statement now = {rules->statement(bytes_of(f->data, f->size), f->to), s->now_ns, f->from, f->to};
     if (!now.said.subject) return;
@@ -70,7 +70,11 @@ static void watch_for_conflict(struct sim *s, const struct frame *f) {
     now.said.subject = hash_mix(now.said.subject, node);
     s->protocol->describe(bytes_of(f->data, f->size), now.text, sizeof now.text);
     struct sent_statement *old = &s->statements->recent[now.said.subject % STATEMENTS_MAX];
-    if (old->said.subject != now.said.subject)
+    struct sent_statement *last = &s->statements->of_last_term[node];
+    if (now.said.term > last->said.term) *last = now;
+    if (now.said.term < last->said.term && now.from != last->from)
+        report_conflict(s, node, (struct sent_statement[]){*last, now});
+    else if (old->said.subject != now.said.subject)
         *old = now;
     else if (old->said.value != now.said.value)
         report_conflict(s, node, (struct sent_statement[]){*old, now});

@@ -367,17 +367,18 @@ static struct meaning meaning(struct bytes message) {
     }
 }
 
-/* In one term, a node votes for one candidate, and a leader has one entry at each index. */
+/* In one term, a node votes for one candidate, and a leader has one entry at each index. A node that has done
+ * either never returns to an earlier term. */
 static struct statement statement(struct bytes message, uint8_t to) {
     struct raft_message m;
     struct entry first;
     if (!raft_message_parse(message, &m)) return (struct statement){0};
     uint64_t subject = hash_mix(hash_u64(m.term), m.kind);
-    if (m.kind == RAFT_VOTE_REPLY && m.success && !m.pre_vote) return (struct statement){subject, to};
+    if (m.kind == RAFT_VOTE_REPLY && m.success && !m.pre_vote) return (struct statement){subject, to, m.term};
     if (m.kind != RAFT_APPEND_REQUEST || !m.data.size ||
         !batch_next(&(struct reader){.data = m.data.data, .size = m.data.size}, &first))
         return (struct statement){0};
-    return (struct statement){hash_mix(subject, m.index), hash_bytes(first.payload, first.term)};
+    return (struct statement){hash_mix(subject, m.index), hash_bytes(first.payload, first.term), m.term};
 }
 
 /*| @term raft-invariants [targets/invariants]

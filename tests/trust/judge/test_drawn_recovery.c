@@ -66,6 +66,13 @@ static bool has_declared_leaders(const struct health_facts *h) {
     return true;
 }
 
+static bool may_have_byzantine_leader(const struct health_facts *h) {
+    EACH_PLACE(faulty, h->byzantine)
+        EACH_PLACE(n, electing_nodes(h))
+            if (h->byzantine_leads || h->nodes[n].leader == faulty) return true;
+    return false;
+}
+
 static bool roles_agree(const struct recovery_facts *v, const struct health_facts *h) {
     if (v->several_leaders && !leaders_among(h, h->members)) return false;
     uint32_t judged = electing_nodes(h);
@@ -109,6 +116,7 @@ struct survey { /* masks of nodes */
 static struct survey survey_of(const struct facts *f, const struct health_facts *h) {
     const struct recovery_facts *v = &f->recovery;
     struct survey s = {.in_order = roles_agree(v, h) && has_declared_leaders(h)};
+    s.in_order |= !leaders_among(h, electing_nodes(h)) && may_have_byzantine_leader(h);
     s.lacks_leader = !s.in_order && (roles_agree(v, h) || !leaders_among(h, electing_nodes(h)));
     EACH_PLACE(n, h->members) {
         const struct node_view *node = &h->nodes[n];
@@ -331,7 +339,7 @@ static struct judgement members(const struct facts *f) {
 
 struct system { /* of the generated system */
     bool third_party, has_leader, has_indices;
-    uint32_t members, shard;
+    uint32_t members, shard, byzantine;
     uint8_t leaders[2]; /* enum leader_count, of the other nodes and of the shard */
     bool was_led[2];
 };
@@ -390,6 +398,11 @@ static bool draw_health(const struct drawn_facts *d, const struct system *s, str
     uint8_t leaders[2] = {NODE_NONE, NODE_NONE};
     uint64_t index = prng_between(d->r, 10, 12);
     h->members = s->members;
+    h->byzantine = s->byzantine;
+    h->byzantine_leads = s->byzantine && one_in(d->r, 2);
+    if (s->byzantine && s->has_leader && one_in(d->r, 2))
+        for (const uint8_t *n = d->number; leaders[0] == NODE_NONE; n++)
+            if (in_mask(s->byzantine, *n)) leaders[0] = *n;
     for (const uint8_t *n = d->number; n < d->number + d->facts->nodes; n++) {
         if (!in_mask(s->members, *n)) continue;
         size_t group = in_mask(s->shard, *n);
@@ -568,6 +581,7 @@ static void draw(const struct drawn_facts *d) {
     s.has_leader = !one_in(d->r, 4);
     s.has_indices = !s.third_party || !one_in(d->r, 4);
     s.members = (first_nodes(d->facts->nodes) & ~drawn_nodes(d, 10)) | 1u << d->number[0];
+    if (one_in(d->r, 3)) s.byzantine = first_nodes(d->facts->nodes) & ~s.members;
     s.shard = s.third_party && one_in(d->r, 3) ? drawn_nodes(d, 2) : 0;
 
     uint64_t now_ns = v->healed_ns = d->facts->end_ns;

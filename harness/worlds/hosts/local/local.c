@@ -295,11 +295,11 @@ static void add_final_samples(struct host *h) {
     counters_record_links(h);
 }
 
-/* Sockets that Linux cannot destroy do no harm, because their address is gone. */
 static int share_address(struct host *h, uint8_t slot, uint8_t original, struct error *e) {
     return network_share_address(&local_of(h)->network, slot, original, e);
 }
 
+/* Sockets that Linux cannot destroy do no harm, because their address is gone. */
 static int move_node(struct host *h, uint8_t node, struct error *e) {
     if (network_update(&local_of(h)->network, e)) return -1;
     network_forget_connections(&local_of(h)->network, node);
