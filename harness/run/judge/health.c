@@ -106,19 +106,23 @@ static struct health_problem declared_leader_problem(const struct health_facts *
     return no_problem;
 }
 
-/* Returns the members of groups that have at most one leader. */
-static uint32_t electing_members(const struct health_facts *h) {
-    uint32_t nodes = h->members;
-    EACH_PLACE(node, h->members)
-        if (h->nodes[node].leaders == LEADERS_NONE || h->nodes[node].leaders == LEADERS_ANY) nodes &= ~(1u << node);
-    return nodes;
+/* Whether no correct node of the group leads, while a Byzantine node claims to, or the group names one. */
+static bool is_led_by_byzantine(const struct health_facts *h, uint32_t group) {
+    if (!h->byzantine || group & nodes_with_role(h, ROLE_LEADER)) return false;
+    EACH_PLACE(node, group & h->members)
+        if (h->nodes[node].leader < NODES_MAX && h->byzantine >> h->nodes[node].leader & 1) return true;
+    return h->byzantine_leads;
 }
 
-static bool is_led_by_byzantine(const struct health_facts *h) {
-    bool is_named = false;
-    EACH_PLACE(node, h->members)
-        is_named |= h->nodes[node].leader < NODES_MAX && h->byzantine >> h->nodes[node].leader & 1;
-    return is_named || h->byzantine_leads;
+/* Returns the members of groups that have at most one leader, which must be correct. */
+static uint32_t electing_members(const struct health_facts *h) {
+    uint32_t nodes = h->members;
+    EACH_PLACE(node, h->members) {
+        const struct node_view *n = &h->nodes[node];
+        if (n->leaders == LEADERS_NONE || n->leaders == LEADERS_ANY || is_led_by_byzantine(h, n->group))
+            nodes &= ~(1u << node);
+    }
+    return nodes;
 }
 
 /* The "leaders are in order" if all of the following hold:
@@ -132,14 +136,13 @@ static bool is_led_by_byzantine(const struct health_facts *h) {
  * These conditions leave out the nodes of a group that is declared to have no leader, or any number. A target file
  * with the function `leaders` needs at least one leader, but needs no followers.
  *
- * A Byzantine node may lead, too. Its state proves nothing, so only the probes then show whether the cluster works.
+ * They also leave out a group that a Byzantine node leads. Only the probes can show whether that group works.
  *
  * The members of `h` are those of one service. */
 static struct health_problem leader_problem(const struct recovery_facts *v, const struct health_facts *h) {
     uint32_t leaders = nodes_with_role(h, ROLE_LEADER), naming = 0;
     const struct node_view *any = &h->nodes[first_of(h->members)];
     bool several_leaders = any->service ? any->several_leaders : v->several_leaders;
-    if (!leaders && is_led_by_byzantine(h)) return no_problem;
     if (nodes_with_role(h, ROLE_PEER) == h->members && !several_leaders) return no_problem;
     EACH_PLACE(node, h->members)
         if (!h->nodes[node].third_party || h->nodes[node].leader != NODE_NONE) naming |= 1u << node;

@@ -53,29 +53,31 @@ static bool follows_a_leader(const struct health_facts *h, uint32_t among, uint3
     return false;
 }
 
+static uint32_t under_byzantine_leaders(const struct health_facts *h) {
+    uint32_t nodes = 0;
+    EACH_PLACE(faulty, h->byzantine)
+        EACH_PLACE(n, h->members)
+            if ((h->byzantine_leads || h->nodes[n].leader == faulty) && !leaders_among(h, h->nodes[n].group))
+                nodes |= h->nodes[n].group;
+    return nodes;
+}
+
 static uint32_t electing_nodes(const struct health_facts *h) {
     uint32_t nodes = 0;
     EACH_PLACE(n, h->members)
         if (h->nodes[n].leaders != LEADERS_NONE && h->nodes[n].leaders != LEADERS_ANY) nodes |= 1u << n;
-    return nodes;
+    return nodes & ~under_byzantine_leaders(h);
 }
 
 static bool has_declared_leaders(const struct health_facts *h) {
-    EACH_PLACE(n, h->members)
+    EACH_PLACE(n, electing_nodes(h))
         if (h->nodes[n].led_with && !leaders_among(h, h->nodes[n].led_with)) return false;
     return true;
 }
 
-static bool may_have_byzantine_leader(const struct health_facts *h) {
-    EACH_PLACE(faulty, h->byzantine)
-        EACH_PLACE(n, electing_nodes(h))
-            if (h->byzantine_leads || h->nodes[n].leader == faulty) return true;
-    return false;
-}
-
 static bool roles_agree(const struct recovery_facts *v, const struct health_facts *h) {
-    if (v->several_leaders && !leaders_among(h, h->members)) return false;
     uint32_t judged = electing_nodes(h);
+    if (v->several_leaders && judged && !leaders_among(h, h->members)) return false;
     EACH_PLACE(n, judged) {
         const struct node_view *node = &h->nodes[n];
         uint32_t leaders = mask_count(leaders_among(h, node->group & judged));
@@ -116,7 +118,6 @@ struct survey { /* masks of nodes */
 static struct survey survey_of(const struct facts *f, const struct health_facts *h) {
     const struct recovery_facts *v = &f->recovery;
     struct survey s = {.in_order = roles_agree(v, h) && has_declared_leaders(h)};
-    s.in_order |= !leaders_among(h, electing_nodes(h)) && may_have_byzantine_leader(h);
     s.lacks_leader = !s.in_order && (roles_agree(v, h) || !leaders_among(h, electing_nodes(h)));
     EACH_PLACE(n, h->members) {
         const struct node_view *node = &h->nodes[n];
