@@ -101,7 +101,7 @@ function Cluster:follow(sample)
   elseif sample.kind == "node-down" or sample.kind == "node-up" then
     node.down = sample.kind == "node-down"
     node.left = node.left and node.down
-    -- A node of PBFT reports its role while it boots, before the simulator records that it is up.
+    -- A bundled node reports its role while it boots, before the simulator records that it is up.
     local has_role = node.role == "leader" or node.role == "follower" or node.role == "candidate"
     if node.down or not (has_role and node.since == self.now) then self:show_down(node, sample) end
   elseif sample.kind == "members" and type(sample.value) == "table" and sample.value.voter then

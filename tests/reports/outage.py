@@ -40,6 +40,9 @@ def roles(node: int, wait: range) -> Iterator[str]:
     changes = [(0, "running", 0)] + db.execute("""
         SELECT time_ns, CASE kind WHEN 'role' THEN role WHEN 'node-up' THEN 'running' ELSE 'down' END, term
         FROM samples WHERE node = ? AND kind IN ('role', 'node-up', 'node-down') ORDER BY sample""", [node]).fetchall()
+    # A node that reports a role while it boots keeps that role.
+    with_role = {time for time, role, _ in changes if role in ("leader", "follower", "candidate")}
+    changes = [change for change in changes if change[1] != "running" or change[0] not in with_role]
     parts: dict[str, list[tuple[int, int]]] = {}
     for (start, role, term), stop in zip(changes, [c[0] for c in changes[1:]] + [wait.stop]):
         if ns := len(range(max(start, wait.start), min(stop, wait.stop))):
