@@ -35,6 +35,7 @@ expect_none "unless the user sets the size" "$(grep '7 for pbft' out.txt || true
 
 with_twins() { # their number, arguments of process.twin, options
     echo "return { nodes = 4, twins = $1, time = 4, min_ops = 50, workload = register { rate = 50, keys = 2 },
+      checks = { linearizable(), param('in_fault', false) and available { within = 2, during = true } or nil },
       nemesis = function(cluster) sleep(0.5) cluster:during(process.twin($2), 3) end }" >s.lua
     run run s.lua --target pbft --seed 1 --no-report "${@:3}"
 }
@@ -44,8 +45,10 @@ with_twins 1 '2, { lies = true, both = "all" }' --mutant pbft/client-trusts-one-
 expect_said "unless they trust one reply" 1 'linearizable +invalid'
 with_twins 2 '{ 2, 3 }, { lies = true, both = "all" }'
 expect_said "two liars convince them" 1 'linearizable +invalid'
-with_twins 1 '1, { both = "all", ignores = { 2, 3 } }'
-expect_status "a primary that ignores two backups does not stop the service" 0
+with_twins 1 '1, { both = "all", ignores = { 2, 3 } }' --set in_fault=true
+expect_said "a primary that ignores two backups does not stop the service" 0 'available +valid'
+with_twins 2 '{ 1, 4 }, { both = "all", ignores = { 2, 3 } }' --set in_fault=true
+expect_said "two such replicas stop it" 1 'available +invalid'
 
 with_down() { # nodes of five, limit in seconds
     echo "return { nodes = 5, time = 7, min_ops = 1, workload = register { rate = 50 },
