@@ -100,7 +100,7 @@ static void send_round(struct runner *r, uint8_t group, uint8_t class, uint64_t 
         while (slot < c->clients && c->open[slot]) slot += w->nodes;
         if (slot >= c->clients) continue;
 
-        struct gen_op call = workload_similar_op(r->scenario->workload, r->history, a->model - 1);
+        struct gen_op call = workload_similar_op(r->scenario->last_calls, r->history, a->model - 1);
         call.client = c->first_client + slot;
         uint32_t op = loop_send_last_call(r, (uint8_t)node, call, MIN(limit_ns, w->op_timeout_ns));
         ARRAY_ROOM(c->log, c->count, c->capacity);

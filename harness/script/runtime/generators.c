@@ -298,7 +298,9 @@ void generators_start(struct script *s) {
         s->scenario.workload = s->workload.listed ? s->workload.listed : &s->workload.main.base;
         s->scenario.final_reads = s->workload.final.script ? &s->workload.final.base : NULL;
     } else {
-        s->scenario.workload = s->workload.listed ? s->workload.listed : workload_new(&s->workload.config, s->seed);
+        s->scenario.last_calls = workload_new(&s->workload.config, s->seed);
+        s->scenario.workload = s->workload.listed ? s->workload.listed : s->scenario.last_calls;
+        if (s->workload.listed) workload_skip_values(s->scenario.last_calls);
         s->scenario.final_reads = workload_final_reads(&s->workload.config);
     }
 }

@@ -111,6 +111,8 @@ struct workload_config {
 };
 struct generator *workload_new(const struct workload_config *c, uint64_t seed);
 void workload_reseed(struct generator *workload, uint64_t seed);
+/* Skips the values that a run can have written, so that new ones differ from those in its list of operations. */
+void workload_skip_values(struct generator *workload);
 /* Returns an operation on the key of the workload's operation `model`: the same read, or a write of a new value. */
 struct gen_op workload_similar_op(struct generator *workload, struct history *h, uint32_t model);
 /* Reads each key once, spread over the clients. For the workload `transactions`, each read is a transaction. */

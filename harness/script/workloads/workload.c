@@ -11,6 +11,8 @@
 /* The bundled store refuses to extend a longer list or set. A new key then replaces the key, for all targets alike. */
 #define ELEMENTS_MAX ((uint32_t)(KV_VALUE_BYTES_MAX / sizeof(int64_t)))
 
+#define VALUES_SKIPPED 1000000000 /* the values after these still fit into a column of 32 bits */
+
 #define BIT(f) (1u << (f))
 
 /*| @function register(options?) -> Workload [workloads/single-keys]
@@ -337,8 +339,17 @@ static struct value similar_transaction(struct workload *w, struct history *h, s
     return steps;
 }
 
+static struct workload *checked_workload(struct generator *g) {
+    assert(g->ops->take == workload_take && "a list of operations is another kind of generator");
+    return (struct workload *)g;
+}
+
+void workload_skip_values(struct generator *workload) {
+    checked_workload(workload)->next_value = VALUES_SKIPPED;
+}
+
 struct gen_op workload_similar_op(struct generator *workload, struct history *h, uint32_t model) {
-    struct workload *w = (struct workload *)workload;
+    struct workload *w = checked_workload(workload);
     struct gen_op op = {.f = h->f[model], .key = h->key[model]};
     if (op.f == OP_TXN) {
         op.argument = similar_transaction(w, h, h->argument[model]);
@@ -347,6 +358,11 @@ struct gen_op workload_similar_op(struct generator *workload, struct history *h,
 
     if (op.f == OP_CAS) op.f = OP_WRITE; /* a mismatch would not show that writes work */
     if (op.f != OP_READ && w->config.weights[OP_SET_ADD]) op.f = OP_SET_ADD; /* the history has it under another name */
+    if (op.f >= OP_CUSTOM) {                                                 /* a list of operations can have any */
+        op.argument = h->argument[model];
+        return op;
+    }
+
     for (uint32_t key = 0; adds_element(op.f) && key < total_keys(&w->config); key++) {
         if (w->key_ids[key] != op.key) continue;
         reserve_element(w, h, key);
@@ -401,7 +417,7 @@ static uint32_t sum_of_weights(const struct workload_config *c) {
 }
 
 void workload_reseed(struct generator *workload, uint64_t seed) {
-    struct workload *w = (struct workload *)workload;
+    struct workload *w = checked_workload(workload);
     w->seed = seed;
     if (w->arrivals) arrivals_reseed(w->arrivals, seed);
     prng_seed(&w->pauses, seed, STREAM_PAUSES);

@@ -21,6 +21,19 @@ for workload in register append counter set transactions; do
     try 1.5 $workload
     expect_status "$workload: a short one is valid" 0
 done
+
+# A shrunk scenario lists its operations. The calls must not write one of their values again.
+declare -A writes=([register]='f = "write", key = "k0", value = N' [append]='f = "append", key = "k0", value = N'
+    [counter]='f = "add", key = "k0", value = N' [set]='f = "set-add", key = "k0", value = N'
+    [transactions]='f = "txn", value = { { "append", "k0", N } }')
+for workload in "${!writes[@]}"; do
+    listed=
+    for n in 1 2 3; do listed+="{ at = $n.1, client = 1, ${writes[$workload]/N/$n} }, "; done
+    try 4 "$workload" "extra_reads = true, operations = { $listed },"
+    expect_said "$workload: listed operations get last calls" 1 'available +invalid'
+    expect_same "$workload: which fail no other check" "$(grep -Ec '^  [-a-z_]+ +(invalid|unknown) ' out.txt)" 1
+done
+
 try 4 register 'extra_reads = false,'
 expect_same "extra_reads = false turns them off" "$calls" 0
 finish
