@@ -49,7 +49,7 @@ static const struct field health_facts_fields[] = {
     {FIELD(health_facts, wait, AS_OBJECT), wait_fields},
     {FIELD(health_facts, members, AS_NODES)},
     {FIELD(health_facts, byzantine, AS_NODES)},
-    {FIELD(health_facts, byzantine_leads, AS_FLAG)},
+    {FIELD(health_facts, byzantine_leaders, AS_NODES)},
     {FIELD_ARRAY(health_facts, nodes, AS_OBJECT), node_view_fields, .by_node = true},
     {0},
 };

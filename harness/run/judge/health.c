@@ -106,12 +106,12 @@ static struct health_problem declared_leader_problem(const struct health_facts *
     return no_problem;
 }
 
-/* Whether no correct node of the group leads, while a Byzantine node claims to, or the group names one. */
+/* Whether no correct node of the group leads, while one of its Byzantine nodes claims to, or the group names one. */
 static bool is_led_by_byzantine(const struct health_facts *h, uint32_t group) {
     if (!h->byzantine || group & nodes_with_role(h, ROLE_LEADER)) return false;
     EACH_PLACE(node, group & h->members)
         if (h->nodes[node].leader < NODES_MAX && h->byzantine >> h->nodes[node].leader & 1) return true;
-    return h->byzantine_leads;
+    return group & h->byzantine_leaders;
 }
 
 /* Returns the members of groups that have at most one leader, which must be correct. */
@@ -119,7 +119,7 @@ static uint32_t electing_members(const struct health_facts *h) {
     uint32_t nodes = h->members;
     EACH_PLACE(node, h->members) {
         const struct node_view *n = &h->nodes[node];
-        if (n->leaders == LEADERS_NONE || n->leaders == LEADERS_ANY || is_led_by_byzantine(h, n->group))
+        if (n->leaders == LEADERS_NONE || n->leaders == LEADERS_ANY || is_led_by_byzantine(h, n->group | n->led_with))
             nodes &= ~(1u << node);
     }
     return nodes;

@@ -38,9 +38,9 @@ struct node_view { /* a node at the end of a wait */
 
 struct health_facts {
     struct wait wait;
-    uint32_t members;     /* the members that are not destroyed, Byzantine or one-shot; only these have a view */
-    uint32_t byzantine;   /* the nodes that have had a twin */
-    bool byzantine_leads; /* one of them claims to lead */
+    uint32_t members;           /* the members that are not destroyed, Byzantine or one-shot; only these have a view */
+    uint32_t byzantine;         /* the nodes that have had a twin */
+    uint32_t byzantine_leaders; /* those of them that claim to lead */
     struct node_view nodes[NODES_MAX];
 };
 

@@ -78,12 +78,12 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
     uint64_t snapshot_bytes[NODES_MAX] = {0};
     h->members = live_members(r);
     h->byzantine = twins_originals(&r->world->activity.twins);
-    h->byzantine_leads = false;
-    EACH_PLACE(node, h->byzantine) h->byzantine_leads |= status_of(r, node).role == ROLE_LEADER;
+    h->byzantine_leaders = 0;
+    EACH_PLACE(node, h->byzantine) h->byzantine_leaders |= (uint32_t)(status_of(r, node).role == ROLE_LEADER) << node;
     h->wait.until_ns = now_ns(r);
     EACH_PLACE(node, h->members) {
         struct node_status status = status_of(r, node);
-        h->nodes[node] = view_of(&status, h->members, r->seen.shape.had_index >> node & 1);
+        h->nodes[node] = view_of(&status, h->members | h->byzantine, r->seen.shape.had_index >> node & 1);
         add_service(r, node, &h->nodes[node]);
         snapshot_bytes[node] = status.snapshot_bytes;
     }

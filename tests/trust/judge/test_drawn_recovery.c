@@ -57,7 +57,8 @@ static uint32_t under_byzantine_leaders(const struct health_facts *h) {
     uint32_t nodes = 0;
     EACH_PLACE(faulty, h->byzantine)
         EACH_PLACE(n, h->members)
-            if ((h->byzantine_leads || h->nodes[n].leader == faulty) && !leaders_among(h, h->nodes[n].group))
+            if ((in_mask(h->byzantine_leaders & h->nodes[n].group, faulty) || h->nodes[n].leader == faulty) &&
+                !leaders_among(h, h->nodes[n].group))
                 nodes |= h->nodes[n].group;
     return nodes;
 }
@@ -346,7 +347,7 @@ struct system { /* of the generated system */
 };
 
 static uint32_t group_of(const struct system *s, uint32_t node) {
-    return s->members & (in_mask(s->shard, node) ? s->shard : ~s->shard);
+    return (s->members | s->byzantine) & (in_mask(s->shard, node) ? s->shard : ~s->shard);
 }
 
 static struct wait draw_wait(const struct drawn_facts *d, uint64_t *now_ns, bool gives_up) {
@@ -400,7 +401,7 @@ static bool draw_health(const struct drawn_facts *d, const struct system *s, str
     uint64_t index = prng_between(d->r, 10, 12);
     h->members = s->members;
     h->byzantine = s->byzantine;
-    h->byzantine_leads = s->byzantine && one_in(d->r, 2);
+    h->byzantine_leaders = s->byzantine && one_in(d->r, 2) ? s->byzantine : 0;
     if (s->byzantine && s->has_leader && one_in(d->r, 2))
         for (const uint8_t *n = d->number; leaders[0] == NODE_NONE; n++)
             if (in_mask(s->byzantine, *n)) leaders[0] = *n;
