@@ -102,6 +102,7 @@ static struct active_faults faults_at(const struct ticks *ticks, int tick) {
         if (s->once) a.members &= ~s->nodes;
         if (!t->needed[s - t->services.list]) a.voters &= ~s->nodes;
     }
+    if (t->byzantine_quorum) a.voters = t->correct_nodes;
     if (t->quorums.groups) a.voters = t->quorums.needs_asked_node ? t->asked : 0;
     EACH_PLACE(g, t->quorums.groups) a.voters |= voters_of(&t->shape.groups[g]);
     EACH_ROW(m, t->members)
@@ -114,6 +115,7 @@ static struct active_faults faults_at(const struct ticks *ticks, int tick) {
 /* Whether the answer to "is this set a majority?" is the given one, whichever nodes of an open change have a vote. */
 static bool majority_is_always(bool answer, const struct active_faults *a, uint32_t set) {
     if (a->table->quorums.groups) return has_quorums(a->table, set) == answer;
+    if (a->table->byzantine_quorum) return (mask_count(set & a->voters) >= a->table->byzantine_quorum) == answer;
 
     const struct services *all = &a->table->services;
     EACH_SERVICE(s, all)

@@ -117,6 +117,8 @@ void table_to_facts(const struct table *t, struct history *h, struct facts *out)
                                 .failover_ns = ns(t, t->failover),
                                 .retry_ns = ns(t, t->retry),
                                 .timeout_ns = ns(t, TABLE_TICKS),
+                                .byzantine_quorum = t->byzantine_quorum,
+                                .correct_nodes = t->correct_nodes,
                                 .messages = t->messages,
                                 .clients = TABLE_ROWS};
     out->exits.has_target_file = t->third_party;
@@ -174,6 +176,8 @@ void table_print(const struct table *t) {
            t->endpoints, ns_to_seconds(t->tick_ns), t->end, t->failover, t->retry, node_names_of(t->groups[0] | 1).text,
            t->several_leaders ? ", several leaders" : "");
     printf("  settle %d, %s\n", t->settle, t->third_party ? "third-party" : "bundled");
+    if (t->byzantine_quorum)
+        printf("  a quorum is %u of %s\n", t->byzantine_quorum, node_names_of(t->correct_nodes).text);
     EACH_SERVICE(s, &t->services)
         printf("  service %s%s%s, of which %u are needed\n", node_names_of(s->nodes).text, s->serves ? ", serves" : "",
                s->nodes & t->not_judged ? "" : ", judged", t->needed[s - t->services.list]);

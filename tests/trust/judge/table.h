@@ -84,6 +84,7 @@ struct table {        /* all rows are sorted by `from` */
         uint32_t groups;                      /* a mask */
         bool one_is_enough, needs_asked_node;
     } quorums;
+    uint32_t byzantine_quorum, correct_nodes; /* as in struct service_facts */
     struct message_counts messages;
     ROWS_OF(table_fault) faults;
     ROWS_OF(table_members) members; /* without any, all nodes vote */

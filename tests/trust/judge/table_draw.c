@@ -415,6 +415,7 @@ void table_renumber(struct table *t, struct prng *r) {
         s->unneeded = renumbered(s->unneeded, number);
     }
     t->asked = renumbered(t->asked, number);
+    t->correct_nodes = renumbered(t->correct_nodes, number);
     for (struct shape_group *g = t->shape.groups; g < t->shape.groups + t->shape.count; g++) {
         g->nodes = renumbered(g->nodes, number);
         g->voters = renumbered(g->voters, number);

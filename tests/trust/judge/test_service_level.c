@@ -51,8 +51,16 @@ static struct judgement judge(const struct trial *x, const struct facts *f, cons
     return judgement_of_result(result, x->ticks.table->tick_ns);
 }
 
+static struct judgement reference_by_majority(struct table t, const struct service_check *k) {
+    struct ticks ticks;
+    t.byzantine_quorum = 0;
+    ticks_of_table(&t, &ticks);
+    return reference_judge(&ticks, k);
+}
+
 static struct judgement reference(const struct trial *x, const struct service_check *k) {
     const struct table *t = x->ticks.table;
+    if (t->byzantine_quorum && k->kind == SERVICE_MINORITY_REFUSES) return reference_by_majority(*t, k);
     return t->shape.count ? reference_judge_groups(t, k) : reference_judge(&x->ticks, k);
 }
 
@@ -123,6 +131,14 @@ static void draw_with_shape(struct table *t, struct prng *r) {
     table_add_shape(t, r);
 }
 
+/* Some protocols tolerate one Byzantine node, and half of their tables have one. */
+static void draw_one_cluster(struct table *t, struct prng *r) {
+    table_draw(t, r);
+    if (t->members.count || t->nodes < 4 || !one_in(r, 3)) return;
+    t->byzantine_quorum = t->nodes == 4 ? 3 : 4;
+    t->correct_nodes = first_nodes(t->nodes) & ~(1u << prng_below(r, UINT64_C(2) * t->nodes));
+}
+
 static bool all_checks_pass(void (*draw)(struct table *t, struct prng *r)) {
     struct outcome_tally tallies[CHECKS] = {0};
     for (int i = 0; i < CHECKS; i++) tallies[i].check = service_name(kinds[i]);
@@ -150,7 +166,7 @@ static bool all_checks_pass(void (*draw)(struct table *t, struct prng *r)) {
 
 static void the_judge_agrees_with_the_reference(void **state) {
     (void)state;
-    assert_true(all_checks_pass(table_draw));
+    assert_true(all_checks_pass(draw_one_cluster));
 }
 
 static void the_judge_agrees_with_the_reference_on_shapes(void **state) {
