@@ -33,8 +33,8 @@ end
 local function can_spare(cluster, node, doomed)
   local service = services.of_node(node)
   local left = service and (#service.nodes - 1) // 2 or cluster.minority
-  local byzantine = service and 0 or core.byzantine_max(cluster.size)
-  if byzantine > 0 then left = (cluster.size - byzantine - 1) // 2 end -- its quorum is larger than a majority
+  local byzantine, outside_quorum = core.byzantine_max(cluster.size)
+  if byzantine > 0 and not service then left = outside_quorum end -- its quorum is larger than a majority
   for _, other in ipairs((service or cluster).nodes) do
     if cluster:status(other).dead or core.contains(doomed, other) then left = left - 1 end
   end
@@ -203,8 +203,11 @@ end
 --| Over TCP, `clients` is a fraction of the connections, and each connection of a peer that reaches both copies goes to
 --| one of them. So a client with several connections may reach the twin of one node and the original of another.
 --|
---| A target file starts the twin with the original's `node`, but with another `node.folder`, and harrow
---| does not ask it for its status. Twins need one machine, a target without services, and no membership changes.
+--| For the twin, a target file's `node`, `started` and `ready` get the original's node with another `node.folder`.
+--| Their connections and commands start on the twin. harrow does not call `status` for it. The fault takes effect only
+--| if the twin becomes ready and sends something.
+--|
+--| Twins need one machine, a target without services, and no membership changes.
 --| @arg who Who = a random node that can have a twin -- the nodes to copy
 --| @option empty boolean = false -- the twin starts with an empty disk. Otherwise it gets what the node would find
 --|   after a kill at this moment

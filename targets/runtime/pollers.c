@@ -18,7 +18,8 @@ struct poller {
     struct third_party_pool *pool;
     pthread_t thread;
     bool started;
-    uint32_t node; /* equal to the cluster's size for the poller that calls leader() */
+    uint32_t node; /* the cluster's size for the poller that calls leader(); for a twin, its original */
+    const struct third_party_cluster *cluster; /* the pool's, or a twin's copy in the pool's memory */
     uint64_t period_ns;
     uint8_t transfer_to;     /* under the pool's lock: the target of a requested transfer, or NODE_NONE */
     uint32_t starts;         /* under the pool's lock: how often the node, or any node, was started */
@@ -43,6 +44,7 @@ int poll_init(struct third_party_pool *p) {
     p->pollers = xcalloc(p->cluster.size + 1, sizeof *p->pollers);
     for (uint32_t i = 0; i <= p->cluster.size; i++) {
         p->pollers[i] = (struct poller){.pool = p, .node = i, .transfer_to = NODE_NONE, .answer.leader = NODE_NONE};
+        p->pollers[i].cluster = &p->cluster;
         p->pollers[i].vacant = i < p->cluster.size && i >= p->cluster.size - p->cluster.spares;
         if ((p->pollers[i].cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0) return -1;
         p->pollers_count++;
@@ -91,7 +93,7 @@ static int poll_state(lua_State *L) {
         if (!a->answer.ready) explain_not_ready(L, po, "ready()", &a->answer.error);
         po->ready_ns = state_now(&po->state);
     }
-    if (!third_party_has(file_of_node(po->pool->target, po->node), "status")) return 0;
+    if (po->cluster->twin || !third_party_has(file_of_node(po->pool->target, po->node), "status")) return 0;
     a->asked_ns = state_now(&po->state);
     status_query(L, po->node, &a->answer, &a->report);
     return 0;
@@ -126,7 +128,7 @@ static void report_step(struct poller *po, const struct error *e) {
     struct third_party_pool *p = po->pool;
     pthread_mutex_lock(&p->lock);
     for (uint32_t i = 0; i < p->cluster.size; i++) {
-        if (po->node != i && po->node != p->cluster.size) continue;
+        if (po != &p->pollers[i] && po->node != p->cluster.size) continue;
         p->pollers[i].answer.error = *e;
         p->pollers[i].answer.mistake = po->state.mistake;
     }
@@ -333,20 +335,21 @@ static void poll_once(struct poller *po) {
         state_begin(&po->state, state_now(&po->state) + poll_timeout_ns(&po->state));
         state_protect(&po->state, call_transfer, &a, &e); /* the next poll shows whether it worked */
     }
-    if (p->wants_members && !polls_leader) poll_members(po, starts);
-    if (p->wants_digests && !polls_leader) poll_digest(po);
+    if (polls_leader || po->cluster->twin) return;
+    if (p->wants_members) poll_members(po, starts);
+    if (p->wants_digests) poll_digest(po);
 }
 
 static void *poller_main(void *ctx) {
     struct poller *po = ctx;
     struct error e;
     uint64_t began_ns;
-    if (state_open(&po->state, po->pool->target, &po->pool->cluster, po->cancel_fd, &e)) return NULL;
+    if (state_open(&po->state, po->pool->target, po->cluster, po->cancel_fd, &e)) return NULL;
     do {
         began_ns = state_now(&po->state);
         if (!po->vacant && atomic_exchange(&po->replaced, false)) { /* forget what the file kept about the old node */
             state_close(&po->state);
-            if (state_open(&po->state, po->pool->target, &po->pool->cluster, po->cancel_fd, &e)) return NULL;
+            if (state_open(&po->state, po->pool->target, po->cluster, po->cancel_fd, &e)) return NULL;
         }
         if (state_follow_moves(&po->state, &e)) return NULL;
         if (!po->vacant && await_programs(po) && run_steps(po)) poll_once(po);
@@ -358,11 +361,23 @@ static void *poller_main(void *ctx) {
 void third_party_poll(struct third_party_pool *p, uint64_t period_ns) {
     for (uint32_t i = 0; i < p->pollers_count; i++) {
         struct poller *po = &p->pollers[i];
-        bool needed = i < p->cluster.size || names_leaders(p->target) || third_party_has(p->target, "setup");
-        if (po->started || !needed) continue;
+        bool needed = i < p->cluster.size ? i < p->cluster.size - p->cluster.twins
+                                          : names_leaders(p->target) || third_party_has(p->target, "setup");
+        if (po->started) continue;
         po->period_ns = period_ns;
-        po->started = third_party_thread(p, &po->thread, poller_main, po) == 0;
+        po->started = needed && third_party_thread(p, &po->thread, poller_main, po) == 0;
     }
+}
+
+void third_party_poll_twin(struct third_party_pool *p, uint8_t twin, uint8_t original) {
+    struct poller *po = &p->pollers[twin];
+    if (po->started) return;
+
+    struct third_party_cluster *cluster = arena_copy(&p->memory, &p->cluster, sizeof p->cluster);
+    third_party_as_twin(cluster, twin, original);
+    po->cluster = cluster;
+    po->node = original;
+    po->started = third_party_thread(p, &po->thread, poller_main, po) == 0;
 }
 
 void poll_end(struct third_party_pool *p) {

@@ -51,6 +51,9 @@ static int make_stream(int stream, int pair[2]) {
 }
 
 static int start_child(struct child_process *r, struct third_party_tool tool, struct error *e) {
+    const struct third_party_cluster *c = r->state->cluster;
+    if (c->twin && (tool.node == NODE_NONE || tool.node == c->original)) tool.node = c->twin;
+
     int child_ends[3] = {-1, -1, -1}, made = 0, failed = -1;
     for (int pair[2]; made < 3 && make_stream(made, pair) == 0; made++) {
         r->ends[made] = pair[0];
@@ -61,7 +64,7 @@ static int start_child(struct child_process *r, struct third_party_tool tool, st
     if (made < 3)
         error_set(e, "%s: cannot create its streams: %s", tool.argv[0], strerror(errno));
     else
-        failed = tool_start(&r->process, r->state->cluster, &tool, e);
+        failed = tool_start(&r->process, c, &tool, e);
     for (int i = 0; i < made; i++) close(child_ends[i]);
     return failed;
 }

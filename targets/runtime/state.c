@@ -170,6 +170,14 @@ static void add_nodes(lua_State *L, const struct third_party_cluster *c) {
     lua_setfield(L, -2, "nodes");
 }
 
+void third_party_as_twin(struct third_party_cluster *c, uint8_t twin, uint8_t original) {
+    assert(original < twin);
+    c->twin = twin;
+    c->original = original;
+    memcpy(c->nodes[original].folder, c->nodes[twin].folder, sizeof c->nodes->folder);
+    memcpy(c->nodes[original].disk, c->nodes[twin].disk, sizeof c->nodes->disk);
+}
+
 void third_party_set_members(struct third_party_target *t, uint32_t members) {
     if (atomic_exchange(&t->roster.members, members) != members) t->roster.changes++;
 }

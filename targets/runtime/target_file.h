@@ -70,7 +70,11 @@ struct third_party_cluster {
     const struct container_image *image;        /* of the node whose command is asked for, or NULL */
     uint64_t round_trip_ns;                     /* the longest between harrow and a node, without faults */
     const struct host_names *names;             /* of the run; borrowed; may be NULL */
+    uint32_t twins;                             /* how many of the spare slots are for twins: none or all */
+    uint8_t twin, original;                     /* set by third_party_as_twin; otherwise `twin` is 0 */
 };
+/* Changes a copy of the cluster, so that the original stands for its twin: it gets the twin's folder and commands. */
+void third_party_as_twin(struct third_party_cluster *c, uint8_t twin, uint8_t original);
 struct address_text third_party_address(const struct third_party_cluster *c, uint32_t node); /* where it is now */
 
 struct lua_State;
@@ -349,6 +353,9 @@ void third_party_drain(struct third_party_pool *p, void *ctx, third_party_on_don
 /* Starts threads that call ready(), status() and leader() about once per period_ns. The functions below return their
  * latest results. */
 void third_party_poll(struct third_party_pool *p, uint64_t period_ns);
+/* Starts the thread for the slot of a twin, unless it runs. That calls only started() and ready(). Call this from the
+ * twin's network endpoint, which is the only one where the original's address always leads to the twin. */
+void third_party_poll_twin(struct third_party_pool *p, uint8_t twin, uint8_t original);
 void third_party_node_started(struct third_party_pool *p, uint32_t node); /* clears the node's polled state */
 /* Tells that the faults have ended, and when the nodes must be ready again. Rare health checks then run sooner. */
 void third_party_recovery_begins(struct third_party_pool *p, uint64_t now_ns, uint64_t deadline_ns);

@@ -72,7 +72,54 @@ echo 'return { nodes = 2, time = 3, min_ops = 1, workload = register { rate = 5,
   nemesis = timeline { { "twin", at = 0, nodes = 1, clients = 1 } } }' >s.lua
 sed -i 's/open = function() return/open = function(c) tcp.connect(c.nodes[1].address, 80) return/' target.lua
 run run s.lua --target ./target.lua --world "$world" --seed 1 --no-report
-expect_said "$world: a twin that cannot start proves nothing" 2 'faults +unknown.*its twin sent nothing'
+expect_said "$world: a twin that cannot start proves nothing" 2 'faults +unknown.*its twin never became ready'
+
+# This node answers "no" until `started` has unlocked it.
+cat >node.py <<'END'
+import socket, sys
+server, answer = socket.create_server((sys.argv[1], 80)), b"no\n"
+while True:
+    with server.accept()[0] as peer:
+        if peer.recv(999) == sys.argv[3].encode():
+            answer = b"yes\n"
+        peer.send(answer)
+END
+cat >locked.lua <<'END'
+local target = require "target"
+local function ask(node, text)
+  local link = tcp.connect(node.address, 80)
+  return link and link:send(text) and link:receive("line") == "yes"
+end
+target.shape = nil
+function target.started(_, node)
+  return process.run({ "touch", node.folder .. "/greeted" }, { node = node }) == 0 and ask(node, node.folder) or false
+end
+function target.ready(_, node) return ask(node, "?") end
+function target.open(c) return c.nodes[1] end
+function target.operations.read(node)
+  ask(node, "?")
+  return ok(nil)
+end
+return target
+END
+cat >s.lua <<'END'
+return { nodes = 1, twins = 1, time = 6, min_ops = 1, workload = register { rate = 5, mix = { read = 1 } },
+  nemesis = function(c)
+    for _ = 1, 2 do
+      local twin = c:start(process.twin(1, { clients = 1 }))
+      assert(not c:status(c:status(1).twin).up)
+      repeat sleep(0.1) until c:status(c:status(1).twin).up
+      sleep(0.5)
+      c:stop(twin)
+    end
+  end }
+END
+run run s.lua --target ./locked.lua --world "$world" --seed 1 --no-report
+expect_said "$world: started and ready reach the twin, with its folder" 0 'every kind took effect'
+expect_says "$world: and a second twin follows the first" "$out" '2 faults of 1 kind'
+sed 's|ask(node, node.folder)|ask(node, (node.folder:gsub("/n2", "/n1")))|' locked.lua >stuck.lua
+run run s.lua --target ./stuck.lua --world "$world" --seed 1 --no-report
+expect_said "$world: a twin that talks, but is never ready, proves nothing" 2 'never became ready.*started\(\) fails'
 
 # This node takes a second to boot, and its clients keep their connections.
 cat >node.py <<'END'

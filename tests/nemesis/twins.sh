@@ -65,6 +65,8 @@ expect_refused "--hosts refuses twins" 'needs twins.*--hosts' run twins --world 
 expect_refused "a hunt draws no twin for a target that tolerates none" 'set twins=1' draw --seed 1 --set faults=twin
 run draw --seed 1 --target pbft --set nodes=7 --set faults=twin
 expect_said "and otherwise as many as it tolerates" 0 'twins = 2,' 'process.twin\(\{ ., . \}'
+run draw --seed 1 --target etcd --set twins=1
+expect_said "a third-party twin gets time to boot" 0 ' time = 2[0-9],' 'duration = \{ 10, 20 \}'
 
 [ "${1:-}" = shrink ] || finish
 echo 'return { nodes = 3, time = 3, min_ops = 1, workload = register { rate = 5, keys = 1, clients = 2 },

@@ -99,9 +99,11 @@ end
 local function choose_size(d)
   local conditions, wants_procedure = d.conditions, given "procedure" and given "procedure" ~= "none"
   conditions.long_runs = given "size" ~= nil or d.bundled and not d.bundled_process -- processes cost too much
-  conditions.short_runs = not (d.bundled or wants_procedure or given "quorum" == "true")
+  local boots_twins = (d.twins or 0) > 0 and not given "size" -- a short run would end before they are ready
+  conditions.short_runs = not (d.bundled or wants_procedure or boots_twins or given "quorum" == "true")
   conditions.promises = d.stated.failover ~= nil and supports "failover" and supports "status"
   conditions.shared = conditions.short_runs and not given "size"
+  d.choices.size = {} -- twins may undo an earlier choice
   d.size = d:use(choose(d:offered({
     { name = "short", weight = 94, needs = "short_runs" },
     { name = "small", weight = 95, weight_if = { shared = 3 } },
@@ -233,7 +235,8 @@ end
 --|   `small` run in 4.
 --| - an [operator procedure](faults.md#what-operators-do): 1 `small` run in 5; for a bundled protocol, 1 in 13, of
 --|   which a third restore a backup.
---| - as many [twins](../guides/byzantine.md) as the target tolerates, in addition to the other faults: 1 run in 2.
+--| - as many [twins](../guides/byzantine.md) as the target tolerates, in addition to the other faults: 1 run in 2. For
+--|   a third-party system, that run is `small`.
 --| - repeated elections, while late messages from earlier terms keep arriving: 1 run in 8.
 --| - only a quorum is healed, as in TigerBeetle's simulator: 1 run in 8 of a bundled protocol. The quorum must serve
 --|   requests within 40 election timeouts, which exposes livelocks.
@@ -268,7 +271,7 @@ local function for_cluster(d, own_settings)
   if not d.bundled then choose_size(d) end -- the number of nodes depends on it
   choose_cluster(d)
   offer_faults(d)
-  if d.bundled then choose_size(d) end
+  if d.bundled or d.twins > 0 and not given "size" then choose_size(d) end
   d.workload = workloads.choose(d)
   choose_theme(d)
   workloads.size(d)

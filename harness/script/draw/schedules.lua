@@ -134,7 +134,9 @@ function schedules.add_twins(d)
     d.stated.prepares and "" or either("", "", "", ", empty = true"),
     d.bundled and not d.bundled_process and either("", "", ", lies = true", ', ignores = "random"') or "")
   d:use(d.fault_row.twin)
-  d:add_every(twin, d.calm, until_faults_end(d, pick(timed(0.2, 2, 4, 20), timed(0.2, 2, 1, 6))))
+  local schedule = d.bundled and pick(timed(0.2, 2, 4, 20), timed(0.2, 2, 1, 6))
+    or timed(0.2, 2, 10, 20) -- a process must boot, and its peers must connect again
+  d:add_every(twin, d.calm, until_faults_end(d, schedule))
   if chance(0.5) then d:add_every(twin, d.calm, schedules.any(d, true)) end
 end
 
@@ -223,7 +225,7 @@ function schedules.add_faulty_minority(d)
   local function add(fault, aim)
     d:add_every(fault, math.max(d.calm, d.faults_end - 6 * d.timeout), code("%s, duration = 86400", timed(1, 6)), aim)
   end
-  local byzantine = core.byzantine_max(d.nodes) -- then a quorum is larger than a majority
+  local byzantine, outside_quorum = core.byzantine_max(d.nodes) -- with any, a quorum is larger than a majority
   d.words.few = text.name_from { "leader", "leader", "follower", byzantine > 0 and "random" or "minority" }
   local few, kill, pause = text.word "few", d:may_use "kill" and "kill", d:may_use "pause" and "pause"
   local isolated = code("partition.isolate(%s)", few)
@@ -239,7 +241,7 @@ function schedules.add_faulty_minority(d)
         code('network.late { p = 0.5, by = { %s, %s }, nodes = "follower" }', T(1), T(10)))))
   else -- some nodes lose some of their links, in either direction
     local cut = code("partition.one_way(%s)", text.word "pair")
-    for _ = 1, random((d.nodes - byzantine - 1) // 2) do
+    for _ = 1, random(outside_quorum) do
       add(d:write(either(cut, code("all_of(%s, %s)", cut, cut)), d.focused), on_one)
     end
   end

@@ -586,13 +586,16 @@ static int core_fixed(lua_State *L) {
     return 1;
 }
 
-/* byzantine_max(size): returns how many Byzantine nodes the target tolerates in a cluster of this size. */
+/* byzantine_max(size): returns how many Byzantine nodes the target tolerates in a cluster of this size, and how many
+ * nodes its quorum can do without. */
 static int core_byzantine_max(lua_State *L) {
     const struct script *s = script_of(L);
     const struct target *t = s->scenario.target || s->loaded ? s->scenario.target : s->load.options->given_target;
     lua_Integer size = lua_tointeger(L, 1);
-    lua_pushinteger(L, t && size >= 1 && size <= NODES_MAX ? target_byzantine_max(t, (uint32_t)size) : 0);
-    return 1;
+    uint32_t tolerated = t && size >= 1 && size <= NODES_MAX ? target_byzantine_max(t, (uint32_t)size) : 0;
+    lua_pushinteger(L, tolerated);
+    lua_pushinteger(L, size - byzantine_quorum((uint32_t)size, tolerated));
+    return 2;
 }
 
 void core_open(lua_State *L) {

@@ -146,7 +146,7 @@ static struct fault_evidence count_evidence(void *cluster, uint8_t node, const s
     struct cluster *c = cluster;
     struct host *h = c->host;
     node_note_disk(c, node, world_now_ns(&c->world));
-    if (spec->kind == FAULT_TWIN) return twin_evidence(c, node);
+    if (spec->kind == FAULT_TWIN) return twin_evidence(c, node, at_end);
     if (spec->kind == FAULT_UPKEEP) return c->driver->count_upkeep(c, spec->task, node, at_end);
     return spec->kind == FAULT_PAUSE ? (struct fault_evidence){0, at_end} : h->ops->count(h, node, spec, at_end);
 }

@@ -256,7 +256,7 @@ void addresses_update_names(struct cluster *c); /* for TIMER_NAMES, the recovery
 int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e);
 void twin_stop(void *cluster, uint8_t slot);
 void twins_update_routes(struct cluster *c); /* call it when a fault has begun or ended */
-struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node);
+struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node, bool at_end);
 
 /* clients.c */
 void cluster_clients_open(struct cluster *c);

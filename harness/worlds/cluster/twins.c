@@ -45,12 +45,32 @@ int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e) {
     return 0;
 }
 
+static bool was_ready(const struct cluster *c, uint8_t slot) {
+    return c->node[slot].has_served || c->driver->report(c, slot).has_served;
+}
+
+/* Counts what all twins of the node have sent. The switch has a thread of its own, and so its own counters. */
+static uint64_t frames_sent(const struct cluster *c, uint8_t node) {
+    uint64_t frames = c->world.activity.twin_frames[node];
+    for (uint8_t to = 0; c->host->net_switch && to < c->faults.endpoints; to++) {
+        struct link_counters link;
+        switch_counters(c->host->net_switch, c->world.activity.twins.partner[node], to, &link);
+        if (link.bytes > link.delivered * RESET_BYTES) frames += link.delivered; /* resets alone are no evidence */
+    }
+    return frames;
+}
+
 void twin_stop(void *cluster, uint8_t slot) {
     struct cluster *c = cluster;
     uint8_t original = world_identity(&c->world, slot);
-    if (!twin_evidence(c, original).affected)
-        world_no_effect(&c->world, original, "twin",
-                        "its twin sent nothing; read the twin's log, or give it more `peers` or `clients`");
+    if (!was_ready(c, slot)) {
+        struct error why, last = c->driver->report(c, slot).error;
+        error_set(&why, "its twin never became ready; read %s/log, or give it more time or `peers`%s%s",
+                  node_name(slot).text, *last.text ? ": " : "", last.text);
+        world_no_effect(&c->world, original, "twin", why.text);
+    } else if (!frames_sent(c, original)) {
+        world_no_effect(&c->world, original, "twin", "its twin sent nothing; give it more `peers` or `clients`");
+    }
     node_vacate(c, slot);
 }
 
@@ -59,14 +79,10 @@ void twins_update_routes(struct cluster *c) {
     if (t->faulty && c->host->net_switch) switch_set_twins(c->host->net_switch, t);
 }
 
-/* The switch has a thread of its own, and so its own counters. A twin that cannot start still refuses connections, so
- * resets are no evidence. */
-struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node) {
-    uint64_t frames = c->world.activity.twin_frames[node];
-    for (uint8_t to = 0; c->host->net_switch && world_is_byzantine(&c->world, node) && to < c->faults.endpoints; to++) {
-        struct link_counters link;
-        switch_counters(c->host->net_switch, c->world.activity.twins.partner[node], to, &link);
-        if (link.bytes > link.delivered * RESET_BYTES) frames += link.delivered;
-    }
-    return (struct fault_evidence){frames, frames};
+/* Frames alone prove too little: a twin that waits for all its peers to boot greets them forever, but never votes. */
+struct fault_evidence twin_evidence(const struct cluster *c, uint8_t node, bool at_end) {
+    if (!world_is_byzantine(&c->world, node)) return (struct fault_evidence){0};
+    uint64_t frames = frames_sent(c, node);
+    bool counts = !at_end || was_ready(c, c->world.activity.twins.partner[node]);
+    return (struct fault_evidence){counts ? frames : 0, frames};
 }

@@ -38,6 +38,7 @@ static int open_nodes(struct cluster *c, struct error *e) {
     c->metrics_file = f->file;
     h->layout.commands.log_folder = c->config.output.folder;
     h->layout.settings = (const char *const *)f->settings;
+    h->layout.twins = c->config.twins;
     if (t->changes_members) {
         f->members = target_file_members_new();
         c->world.membership = &cluster_membership_ops;
@@ -76,9 +77,8 @@ static int node_command(struct cluster *c, struct third_party_target *file, uint
     if (!settings) return -1;
     layout.settings = (const char *const *)settings;
 
-    uint8_t identity = world_identity(&c->world, node); /* a twin differs from its original only in its folder */
-    strcpy(layout.nodes[identity].folder, c->host->layout.nodes[node].folder);
-    strcpy(layout.nodes[identity].disk, c->host->layout.nodes[node].disk);
+    uint8_t identity = world_identity(&c->world, node);
+    if (identity != node) third_party_as_twin(&layout, node, identity);
     int failed = c->node[node].restoring ? third_party_restore_command(file, &layout, node, out, e)
                                          : third_party_command(file, &layout, identity, out, e);
     third_party_settings_free(settings);
@@ -120,6 +120,12 @@ static int add_programs(struct cluster *c, uint8_t node, const struct third_part
     return 0;
 }
 
+static void poll_twin(struct cluster *c, uint8_t twin) {
+    c->host->ops->enter(c->host, twin);
+    third_party_poll_twin(nodes_of(c)->pool, twin, world_identity(&c->world, twin));
+    c->host->ops->enter(c->host, (uint8_t)c->config.nodes);
+}
+
 static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const struct third_party_command *command,
                          struct error *e) {
     if (program > command->programs_count ||
@@ -135,7 +141,7 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
     int failed = c->host->files->spawn(c->host, node, p, e);
     free(env);
     if (failed) return -1;
-    if (world_identity(&c->world, node) != node) return 0; /* a poll of a twin would reach its original */
+    if (world_identity(&c->world, node) != node) poll_twin(c, node);
     third_party_node_started(nodes_of(c)->pool, node);
     if (command->has_ready) third_party_await_program(nodes_of(c)->pool, node, program);
     return 0;
@@ -150,6 +156,11 @@ static int start_node(struct cluster *c, uint8_t node, uint8_t program, struct e
                                                         : spawn_program(c, node, program, &command, e);
     third_party_command_free(&command);
     return failed;
+}
+
+static void on_stopped(struct cluster *c, uint8_t node) {
+    tests_on_node_stopped(c, node);
+    if (world_identity(&c->world, node) != node) third_party_node_vacant(nodes_of(c)->pool, node);
 }
 
 static uint32_t group_of(const struct cluster *c, uint8_t node, bool is_named) {
@@ -242,7 +253,7 @@ const struct driver target_file_driver = {.open_host = open_host,
                                           .open = open_nodes,
                                           .close = close_nodes,
                                           .start = start_node,
-                                          .stopped = tests_on_node_stopped,
+                                          .stopped = on_stopped,
                                           .check_programs = check_programs,
                                           .report = report_node,
                                           .leader = current_leader,
