@@ -23,6 +23,7 @@ LIBDIR := lib
 DESTDIR :=
 JOBS := $(shell nproc 2>/dev/null || echo 2)
 FUZZ_SECONDS := 300
+TIER := check
 BENCH :=
 REFERENCE :=
 SYSTEMS :=
@@ -60,7 +61,7 @@ embedded_files := $(sort $(shell find harness reports -name '*.lua' -o -name '*.
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)
-test_support_sources := $(filter-out $(test_sources) $(fuzz_sources),$(call tests_named,*.c))
+test_support_sources := $(filter-out $(test_sources) $(fuzz_sources) tests/coverage_exit.c,$(call tests_named,*.c))
 
 object_of = $(patsubst %.c,$(BUILD)/obj/%.o,$(1))
 embedded := $(BUILD)/gen/embedded.c
@@ -95,7 +96,7 @@ say = @printf '  %-5s %s\n' $(1) $@
 .SECONDARY:
 .PHONY: all program libraries deps demo check check-changed check-ci check-all test bench install uninstall format \
 	lint fuzz fuzz-smoke valgrind dist deb clean help check-systems objects unit-tests fuzzers variants bench-compare \
-	FORCE
+	check-nightly coverage FORCE
 
 all: $(program) $(check_library) $(check_shared) $(dissector) $(man_page) ## build program and libraries (the default)
 all: $(definitions) $(reference)/index.html
@@ -114,9 +115,9 @@ variants: $(VARIANTS:%=variant-%) ## build harrow in every way that the determin
 variant-%: FORCE
 	+@$(MAKE) --no-print-directory BUILD=build/$* $(VARIANT_$*) $(GOALS)
 
-$(program): $(objects) $(BUILD)/files
+$(program): $(objects) $(coverage_object) $(BUILD)/files
 	$(call say,LD)
-	$(Q)$(link) -o $@ $(objects) $(libs)
+	$(Q)$(link) -o $@ $(objects) $(coverage_object) $(libs)
 
 archive = $(Q)mkdir -p $(@D) && rm -f $@ && $(AR) rcsD $@ $(filter %.o,$^)
 
@@ -145,7 +146,7 @@ $(test_library): $(filter-out $(main_object),$(objects)) $(call object_of,$(test
 	$(archive)
 
 $(BUILD)/tests/targets/node/test_dissector: | $(dissector)
-$(unit_tests): $(BUILD)/%: $(BUILD)/obj/%.o $(test_library)
+$(unit_tests): $(BUILD)/%: $(BUILD)/obj/%.o $(coverage_object) $(test_library)
 	$(call say,LD)
 	$(Q)mkdir -p $(@D) && $(link_test) -o $@ $^ $(libs) -lcmocka
 
@@ -235,20 +236,27 @@ demo: ## build harrow, run a scenario that holds and one that does not, leave th
 	+@$(MAKE) --no-print-directory -j$(JOBS) all
 	@$(program) demo --out $(BUILD)/demo
 
-check: deps ## the tests for each commit; tests/run.sh PATH runs one test or folder
-	$(call run_tests,) check
+check: ## the tests for each commit; TIER=ci adds the longer tests, linters, sanitizers and fuzzers, as on a push
+	$(if $(filter check ci,$(TIER)),,$(error TIER is check or ci; see also check-nightly and check-all))
+	@.ci/deps $(TIER)
+	$(call run_tests,) $(TIER:ci=check-ci)
 
 check-changed: deps ## the tests of the directories that the current work touches, also the longer ones
 	$(call run_tests,) changed
 
-check-ci: ## what CI runs after `make check`: the longer tests, linters, sanitizers and fuzzers
-	@.ci/deps ci
-	$(call run_tests,) check-ci
+check-ci: # an alias
+	@$(MAKE) --no-print-directory check TIER=ci
 
-check-all: ## all tests, for each night: also valgrind, other compilers, more seeds
+check-nightly: ## for each night: more tests, fresh seeds, and a seventh of the slowest tests
+check-all: ## before a release: all tests at their full size; it resumes after an interruption
+check-nightly check-all:
 	@.ci/deps ci
-	@.ci/deps all || echo "check-all: tests of the missing programs are skipped" >&2
-	$(call run_tests,30) check-all
+	@.ci/deps all || echo "$@: tests of the missing programs are skipped" >&2
+	$(call run_tests,30) $@
+
+coverage: ## the lines of harrow that the tests of a push reach, by directory
+	@.ci/deps coverage
+	$(call run_tests,) coverage
 
 check-systems: ## build and test on Debian 13, with the newest compilers, and for arm64; SYSTEMS=NAME for one of them
 	@.ci/deps systems

@@ -7,8 +7,20 @@ VARIANT_clang-O2 := CC=clang OPT=-O2
 unguided := -fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls
 VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
 	CFLAGS="-gline-tables-only $(if $(HARROW_GUIDED),,$(unguided))"
+# Atomic counters would make the simulator several times slower.
+VARIANT_coverage := CC=gcc OPT=-O1 CFLAGS="--coverage -fprofile-update=single" LDFLAGS="--coverage -Wl,--wrap=_exit" \
+	coverage_object=build/coverage/obj/tests/coverage_exit.o
 VARIANTS := gcc-O0 clang-O2 sanitize
 GOALS := all
+
+# Links named gcc and clang that call ccache, where it is installed. It fails if it cannot write its directory.
+ccache_links := $(firstword $(wildcard /usr/lib/ccache /usr/lib64/ccache))
+ifneq ($(and $(ccache_links),$(shell cache=$$(ccache -k cache_dir 2>/dev/null) && mkdir -p "$$cache" 2>/dev/null && \
+	test -w "$$cache" && echo yes)),)
+export PATH := $(ccache_links):$(PATH)
+# It takes the headers from the .d files instead of preprocessing each source twice.
+export CCACHE_DEPEND := 1
+endif
 
 sanitize_flags = $(if $(SANITIZE),-fsanitize=$(1) -fno-sanitize-recover=all -fno-omit-frame-pointer)
 warning_flags := -Wall -Wextra -Wno-missing-field-initializers -Wno-unused-parameter -Wshadow -Wconversion $(WERROR)

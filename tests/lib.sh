@@ -8,6 +8,8 @@ tree=$PWD
 
 # shellcheck source=tests/unpacked.bash
 . tests/unpacked.bash
+# shellcheck source=tests/seeds.bash
+. tests/seeds.bash
 
 failures=0
 temporary=$(mktemp -d)

@@ -2,16 +2,44 @@
 #
 # A program reports its cases in TAP, "ok ..." and "not ok ..." (cmocka does so when asked), or says
 # "skip WHAT: REASON". One that reports none is one case, judged by its status.
-# shellcheck shell=bash disable=SC2154 # run.sh sets part, logs and timeout_s
+# shellcheck shell=bash disable=SC2154 # run.sh sets part, paths, cases, logs and timeout_s
 
-results=$logs/results # "PASSED FAILED SKIPPED" for each program
+results=$logs/results # "PASSED FAILED SKIPPED VARIANT PROGRAM" for each program
 skips=$logs/skips     # "PROGRAM: TEXT" for each skip
 times=$logs/times     # "VARIANT PROGRAM CPU_SECONDS WALL_SECONDS" for each program
-: >"$results"
-: >"$times"
-: >"$skips"
+unfinished=$logs/unfinished # the fingerprint of a run of check-all that has not ended
 
 latest_times=build/check/times.txt # of all runs in this tree
+
+# A hash of what decides the results of a run: its options, and the files of the tree.
+fingerprint() {
+    {
+        echo "${paths[*]} $cases ${HARROW_MAKE:-} ${WERROR:-} ${FUZZ_SECONDS:-} ${HARROW_ALLOWED_SKIPS:-}"
+        # Of the files at the top, only these are sources. Another may be the output of this run.
+        find . \( -path ./.git -o -path ./build -o -path ./store -o -name __pycache__ \) -prune -o -type f \
+            \( -path './*/*' -o -regex '\./\(Makefile\|\..*\|.*\.\(mk\|md\|yml\)\)' \) -exec sha256sum {} + | sort
+    } | sha256sum
+}
+
+# Empties the logs, unless this run continues an interrupted one. Then the results of its tests stand, also the
+# failures. The builds run again, because something else may have been built in between.
+open_logs() {
+    local now=''
+    [ "$part" != check-all ] || now=$(fingerprint)
+    if [ -e "$unfinished" ] && [ "$(<"$unfinished")" = "$now" ]; then
+        sed -i '/ build$/d' "$results"
+        sed -i '/^build /d' "$logs/failed"
+        echo "Resuming an interrupted run (programs done: $(wc -l <"$results")). To start again, delete $logs."
+    else
+        [ ! -e "$unfinished" ] || echo "Starting again: the files or the options have changed since the interruption."
+        rm -rf "$logs"
+        mkdir -p "$logs"
+        touch "$results" "$times" "$skips" "$logs/failed"
+        [ -z "$now" ] || echo "$now" >"$unfinished"
+    fi
+    reported=$(cut -d ' ' -f 4- "$results")
+}
+was_reported() { [[ $'\n'$reported$'\n' == *$'\n'"$1 $2"$'\n'* ]]; } # variant, name: before the interruption
 
 # Prints the latest times of each program. A fresh clone has only those of tests/times.txt.
 known_times() { cat "$times" $latest_times tests/times.txt 2>/dev/null | sort -s -u -k 1,2 || true; }
@@ -62,8 +90,26 @@ measure_children() {
     rm "$file"
 }
 
+# Prints a command that builds a failed program and runs it on the same cases.
+repeat_command() { # variant, log, command...
+    local variant=$1 command=${*:3} program input
+    program=$(grep -Eo '\<build/([a-z]+/)?tests/[^ ]+' <<<"$command" || true)
+    case $variant in
+    sanitize | fuzz) printf 'make -sj%s variant-sanitize GOALS="program %s"' "$jobs" "$program" ;;
+    coverage) printf 'make -sj%s variant-coverage GOALS="all %s"' "$jobs" "$program" ;;
+    *) printf 'make -sj%s all%s' "$jobs" "${program:+ $program}" ;;
+    esac
+    input=$(sed -n 's/.*Test unit written to //p' "$2")
+    if [ "$variant" = fuzz ] && [ -n "$input" ]; then
+        echo " && $program $input"
+    else
+        [ "$variant" != coverage ] || command="HARROW=\$PWD/build/coverage/harrow ${command#env }"
+        echo " && $cases ${command#env }"
+    fi
+}
+
 # Prints the outcome of one program and adds its cases to the results; locked, so that reports do not mix.
-report() { # variant, name, status, microseconds, log
+report() { # variant, name, status, microseconds, log, command...
     local variant=$1 name=$2 status=$3 us=$4 log=$5 cpu passed failed skipped word=ok note
     measure_children
     refuse_skips "$variant" "$name" "$log"
@@ -79,9 +125,8 @@ report() { # variant, name, status, microseconds, log
     [ "$skipped" -eq 0 ] || note+=", $skipped skipped"
     {
         flock 9
-        echo "$passed $failed $skipped" >&9
+        echo "$passed $failed $skipped $variant $name" >&9
         echo "$variant $name ${cpu%.*} $((us / 1000000))" >>"$times"
-        [ "$failed" -eq 0 ] || echo "$name ($log)" >>"$logs/failed"
         printf '%-4s %4d.%02d s %7s s CPU  %-9s %-28s %s\n' \
             "$word" $((us / 1000000)) $((us % 1000000 / 10000)) "$cpu" "$variant" "$name" "$note"
         skips_in "$log" | sed "s/^/$name: /" >>"$skips"
@@ -89,6 +134,9 @@ report() { # variant, name, status, microseconds, log
         if [ "$failed" -gt 0 ]; then
             evidence "$name" "$log" | sed 's/^/    | /' || true
             echo "    the whole log is in $log"
+            echo "$name ($log)" >>"$logs/failed"
+            [ "$name" = build ] ||
+                echo "    repeat: $(repeat_command "$variant" "$log" "${@:6}")" | tee -a "$logs/failed"
         fi
     } 9>>"$results"
 }
@@ -111,7 +159,7 @@ skips_by_reason() {
 
 # Keeps the times for the next run. The order of short programs does not matter, so they are left out.
 save_times() {
-    known_times | awk '$3 >= 3 || $4 >= 10' >"$logs/all-times"
+    known_times | awk '$2 == "build" || $3 >= 3 || $4 >= 10' >"$logs/all-times"
     mv "$logs/all-times" $latest_times
 }
 
@@ -122,11 +170,13 @@ print_slowest() {
 
 # Prints the last lines. Fails if a case has failed, or if none has run.
 summarize() {
-    local totals cpu
+    local totals cpu builds
+    rm -f "$unfinished"
     totals=$(awk '{passed += $1; failed += $2; skipped += $3}
         END {printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped}' "$results")
     if [ -n "${GITHUB_STEP_SUMMARY:-}" ]; then
-        { echo "### $part: $totals" && echo && sed 's/^/- /' "$skips"; } >>"$GITHUB_STEP_SUMMARY" || true
+        { echo "### $part: $totals" && echo && sed 's/^/    /' "$logs/failed" && sed 's/^/- /' "$skips"; } \
+            >>"$GITHUB_STEP_SUMMARY" || true
     fi
     save_times
     [ "$(wc -l <"$times")" -le 10 ] || { echo && print_slowest; }
@@ -134,7 +184,8 @@ summarize() {
     [ ! -s "$logs/failed" ] || { echo && echo "Failed:" && sed 's/^/      /' "$logs/failed"; }
     measure_children
     echo
-    echo "$SECONDS s, ${cpu%.*} s of CPU time; the logs are in $logs"
+    builds=$(awk '$2 == "build" {latest[$1] = $3} END {for (v in latest) sum += latest[v]; print sum + 0}' "$times")
+    echo "$SECONDS s, ${cpu%.*} s of CPU time, $builds s of that for builds; the logs are in $logs"
     echo "$totals"
     [[ $totals == *", 0 failed, "* && $totals != "0 passed, "* ]]
 }

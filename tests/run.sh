@@ -4,15 +4,17 @@
 #
 #     tests/run.sh [PART] [PATH...]    PATH is a test or a folder of tests; without one, all tests
 #
-#     check        the tier check
-#     check-ci     what CI runs after that: the tier ci, the sanitizers and the fuzzers
-#     check-all    all tiers, and also valgrind, the other compilers, and longer fuzzing
-#     changed      the tiers check and ci of the directories that the current work touches (project/changes.bash)
+#     check            the tier check
+#     check-ci         for a push: also the tier ci, the sanitizers and the fuzzers
+#     check-nightly    also the tier nightly, with fresh seeds, and today's seventh of the tier weekly and of valgrind
+#     check-all        everything, at its full size; it resumes after an interruption
+#     changed          the tiers check and ci of the directories that the current work touches (project/changes.bash)
+#     coverage         the tiers check and ci, and the lines of harrow that they reach
 #     unit | valgrind | fuzz | lint
-#     (no PART)    the tiers check and ci without sanitizers, or else whatever is in PATH
+#     (no PART)        the tiers check and ci without sanitizers, or else whatever is in PATH
 #
-# Settings: HARROW_MAKE, HARROW_JOBS, FUZZ_SECONDS, HARROW_TEST_TIMEOUT (seconds for one program), and
-# HARROW_ALLOWED_SKIPS (a file such as .ci/allowed-skips; a skip that it lacks then fails).
+# Settings: those of seeds.bash, HARROW_MAKE, HARROW_JOBS, FUZZ_SECONDS, HARROW_TEST_TIMEOUT (seconds for one program),
+# and HARROW_ALLOWED_SKIPS (a file such as .ci/allowed-skips; a skip that it lacks then fails).
 set -euo pipefail
 
 refuse() {
@@ -21,10 +23,10 @@ refuse() {
 }
 
 tree=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
-parts='check, check-ci, check-all, changed, unit, valgrind, fuzz, lint'
+parts='check, check-ci, check-nightly, check-all, changed, coverage, unit, valgrind, fuzz, lint'
 part=chosen
 case ${1:-} in
-check | check-ci | check-all | changed | unit | valgrind | fuzz | lint) part=$1 && shift ;;
+check | check-ci | check-nightly | check-all | changed | coverage | unit | valgrind | fuzz | lint) part=$1 && shift ;;
 "") part=check ;;
 esac
 paths=()
@@ -43,17 +45,29 @@ if [ "$part" = changed ]; then
     part=chosen
 fi
 
+# shellcheck source=tests/seeds.bash
+. tests/seeds.bash
+push_percent=5
+case $part in
+check-nightly) : "${HARROW_TEST_SEED:=$((SRANDOM % 999999999 + 1))} ${HARROW_TEST_PERCENT:=25}" \
+    "${HARROW_TEST_DAY:=$(date -u +%u)}" ;;
+check-all) : "${HARROW_TEST_PERCENT:=100}" ;;
+esac
+export HARROW_TEST_SEED=${HARROW_TEST_SEED:-1} HARROW_TEST_PERCENT=${HARROW_TEST_PERCENT:-$push_percent} HARROW_TEST_DAY
+cases="HARROW_TEST_SEED=$HARROW_TEST_SEED HARROW_TEST_PERCENT=$HARROW_TEST_PERCENT"
+cases+=${HARROW_TEST_DAY:+ HARROW_TEST_DAY=$HARROW_TEST_DAY}
+is_long() { [[ $part == check-nightly || $part == check-all ]]; }
+
+main_variant=gcc-O2 main_build=build
+[ "$part" != coverage ] || main_variant=coverage main_build=build/coverage
+
 jobs=${HARROW_JOBS:-$(nproc)}
 real_time_jobs=$((jobs + 2)) # these tests mostly wait
-[ "$part" != check-all ] || real_time_jobs=$((jobs + 1)) # but the nightly ones run larger clusters
+! is_long || real_time_jobs=$((jobs + 1)) # but the nightly ones run larger clusters
 fuzz_seconds=${FUZZ_SECONDS:-}
 timeout_s=${HARROW_TEST_TIMEOUT:-3600} # several times what the slowest takes
 read -ra make <<<"${HARROW_MAKE:-make}"
 logs=build/check/$part
-
-# Links named gcc and clang that call ccache, where it is installed.
-for folder in /usr/lib/ccache /usr/lib64/ccache; do [ ! -d $folder ] || PATH=$folder:$PATH; done
-export CCACHE_DEPEND=1 # it takes the headers from the .d files instead of preprocessing each source twice
 
 # shellcheck source=tests/unpacked.bash
 . tests/unpacked.bash
@@ -65,16 +79,16 @@ python=$(python3 -c 'import sys; print(sys.executable)' 2>/dev/null) || true
 export LC_ALL=C.UTF-8
 export HARROW_GUIDED=$fuzz_seconds
 export CMOCKA_MESSAGE_OUTPUT=TAP
-export HARROW=$PWD/build/harrow
+export HARROW=$PWD/$main_build/harrow
 export HARROW_DOCTOR=$PWD/$logs/doctor.txt
 export ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1
 export UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
 
 [ -r "${HARROW_ALLOWED_SKIPS:-/dev/null}" ] || refuse "cannot read $HARROW_ALLOWED_SKIPS"
-rm -rf "$logs"
-mkdir -p "$logs"
 # shellcheck source=tests/report.bash
 . tests/report.bash
+# shellcheck source=tests/coverage.bash
+. tests/coverage.bash
 
 files_named() { find "${paths[@]-tests}" -name "$1" -path 'tests/*/*' ! -path '*/servers/*' | sort -u; }
 mapfile -t scripts < <(files_named '*.sh')
@@ -89,8 +103,8 @@ for file in "${scripts[@]}"; do
     [ -x "$file" ] || refuse "$file is not executable; run chmod +x on it"
 done
 untiered=$(grep -LE '^(#|/\*) Tier: ' tests/run.sh "${scripts[@]}" "${unit_tests[@]}" | grep -vx tests/run.sh || true)
-untiered+=$(tier_lines "${scripts[@]}" "${unit_tests[@]}" | awk '$2 !~ /^(check|ci|nightly)$/ {print $1}')
-[ -z "$untiered" ] || refuse "a line 'Tier: check', 'Tier: ci' or 'Tier: nightly' is missing or wrong in $untiered"
+untiered+=$(tier_lines "${scripts[@]}" "${unit_tests[@]}" | awk '$2 !~ /^(check|ci|nightly|weekly)$/ {print $1}')
+[ -z "$untiered" ] || refuse "a line 'Tier: check' (or ci, nightly, weekly) is missing or wrong in $untiered"
 
 # The name of a test in reports and logs: that of its file, after its folder if another test has the same one.
 ambiguous=" $(find tests -name '*.sh' -printf '%f\n' -o -name 'test_*.c' -printf '%f\n' | sort | uniq -d | xargs) "
@@ -102,17 +116,17 @@ name_of() {
 
 # A plan has a line for each program to run: "QUEUE VARIANT NAME COMMAND...". QUEUE is real-time or computing.
 
-# Prints the lines of the chosen tiers, except those whose cases a line with `includes-lower` runs anyway.
+# Prints the lines of the chosen tiers that are due, except those whose cases a line with `includes-lower` runs anyway.
 lines_to_run() { # pattern of tiers, files...
-    tier_lines "${@:2}" | awk -v tiers="^($1)$" '
-        BEGIN { rank["check"] = 1; rank["ci"] = 2; rank["nightly"] = 3 }
+    tier_lines "${@:2}" | due_today '^[^ ]+ weekly' | awk -v tiers="^($1)$" '
+        BEGIN { rank["check"] = 1; rank["ci"] = 2; rank["nightly"] = 3; rank["weekly"] = 4 }
         $2 !~ tiers { next }
         { line[++count] = $0; file[count] = $1; tier[count] = rank[$2] }
         / includes-lower( |$)/ { least[$1] = rank[$2] }
         END { for (i = 1; i <= count; i++) if (tier[i] >= least[file[i]]) print line[i] }'
 }
 
-# Plans one run for each of those lines, on the default build.
+# Plans one run for each of those lines, on the main build.
 plan_tiers() { # pattern of tiers, files...
     local file tier words word queue name settings arguments
     lines_to_run "$@" | while read -r file tier words; do
@@ -121,12 +135,14 @@ plan_tiers() { # pattern of tiers, files...
             case $word in
             real-time) queue=real-time ;;
             no-valgrind | includes-lower) ;;
+            no-coverage) [ "$part" != coverage ] || continue 2 ;;
+            HARROW_TEST_SEED=* | HARROW_TEST_PERCENT=*) settings+=" $word" name+=-${word#*=} ;;
             *=*) settings+=" $word" name+=-$tier ;;
             *) arguments+=" $word" name+=-$word ;;
             esac
         done
-        [[ $file == *.sh ]] || file=build/${file%.c}
-        echo "$queue gcc-O2 $name env$settings $file$arguments"
+        [[ $file == *.sh ]] || file=$main_build/${file%.c}
+        echo "$queue $main_variant $name env$settings $file$arguments"
     done
 }
 
@@ -137,7 +153,7 @@ plan_variant() { # variant, folder of its build, settings, and a command to run 
         queue=computing name=$(name_of "$file")
         [[ $words != *real-time* ]] || queue=real-time
         [[ $1 != valgrind || $words != *no-valgrind* ]] || continue
-        echo "$queue $1 $name env HARROW_TEST_QUICK=1 ${*:3} $2/${file%.c}"
+        echo "$queue $1 $name env HARROW_TEST_PERCENT=$push_percent HARROW_TEST_QUICK=1 ${*:3} $2/${file%.c}"
     done
 }
 
@@ -145,7 +161,7 @@ plan_variant() { # variant, folder of its build, settings, and a command to run 
 plan_valgrind() {
     if command -v valgrind >/dev/null; then
         plan_variant valgrind build HARROW_TEST_BRIEF=1 valgrind -q --error-exitcode=99 --leak-check=full \
-            --errors-for-leak-kinds=definite --child-silent-after-fork=yes
+            --errors-for-leak-kinds=definite --child-silent-after-fork=yes | due_today
     else
         echo "computing valgrind unit-tests echo skip valgrind is not installed"
     fi
@@ -183,15 +199,15 @@ trap 'stop_jobs; exit 130' INT TERM
 
 # Runs a program with its own folder for temporary files, and reports it. Called in a shell of its own, whose processor
 # time is that of the program. Some tests run as another user, who must be able to enter this folder.
-run_program() { # variant, name, command...
+run_program() { # variant, name, command...; $nice is its niceness
     local variant=$1 name=$2 status=0 start=${EPOCHREALTIME/./} log=$logs/$1-$2.log temporary
     temporary=$(mktemp -d)
     chmod 755 "$temporary"
-    TMPDIR=$temporary timeout --kill-after=10 "$timeout_s" "${@:3}" >"$log" 2>&1 </dev/null &
+    TMPDIR=$temporary timeout --kill-after=10 "$timeout_s" nice -n "${nice:-0}" "${@:3}" >"$log" 2>&1 </dev/null &
     trap 'stop_jobs; rm -rf "$temporary"; exit 143' TERM
     wait $! 2>/dev/null || status=$? # the shell would announce a crash here; the report does
     rm -rf "$temporary"
-    report "$variant" "$name" "$status" $((${EPOCHREALTIME/./} - start)) "$log"
+    report "$variant" "$name" "$status" $((${EPOCHREALTIME/./} - start)) "$log" "${@:3}"
     return "$status"
 }
 
@@ -209,14 +225,15 @@ niceness() { if [ -e "$logs/real-time-runs" ]; then echo 5; else echo 0; fi; }
 
 # Runs the programs of one queue of a plan, several at a time. Called in a shell of its own.
 run_queue() { # queue, plan
-    local words width=$real_time_jobs priority=()
+    local words width=$real_time_jobs nice=0
     trap 'stop_jobs; exit 143' TERM
     [ "$1" = real-time ] || width=$((jobs + 1))
     # One priority for the whole queue, or its later programs would starve the long ones that start first.
-    [ "$1" = real-time ] || priority=(nice -n "$(niceness)")
+    [ "$1" = real-time ] || nice=$(niceness)
     while read -ra words; do
+        ! was_reported "${words[@]:1:2}" || continue
         while [ "$(jobs -rp | wc -l)" -ge "$width" ]; do wait -n || true; done
-        { run_program "${words[@]:1:2}" "${priority[@]}" "${words[@]:3}" || true; } &
+        { run_program "${words[@]:1}" || true; } &
     done < <(longest_first "$1" "$2")
     wait
 }
@@ -224,15 +241,20 @@ run_queue() { # queue, plan
 build() { # variant, arguments of make...
     local builder built=true
     : >"$logs/$1-build.log"
-    run_program "$1" build nice -n "$(niceness)" "${make[@]}" --no-print-directory -j"$jobs" "${@:2}" &
+    nice=$(niceness) run_program "$1" build "${make[@]}" --no-print-directory -j"$jobs" "${@:2}" &
     builder=$!
     show_progress "$1" "$logs/$1-build.log" &
     wait "$builder" || built=false
     kill $! 2>/dev/null || true
     $built
 }
-build_default() { # goals...
-    build gcc-O2 "$@" || return
+build_main() { # goals...
+    if [ "$part" = coverage ]; then
+        build coverage variant-coverage GOALS="$*" || return
+        find "$main_build" -name '*.gcda' -delete
+    else
+        build gcc-O2 "$@" || return
+    fi
     [ ! -x "$HARROW" ] || (cd "$logs" && "$HARROW" doctor >"$HARROW_DOCTOR" 2>&1) || true
 }
 build_variant() { # variant, sources of the test programs to build...
@@ -241,7 +263,7 @@ build_variant() { # variant, sources of the test programs to build...
     build "$1" "variant-$1" GOALS="program ${programs[*]/#/build/$1/}"
 }
 
-# Runs a plan for the default build. Its tests in real time start at once, and wait while `more_plans` builds variants.
+# Runs a plan for the main build. Its tests in real time start at once, and wait while `more_plans` builds variants.
 # That function adds to `later`.
 run_plan() { # plan
     local real_time later=''
@@ -259,42 +281,44 @@ run_plan() { # plan
 
 more_plans() {
     local brief=(HARROW_TEST_BRIEF=1)
-    [ "$part" != check-all ] || brief=()
+    ! is_long || brief=()
     case $part in
-    check-ci | check-all)
+    check-ci | check-nightly | check-all)
         ! build_variant sanitize "${unit_tests[@]}" "${fuzzers[@]}" ||
             later+=$(plan_fuzzers && plan_variant sanitize build/sanitize "${brief[@]}")$'\n'
         ;;&
-    check-all) build others variant-gcc-O0 variant-clang-O2 GOALS=program || true ;;& # for determinism.sh
-    check-all | valgrind) later=$(plan_valgrind)$'\n'$later ;;
+    check-nightly | check-all) build others variant-gcc-O0 variant-clang-O2 GOALS=program || true ;;& # determinism.sh
+    check-nightly | check-all | valgrind) later=$(plan_valgrind)$'\n'$later ;;
     fuzz) ! build_variant sanitize "${fuzzers[@]}" || later=$(plan_fuzzers) ;;
     esac
 }
 
-goals=(all "${unit_programs[@]/#/build/}")
+goals=(all "${unit_programs[@]/#/$main_build/}")
 case $part in
 check) plan=$(plan_tiers check "${scripts[@]}" "${unit_tests[@]}") ;;
-check-ci) plan=$(plan_tiers ci "${scripts[@]}" "${unit_tests[@]}") ;;
+check-ci | coverage) plan=$(plan_tiers 'check|ci' "${scripts[@]}" "${unit_tests[@]}") ;;
 chosen)
     plan=$(plan_tiers 'check|ci' "${scripts[@]}" "${unit_tests[@]}")
-    [ -n "$plan" ] || plan=$(plan_tiers nightly "${scripts[@]}" "${unit_tests[@]}")
+    [ -n "$plan" ] || plan=$(plan_tiers 'nightly|weekly' "${scripts[@]}" "${unit_tests[@]}")
     [ -n "$plan" ] || [ ${#fuzzers[@]} -eq 0 ] || part=fuzz
     ;;
-check-all)
-    export HARROW_TEST_FULL=1
-    plan=$(plan_tiers 'check|ci|nightly' "${scripts[@]}" "${unit_tests[@]}")
-    ;;
+check-nightly | check-all) plan=$(plan_tiers '.*' "${scripts[@]}" "${unit_tests[@]}") ;;
 unit) plan=$(plan_tiers 'check|ci' "${unit_tests[@]}") ;;
 valgrind) plan='' ;;
 fuzz) plan='' goals=() timeout_s=$((fuzz_seconds + 120)) ;;
 lint)
     goals=()
-    plan=$(plan_tiers 'check|ci|nightly' tests/project/{lint,format,layers,style,wording}.sh)
+    plan=$(plan_tiers '.*' tests/project/{lint,format,layers,style,wording}.sh)
     ;;
 esac
-if [[ $part =~ ^(check|chosen)$ && -z $plan ]]; then
+if [[ $part =~ ^(check|chosen|coverage)$ && -z $plan ]]; then
     refuse "no test of this part is in ${paths[*]-tests}"
 fi
 
-if [ ${#goals[@]} -eq 0 ] || build_default "${goals[@]}"; then run_plan "$plan"; fi
+open_logs
+! is_long || echo "The cases of this run: $cases"
+if [ ${#goals[@]} -eq 0 ] || build_main "${goals[@]}"; then
+    run_plan "$plan"
+    [ "$part" != coverage ] || report_coverage "$main_build" "$jobs"
+fi
 summarize

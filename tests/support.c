@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 enum { PATIENCE_MS = 60000, CLOSE_RANGE_NUMBER = 436 /* on every architecture */ };
+enum { SETTING_MAX = 999999999 }; /* so that the last seed of a test fits an int */
 
 void print_skip_reason(const char *reason) {
     printf("# skipped: %s\n", reason);
@@ -41,10 +42,24 @@ void sort_u64(uint64_t *values, size_t count) {
     qsort(values, count, sizeof *values, by_value);
 }
 
+static uint32_t setting(const char *name, uint32_t fallback) {
+    const char *text = getenv(name);
+    if (!text || !*text) return fallback;
+    char *end;
+    unsigned long value = strtoul(text, &end, 10);
+    if (*end || value < 1 || value > SETTING_MAX) {
+        fprintf(stderr, "%s must be a number from 1 to %d, not '%s'\n", name, SETTING_MAX, text);
+        exit(254);
+    }
+    return (uint32_t)value;
+}
+
+uint32_t first_seed(void) {
+    return setting("HARROW_TEST_SEED", 1);
+}
+
 uint32_t rounds(uint32_t full) {
-    if (getenv("HARROW_TEST_LONG")) return 20 * full;
-    if (getenv("HARROW_TEST_QUICK")) return full / 20 + 1;
-    return getenv("HARROW_TEST_FULL") ? full : full / 2;
+    return (uint32_t)(((uint64_t)full * setting("HARROW_TEST_PERCENT", 100) + 99) / 100);
 }
 
 int refuse_close_range(void) {

@@ -16,8 +16,9 @@ void print_skip_reason(const char *reason);
 
 /* Reads one line, without its newline, into line[size]; fails the test if it does not come in time. */
 void read_line(int fd, char *line, size_t size);
-/* How often a test goes round: `full` times with HARROW_TEST_FULL (make check-all), else half as often; a twentieth
- * with HARROW_TEST_QUICK (sanitizers, valgrind); twenty times as often with HARROW_TEST_LONG. */
+/* A drawn test tries rounds(FULL) seeds from first_seed() on. FULL is its size in `make check-all`. The runner chooses
+ * the first seed and the percentage; see tests/seeds.bash. */
+uint32_t first_seed(void);
 uint32_t rounds(uint32_t full);
 void sort_u64(uint64_t *values, size_t count);
 /* From now on the kernel answers this process as Linux 5.10 does: close_range cannot mark descriptors. 0 or -1. */

@@ -197,7 +197,7 @@ static struct history *random_history(struct prng *p, const uint16_t *functions,
 /* Returns how many are linearizable, in percent. */
 static uint32_t expect_agreement(const struct model *m, const uint16_t *functions, uint32_t count, uint64_t stream) {
     uint32_t valid = 0, histories = rounds(4000);
-    for (uint64_t seed = 0; seed < histories; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + histories; seed++) {
         struct prng p;
         prng_seed(&p, seed, stream);
         struct history *h = random_history(&p, functions, count);

@@ -172,7 +172,7 @@ static void a_final_read_of_a_counter_is_checked_exactly(void **state) {
 /* Also where no read found nothing before the first write, which would settle what was there at first. */
 static void no_stale_read_is_excused(void **state) {
     struct prng p;
-    prng_seed(&p, 11, 0);
+    prng_seed(&p, first_seed() + 11, 0);
     struct history_shape shape = {
         .model = "register", .ops = 60, .clients = 4, .keys = 2, .info_ppm = 50000, .read_ppm = 500000};
     uint32_t planted = 0;
@@ -199,7 +199,7 @@ static void no_stale_read_is_excused(void **state) {
 /* Each process releases a lock before it acquires it again: so none of them can be one that holders acquire twice. */
 static void no_second_holder_is_excused(void **state) {
     uint32_t invalid = 0;
-    for (uint32_t seed = 0; seed < rounds(2000); seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + rounds(2000); seed++) {
         struct prng p;
         prng_seed(&p, seed, 12);
         struct history *h = history_new();

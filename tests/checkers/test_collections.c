@@ -1,7 +1,6 @@
-/* The checks of collections: against the oracle on small random histories, and by hand. HARROW_TEST_LONG=1 tries a
+/* The checks of collections: against the oracle on small random histories, and by hand. HARROW_TEST_PERCENT=2000 tries a
  * million histories and more. */
-/* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: nightly includes-lower */
+/* Tier: check */
 #include "checkers/collections/collections.h"
 #include "checkers/coordination/coordination.h"
 
@@ -61,7 +60,7 @@ static void expect_as_oracle(const struct history *h, enum object_kind kind, uin
 
 static void agrees(enum object_kind kind, uint32_t count) {
     uint32_t valid = 0, invalid = 0;
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 100 + kind);
         struct collection_shape shape = {.kind = kind, .keys = 1, .fail_ppm = 30000};
@@ -76,7 +75,7 @@ static void agrees(enum object_kind kind, uint32_t count) {
         if (!nothing_succeeded(h)) expect_as_oracle(h, kind, seed, &valid, &invalid);
         history_free(h);
     }
-    if (getenv("HARROW_TEST_LONG")) fprintf(stderr, "kind %u: %u valid, %u invalid\n", kind, valid, invalid);
+    fprintf(stderr, "kind %u: %u valid, %u invalid\n", kind, valid, invalid);
     assert_true(valid > count / 10 && invalid > count / 20);
 }
 
@@ -409,7 +408,7 @@ static enum verdict set_full_by_hand(const struct history *h, uint32_t elements)
 }
 
 static void test_set_full_agrees_with_its_definition(void **state) {
-    for (uint32_t seed = 0; seed < rounds(50000); seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + rounds(50000); seed++) {
         struct prng p;
         prng_seed(&p, seed, 200);
         struct collection_shape shape = {.kind = OBJECT_SET, .keys = 1, .clients = 3, .put_ppm = 400000};

@@ -1,5 +1,5 @@
 /* The checks of locks with owners, leases and tasks: against simulated services, against oracles, and by hand.
- * HARROW_TEST_LONG=1 tries a million histories and more. */
+ * HARROW_TEST_PERCENT=2000 tries a million histories and more. */
 /* Tier: check */
 #include "checkers/coordination/coordination.h"
 
@@ -30,7 +30,7 @@ static void fail_with(const struct history *h, const struct check_result *r, uin
 
 static void accepts(check_function *check, make_function *make, uint32_t count) {
     uint32_t valid = 0;
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 3);
         struct bench_shape shape = {.ops = 20 + (uint32_t)prng_below(&p, 200), .keys = 2 + (uint32_t)prng_below(&p, 4)};
@@ -64,7 +64,7 @@ static void locks_agree(check_function *check, make_function *make, enum lock_ru
     uint32_t valid = 0, invalid = 0, permits = rule == RULE_MUTEX || rule == RULE_FENCED ? 1 : 2;
     const struct check_options o = {.settings =
                                         rule == RULE_REENTRANT || rule == RULE_REENTRANT_FENCED ? ":depth=2" : NULL};
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 4);
         struct bench_shape shape = {.ops = 4 + (uint32_t)prng_below(&p, 8), .keys = 1 + seed % 8 / 7, .clients = 3};
@@ -86,7 +86,7 @@ static void locks_agree(check_function *check, make_function *make, enum lock_ru
         check_result_free(&r);
         history_free(h);
     }
-    if (getenv("HARROW_TEST_LONG")) fprintf(stderr, "rule %u: %u valid, %u invalid\n", rule, valid, invalid);
+    fprintf(stderr, "rule %u: %u valid, %u invalid\n", rule, valid, invalid);
     assert_true(valid > count / 10 && invalid > count / 20);
 }
 
@@ -102,7 +102,7 @@ static void test_locks_with_owners_agree_with_the_oracle(void **state) {
 static void random_locks_agree(check_function *check, const char *settings, enum lock_rule rule, uint32_t permits,
                                bool named) {
     uint32_t verdicts[3] = {0}, count = rounds(3000);
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 6);
         struct history *h = lock_random(&p, named, rule == RULE_SEMAPHORE ? 2 : 1);
@@ -135,7 +135,7 @@ static void test_correct_leases_are_valid(void **state) {
 static void rules_agree(check_function *check, struct history *(*make)(struct prng *, uint32_t wrong_ppm),
                         bool (*oracle)(const struct history *), uint32_t kinds, uint32_t count) {
     uint32_t valid = 0, invalid = 0, found = 0;
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 5);
         uint32_t wrong_ppm = prng_below(&p, 2) ? 0 : 100000;
@@ -155,7 +155,7 @@ static void rules_agree(check_function *check, struct history *(*make)(struct pr
         check_result_free(&r);
         history_free(h);
     }
-    if (getenv("HARROW_TEST_LONG")) fprintf(stderr, "%u valid, %u invalid\n", valid, invalid);
+    fprintf(stderr, "%u valid, %u invalid\n", valid, invalid);
     assert_true(valid > count / 10 && invalid > count / 20);
     assert_int_equal(found, kinds);
 }
@@ -170,7 +170,7 @@ static void test_queues_of_tasks_agree_with_the_oracle(void **state) {
 
 static void test_a_queue_may_ignore_outdated_acks(void **state) {
     uint32_t invalid_by_default = 0;
-    for (uint32_t seed = 0; seed < rounds(10000); seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + rounds(10000); seed++) {
         struct prng p;
         prng_seed(&p, seed, 7);
         struct history *h = tasks_with_ignored_acks(&p);

@@ -1,6 +1,6 @@
 /* Counterexamples, for every check that has them: on small random histories each is invalid by itself, and minimal:
  * without any one of its operations, and without what rests on it, it is valid if the outcome of those is not known.
- * HARROW_TEST_LONG=1 tries a million histories. Then pictures, and the words of particular counterexamples. */
+ * HARROW_TEST_PERCENT=2000 tries a million histories. Then pictures, and the words of particular counterexamples. */
 /* Tier: ci */
 #include "checkers/checkers.h"
 
@@ -179,7 +179,7 @@ static void by_name(const void *name, const struct history *h, const struct chec
 static void try_shape(const struct subject *s, struct history_shape shape, uint64_t seed, uint32_t count) {
     struct prng p;
     uint32_t invalid = 0;
-    prng_seed(&p, seed, 3);
+    prng_seed(&p, first_seed() + seed, 3);
     for (uint32_t i = 0; i < count; i++) {
         shape.ops = 2 + (uint32_t)prng_below(&p, 9);
         shape.clients = 1 + (uint32_t)prng_below(&p, 4);
@@ -253,7 +253,7 @@ static struct script *model_of(const char *text) {
 static void try_objects(const struct subject *s, struct collection_shape shape, uint64_t seed, uint32_t count) {
     struct prng p;
     uint32_t invalid = 0;
-    prng_seed(&p, seed, 3);
+    prng_seed(&p, first_seed() + seed, 3);
     for (uint32_t i = 0; i < count; i++) {
         shape.ops = 2 + (uint32_t)prng_below(&p, 9);
         shape.clients = 1 + (uint32_t)prng_below(&p, 4);
@@ -331,7 +331,7 @@ static void of_transactions_are_minimal(void **state) {
                                         "snapshot-isolation", "serializable",   "strict-serializable"};
     const size_t models = sizeof names / sizeof *names;
     uint32_t invalid = 0, count = rounds(8000);
-    prng_seed(&p, 91, 3);
+    prng_seed(&p, first_seed() + 91, 3);
     for (uint32_t i = 0; i < count; i++) {
         struct question q = {prng_below(&p, 2) ? TRANSACTIONS_LIST_APPEND : TRANSACTIONS_RW_REGISTER,
                              names[prng_below(&p, models)]};
@@ -347,7 +347,7 @@ static void of_sequential_and_causal_consistency_are_minimal(void **state) {
     struct prng p;
     static const char *const names[] = {"sequential", "causal", "causal-memory", "causal-convergence"};
     uint32_t invalid = 0, count = rounds(4000);
-    prng_seed(&p, 94, 3);
+    prng_seed(&p, first_seed() + 94, 3);
     for (uint32_t i = 0; i < count; i++) {
         const struct question q = {TRANSACTIONS_RW_REGISTER, names[i % 4]};
         struct history *h = transactions_random_causal(&p);
@@ -373,7 +373,7 @@ static uint32_t try_by_hand(const char *check, const char *begin, void (*add)(st
                             uint64_t seed) {
     struct prng p;
     uint32_t invalid = 0;
-    prng_seed(&p, seed, 3);
+    prng_seed(&p, first_seed() + seed, 3);
     for (uint32_t i = 0; i < rounds(2000); i++) {
         struct buffer text = {0};
         buffer_printf(&text, "%s", begin);
@@ -398,7 +398,7 @@ static void of_banks_and_forks_are_minimal(void **state) {
 static void of_ids_are_minimal(void **state) {
     struct prng p;
     uint32_t invalid = 0;
-    prng_seed(&p, 97, 3);
+    prng_seed(&p, first_seed() + 97, 3);
     for (uint32_t i = 0; i < rounds(2000); i++) {
         struct history *h = history_new();
         for (uint32_t op = 0, ops = 1 + (uint32_t)prng_below(&p, 8); op < ops; op++)

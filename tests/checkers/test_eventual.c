@@ -138,7 +138,7 @@ static struct history *random_one(struct prng *p, bool set) {
 
 static void agree_with_the_definitions(void **state) {
     struct prng p;
-    prng_seed(&p, 13, 0);
+    prng_seed(&p, first_seed() + 13, 0);
     uint32_t wrong = 0, right = 0, count = rounds(20000);
     for (uint32_t i = 0; i < count; i++) {
         bool set = i % 2;

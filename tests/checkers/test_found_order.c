@@ -50,7 +50,7 @@ static void keeps_real_time(const struct history *h, const struct found_order *f
 
 static void of_registers_it_is_a_proof(void **state) {
     struct prng p;
-    prng_seed(&p, 7, 0);
+    prng_seed(&p, first_seed() + 7, 0);
     struct history_shape shape = {
         .ops = 40, .clients = 4, .keys = 3, .info_ppm = 50000, .fail_ppm = 50000, .read_ppm = 500000};
     for (uint32_t i = 0; i < rounds(2000); i++) {

@@ -1,7 +1,6 @@
 /* check_linearizable against a brute-force oracle on small random histories, against histories that are valid by
  * construction, against the classic violations by hand, and against its budget. */
-/* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci includes-lower */
+/* Tier: check */
 #include "base/clock.h"
 #include "checkers/checkers.h"
 #include "checkers/work_clock.h"
@@ -73,7 +72,7 @@ static enum verdict agrees_with_oracle(const struct history *h, const char *mode
 static void agrees_on_random_histories(void **state) {
     for (uint32_t m = 0; m < MODELS; m++) {
         uint32_t valid = 0, count = rounds(20000);
-        for (uint64_t seed = 0; seed < count; seed++) {
+        for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
             struct prng p;
             prng_seed(&p, seed, m);
             struct history_shape shape = {
@@ -102,7 +101,7 @@ static void alter(struct prng *p, struct history *h) {
 static void agrees_on_altered_valid_histories(void **state) {
     for (uint32_t m = 0; m < MODELS; m++) {
         uint32_t valid = 0, count = rounds(6000);
-        for (uint64_t seed = 0; seed < count; seed++) {
+        for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
             struct prng p;
             prng_seed(&p, seed, 100 + m);
             struct history_shape shape = {
@@ -125,7 +124,7 @@ static void agrees_on_altered_valid_histories(void **state) {
 /* Much at once on few values: many orders to try, in which a wrong short cut would show. */
 static void agrees_on_dense_histories(void **state) {
     for (uint32_t m = 0; m < MODELS; m++) {
-        for (uint64_t seed = 0; seed < rounds(3000); seed++) {
+        for (uint64_t seed = first_seed(); seed < first_seed() + rounds(3000); seed++) {
             struct prng p;
             prng_seed(&p, seed, 150 + m);
             struct history_shape shape = {.model = model_names[m], .info_ppm = 250000, .fail_ppm = 20000};
@@ -146,7 +145,7 @@ static void agrees_on_dense_histories(void **state) {
 /* Lists that are appended to, replaced and deleted, with elements that come again: whose append it was is told by what
  * was seen, or by time, or not at all. */
 static void agrees_on_lists_that_are_replaced(void **state) {
-    for (uint64_t seed = 0; seed < rounds(12000); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(12000); seed++) {
         struct prng p;
         prng_seed(&p, seed, 180);
         struct history_shape shape = {.model = "kv", .keys = 1, .lists = true, .info_ppm = 150000, .fail_ppm = 50000};
@@ -168,7 +167,7 @@ static void agrees_on_lists_that_are_replaced(void **state) {
 
 static void accepts_valid_histories(void **state) {
     for (uint32_t m = 0; m < MODELS; m++) {
-        for (uint64_t seed = 0; seed < rounds(400); seed++) {
+        for (uint64_t seed = first_seed(); seed < first_seed() + rounds(400); seed++) {
             struct prng p;
             prng_seed(&p, seed, 200 + m);
             struct history_shape shape = {.model = model_names[m], .read_ppm = 500000, .fail_ppm = 50000};
@@ -190,7 +189,7 @@ static void accepts_valid_histories(void **state) {
 
 static void rejects_planted_stale_reads(void **state) {
     uint32_t planted = 0;
-    for (uint64_t seed = 0; seed < rounds(400); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(400); seed++) {
         struct prng p;
         prng_seed(&p, seed, 300);
         struct history_shape shape = {.model = "register", .read_ppm = 500000, .fail_ppm = 50000};

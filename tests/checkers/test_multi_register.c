@@ -43,7 +43,7 @@ static bool touches_itself(const struct history *h) {
 static void agrees_with_all_orders(bool repeated, uint64_t seed) {
     struct prng p;
     uint32_t valid = 0, count = 0;
-    prng_seed(&p, seed, 1);
+    prng_seed(&p, first_seed() + seed, 1);
     for (uint32_t i = 0; i < rounds(30000); i++) {
         struct history *h = transactions_random(&p, TRANSACTIONS_RW_REGISTER);
         if (touches_itself(h)) {

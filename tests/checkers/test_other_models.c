@@ -66,7 +66,7 @@ static void the_examples_tell_the_models_apart(void **state) {
 
 static void each_model_lies_between_two_oracles(void **state) {
     struct prng p;
-    prng_seed(&p, 1, 7);
+    prng_seed(&p, first_seed() + 1, 7);
     for (uint32_t i = 0; i < rounds(6000); i++) {
         enum transactions_workload w = prng_below(&p, 2) ? LISTS : REGISTERS;
         struct history *h = transactions_random(&p, w);
@@ -128,7 +128,7 @@ static bool some_order(const struct commits *c, uint32_t *order, uint32_t commit
 
 static void atomic_reads_of_registers_agree_with_all_orders(void **state) {
     struct prng p;
-    prng_seed(&p, 2, 7);
+    prng_seed(&p, first_seed() + 2, 7);
     uint32_t count = rounds(20000), valid = 0, fractured = 0, order[TXNS_MAX + 1];
     for (uint32_t i = 0; i < count; i++) {
         struct history *h = i % 4 < 2 ? transactions_random(&p, REGISTERS) : transactions_random_causal(&p);

@@ -262,7 +262,7 @@ static void agree_with_the_definitions(void **state) {
         const struct subject *s = &subjects[i];
         struct world w = {0};
         uint32_t wrong = 0, right = 0;
-        prng_seed(&w.p, 7, i);
+        prng_seed(&w.p, first_seed() + 7, i);
         for (uint32_t round = 0; round < count; round++) {
             struct history *h = random_one(&w, s);
             struct check_result r;

@@ -1,5 +1,5 @@
 /* The decider for registers against a brute-force oracle: verdicts, the shortest prefix, and counterexamples that are
- * proofs of which nothing can be left out. HARROW_TEST_LONG=1 tries a million histories. */
+ * proofs of which nothing can be left out. HARROW_TEST_PERCENT=2000 tries a million histories. */
 /* Tier: check */
 #include "checkers/linearizability/internal.h"
 #include "checkers/work_clock.h"
@@ -251,7 +251,7 @@ static void try_history(const struct history *h, uint64_t seed, struct tally *ta
 static void agrees_with_the_oracle(void **state) {
     struct tally tally = {0};
     uint32_t count = rounds(50000);
-    for (uint64_t seed = 0; seed < count; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 900);
         struct history *h = draw_history(&p, false);
@@ -307,7 +307,7 @@ static bool ops_linearizable(const struct history *h, const uint32_t *ops, uint3
 
 static void judges_each_key_by_itself(void **state) {
     uint32_t count = rounds(20000), valid = 0, invalid = 0;
-    for (uint64_t seed = 0; seed < count; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 901);
         struct history *h = draw_keys(&p, seed % 2, seed % 4 > 1);
@@ -328,7 +328,7 @@ static void judges_each_key_by_itself(void **state) {
 
 static void distinguishes_writes_of_the_same_value(void **state) {
     uint32_t count = rounds(50000), invalid = 0;
-    for (uint64_t seed = 0; seed < count; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 903);
         struct history *h = draw_history(&p, true);
@@ -355,7 +355,7 @@ static void change_a_read(struct prng *p, struct history *h) {
 
 static void agrees_with_the_search(void **state) {
     uint32_t count = rounds(4000), decided = 0, invalid = 0;
-    for (uint64_t seed = 0; seed < count; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 902);
         struct bench_shape shape = {.keys = 1, .object = prng_below(&p, 2) ? BENCH_CAS_REGISTER : BENCH_REGISTER};
@@ -388,7 +388,7 @@ static void spread_values(struct history *h) {
 
 static void long_histories_have_short_proofs(void **state) {
     uint32_t count = rounds(4000), valid = 0, invalid = 0;
-    for (uint64_t seed = 0; seed < count; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 904);
         struct bench_shape shape = {.keys = 1};

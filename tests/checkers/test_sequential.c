@@ -104,7 +104,7 @@ static struct history *random_unique_history(struct prng *p) {
 
 static void agree_with_all_orders(struct history *(*draw)(struct prng *)) {
     struct prng p;
-    prng_seed(&p, 1, 7);
+    prng_seed(&p, first_seed() + 1, 7);
     uint32_t count = rounds(10000), valid = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct history *h = draw(&p);
@@ -146,7 +146,7 @@ static void the_counterexample_keeps_a_cas_that_cannot_have_happened(void **stat
 
 static void transactions_agree_with_all_orders(void **state) {
     struct prng p;
-    prng_seed(&p, 2, 7);
+    prng_seed(&p, first_seed() + 2, 7);
     uint32_t count = rounds(10000), valid = 0, invalid = 0;
     for (uint32_t i = 0; i < count; i++) {
         struct txn txns[TXNS_MAX] = {0};

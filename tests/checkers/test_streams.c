@@ -64,7 +64,7 @@ static struct stream_shape random_shape(struct prng *p) {
 static void agrees(check_function *check, bool (*oracle)(const struct history *),
                    struct history *(*make)(struct prng *, const struct stream_shape *), uint32_t count) {
     struct tally t = {0};
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 1);
         struct stream_shape shape = random_shape(&p);
@@ -72,8 +72,7 @@ static void agrees(check_function *check, bool (*oracle)(const struct history *)
         expect_as_oracle(check, oracle, h, shape.values > 0, seed, &t);
         history_free(h);
     }
-    if (getenv("HARROW_TEST_LONG"))
-        fprintf(stderr, "%u valid, %u invalid, %u unknown\n", t.valid, t.invalid, t.unknown);
+    fprintf(stderr, "%u valid, %u invalid, %u unknown\n", t.valid, t.invalid, t.unknown);
     assert_true(t.valid > count / 10 && t.invalid > count / 20 && t.unknown < count / 3 * 2);
 }
 
@@ -96,7 +95,7 @@ static void test_logs_agree_with_their_definitions(void **state) {
     /* A quick run has too few rounds for the rarest anomaly. */
     for (uint32_t seed = 0; seed < count || (seen != all && seed < 10000); seed++) {
         struct prng p;
-        prng_seed(&p, seed, 2);
+        prng_seed(&p, first_seed() + seed, 2);
         struct stream_shape shape = random_shape(&p);
         shape.ops *= 2;
         struct history *h = log_random(&p, &shape);
@@ -114,8 +113,7 @@ static void test_logs_agree_with_their_definitions(void **state) {
         expect_as_oracle(check_log_exactly_once, log_holds, h, false, seed, &t);
         history_free(h);
     }
-    if (getenv("HARROW_TEST_LONG"))
-        fprintf(stderr, "%u valid, %u invalid, %u unknown\n", t.valid, t.invalid, t.unknown);
+    fprintf(stderr, "%u valid, %u invalid, %u unknown\n", t.valid, t.invalid, t.unknown);
     assert_true(t.valid > count / 20 && t.invalid > count / 20);
     assert_int_equal(seen, all);
 }

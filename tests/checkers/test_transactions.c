@@ -1,7 +1,6 @@
 /* check_transactions against histories by hand, one for each anomaly, and against the oracle on small random ones.
- * HARROW_TEST_LONG=1 tries a million of these. */
-/* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: ci includes-lower */
+ * HARROW_TEST_PERCENT=2000 tries a million of these. */
+/* Tier: check */
 #include "checkers/work_clock.h"
 #include "harness/cli/bench/histories.h"
 #include "history/import.h"
@@ -63,15 +62,14 @@ static bool nothing_succeeded(const struct history *h) {
 
 static void agrees(enum transactions_workload w, const char *model, uint32_t count, uint32_t unknown_percent_max) {
     struct agreement a = {0};
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 7);
         struct history *h = transactions_random(&p, w);
         if (!nothing_succeeded(h)) compare(h, w, model, seed, &a);
         history_free(h);
     }
-    if (getenv("HARROW_TEST_LONG"))
-        fprintf(stderr, "%s: %u valid, %u invalid, %u unknown\n", model, a.valid, a.invalid, a.unknown);
+    fprintf(stderr, "%s: %u valid, %u invalid, %u unknown\n", model, a.valid, a.invalid, a.unknown);
     assert_true(a.valid > count / 10 && a.invalid > count / 10);
     assert_true(a.unknown * UINT64_C(100) <= (uint64_t)count * unknown_percent_max);
 }
@@ -98,15 +96,14 @@ static void test_causal_and_sequential_agree_with_the_oracle(void **state) {
     for (size_t m = 0; m < 4; m++) {
         struct agreement a = {0};
         uint32_t count = rounds(50000) / 4;
-        for (uint32_t seed = 0; seed < count; seed++) {
+        for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
             struct prng p;
             prng_seed(&p, seed, 8);
             struct history *h = seed % 8 ? transactions_random_causal(&p) : transactions_random(&p, REGISTERS);
             if (!nothing_succeeded(h)) compare(h, REGISTERS, weak[m], seed, &a);
             history_free(h);
         }
-        if (getenv("HARROW_TEST_LONG"))
-            fprintf(stderr, "%s: %u valid, %u invalid, %u unknown\n", weak[m], a.valid, a.invalid, a.unknown);
+        fprintf(stderr, "%s: %u valid, %u invalid, %u unknown\n", weak[m], a.valid, a.invalid, a.unknown);
         assert_true(a.valid > count / 10 && a.invalid > count / 10 && a.unknown == 0);
     }
 }
@@ -123,7 +120,7 @@ static void pad(struct history *h) {
 
 static void test_large_sequential_histories_agree_with_the_oracle(void **state) {
     uint32_t count = rounds(20000), valid = 0, invalid = 0, unknown = 0;
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, 9);
         struct history *h = transactions_random_causal(&p);
@@ -140,8 +137,7 @@ static void test_large_sequential_histories_agree_with_the_oracle(void **state) 
         check_result_free(&r);
         history_free(h);
     }
-    if (getenv("HARROW_TEST_LONG"))
-        fprintf(stderr, "sequential, large: %u valid, %u invalid, %u unknown\n", valid, invalid, unknown);
+    fprintf(stderr, "sequential, large: %u valid, %u invalid, %u unknown\n", valid, invalid, unknown);
     assert_true(valid > count / 10 && invalid > count / 10 && unknown <= count / 50);
 }
 
@@ -460,7 +456,7 @@ static void test_sessions_agree_with_the_oracle(void **state) {
     for (int lists = 0; lists < 2; lists++) {
         enum transactions_workload w = lists ? LISTS : REGISTERS;
         uint32_t valid = 0, invalid = 0;
-        for (uint32_t seed = 0; seed < rounds(10000); seed++) {
+        for (uint32_t seed = first_seed(); seed < first_seed() + rounds(10000); seed++) {
             struct prng p;
             prng_seed(&p, seed, 8);
             struct history *h = transactions_random(&p, w);

@@ -107,7 +107,7 @@ static void expect(const struct history *h, const char *model, enum verdict verd
 }
 
 static void a_store_with_snapshots_is_valid_without_final_reads(void **state) {
-    for (uint64_t seed = 0; seed < rounds(30); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(30); seed++) {
         struct history *h = history_with_snapshots(seed, seed ? 1500 : 50000);
         expect(h, "snapshot-isolation", VERDICT_VALID, seed);
         expect(h, "strong-session-snapshot-isolation", VERDICT_VALID, seed);
@@ -196,7 +196,7 @@ static bool can_commit_all(const struct history *h, uint32_t *order, uint32_t pl
 
 static void the_search_agrees_with_trying_all_orders(void **state) {
     uint32_t count = rounds(500), valid = 0, order[FEW];
-    for (uint32_t seed = 0; seed < count; seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct history *h = history_without_read_appends(seed);
         bool holds = can_commit_all(h, order, 0, 0);
         expect(h, "snapshot-isolation", holds ? VERDICT_VALID : VERDICT_INVALID, seed);

@@ -1,7 +1,6 @@
 /* The checks without a search: append and counter against the oracle, against valid histories and against one planted
  * violation of each kind. */
-/* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: nightly includes-lower */
+/* Tier: check */
 #include "checkers/collections/collections.h"
 #include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
@@ -44,7 +43,7 @@ static void alter_reads(struct prng *p, struct history *h) {
 /* On small histories: is the verdict possible, given the oracle's? An exact check may not pass what is wrong. */
 static void agrees_with_oracle(check_function *check, const char *model, bool exact) {
     uint32_t invalid = 0, passed = 0, count = rounds(20000);
-    for (uint64_t seed = 0; seed < count; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + count; seed++) {
         struct prng p;
         prng_seed(&p, seed, exact);
         struct history_shape shape = {.model = model, .read_ppm = 500000, .info_ppm = 150000, .fail_ppm = 100000};
@@ -97,7 +96,7 @@ static struct history *valid(uint64_t seed, const char *model, uint32_t info_ppm
 }
 
 static void accepts_valid_histories(void **state) {
-    for (uint64_t seed = 0; seed < rounds(500); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(500); seed++) {
         struct history *h = valid(seed, "list", 50000, false);
         expect(h, check_append, VERDICT_VALID, "reads");
         history_free(h);
@@ -166,7 +165,7 @@ static uint32_t some_append(struct history *h) {
 
 static void append_finds(change_function *change, bool last_only, const char *says) {
     uint32_t planted = 0;
-    for (uint64_t seed = 0; seed < rounds(50); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(50); seed++) {
         struct history *h = valid(seed, "list", 30000, false);
         uint32_t op = some_append(h);
         if (op != NO_STRING) {
@@ -210,7 +209,7 @@ static void append_finds_divergence(void **state) {
 }
 
 static void append_finds_failed_but_there(void **state) {
-    for (uint64_t seed = 0; seed < rounds(100); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(100); seed++) {
         struct history *h = valid(seed, "list", 30000, false);
         uint32_t op = some_append(h);
         if (op != NO_STRING) {
@@ -271,7 +270,7 @@ static void append_leaves_other_keys_alone(void **state) {
 }
 
 static void counter_finds_lost_and_doubled_adds(void **state) {
-    for (uint64_t seed = 0; seed < rounds(75); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(75); seed++) {
         struct history *h = valid(seed, "counter", 0, seed % 2);
         uint32_t final = h->count - 1;
         int64_t value = h->result[final].integer;

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # Runs each command in the table of docs/reference/targets.md, and checks that it finds the bug that the row describes.
-# A row is skipped if another version of its system is installed. This takes minutes, so `make check` leaves it out.
+# A row is skipped if another version of its system is installed. Each night runs a seventh of the rows.
 #
-#     real_bugs.sh [PATTERN]    only the rows that match the pattern; `others` are all but those of etcd and MariaDB
+#     real_bugs.sh [PATTERN]    only the rows that match the pattern; `others` are all but those of etcd
 # Tier: nightly etcd
-# Tier: nightly MariaDB
 # Tier: nightly others
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
@@ -107,8 +106,9 @@ check_row() { # a row of the table
 }
 
 choice=(-- "${1:-.}")
-[ "${1:-}" != others ] || choice=(-v 'etcd|MariaDB')
+[ "${1:-}" != others ] || choice=(-v etcd)
 mapfile -t rows < <(grep '`harrow ' docs/reference/targets.md | grep '^|' | grep -E "${choice[@]}")
 [ ${#rows[@]} -gt 0 ] || not_ok "the table has rows"
+mapfile -t rows < <(printf '%s\n' "${rows[@]}" | due_today)
 for row in "${rows[@]}"; do check_row "$row"; done
 finish

@@ -2,13 +2,12 @@
 # Histories of known truth get the true verdict or none in any drawn layout, and the true one with the right options.
 # harrow accepts each command that it prints.
 #
-#     layouts.sh FIRST LAST    the seeds
-# Tier: check 1 40
-# Tier: ci 41 200
-# Tier: nightly 201 2000
+#     layouts.sh [FIRST LAST]    the seeds
+# Tier: check
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
+[ $# -gt 0 ] || set -- "$(first_seed)" "$(last_seed 2000)"
 if said=$(python3 tests/history/layouts.py "${HARROW:-$PWD/build/harrow}" "$1" "$2" 2>&1); then
     ok "no wrong verdict ($said)"
 else

@@ -15,6 +15,7 @@
 #include "history/import.h"
 #include "tests/history/formats.h"
 #include "tests/history/histories.h"
+#include "tests/support.h"
 
 static bool identical_values(const struct value *a, const struct value *b, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
@@ -96,7 +97,7 @@ static void the_quick_reader_of_lines_agrees_with_the_strict_one(void **state) {
     for (uint64_t seed = 0; seed < 150; seed++) {
         struct random_history r;
         history_clear(h);
-        random_history_start(&r, h, seed);
+        random_history_start(&r, h, first_seed() + seed);
         random_history_extend(&r, (uint32_t)prng_below(&p, 40));
         struct bytes text = format_exported(h, FORMAT_JSONL);
         for (uint32_t damages = 0; damages < 12; damages++) {
@@ -458,7 +459,7 @@ static void an_exported_history_comes_back_equal_from_edn(void **state) {
         struct random_history r;
         struct error e = {{0}}, why = {{0}};
         struct import_result result;
-        random_history_start(&r, h, seed);
+        random_history_start(&r, h, first_seed() + seed);
         random_history_extend(&r, (uint32_t)(seed * 3));
         struct bytes text = format_exported(h, FORMAT_EDN);
         if (history_import(text, "h", FORMAT_GUESS, again, &result, &e)) fail_msg("seed %d: %s", (int)seed, e.text);

@@ -97,7 +97,7 @@ static void json_lines_that_say_what_a_list_has_grown_by_give_the_same_history(v
         char *whole, *shorter;
         size_t whole_size, shorter_size;
         history_clear(h);
-        random_history_start(&r, h, seed);
+        random_history_start(&r, h, first_seed() + seed);
         random_history_extend(&r, 1500);
         export(h, false, &whole, &whole_size);
         export(h, true, &shorter, &shorter_size);

@@ -12,6 +12,7 @@
 
 #include "history/import.h"
 #include "tests/history/histories.h"
+#include "tests/support.h"
 
 static struct buffer exported(const struct history *h) {
     struct buffer text = {0};
@@ -39,7 +40,7 @@ static void an_exported_history_comes_back_equal(void **state) {
         struct history *h = history_new(), *again = history_new();
         struct random_history r;
         struct error e = {0}, why = {0};
-        random_history_start(&r, h, seed);
+        random_history_start(&r, h, first_seed() + seed);
         random_history_extend(&r, (uint32_t)(seed * 3));
         struct buffer text = exported(h);
         if (history_import(bytes_of(text.data, text.size), "h", FORMAT_JSONL, again, NULL, &e))

@@ -91,7 +91,7 @@ static void a_history_comes_back_equal_however_it_was_passed(void **state) {
         struct error e = {0};
         char name[32];
         snprintf(name, sizeof name, "run-%d", (int)seed);
-        random_history_start(&r, h, seed);
+        random_history_start(&r, h, first_seed() + seed);
         begin(s, name);
         for (uint64_t step = 0; step < seed % 20; step++) {
             random_history_extend(&r, 1 + (uint32_t)prng_below(&r.prng, 60));
@@ -249,7 +249,7 @@ static pid_t writing_child(const char *name, uint64_t seed, int *progress) {
         close(ends[0]);
         struct rundb *s = rundb_open(dir, false, &e);
         if (!s || rundb_begin(s, &run, &e)) _exit(1);
-        random_history_start(&r, h, seed);
+        random_history_start(&r, h, first_seed() + seed);
         for (;;) {
             random_history_extend(&r, 40);
             if (rundb_progress(s, name, h, &e) || write(ends[1], "p", 1) != 1) _exit(1);

@@ -62,7 +62,7 @@ try "a node that answers no read" '1 .*why +recovers: .*final read.* on n1: time
 
 correct echo g-set g-counter pn-counter lin-kv txn-list-append txn-rw-register
 for workload in "${workloads[@]}"; do
-    run hunt --target "$node:workload=$workload" --set faults=any,kill,power --seeds 1..10
+    run hunt --target "$node:workload=$workload" --set faults=any,kill,power --seeds "$(seed_range 10)"
     expect_says "$workload: a hunt finds the workload, and no bug in the correct node" "$status ${out//$'\n'/ }" \
         "^0 .*serves the workload ${workload/pn-/g-};"
 done

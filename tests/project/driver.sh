@@ -5,9 +5,9 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 mkdir -p "$temporary/a tree/tests"
-cp tests/{run.sh,report.bash,unpacked.bash,skip-reasons.txt} "$temporary/a tree/tests/"
+cp tests/{run.sh,{report,coverage,seeds,unpacked}.bash,skip-reasons.txt} "$temporary/a tree/tests/"
 cd "$temporary/a tree"
-unset HARROW_ALLOWED_SKIPS GITHUB_STEP_SUMMARY FUZZ_SECONDS HARROW_TEST_FULL HARROW_TEST_BRIEF
+unset HARROW_ALLOWED_SKIPS GITHUB_STEP_SUMMARY FUZZ_SECONDS HARROW_TEST_{SEED,PERCENT,DAY,BRIEF}
 
 executable() { # path, shell text
     mkdir -p "${1%/*}"
@@ -99,11 +99,67 @@ expect_runs() { # the sorted lines of `ran`, arguments...
 executable bin/valgrind 'echo valgrind >>ran'
 PATH=$PWD/bin:$PATH
 expect_runs 'few,parts,unit' check
-expect_runs 'parts two words,sanitize 1' check-ci
+expect_runs 'few,parts,parts two words,sanitize 1,unit' check-ci
 expect_runs 'late,many,parts,parts 1,parts two words,sanitize,unit' check-all
 expect_runs 'parts,parts two words' tests/b
 expect_runs 'unit' tests/a/test_unit.c
 expect_runs 'late' tests/b/late.sh
+
+quietly() { HARROW_MAKE=true tests/run.sh "$@" >output 2>&1 || true; }
+start_afresh() { rm -rf tests/*/ build && : >ran; }
+
+start_afresh
+# shellcheck disable=SC2016
+executable tests/a/drawn.sh $'# Tier: check\nbash -c ". tests/seeds.bash; seed_range 200" >>ran; [ ! -e broken ]'
+expect_runs '1..10' check-ci
+expect_runs '1..200' check-all
+HARROW_TEST_SEED=71 expect_runs '71..120' check-nightly
+HARROW_TEST_SEED=0 driver "refuses a wrong seed" "must be a number from 1 to 999999999, not '0'" 254
+: >ran
+quietly check-nightly
+touch broken
+quietly check-nightly
+expect_found "driver: each night has other seeds" '^2$' "$(sort -u ran | wc -l)"
+executable bin/make :
+eval "$(sed -n 's/^ *repeat: //p' output | tail -n 1)" || true
+expect_found "driver: the command beside a failure repeats its seeds" '^ *2 ' "$(uniq -c ran | tail -n 1)"
+rm broken
+echo '# Tier: ci HARROW_TEST_SEED=4711 HARROW_TEST_PERCENT=1' >>tests/a/drawn.sh
+expect_runs '1..10,4711..4712' check-ci
+
+start_afresh
+for name in {1..8}; do executable "tests/a/slow$name.sh" $'# Tier: weekly\n'"echo $name >>ran"; done
+executable tests/a/grows.sh $'# Tier: check few\n# Tier: weekly includes-lower many\necho $* >>ran'
+unit_test unit :
+executable build/sanitize/tests/a/test_unit :
+for day in {1..7}; do HARROW_TEST_DAY=$day quietly check-nightly; done
+expect_found "driver: a week runs each weekly test and valgrind once" '^1 2 3 4 5 6 7 8 (few ){6}many valgrind$' \
+    "$(sort ran | xargs)"
+expect_runs '1,2,3,4,5,6,7,8,many,valgrind' check-all
+
+start_afresh
+executable tests/a/passes.sh $'# Tier: check\necho passes >>ran'
+executable tests/a/fails.sh $'# Tier: check\necho fails >>ran; false'
+executable tests/a/long.sh $'# Tier: check\nwhile [ -e held ]; do sleep 0.1; done; echo long >>ran'
+interrupt() { # when only the long test is left
+    : >held >output
+    HARROW_MAKE=true tests/run.sh check-all >output &
+    await grep -q ' passes  ' output && await grep -q 'repeat: ' output
+    kill $! && wait $! || true
+    rm held && : >ran
+}
+interrupt
+driver "a resumed run keeps its earlier results" "5 passed, 1 failed, 0 skipped" 1 check-all
+expect_found "driver: and runs only the rest" '^long$' "$(xargs <ran)"
+interrupt
+executable tests/a/fails.sh $'# Tier: check\necho fixed >>ran'
+expect_runs 'fixed,long,passes' check-all
+
+# shellcheck source=tests/coverage.bash
+. tests/coverage.bash
+expect_found "driver: sums up the coverage by directory" ' a 40 20 50.0 % a/b 30 20 33.3 % e 10 9 10.0 % total 50 29 42.0' \
+    "$(printf '%s\n' filename,total,covered a/x.c,10,10 a/b/y.c,10,0 a/b/c/z.c,20,10 d/x.h,0,0 e/x.c,10,1 |
+        coverage_by_directory | xargs)"
 
 rm -rf tests/*/ build
 for name in {a..l}; do executable "tests/c/$name.sh" $'# Tier: check\n'"echo $name >>ran"; done

@@ -10,7 +10,7 @@
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
-part=${1:-sample} seed=${2:-1} pattern=${3:-.}
+part=${1:-sample} seed=${2:-$(first_seed)} pattern=${3:-.}
 changes=(order nemesis unused names errors)
 sample_rows=5
 declare -A targets=([s]=toy.lua [c]=with-client.lua [n]=toy.py)

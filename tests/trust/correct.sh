@@ -4,13 +4,14 @@
 # It also runs the scenario `shapes` on a sharded store, a leaderless one, a primary with replicas, and two tiers.
 #
 #     tests/trust/correct.sh FIRST [LAST [PATTERN]]    these rounds, of the scenarios whose names match
+#     tests/trust/correct.sh rounds                    up to three rounds, as the runner says
 #     tests/trust/correct.sh sample                    half of one round
 #     tests/trust/correct.sh wrap NAME                 prints the scenario inside correct.lua
 #
 # With CASES=FILE, it appends the outcome, the processor time and the command of each case to that file. A case that
 # needs more than CASE_SECONDS (20) of processor time runs again with an early SIGTERM, and is listed as unfinished.
 # Tier: ci sample
-# Tier: nightly 1 3
+# Tier: nightly rounds
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
@@ -22,7 +23,9 @@ fi
 sample=''
 if [ "${1:-sample}" = sample ]; then
     sample=yes
-    set -- 5
+    set -- $(($(first_seed) + 4))
+elif [ "$1" = rounds ]; then
+    set -- "$(first_seed)" "$(last_seed 3)"
 fi
 
 # Known faults of the protocols or the simulated Linux. Each has a pattern for "COMMAND: WHY", its cause in words, and a

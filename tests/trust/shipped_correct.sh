@@ -2,10 +2,10 @@
 # No shipped target is invalid after a fault of up to 20 s that it promises to survive. Each round runs shipped.lua once
 # on each target. Eight rounds cover each fault on a leader and on a follower.
 #
-#     tests/trust/shipped_correct.sh FIRST LAST [TARGET...]
+#     tests/trust/shipped_correct.sh [FIRST LAST [TARGET...]]
 #
 # Tier: ci 7 7 etcd redis
-# Tier: nightly includes-lower 1 8
+# Tier: nightly includes-lower
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
@@ -37,7 +37,7 @@ run_case() { # TARGET ROUND
     expect_said "harrow run tests/trust/shipped.lua ${options[*]}" 0 'recovers +valid'
 }
 
-first=${1:-1} last=${2:-8} targets=("${@:3}")
+first=${1:-$(first_seed)} last=${2:-$(last_seed 8)} targets=("${@:3}")
 [ $# -gt 2 ] || mapfile -t targets < <(basename -s .lua "$tree"/targets/*.lua)
 for name in "${targets[@]}"; do
     [ "$name" != hashicorp-raft ] || build_raft_service

@@ -1,7 +1,6 @@
 /* Early checks blame no prefix of a history that is valid in the end. The reference is the verdict on the whole: of
  * small random histories, which are often valid only by chance, of generated ones, and of runs of shipped scenarios. */
-/* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: nightly includes-lower */
+/* Tier: check */
 #include "harness/run/judge/prefix.h"
 
 #include <setjmp.h>
@@ -166,7 +165,7 @@ static struct history *by_hand(const char *const steps[][3], size_t count) {
     by_hand((const char *const[][3]){__VA_ARGS__}, sizeof(const char *const[][3]){__VA_ARGS__} / sizeof(char *[3]))
 
 static void test_no_prefix_of_a_valid_history_is_blamed(void **state) {
-    for (uint32_t seed = 0; seed < rounds(8000); seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + rounds(8000); seed++) {
         struct prng p;
         prng_seed(&p, seed, 0);
         try_registers(&p, seed);
@@ -190,7 +189,7 @@ static void test_no_prefix_of_a_long_history_is_blamed(void **state) {
                 {"tasks", bench_tasks},
                 {"watch", bench_watches},
                 {"log", bench_logs}};
-    for (uint32_t seed = 0; seed < rounds(40); seed++) {
+    for (uint32_t seed = first_seed(); seed < first_seed() + rounds(40); seed++) {
         for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
             struct bench_shape shape = {.ops = 400, .clients = 6, .keys = 4, .info_ppm = 20000, .stale = seed % 2};
             try_history(rows[i].make(&shape, seed), rows[i].model, NULL, seed);
@@ -280,7 +279,7 @@ static bool try_scenario(const struct embedded_file *file, const char *target, u
 
 static void test_no_prefix_of_a_shipped_scenario_is_blamed(void **state) {
     uint32_t runs = 0;
-    for (uint32_t seed = 1; seed == 1 || seed <= rounds(6); seed++)
+    for (uint32_t seed = first_seed(); seed < first_seed() + rounds(6); seed++)
         for (size_t i = 0; i < embedded_files_count; i++)
             if (embedded_is_in(&embedded_files[i], "scenarios"))
                 runs += try_scenario(&embedded_files[i], seed % 3 ? "raft" : "zab:reads=local", seed);

@@ -1,7 +1,6 @@
 /* Models in Lua. They agree with the built-in models on random histories, and with a brute-force oracle for a queue.
  * They name the first operation that cannot be linearized, and a faulty model gets a clear error. */
-/* Tier: check HARROW_TEST_QUICK=1 */
-/* Tier: nightly includes-lower */
+/* Tier: check */
 #include "checkers/work_clock.h"
 #include "harness/script/script.h"
 #include "tests/checkers/check_histories.h"
@@ -73,7 +72,7 @@ static void expect_agreement(const char *text, struct history_shape shape, uint6
     struct script *s = model_of(text);
     struct prng p;
     uint32_t valid = 0;
-    prng_seed(&p, seed, 7);
+    prng_seed(&p, first_seed() + seed, 7);
     for (uint32_t i = 0; i < count; i++) {
         shape.ops = 2 + (uint32_t)prng_below(&p, 9);
         shape.clients = 1 + (uint32_t)prng_below(&p, 4);
@@ -124,7 +123,7 @@ static void a_long_valid_history_is_valid(void **state) {
                                         .info_ppm = 1000,
                                         .read_ppm = 500000};
     struct prng p;
-    prng_seed(&p, 5, 7);
+    prng_seed(&p, first_seed() + 5, 7);
     struct history *h = history_valid(&p, &shape);
     struct script *s = model_of(register_model);
     assert_int_equal(verdict_of(s, h), VERDICT_VALID);
@@ -170,7 +169,7 @@ static void names_the_first_operation_that_fits_in_no_order(void **state) {
         .model = "register", .ops = 8, .clients = 3, .keys = 1, .values = 30, .read_ppm = 600000};
     struct script *s = model_of(register_model);
     struct prng p;
-    prng_seed(&p, 6, 7);
+    prng_seed(&p, first_seed() + 6, 7);
     uint32_t invalid = 0;
     for (uint32_t i = 0; i < rounds(2000); i++) {
         struct history *h = history_random(&p, &shape, 1000000); /* no two events at one time */
@@ -267,7 +266,7 @@ static struct history *random_queue(struct prng *p, uint16_t *enqueue) {
 static void a_queue_in_lua_agrees_with_all_orders(void **state) {
     struct script *s = model_of(queue_model);
     struct prng p;
-    prng_seed(&p, 8, 7);
+    prng_seed(&p, first_seed() + 8, 7);
     uint32_t valid = 0, count = rounds(20000);
     for (uint32_t i = 0; i < count; i++) {
         uint16_t enqueue;
@@ -302,7 +301,7 @@ static const char either_end_model[] = "return {\n"
 static void several_next_states_agree_with_all_orders_and_choices(void **state) {
     struct script *s = model_of(either_end_model);
     struct prng p;
-    prng_seed(&p, 9, 7);
+    prng_seed(&p, first_seed() + 9, 7);
     uint32_t valid = 0, only_by_choice = 0, count = rounds(20000);
     for (uint32_t i = 0; i < count; i++) {
         uint16_t enqueue;

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "targets/kv/kv.h"
+#include "tests/support.h"
 
 static uint8_t out[KV_RESULT_BYTES_MAX];
 static uint8_t encoded[KV_OPS_MAX * (2 * KV_VALUE_BYTES_MAX + 1024)];
@@ -562,7 +563,7 @@ static void random_command(struct prng *p, const struct model *m, struct kv_comm
 static void random_commands_agree_with_a_naive_model(void **state) {
     static struct model m;
     unsigned statuses[KV_BAD_COMMAND + 1] = {0};
-    for (uint64_t seed = 1; seed <= 30; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + 30; seed++) {
         struct prng p;
         prng_seed(&p, seed, 1);
         memset(&m, 0, sizeof m);
@@ -707,7 +708,7 @@ static void what_does_not_interfere_may_change_places(void **state) {
     static struct kv_command commands[ORDER_COMMANDS];
     static uint64_t answers[ORDER_COMMANDS];
     uint64_t moved = 0;
-    for (uint64_t seed = 1; seed <= 50; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + 50; seed++) {
         struct prng p;
         prng_seed(&p, seed, 0);
         uint32_t order[ORDER_COMMANDS];

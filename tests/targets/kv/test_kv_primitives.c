@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "targets/kv/kv.h"
+#include "tests/support.h"
 
 static uint8_t out[KV_RESULT_BYTES_MAX], encoded[1 << 16];
 
@@ -348,7 +349,7 @@ static void assert_changes_make_the_state(struct kv *kv, uint64_t begin) {
 
 static void random_commands_keep_changes_snapshots_and_hashes_in_step(void **state) {
     unsigned statuses[KV_STATUSES] = {0};
-    for (uint64_t seed = 1; seed <= 300; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + 300; seed++) {
         struct prng p;
         prng_seed(&p, seed, 1);
         struct kv *kv = kv_new(NULL);

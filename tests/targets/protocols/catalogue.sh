@@ -4,27 +4,25 @@
 #
 # Tier: check
 # Tier: ci hunts
-# Tier: nightly long-hunts
+# Tier: weekly valid-hunts
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-hunt_each() { # seeds, the most unknown runs, pattern of the status, targets...
+hunt_each() { # range of seeds, the most unknown runs, pattern of the status, targets...
     local target
     for target in "${@:4}"; do
-        run hunt --target "$target" --seeds "1..$1" -j 1 --json
+        run hunt --target "$target" --seeds "$1" -j 1 --json
         expect_says "a hunt without a scenario does not accuse $target" "$status" "^$3\$"
-        expect "and at most $2 of its $1 runs are unknown" [ "$(field seeds_unknown <out.txt)" -le "$2" ]
+        expect "and at most $2 of the seeds $1 are unknown" [ "$(field seeds_unknown <out.txt)" -le "$2" ]
     done
 }
 
 mapfile -t first < <(protocols | head -n 4)
-mapfile -t others < <(variants | grep -vxFf <(printf '%s\n' "${first[@]}"))
+mapfile -t all < <(variants)
 case ${1:-} in
-hunts)
-    hunt_each 150 10 0 "${first[@]}"
-    hunt_each 40 8 '[02]' "${others[@]}" # in so few runs, an operation may never succeed
-    ;;
-long-hunts) hunt_each 400 28 '[02]' "${others[@]}" ;;
+# 28 of 400 runs may be unknown. Fewer runs vary more, so 8 of 40 may be, and an operation may never succeed in them.
+hunts) hunt_each "$(seed_range 400)" $((($(rounds 400) + 104) / 18)) '[02]' "${all[@]}" ;;
+valid-hunts) hunt_each 1..150 10 0 "${first[@]}" ;;
 *)
     run targets
     expect "harrow lists every protocol" \

@@ -160,7 +160,7 @@ static void small_limits_never_stop_progress(void **state) {
     uint64_t seeds = rounds(150);
     for (size_t k = 0; protocol_at(k); k++) {
         uint64_t ok = 0;
-        for (uint64_t seed = 1; seed <= seeds; seed++) {
+        for (uint64_t seed = first_seed(); seed < first_seed() + seeds; seed++) {
             struct config config = little_memory(seed);
             struct step_cluster *c = step_new(protocol_at(k), seed % 3 ? 3 : 5, &config, seed);
             ok += step_storm(c, 400);

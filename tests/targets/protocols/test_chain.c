@@ -2,6 +2,7 @@
 /* Tier: check */
 #include "targets/protocols/chain/chain.h"
 #include "targets/protocols/invariants.h"
+#include "tests/support.h"
 #include "tests/targets/protocols/step_cluster.h"
 
 #include <setjmp.h>
@@ -361,8 +362,8 @@ static void each_invariant_can_fail(void **state) {
 }
 
 static void replicas_converge_after_random_faults(void **state) {
-    uint32_t ok = 0, seeds = getenv("HARROW_TEST_LONG") ? 2000 : 42;
-    for (uint64_t seed = 1; seed <= seeds; seed++) {
+    uint32_t ok = 0, seeds = rounds(800);
+    for (uint64_t seed = first_seed(); seed < first_seed() + seeds; seed++) {
         struct config config = step_config();
         config.reads = seed % 2 ? READ_INDEX : READ_LEASE;
         struct step_cluster *c = step_new(&chain_protocol, (uint8_t)(seed % STEP_NODES_MAX + 1), &config, seed);

@@ -521,7 +521,7 @@ static struct outcome run(uint8_t nodes, uint64_t seed, const struct epaxos_rule
 
 static void all_is_well(uint8_t nodes, uint32_t snapshots, uint32_t steps, uint32_t conflicts, uint32_t disturbance) {
     size_t fast = 0, slow = 0, answered = 0;
-    for (uint64_t seed = 1; seed <= rounds(60); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(60); seed++) {
         struct outcome o = run(nodes, seed, NULL, snapshots, steps, conflicts, disturbance);
         if (o.broken) fail_msg("%u nodes, seed %llu: %s", nodes, (unsigned long long)seed, o.broken);
         fast += o.fast;

@@ -692,7 +692,7 @@ static void the_rest_goes_on(uint8_t nodes, uint64_t seed) {
 
 static void with_a_minority_dead_for_good_all_that_was_begun_ends(void **state) {
     for (uint8_t nodes = 3; nodes <= STEP_NODES_MAX; nodes++)
-        for (uint64_t seed = 1; seed <= rounds(10); seed++) the_rest_goes_on(nodes, seed);
+        for (uint64_t seed = first_seed(); seed < first_seed() + rounds(10); seed++) the_rest_goes_on(nodes, seed);
 }
 
 int main(void) {

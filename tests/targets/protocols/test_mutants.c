@@ -141,7 +141,7 @@ static bool first_of_its_conditions(size_t i) {
 static void correct_code_is_not_accused_where_mutants_are_caught(void **state) {
     for (size_t i = 0; i < sizeof hunts / sizeof *hunts; i++) {
         const struct hunt *h = &hunts[i];
-        for (uint64_t seed = 1; seed <= rounds(12) && first_of_its_conditions(i); seed++) {
+        for (uint64_t seed = first_seed(); seed < first_seed() + rounds(12) && first_of_its_conditions(i); seed++) {
             struct world_config c = hunt_config(h, "", seed);
             bool settled;
             enum world_end end = hunt_run(h, &c, &settled);

@@ -4,6 +4,7 @@
 #include "targets/protocols/paxos/paxos.h"
 #include "targets/protocols/quorum.h"
 #include "targets/protocols/slots.h"
+#include "tests/support.h"
 #include "tests/targets/protocols/step_cluster.h"
 
 #include <setjmp.h>
@@ -325,8 +326,8 @@ static void a_restart_knows_what_was_chosen(void **state) {
 }
 
 static void replicas_agree_whatever_happens(void **state) {
-    uint32_t ok = 0, seeds = getenv("HARROW_TEST_LONG") ? 2000 : 60;
-    for (uint64_t seed = 1; seed <= seeds; seed++) {
+    uint32_t ok = 0, seeds = rounds(1200);
+    for (uint64_t seed = first_seed(); seed < first_seed() + seeds; seed++) {
         struct step_cluster *c = cluster(seed % 2 ? 5 : 3, seed);
         ok += step_storm(c, 400);
         if (!step_converged(c)) fail_msg("seed %d: not all replicas came to the same end", (int)seed);

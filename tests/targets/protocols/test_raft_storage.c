@@ -51,7 +51,7 @@ static bool same_message(const struct raft_message *a, const struct raft_message
 
 static void a_message_comes_out_as_it_went_in_and_never_shorter_or_longer(void **state) {
     struct prng p;
-    prng_seed(&p, 1, 0);
+    prng_seed(&p, first_seed() + 1, 0);
     for (uint32_t i = 0; i < rounds(2000); i++) {
         uint8_t data[256], bytes[400];
         struct raft_message out, m = random_message(&p, (uint8_t)(1 + i % RAFT_TIMEOUT_NOW), data, sizeof data);
@@ -189,7 +189,7 @@ static void the_log_wraps_around_without_mixing_entries_up(void **state) {
     struct log log;
     struct prng p;
     uint64_t appended = 0, refused = 0, wrapped = 0;
-    for (uint64_t seed = 0; seed < rounds(100); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(100); seed++) {
         prng_seed(&p, seed, 1);
         void *memory = xmalloc(log_memory(&limits));
         log_init(&log, &limits, memory);
@@ -621,7 +621,7 @@ static void random_step(struct step_cluster *c, struct prng *p, uint64_t token) 
 /* Random steps, losses, doublings and restarts; the fixture compares state machines, the end must be agreement. */
 static void replicas_agree_whatever_is_lost_doubled_or_restarted(void **state) {
     uint64_t committed = 0, elections = 0, snapshots = 0;
-    for (uint64_t seed = 1; seed <= rounds(300); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(300); seed++) {
         struct prng p;
         prng_seed(&p, seed, 2);
         struct config config = raft_config();

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "tests/support.h"
 #include "tests/targets/wal/wal_world.h"
 
 #define SCHEDULES 3000
@@ -36,7 +37,7 @@ static void world_free(struct wal_world *x) {
 static void any_crash_keeps_all_durable_writes_and_a_prefix_of_the_rest(void **state) {
     struct wal_world all = {0};
     uint64_t torn_writes = 0, dropped_writes = 0, *total = (uint64_t *)&all.seen;
-    for (uint64_t seed = 1; seed <= SCHEDULES; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + SCHEDULES; seed++) {
         struct prng choices;
         uint32_t segment_bytes_max = seed % 4 ? 1 + (uint32_t)(hash_u64(seed) % 8192) : 0;
         struct wal_world *x = world_new(&choices, seed, segment_bytes_max);

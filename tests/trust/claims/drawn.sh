@@ -2,14 +2,13 @@
 # Each sentence of a comparison, a sweep, a latency report and `harrow tradeoffs` is true of the runs behind it.
 # The files *_sentences.py list the sentences, and history.py computes the truth from the manual and the stored runs.
 # `drawn.sh FIRST LAST` runs the cases of these seeds, and `drawn.sh tradeoffs` checks that command.
-# Tier: ci 1 6
-# Tier: nightly 7 35
-# Tier: nightly tradeoffs
+# Tier: ci
+# Tier: weekly tradeoffs
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
-[ $# -gt 0 ] || set -- 1 6
+[ $# -gt 0 ] || set -- "$(first_seed)" "$(last_seed 42)"
 # Drawing would take most of the time. harrow writes the pages and the data of their charts even if gnuplot fails.
 mkdir stubs
 printf '#!/bin/sh\nexit 1\n' >stubs/gnuplot

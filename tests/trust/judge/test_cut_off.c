@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "harness/run/judge/service/service.h"
+#include "tests/support.h"
 #include "tests/trust/judge/judgement.h"
 
 enum { FROM = 1000, CUT = 20000, TIMEOUT = 5000, GROUPS = 3, GROUP_MAX = 100 };
@@ -91,7 +92,7 @@ static enum outcome reference_success(const struct period *p, int percent) {
 }
 
 static void the_judge_agrees_with_the_reference(void **state) {
-    for (uint64_t seed = 1; seed <= 2000; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + 2000; seed++) {
         struct prng r;
         prng_seed(&r, seed, 0);
         struct period p = {.ends_run = one_in(&r, 2)};

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "harness/run/judge/judge.h"
+#include "tests/support.h"
 
 #define TICK_NS LATE_WINDOW_NS
 enum { TABLES = 20000, EXECUTIONS_MAX = 4, HEALED = 6, SETTLE = 3, START_LIMIT = 4, TICKS = 20 };
@@ -119,7 +120,7 @@ static void the_judge_agrees_with_the_reference(void **state) {
     static struct table t;
     struct history *h = history_new();
     uint32_t counts[VERDICT_INVALID + 1] = {0};
-    for (uint64_t seed = 1; seed <= TABLES; seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + TABLES; seed++) {
         struct prng r;
         prng_seed(&r, seed, 0);
         draw_table(&t, h, &r);

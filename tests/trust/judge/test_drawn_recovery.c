@@ -1,6 +1,5 @@
 /* The checks recovers and members agree with their definitions on generated facts. */
 /* Tier: ci */
-/* Tier: nightly 1 100000 */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -674,7 +673,7 @@ static void the_judge_agrees_with_the_reference(void **state) {
 }
 
 int main(int argc, char **argv) {
-    drawn_options_parse(argc, argv, 10000);
+    drawn_options_parse(argc, argv, 100000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference),
                                        cmocka_unit_test(the_first_unhealthy_service_decides)};
     return cmocka_run_group_tests(tests, NULL, NULL);

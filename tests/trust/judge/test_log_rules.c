@@ -5,7 +5,6 @@
  * sync late, crash, and either log their states or answer an observer. The model runs on between any two fields of an
  * answer. The reference compares all pairs of reports, as the descriptions in base/node_state.c say. */
 /* Tier: ci */
-/* Tier: nightly 1 30000 */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>
@@ -387,7 +386,7 @@ static void a_service_is_judged_only_by_its_own_rules(void **state) {
 }
 
 int main(int argc, char **argv) {
-    drawn_options_parse(argc, argv, 2000);
+    drawn_options_parse(argc, argv, 30000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_correct_raft_breaks_no_rule),
                                        cmocka_unit_test(a_service_is_judged_only_by_its_own_rules),
                                        cmocka_unit_test(the_judge_finds_planted_bugs_as_the_reference_does)};

@@ -1,7 +1,6 @@
 /* `throughput_recovers` agrees with a reference on generated runs, rejects collapses, and accepts sound systems. A
  * collapse from the very start is not excused as a slow start. Times are ticks, each as long as a late window. */
 /* Tier: check */
-/* Tier: nightly 1 50000 */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -331,7 +330,7 @@ static void a_slow_start_ends_5_s_after_a_node_takes_charge(void **state) {
 }
 
 int main(int argc, char **argv) {
-    drawn_options_parse(argc, argv, 2000);
+    drawn_options_parse(argc, argv, 50000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference),
                                        cmocka_unit_test(a_collapse_is_invalid),
                                        cmocka_unit_test(chance_never_makes_a_steady_system_invalid),

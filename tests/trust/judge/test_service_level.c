@@ -1,6 +1,5 @@
 /* The service-level checks agree with the reference judge on generated tables, and ignore what must not matter. */
 /* Tier: ci */
-/* Tier: nightly 1 100000 */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -223,7 +222,7 @@ static void the_judge_agrees_with_the_reference_on_services(void **state) {
 }
 
 int main(int argc, char **argv) {
-    drawn_options_parse(argc, argv, 3000);
+    drawn_options_parse(argc, argv, 100000);
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_judge_agrees_with_the_reference),
                                        cmocka_unit_test(the_judge_agrees_with_the_reference_on_shapes),
                                        cmocka_unit_test(the_judge_agrees_with_the_reference_on_services)};

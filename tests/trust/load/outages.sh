@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # `available` finds drawn outages, also across faults and the end of the main phase, and with few clients.
 # `outages.sh FIRST LAST` runs the cases of these seeds.
-# Tier: ci 1 40
-# Tier: nightly 41 400
+# Tier: ci
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -10,4 +9,4 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 can "drawn outages" programs || finish
 cp "$here/servers/planned.lua" .
 cc -O1 -o planned "$here/servers/planned.c" -lm
-python3 -B -u "$here/outages.py" "$harrow" "${1:-1}" "${2:-40}"
+python3 -B -u "$here/outages.py" "$harrow" "${1:-$(first_seed)}" "${2:-$(last_seed 400)}"

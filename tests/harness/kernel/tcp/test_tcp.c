@@ -470,7 +470,7 @@ static void converse(uint64_t seed) {
 }
 
 static void every_byte_crosses_a_bad_link_and_both_ends_close(void **state) {
-    for (uint64_t seed = 1; seed <= rounds(1000); seed++) converse(seed);
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(1000); seed++) converse(seed);
 }
 
 int main(void) {

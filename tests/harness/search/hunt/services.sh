@@ -1,9 +1,7 @@
 #!/usr/bin/env bash
-# A hunt on a target with services finds a missing fencing token, and leaves each service what it needs. The argument
-# is the number of seeds for the fixed application.
+# A hunt on a target with services finds a missing fencing token, and leaves each service what it needs.
 #
-# Tier: ci 2
-# Tier: nightly includes-lower 30
+# Tier: ci
 job=$(realpath "$(dirname "${BASH_SOURCE[0]}")/lease_job.py")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
@@ -102,6 +100,6 @@ expect "it shrinks to at most two faults" between "$(grep -c '", at = ' found.lu
 expect "which name their nodes" grep -Eq ', at = .*"app-[12]"' found.lua
 run run found.lua --no-report
 expect_run "and fail again" 1 BUG
-run hunt --target ./fixed.lua --seeds "1..$1" "${options[@]}"
+run hunt --target ./fixed.lua --seeds "$(seed_range 30)" "${options[@]}"
 expect_status "the fixed application passes" 0
 finish

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # With process=true, a bundled protocol runs as `harrow node` on the simulated kernel. The argument `hunt` hunts each
-# protocol that way.
+# protocol that way, or each night a seventh of them. The argument `planted` hunts a bug of the data directory.
 # Tier: ci
 # Tier: nightly hunt
+# Tier: weekly planted
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 real=(--target raft:process=true --seed 1 --no-report)
@@ -64,14 +65,19 @@ check_overload() { # PROTOCOL
 }
 
 hunt_each_protocol() {
-    local protocol first=1 valid=0 all=0 seeds=10
-    for protocol in $("$harrow" targets --json | jq -r '.[] | select(.bundled).name'); do
+    local protocol first unknown=0 all=0 seeds=10
+    first=$(first_seed)
+    for protocol in $("$harrow" targets --json | jq -r '.[] | select(.bundled).name' | due_today); do
         check_overload "$protocol"
         run hunt --target "$protocol:process=true" --seeds "$first..$((first + seeds - 1))" --no-shrink --json
         expect_same "no seed of $protocol fails" "$(jq -c '[.seeds_run, .seeds_failed]' out.txt)" "[$seeds,0]"
-        valid=$((valid + $(jq '.seeds_run - .seeds_unknown' out.txt))) all=$((all + seeds)) first=$((first + 30))
+        unknown=$((unknown + $(jq .seeds_unknown out.txt))) all=$((all + seeds)) first=$((first + 30))
     done
-    expect "nine runs in ten are valid" [ $((10 * valid)) -ge $((9 * all)) ]
+    # That is one in ten for all eight protocols. The few runs of one night vary more.
+    expect "at most $((4 + all / 20)) of $all runs are unknown" [ $unknown -le $((4 + all / 20)) ]
+}
+
+hunt_planted_bug() {
     can "a hunt finds $bug" fuse || return 0
     run hunt --mutant "$bug" --seeds 1..50 --no-report --write small.lua
     expect_status "a hunt finds $bug" 1
@@ -84,6 +90,8 @@ check_draw
 can "harrow node in simulated time" 'local|programs' || finish
 if [ "${1:-}" = hunt ]; then
     hunt_each_protocol
+elif [ "${1:-}" = planted ]; then
+    hunt_planted_bug
 else
     check_runs
     if can "a new data folder" fuse; then check_data_folder; fi

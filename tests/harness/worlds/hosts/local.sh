@@ -5,8 +5,7 @@
 #
 #     tests/harness/worlds/hosts/local.sh [self | nobody | ends | disks | machine | compare]
 #
-# `self` and `nobody` are users; `nobody` is for root, who can become an ordinary user. HARROW_TEST_LONG=1 runs more as
-# each of them.
+# `self` and `nobody` are users; `nobody` is for root, who can become an ordinary user.
 # Tier: check real-time ends
 # Tier: ci real-time self
 # Tier: ci real-time nobody

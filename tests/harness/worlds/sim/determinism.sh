@@ -2,14 +2,13 @@
 # One seed decides everything: the same scenario and seed give the same trace hash on gcc and clang, at -O0 and -O2,
 # and under the sanitizers; another seed gives another hash. So does a run from another folder with another environment.
 #
-#     tests/harness/worlds/sim/determinism.sh [VARIANT...]    # of the Makefile; without any, all of them and more seeds
-# Tier: ci sanitize
+#     tests/harness/worlds/sim/determinism.sh [VARIANT...]    # of the Makefile; without any, all of them
+# Tier: ci no-coverage sanitize
 # Tier: nightly includes-lower
 . "$(dirname "${BASH_SOURCE[0]}")/../../../lib.sh"
 
 scenarios='swarm power-loss packet-storm'
-seeds='1 2 3 4'
-[ $# -eq 0 ] || seeds='1 2'
+seeds=$(seq "$(first_seed)" $(($(last_seed 3) + 1))) # two or more, whose traces must differ
 time_s=20
 variants=${*:-gcc-O0 clang-O2 sanitize}
 
@@ -57,7 +56,7 @@ for scenario in $scenarios; do
     expect_none "determinism: $scenario: each seed has its own trace" "$(printf %s "$hashes" | sort | uniq -d)"
 done
 for target in $(protocols | grep -vx raft); do
-    for scenario in swarm power-loss; do same_in_all_variants "$scenario" 1 "$target"; done
+    for scenario in swarm power-loss; do same_in_all_variants "$scenario" "$(first_seed)" "$target"; done
 done
 
 wanted=$(fingerprint build/harrow swarm 1)

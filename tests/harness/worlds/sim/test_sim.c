@@ -60,7 +60,7 @@ static struct world_config varied_config(uint64_t seed) {
 
 static void correct_code_survives_all_faults_in_all_read_modes(void **state) {
     uint64_t ok = 0, affected = 0;
-    for (uint64_t seed = 1; seed <= rounds(200); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(200); seed++) {
         struct world_config c = varied_config(seed);
         bool settled;
         driver_init(&d, &c);
@@ -78,7 +78,7 @@ static void correct_code_survives_all_faults_in_all_read_modes(void **state) {
 /* A replica may answer and then stop, in one step, because its disk refuses: what it answered counts. */
 static void refused_writes_cost_processes_and_no_promise(void **state) {
     uint64_t stops = 0;
-    for (uint64_t seed = 1; seed <= rounds(30); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(30); seed++) {
         struct world_config c = driver_config(seed);
         c.reads = (enum read_mode)(seed % 3);
         struct fault_spec f = {.kind = FAULT_DISK, .nodes = 7, .disk = {.write_error_ppm = 2000}};
@@ -96,7 +96,7 @@ static void refused_writes_cost_processes_and_no_promise(void **state) {
 
 /* A doubled request must not take effect after its original was refused. */
 static void pinned_clients_are_right_about_failures_when_the_network_doubles(void **state) {
-    for (uint64_t seed = 1; seed <= rounds(20); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(20); seed++) {
         struct world_config c = driver_config(seed);
         c.clients_pinned = true;
         c.clients = 20;
@@ -158,7 +158,7 @@ static void same_prints(struct prints a, struct prints b) {
 
 static void a_run_is_a_function_of_its_seed(void **state) {
     struct prints last = {0};
-    for (uint64_t seed = 1; seed <= rounds(20); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(20); seed++) {
         struct world_config c = varied_config(seed);
         struct prints first = run_fresh(&c);
         same_prints(first, run_fresh(&c));
@@ -194,7 +194,7 @@ static void a_reset_world_equals_a_fresh_one(void **state) {
 }
 
 static void watching_changes_nothing(void **state) {
-    for (uint64_t seed = 1; seed <= rounds(12); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(12); seed++) {
         struct world_config c = varied_config(seed);
         struct prints watched = run_fresh(&c);
         c.invariants = false;
@@ -529,7 +529,7 @@ static uint64_t writes_dropped(void) {
 
 static void a_power_loss_takes_unsynced_data_and_a_kill_does_not(void **state) {
     uint64_t dropped[2] = {0};
-    for (uint64_t seed = 1; seed <= rounds(20); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(20); seed++) {
         for (int power = 0; power < 2; power++) {
             struct world_config c = driver_config(seed);
             c.sync_min_ns = c.sync_max_ns = 20 * NS_PER_MS; /* there is always something under way */

@@ -3,6 +3,7 @@
  * between the hosts has a switch too, so the tests can make it misbehave. Its fourth endpoint is a stranger.
  */
 /* Tier: check real-time no-valgrind */
+/* Tier: nightly real-time includes-lower HARROW_TEST_LONG=1 */
 #include <errno.h>
 #include <pcap/pcap.h>
 #include <poll.h>
@@ -187,7 +188,7 @@ static void direct_links_carry_frames_of_all_sizes_over_a_small_mtu(void **state
 static void a_path_that_drops_large_datagrams_is_not_used(void **state) {
     make_hosts();
     rule(outer_switch, (struct link_condition){.cut = true}, "ip[2:2] > 1000");
-    if (getenv("HARROW_TEST_FULL")) { /* the whole search takes 10 s */
+    if (getenv("HARROW_TEST_LONG")) { /* the whole search takes 10 s */
         assert_int_equal(tunnel_connect(host[0].tunnel, LINKS_DIRECT, &e), -1);
         assert_non_null(strstr(e.text, "one cannot reach two"));
     } else {
