@@ -17,24 +17,31 @@ cat >"a checkout/.ci/packages" <<'END'
 build install g++ liba-dev|libb-dev # a comment
 check unpack server-VERSION
 ci install large
+coverage install counter
+all install huge
 END
 printf '%s\n' 'Package: server-17' 'Version: 1' 'Architecture: all' 'Maintainer: none' 'Description: none' \
     >server/DEBIAN/control
 touch server/usr/bin/server
 dpkg-deb --root-owner-group --build server server-17_1_all.deb >/dev/null
 
+printf '%s\n' libb-dev liba-dev >known
 export STATE=$PWD PATH=$PWD/bin:$PATH
 stand_in() { printf '#!/bin/sh\n%s\n' "$2" >"bin/$1" && chmod +x "bin/$1"; }
 stand_in sudo 'exec "$@"'
 stand_in dpkg 'echo amd64'
 stand_in dpkg-query 'cat "$STATE/installed"'
 stand_in apt-cache 'case $* in
-    pkgnames) printf "server-%s\n" 9 17 doc ;;
+    pkgnames) printf "server-%s\n" 9 17 doc; cat "$STATE/known" ;;
     show*server-17) echo "Installed-Size: 3000"; echo "Depends: adduser, libx1 (>= 2) | liby1, server-common" ;;
     *) exit 100 ;;
 esac'
 stand_in apt-get 'case $* in
     *--no-remove*install*) [ ! -e "$STATE/conflict" ] || { echo "E: Packages need to be removed"; exit 100; } ;;
+esac
+case $* in
+    *update) [ ! -e "$STATE/updated" ] || mv "$STATE/updated" "$STATE/known" ;;
+    *install\ liba-dev) grep -qx liba-dev "$STATE/known" || exit 100 ;;
 esac
 case $* in
     *--print-uris*) echo "After this operation, 7 MB of additional disk space will be used." ;;
@@ -89,4 +96,17 @@ expect_same "it unpacks the server only once" 0 "$status$out$err$(<requested)"
 machine_has 'amd64 g++,' 'amd64 liba-dev,'
 deps check
 expect_same "it notices if the server's library is gone" libx1 "$(<requested)"
+
+machine_has 'amd64 g++,' 'amd64 liba-dev,' 'amd64 server-9,'
+deps coverage
+expect_same "the set coverage includes ci, but not all" "large counter" "$(<requested)"
+
+machine_has 'amd64 g++,'
+echo libb-dev >known
+deps build
+expect_same "it installs the second alternative if apt does not know the first" libb-dev "$(<requested)"
+machine_has 'amd64 g++,'
+mv known updated && touch known
+deps build
+expect_same "without package lists, it chooses after updating them" libb-dev "$(<requested)"
 finish
