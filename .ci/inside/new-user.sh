@@ -22,7 +22,7 @@ rm -r /var/lib/apt/lists/*
 
 useradd --create-home tester
 echo 'tester ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/tester
-chown -R tester: .
+chown -R tester: . /var/cache/ccache
 packages >/root/packages
 accounts_and_services >/root/before
 
