@@ -1,5 +1,5 @@
-# Which files the current work changes, for the formatter, the linters and `tests/run.sh changed`. A file that has only
-# moved needs no second look.
+# Which files have changed, for the formatter, the linters and `tests/run.sh changed`. A file that has only moved
+# needs no second look.
 # shellcheck shell=bash
 
 # The files that are new or changed since a commit, apart from their names and the paths of their includes. All files
@@ -18,7 +18,7 @@ changed_files() { # commit
 # The files of the current work: what is not committed, the last commit, and the commits that are not pushed.
 current_files() { changed_files "$(git merge-base HEAD~ '@{upstream}' 2>/dev/null || echo HEAD~)"; }
 
-without_current_files() { grep -vxFf <(current_files) || true; }
+unreleased_files() { changed_files "$(tail -n 1 packaging/releases | cut -d ' ' -f 1)"; }
 
 # Prints the tests that are nearest to a file of the tree. tests/ mirrors the source tree, so these are usually the
 # tests of its directory, or else of the first one above it that has tests.

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# The C code is formatted as .clang-format says. It checks the files of the current work (see changes.bash), or with the
-# argument `others` or `all`, those. `tests/project/format.sh fix` formats all files in place.
+# The C code is formatted as .clang-format says. It checks the files that changed since the last release, or with the
+# argument `all`, the whole tree. `tests/project/format.sh fix` formats all files in place.
 # Releases of clang-format differ in details, so only the one the tree is formatted with may judge.
 # Tier: ci
-# Tier: ci others
+# Tier: nightly includes-lower all
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . tests/project/changes.bash
+. tests/project/lint_cache.bash
 
 wanted=14
 if ! command -v clang-format >/dev/null; then
@@ -15,14 +16,14 @@ fi
 found=$(clang-format --version | sed -E 's/.*version ([0-9]+).*/\1/')
 mapfile -t files < <(
     case ${1:-} in
-    "") current_files ;;
-    others) tree_files | without_current_files ;;
+    "") unreleased_files ;;
     *) tree_files ;;
     esac | grep -E '\.[ch]$' | sort
 )
 
 unformatted() {
-    clang-format --dry-run -Werror "$@" 2>&1 </dev/null | grep -E 'error:' | cut -d: -f1 | uniq -c || true
+    clang-format --dry-run -Werror "$@" 2>&1 </dev/null | grep -E 'error:' | cut -d: -f1 | uniq -c
+    [ "${PIPESTATUS[0]}" -eq 0 ] || echo "clang-format has failed"
 }
 
 if [ "${1:-}" = fix ]; then
@@ -34,6 +35,8 @@ else
     echo 'int  planted ;' >"$temporary/planted.c"
     expect_found "format: a file that is not formatted is found" planted.c \
         "$(unformatted --style=file:.clang-format "$temporary/planted.c")"
-    expect_none "format: ${#files[@]} C files are formatted ('make format' does that)" "$(unformatted "${files[@]}")"
+    settings=$(clang-format --version && declare -f unformatted && hash_tree_files 'clang-format$')
+    expect_none "format: ${#files[@]} C files are formatted ('make format' does that)" \
+        "$(printf '%s\n' "${files[@]}" | contents='cat' check_with_cache "$settings" unformatted)"
 fi
 finish
