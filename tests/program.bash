@@ -8,12 +8,31 @@ cd "${temporary:?}"
 
 as=() # a command that changes the user for `run`
 
+# A subshell cannot count a failure, and its output may be captured. So crashes go to a file, which `finish` reports.
+crash_log=$temporary/.crashes
+finish() {
+    [ ! -e "$crash_log" ] || not_ok "no command crashes" "$(<"$crash_log")"
+    exit $((failures > 0))
+}
+
+# Status 255 is not a crash, because a full disk causes it, too. Nor are the signals that tests send, such as SIGKILL.
+# Only the text shows a sanitizer's report, which has status 1 like an invalid run, or the crash of a hunt's worker.
+# A node's report that harrow quotes does not begin a line.
+last_run_crashed() {
+    local report=$'\n''((==[0-9]+==ERROR|SUMMARY): [A-Za-z]+Sanitizer|[^[:space:]]+:[0-9]+: runtime error): '
+    case $((status - 128)) in
+    4 | 5 | 6 | 7 | 8 | 11 | 31) return 0 ;; # SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE, SIGSEGV, SIGSYS
+    esac
+    [[ $'\n'$err =~ $report ]] || [[ $status -ne 0 && $out$err == *'harrow crashed in this run'* ]]
+}
+
 # Runs a command; its status is in $status, its standard output in $out and out.txt, its standard error in $err and
-# err.txt.
+# err.txt. A crash of the command fails the test, whatever the test expects.
 capture() {
     status=0
     "$@" >out.txt 2>err.txt </dev/null || status=$?
     out=$(<out.txt) err=$(<err.txt)
+    ! last_run_crashed || { echo "$*" && evidence; } >>"$crash_log"
 }
 run() { capture "${as[@]}" "$harrow" "$@"; }
 evidence() { printf 'status %s\n' "$status" && tail -n 60 out.txt err.txt; }
