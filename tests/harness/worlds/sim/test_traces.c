@@ -74,7 +74,7 @@ static void read_row(const char *line) {
 static void choose_sample(void) {
     struct prng random;
     prng_seed(&random, first_seed(), 0);
-    uint32_t wanted = scaled(traces_count);
+    uint32_t wanted = rounds(traces_count);
     for (uint32_t i = 0; i < traces_count; i++) {
         traces[i].is_chosen = prng_below(&random, traces_count - i) < wanted;
         wanted -= traces[i].is_chosen;
