@@ -171,9 +171,10 @@ static json_t *other_figures_json(const struct measured *m) {
     static const enum measure wanted[] = {MEASURE_AVAILABILITY, MEASURE_OUTAGE, MEASURE_FAILOVER_MEDIAN,
                                           MEASURE_FIRST_ANSWER};
     json_t *figures = json_object();
-    for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++)
-        if (!isnan(m->values[wanted[i]]))
-            json_object_set_new(figures, compare_row_of(wanted[i]).metric, json_real(m->values[wanted[i]]));
+    for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++) {
+        double value = m->values[wanted[i]];
+        json_object_set_new(figures, compare_row_of(wanted[i]).metric, isnan(value) ? json_null() : json_real(value));
+    }
     return figures;
 }
 
@@ -221,7 +222,7 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
  *| @option run string -- the id of the first run
  *| @option report string -- the path of the report
  *| @option latency object[] = absent -- with `--latency`, for each run: `run`, `title`, `worthless`, `closed_loop`,
- *|   `figures` (the metrics), `notes` and `groups`. After a regression, also `baseline`
+ *|   `figures` (the metrics, each `null` if it has no value), `notes` and `groups`. After a regression, also `baseline`
  *| @option version string -- the release of harrow */
 json_t *latency_summary(const struct report_input *in) {
     return run_json(in, NULL);

@@ -183,12 +183,23 @@ static json_t *baseline_of(const struct stored_run *r) {
     return json_load_file(text_printf("%s/" BASELINE_SUMMARY_FILE, folder), 0, NULL);
 }
 
+/* A baseline of an earlier release omits the metrics that have no value. */
+static void add_missing_figures(json_t *baseline, const json_t *summary) {
+    json_t *figures = json_object_get(baseline, "figures"), *all = json_object_get(summary, "figures");
+    for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at))
+        if (!json_object_get(figures, json_object_iter_key(at)))
+            json_object_set_new(figures, json_object_iter_key(at), json_null());
+}
+
 static json_t *latency_summaries(const struct cli *c, const struct stored_run *runs) {
     json_t *summaries = json_array();
     for (size_t i = 0; i < c->arguments_count; i++) {
         struct report_input in = input_of(&runs[i]);
         json_t *summary = latency_summary(&in), *baseline = baseline_of(&runs[i]);
-        if (baseline) json_object_set_new(summary, "baseline", baseline);
+        if (baseline) {
+            add_missing_figures(baseline, summary);
+            json_object_set_new(summary, "baseline", baseline);
+        }
         json_array_append_new(summaries, summary);
     }
     return summaries;

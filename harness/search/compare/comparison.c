@@ -372,6 +372,8 @@ static json_t *spread_json(const struct compare_row *row, const struct compared_
     if (s.count)
         json_object_update_new(o, json_pack("{s:f, s:f, s:f, s:f, s:f}", "median", s.median, "min", s.min, "q1", s.q1,
                                             "q3", s.q3, "max", s.max));
+    else
+        json_object_update_new(o, json_pack("{s:n, s:n, s:n, s:n, s:n}", "median", "min", "q1", "q3", "max"));
     const char *marks = compare_marks(row, t);
     if (*marks) json_object_set_new(o, "marks", json_string(marks));
     double *values = compare_values(row, t, &s.count);
@@ -538,7 +540,8 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
  *|   number of `differing_pairs` of targets, and the pairs that the worlds rank differently (`reversals`)
  *| @option targets object[] -- each target's verdicts, its `figures` (the metrics, with quartiles and `marks`), and its
  *|   `runs`. Each run has `figures`, `settings`, `faults`, `closed_loop`, and the command `replay` that runs its seed
- *|   again. A run with too few clients also has `clients_needed`
+ *|   again. A run with too few clients also has `clients_needed`. If no run of a target has a metric, its `median`,
+ *|   `min`, `q1`, `q3` and `max` are `null`
  *| @option warnings string[] = absent -- the notes of all runs, without duplicates
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
