@@ -23,7 +23,7 @@ uint64_t nice_step(uint64_t span, uint32_t parts);
 
 #define MEASURE_WINDOW_NS (500 * NS_PER_MS) /* the window for the rate after a recovery */
 /* Raise this number when a metric gets another definition, or when a correction of the simulator moves metrics.
- * Baselines record it. */
+ * Baselines record it, and was_redefined in harness/search/suite/baseline.c must name the affected metrics. */
 #define FIGURES_MODEL 6
 #define SATURATED_PERCENT 80 /* if a CPU or a link is this busy, more clients only make its queue longer */
 #define MEASURE_REGIONS_MAX 15u

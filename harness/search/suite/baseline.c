@@ -267,10 +267,14 @@ static bool is_of_this_model(const json_t *known) { /* releases before 0.3.0 rec
     return json_integer_at(known, "model") == FIGURES_MODEL;
 }
 
-/* Earlier models omitted requests that found no client. Those are in the tail and in the outages, and with faults they
- * can be enough to move the median. */
+/* Returns whether a key figure has got another definition since the baseline, so that its values cannot be compared.
+ *
+ * Models before MODEL_OF_SCHEDULE omitted requests that found no client. Those are in the tail, and with faults they
+ * can be enough to move the median. These models gave every fault a failover, so a test with faults has one. */
 static bool was_redefined(struct compare_row row, const json_t *known) {
-    if (json_integer_at(known, "model") >= MODEL_OF_SCHEDULE || row.measure == MEASURE_FAILOVER_MEDIAN) return false;
+    json_int_t model = json_integer_at(known, "model");
+    if (row.measure == MEASURE_AVAILABILITY || row.measure == MEASURE_FAILOVER_MEDIAN) return model < MODEL_OF_WAITS;
+    if (model >= MODEL_OF_SCHEDULE) return false;
     return row.permille != 500 || json_object_get(known, compare_row_of(MEASURE_FAILOVER_MEDIAN).metric);
 }
 
@@ -302,11 +306,6 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     }
     if (!before.count && now.count >= RANK_VALUES_MIN && is_of_this_model(known))
         buffer_printf(&t->compared, "%s was not compared: the baseline lacks it\n", row.metric);
-    bool was_corrected = row.measure != MEASURES && json_integer_at(known, "model") < MODEL_OF_WAITS;
-    if (was_corrected && row.measure == MEASURE_FAILOVER_MEDIAN && before.count && !now.count) {
-        buffer_printf(&t->compared, "%s was not compared: harrow saw no fault move the service\n", row.metric);
-        return VERDICT_VALID; /* earlier models gave every fault a failover */
-    }
     if (before.count >= RANK_VALUES_MIN && now.count == 0) {
         buffer_printf(&t->compared, "%s is in the baseline, but no run has measured it\n", row.metric);
         return VERDICT_UNKNOWN;
@@ -315,10 +314,6 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     bool significant = sign * rank_distance(now.items, now.count, before.items, before.count) >= SIGNIFICANCE_MIN;
     bool too_few = !significant && (now.count < RANK_VALUES_MIN || before.count < RANK_VALUES_MIN);
     print_change(&t->compared, row, before.median, now.median);
-    if (significant && was_corrected) {
-        buffer_printf(&t->compared, "harrow has corrected this metric since the baseline, which may be the cause\n");
-        return VERDICT_UNKNOWN;
-    }
     if (significant)
         buffer_printf(&t->compared, "a regression (--tolerance is %lu %%; --update-baseline accepts it)\n", tolerance);
     else if (too_few)
@@ -344,12 +339,31 @@ static enum verdict compare_kinds(const json_t *known, struct test *t, uint64_t 
 }
 
 static void name_uncompared(const json_t *known, struct test *t) {
-    if (json_integer_at(known, "model") >= MODEL_OF_SCHEDULE) return;
-    buffer_printf(&t->compared, "not compared, because harrow has corrected or added them since the baseline: ");
-    for (size_t i = 0; i < KEY_FIGURES; i++)
-        if (was_redefined(compare_key_figure(i), known))
-            buffer_printf(&t->compared, "%s, ", compare_key_figure(i).metric);
-    buffer_printf(&t->compared, "and the latencies of each kind of operation; --update-baseline records them\n");
+    struct buffer names = {0};
+    for (size_t i = 0; i < KEY_FIGURES; i++) {
+        struct compare_row row = compare_key_figure(i);
+        bool exists = json_object_get(known, row.metric) || json_object_get(t->figures, row.metric);
+        if (exists && was_redefined(row, known)) buffer_printf(&names, "%s%s", names.size ? ", " : "", row.metric);
+    }
+    if (json_integer_at(known, "model") < MODEL_OF_SCHEDULE)
+        buffer_printf(&names, "%sthe latencies of each kind of operation", names.size ? ", and " : "");
+
+    if (names.size)
+        buffer_printf(&t->compared,
+                      "not compared, because harrow has corrected or added them since the baseline: %s; "
+                      "--update-baseline records them\n",
+                      (char *)names.data);
+    buffer_free(&names);
+}
+
+/* Returns whether the corrections have left no metric to compare. An empty or damaged record is not outdated. */
+static bool is_outdated(const json_t *known) {
+    bool has_values = false;
+    for (size_t i = 0; i < KEY_FIGURES; i++) {
+        if (!was_redefined(compare_key_figure(i), known)) return false;
+        has_values |= figure_values_of(known, compare_key_figure(i).metric).count > 0;
+    }
+    return has_values;
 }
 
 static bool shares_a_figure(const json_t *known, const struct test *t) {
@@ -447,7 +461,11 @@ static void compare_or_record_test(struct suite *s, struct test *t, const char *
     json_t *tests = json_object_get(s->baseline, "tests");
     const json_t *known = s->updates_baseline ? NULL : json_object_get(tests, key);
     uint64_t valid = t->counts[OUTCOME_VALID];
-    if (known && valid) {
+    if (known && valid && is_outdated(known)) {
+        t->uncompared = true;
+        s->outdated++;
+        name_uncompared(known, t);
+    } else if (known && valid) {
         compare_test(s, t, known);
     } else if (!valid || !json_object_size(t->figures)) {
         t->uncompared = true;
@@ -507,9 +525,10 @@ static bool may_record(const struct suite *s, const char *folder) {
  *| harrow warns if at least half of the runs had [too few clients](comparisons.md#latency). A regression still fails
  *| the suite, because a slower system may be the reason why all clients were busy.
  *|
- *| If a new release of harrow corrects the simulator or a metric, your metrics can get worse although your system has
- *| not changed. The suite then fails, with a note that the baseline is "from another model". Record the baseline again,
- *| on a version of your system that you trust. [Releases](releases.md) says what harrow compares in old baselines. */
+ *| If a new release of harrow corrects the definition of a metric, it leaves that metric out, says so, and compares the
+ *| others. If no metric is left, it skips the comparison, which does not make the suite unknown. A regression against
+ *| such a baseline has the note "from another model", because a correction of the simulator can move metrics, too.
+ *| [Old baselines](releases.md#old-baselines) lists what harrow compares for each release. */
 int baseline_compare(struct suite *s, struct error *e) {
     const char *path = s->baseline_path;
     char *folder = baseline_folder(path, s->baseline);
@@ -523,7 +542,7 @@ int baseline_compare(struct suite *s, struct error *e) {
         free(key);
     }
     free(folder);
-    s->baseline_unused = !s->compared && !s->recorded;
+    s->baseline_unused = !s->compared && !s->recorded && !s->outdated;
     return s->recorded ? result_write_json(path, s->baseline, e) : 0;
 }
 
@@ -535,6 +554,9 @@ void baseline_describe(const struct suite *s, struct buffer *out) {
     else
         buffer_printf(out, "nothing was compared");
     if (s->recorded) buffer_printf(out, "; recorded %lu test%s", s->recorded, plural(s->recorded));
+    if (s->outdated)
+        buffer_printf(out, "; skipped %lu test%s with only outdated metrics, which --update-baseline records again",
+                      s->outdated, plural(s->outdated));
     if (s->baseline_unrelated)
         buffer_printf(out, "; it has %zu test%s, such as \"%s\"; to record this suite in it, add --update-baseline",
                       known, plural(known),

@@ -85,8 +85,9 @@ struct suite {
     struct tally *exercises;
     json_t *baseline;
     uint64_t compared, recorded; /* how many tests were compared with the baseline, and recorded in it */
+    uint64_t outdated;           /* tests whose metrics have all been corrected since the baseline */
     bool baseline_unrelated;     /* the baseline has tests, but none of this suite */
-    bool baseline_unused;        /* no test was compared or recorded */
+    bool baseline_unused;        /* no test was compared, recorded or outdated */
     struct error error;          /* the error that stopped the whole suite, or "" */
 };
 

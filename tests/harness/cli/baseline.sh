@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# A baseline never passes by comparing nothing. suite.sh tests what counts as a regression.
+# A wrong or empty baseline never passes. suite.sh tests what counts as a regression, and old_baselines.sh tests the
+# baselines of earlier releases.
 # Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
@@ -119,7 +120,9 @@ expect_run "slow writes cannot hide among reads and failovers" 1 'calm_latency_p
 jq 'walk(if type == "object" and has("model") then .model = 5 | .failover_median |= map(. / 3) else . end)' \
     reads.json >model5.json
 suite reads.lua --baseline model5.json
-expect_run "a corrected metric proves no regression" 2 'failover_median went[^:]*: harrow has corrected'
+expect_run "a corrected metric proves no regression" 0 'not compared, [^:]*: availability, failover_median;'
+suite reads.lua --baseline model5.json --set sync=0.01
+expect_run "and hides none in another metric" 1 'calm_latency_p50 of write went[^:]*: a regression'
 sed -i 's/"model": [0-9]*/"model": 4/' reads.json
 suite reads.lua --baseline reads.json
 expect_run "with faults, the median of model 4 is not compared" 0 'not compared, [^:]*: latency_p50'
