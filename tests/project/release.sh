@@ -112,14 +112,16 @@ check_changed_program() {
 check_baseline() { # sample, its median of latency_p50, pattern of its row in a latency report, its model if any
     unpack "$1"
     cp speed/baseline.json before.json
-    run test speed --baseline speed/baseline.json --tolerance 50
+    run test speed --baseline speed/baseline.json
     expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
     if [ "${4:-0}" -lt 5 ]; then
         expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
+    elif [ "$4" -eq 5 ]; then
+        expect_says "$1: only its availability has been corrected since" "$out" 'not compared.*: availability;'
     else
         expect_none "$1: all its metrics are compared" "$(grep 'not compared' out.txt || true)"
     fi
-    run test speed --baseline speed/baseline.json --tolerance 50 --set latency_ms=10
+    run test speed --baseline speed/baseline.json --set latency_ms=10
     expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"
     if grep -qx "#define FIGURES_MODEL ${4:-none}" "$source_tree/history/figures/figures.h"; then
         expect_none "$1: it is from this model" "$(grep 'another model' out.txt || true)"
@@ -129,7 +131,26 @@ check_baseline() { # sample, its median of latency_p50, pattern of its row in a 
     fi
     eval "run $(sed -n 's/^ *harrow \(report .*\)/\1/p' out.txt)"
     expect_says "$1: a typical run is shown beside its medians" "$out" "^  baseline +$3"
+    run report --latency last --json
+    expect_same "$1: a metric without a value is null in the run and in the baseline" '[true,null,true,null]' \
+        "$(jq -c '.latency[0] | [(., .baseline).figures | has("failover_median"), .failover_median]' out.txt)"
     expect "$1: it is unchanged" cmp -s speed/baseline.json before.json
+}
+
+check_twins_and_metrics() {
+    rm -rf store
+    unpack store-9b8cdcd1
+    run report "$(run_of twins-valid)"
+    expect "the report of an old run has its twin" grep -q 'n1 for n2 n4' store/twins-valid-*/report.html
+    expect "and the conflicting messages" grep -q 'n1 sent conflicting messages' store/twins-valid-*/report.html
+    run replay "$(run_of twins-invalid)"
+    expect_said "an old run with a twin replays" 1 'linearizable +invalid'
+
+    run report "$(run_of metrics-valid)"
+    expect_same "the report of an old run plots the metrics of its nodes" '[[1,31,2],[2,21,2],[3,31,2]]' "$(
+        grep -oz 'id="timeline-data"[^>]*>[^<]*' store/metrics-valid-*/report.html | tr -d '\0' | sed '1s/[^>]*>//' |
+            jq -c '.metrics[].lines | map([.node, ([.points[][1] | numbers] | length, max)])'
+    )"
 }
 
 shard=shards/shard-1-of-2
@@ -266,6 +287,8 @@ check_baseline baseline '4\.353' '- +- +4\.3'
 check_baseline baseline-3 '4\.262' '- +- +4\.2'
 check_baseline baseline-model-4 '4\.268' '225 +0 +4\.27 +5\.30 +8\.38' 4
 check_baseline baseline-model-5 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 5
+check_baseline baseline-model-6 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 6
+check_twins_and_metrics
 check_shard_of_format_1
 check_shard_of_format_2
 unpack members

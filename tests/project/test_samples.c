@@ -176,12 +176,29 @@ static void recordings_of_nodes_replay(void **state) {
                  {"recordings-5/zab-n1-2", 141, 0x0e80bc209033a5e9},
                  {"recordings-5/zab-n2-1", 611, 0x0e80bc209033a5e9},
                  {"recordings-5/chain-n1-2", 181, 0xf81d0a7505ccb52b},
-                 {"recordings-5/chain-n2-1", 546, 0xf81d0a7505ccb52b, true}};
+                 {"recordings-5/chain-n2-1", 546, 0xf81d0a7505ccb52b, true},
+                 {"recordings-6/raft-n1-2", 118, 0x1397109c22a0e658},
+                 {"recordings-6/raft-n2-1", 302, 0x1397109c22a0e658, true},
+                 {"recordings-6/multipaxos-n1-2", 107, 0xbc5336e292ffaf50},
+                 {"recordings-6/multipaxos-n2-1", 598, 0xbd55209b7a60a213, true},
+                 {"recordings-6/paxos-n1-2", 290, 0x400d7df6ea39ae11},
+                 {"recordings-6/paxos-n2-1", 748, 0x400d7df6ea39ae11},
+                 {"recordings-6/epaxos-n1-2", 373, 0xcc65ba940b41c100},
+                 {"recordings-6/epaxos-n2-1", 731, 0xcc65ba940b41c100, true},
+                 {"recordings-6/vr-n1-2", 133, 0x7375a3a0b4713568},
+                 {"recordings-6/vr-n2-1", 516, 0x7468adad87ce4bca, true},
+                 {"recordings-6/zab-n1-2", 159, 0xd644e2763b5034c3},
+                 {"recordings-6/zab-n2-1", 591, 0xd644e2763b5034c3},
+                 {"recordings-6/chain-n1-2", 340, 0x04f0ee2885502ff5, true},
+                 {"recordings-6/chain-n2-1", 628, 0x04f0ee2885502ff5, true},
+                 {"recordings-6/pbft-n1-2", 947, 0x9576ed0bb1c604d4},
+                 {"recordings-6/pbft-n2-1", 1608, 0x9576ed0bb1c604d4, true}};
     unpack("recordings");
     unpack("recordings-3");
     unpack("recordings-4");
     unpack("recordings-4-bugs");
     unpack("recordings-5");
+    unpack("recordings-6");
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         struct replay_report report;
         struct error e = {0};
@@ -244,6 +261,7 @@ static void assert_restarts(const char *sample, const char *protocol, bool has_l
     snprintf(l.data, sizeof l.data, "%s/%s/%s", folder, sample, protocol);
     l.o.cluster = "harrow";
     l.o.protocol = protocol_find(protocol);
+    if (strcmp(protocol, "pbft") == 0) l.o.snapshot_entries = 20; /* it refuses another interval of checkpoints */
     live_start(&l);
     assert_values(&l);
     if (has_large_values) assert_large_values(&l);
@@ -253,9 +271,10 @@ static void assert_restarts(const char *sample, const char *protocol, bool has_l
 }
 
 static void nodes_restart_from_their_data(void **state) {
-    static const char *const protocols[] = {"raft", "multipaxos", "paxos", "epaxos", "vr", "zab", "chain"};
+    static const char *const protocols[] = {"raft", "multipaxos", "paxos", "epaxos", "vr", "zab", "chain", "pbft"};
     unpack("nodes");
     unpack("nodes-537e766");
+    unpack("nodes-9b8cdcd1");
     for (size_t i = 0; i < sizeof protocols / sizeof *protocols; i++) assert_restarts("nodes", protocols[i], false);
 }
 

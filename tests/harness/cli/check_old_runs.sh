@@ -50,4 +50,10 @@ tests-unknown     unknown tests=unknown
 END
 
 check_sample facts-refusals <<<'refusals-invalid invalid recovers=invalid'
+
+check_sample store-9b8cdcd1 <<'END'
+twins-valid   valid   invariants=valid linearizable=valid recovers=valid faults=valid
+twins-invalid invalid linearizable=invalid exits=valid recovers=valid
+metrics-valid valid   linearizable=valid recovers=valid
+END
 finish
