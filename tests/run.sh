@@ -252,6 +252,7 @@ build_main() { # goals...
     if [ "$part" = coverage ]; then
         build coverage variant-coverage GOALS="$*" || return
         find "$main_build" -name '*.gcda' -delete
+        export GCOV_ERROR_FILE=/dev/null # see coverage_exit.c
     else
         build gcc-O2 "$@" || return
     fi

@@ -6,7 +6,7 @@
 #     api.sh named            so do the examples that name a target
 #     api.sh fix [PAGE...]    regenerates the lists of names in the manual; needs no build
 # Tier: check
-# Tier: ci examples
+# Tier: nightly examples
 # Tier: nightly named
 if [ "${1-}" = fix ]; then library=lib.sh; else library=program.bash; fi
 # shellcheck source=tests/program.bash

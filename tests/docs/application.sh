@@ -2,7 +2,7 @@
 # The example of docs/guides/test-your-application.md bills orders twice, unless it uses fencing. An ordinary user runs
 # the guide's scenario on the target file or on the Compose file, or hunts without a scenario.
 # Tier: nightly scenario
-# Tier: nightly hunt
+# Tier: weekly hunt
 # Tier: nightly real-time compose
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

@@ -9,7 +9,7 @@
 #     examples.sh              the links, and the quick examples
 #     examples.sh PAGE...      the examples of pages that take long: readme or first-node
 # Tier: check
-# Tier: nightly readme
+# Tier: weekly readme
 # Tier: nightly first-node
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The indented commands of the README work for an ordinary user in an ordinary shell, in a copy of the built tree
 # whose path has a space. examples.sh runs the commands that are shown with their output.
-# Tier: ci real-time no-coverage
+# Tier: nightly real-time
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
 mkdir -p "my harrow/build" home

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A delay of a disk stays active after its end for as long as it holds an operation, in every world that can tell.
-# Tier: ci real-time
+# Tier: nightly real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

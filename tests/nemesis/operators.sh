@@ -2,7 +2,7 @@
 # The procedures of operators happen, alone and with a fault in the middle. With the argument check-all, they also run
 # on etcd, and `harrow node` is upgraded from earlier releases. HARROW_ETCD_35 may name the program of etcd 3.5.
 # Tier: ci real-time
-# Tier: nightly real-time includes-lower check-all
+# Tier: weekly real-time includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

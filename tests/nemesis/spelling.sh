@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The names, the comments and the unused code of a scenario change neither its trace nor its verdicts. respell.py
 # changes these in each shipped scenario.
-#     spelling.sh [PATTERN]    only the scenarios whose names match
+#     spelling.sh [PATTERN]    only the scenarios whose names match; the runner tries a sample
 # Tier: ci
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 # shellcheck source=tests/program.bash
@@ -32,9 +32,9 @@ compare() { # SCENARIO TARGET OPTIONS...
     expect_same "$1 on ${2##*/}" "$(outcome "$1" --target "${@:2}")" "$(outcome respelt.lua --target "${@:2}")"
 }
 
-for file in "$tree"/scenarios/*.lua; do
-    name=$(basename "$file" .lua)
-    [[ $name =~ ${1:-.} ]] || continue
+mapfile -t names < <(basename -s .lua "$tree"/scenarios/*.lua | grep -E "${1:-.}")
+for seed in $(seq "$(first_seed)" "$(last_seed ${#names[@]})"); do
+    name=${names[seed % ${#names[@]}]}
     case $name in
     broadcast | echo | g-counter | g-set | kafka | pn-counter | unique-ids)
         compare "$name" "$tree/tests/maelstrom/node.py:workload=$name" --time 1 --set nodes=1

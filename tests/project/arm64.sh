@@ -2,8 +2,8 @@
 # All C files compile for arm64. This uses arm64's headers of the C library and of Linux, and this machine's headers of
 # the other libraries. `make check-systems` also links and runs the code.
 # Without the argument `all`, it compiles only the files whose code may depend on the CPU.
-# Tier: ci
-# Tier: nightly includes-lower all
+# Tier: ci no-coverage
+# Tier: weekly includes-lower all
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 headers=/usr/aarch64-linux-gnu/include

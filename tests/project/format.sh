@@ -2,7 +2,7 @@
 # The C code is formatted as .clang-format says. It checks the files that changed since the last release, or with the
 # argument `all`, the whole tree. `tests/project/format.sh fix` formats all files in place.
 # Releases of clang-format differ in details, so only the one the tree is formatted with may judge.
-# Tier: ci
+# Tier: ci no-coverage
 # Tier: nightly includes-lower all
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 . tests/project/changes.bash

@@ -7,7 +7,7 @@
 #
 # Each release of a linter has other findings, so only the one that the tree is checked with may judge. Debian 12 has no
 # actionlint, so any version of that one runs.
-# Tier: ci
+# Tier: ci no-coverage
 # Tier: nightly includes-lower all
 # shellcheck disable=SC2317
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Reports and comparisons say when a latency measures harrow's clients: their timeout, their number, or a closed loop.
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 

@@ -10,7 +10,7 @@
 #
 # With CASES=FILE, it appends the outcome, the processor time and the command of each case to that file. A case that
 # needs more than CASE_SECONDS (20) of processor time runs again with an early SIGTERM, and is listed as unfinished.
-# Tier: ci sample
+# Tier: nightly sample
 # Tier: nightly rounds
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"

@@ -3,7 +3,7 @@
 #     defects.sh sample|all [PATTERN]
 # The pattern selects rows. `all` also checks that each run is valid without its defect.
 # Tier: ci sample
-# Tier: nightly includes-lower all
+# Tier: weekly includes-lower all
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"

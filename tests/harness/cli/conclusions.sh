@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # What harrow compare concludes. Each case is a conclusion that would be wrong, or a fact that must not be missing.
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -4,7 +4,7 @@
 #
 #     tests/harness/cli/kv.sh [check | check-all]
 # Tier: check real-time
-# Tier: nightly real-time includes-lower check-all
+# Tier: weekly real-time includes-lower check-all
 # shellcheck disable=SC2317
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -2,7 +2,7 @@
 # Coverage leaves out the runtime of each language, and changes no run, even while threads are preempted. With the
 # argument check-all, servers in Rust and Go, etcd and Redis are tested, too.
 # Tier: check
-# Tier: nightly includes-lower check-all
+# Tier: weekly includes-lower check-all
 # shellcheck source=tests/program.bash
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -3,7 +3,7 @@
 # not applied. A new setting fails this test until it has a row below.
 #
 #     settings.sh PLACE...    the numbers of the `places` below. Place 3 only combines the code of places 1 and 2
-# Tier: ci real-time 0 1 2
+# Tier: ci 0
 # Tier: nightly real-time includes-lower 0 1 2 3
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -2,7 +2,7 @@
 # `harrow node` as real processes on loopback that join and leave. HARROW names the program. With the argument
 # check-all, a cluster also grows and shrinks under load, and one is upgraded from each release since c98ebd1.
 # Tier: check real-time
-# Tier: nightly real-time includes-lower check-all
+# Tier: weekly real-time includes-lower check-all
 # shellcheck disable=SC2317
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

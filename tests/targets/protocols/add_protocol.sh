@@ -2,7 +2,7 @@
 # A new protocol is one folder and one line in a list. This adds the toy of docs/internals/add-a-protocol.md to a copy
 # of the tree in that way, builds it, and runs it: harrow must find it correct where nothing goes wrong, and catch it
 # losing data.
-# Tier: ci no-coverage
+# Tier: nightly
 . "$(dirname "${BASH_SOURCE[0]}")/../../lib.sh"
 
 copy=$temporary/tree

@@ -3,8 +3,8 @@
 #
 #     tests/targets/protocols/overload.sh [all]    `all` adds the other protocols and loads, and real processes
 #
-# Tier: ci
-# Tier: nightly all includes-lower
+# Tier: nightly
+# Tier: weekly all includes-lower
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -4,8 +4,8 @@
 # bugs.
 #
 #     planted_hunts.sh [EVERY]    hunts only one bug in so many; planted.sh runs a stored scenario for each
-# Tier: ci 8
-# Tier: nightly includes-lower
+# Tier: nightly 8
+# Tier: weekly includes-lower
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

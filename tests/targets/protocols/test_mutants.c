@@ -1,7 +1,7 @@
 /* Planted bugs show without the invariants, in the history or in the final states of the nodes. The correct code is not
  * accused under the same conditions. planted.sh shows each bug with the invariants.
  * */
-/* Tier: ci */
+/* Tier: nightly */
 #include "harness/worlds/world.h"
 #include "tests/harness/worlds/sim/sim_driver.h"
 #include "tests/support.h"

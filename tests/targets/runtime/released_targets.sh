@@ -2,7 +2,7 @@
 # The target files of earlier releases (tests/samples/targets*.tar.gz) still run. It loads all of them, and runs the
 # example and Redis of the first release. With the argument check-all, it runs more of them.
 # Tier: check
-# Tier: nightly real-time includes-lower check-all
+# Tier: weekly real-time includes-lower check-all
 source_tree=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -3,10 +3,10 @@
 # docs/guides/your-own-system.md, exactly as printed there, etcd, Redis, NATS and ZooKeeper. The arguments choose
 # some of the functions check_PART.
 # Tier: check real-time settings bundled
-# Tier: ci real-time store corruption
+# Tier: nightly real-time store corruption
 # Tier: ci real-time etcd
-# Tier: ci real-time redis
-# Tier: nightly real-time nats zookeeper
+# Tier: nightly real-time redis
+# Tier: weekly real-time nats zookeeper
 # Tier: nightly real-time etcd_workloads replacement
 # shellcheck disable=SC2317 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -2,7 +2,7 @@
 # The known answers of shipped targets, in simulated time. This takes minutes, so `make check` leaves it out.
 #
 #     shipped.sh [TARGET...]    only these targets
-# Tier: nightly
+# Tier: weekly
 # shellcheck disable=SC2317 # each check_TARGET is called by its name
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -3,7 +3,7 @@
 # recovers from the restart of a node.
 #
 #     shipped_services.sh [TARGET...]    only these targets
-# Tier: nightly
+# Tier: weekly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 export XDG_CACHE_HOME=$temporary/cache CHECKPOINT_DISABLE=1

@@ -2,7 +2,7 @@
 # The targets postgres and mariadb give their known answers. Without the argument check-all, only two short runs of
 # PostgreSQL. HARROW names the program.
 # Tier: ci
-# Tier: nightly includes-lower check-all
+# Tier: weekly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Sessions under faults, progress, the end of a run, and the data model: on Raft, and on etcd in simulated time.
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

@@ -4,8 +4,8 @@
 # etcd.
 #
 #     tests/harness/script/workloads/workloads.sh [check | check-all]
-# Tier: ci
-# Tier: nightly includes-lower check-all
+# Tier: nightly
+# Tier: weekly includes-lower check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

@@ -2,7 +2,7 @@
 # harrow explain for a third-party system: the faults that a failure needs, and the log lines that only it has.
 #
 # Tier: ci
-# Tier: ci timings
+# Tier: nightly timings
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

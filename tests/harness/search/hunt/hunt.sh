@@ -2,7 +2,7 @@
 # Hunts: drawn scenarios, aimed and late faults, moments, shrinking and explaining.
 #
 # Tier: ci
-# Tier: ci draws
+# Tier: nightly draws
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

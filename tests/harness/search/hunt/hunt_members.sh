@@ -2,7 +2,7 @@
 # Hunts draw changes of the members, and shrinking and explaining understand them.
 #
 # Tier: check
-# Tier: ci draws
+# Tier: nightly draws
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

@@ -2,7 +2,7 @@
 # Whatever a scenario can say, a hunt can draw: each fault, field of a fault, setting and procedure is drawn by some
 # seed, or `harrow help never-generated` says why not.
 #
-# Tier: nightly
+# Tier: weekly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A hunt of a third-party system names all that a seed breaks, spends little on a seed that has gone wrong, and also
 # disturbs the start. The system is clockwork.lua.
-# Tier: ci
+# Tier: nightly
 here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 # shellcheck source=tests/program.bash
 . "$here/../../../program.bash"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A hunt on a target with services finds a missing fencing token, and leaves each service what it needs.
 #
-# Tier: ci
+# Tier: nightly
 job=$(realpath "$(dirname "${BASH_SOURCE[0]}")/lease_job.py")
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What a hunt draws for a target file follows what the file states and lacks, and what --set gives or excludes.
 #
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The processor time of a merge grows in proportion to the number of shards.
 #
-# Tier: nightly
+# Tier: weekly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

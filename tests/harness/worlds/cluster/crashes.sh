@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Each crash of a node is seen, and named by its place. And what harrow spares itself once a node has crashed.
-# Tier: ci real-time
+# Tier: nightly real-time
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -2,7 +2,7 @@
 # What harrow sees inside third-party nodes: log lines, assertions, terms and digests.
 #     inside.sh [check-all]
 # Tier: ci real-time
-# Tier: nightly real-time includes-lower check-all
+# Tier: weekly real-time includes-lower check-all
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

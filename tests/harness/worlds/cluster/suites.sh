@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What an ordinary test suite says during faults, and what harrow keeps of a command's output.
 #     suites.sh [sim|local]
-# Tier: ci sim
+# Tier: nightly sim
 # Tier: ci real-time local
 # shellcheck disable=SC2016 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -7,7 +7,7 @@
 #     cpython.sh -v test_os:FileTests       the tests whose names match a pattern; -v adds the tracebacks
 #
 # HARROW_CPYTHON_CACHE names a folder that keeps the results from Linux; HARROW_CPYTHON_RUNS, one that keeps the runs.
-# Tier: nightly
+# Tier: weekly
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../../lib.sh"
 

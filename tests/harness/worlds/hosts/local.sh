@@ -7,11 +7,11 @@
 #
 # `self` and `nobody` are users; `nobody` is for root, who can become an ordinary user.
 # Tier: check real-time ends
-# Tier: ci real-time self
+# Tier: nightly real-time self
 # Tier: ci real-time nobody
-# Tier: ci real-time machine
-# Tier: ci real-time disks
-# Tier: ci real-time compare
+# Tier: nightly real-time machine
+# Tier: nightly real-time disks
+# Tier: nightly real-time compare
 # shellcheck disable=SC2317
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"

@@ -2,7 +2,7 @@
 # harrow on a machine with low limits, an unusual shell, or without FUSE or user namespaces: it works, or it refuses at
 # the start with the cure. The test lowers limits only for its own processes, and in namespaces of its own.
 # Tier: check
-# Tier: ci real-time more
+# Tier: nightly real-time more
 # Tier: ci real-time hosts
 # shellcheck disable=SC2016,SC2317 source=tests/testbed.bash
 if [ "${1:-}" = hosts ]; then

@@ -246,12 +246,12 @@ END
 }
 
 if [ "${1:-}" = servers ]; then
+    check_etcd
     check_repeats nats:expect=stream
     check_repeats zookeeper
     check_known_bug
     finish
 fi
-check_etcd
 check_tools
 check_repeats redis
 check_misbehaviour

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A node is a small machine, the same in both worlds, as root and as an ordinary user. The node is a script that prints
 # what it finds at each start.
-# Tier: ci real-time
+# Tier: nightly real-time
 # shellcheck disable=SC2317 source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

@@ -2,7 +2,7 @@
 # Each mistake of a beginner's node program gets a message that names it, and never a valid run.
 #     node_mistakes.sh [check-all]    check-all adds real time, and the mistakes that take seconds to show
 # Tier: check
-# Tier: nightly includes-lower check-all
+# Tier: weekly includes-lower check-all
 # shellcheck source=tests/program.bash disable=SC2016
 . "$(dirname "${BASH_SOURCE[0]}")/../../../../program.bash"
 

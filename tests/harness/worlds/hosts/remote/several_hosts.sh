@@ -14,7 +14,7 @@
 # Tier: nightly real-time raft
 # Tier: nightly real-time etcd
 # Tier: nightly real-time ends
-# Tier: nightly real-time nobody raft etcd ends
+# Tier: weekly real-time nobody raft etcd ends
 # shellcheck source=tests/testbed.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../../testbed.bash"
 
