@@ -38,6 +38,7 @@ fi
 can "files of real processes" "fuse|$([ "$world" = sim ] && echo programs || echo local)" || finish
 
 # Each start reports what the files hold, and then makes them whole. The log has 1,000 bytes and reserved space.
+# Only then does the node listen, so that harrow waits for it on a slow machine, at the start and at the end.
 cat >node.sh <<'EOF'
 mkdir -p data/wal
 whole() { head -c 1000 /dev/zero | tr '\0' a; }
@@ -46,25 +47,32 @@ for file in data/wal/1.log data/state; do
     echo "found $file: $(wc -c <$file) bytes, $(tr -d 'a\0' <$file | wc -c) wrong"
 done
 whole >data/state && whole >data/wal/1.log && truncate -s 5000 data/wal/1.log
+perl -MSocket -e 'socket S, AF_INET, SOCK_STREAM, 0; setsockopt S, SOL_SOCKET, SO_REUSEADDR, 1;
+    bind S, sockaddr_in(7000, INADDR_ANY); listen S, 99; close C while accept C, S' &
 if [ -n "$STOP" ] && [ -e served ]; then rm served && sleep 0.3 && exit 1; fi
 touch served
 exec sleep 1000
 EOF
 cat >files.lua <<'EOF'
+local function listens(node)
+  local connection = tcp.connect(node.address, 7000)
+  if connection then connection:close() end
+  return connection ~= nil
+end
 return {
   doc = "nodes that only keep two files",
   settings = { stop = false },
   node = function(cluster)
     return { argv = { "sh", cluster.here .. "/node.sh" }, env = { STOP = cluster.settings.stop and "1" or "" } }
   end,
-  ready = function() return true end,
-  open = function() return {} end,
-  operations = { read = function() return ok(nil) end },
+  ready = function(_, node) return listens(node) end,
+  open = function(_, node) return { address = node.address } end,
+  operations = { read = function(node) return listens(node) and ok(nil) or fail("starting") end },
 }
 EOF
 found() { # FAULTS [SETTINGS]: runs them, and leaves in $found what n1 found at its second start
     scenario "$1"
-    sed -i 's/rate = 20/&, mix = { read = 1 }/' s.lua
+    sed -i 's/rate = 20/&, mix = { read = 1 }/; s/settle = 3/settle = 60/' s.lua
     rm -rf runs
     run run s.lua --target "./files.lua${2:-}" --world "$world" --seed 1 --no-report --out runs
     found=$(grep -sho 'found .*' runs/*/n1/log | sed -n 3,4p | xargs || true)
