@@ -146,14 +146,16 @@ plan_tiers() { # pattern of tiers, files...
     done
 }
 
-# Plans one short run of each unit test in a slow variant.
+# Plans one short run of each unit test in a slow variant. Its seeds are fixed, because so few fresh ones could lack
+# a kind of case that the test requires.
 plan_variant() { # variant, folder of its build, settings, and a command to run the tests under...
     local file words queue name
     tier_lines "${unit_tests[@]}" | awk '!seen[$1]++' | while read -r file words; do
         queue=computing name=$(name_of "$file")
         [[ $words != *real-time* ]] || queue=real-time
         [[ $1 != valgrind || $words != *no-valgrind* ]] || continue
-        echo "$queue $1 $name env HARROW_TEST_PERCENT=$push_percent HARROW_TEST_QUICK=1 ${*:3} $2/${file%.c}"
+        echo "$queue $1 $name env HARROW_TEST_SEED=1 HARROW_TEST_PERCENT=$push_percent HARROW_TEST_QUICK=1" \
+            "${*:3} $2/${file%.c}"
     done
 }
 

@@ -1,5 +1,5 @@
-/* The checks of collections: against the oracle on small random histories, and by hand. HARROW_TEST_PERCENT=2000 tries a
- * million histories and more. */
+/* The checks of collections: against the oracle on small random histories, and by hand. HARROW_TEST_PERCENT=2000
+ * tries a million histories and more. */
 /* Tier: check */
 #include "checkers/collections/collections.h"
 #include "checkers/coordination/coordination.h"

@@ -263,7 +263,8 @@ static void agree_with_the_definitions(void **state) {
         struct world w = {0};
         uint32_t wrong = 0, right = 0;
         prng_seed(&w.p, first_seed() + 7, i);
-        for (uint32_t round = 0; round < count; round++) {
+        /* For one subject, only about one history in 20 is invalid, so it may need a few more rounds. */
+        for (uint32_t round = 0; round < count || (wrong <= count / 20 && round < 2 * count); round++) {
             struct history *h = random_one(&w, s);
             struct check_result r;
             const struct check_options o = {.verdict_only = round % 16 != 0};

@@ -24,8 +24,10 @@ scenario)
     expect_status "but not with fencing" 0
     ;;
 hunt)
-    run hunt --target billing.lua --seeds 1..30 --no-report
-    expect_said "a hunt finds the missing fencing, and shrinks it" 1 "$twice" 'The same failure with .* [12] faults? '
+    run hunt --target billing.lua --seeds 1..30 -j 1 --no-shrink --no-report # the first seed fails
+    expect_said "a hunt finds the missing fencing" 1 "$twice"
+    run shrink last --runs 16 -j 1 --no-report
+    expect_said "and it shrinks" 0 'The same failure with .* [12] faults? '
     ;;
 compose)
     if ! { docker compose config --format json || docker-compose config --format json; } >/dev/null 2>&1; then

@@ -249,7 +249,7 @@ static pid_t writing_child(const char *name, uint64_t seed, int *progress) {
         close(ends[0]);
         struct rundb *s = rundb_open(dir, false, &e);
         if (!s || rundb_begin(s, &run, &e)) _exit(1);
-        random_history_start(&r, h, first_seed() + seed);
+        random_history_start(&r, h, seed);
         for (;;) {
             random_history_extend(&r, 40);
             if (rundb_progress(s, name, h, &e) || write(ends[1], "p", 1) != 1) _exit(1);

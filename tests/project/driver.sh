@@ -142,7 +142,7 @@ executable tests/a/passes.sh $'# Tier: check\necho passes >>ran'
 executable tests/a/fails.sh $'# Tier: check\necho fails >>ran; false'
 executable tests/a/long.sh $'# Tier: check\nwhile [ -e held ]; do sleep 0.1; done; echo long >>ran'
 interrupt() { # when only the long test is left
-    : >held >output
+    touch held && : >output
     HARROW_MAKE=true tests/run.sh check-all >output &
     await grep -q ' passes  ' output && await grep -q 'repeat: ' output
     kill $! && wait $! || true
@@ -157,7 +157,8 @@ expect_runs 'fixed,long,passes' check-all
 
 # shellcheck source=tests/coverage.bash
 . tests/coverage.bash
-expect_found "driver: sums up the coverage by directory" ' a 40 20 50.0 % a/b 30 20 33.3 % e 10 9 10.0 % total 50 29 42.0' \
+expect_found "driver: sums up the coverage by directory" \
+    ' a 40 20 50.0 % a/b 30 20 33.3 % e 10 9 10.0 % total 50 29 42.0' \
     "$(printf '%s\n' filename,total,covered a/x.c,10,10 a/b/y.c,10,0 a/b/c/z.c,20,10 d/x.h,0,0 e/x.c,10,1 |
         coverage_by_directory | xargs)"
 

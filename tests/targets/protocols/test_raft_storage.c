@@ -621,7 +621,7 @@ static void random_step(struct step_cluster *c, struct prng *p, uint64_t token) 
 /* Random steps, losses, doublings and restarts; the fixture compares state machines, the end must be agreement. */
 static void replicas_agree_whatever_is_lost_doubled_or_restarted(void **state) {
     uint64_t committed = 0, elections = 0, snapshots = 0;
-    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(300); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(1200); seed++) {
         struct prng p;
         prng_seed(&p, seed, 2);
         struct config config = raft_config();
@@ -646,7 +646,7 @@ static void replicas_agree_whatever_is_lost_doubled_or_restarted(void **state) {
         step_free(c);
     }
     print_message("%ju entries committed in %ju terms, %ju chunks\n", committed, elections, snapshots);
-    assert_true(committed > rounds(300) && elections > rounds(300) / 6 && snapshots > rounds(300) / 6);
+    assert_true(committed > rounds(1200) && elections > rounds(1200) / 6 && snapshots > rounds(1200) / 6);
 }
 
 int main(void) {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Third-party programs in simulated time: etcd is judged, and the same seed gives the same run wherever it happens;
 # programs that crash, hang or print without end get a clear verdict; nothing is left behind. HARROW names the program.
-# With the argument `servers`, it runs NATS and ZooKeeper instead.
+# With the argument `servers`, it runs etcd, NATS and ZooKeeper instead of Redis and the small programs.
 # Tier: ci
 # Tier: nightly servers
 # shellcheck source=tests/program.bash

@@ -529,7 +529,7 @@ static uint64_t writes_dropped(void) {
 
 static void a_power_loss_takes_unsynced_data_and_a_kill_does_not(void **state) {
     uint64_t dropped[2] = {0};
-    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(20); seed++) {
+    for (uint64_t seed = first_seed(); seed < first_seed() + rounds(60); seed++) {
         for (int power = 0; power < 2; power++) {
             struct world_config c = driver_config(seed);
             c.sync_min_ns = c.sync_max_ns = 20 * NS_PER_MS; /* there is always something under way */
