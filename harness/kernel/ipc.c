@@ -104,37 +104,47 @@ static void futex_requeue(struct thread *t) {
     syscall_return(t, woken + moved);
 }
 
-/* Emulates FUTEX_WAKE_OP, which also changes a second futex and wakes its waiters if the old value passes a test. */
-static void futex_wake_op(struct thread *t) {
+/* Except in a requeue, Linux wakes one waiter even if the call asks for none. */
+static uint64_t at_least_one(uint64_t count) {
+    return (int32_t)count > 0 ? count : 1;
+}
+
+static int32_t signed_12_bits(uint32_t bits) {
+    return (int32_t)(bits & 0x7ff) - (int32_t)(bits & 0x800);
+}
+
+/* Emulates FUTEX_WAKE_OP, which also changes a second futex and wakes its waiters if the old value passes a test.
+ * Returns the result of the call. */
+static int64_t futex_wake_op(const struct thread *t) {
     uint64_t second = t->args[4];
-    uint32_t code = (uint32_t)t->args[5], old = 0;
-    uint32_t operand = code >> 12 & 0xfff, compared = code & 0xfff;
+    uint32_t code = (uint32_t)t->args[5], operation = code >> 28 & 7, comparison = code >> 24 & 15;
+    if (second % sizeof(uint32_t)) return -EINVAL;
+    if (operation > FUTEX_OP_XOR) return -ENOSYS;
+
+    uint32_t operand = (uint32_t)signed_12_bits(code >> 12), old = 0;
     if (code >> 28 & FUTEX_OP_OPARG_SHIFT) operand = 1u << (operand & 31);
-    if (!memory_read(t, second, &old, sizeof old)) {
-        syscall_return(t, -EFAULT);
-        return;
-    }
+    if (!memory_read(t, second, &old, sizeof old)) return -EFAULT;
     const uint32_t results[] = {operand, old + operand, old | operand, old & ~operand, old ^ operand};
-    uint32_t changed = results[(code >> 28 & 7) % 5];
-    memory_write(t, second, &changed, sizeof changed);
-    int32_t a = (int32_t)old, b = (int32_t)compared;
+    if (!memory_write(t, second, &results[operation], sizeof old)) return -EFAULT;
+
+    if (comparison > FUTEX_OP_CMP_GE) return -ENOSYS; /* Linux also notices this only after the change */
+    int32_t a = (int32_t)old, b = signed_12_bits(code);
     const bool holds[] = {a == b, a != b, (a < b), a <= b, (a > b), a >= b};
-    int64_t woken = wake_waiters(t, t->args[0], t->args[2]);
-    if (holds[(code >> 24 & 15) % 6]) woken += wake_waiters(t, second, t->args[3]);
-    syscall_return(t, woken);
+    int64_t woken = wake_waiters(t, t->args[0], at_least_one(t->args[2]));
+    if (holds[comparison]) woken += wake_waiters(t, second, at_least_one(t->args[3]));
+    return woken;
 }
 
 void handle_futex(struct thread *t) {
-    uint64_t count = (int32_t)t->args[2] > 0 ? t->args[2] : 1; /* Linux wakes at least one */
-    if (t->args[0] % sizeof(uint32_t) || !bits_of(t)) return;  /* Linux returns EINVAL */
+    if (t->args[0] % sizeof(uint32_t) || !bits_of(t)) return; /* Linux returns EINVAL */
     switch (command_of(t)) {
     case FUTEX_WAIT:
     case FUTEX_WAIT_BITSET: futex_wait(t); break;
     case FUTEX_WAKE:
-    case FUTEX_WAKE_BITSET: syscall_return(t, wake_waiters(t, t->args[0], count)); break;
+    case FUTEX_WAKE_BITSET: syscall_return(t, wake_waiters(t, t->args[0], at_least_one(t->args[2]))); break;
     case FUTEX_REQUEUE:
     case FUTEX_CMP_REQUEUE: futex_requeue(t); break;
-    case FUTEX_WAKE_OP: futex_wake_op(t); break;
+    case FUTEX_WAKE_OP: syscall_return(t, futex_wake_op(t)); break;
     default: report_finding(t, FINDING_UNSUPPORTED, "futex with priority inheritance"); syscall_return(t, -ENOSYS);
     }
 }
