@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
 # The scenarios of Maelstrom's workloads accept the correct node.py, and each of their checks rejects a planted bug.
 #     node_workloads.sh [check-all]    check-all adds faults for the correct node, and hunts that find and shrink bugs
+#     node_workloads.sh fresh          only hunts the correct node, with the runner's seeds
 # Tier: check
-# Tier: nightly includes-lower check-all
+# Tier: nightly fresh
+# Tier: weekly check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 node=$tree/tests/maelstrom/node.py
@@ -30,6 +32,20 @@ try() { # what, status and pattern, workload, bug, parameters...
     run run "$workload" --target "$node:workload=$workload${bug:+:bug=$bug}" --seed 1 --time 4 --no-report "${sets[@]}"
     expect_says "$workload: $what" "$status ${out//$'\n'/ } $err" "^$pattern"
 }
+
+hunt_correct_node() { # seeds, pattern of the status
+    local workload
+    for workload in "${workloads[@]}"; do
+        run hunt --target "$node:workload=$workload" --set faults=any,kill,power --seeds "$1"
+        expect_says "$workload: a hunt finds the workload, and no bug in the correct node" "$status ${out//$'\n'/ }" \
+            "^$2 .*serves the workload ${workload/pn-/g-};"
+    done
+}
+if [ "${1:-}" = fresh ]; then
+    # Most of a few seeds can be unknown. By its definition, echo is unknown whenever a fault loses a request.
+    hunt_correct_node "$(seed_range 10)" '[02]'
+    finish
+fi
 
 correct() { for workload; do try "the correct node is valid" 0 "$workload" "" faults=partition; done; }
 correct unique-ids broadcast kafka
@@ -61,11 +77,7 @@ try "a node that answers no read" '1 .*why +recovers: .*final read.* on n1: time
 [ "${1:-check}" = check-all ] || finish
 
 correct echo g-set g-counter pn-counter lin-kv txn-list-append txn-rw-register
-for workload in "${workloads[@]}"; do
-    run hunt --target "$node:workload=$workload" --set faults=any,kill,power --seeds "$(seed_range 10)"
-    expect_says "$workload: a hunt finds the workload, and no bug in the correct node" "$status ${out//$'\n'/ }" \
-        "^0 .*serves the workload ${workload/pn-/g-};"
-done
+hunt_correct_node 1..10 0
 
 ln -s "$node" pn_counter.py
 run hunt --target ./pn_counter.py:workload=pn-counter --seeds 1..2

@@ -5,6 +5,7 @@
 #     changes.sh rows [SEED]             all rows, each with all changes at once
 #     changes.sh all [SEED [PATTERN]]    all rows that match, with each change alone and with all at once
 # Tier: ci sample
+# Tier: ci regression rows 182357587 replays_half
 # Tier: nightly includes-lower rows
 # shellcheck disable=SC2317 # `try` calls the changes by their names
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

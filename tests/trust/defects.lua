@@ -8,6 +8,8 @@ end
 
 local workloads = {
   register = function() return register(with { keys = 3, mix = { read = 5, write = 3, cas = 2 } }) end,
+  -- With few keys, new writes can replace all lost ones before a read notices.
+  spread = function() return register(with { keys = 24, mix = { read = 1, write = 1 } }) end,
   writes = function() return register(with { keys = 3, mix = { read = 1, write = 9 } }) end,
   compares = function() return register(with { keys = 1, rate = 30, mix = { read = 2, write = 1, cas = 2 } }) end,
   deletes = function() return register(with { keys = 2, mix = { read = 2, write = 1, delete = 1 } }) end,
