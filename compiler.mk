@@ -20,6 +20,8 @@ ifneq ($(and $(ccache_links),$(shell cache=$$(ccache -k cache_dir 2>/dev/null) &
 export PATH := $(ccache_links):$(PATH)
 # It takes the headers from the .d files instead of preprocessing each source twice.
 export CCACHE_DEPEND := 1
+# The tests build in another locale than a shell does, which changes only the language of warnings.
+export CCACHE_SLOPPINESS ?= locale
 endif
 
 sanitize_flags = $(if $(SANITIZE),-fsanitize=$(1) -fno-sanitize-recover=all -fno-omit-frame-pointer)

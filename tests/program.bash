@@ -10,10 +10,16 @@ as=() # a command that changes the user for `run`
 
 # A subshell cannot count a failure, and its output may be captured. So crashes go to a file, which `finish` reports.
 crash_log=$temporary/.crashes
+report_crashes() {
+    [ -e "$crash_log" ] || return 0
+    not_ok "no command crashes" "$(<"$crash_log")"
+    rm -f "$crash_log"
+}
 finish() {
-    [ ! -e "$crash_log" ] || not_ok "no command crashes" "$(<"$crash_log")"
+    report_crashes
     exit $((failures > 0))
 }
+trap 'report_crashes; rm -rf "$temporary"' EXIT # for a test without `finish`; the runner reads its "not ok"
 
 # Status 255 is not a crash, because a full disk causes it, too. Nor are the signals that tests send, such as SIGKILL.
 # Only the text shows a sanitizer's report, which has status 1 like an invalid run, or the crash of a hunt's worker.

@@ -25,6 +25,10 @@ fingerprint() {
 # failures. The builds run again, because something else may have been built in between.
 open_logs() {
     local now=''
+    mkdir -p "${logs%/*}"
+    exec 8>"$logs.lock" # also held by the jobs of a runner that was killed, until they have reported
+    flock -n 8 || { echo "Waiting for another run that writes to $logs." && flock 8; }
+
     [ "$part" != check-all ] || now=$(fingerprint)
     if [ -e "$unfinished" ] && [ "$(<"$unfinished")" = "$now" ]; then
         sed -i '/ build$/d' "$results"
@@ -48,7 +52,7 @@ known_times() { cat "$times" $latest_times tests/times.txt 2>/dev/null | sort -s
 show_progress() { # variant, log
     local step
     trap 'kill $! 2>/dev/null; exit' TERM
-    while sleep "${HARROW_PROGRESS_SECONDS:-10}" >/dev/null 2>&1 & wait $!; do
+    while sleep "${HARROW_PROGRESS_SECONDS:-10}" >/dev/null 2>&1 8>&- & wait $!; do
         step=$(tail -n 1 "$2" | tr -s ' ')
         echo "     building $1: $(grep -c '^  CC ' "$2") files compiled; now at$step"
     done
@@ -92,20 +96,23 @@ measure_children() {
 
 # Prints a command that builds a failed program and runs it on the same cases.
 repeat_command() { # variant, log, command...
-    local variant=$1 command=${*:3} program input
+    local variant=$1 command=${*:3} program input setting settings=''
     program=$(grep -Eo '\<build/([a-z]+/)?tests/[^ ]+' <<<"$command" || true)
+    printf 'make -sj%s %s' "$jobs" "${WERROR:+WERROR=$WERROR }" # with other flags, it would compile everything again
     case $variant in
-    sanitize | fuzz) printf 'make -sj%s variant-sanitize GOALS="program %s"' "$jobs" "$program" ;;
-    coverage) printf 'make -sj%s variant-coverage GOALS="all %s"' "$jobs" "$program" ;;
-    *) printf 'make -sj%s all%s' "$jobs" "${program:+ $program}" ;;
+    sanitize | fuzz) printf '%svariant-sanitize GOALS="program %s"' "${HARROW_GUIDED:+HARROW_GUIDED=1 }" "$program" ;;
+    coverage) printf 'variant-coverage GOALS="all %s"' "$program" ;;
+    *) printf 'all%s' "${program:+ $program}" ;;
     esac
+
     input=$(sed -n 's/.*Test unit written to //p' "$2")
     if [ "$variant" = fuzz ] && [ -n "$input" ]; then
         echo " && $program $input"
-    else
-        [ "$variant" != coverage ] || command="HARROW=\$PWD/build/coverage/harrow ${command#env }"
-        echo " && $cases ${command#env }"
+        return
     fi
+    [ "$variant" != coverage ] || settings="HARROW=\$PWD/build/coverage/harrow "
+    for setting in $cases; do [[ $command == *" ${setting%=*}="* ]] || settings+="$setting "; done
+    echo " && $settings${command#env }"
 }
 
 # Prints the outcome of one program and adds its cases to the results; locked, so that reports do not mix.

@@ -123,7 +123,7 @@ lines_to_run() { # pattern of tiers, files...
         $2 !~ tiers { next }
         { line[++count] = $0; file[count] = $1; tier[count] = rank[$2] }
         / includes-lower( |$)/ { least[$1] = rank[$2] }
-        END { for (i = 1; i <= count; i++) if (tier[i] >= least[file[i]]) print line[i] }'
+        END { for (i = 1; i <= count; i++) if (tier[i] >= least[file[i]] || line[i] ~ / regression /) print line[i] }'
 }
 
 # Plans one run for each of those lines, on the main build.
@@ -134,7 +134,7 @@ plan_tiers() { # pattern of tiers, files...
         for word in $words; do
             case $word in
             real-time) queue=real-time ;;
-            no-valgrind | includes-lower) ;;
+            no-valgrind | includes-lower | regression) ;;
             no-coverage) [ "$part" != coverage ] || continue 2 ;;
             HARROW_TEST_SEED=* | HARROW_TEST_PERCENT=*) settings+=" $word" name+=-${word#*=} ;;
             *=*) settings+=" $word" name+=-$tier ;;
@@ -191,13 +191,13 @@ plan_fuzzers() {
 
 # Ends the jobs of this shell. Each of them does the same with its own.
 stop_jobs() {
-    trap - INT TERM EXIT
+    trap '' HUP INT TERM EXIT # a terminal signals all these shells, and then their parents do
     # shellcheck disable=SC2046
     kill $(jobs -rp) 2>/dev/null || true
     wait
 }
 trap stop_jobs EXIT
-trap 'stop_jobs; exit 130' INT TERM
+trap 'stop_jobs; exit 130' HUP INT TERM
 
 # Runs a program with its own folder for temporary files, and reports it. Called in a shell of its own, whose processor
 # time is that of the program. Some tests run as another user, who must be able to enter this folder.
@@ -205,8 +205,9 @@ run_program() { # variant, name, command...; $nice is its niceness
     local variant=$1 name=$2 status=0 start=${EPOCHREALTIME/./} log=$logs/$1-$2.log temporary
     temporary=$(mktemp -d)
     chmod 755 "$temporary"
-    TMPDIR=$temporary timeout --kill-after=10 "$timeout_s" nice -n "${nice:-0}" "${@:3}" >"$log" 2>&1 </dev/null &
-    trap 'stop_jobs; rm -rf "$temporary"; exit 143' TERM
+    TMPDIR=$temporary timeout --kill-after=10 "$timeout_s" nice -n "${nice:-0}" "${@:3}" >"$log" 2>&1 \
+        </dev/null 8>&- &
+    trap 'stop_jobs; rm -rf "$temporary"; exit 143' HUP INT TERM
     wait $! 2>/dev/null || status=$? # the shell would announce a crash here; the report does
     rm -rf "$temporary"
     report "$variant" "$name" "$status" $((${EPOCHREALTIME/./} - start)) "$log" "${@:3}"
@@ -228,7 +229,7 @@ niceness() { if [ -e "$logs/real-time-runs" ]; then echo 5; else echo 0; fi; }
 # Runs the programs of one queue of a plan, several at a time. Called in a shell of its own.
 run_queue() { # queue, plan
     local words width=$real_time_jobs nice=0
-    trap 'stop_jobs; exit 143' TERM
+    trap 'stop_jobs; exit 143' HUP INT TERM
     [ "$1" = real-time ] || width=$((jobs + 1))
     # One priority for the whole queue, or its later programs would starve the long ones that start first.
     [ "$1" = real-time ] || nice=$(niceness)

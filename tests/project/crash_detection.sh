@@ -31,4 +31,6 @@ done
 # The message comes from the source, so that rewording it cannot switch the detection off.
 message=$(grep -o 'internal error: [^"]*: %s' harness/search/worker_pool.c)
 expect_test "the crash of a worker" fails "echo '$message'; exit 255"
+expect_found "a test without finish reports a crash, too" '^not ok no command crashes' \
+    "$(HARROW=/bin/sh bash -c '. tests/program.bash; run -c "$0"' 'kill -SEGV $$' 2>/dev/null)"
 finish

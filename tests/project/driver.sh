@@ -124,8 +124,10 @@ executable bin/make :
 eval "$(sed -n 's/^ *repeat: //p' output | tail -n 1)" || true
 expect_found "driver: the command beside a failure repeats its seeds" '^ *2 ' "$(uniq -c ran | tail -n 1)"
 rm broken
-echo '# Tier: ci HARROW_TEST_SEED=4711 HARROW_TEST_PERCENT=1' >>tests/a/drawn.sh
+echo '# Tier: ci regression HARROW_TEST_SEED=4711 HARROW_TEST_PERCENT=1' >>tests/a/drawn.sh
 expect_runs '1..10,4711..4712' check-ci
+echo '# Tier: nightly includes-lower' >>tests/a/drawn.sh
+expect_runs '1..200,4711..4712' check-all
 
 start_afresh
 for name in {1..8}; do executable "tests/a/slow$name.sh" $'# Tier: weekly\n'"echo $name >>ran"; done
@@ -140,18 +142,21 @@ expect_runs '1,2,3,4,5,6,7,8,many,valgrind' check-all
 start_afresh
 executable tests/a/passes.sh $'# Tier: check\necho passes >>ran'
 executable tests/a/fails.sh $'# Tier: check\necho fails >>ran; false'
-executable tests/a/long.sh $'# Tier: check\nwhile [ -e held ]; do sleep 0.1; done; echo long >>ran'
-interrupt() { # when only the long test is left
-    touch held && : >output
-    HARROW_MAKE=true tests/run.sh check-all >output &
-    await grep -q ' passes  ' output && await grep -q 'repeat: ' output
-    kill $! && wait $! || true
+executable tests/a/long.sh $'# Tier: check\n: >started; while [ -e held ]; do sleep 0.1; done; echo long >>ran'
+interrupt() { # signal: sends it to the runner's process group, as a terminal does, when only the long test is left
+    rm -f started && touch held && : >output
+    HARROW_MAKE=true setsid env --default-signal tests/run.sh check-all >output &
+    await grep -q ' passes  ' output && await grep -q 'repeat: ' output && await rm started
+    kill -"$1" -- -$! && wait $! || true
+    await flock -n build/check/check-all.lock true || not_ok "driver: SIG$1 stops the running tests"
     rm held && : >ran
 }
-interrupt
-driver "a resumed run keeps its earlier results" "5 passed, 1 failed, 0 skipped" 1 check-all
-expect_found "driver: and runs only the rest" '^long$' "$(xargs <ran)"
-interrupt
+for signal in INT HUP; do
+    interrupt $signal
+    driver "a run that resumes after SIG$signal keeps its results" "5 passed, 1 failed, 0 skipped" 1 check-all
+    expect_found "driver: and runs only the rest" '^long$' "$(xargs <ran)"
+done
+interrupt TERM
 executable tests/a/fails.sh $'# Tier: check\necho fixed >>ran'
 expect_runs 'fixed,long,passes' check-all
 

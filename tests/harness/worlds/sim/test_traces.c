@@ -1,6 +1,6 @@
 /* Every shipped scenario has the traces that tests/traces.txt records, so a change that should not alter behaviour did
  * not. A row of that file is "SCENARIO TARGET [time=SECONDS] HASH...", with the hashes of the seeds 1, 2, and so on.
- * `harrow run SCENARIO --target TARGET [--time SECONDS] --seed N` prints a hash. The rows' order selects the runs:
+ * A hash is the `trace_hash` of `harrow run --json`. The rows' order selects the runs:
  *
  *     HARROW_TEST_QUICK=1   seed 1 of each protocol's first row
  *     by default            also seed 1 of each scenario's first row, and of every fifth row
@@ -137,7 +137,7 @@ static void every_scenario_and_protocol_has_a_row(void **state) {
         if (sscanf(embedded_files[i].name, "scenarios/%63[^.]", name) != 1) continue;
         bool is_listed = first_of_scenario(name);
         for (size_t k = 0; refused[k]; k++) is_listed |= !strcmp(refused[k], name);
-        if (!is_listed) fail_msg("add a row for the scenario %s to tests/traces.txt", name);
+        if (!is_listed) fail_msg("add the row \"%s raft 0\" to tests/traces.txt; this test then prints its hash", name);
         scenarios++;
     }
     assert_true(scenarios > 0);
