@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Twins of real processes: their identity and disk, and who reaches which copy.
 # Tier: ci sim
-# Tier: ci real-time local
+# Tier: nightly real-time local
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 world=${1:-sim}

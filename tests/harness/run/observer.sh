@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The observer of third-party nodes: no fault of the network reaches it, it records silence as such, and it compares
 # only indices that can be compared.
-# Tier: ci real-time
+# Tier: nightly real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Slow links: a protocol's repeated messages must not keep them full, and results must say what their queues hid.
 #
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Client programs: those of docs/guides/your-own-system.md exactly as printed there, programs that crash or hang, and
 # the messages for mistakes. With the argument check-all, also the client in Go. HARROW names the program.
-# Tier: ci real-time
-# Tier: nightly real-time includes-lower check-all
+# Tier: nightly real-time check-all
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

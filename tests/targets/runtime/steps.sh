@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The steps of a target file (docs/reference/target-file.md), in both worlds. The nodes are shell scripts that talk
 # through files.
-# Tier: ci real-time
+# Tier: nightly real-time
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 

@@ -51,6 +51,7 @@ void judgement_print(const char *whose, struct judgement j) {
 }
 
 void drawn_options_parse(int argc, char **argv, uint32_t default_seeds) {
+    if (getenv("HARROW_TEST_QUICK")) default_seeds /= 20; /* the references are slow even in the default build */
     drawn_options.first_seed = argc > 2 ? strtoull(argv[1], NULL, 10) : first_seed();
     drawn_options.last_seed = argc > 2 ? strtoull(argv[2], NULL, 10) : first_seed() + rounds(default_seeds) - 1;
     drawn_options.check = argc > 3 ? argv[3] : NULL;

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A pause of the whole cluster shows in the latency of every workload in the manual, or else the result says that the
 # load is a closed loop. `pause.sh node-programs` tests Maelstrom's workloads.
-# Tier: ci
+# Tier: nightly
 # Tier: nightly node-programs
 # shellcheck source=tests/program.bash disable=SC2016
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"

@@ -2,7 +2,7 @@
 # A hunt past its first failure: it prints and stores each cause once, counts known causes, says what the seeds of a
 # cause have in common, keeps --for, and shrinks a real program's failure by its time and its nemeses.
 #
-# Tier: ci
+# Tier: nightly
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
 

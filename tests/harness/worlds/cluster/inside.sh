@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What harrow sees inside third-party nodes: log lines, assertions, terms and digests.
 #     inside.sh [check-all]
-# Tier: ci real-time
+# Tier: nightly real-time
 # Tier: weekly real-time includes-lower check-all
 servers=$(cd "$(dirname "${BASH_SOURCE[0]}")/servers" && pwd)
 # shellcheck source=tests/program.bash

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Third-party programs in simulated time: etcd is judged, and the same seed gives the same run wherever it happens;
 # programs that crash, hang or print without end get a clear verdict; nothing is left behind. HARROW names the program.
-# With the argument `servers`, it runs etcd, NATS and ZooKeeper instead of Redis and the small programs.
-# Tier: ci
+# With the argument `servers`, it runs NATS and ZooKeeper instead.
+# Tier: nightly
 # Tier: nightly servers
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
@@ -246,12 +246,12 @@ END
 }
 
 if [ "${1:-}" = servers ]; then
-    check_etcd
     check_repeats nats:expect=stream
     check_repeats zookeeper
     check_known_bug
     finish
 fi
+check_etcd
 check_tools
 check_repeats redis
 check_misbehaviour
