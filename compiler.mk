@@ -7,9 +7,9 @@ VARIANT_clang-O2 := CC=clang OPT=-O2
 unguided := -fno-sanitize-coverage=trace-cmp,stack-depth,indirect-calls
 VARIANT_sanitize := CC=clang OPT=-O1 SANITIZE=fuzzer-no-link,address,undefined \
 	CFLAGS="-gline-tables-only $(if $(HARROW_GUIDED),,$(unguided))"
-# Atomic counters would make the simulator several times slower. At -O1, gcc warns of bounds in dead branches.
-VARIANT_coverage := CC=gcc OPT=-O1 WERROR= \
-	CFLAGS="-Wno-array-bounds --coverage -fprofile-update=single -fprofile-exclude-files=^tests/" \
+# Atomic counters would make the simulator several times slower. At -O1, gcc warns about dead branches.
+VARIANT_coverage := CC=gcc OPT=-O1 \
+	CFLAGS="-w --coverage -fprofile-update=single -fprofile-exclude-files=^tests/" \
 	LDFLAGS="--coverage -Wl,--wrap=_exit,--wrap=__gcov_exit" coverage_object=build/coverage/obj/tests/coverage_exit.o
 VARIANTS := gcc-O0 clang-O2 sanitize
 GOALS := all
