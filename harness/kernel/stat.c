@@ -301,7 +301,7 @@ static bool is_modified_since(const struct statx *st, struct timespec time) {
 /* Other users of the machine change its folders, such as /run and the one that holds all runs.
  *
  * On a file system that harrow has mounted, only a modification time from before the run means something. The other
- * times tell when the image was unpacked, or when the run made a file that no program has written, such as a link. */
+ * times tell when the image was unpacked, or when the run made a file that no program has written. */
 static void disguise_machine_file(const struct inodes *s, struct statx *st, bool is_our_mount) {
     if (S_ISDIR(st->stx_mode) || (is_our_mount && is_modified_since(st, s->began)))
         st->stx_mtime = (struct statx_timestamp){.tv_sec = (int64_t)(KERNEL_WALL_START_NS / NS_PER_S)};
@@ -314,10 +314,15 @@ static void inode_disguise(struct kernel *k, uint8_t host, struct statx *st) {
     const struct place *place = place_of(k->inodes, host, st);
     bool is_own = place && place->is_own;
     uint32_t minor = shown_minor(k->inodes, host, st);
-    if (is_machine_file(k->inodes, host, st) && !map64_get(&k->inodes->by_identity, identity_of(k->inodes, host, st))) {
+    bool is_untracked =
+        is_machine_file(k->inodes, host, st) && !map64_get(&k->inodes->by_identity, identity_of(k->inodes, host, st));
+    /* No thread stops at `symlink`, so we first meet a container's new link here. It needs our number; see renew. */
+    bool is_new_link = is_untracked && minor && S_ISLNK(st->stx_mode) && is_modified_since(st, k->inodes->began);
+    if (is_untracked && !is_new_link) {
         disguise_machine_file(k->inodes, st, minor != 0);
     } else {
-        const struct inode *inode = inode_get(k, host, st);
+        struct inode *inode = inode_get(k, host, st);
+        if (is_new_link) renew(k, host, inode, st, false);
         st->stx_ino = inode->number;
         st->stx_atime = inode->accessed;
         st->stx_btime = inode->born;

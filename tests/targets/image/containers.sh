@@ -123,13 +123,15 @@ run replay last
 expect_same "the run replays" "$status $(grep -c '^note' <<<"$err")" '0 0'
 expect_says "with the same times of files" "$out" 'the same as in the stored run'
 expect_same "no file shows a real device" "$(awk '$1 == "status" { print ($3 > 3e6) }' <<<"$log" | sort -u)" 1
+expect_same "no new link shows a real inode" \
+    "$(awk '$1 == "status" && $2 ~ /link$/ { print ($4 >= 2e9) }' <<<"$log" | sort -u)" 1
 echo other >single
 run replay last
 expect_says "a replay notices a change of a bound file" "$err" 'single has changed'
 echo mine >single
 go '' --repeat 2
 expect_says "what stat says repeats" "$out" '^repeats '
-expect_none "also in the trace" "$(grep differ <<<"$out" || true)"
+expect_none "also in the trace" "$(grep -A 20 differ <<<"$out" || true)"
 
 go 'stdin_open = false, user = "1001:0", directory = "../new", stop_signal = "HUP"'
 logs "user and directory replace the image's" '^runs as 1001:0 on app in /new,'
