@@ -68,7 +68,7 @@ static void forgive_unwritten(struct history *h) {
 struct search {
     struct inquiry *q;
     uint8_t chosen[QUESTIONS_MAX]; /* for each question, 0 for the first reading, or else 1 + another one */
-    bool for_remarks;              /* it tries only the questions that leave the verdict */
+    bool for_remarks;              /* it also tries the questions that leave the verdict */
     bool has_no_verdict;           /* some question is DOUBT_ALWAYS, so the search only looks for advice */
     uint32_t attempts;
     bool was_cut;
@@ -136,16 +136,17 @@ static void try_chosen(struct search *s) {
 static void search_from(struct search *s, uint32_t from, uint32_t changes) {
     struct inquiry *q = s->q;
     if (from == q->count) {
-        bool is_first = true;
-        for (uint32_t i = 0; i < q->count; i++) is_first &= !s->chosen[i];
-        if (changes || is_first) return;
+        bool is_new = false; /* neither the first reading, nor one that the search for doubts has tried */
+        for (uint32_t i = 0; i < q->count; i++)
+            is_new |= s->chosen[i] && (!s->for_remarks || q->questions[i].doubt == DOUBT_NEVER);
+        if (changes || !is_new) return;
         s->was_cut |= s->found.count == REMEDIES_MAX || s->attempts == ATTEMPTS_MAX || budget_spent_now(&q->budget);
         if (!s->was_cut) try_chosen(s);
         return;
     }
     const struct question *question = &q->questions[from];
     bool is_forced = question->doubt == DOUBT_ALWAYS && question->others_count;
-    bool is_tried = s->has_no_verdict ? is_forced : s->for_remarks == (question->doubt == DOUBT_NEVER);
+    bool is_tried = s->has_no_verdict ? is_forced : s->for_remarks || question->doubt != DOUBT_NEVER;
     s->chosen[from] = is_forced;
     search_from(s, from + 1, changes);
     for (uint32_t i = is_forced; i < question->others_count && is_tried && changes && !s->was_cut; i++) {
@@ -155,8 +156,8 @@ static void search_from(struct search *s, uint32_t from, uint32_t changes) {
     s->chosen[from] = 0;
 }
 
-static void search_all(struct search *s, uint32_t changes_max) {
-    for (uint32_t changes = 0; changes <= changes_max && (!s->found.count || s->has_no_verdict) && !s->was_cut;
+static void search_all(struct search *s) {
+    for (uint32_t changes = 0; changes <= s->q->count && (!s->found.count || s->has_no_verdict) && !s->was_cut;
          changes++)
         search_from(s, 0, changes);
 }
@@ -297,14 +298,14 @@ void review_readings(const struct file_judge *judge, const struct history *h, ui
 
     struct search s = {q, .has_no_verdict = questions_of(q, DOUBT_ALWAYS) != 0, .was_cut = *q->unreadable.text != 0};
     if (s.has_no_verdict) q->budget = budget_share(&q->budget, ADVICE_NS);
-    search_all(&s, q->count);
+    search_all(&s);
     if (s.found.count || s.has_no_verdict) {
         conclude(&s, out, remedies);
     } else if (s.was_cut) {
         report_untried(&s, out);
     } else if (q->verdict == VERDICT_INVALID && h->count <= REMARK_OPS_MAX) {
         s.for_remarks = true;
-        search_all(&s, 1);
+        search_all(&s);
         if (s.found.count) result_caveat(out, "the history is %s", show_remedy(&s.found.all[0]).text);
     }
     if (keeps_order_unasked(h))

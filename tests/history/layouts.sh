@@ -4,6 +4,7 @@
 #
 #     layouts.sh [FIRST LAST]    the seeds
 # Tier: check
+# Tier: ci regression 114710751 114710751
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
