@@ -184,7 +184,10 @@ return {
     update_stream = stream_task("UPDATE", bucket_settings),
   },
   exact_terms = function(settings) return settings.terms == "exact" end,
-  recovery = 30, -- after a partition, replication waits for TCP to retransmit
+  -- After a partition, NATS waits for TCP to retransmit. The node that was cut off then campaigns although it cannot
+  -- win, and each request for votes restarts the others' election timers. So it wastes one more election of about 5 s
+  -- with a probability of one in three.
+  recovery = 60,
   promises = { reads = "stale" }, -- a leader that has been deposed still answers reads
 
   shape = { leaders = "one", serves = "all" },
@@ -288,7 +291,7 @@ return {
 --| - `replicas` (default: `unchecked`): with `compared`, the replicas must be equal at the end, in their counts of
 --|   messages and bytes.
 --|
---| After the last fault, the system has 30 s to recover. The `upkeep` fault can run the tasks `step_down` and
+--| After the last fault, the system has 60 s to recover. The `upkeep` fault can run the tasks `step_down` and
 --| `update_stream`.
 --|
 --| Expect two failures with NATS 2.9.10:

@@ -6,6 +6,7 @@
 #
 # Tier: ci 7 7 etcd redis
 # Tier: nightly includes-lower
+# Tier: nightly regression 114710530 114710530 nats
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
 
