@@ -150,7 +150,7 @@ def compare_ranges(case, schedule):
     """Each range must contain the truth of one play, and be narrow if all requests were sent at once and answered."""
     ranges, first_wrong = None, None
     for requests in plays(case, schedule):
-        start = reference.end_of_start(case, requests)
+        start = reference.end_of_start_of_checks(case, requests)
         truth = reference.checked_values(case, requests, start)
         ranges = ranges or measure_ranges(case, list(truth))
         is_exact = all(r.answered and r.sent == r.due for r in requests) and any(r.ended <= start for r in requests)

@@ -3,6 +3,8 @@
 # In simulated time, the ranges that service-level checks measure contain the true values.
 # `drawn.sh WORLD FIRST LAST` runs the cases of these seeds. reference.py computes the truth from the manual alone.
 # Tier: ci sim
+# Tier: ci regression sim 114710541 114710541
+# Tier: ci regression sim 114710670 114710670
 # Tier: nightly real-time local
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

@@ -119,6 +119,19 @@ def end_of_start(case, requests):
     return min(time, *limits)
 
 
+def end_of_start_of_checks(case, requests):
+    """If reads or writes fail at first, checks also leave out the time until they work, within the start's limits."""
+    first_request = requests[0].due
+    limit = min([first_request + min(5, (case.time - first_request) / 4)] + [p.begin for p in pauses(case)])
+    ends = [end_of_start(case, requests)]
+    for kind in set(case.kinds):
+        sent = sorted((r for r in requests if r.kind == kind), key=lambda r: r.sent)
+        first = next((r for r in sent if r.answered), None)
+        if first and first is not sent[0] and first.ended < limit:
+            ends.append(first.ended)
+    return max(ends)
+
+
 def latency(case, request, answers):
     if request.answered:
         return request.ended - request.due
@@ -144,7 +157,7 @@ def possible_answers(case, requests):
         first = min(later, key=lambda r: r.ended, default=None)
         if not first or first.sent <= pause.end:
             continue
-        if any(r.timed_out and pause.begin < r.ended <= first.sent for r in requests):
+        if any(r.timed_out and pause.end < r.ended <= first.sent for r in requests):
             yield pause.end + first.ended - first.sent
 
 

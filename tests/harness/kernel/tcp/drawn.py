@@ -64,7 +64,8 @@ def draw_full_buffers(r, fault):
     sizes = [4096, 16384, 65536] + [0] * 3 * (fault in ("cut", "power"))  # Linux's own choice varies once data flows
     size = r.choice(sizes)
     writer = [f"send_buffer {size}"] * (size > 0) + [f"at {DURING}", f"fill {r.choice([1000, 8000, 100000])}", "close"]
-    return writer, list(LATE_READER), False
+    # A paused writer begins when the fault ends. If the reader begins before the socket is full, `fill` never ends.
+    return writer, [f"at {AFTER + 1000}"] * (fault == "pause") + LATE_READER, False
 
 
 def draw_reset(r, fault):

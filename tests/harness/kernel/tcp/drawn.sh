@@ -4,6 +4,7 @@
 # fault, and does not compare times. The argument `timed` compares them, with up to three seeds for each fault.
 # Tier: ci real-time
 # Tier: nightly real-time timed
+# Tier: nightly real-time regression 114710532 114710532
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
