@@ -87,6 +87,8 @@ export UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1
 [ -r "${HARROW_ALLOWED_SKIPS:-/dev/null}" ] || refuse "cannot read $HARROW_ALLOWED_SKIPS"
 # shellcheck source=tests/report.bash
 . tests/report.bash
+# shellcheck source=tests/resume.bash
+. tests/resume.bash
 # shellcheck source=tests/coverage.bash
 . tests/coverage.bash
 

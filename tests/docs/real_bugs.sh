@@ -110,5 +110,6 @@ choice=(-- "${1:-.}")
 mapfile -t rows < <(grep '`harrow ' docs/reference/targets.md | grep '^|' | grep -E "${choice[@]}")
 [ ${#rows[@]} -gt 0 ] || not_ok "the table has rows"
 mapfile -t rows < <(printf '%s\n' "${rows[@]}" | due_today)
+[ ${#rows[@]} -gt 0 ] || skip "real bugs: none of these rows is due today"
 for row in "${rows[@]}"; do check_row "$row"; done
 finish

@@ -27,7 +27,9 @@ tests_of_file() {
     case $1 in
     tests/*/servers/*) ;;
     tests/*/test_*.c | tests/*/*.sh) echo "$1" && return ;;
-    tests/run.sh | tests/report.bash | tests/coverage* | tests/times.txt) echo tests/project/driver.sh && return ;;
+    tests/run.sh | tests/report.bash | tests/resume.bash | tests/coverage* | tests/times.txt)
+        echo tests/project/driver.sh && return
+        ;;
     scenarios/* | tests/traces.txt) echo tests/harness/worlds/sim/test_traces.c && return ;;
     tests/corpus/*) return ;; # only the fuzzers read these
     tests/inputs/*) directory=tests/history ;;

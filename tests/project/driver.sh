@@ -5,7 +5,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 
 mkdir -p "$temporary/a tree/tests"
-cp tests/{run.sh,{report,coverage,seeds,unpacked}.bash,skip-reasons.txt} "$temporary/a tree/tests/"
+cp tests/{run.sh,{report,resume,coverage,seeds,unpacked}.bash,skip-reasons.txt} "$temporary/a tree/tests/"
 cd "$temporary/a tree"
 unset HARROW_ALLOWED_SKIPS GITHUB_STEP_SUMMARY FUZZ_SECONDS HARROW_TEST_{SEED,PERCENT,DAY,BRIEF}
 
