@@ -47,6 +47,7 @@ bool violations_alike(uint32_t of_whole, uint32_t of_part) {
 }
 
 void result_set(struct check_result *out, enum verdict v, const char *format, ...) {
+    assert(v != VERDICT_VALID || out->verdict == VERDICT_VALID); /* see result_pass */
     va_list args;
     va_start(args, format);
     char *detail = xvformat(format, args);
@@ -55,6 +56,22 @@ void result_set(struct check_result *out, enum verdict v, const char *format, ..
     out->detail = detail;
     out->verdict = v;
     caveat_append(&out->detail, out->caveats);
+}
+
+void result_pass(struct check_result *out, struct judged evidence) {
+    assert(evidence.what);
+    result_judged(out, evidence.count, evidence.what);
+    out->verdict = VERDICT_VALID;
+}
+
+void result_set_valid(struct check_result *out, struct judged evidence, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    char *detail = xvformat(format, args);
+    va_end(args);
+    result_pass(out, evidence);
+    result_set(out, out->verdict, "%s", detail);
+    free(detail);
 }
 
 void result_caveat(struct check_result *out, const char *format, ...) {
@@ -94,16 +111,15 @@ void result_judged(struct check_result *out, uint64_t count, const char *what) {
     out->judged_what = what;
 }
 
-void result_judged_successes(struct check_result *out, const struct history *h) {
+struct judged all_successes(const struct history *h) {
     uint32_t count = 0;
     for (uint32_t op = 0; op < h->count; op++) count += h->status[op] == OP_OK;
-    result_judged(out, count, ALL_SUCCESSES);
+    return JUDGED(count, ALL_SUCCESSES);
 }
 
 bool history_has_success(const struct history *h, struct check_result *out) {
     if (h->count && memchr(h->status, OP_OK, h->count)) return true;
-    result_judged(out, 0, ALL_SUCCESSES);
-    result_set(out, VERDICT_VALID, "no operation succeeded");
+    result_set_valid(out, JUDGED(0, ALL_SUCCESSES), "no operation succeeded");
     return false;
 }
 
@@ -124,8 +140,12 @@ void result_left_out(struct check_result *out, uint64_t count, const char *what,
 const char optional_reads[] = "reads";
 
 void result_require_evidence(struct check_result *out) {
-    if (out->verdict != VERDICT_VALID || !out->judged_what || out->judged > 0 || out->judged_what == optional_reads)
+    if (out->verdict != VERDICT_VALID || out->is_note) return;
+    if (!out->judged_what) { /* it did not come from result_pass */
+        result_set(out, VERDICT_UNKNOWN, "the check names no evidence");
         return;
+    }
+    if (out->judged > 0 || out->judged_what == optional_reads) return;
     result_set(out, VERDICT_UNKNOWN, NOTHING_CHECKED ": there were no %s to judge", out->judged_what);
     out->reason = NOTHING_CHECKED;
     out->not_exercised = out->lacks_input = true;
@@ -142,16 +162,17 @@ void result_set_untested(struct check_result *out, const char *why) {
     out->not_exercised = true;
 }
 
-void result_set_read(struct check_result *out, const struct check_options *o, const char *unread, const char *format,
-                     ...) {
+void result_set_read(struct check_result *out, struct judged evidence, const struct check_options *o,
+                     const char *unread, const char *format, ...) {
     va_list args;
     va_start(args, format);
     char *account = xvformat(format, args);
     va_end(args);
+    result_judged(out, evidence.count, evidence.what);
     if (!*unread)
-        result_set(out, VERDICT_VALID, "%s", account);
+        result_set_valid(out, evidence, "%s", account);
     else if (o && o->unread_is_valid)
-        result_set(out, VERDICT_VALID, "%s; %s", account, unread);
+        result_set_valid(out, evidence, "%s; %s", account, unread);
     else
         result_set_untested(out, unread);
     free(account);

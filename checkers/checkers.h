@@ -91,6 +91,11 @@ struct left_out { /* things that a check could not judge; it owns both texts */
     uint64_t count;
     char *what, *why;
 };
+struct judged { /* the evidence for a valid verdict: what a check has examined */
+    uint64_t count;
+    const char *what; /* a constant plural noun, such as "reads" */
+};
+#define JUDGED(count, what) ((struct judged){count, what})
 struct measurement {        /* what a check compared with its limit */
     const char *unit;       /* a constant, such as "seconds"; NULL if the check measures nothing */
     double least, greatest; /* the true value lies between them; `greatest` may be infinite */
@@ -143,6 +148,7 @@ struct check_result { /* every check initialises this itself */
     struct picture *picture;     /* for an invalid verdict; may be NULL; owned */
     uint64_t judged;             /* the evidence for a valid verdict */
     const char *judged_what;     /* a constant plural noun, such as "reads"; NULL if the check has not counted */
+    bool is_note;                /* it informs, and claims nothing about the system, so it needs no evidence */
     struct left_out *left_out;   /* owned */
     uint32_t left_out_count;
     const char *consistency; /* a constant: the consistency model of a check of transactions; else NULL */
@@ -175,13 +181,15 @@ void result_exercise(struct check_result *out, const char *name, bool done);
 void result_mark_table(struct check_result *out, const struct buffer *text);
 /* Records when a violation took place, if no operations show that. For a moment, both times are the same. */
 void result_period(struct check_result *out, uint64_t from_ns, uint64_t to_ns);
+/* A check starts as undecided, and only this function makes it valid. The count may be 0 for a part of a history. */
+void result_pass(struct check_result *out, struct judged evidence);
 /* Records what the check judged, in place of an earlier count. `what` is a constant plural noun. */
 void result_judged(struct check_result *out, uint64_t count, const char *what);
 /* Records what the check could not judge, and adds the clause "left out: COUNT WHAT (WHY)" to the reason. `what` is a
  * phrase whose first word is a plural noun in "s", which is dropped for a count of 1. Both texts are copied. Does
  * nothing if the count is 0. Call it once for each pair of texts. */
 void result_left_out(struct check_result *out, uint64_t count, const char *what, const char *why);
-/* No verdict without evidence: turns a valid result that counted, and judged nothing, into an unknown one. Apply it to
+/* No verdict without evidence: turns a valid result that judged nothing into an unknown one. Apply it to
  * the verdict on a whole history or run, never to that on a part. */
 void result_require_evidence(struct check_result *out);
 /* For a built-in check that counted all successful operations: remarks if they only changed the state, as writes and

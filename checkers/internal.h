@@ -122,6 +122,7 @@ struct rule_text {
     const char *name, *anomaly; /* as the detail calls the rule, and as result_anomaly describes its violation */
 };
 void result_set(struct check_result *out, enum verdict v, const char *format, ...) PRINTF_LIKE(3, 4);
+void result_set_valid(struct check_result *out, struct judged evidence, const char *format, ...) PRINTF_LIKE(3, 4);
 void result_explain(struct check_result *out, struct buffer *text);             /* takes over the text */
 void result_ops(struct check_result *out, const uint32_t *ops, uint32_t count); /* sorted, each once, without NONE */
 /* Like result_ops, and makes a table of these operations the explanation. */
@@ -135,9 +136,8 @@ void result_left_out_quietly(struct check_result *out, uint64_t count, const cha
 #define NEVER_READ "acknowledged, but never read"
 /* What a check of changes alone judged. Such a history is valid with a remark, although the count is 0. */
 extern const char optional_reads[];
-/* Counts all successful operations as judged. */
-void result_judged_successes(struct check_result *out, const struct history *h);
-void result_judged_returns(struct check_result *out, const struct history *h); /* also a failed cas that saw a value */
+struct judged all_successes(const struct history *h);
+struct judged all_returns(const struct history *h); /* also a failed cas that saw a value */
 /* Returns whether an operation succeeded. If none did, sets a valid result that judged nothing. */
 bool history_has_success(const struct history *h, struct check_result *out);
 /* For a valid result on registers: leaves out each refused cas that did not report the value that it found. The result
@@ -150,8 +150,8 @@ void result_set_untested(struct check_result *out, const char *why);
 
 /* Sets a valid verdict with this detail. If `unread` is not empty, the verdict is unknown instead, or has a remark if
  * unread_is_valid is set. */
-void result_set_read(struct check_result *out, const struct check_options *o, const char *unread, const char *format,
-                     ...) PRINTF_LIKE(4, 5);
+void result_set_read(struct check_result *out, struct judged evidence, const struct check_options *o,
+                     const char *unread, const char *format, ...) PRINTF_LIKE(5, 6);
 
 /* Returns whether the history is well-formed. If not, sets an unknown result that names the operation. */
 bool history_trusted(const struct history *h, struct check_result *out);

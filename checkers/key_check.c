@@ -180,8 +180,6 @@ bool key_check_end(struct key_check *k, struct check_result *out) {
         result_blame(out, k->unfit_op, "%s", buffer_text(&k->unknown));
     else if (*k->untested.text)
         result_set_untested(out, k->untested.text);
-    else
-        result_judged_successes(out, k->h);
     finding_free(&k->finding);
     buffer_free(&k->unknown);
     return valid;

@@ -149,9 +149,9 @@ static void judge_totals(const void *what, const struct history *h, const struct
     struct totals all = {.taken = 0};
     if (!key_check_start(&all.k, "total-queue", "enqueue dequeue drain ack nack extend", h, o, out)) return;
     if (!key_check_all(&all.k, judge_queue, out)) return;
-    result_set(out, VERDICT_VALID,
-               "%" PRIu64 " dequeued; none lost or unexpected, %" PRIu64 " duplicated, %" PRIu64 " recovered",
-               all.taken, all.duplicated, all.recovered);
+    result_set_valid(out, all_successes(h),
+                     "%" PRIu64 " dequeued; none lost or unexpected, %" PRIu64 " duplicated, %" PRIu64 " recovered",
+                     all.taken, all.duplicated, all.recovered);
 }
 
 /*| @term total-queue [checks/accounting-models]
@@ -210,8 +210,9 @@ static void judge_ids(const void *what, const struct history *h, const struct ch
             key_unfit(&k, op, "returned an id that is neither an integer nor a string");
     if (!k.unknown.size) find_duplicate_ids(&k);
     if (!key_check_end(&k, out)) return;
-    if (k.judged == 1 && !memchr(h->status, OP_FAIL, h->count)) result_judged(out, 0, "pairs of ids");
-    result_set(out, VERDICT_VALID, "%" PRIu64 " id%s, all different", k.judged, plural(k.judged));
+    bool is_alone = k.judged == 1 && !memchr(h->status, OP_FAIL, h->count);
+    result_set_valid(out, is_alone ? JUDGED(0, "pairs of ids") : all_successes(h), "%" PRIu64 " id%s, all different",
+                     k.judged, plural(k.judged));
 }
 
 /*| @term unique-ids [checks/accounting-models]
@@ -246,8 +247,10 @@ void check_echo(const struct history *h, const struct check_options *o, struct c
         finding_op(&k.finding, op);
     }
     if (!key_check_end(&k, out)) return;
+    result_judged(out, answered, ALL_SUCCESSES);
     if (answered == h->count)
-        result_set(out, VERDICT_VALID, "%u request%s, each answered with its value", answered, plural(answered));
+        result_set_valid(out, all_successes(h), "%u request%s, each answered with its value", answered,
+                         plural(answered));
     else
         result_set(out, VERDICT_UNKNOWN,
                    "no reply is wrong, but only %u of %u requests got one; Maelstrom counts the others as errors",

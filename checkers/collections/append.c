@@ -348,9 +348,9 @@ static void judge(const void *what, const struct history *h, const struct check_
     if (a.anomalies_count) {
         report_anomalies(&a, o && o->verdict_only);
     } else if (known) {
-        result_judged(out, a.appends ? a.reads : 0, a.appends ? "successful reads" : "appends");
         result_left_out_quietly(out, a.k.unread_count, "appends", NEVER_READ);
-        result_set_read(out, o, a.k.unread.text, "%llu append%s, %llu read%s, %u key%s", (unsigned long long)a.appends,
+        result_set_read(out, JUDGED(a.appends ? a.reads : 0, a.appends ? "successful reads" : "appends"), o,
+                        a.k.unread.text, "%llu append%s, %llu read%s, %u key%s", (unsigned long long)a.appends,
                         plural(a.appends), (unsigned long long)a.reads, plural(a.reads), a.k.keys, plural(a.k.keys));
     }
     values_free(&a.values);

@@ -343,8 +343,8 @@ static void judge_history(const void *discipline, const struct history *h, const
     struct judgement j = {.d = d};
     if (!key_check_start(&j.k, d->name, show("%s %s", d->put, d->take).text, h, o, out)) return;
     if (!key_check_all(&j.k, judge_key, out)) return;
-    result_set(out, VERDICT_VALID, "%u element%s, %" PRIu64 " of them %s, %u key%s", j.elements, plural(j.elements),
-               j.taken, d->taken, j.k.keys, plural(j.k.keys));
+    result_set_valid(out, all_successes(h), "%u element%s, %" PRIu64 " of them %s, %u key%s", j.elements,
+                     plural(j.elements), j.taken, d->taken, j.k.keys, plural(j.k.keys));
 }
 
 /*| @term queue [checks/queue-models]

@@ -245,9 +245,8 @@ static void judge_all(const void *what, const struct history *h, const struct ch
     if (k.wrong) {
         report_finding(&k, out);
     } else if (known) {
-        result_judged(out, k.adds ? k.reads : 0, k.adds ? "successful reads" : "adds");
         result_left_out_quietly(out, k.k.unread_count, "adds", NEVER_READ);
-        result_set_read(out, o, k.k.unread.text,
+        result_set_read(out, JUDGED(k.adds ? k.reads : 0, k.adds ? "successful reads" : "adds"), o, k.k.unread.text,
                         "%" PRIu64 " add%s, %" PRIu64 " read%s, %u key%s; only the bounds of each read were checked",
                         k.adds, plural(k.adds), k.reads, plural(k.reads), k.k.keys, plural(k.k.keys));
     }

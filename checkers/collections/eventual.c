@@ -191,12 +191,12 @@ static void report_counters(struct eventual_check *k, const struct check_options
     const struct history *h = k->k.h;
     uint64_t reads = 0;
     for (uint32_t op = 0; op < h->count; op++) reads += is_ok_read(h, op);
-    result_judged(out, k->final_reads, "final reads");
     result_left_out(out, reads - k->final_reads, "reads", "not final, and so allowed to be stale");
     if (k->final_reads == 0) explain_missing_final_reads(h, o, out);
     result_left_out_quietly(out, k->k.unread_count, "adds", "no final read began after them");
-    result_set_read(out, o, k->final_reads ? k->k.unread.text : "", "%" PRIu64 " add%s, %" PRIu64 " final read%s",
-                    k->adds, plural(k->adds), k->final_reads, plural(k->final_reads));
+    result_set_read(out, JUDGED(k->final_reads, "final reads"), o, k->final_reads ? k->k.unread.text : "",
+                    "%" PRIu64 " add%s, %" PRIu64 " final read%s", k->adds, plural(k->adds), k->final_reads,
+                    plural(k->final_reads));
 }
 
 static void judge_counters(const void *name, const struct history *h, const struct check_options *o,

@@ -539,11 +539,11 @@ static void judge_sets(const void *what, const struct history *h, const struct c
     struct buffer account = {0};
     if (!set_judge_keys(&v, check->name, h, o, out)) return;
     print_account(&v, &account);
-    result_judged(out, v.reads - v.earlier_reads, "successful reads");
-    if (v.never_read && !v.stable) result_judged(out, 0, "reads after an add");
+    struct judged reads = {v.reads - v.earlier_reads, "successful reads"};
+    if (v.never_read && !v.stable) reads = JUDGED(0, "reads after an add");
     result_left_out_quietly(out, v.earlier_reads, "reads", "not the last read of the set");
     result_left_out(out, v.never_read, "elements", NEVER_READ);
-    result_set_read(out, o, v.k.unread.text, "%s", show_buffer(&account).text);
+    result_set_read(out, reads, o, v.k.unread.text, "%s", show_buffer(&account).text);
 }
 
 static void run_set_check(struct set_check check, const struct history *h, const struct check_options *o,
@@ -630,13 +630,12 @@ void check_stable_latency(const struct history *h, const struct check_options *o
         print_figure("p95", ns[count * 95 / 100], o, NULL, &text);
         print_figure("p99", ns[count * 99 / 100], o, NULL, &text);
         good &= print_figure("max", ns[count - 1], o, &max_ms_option, &text);
-        result_judged(out, count, "elements that persisted");
         result_left_out(out, v.never_read, "elements", NEVER_READ);
-        result_set(out, good ? VERDICT_VALID : VERDICT_INVALID, "%zu element%s%s", count, plural(count),
-                   buffer_text(&text));
+        result_set_valid(out, JUDGED(count, "elements that persisted"), "%zu element%s%s", count, plural(count),
+                         buffer_text(&text));
+        if (!good) out->verdict = VERDICT_INVALID;
     } else if (judged) {
-        result_judged(out, 0, "elements that persisted");
-        result_set(out, VERDICT_VALID, "0 elements");
+        result_set_valid(out, JUDGED(0, "elements that persisted"), "0 elements");
     } else if (out->verdict == VERDICT_INVALID) { /* the check of the set reports that */
         check_result_free(out);
         result_start(out, "stable-latency");

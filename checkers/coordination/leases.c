@@ -280,9 +280,8 @@ void check_leases(const struct history *h, const struct check_options *o, struct
         result_set(out, VERDICT_UNKNOWN,
                    "the history has no times, so nothing shows how long a lease lived; the other rules hold");
     } else if (valid) {
-        result_judged(out, all.reads, "reads of granted leases");
         result_left_out_quietly(out, all.k.unread_count, "ends of a lease", "no read shows that the keys vanished");
-        result_set_read(out, o, all.k.unread.text,
+        result_set_read(out, JUDGED(all.reads, "reads of granted leases"), o, all.k.unread.text,
                         "%" PRIu64 " read%s of %" PRIu64 " lease%s found no keys that vanished early or came back",
                         all.reads, plural(all.reads), all.leases, plural(all.leases));
         result_left_out(out, all.unbounded, "deadlines of a lease", "a renewal or a fault never ended");
@@ -404,9 +403,8 @@ void check_kept_alive(const struct history *h, const struct check_options *o, st
         return;
     }
     if (!key_check_all(&k, judge_renewals, out)) return;
-    result_judged(out, k.judged, "leases renewed beyond their TTL");
-    result_set(out, VERDICT_VALID,
-               "renewals kept %" PRIu64 " lease%s alive for longer than the TTL; none expired while its holder "
-               "asked to renew it",
-               k.judged, plural(k.judged));
+    result_set_valid(out, JUDGED(k.judged, "leases renewed beyond their TTL"),
+                     "renewals kept %" PRIu64 " lease%s alive for longer than the TTL; none expired while its holder "
+                     "asked to renew it",
+                     k.judged, plural(k.judged));
 }

@@ -202,12 +202,12 @@ static void judge_locks(const void *what, const struct history *h, const struct 
     element_table_free(&c.owners.names);
     memory_free(&c.owners.memory);
     if (!valid) return;
-    result_judged(out, acquired - c.lone_acquires,
-                  c.lone_acquires == acquired && acquired ? "locks with two answered operations"
-                                                          : "successful acquires");
     result_left_out_quietly(out, c.lone_acquires, "acquires", "no other operation on the lock was answered");
-    result_set(out, VERDICT_VALID, "%" PRIu64 " acquire%s of %u lock%s", acquired, plural(acquired), c.k.keys,
-               plural(c.k.keys));
+    result_set_valid(out,
+                     JUDGED(acquired - c.lone_acquires, c.lone_acquires == acquired && acquired
+                                                            ? "locks with two answered operations"
+                                                            : "successful acquires"),
+                     "%" PRIu64 " acquire%s of %u lock%s", acquired, plural(acquired), c.k.keys, plural(c.k.keys));
     if (c.kind->permits == DEPTH_UNLIMITED && c.owners.held_max > 1)
         result_caveat(out, "an owner held a lock %" PRId64 " times at once, and no limit is set (%s:depth=N)",
                       c.owners.held_max, c.kind->name);

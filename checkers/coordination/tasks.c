@@ -674,7 +674,7 @@ void check_tasks(const struct history *h, const struct check_options *o, struct 
     if (all.by_process) result_caveat(out, "receipts repeat, so each is taken to belong to its client");
     if (!valid) return;
     if (all.visibility) result_left_out(out, all.untimed_deliveries, "timeouts of visibility", "length not known");
-    result_judged(out, all.messages, "messages");
-    result_set(out, VERDICT_VALID, "%" PRIu64 " message%s, delivered %" PRIu64 " time%s; none lost", all.messages,
-               plural(all.messages), all.deliveries, plural(all.deliveries));
+    result_set_valid(out, JUDGED(all.messages, "messages"),
+                     "%" PRIu64 " message%s, delivered %" PRIu64 " time%s; none lost", all.messages,
+                     plural(all.messages), all.deliveries, plural(all.deliveries));
 }

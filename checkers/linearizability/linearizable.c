@@ -151,8 +151,8 @@ static void conclude(struct linearizability *l) {
         result_blame(l->out, l->bad_op, "bad history for the model \"%s\": operation %u, a %s, %s", l->model->name,
                      l->bad_op, show_function(l->h, l->bad_op).text, l->bad_why);
     } else {
-        result_judged_returns(l->out, l->h);
-        result_set(l->out, VERDICT_VALID, "%u operation%s on %u key%s", count, plural(count), keys, plural(keys));
+        result_set_valid(l->out, all_returns(l->h), "%u operation%s on %u key%s", count, plural(count), keys,
+                         plural(keys));
     }
 }
 

@@ -87,10 +87,10 @@ static bool returns(const struct history *h, uint32_t op) {
     return h->status[op] == OP_OK || failed_cas_that_saw(h, op);
 }
 
-void result_judged_returns(struct check_result *out, const struct history *h) {
+struct judged all_returns(const struct history *h) {
     uint32_t count = 0;
     for (uint32_t op = 0; op < h->count; op++) count += returns(h, op);
-    result_judged(out, count, ALL_SUCCESSES);
+    return JUDGED(count, ALL_SUCCESSES);
 }
 
 /* The indexes of the operations that return, in order of time; returns how many. */

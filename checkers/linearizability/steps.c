@@ -232,9 +232,8 @@ static void conclude(struct linearizability *l) {
     } else if (l->undecided.count) {
         report_undecided(l, show_object(l, l->undecided.which).text, "objects");
     } else {
-        result_judged_returns(l->out, l->h);
-        result_set(l->out, VERDICT_VALID, "%u operation%s on %u object%s, by %s", l->h->count, plural(l->h->count),
-                   l->groups.count, plural(l->groups.count), memo->model->name);
+        result_set_valid(l->out, all_returns(l->h), "%u operation%s on %u object%s, by %s", l->h->count,
+                         plural(l->h->count), l->groups.count, plural(l->groups.count), memo->model->name);
     }
 }
 

@@ -120,8 +120,7 @@ void review_totals(const struct history *h, const struct check_options *o, struc
     if (out->not_exercised && best != VERDICT_UNKNOWN) { /* without reads, the totals are the evidence */
         out->not_exercised = out->lacks_input = false;
         out->reason = NULL;
-        result_judged_successes(out, h);
-        result_set(out, VERDICT_VALID, "%u operation%s", h->count, plural(h->count));
+        result_set_valid(out, all_successes(h), "%u operation%s", h->count, plural(h->count));
     }
     uint32_t line = h->origin->ops[first].end_line;
     const char *source = source_of_result(h, first);

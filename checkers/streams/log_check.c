@@ -101,10 +101,10 @@ static void conclude(struct log *l, const struct check_options *o) {
     } else if (l->doubt.size) {
         result_set(l->out, VERDICT_UNKNOWN, "%s", buffer_text(&l->doubt));
     } else {
-        result_judged(l->out, l->answers_count, "polled messages");
         result_left_out_quietly(l->out, l->unseen_count, "messages", "acknowledged, but never polled");
-        result_set_read(l->out, o, buffer_text(&l->unseen), "%u message%s, polled %u time%s", l->messages_count,
-                        plural(l->messages_count), l->answers_count, plural(l->answers_count));
+        result_set_read(l->out, JUDGED(l->answers_count, "polled messages"), o, buffer_text(&l->unseen),
+                        "%u message%s, polled %u time%s", l->messages_count, plural(l->messages_count),
+                        l->answers_count, plural(l->answers_count));
         uint32_t resultless = 0;
         for (uint32_t op = 0; op < l->h->count; op++) resultless += log_lacks_result(l, op);
         result_left_out(l->out, resultless, "polls",

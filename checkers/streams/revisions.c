@@ -429,11 +429,11 @@ static void judge(struct revisions *r) {
 }
 
 static void report_valid(const struct revisions *r, struct check_result *out) {
-    result_judged(out, r->updates, "successful updates");
     result_left_out(out, r->unjudged, "reads", "of a revision that no update saw");
-    result_set(out, VERDICT_VALID,
-               "%u update%s (%u by the second branch), %u list%s and %u read%s of old revisions agree", r->updates,
-               plural(r->updates), r->second_branches, r->lists, plural(r->lists), r->old_reads, plural(r->old_reads));
+    result_set_valid(out, JUDGED(r->updates, "successful updates"),
+                     "%u update%s (%u by the second branch), %u list%s and %u read%s of old revisions agree",
+                     r->updates, plural(r->updates), r->second_branches, r->lists, plural(r->lists), r->old_reads,
+                     plural(r->old_reads));
 }
 
 /*| @term revisions [checks/coordination-models]

@@ -86,10 +86,13 @@ static void conclude_valid(struct watches *w) {
     uint32_t gets = w->gets_count - w->gets_open;
     if (gets) buffer_printf(&lists, "; %u get%s agree%s with it", gets, plural(gets), gets == 1 ? "s" : "");
     if (w->expiries) buffer_printf(&lists, "; %u key%s expired, none too early", w->expiries, plural(w->expiries));
-    result_set(w->out, VERDICT_VALID,
-               "%u watch%s returned %u change%s, all consistent with one sequence of %u revision%s%s", w->watches_count,
-               w->watches_count == 1 ? "" : "es", w->events_count, plural(w->events_count), w->revisions_count,
-               plural(w->revisions_count), buffer_text(&lists));
+    /* A run must test its watches, but a file need not. */
+    bool has_only_reads = w->events_count == 0 && w->recorded && agree + gets > 0;
+    result_set_valid(w->out,
+                     has_only_reads ? JUDGED(agree + gets, "reads") : JUDGED(w->events_count, "watched changes"),
+                     "%u watch%s returned %u change%s, all consistent with one sequence of %u revision%s%s",
+                     w->watches_count, w->watches_count == 1 ? "" : "es", w->events_count, plural(w->events_count),
+                     w->revisions_count, plural(w->revisions_count), buffer_text(&lists));
     buffer_free(&lists);
     if (w->old_count)
         result_caveat(w->out, "assumed that the store had %u revision%s before the history began", w->old_count,
@@ -100,10 +103,6 @@ static void conclude_valid(struct watches *w) {
     result_left_out(w->out, w->details_open, "states before a change", unseen);
     result_left_out(w->out, w->refusals_open, "refusals of a watch",
                     "maintenance or the store itself may have compacted the revision");
-    if (w->events_count == 0 && w->recorded && agree + gets > 0) /* a run must test its watches, but a file need not */
-        result_judged(w->out, agree + gets, "reads");
-    else
-        result_judged(w->out, w->events_count, "watched changes");
 }
 
 static void conclude(struct watches *w) {

@@ -102,13 +102,14 @@ void check_watchers(const struct history *h, const struct check_options *o, stru
     judge(&w);
     uint32_t behind = w.k.budget.state == BUDGET_LEFT ? find_behind(&w) : NONE, count = (uint32_t)w.by_process.count;
     bool valid = key_check_end(&w.k, out);
-    if (valid) result_judged(out, count < 2 ? 0 : w.values_count, "changes with two watchers");
+    struct judged changes = {count < 2 ? 0 : w.values_count, "changes with two watchers"};
+    if (valid) result_judged(out, changes.count, changes.what);
     if (valid && behind != NONE)
         result_set(out, VERDICT_UNKNOWN, "the watchers agree, but client %s did not catch up with the others",
                    client_name(h, behind).text);
     else if (valid)
-        result_set(out, VERDICT_VALID, "%u watchers saw the same %u change%s", count, w.values_count,
-                   plural(w.values_count));
+        result_set_valid(out, changes, "%u watchers saw the same %u change%s", count, w.values_count,
+                         plural(w.values_count));
     map64_free(&w.by_process);
     map64_free(&w.by_revision);
     free(w.values);

@@ -120,12 +120,10 @@ static void judge(struct bank *b, struct check_result *out) {
         }
         if (t->status[txn] == OP_OK && (below_zero(t, txn, out) || differs(b, txn, out))) return;
     }
-    if (b->given)
-        result_judged(out, b->complete, "reads of all accounts");
-    else
-        result_judged(out, b->complete ? b->complete - 1 : 0, "pairs of reads of all accounts");
-    result_set(out, VERDICT_VALID, "%u transaction%s read all %u account%s, always %" PRId64, b->complete,
-               plural(b->complete), t->keys, plural(t->keys), b->total);
+    struct judged reads = b->given ? JUDGED(b->complete, "reads of all accounts")
+                                   : JUDGED(b->complete ? b->complete - 1 : 0, "pairs of reads of all accounts");
+    result_set_valid(out, reads, "%u transaction%s read all %u account%s, always %" PRId64, b->complete,
+                     plural(b->complete), t->keys, plural(t->keys), b->total);
 }
 
 /* `what` is NULL for transactions. For Jepsen's bank, it points to the result of reads_ask_for_all. */

@@ -587,8 +587,8 @@ void causal_judge(const struct tables *t, enum causal_kind kind, struct check_re
     } else {
         uint32_t happened = 0;
         for (uint32_t txn = 0; txn < t->count; txn++) happened += t->happened[txn];
-        result_set(out, VERDICT_VALID, "%s: %u transaction%s, %u key%s", causal_kind_name(kind), happened,
-                   plural(happened), t->keys, plural(t->keys));
+        result_set_valid(out, all_successes(t->h), "%s: %u transaction%s, %u key%s", causal_kind_name(kind), happened,
+                         plural(happened), t->keys, plural(t->keys));
     }
     free(s.extras);
     memory_free(&s.memory);

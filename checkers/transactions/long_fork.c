@@ -96,9 +96,9 @@ static void judge(struct forks *f, struct check_result *out) {
     }
     for (uint32_t i = 1; i < f->count; i++)
         if (same_keys(f, &f->all[i - 1], &f->all[i]) && forked(f, &f->all[i - 1], &f->all[i], out)) return;
-    result_judged(out, f->compared, "pairs of reads of the same two or more keys");
-    result_set(out, VERDICT_VALID, "%u read%s of several keys, all consistent with one order of the writes", f->count,
-               plural(f->count));
+    result_set_valid(out, JUDGED(f->compared, "pairs of reads of the same two or more keys"),
+                     "%u read%s of several keys, all consistent with one order of the writes", f->count,
+                     plural(f->count));
 }
 
 static void judge_long_fork(const void *what, const struct history *h, const struct check_options *o,

@@ -435,7 +435,7 @@ static const struct pattern {
     const char *name, *functions;
     void (*judge)(struct key_check *k, const uint32_t *ops, uint32_t count);
     const char *holds, *unit; /* what a valid verdict says, and what was counted in `judged` */
-    const char *evidence;     /* the same in full, for result_judged */
+    const char *evidence;     /* the same in full, for struct judged */
 } patterns[] = {
     {"write-skew", "insert", judge_inserts, "at most one insert succeeded for each key", "key",
      "keys with a successful and a failed insert"},
@@ -453,9 +453,9 @@ static void judge_history(const void *name, const struct history *h, const struc
     struct key_check k = {.judged = 0};
     while (strcmp(p->name, name) != 0) p++;
     if (!key_check_start(&k, name, p->functions, h, o, out) || !key_check_all(&k, p->judge, out)) return;
-    result_judged(out, k.judged, p->evidence);
     result_left_out_quietly(out, k.unread_count, "adds", NEVER_READ);
-    result_set_read(out, o, k.unread.text, "%s: %" PRIu64 " %s%s", p->holds, k.judged, p->unit, plural(k.judged));
+    result_set_read(out, JUDGED(k.judged, p->evidence), o, k.unread.text, "%s: %" PRIu64 " %s%s", p->holds, k.judged,
+                    p->unit, plural(k.judged));
 }
 
 /*| @term write-skew [checks/isolation-patterns]

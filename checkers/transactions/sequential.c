@@ -334,8 +334,8 @@ void sequential_judge(struct tables *t, struct check_result *out) {
         bool large = t->count > SMALL_MAX;
         enum decision d = plain && large && is_linearizable(t) ? DECIDED_VALID : decide(&s, &keys, out);
         if (d == DECIDED_VALID)
-            result_set(out, VERDICT_VALID, "sequential: one order explains all reads of %u key%s", t->keys,
-                       plural(t->keys));
+            result_set_valid(out, all_successes(t->h), "sequential: one order explains all reads of %u key%s", t->keys,
+                             plural(t->keys));
         if (d == UNDECIDED) {
             tables_unknown(t, out);
             result_caveat(out, "values repeat, so harrow must search for an order; write each value only once%s",

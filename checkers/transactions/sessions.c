@@ -205,16 +205,15 @@ static void set_broken(const struct sessions *s, struct check_result *out) {
     free(ops);
 }
 
-static void count_judged(const struct sessions *s, struct check_result *out) {
-    result_judged_successes(out, s->t->h);
-    if (!s->any_read) return; /* result_require_reads deals with writes alone */
+static struct judged count_judged(const struct sessions *s, struct check_result *out) {
+    if (!s->any_read) return all_successes(s->t->h); /* result_require_reads deals with writes alone */
     uint32_t paired = 0, alone = 0;
     for (uint32_t txn = 0; txn < s->t->count; txn++) {
         paired += s->paired[txn];
         alone += !s->paired[txn] && s->t->status[txn] == OP_OK;
     }
-    result_judged(out, paired, "repeated uses of a key by one client");
     result_left_out_quietly(out, alone, "transactions", "the client used each of the keys only once");
+    return JUDGED(paired, "repeated uses of a key by one client");
 }
 
 static void judge(struct sessions *s, struct check_result *out) {
@@ -232,9 +231,9 @@ static void judge(struct sessions *s, struct check_result *out) {
     add_known(s);
     sort_relations(s);
     if (peel(s) == 0) {
-        count_judged(s, out);
-        result_set(out, VERDICT_VALID, "%u transaction%s on %u key%s: no client sees a key go back in time", t->count,
-                   plural(t->count), t->keys, plural(t->keys));
+        result_set_valid(out, count_judged(s, out),
+                         "%u transaction%s on %u key%s: no client sees a key go back in time", t->count,
+                         plural(t->count), t->keys, plural(t->keys));
         return;
     }
     shortest_cycle(s);

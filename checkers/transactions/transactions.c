@@ -130,8 +130,8 @@ static void set_valid(const struct tables *t, const struct findings *f, const ch
         buffer_printf(&more, ": ");
         consistency_bounds(ruled_out, ruled_out, &more);
     }
-    result_set(out, VERDICT_VALID, "%s: %u transaction%s, %u key%s%s", name, happened, plural(happened), t->keys,
-               plural(t->keys), buffer_text(&more));
+    result_set_valid(out, all_successes(t->h), "%s: %u transaction%s, %u key%s%s", name, happened, plural(happened),
+                     t->keys, plural(t->keys), buffer_text(&more));
     buffer_free(&more);
 }
 
@@ -194,7 +194,7 @@ static void conclude_other(struct tables *t, const struct graph *g, struct findi
         struct check_result proof = {0};
         conclude(t, g, f, m->stronger, guessed, &proof);
         if (proof.verdict == VERDICT_VALID) {
-            result_set(out, VERDICT_VALID, "%s follows from %s", m->name, proof.detail);
+            result_set_valid(out, all_successes(t->h), "%s follows from %s", m->name, proof.detail);
         } else {
             result_set(out, VERDICT_UNKNOWN,
                        "no violation of %s was found, but harrow can prove it only through %s (%s)", m->name,
@@ -285,7 +285,6 @@ static void judge_transactions(const void *what, const struct history *h, const 
             sequential_judge(&t, out);
         else
             judge_tables(&t, name, out);
-        if (out->verdict == VERDICT_VALID) result_judged_successes(out, h);
     }
     tables_free(&t);
 }

@@ -238,7 +238,7 @@ struct script *script_load(const char *name, struct bytes text, const struct scr
 void script_free(struct script *s) {
     if (!s) return;
     const struct scenario *c = &s->scenario;
-    if (c->last_calls && c->last_calls != c->workload) c->last_calls->ops->free(c->last_calls);
+    if (c->workload_config && c->last_calls && c->last_calls != c->workload) c->last_calls->ops->free(c->last_calls);
     if (c->workload && c->workload->ops->free) c->workload->ops->free(c->workload);
     if (c->final_reads && c->final_reads->ops->free) c->final_reads->ops->free(c->final_reads);
     allocator_close(s);

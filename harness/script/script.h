@@ -143,7 +143,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     size_t expectations_count;
     const char *options_json;                 /* the values of all parameters, for the report */
     struct generator *workload, *final_reads; /* final_reads may be NULL */
-    struct generator *last_calls;             /* with workload_config: for workload_similar_op; may be `workload` */
+    struct generator *last_calls;             /* makes them; may be `workload`, or NULL */
     struct surges surges;                     /* of the workload's rate */
     uint32_t nemeses;                         /* number of nemeses at the start of the run */
     const char *workload_source; /* the Lua call that creates the workload, if it is from the library; else NULL */

@@ -84,8 +84,9 @@ static void the_rule_changes_only_a_valid_result_that_judged_nothing(void **stat
             result_start(&r, "test");
             result_left_out(&r, 0, "writes", "never said");
             result_left_out(&r, 1, "reads of a key", "no answer");
+            result_pass(&r, JUDGED(judged > 0, "reads"));
             result_set(&r, v, "fine");
-            if (judged >= 0) result_judged(&r, (uint64_t)judged, "reads");
+            r.is_note = judged < 0;
             result_require_evidence(&r);
             bool changes = v == VERDICT_VALID && judged == 0;
             assert_int_equal(r.verdict, changes ? VERDICT_UNKNOWN : v);
@@ -95,6 +96,11 @@ static void the_rule_changes_only_a_valid_result_that_judged_nothing(void **stat
             check_result_free(&r);
         }
     }
+
+    struct check_result unearned = {.verdict = VERDICT_VALID};
+    result_require_evidence(&unearned);
+    assert_true(unearned.verdict == VERDICT_UNKNOWN && !unearned.not_exercised);
+    check_result_free(&unearned);
 }
 
 struct step { /* an operation on one register; a cas expects `value`, and is refused unless it is ok */

@@ -141,6 +141,7 @@ struct loop {
     bool generator_done, final_phase;
     uint32_t reserved;              /* no operation starts unless more than this many clients are free */
     bool branched;                  /* options->branch_seed is in use */
+    bool abandons;                  /* a recipe ends with an unknown outcome instead of taking a further step */
     bool probing;                   /* a probe is in progress, and no other request is */
     struct completion probe;        /* how the last probe ended */
     bool issue_pending;             /* a wake-up for the current instant is pending */
@@ -294,8 +295,10 @@ void loop_excuse_restarts(struct runner *r);
 uint32_t loop_new_process(struct runner *r, uint32_t client); /* returns a number that no operation has yet */
 /* Sends an extra read to a node, with the extra client of that node. */
 void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct gen_op read);
-/* Records an operation that is not the workload's, and sends it to one node. Returns its number. */
-uint32_t loop_send_last_call(struct runner *r, uint8_t node, struct gen_op call, uint64_t timeout_ns);
+/* Starts a last call on one of its clients. The last two arguments are those of generator_ops.last_call. */
+void loop_send_last_call(struct runner *r, uint32_t client, uint8_t node, uint32_t model, bool reads);
+/* Lets each open operation finish only its current step, and waits for that until the given time at most. */
+void loop_abandon_operations(struct runner *r, uint64_t until_ns);
 /* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
  * or counter, and all copies must converge. */
 bool is_for_one_node(const struct runner *r, uint32_t key);
@@ -341,6 +344,7 @@ uint16_t request_kind_function(const struct history *h, const struct request_kin
 void observed_reset(struct observed *o, uint32_t clients);
 void observed_free(struct observed *o);
 void exits_record(void *runner, const struct node_exit *x);
+enum request_class class_of_request(const struct runner *r, const struct world_op *op);
 void requests_sent(struct runner *r, uint32_t client, const struct world_op *op, uint8_t node);
 void requests_ended(struct runner *r, const struct completion *c);
 /* Returns true if the request succeeded, or the system answered that a comparison did not match. */

@@ -26,7 +26,7 @@ static uint32_t groups_with_keys(const struct runner *r) {
 
 uint32_t last_calls_reserve(struct runner *r, uint32_t first_client) {
     const struct scenario *s = r->scenario;
-    if (!s->workload_config || !s->world.extra_reads || counts_messages(r)) return 0;
+    if (!s->last_calls || !s->world.extra_reads || (counts_messages(r) && !outage_checks_count(s))) return 0;
 
     uint32_t per_node = r->target->transparent ? 0 : ROUNDS_TO_DECIDE;                     /* for `recovers` */
     uint32_t rounds = r->target->has_client_program ? ROUNDS_TO_DECIDE : ROUNDS_PER_LIMIT; /* each needs a process */
@@ -55,37 +55,70 @@ void last_calls_free(struct last_calls *c) {
     *c = (struct last_calls){0};
 }
 
-static struct watched *awaited_by(struct runner *r, const struct request *q) {
-    return &r->calls.awaited[q->group][operation_is_read(r->history, q->op) ? REQUEST_READ : REQUEST_WRITE];
-}
-
-void last_calls_on_sent(struct runner *r, const struct request *q) {
-    struct watched *a = awaited_by(r, q);
+void last_calls_on_sent(struct runner *r, const struct request *q, enum request_class class) {
+    struct watched *a = &r->calls.awaited[q->group][class];
     if (!a->model) a->succeeded_ns = q->sent_ns;
     a->model = q->op + 1;
     a->is_open = true;
 }
 
-void last_calls_on_served(struct runner *r, const struct request *q) {
-    struct watched *a = awaited_by(r, q);
-    r->calls.served_ns = q->ended_ns;
-    a->is_open = false;
-    if (q->ok) *a = (struct watched){a->model, .was_served = true, .succeeded_ns = q->ended_ns};
+static void end_wait(struct watched *a, uint64_t time_ns) {
+    *a = (struct watched){a->model, .was_served = true, .succeeded_ns = time_ns};
 }
 
-void last_calls_on_ended(struct runner *r, const struct completion *done) {
-    struct last_calls *c = &r->calls;
-    size_t *open = &c->open[done->client - c->first_client];
-    assert(*open && c->open_count);
-    struct request *q = &c->log[*open - 1];
-    *open = 0;
-    c->open_count--;
+/* A request that neither reads nor writes belongs only to the outages of all requests, which any answer ends. */
+void last_calls_on_served(struct runner *r, const struct request *q) {
+    struct watched *all = r->calls.awaited[q->group];
+    r->calls.served_ns = q->ended_ns;
+    all[q->class].is_open = false;
+    if (q->ok) end_wait(&all[q->class], q->ended_ns);
+    if (all[REQUEST_OTHER].model) end_wait(&all[REQUEST_OTHER], q->ended_ns);
+}
 
+static struct open_call *call_of(const struct runner *r, uint32_t client) {
+    struct open_call *call = &r->calls.open[client - r->calls.first_client];
+    assert(call->awaited && r->calls.open_count);
+    return call;
+}
+
+void last_calls_submit(struct runner *r, uint32_t client, struct world_op op) {
+    const struct world_config *w = &r->scenario->world;
+    struct last_calls *c = &r->calls;
+    struct open_call *call = call_of(r, client);
+    uint8_t node = (uint8_t)((client - c->first_client) % w->nodes);
+    op.through = node + 1;
+    op.only = true;
+    op.timeout_ns = call->timeout_ns;
+    r->world->ops->submit(r->world, client, &op);
+
+    ARRAY_ROOM(c->log, c->count, c->capacity);
+    call->request = c->count++;
+    c->log[call->request] = (struct request){now_ns(r),
+                                             UINT64_MAX,
+                                             op.op,
+                                             (uint8_t)class_of_request(r, &op),
+                                             node,
+                                             NODE_NONE,
+                                             .endpoint = regions_client_endpoint(&w->regions, w->nodes, client),
+                                             .group = group_of_request(r, &op)};
+}
+
+void last_calls_on_answer(struct runner *r, const struct completion *done) {
+    struct request *q = &r->calls.log[call_of(r, done->client)->request];
     q->ended_ns = now_ns(r);
     q->last_node = done->has_route ? done->last_node : done->node;
     if (done->has_route) q->first_node = done->first_node;
-    q->served = q->ok = done->status == OP_OK;
+    q->ok = done->status == OP_OK;
+    q->served = request_was_served(done);
     if (q->served) last_calls_on_served(r, q);
+}
+
+/* A call may have used a key of another group. Repeating it would not help, and would count against `recovers`. */
+void last_calls_on_ended(struct runner *r, const struct completion *done) {
+    struct open_call *call = call_of(r, done->client);
+    if (done->status == OP_OK) end_wait(call->awaited, now_ns(r));
+    call->awaited = NULL;
+    r->calls.open_count--;
 }
 
 /* A call follows no redirect, and a leader with a fault may still serve. So the unhealthy nodes get one, too. */
@@ -97,24 +130,13 @@ static void send_round(struct runner *r, uint8_t group, uint8_t class, uint64_t 
     a->called_ns = now_ns(r);
     EACH_PLACE(node, serving_nodes(r) & ~r->world->activity.vacant) {
         uint32_t slot = node; /* an extra client is in the region of the node `slot % nodes` */
-        while (slot < c->clients && c->open[slot]) slot += w->nodes;
-        if (slot >= c->clients) continue;
+        while (slot < c->clients && c->open[slot].awaited) slot += w->nodes;
+        if (slot >= c->clients || runner_stopped(r)) continue;
 
-        struct gen_op call = workload_similar_op(r->scenario->last_calls, r->history, a->model - 1);
-        call.client = c->first_client + slot;
-        uint32_t op = loop_send_last_call(r, (uint8_t)node, call, MIN(limit_ns, w->op_timeout_ns));
-        ARRAY_ROOM(c->log, c->count, c->capacity);
-        c->log[c->count++] = (struct request){a->called_ns,
-                                              UINT64_MAX,
-                                              op,
-                                              class,
-                                              (uint8_t)node,
-                                              NODE_NONE,
-                                              .endpoint = regions_client_endpoint(&w->regions, w->nodes, call.client),
-                                              .group = group};
-        c->open[slot] = c->count;
+        c->open[slot] = (struct open_call){a, MIN(limit_ns, w->op_timeout_ns)};
         c->open_count++;
         a->is_open = true;
+        loop_send_last_call(r, c->first_client + slot, (uint8_t)node, a->model - 1, class == REQUEST_READ);
     }
 }
 
@@ -147,7 +169,7 @@ static uint64_t watch_check(struct runner *r, const struct service_check *k, uin
 
     a->owed_ns = r->calls.hurries ? 0 : owed.ns;
     send_round(r, group, class, limit_ns);
-    return MIN(next_round_ns(a, limit_ns), now + patience_ns(limit_ns));
+    return MAX(MIN(next_round_ns(a, limit_ns), now + patience_ns(limit_ns)), now + ROUND_NS_MIN);
 }
 
 /* `recovers` owes any request. A read is preferred, since a write could hide a lost one from the final reads. */
@@ -157,14 +179,15 @@ static uint64_t watch_recovery(struct runner *r) {
     if (r->calls.served_ns > r->main_end_ns) return UINT64_MAX;
 
     for (uint8_t group = 0; group <= groups_with_keys(r); group++) {
-        const struct watched *both = r->calls.awaited[group];
-        if (!both[REQUEST_READ].is_open && !both[REQUEST_WRITE].is_open) continue;
-        uint8_t class = both[REQUEST_READ].was_served ? REQUEST_READ : REQUEST_WRITE;
-        if (!both[class].was_served) continue;
-        uint64_t due_ns = MAX(r->main_end_ns + patience_ns(limit_ns), next_round_ns(&both[class], limit_ns));
-        if (now < due_ns) return due_ns;
-        send_round(r, group, class, limit_ns);
-        return next_round_ns(&both[class], limit_ns);
+        const struct watched *all = r->calls.awaited[group];
+        if (!all[REQUEST_READ].is_open && !all[REQUEST_WRITE].is_open && !all[REQUEST_OTHER].is_open) continue;
+        for (uint8_t class = REQUEST_READ; class <= REQUEST_OTHER; class ++) {
+            if (!all[class].model || !all[class].was_served) continue;
+            uint64_t due_ns = MAX(r->main_end_ns + patience_ns(limit_ns), next_round_ns(&all[class], limit_ns));
+            if (now < due_ns) return due_ns;
+            send_round(r, group, class, limit_ns);
+            return MAX(next_round_ns(&all[class], limit_ns), now + ROUND_NS_MIN);
+        }
     }
     return UINT64_MAX;
 }
@@ -175,9 +198,10 @@ void last_calls_step(struct runner *r) {
     for (size_t i = 0; i < r->scenario->checks_count; i++) {
         for (uint8_t group = 0; c->limits_ns[i] && group <= groups_with_keys(r); group++) {
             const struct service_check *k = &r->scenario->checks[i].service;
-            uint64_t reads_ns = watch_check(r, k, c->limits_ns[i], group, REQUEST_READ);
-            uint64_t writes_ns = watch_check(r, k, c->limits_ns[i], group, REQUEST_WRITE);
-            c->next_ns = MIN(c->next_ns, MIN(reads_ns, writes_ns));
+            for (uint8_t class = REQUEST_READ; class <= REQUEST_OTHER; class ++) {
+                uint64_t due_ns = watch_check(r, k, c->limits_ns[i], group, class);
+                c->next_ns = MIN(c->next_ns, due_ns);
+            }
         }
     }
 }
@@ -188,7 +212,7 @@ bool last_calls_hurry(struct runner *r, uint64_t *missing_ns) {
     for (size_t i = 0; i < r->scenario->checks_count; i++)
         is_checked |= c->limits_ns[i] && r->scenario->checks[i].service.kind == SERVICE_AVAILABLE;
     for (uint8_t group = 0; is_checked && group <= groups_with_keys(r); group++) {
-        for (const struct watched *a = c->awaited[group]; a < c->awaited[group] + 2; a++) {
+        for (const struct watched *a = c->awaited[group]; a <= c->awaited[group] + REQUEST_OTHER; a++) {
             if (!a->is_open || !a->was_served) continue;
             is_open = true;
             *missing_ns = MAX(*missing_ns, a->called_before_ns);

@@ -10,13 +10,19 @@
 
 struct runner;
 
-struct watched {    /* the reads or the writes of one group */
-    uint32_t model; /* the workload's latest such operation, plus one */
+struct watched {    /* one class of requests of one group */
+    uint32_t model; /* the workload's latest operation with such a request, plus one */
     bool is_open;   /* one has been sent since the last one was served */
     bool was_served;
     uint64_t succeeded_ns;                /* the last success, or else when the first one was sent */
     uint64_t called_ns, called_before_ns; /* the last two rounds of calls since then, or 0 */
     uint64_t owed_ns;                     /* for how long it had been owed at the last round */
+};
+
+struct open_call {           /* an operation, whose recipe may send several requests */
+    struct watched *awaited; /* NULL if its client is free */
+    uint64_t timeout_ns;     /* of each request */
+    size_t request;          /* the index of the latest one in last_calls.log */
 };
 
 /*| @term last-calls [checks/check-details]
@@ -32,19 +38,18 @@ struct watched {    /* the reads or the writes of one group */
  *| limit `settle`.
  *|
  *| Last calls have their own clients. They are marked "extra" in the history, and count in no metric. harrow makes
- *| them for the workloads `register`, `append`, `counter`, `set` and `transactions`, unless the scenario has
- *| `extra_reads = false` or `messages`. Without them, an outage may be undecided. Use more `clients` or a shorter
- *| `timeout` then. */
+ *| them for every built-in workload, and for a `generator` that has `last_call`, unless the scenario has
+ *| `extra_reads = false`. Without them, an outage may be undecided. */
 struct last_calls {
     bool is_watching;
-    bool hurries;                                    /* see last_calls_hurry */
-    uint64_t next_ns;                                /* when to call last_calls_step */
-    uint64_t served_ns;                              /* when any request was last served */
-    struct watched awaited[SHAPE_GROUPS_MAX + 1][2]; /* by request.group and request.class */
-    uint64_t *limits_ns;                             /* for each check of the scenario; 0 if it needs no calls */
+    bool hurries;                                                    /* see last_calls_hurry */
+    uint64_t next_ns;                                                /* when to call last_calls_step */
+    uint64_t served_ns;                                              /* when any request was last served */
+    struct watched awaited[SHAPE_GROUPS_MAX + 1][REQUEST_OTHER + 1]; /* by request.group and request.class */
+    uint64_t *limits_ns; /* for each check of the scenario; 0 if it needs no calls */
 
     uint32_t first_client, clients, open_count;
-    size_t *open; /* for each of these clients, the index of its call in `log`, plus one */
+    struct open_call *open; /* for each of these clients */
     struct request *log;
     size_t count, capacity;
 };
@@ -60,9 +65,12 @@ static inline bool is_last_call(const struct last_calls *c, uint32_t client) {
     return client >= c->first_client && client < c->first_client + c->clients;
 }
 
-void last_calls_on_sent(struct runner *r, const struct request *q); /* these two take the workload's requests */
+/* These two take the workload's requests. */
+void last_calls_on_sent(struct runner *r, const struct request *q, enum request_class class);
 void last_calls_on_served(struct runner *r, const struct request *q);
-void last_calls_on_ended(struct runner *r, const struct completion *c);
+void last_calls_submit(struct runner *r, uint32_t client, struct world_op op); /* sends a request of a call */
+void last_calls_on_answer(struct runner *r, const struct completion *c);       /* that request has ended */
+void last_calls_on_ended(struct runner *r, const struct completion *c);        /* the whole call has ended */
 void last_calls_step(struct runner *r);
 
 /* After the main phase: returns whether a wait of `available` is still open, and sends its calls from now on. Raises

@@ -99,6 +99,10 @@ static bool is_extra_client(const struct runner *r, uint32_t client) {
 
 static void submit_op(struct runner *r, uint32_t client, uint32_t op, uint16_t f, uint32_t key, struct value argument) {
     struct world_op w = {op, f, key, argument, .through = r->loop.through};
+    if (is_last_call(&r->calls, client)) {
+        last_calls_submit(r, client, w);
+        return;
+    }
     if (is_extra_client(r, client)) {
         w.through = (uint8_t)(client - r->loop.clients + 1);
         /* A node may ignore one read and answer the next. But a client program that times out has to start again. */
@@ -145,6 +149,8 @@ static bool recipe_step(struct runner *r, uint32_t client, uint32_t op, const st
     struct gen_step next = {.kind = STEP_END};
     struct generator *g = r->loop.client[client].recipe;
     if (g->ops->step(g, &c, client, step ? &answer : NULL, &next, &r->failure)) return halt_loop(r, HALT_SCRIPT);
+    if (r->loop.abandons && next.kind != STEP_END)
+        next = (struct gen_step){STEP_END, .answer = {OP_INFO, .error = history_intern(r->history, "abandoned")}};
     if (next.kind == STEP_TRANSACTION) submit_op(r, client, op, OP_TXN, NO_STRING, next.argument);
     if (next.kind == STEP_PAUSE) {
         r->loop.client[client].paused = op;
@@ -176,6 +182,16 @@ static uint64_t latency_start_ns(const struct runner *r, const struct gen_op *g,
                                    : due_ns + c->started_ns - (due_ns > c->starting_ns ? due_ns : c->starting_ns);
 }
 
+/* Decides whether the operation needs its recipe, and halts the run if the target cannot execute it. */
+static bool fit_to_target(struct runner *r, struct gen_op *g) {
+    if (g->recipe && target_implements(r, g->f)) g->recipe = NULL;
+    return !loop_check_function(r, g->recipe ? OP_TXN : g->f, &r->failure) || halt_loop(r, HALT_SCRIPT);
+}
+
+static uint16_t recorded_function(uint16_t f) {
+    return f < OP_CUSTOM ? known_operations[f].recorded : f;
+}
+
 /* Returns false if the script failed. */
 static bool start_operation(struct runner *r, uint32_t op, const struct gen_op *g) {
     r->loop.client[g->client].recipe = g->recipe;
@@ -194,12 +210,10 @@ static bool issue_op(struct runner *r) {
                   r->options->scenario_name, g.client + 1, g.client < r->loop.clients ? "is busy" : "does not exist");
         return halt_loop(r, HALT_BROKEN);
     }
-    if (g.recipe && target_implements(r, g.f)) g.recipe = NULL;
-    if (loop_check_function(r, g.recipe ? OP_TXN : g.f, &r->failure)) return halt_loop(r, HALT_SCRIPT);
+    if (!fit_to_target(r, &g)) return false;
     uint64_t intended_ns = latency_start_ns(r, &g, c.now_ns);
-    uint16_t recorded = g.f < OP_CUSTOM ? known_operations[g.f].recorded : g.f;
-    uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE, recorded,
-                                 g.key, g.argument);
+    uint32_t op = history_invoke(r->history, c.now_ns, intended_ns, r->loop.process[g.client], NODE_NONE,
+                                 recorded_function(g.f), g.key, g.argument);
     r->history->final_phase[op] = r->loop.final_phase;
     if (!r->loop.final_phase) r->history->loops |= g.scheduled ? LOOP_OPEN : LOOP_CLOSED;
     note_invocation(r, op, r->loop.through);
@@ -222,16 +236,22 @@ void loop_send_extra(struct runner *r, uint8_t node, uint32_t process, struct ge
     start_operation(r, op, &read);
 }
 
-uint32_t loop_send_last_call(struct runner *r, uint8_t node, struct gen_op call, uint64_t timeout_ns) {
-    uint64_t now = now_ns(r);
-    uint32_t op = history_invoke(r->history, now, now, loop_new_process(r, node % r->loop.clients), node,
-                                 known_operations[call.f].recorded, call.key, call.argument);
+void loop_send_last_call(struct runner *r, uint32_t client, uint8_t node, uint32_t model, bool reads) {
+    struct generator *g = r->scenario->last_calls;
+    struct gen_context c = make_gen_context(r);
+    struct gen_op call;
+    r->loop.process[client] = loop_new_process(r, node % r->loop.clients);
+    int failed = g->ops->last_call(g, &c, model, reads, &call, &r->failure);
+    call.client = client;
+    if (failed || (g->ops->adopt && g->ops->adopt(g, &c, &call, &r->failure)) || !fit_to_target(r, &call)) {
+        halt_loop(r, HALT_SCRIPT);
+        return;
+    }
+
+    uint32_t op = history_invoke(r->history, c.now_ns, c.now_ns, r->loop.process[client], node,
+                                 recorded_function(call.f), call.key, call.argument);
     note_invocation(r, op, true);
-    struct world_op w = {
-        op, call.f, call.key, call.argument, .through = (uint8_t)(node + 1), .only = true, .timeout_ns = timeout_ns};
-    r->world->ops->submit(r->world, call.client, &w);
-    stop_at_operation(r, op, false);
-    return op;
+    start_operation(r, op, &call);
 }
 
 uint32_t loop_new_process(struct runner *r, uint32_t client) {
@@ -290,7 +310,10 @@ static void record_outcome(struct runner *r, struct completion c) {
 static void end_operation(struct runner *r, const struct completion *c) {
     if (is_extra_client(r, c->client)) {
         record_outcome(r, *c);
-        cut_off_ended(r, (uint8_t)(c->client - r->loop.clients), c->status);
+        if (is_last_call(&r->calls, c->client))
+            last_calls_on_ended(r, c);
+        else
+            cut_off_ended(r, (uint8_t)(c->client - r->loop.clients), c->status);
         return;
     }
     record_outcome(r, r->loop.through ? r->loop.review(r->loop.generator, *c) : *c);
@@ -315,12 +338,7 @@ static void on_complete(void *ctx, const struct completion *c) {
     struct runner *r = ctx;
     bool extra = is_extra_client(r, c->client);
     assert(extra || r->loop.busy[c->client]);
-    if (extra && is_last_call(&r->calls, c->client)) {
-        record_nodes(r, c);
-        record_outcome(r, *c);
-        last_calls_on_ended(r, c);
-        return;
-    }
+    if (extra && is_last_call(&r->calls, c->client)) last_calls_on_answer(r, c);
     if (r->loop.probing && !extra) {
         r->loop.probe = *c;
         r->loop.busy[c->client] = 0;
@@ -476,7 +494,14 @@ void loop_reset(struct runner *r, uint32_t clients) {
     r->failure.text[0] = 0;
 }
 
+static void add_call_clients(struct loop *l, const struct last_calls *calls) {
+    size_t count = (size_t)l->clients + NODES_MAX + calls->clients;
+    l->process = xrealloc(l->process, count * sizeof *l->process);
+    l->client = memset(xrealloc(l->client, count * sizeof *l->client), 0, count * sizeof *l->client);
+}
+
 void loop_locate_clients(struct runner *r) {
+    if (r->calls.clients) add_call_clients(&r->loop, &r->calls);
     const struct world_config *w = &r->scenario->world;
     uint32_t serving = first_nodes(w->nodes - w->spares) & ~r->world->not_serving;
     r->loop.homes = xmalloc(r->loop.clients * sizeof *r->loop.homes);
@@ -545,6 +570,7 @@ static void advance_with_last_calls(struct runner *r, uint64_t until_ns) {
         if (r->calls.next_ns > now_ns(r)) advance_world(r, r->calls.next_ns);
         if (r->halt != HALT_NONE || now_ns(r) < r->calls.next_ns) return;
         last_calls_step(r);
+        if (r->halt != HALT_NONE) return;
     }
     advance_world(r, until_ns);
 }
@@ -611,6 +637,12 @@ void loop_run(struct runner *r, struct generator *g, uint64_t until_ns, bool dra
     if (g) stop_generator(r, g);
     r->loop.generator = NULL;
     for (uint32_t client = 0; g && client < r->loop.clients; client++) end_client_start(r, client);
+}
+
+void loop_abandon_operations(struct runner *r, uint64_t until_ns) {
+    r->loop.abandons = true;
+    loop_run(r, NULL, until_ns, true);
+    r->loop.abandons = false;
 }
 
 void loop_probe(struct runner *r, struct world_op op) {

@@ -11,26 +11,47 @@
  * may block, or may be served by a leader without a quorum. */
 static const char *const reading_steps[] = {"compare", "else", "revision", "range", "changes", "past", "leases"};
 static const char *const writing_steps[] = {"grant", "revoke", "attach", "compact"};
+/* The steps of Maelstrom's kafka. A target file may give these names another meaning. */
+static const char *const reading_rpcs[] = {"poll", "list_committed_offsets"};
+static const char *const writing_rpcs[] = {"send", "commit_offsets"};
+
+#define IS_AMONG(name, names) (history_name_index(name, names, sizeof(names) / sizeof *(names)) >= 0)
 
 static enum request_class class_of_operation(uint16_t f) {
     if (f >= OP_CUSTOM || f == OP_TXN) return REQUEST_OTHER;
     return known_operations[f].effect == EFFECT_NONE ? REQUEST_READ : REQUEST_WRITE;
 }
 
-static enum request_class class_of_step(struct bytes name) {
-    if (history_name_index(name, reading_steps, sizeof reading_steps / sizeof *reading_steps) >= 0) return REQUEST_READ;
-    if (history_name_index(name, writing_steps, sizeof writing_steps / sizeof *writing_steps) >= 0)
-        return REQUEST_WRITE;
-    return class_of_operation(operation_named((const char *)name.data));
+static enum request_class class_of_step(const struct runner *r, uint32_t step) {
+    struct bytes name = history_text_bytes(r->history, step);
+    enum request_class class = class_of_operation(operation_named((const char *)name.data));
+    if (class != REQUEST_OTHER) return class;
+    bool has_rpcs = r->target->maelstrom_workloads;
+    if (IS_AMONG(name, reading_steps) || (has_rpcs && IS_AMONG(name, reading_rpcs))) return REQUEST_READ;
+    return IS_AMONG(name, writing_steps) || (has_rpcs && IS_AMONG(name, writing_rpcs)) ? REQUEST_WRITE : REQUEST_OTHER;
 }
 
-static struct request_kind *find_or_add_kind(struct requests *q, const struct history *h, uint16_t f, uint32_t step) {
+static enum request_class class_of_transaction(uint32_t classes) { /* takes the mask of the classes of its steps */
+    return classes >> REQUEST_OTHER & 1 ? REQUEST_OTHER : classes >> REQUEST_WRITE & 1 ? REQUEST_WRITE : REQUEST_READ;
+}
+
+enum request_class class_of_request(const struct runner *r, const struct world_op *op) {
+    if (op->f != OP_TXN || op->argument.kind != VALUE_LIST) return class_of_operation(op->f);
+    uint32_t classes = 0;
+    for (uint32_t i = 0; i < op->argument.size; i++) {
+        uint32_t name = name_of_step(r->history, r->history->pool[op->argument.first + i]);
+        if (name != NO_STRING) classes |= 1u << class_of_step(r, name);
+    }
+    return class_of_transaction(classes);
+}
+
+static struct request_kind *find_or_add_kind(struct runner *r, uint16_t f, uint32_t step) {
+    struct requests *q = &r->seen.requests;
     for (struct request_kind *k = q->kinds; k < q->kinds + q->kinds_count; k++)
         if (k->f == f && k->step == step) return k;
     ARRAY_ROOM(q->kinds, q->kinds_count, q->kinds_capacity);
     q->kinds[q->kinds_count] = (struct request_kind){
-        f, step, step == NO_STRING ? class_of_operation(f) : class_of_step(history_text_bytes(h, step)),
-        .first_txn = UINT32_MAX};
+        f, step, step == NO_STRING ? class_of_operation(f) : class_of_step(r, step), .first_txn = UINT32_MAX};
     return &q->kinds[q->kinds_count++];
 }
 
@@ -38,7 +59,7 @@ static struct request_kind *find_or_add_kind(struct requests *q, const struct hi
 static enum request_class save_example(struct runner *r, const struct world_op *op, uint32_t step,
                                        struct value argument, const struct completion *c) {
     bool served = request_was_served(c);
-    struct request_kind *k = find_or_add_kind(&r->seen.requests, r->history, op->f, step);
+    struct request_kind *k = find_or_add_kind(r, op->f, step);
     if (r->history->f[op->op] == OP_TXN && op->op < k->first_txn) k->first_txn = op->op;
     k->certain |= served && !c->guessed;
     if (c->guessed) k->guess = c->error;
@@ -61,7 +82,7 @@ static enum request_class save_examples(struct runner *r, const struct world_op 
         uint32_t name = name_of_step(h, step);
         if (name != NO_STRING) classes |= 1u << save_example(r, op, name, step, c);
     }
-    return classes >> REQUEST_OTHER & 1 ? REQUEST_OTHER : classes >> REQUEST_WRITE & 1 ? REQUEST_WRITE : REQUEST_READ;
+    return class_of_transaction(classes);
 }
 
 bool request_was_served(const struct completion *c) {
@@ -137,7 +158,7 @@ void requests_sent(struct runner *r, uint32_t client, const struct world_op *op,
                                           NODE_NONE,
                                           .endpoint = regions_client_endpoint(&w->regions, w->nodes, client)};
     if (r->declared.shape.has_keys) q->log[q->count - 1].group = group_of_request(r, op);
-    if (r->calls.is_watching) last_calls_on_sent(r, &q->log[q->count - 1]);
+    if (r->calls.is_watching) last_calls_on_sent(r, &q->log[q->count - 1], class_of_request(r, op));
 }
 
 void requests_ended(struct runner *r, const struct completion *c) {

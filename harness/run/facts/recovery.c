@@ -145,6 +145,7 @@ const struct field recovery_facts_fields[] = {
     {FIELD(recovery_facts, kinds_served, AS_INTEGER)},
     {FIELD(recovery_facts, keys_left_out, AS_INTEGER)},
     {FIELD(recovery_facts, some_nodes, AS_FLAG)},
+    {FIELD_ARRAY(recovery_facts, unwatched_until_ns, AS_INTEGER)},
     {FIELD(recovery_facts, replicas, AS_OBJECT), health_facts_fields},
     {FIELD(recovery_facts, digest_wait, AS_OBJECT), wait_fields},
     {FIELD_ARRAY(recovery_facts, digests, AS_OBJECT), digest_view_fields, .by_node = true},

@@ -369,13 +369,13 @@ void check_outside_causes(const struct judge *j, struct check_list *c) {
         BLAME_SETTING(c, 0, "a change with force = true left no majority of the voters alive");
     if (m->problem && !m->host_problem)
         add_cause(c,
-                  as_weakened(
-                      check_result_new("machine", m->lost_output ? VERDICT_UNKNOWN : VERDICT_VALID, "%s", m->problem)),
+                  as_weakened(m->lost_output ? check_result_new("machine", VERDICT_UNKNOWN, "%s", m->problem)
+                                             : check_note("machine", "%s", m->problem)),
                   TRAIT_NEEDS_MACHINE, 0);
     if (!s->mistake.text) blame_target_file(f, c);
     blame_full_lists(f, c);
     if (s->settings.pinned_by_set) blame_pinning(c);
-    if (m->hosts) checks_insert(c, c->count, check_result_new("hosts", VERDICT_VALID, "%s", m->hosts), 0);
+    if (m->hosts) checks_insert(c, c->count, check_note("hosts", "%s", m->hosts), 0);
     if (m->host_problem) blame_host(m->host_problem, c);
     blame_simulator(j, c);
 }

@@ -38,17 +38,18 @@ struct check_result invariants_check(const struct facts *f) {
         anomaly_append(&out, x->violation, node_message_summary_size(x->violation));
         return out;
     }
+
+    struct judged events = {x->events, "events"};
     if (!x->has_oracle)
-        return as_weakened(check_result_new(
-            name, VERDICT_VALID,
+        return as_weakened(check_result_valid(
+            name, JUDGED(f->nodes, "nodes"),
             "no node crashed or failed an assertion; with real processes, harrow checks no invariants between nodes"));
     if (x->restored)
-        return as_weakened(
-            check_result_new(name, VERDICT_VALID, "checked only until the restore, which undoes commits"));
+        return as_weakened(check_result_valid(name, events, "checked only until the restore, which undoes commits"));
     if (x->byzantine)
-        return check_result_new(name, VERDICT_VALID, "%lu events checked, except what rests on the Byzantine %s",
-                                x->events, node_names_of(x->byzantine).text);
-    return check_result_new(name, VERDICT_VALID, "%lu events checked", x->events);
+        return check_result_valid(name, events, "%lu events checked, except what rests on the Byzantine %s", x->events,
+                                  node_names_of(x->byzantine).text);
+    return check_result_valid(name, events, "%lu events checked", x->events);
 }
 
 void name_log_line(struct check_result *out, const char *event, const char *line) {
@@ -171,11 +172,10 @@ struct check_result exits_check(const struct facts *f) {
     if (!worst) return NOTHING_TO_REPORT;
 
     struct check_result out = unexcused.greatest
-                                  ? check_result_new("exits", VERDICT_VALID, "no fault explains %lu exit%s",
+                                  ? check_result_new("exits", VERDICT_UNKNOWN, "no fault explains %lu exit%s",
                                                      unexcused.greatest, plural(unexcused.greatest))
-                                  : check_result_new("exits", VERDICT_VALID, "%zu exit%s: ", count, plural(count));
-    out.measured = count_measurement(unexcused, 0, "exits without an excuse");
-    out.verdict = measurement_verdict(out.measured);
+                                  : check_result_new("exits", VERDICT_UNKNOWN, "%zu exit%s: ", count, plural(count));
+    result_decide(&out, count_measurement(unexcused, 0, "exits without an excuse"), JUDGED(count, "exits"));
     assert(out.verdict == exit_verdict(f, worst)); /* so the result names an exit that decides */
     if (out.verdict == VERDICT_VALID) append_exits(f, &out);
     out.weakened = true; /* if it is valid, it has excused an exit that is not routine */
@@ -214,9 +214,9 @@ static struct check_result describe_failure(const struct facts *f, const char *n
     int summary = (int)(failure->summary_size ? strnlen(text, failure->summary_size) : strlen(text));
     struct measurement measured = count_measurement(unexcused, 0, "failures without an excuse");
     struct check_result out =
-        check_result_new(name, measurement_verdict(measured), "%.*s (%s at %.1f s)%s", summary, text,
-                         node_name(failure->node).text, ns_to_seconds(failure->time_ns), text + summary);
-    out.measured = measured;
+        check_result_new(name, VERDICT_UNKNOWN, "%.*s (%s at %.1f s)%s", summary, text, node_name(failure->node).text,
+                         ns_to_seconds(failure->time_ns), text + summary);
+    result_decide(&out, measured, JUDGED(f->exits.failures_count, "reported failures"));
     locate(&out, failure->node, failure->time_ns);
     const struct failure_place *place = &failure->place;
     if (place->headline && !strstr(place->headline, text))
@@ -285,5 +285,6 @@ struct check_result logs_check(const struct facts *f) {
 struct check_result assertions_check(const struct facts *f) {
     struct check_result out = judge_failures(f, "assertions", 1u << FAILURE_ASSERTION, FAILURE_WRONG_ASSERTION);
     if (out.name || !f->exits.looks_inside || !f->exits.has_assertions) return out;
-    return check_result_new("assertions", VERDICT_VALID, "the nodes evaluated assertions, and none was broken");
+    return check_result_valid("assertions", JUDGED(f->nodes, "nodes"),
+                              "the nodes evaluated assertions, and none was broken");
 }

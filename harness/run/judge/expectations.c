@@ -79,8 +79,7 @@ struct check_result expectations_check(const struct facts *f) {
         out.reason = "an expectation was never decided";
         out.not_exercised = true;
     } else {
-        out = check_result_new(name, VERDICT_VALID, "%lu held", total.held);
-        result_judged(&out, total.held, "expectations");
+        out = check_result_valid(name, JUDGED(total.held, "expectations"), "%lu held", total.held);
         result_left_out(&out, total.stated - total.held, "expectations", "still waiting when the run ended");
     }
     for (const struct expectation_record *x = all; x < end; x++) {

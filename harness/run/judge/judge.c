@@ -40,8 +40,7 @@ void add_scenario_check(const struct judge *j, const struct scenario_check *k, s
 }
 
 static struct check_result lateness_check(const struct machine_facts *m) {
-    struct check_result out =
-        check_result_new("lateness", VERDICT_VALID, "harrow was %slate", m->late_windows ? "" : "never ");
+    struct check_result out = check_note("lateness", "harrow was %slate", m->late_windows ? "" : "never ");
     if (m->late_windows)
         detail_append(&out, " in %lu window%s of 0.1 s, by up to %.0f ms", m->late_windows, plural(m->late_windows),
                       (double)m->late_worst_ns / 1e6);

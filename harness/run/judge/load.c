@@ -178,14 +178,14 @@ struct check_result load_check(const struct facts *f) {
     } else if (c.ok < f->load.min_ops) {
         out = report_too_few(f, &c);
     } else {
-        out = check_result_new("load", VERDICT_VALID, "%u of %u operations succeeded", c.ok, c.all);
+        out = check_result_valid("load", JUDGED(c.all, "operations"), "%u of %u operations succeeded", c.ok, c.all);
         note_overload(f, &out);
         note_idle_nodes(f, &out);
         if (!f->load.checks_values)
             result_caveat(&out, "no check looked at the values; add one such as linearizable() to `checks`");
     }
 
-    result_judged(&out, c.all, "operations");
+    if (out.verdict != VERDICT_VALID) result_judged(&out, c.all, "operations");
     out.not_exercised = out.verdict == VERDICT_UNKNOWN && !c.undecodable && !some_kind_keeps_failing(f, &c);
     assert(out.verdict != VERDICT_INVALID);
     buffer_free(&unserved);

@@ -75,7 +75,6 @@ static void describe_members(const struct facts *f, struct check_result *out) {
     append_outcomes(f->history, out);
     detail_append(out, "; the members are %s", members_text(&last, text));
     EACH_PLACE(node, m->dead & members_all(&last)) detail_append(out, "; %s is dead", node_name(node).text);
-    result_judged(out, m->changes - m->ignored, "changes");
     result_left_out(out, m->ignored, "changes",
                     "accepted and not made, but harrow did not wait long enough in a healthy cluster");
 }
@@ -113,8 +112,8 @@ struct check_result members_check(const struct facts *f) {
 
     uint64_t limit_ns = members_limit_ns(&f->recovery);
     struct standstill ignored = ignored_change(f), last = final_standstill(f);
-    out.measured = time_measurement(range_max(ignored.ns, last.ns), limit_ns);
-    out.verdict = measurement_verdict(out.measured);
+    result_decide(&out, time_measurement(range_max(ignored.ns, last.ns), limit_ns),
+                  JUDGED(m->changes - m->ignored, "changes"));
     bool ignored_decides = measurement_verdict(time_measurement(ignored.ns, limit_ns)) == out.verdict;
     if (out.verdict == VERDICT_VALID)
         describe_members(f, &out);

@@ -116,7 +116,6 @@ static void gather_evidence(struct judgement *j) {
 /* Makes the check not exercised. Returns true for the first such reason, whose detail the caller writes. */
 static bool is_first_miss(struct judgement *j, const char *reason) {
     if (j->out.not_exercised) return false;
-    j->out.verdict = VERDICT_UNKNOWN;
     j->out.not_exercised = true;
     j->out.reason = reason;
     return true;
@@ -344,7 +343,7 @@ struct check_result faults_check(const struct facts *f) {
     struct judgement j = {f, xcalloc(f->history->faults_count + 1u, sizeof *j.tests),
                           xcalloc(f->history->faults_count + 1u, sizeof *j.is_reason),
                           xcalloc(f->nemeses.log.nemeses_count + 1, sizeof *j.nemeses),
-                          .out = check_result_new("faults", VERDICT_VALID, "%s", "")};
+                          .out = check_result_new("faults", VERDICT_UNKNOWN, "%s", "")};
     gather_evidence(&j);
     assert(j.tested <= j.run.started && j.run.started + j.run.skipped == f->history->faults_count);
     judge_steps(&j);
@@ -358,7 +357,11 @@ struct check_result faults_check(const struct facts *f) {
     result_left_out(&j.out, f->nemeses.log.parts_waiting, "parts of a staggered fault",
                     "never begun, because the time for faults was over");
     name_unused_faults(&j);
-    if (f->history->faults_count) result_judged(&j.out, j.tested, "faults");
+    j.out.is_note = !f->history->faults_count; /* judge_whole_run has objected if the scenario wanted one */
+    if (j.out.not_exercised)
+        result_judged(&j.out, j.tested, "faults");
+    else
+        result_pass(&j.out, JUDGED(j.tested, "faults"));
     result_require_evidence(&j.out);
     assert(j.out.verdict != VERDICT_INVALID);
     free(j.tests);
@@ -382,11 +385,12 @@ struct check_result crashes_check(const struct facts *f) {
     if (!n->crashes_spared) return NOTHING_TO_REPORT;
     bool untested = n->crash_too_wide && !n->drawn && !n->optional;
     struct check_result out =
-        check_result_new("crashes", untested ? VERDICT_UNKNOWN : VERDICT_VALID,
-                         "%s loses a node's state in a crash, so at most %u of %u nodes may be down or recovering; %u "
-                         "fault%s spared nodes",
-                         n->target, (f->nodes - 1) / 2, f->nodes, n->crashes_spared, plural(n->crashes_spared));
+        check_note("crashes",
+                   "%s loses a node's state in a crash, so at most %u of %u nodes may be down or recovering; %u "
+                   "fault%s spared nodes",
+                   n->target, (f->nodes - 1) / 2, f->nodes, n->crashes_spared, plural(n->crashes_spared));
     if (!untested) return as_weakened(out);
+    out.verdict = VERDICT_UNKNOWN;
     out.reason = "the scenario crashes more nodes than the target tolerates";
     out.not_exercised = true;
     result_exercise(&out, "a crash of more than a minority", false); /* no other seed can make up for it */

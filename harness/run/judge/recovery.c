@@ -342,7 +342,7 @@ static void judge_final_reads(struct judgement *j) {
     }
     if (!reads->stalled_ns) return;
     struct check_result out = blank_result();
-    detail_append(&out, "no final read succeeded for %.0f s, so harrow did not read the remaining keys",
+    detail_append(&out, "the final operations made no progress for %.0f s, so harrow did not run the rest of them",
                   ns_to_seconds(reads->stalled_ns));
     add_result(j, unproven, out);
 }
@@ -386,6 +386,19 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
     out.awaited = AWAITED_PROBE;
     out.served_ns = MIN(q->last_served_ns, q->from_ns);
     add_failure(j, wait_of(q), out);
+}
+
+static bool needs_probes(const struct facts *f) {
+    return f->service.requests_count && !f->tests.is_workload;
+}
+
+/* Each kind of request counts as served, or is among the probes. If none is, harrow has skipped them all. Their wait
+ * then has the lower bound 0 and no upper bound. */
+static void judge_skipped_probes(struct judgement *j) {
+    if (!needs_probes(j->f) || j->f->recovery.kinds_served || j->f->recovery.probes_count) return;
+    struct check_result out = blank_result();
+    detail_append(&out, "harrow sent no probes, because operations of the workload did not end");
+    add_result(j, unproven, out);
 }
 
 struct digest_problem digest_problem(const struct recovery_facts *v) {
@@ -515,8 +528,9 @@ static struct check_result describe_recovery(const struct facts *f, struct range
     const struct recovery_facts *v = &f->recovery;
     uint64_t end_ns = last_wait_end_ns(v, f->nodes, verdict != VERDICT_VALID);
     end_ns = MAX(end_ns, v->healed_ns + ns.least);
-    struct check_result out = check_result_new(
-        "recovers", verdict, "%s %s", f->history->faults_count ? "recovered" : "healthy", show_moment(f, end_ns).text);
+    struct check_result out =
+        check_result_new("recovers", VERDICT_UNKNOWN, "%s %s", f->history->faults_count ? "recovered" : "healthy",
+                         show_moment(f, end_ns).text);
     if (verdict == VERDICT_VALID) {
         append_evidence(f, &out);
         return out;
@@ -549,6 +563,7 @@ static struct judgement add_up_waits(const struct facts *f) {
     for (size_t i = 0; i < v->probes_count; i++) judge_probe(&j, &v->probes[i]);
     judge_health(&j, &v->replicas);
     judge_digests(&j);
+    judge_skipped_probes(&j);
     return j;
 }
 
@@ -563,6 +578,19 @@ uint64_t recovery_waited_before_ns(const struct facts *f, uint64_t time_ns) {
     return j.sum.least;
 }
 
+/* The evidence is the kinds of request whose probes were served. If no kind can be probed, it is the requests that were
+ * sent and served after the last fault began. Test commands have their own check, which leaves only the nodes. */
+static struct judged evidence_of_recovery(const struct facts *f) {
+    const struct history *h = f->history;
+    if (f->recovery.kinds_served) return JUDGED(f->recovery.kinds_served, "kinds of request");
+    if (!needs_probes(f)) return JUDGED(f->nodes, "nodes");
+
+    uint64_t from_ns = h->faults_count ? h->faults[h->faults_count - 1].start_ns : 0, served = 0;
+    for (const struct request *r = f->service.requests; r < f->service.requests + f->service.requests_count; r++)
+        served += r->served && r->sent_ns >= from_ns;
+    return JUDGED(served, "served requests");
+}
+
 static struct check_result judge_waits(const struct facts *f) {
     const struct recovery_facts *v = &f->recovery;
     struct judgement j = add_up_waits(f);
@@ -571,10 +599,10 @@ static struct check_result judge_waits(const struct facts *f) {
     assert(!j.worst.name || ns.greatest == UNBOUNDED || ns.greatest > v->limit_ns);
     struct measurement measured = time_measurement(ns, v->limit_ns);
     struct check_result out = j.worst.name ? j.worst : describe_recovery(f, ns, measurement_verdict(measured));
-    if (out.verdict != measurement_verdict(measured))
+    if (j.worst.name && out.verdict != measurement_verdict(measured))
         detail_append(&out, "; in all, harrow waited for %s", show_time_range(ns).text);
-    out.verdict = measurement_verdict(measured);
-    out.measured = measured;
+    result_decide(&out, measured, evidence_of_recovery(f));
+    result_require_evidence(&out);
     return out;
 }
 

@@ -74,7 +74,7 @@ struct request_wait { /* a request that harrow repeated until it was served, or 
 struct final_read_facts {
     struct request_wait wait; /* a try repeats all reads that have failed; the wait begins when the first try ends */
     uint32_t failed;          /* in the last try */
-    uint64_t stalled_ns;      /* if not 0, some reads were never sent, because none had succeeded for this long */
+    uint64_t stalled_ns;      /* if not 0, some were never sent, because they had made no progress for this long */
     uint32_t over_limit;      /* extra reads that were not sent, to limit the cost */
     uint32_t unanswered;      /* extra reads that a node neither answered nor refused */
     uint8_t unanswered_node;  /* the first such node */
@@ -129,6 +129,8 @@ struct recovery_facts {
     uint32_t kinds_served;  /* the kinds of request whose probes were all served */
     uint32_t keys_left_out; /* probes of further keys that were not sent, to limit the cost */
     bool some_nodes;        /* not every kind was served through every node */
+    /* In a run that cannot make last calls: when the first read, write and probe of any kind was served; or 0. */
+    uint64_t unwatched_until_ns[3];
     /* The second look at the nodes. If a request was not served, harrow looks once and does not wait. */
     struct health_facts replicas;
     struct wait digest_wait; /* here, missing_ns is when two digests last differed */

@@ -6,13 +6,38 @@
 #include <stdarg.h>
 
 #include "checkers/explanations/explanations.h"
+#include "harness/run/judge/range.h"
 
 struct check_result check_result_new(const char *name, enum verdict verdict, const char *format, ...) {
+    assert(verdict != VERDICT_VALID);
     va_list arguments;
     va_start(arguments, format);
     char *detail = xvformat(format, arguments);
     va_end(arguments);
     return (struct check_result){.name = xstrdup(name), .verdict = verdict, .detail = detail};
+}
+
+struct check_result check_result_valid(const char *name, struct judged evidence, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    struct check_result out = {.name = xstrdup(name), .detail = xvformat(format, arguments)};
+    va_end(arguments);
+    result_pass(&out, evidence);
+    return out;
+}
+
+struct check_result check_note(const char *name, const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    char *detail = xvformat(format, arguments);
+    va_end(arguments);
+    return (struct check_result){.name = xstrdup(name), .verdict = VERDICT_VALID, .detail = detail, .is_note = true};
+}
+
+void result_decide(struct check_result *out, struct measurement m, struct judged evidence) {
+    out->measured = m;
+    result_pass(out, evidence);
+    out->verdict = verdict_merge(out->verdict, measurement_verdict(m));
 }
 
 struct check_result as_weakened(struct check_result c) {

@@ -5,7 +5,14 @@
 
 #define NOTHING_TO_REPORT ((struct check_result){0}) /* an empty result, which is not listed */
 
+/* The verdict is unknown or invalid. A check that goes on to find its evidence calls result_pass. */
 struct check_result check_result_new(const char *name, enum verdict verdict, const char *format, ...) PRINTF_LIKE(3, 4);
+struct check_result check_result_valid(const char *name, struct judged evidence, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+/* Returns a line among the checks that only informs. It is shown as valid, because it objects to nothing. */
+struct check_result check_note(const char *name, const char *format, ...) PRINTF_LIKE(2, 3);
+/* Sets the measurement, and the verdict that follows from it. */
+void result_decide(struct check_result *out, struct measurement m, struct judged evidence);
 /* Appends text to the anomaly with "a node" for each node and N for each number, which differ between similar runs. */
 void anomaly_append(struct check_result *c, const char *text, size_t size);
 struct check_result as_weakened(struct check_result c); /* sets check_result.weakened */

@@ -33,7 +33,7 @@ struct role_span {                 /* from from_ns until just before to_ns, the 
 struct service_facts {
     struct request *requests; /* in the order in which they were sent */
     size_t requests_count;
-    struct request *last_calls; /* likewise; each has one try, and those of one round have the same sent_ns */
+    struct request *last_calls; /* likewise; each has one try */
     size_t last_calls_count;
     struct request_try *tries; /* by request, then by time; a request without any had one try, at its first node */
     size_t tries_count;

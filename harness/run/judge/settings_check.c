@@ -37,8 +37,8 @@ struct check_result settings_check(const struct facts *f) {
     }
 
     struct check_result out =
-        check_result_new("settings", asked ? VERDICT_UNKNOWN : VERDICT_VALID,
-                         "not applied%s: ", asked ? ", although the command line asks for it" : "");
+        check_note("settings", "not applied%s: ", asked ? ", although the command line asks for it" : "");
+    if (asked) out.verdict = VERDICT_UNKNOWN;
     out.reason = "a setting was not applied";
     out.weakened = true;
     list_by_reason(s->unapplied, s->unapplied_count, &out);

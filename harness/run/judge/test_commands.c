@@ -245,8 +245,9 @@ static struct check_result summarize(const struct facts *f) {
         has_load |= x->is_driver && is_evidence(f, x);
     }
 
-    struct check_result out = check_result_new("tests", VERDICT_VALID, "%lu of %zu execution%s of %u command%s passed",
-                                               passed, t->count, plural(t->count), t->commands, plural(t->commands));
+    struct check_result out =
+        check_result_new("tests", VERDICT_UNKNOWN, "%lu of %zu execution%s of %u command%s passed", passed, t->count,
+                         plural(t->count), t->commands, plural(t->commands));
     if (t->template) detail_append(&out, " (template %s)", t->template);
     uint32_t needed = MAX(f->load.min_ops, 1);
     if (!t->finished) {
@@ -265,11 +266,11 @@ static struct check_result summarize(const struct facts *f) {
         out.not_exercised = true;
         detail_append(&out, ", but %s; raise `timeout` in the field `tests`, or use the kind `eventually`", out.reason);
     } else {
+        result_pass(&out, JUDGED(evidence, "executions"));
         list_exercises(f, &out);
     }
-    if (out.reason) out.verdict = VERDICT_UNKNOWN;
 
-    result_judged(&out, evidence, "executions");
+    if (out.reason) result_judged(&out, evidence, "executions");
     result_left_out(&out, t->count - passed - killed, "failures",
                     "during faults, or while the system started or recovered");
     result_left_out(&out, killed, "executions", "killed with their node, or at the end");
@@ -309,7 +310,7 @@ static struct check_result summarize(const struct facts *f) {
 struct check_result tests_check(const struct facts *f) {
     if (!f->tests.is_workload) return NOTHING_TO_REPORT;
     if (!f->tests.events.commands && !f->recovery.stopped) {
-        struct check_result out = check_result_new("tests", VERDICT_VALID, "there are no test commands");
+        struct check_result out = check_note("tests", "there are no test commands");
         result_caveat(&out, "harrow sent no requests, and checked only exits, logs, assertions and health");
         return out;
     }

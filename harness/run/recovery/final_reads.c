@@ -99,23 +99,28 @@ static bool made_progress(const struct history *h, uint32_t first, bool is_finit
 static void run_round(struct runner *r, struct generator *g, uint64_t from_ns) {
     const struct history *h = r->history;
     bool is_finite = r->scenario->workload_config || g != r->scenario->final_reads, goes_on = true;
-    uint32_t keys = h->strings.count;
+    uint32_t keys = h->strings.count, first = h->count;
     struct map64 seen = {0};
     if (is_finite && r->loop.clients_free > FINAL_CLIENTS_MAX)
         r->loop.reserved = r->loop.clients_free - FINAL_CLIENTS_MAX;
     for (; goes_on; from_ns = now_ns(r)) {
-        uint32_t first = h->count;
+        first = h->count;
         loop_run(r, g, from_ns + FINAL_PHASE_MAX_NS, true);
         goes_on = r->halt == HALT_NONE && !r->recovery->gave_up && made_progress(h, first, is_finite, keys, &seen);
     }
     r->loop.reserved = 0;
     map64_free(&seen);
 
-    if (r->halt != HALT_NONE || r->loop.generator_done) return;
-    if (is_finite)
-        r->recovery->facts.final_reads.stalled_ns = FINAL_PHASE_MAX_NS;
-    else
+    if (r->halt != HALT_NONE) return;
+    /* Only a scenario's own generator may be meant to go on for ever. Any other has operations that did not run. */
+    bool may_be_endless = !is_finite && !r->scenario->workload_source && made_progress(h, first, true, 0, NULL);
+    if (may_be_endless)
         r->recovery->final_cut_short = true;
+    else if (!r->loop.generator_done)
+        r->recovery->facts.final_reads.stalled_ns = FINAL_PHASE_MAX_NS;
+
+    /* The probes need the clients, and an operation that is still open could see what they write. */
+    loop_abandon_operations(r, now_ns(r) + FINAL_PHASE_MAX_NS + r->scenario->world.op_timeout_ns);
 }
 
 static void record_wait(struct runner *r, const struct read_retries *a, struct request_wait wait) {

@@ -204,7 +204,7 @@ static void ask_node(struct runner *r, const struct read_list *all, uint8_t node
  *|   have a value come first. `recovers` reports the remaining reads as left out.
  *|
  *| The final reads themselves continue for as long as they make progress. If none succeeds for two minutes,
- *| `recovers` is not valid. A `final` generator in Lua may be endless. So harrow stops it, with a note, after two
+ *| `recovers` is not valid. Your own `final` generator may be endless. So harrow stops it, with a note, after two
  *| minutes without a success on a new key. */
 void final_reads_ask_every_node(struct runner *r) {
     const struct history *h = r->history;

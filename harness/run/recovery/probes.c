@@ -116,7 +116,7 @@ static struct world_op make_request(struct prober *p, const struct request_kind 
     if (f < OP_TXN && served) key = served->key;
     if (f < OP_TXN) make_certain_to_succeed(p, f, &key, &argument);
     if (k->step == NO_STRING) return (struct world_op){.f = f, .key = key.string, .argument = argument};
-    if (f < OP_TXN) return one_step_txn(h, name_of(h, k), key, argument);
+    if (strcmp(name_of(h, k), "range") != 0) return one_step_txn(h, name_of(h, k), key, argument);
     return one_step_txn(h, "range", fresh_name(p), VALUE_OF_NIL); /* an empty one; a large answer may exceed a limit */
 }
 
@@ -248,6 +248,16 @@ static struct next_try try_probe(void *ctx) {
     return (struct next_try){.is_waiting = true, .again = true, .pause_ns = PROBE_RETRY_NS};
 }
 
+static bool name_is_in(const char *name, const char *const *names, size_t count) {
+    return history_name_index(bytes_str(name), names, count) >= 0;
+}
+
+/* Maelstrom's protocol lets a client repeat these. A target file may give the names another meaning. */
+static bool is_repeatable_rpc(const struct runner *r, const char *name) {
+    static const char *const rpcs[] = {"echo", "generate", "send", "poll", "commit_offsets", "list_committed_offsets"};
+    return r->target->maelstrom_workloads && name_is_in(name, rpcs, sizeof rpcs / sizeof *rpcs);
+}
+
 /* Repeats a request until it is served or its time is up. Leaves the last node that it asked in the plan. */
 static struct request_wait repeat_request(struct prober *p, struct probe_plan *plan) {
     struct runner *r = p->r;
@@ -255,7 +265,7 @@ static struct request_wait repeat_request(struct prober *p, struct probe_plan *p
     uint64_t due_ns = MAX(p->due_ns, now_ns(r));
     struct probe_tries t = {p, plan, among, .wait = {.from_ns = now_ns(r), .name = plan->name}};
     t.wait.last_served_ns = p->kind && p->kind->served ? p->kind->ended_ns : 0;
-    t.wait.context.is_custom = p->kind && p->kind->f >= OP_CUSTOM;
+    t.wait.context.is_custom = p->kind && p->kind->f >= OP_CUSTOM && !is_repeatable_rpc(r, plan->name);
     repeat_tries(r, try_probe, &t);
 
     struct request_wait q = t.wait;
@@ -272,21 +282,25 @@ static struct request_wait repeat_request(struct prober *p, struct probe_plan *p
     return q;
 }
 
+static void end_unwatched_time(struct runner *r, enum request_class class) {
+    if (r->calls.clients) return;
+    uint64_t *until_ns = r->recovery->facts.unwatched_until_ns;
+    if (!until_ns[class]) until_ns[class] = now_ns(r);
+    if (!until_ns[REQUEST_OTHER]) until_ns[REQUEST_OTHER] = now_ns(r);
+}
+
 /* Returns whether the request was served. */
 static bool probe(struct prober *p, struct probe_plan *plan) {
     struct runner *r = p->r;
     struct request_wait q = repeat_request(p, plan);
     if (runner_stopped(r)) return false;
     p->kind_works |= q.served && request_was_served(&r->loop.probe);
+    if (q.served && request_was_served(&r->loop.probe)) end_unwatched_time(r, p->kind->class);
     if (q.tries == 1) return true;
 
     if ((plan->any_node || r->declared.shape.has_keys) && p->keys_count) q.key = key_text(r, p->keys[plan->key].key);
     record_probe(r, q);
     return q.served;
-}
-
-static bool name_is_in(const char *name, const char *const *names, size_t count) {
-    return history_name_index(bytes_str(name), names, count) >= 0;
 }
 
 static bool is_lease_step(const char *name) {
@@ -432,8 +446,9 @@ static bool is_owed(const struct runner *r, const struct request_kind *k, const 
 }
 
 /* Not so for a transaction without steps, or a step whose success depends on the state. */
-static bool can_repeat(const struct request_kind *k, const char *name) {
+static bool can_repeat(const struct runner *r, const struct request_kind *k, const char *name) {
     if (k->step == NO_STRING) return k->f != OP_TXN;
+    if (is_repeatable_rpc(r, name) || strcmp(name, "changes") == 0) return k->served;
     return operation_named(name) < OP_TXN || strcmp(name, "range") == 0 || is_lease_step(name);
 }
 
@@ -465,7 +480,7 @@ static bool probe_or_skip(struct prober *p, size_t kind) {
     qsort(p->keys, p->keys_count, sizeof *p->keys, latest_first);
     p->kind_works = p->keys_count && p->keys[0].sent_ns >= faults_end_ns(r);
 
-    bool is_probed = is_owed(r, p->kind, name) && can_repeat(p->kind, name) && serving_nodes(r);
+    bool is_probed = is_owed(r, p->kind, name) && can_repeat(r, p->kind, name) && serving_nodes(r);
     if (p->round == PROBE_ONE_WRITE)
         return is_probed && !is_lease_step(name) && probe_key(p, name, 0) &&
                creates_key(request_kind_function(r->history, p->kind));
@@ -534,7 +549,7 @@ static void probe_failing_writes(struct runner *r) {
 
 void probes_run(struct runner *r, enum probe_round round) {
     const struct requests *q = &r->seen.requests;
-    if (r->loop.clients_free < r->loop.clients) return;
+    if (r->loop.clients_free < r->loop.clients) return; /* see judge_skipped_probes */
     struct prober p = {r, round, .keys = xcalloc(r->seen.served.count + 1, sizeof *p.keys)};
     p.pace_ns = workload_pace_ns(r);
     p.highest = r->target->known_store ? VALUE_OF_NIL : highest_rising_value(r->history);

@@ -177,7 +177,9 @@ static void finish_last_calls(struct runner *r) {
         recovery_add_wait(r, o.wait);
     }
     r->calls.is_watching = false;
+    r->loop.abandons = true; /* a recipe may retry for ever */
     while (r->calls.open_count && !runner_stopped(r)) loop_run(r, NULL, now_ns(r) + CALLS_POLL_NS, false);
+    r->loop.abandons = false;
 }
 
 /* After the faults, harrow goes through the following waits in order. They share one `settle`: harrow gives up when

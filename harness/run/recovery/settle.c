@@ -146,15 +146,16 @@ static void await_rest(struct runner *r) {
     now.compares_states = true;
     do {
         bool idle = r->loop.clients_free == r->loop.clients, healthy = look_at_nodes(r, &now, &now.health, backlogs);
-        if (!healthy && !r->target->transparent) { /* such nodes owe no index yet, so no operation explains this */
+        bool is_overdue = now_ns(r) - now.health.wait.from_ns >= SETTLE_LATE_FACTOR * now.limit_ns + DRAIN_MAX_NS;
+        /* No operation explains this: third-party nodes owe no index yet, or all operations have long ended. */
+        if (!healthy && (!r->target->transparent || (idle && is_overdue))) {
             recovery_add_wait(r, r->recovery->facts.health.wait);
             await_health(r, &r->recovery->facts.health);
             if (r->recovery->gave_up) return;
             healthy = true;
         }
         if (idle && (healthy || (!r->options->invariants && has_timed_out(r, &now.health.wait)))) return;
-        if (now_ns(r) - now.health.wait.from_ns >= SETTLE_LATE_FACTOR * now.limit_ns + DRAIN_MAX_NS) {
-            if (idle) return;
+        if (is_overdue) {
             error_set(&r->failure, "some operations never ended (%u)", r->loop.clients - r->loop.clients_free);
             r->halt = HALT_BROKEN;
         }

@@ -444,18 +444,19 @@ static void set_verdict(struct check_result *out, enum verdict verdict, const ch
 }
 
 /* A function that did not count has judged the operations that the system answered, unless it left something out. */
-static void count_answers(const struct script *s, const struct history *h, struct check_result *out) {
-    if (out->left_out_count) {
+static void pass_with_evidence(const struct script *s, struct check_result *out) {
+    const struct history *h = s->checked_history;
+    if (out->judged_what) {
+        result_pass(out, JUDGED(out->judged, out->judged_what));
+    } else if (out->left_out_count) {
         set_verdict(out, VERDICT_UNKNOWN, "the check did not say what remains; call history:judged(count), too");
-        return;
+    } else if (s->check_named_nothing && !s->check_saw_op) {
+        result_pass(out, JUDGED(0, "matching operations"));
+    } else {
+        uint32_t answered = 0;
+        for (uint32_t op = 0; op < h->count; op++) answered += !h->extra[op] && history_answered(h, op);
+        result_pass(out, JUDGED(answered, "answered operations"));
     }
-    if (s->check_named_nothing && !s->check_saw_op) {
-        result_judged(out, 0, "matching operations");
-        return;
-    }
-    uint32_t answered = 0;
-    for (uint32_t op = 0; op < h->count; op++) answered += !h->extra[op] && history_answered(h, op);
-    result_judged(out, answered, "answered operations");
 }
 
 static int run_check_protected(lua_State *L) {
@@ -479,8 +480,11 @@ static int run_check_protected(lua_State *L) {
     } else if (lua_isboolean(L, verdict)) {
         bool valid = lua_toboolean(L, verdict);
         const char *text = reason_or_default(L, verdict + 1, valid ? "" : "the check returned false without a reason");
-        set_verdict(out, valid ? VERDICT_VALID : VERDICT_INVALID, text);
-        if (!valid) read_offending_ops(L, verdict + 2, s, out);
+        set_verdict(out, valid ? VERDICT_UNKNOWN : VERDICT_INVALID, text);
+        if (valid)
+            pass_with_evidence(s, out);
+        else
+            read_offending_ops(L, verdict + 2, s, out);
     } else {
         script_fail_at(L, 0, "the check returned %s; it must return true, or false or nil and the reason",
                        describe_value(L, verdict));
@@ -508,6 +512,5 @@ void script_check(struct script *s, int lua_index, const struct history *h, stru
         set_verdict(out, VERDICT_UNKNOWN, e.text);
     s->checked_history = NULL;
     free(s->checked_ops);
-    if (out->verdict == VERDICT_VALID && !out->judged_what) count_answers(s, h, out);
     result_require_evidence(out);
 }

@@ -9,6 +9,8 @@ local PENDING, EMPTY_STEPS_MAX = internal.PENDING, internal.EMPTY_STEPS_MAX
 local ask, update, is_object, is_operation = internal.ask, internal.update, internal.is_object, internal.is_operation
 local nanoseconds, copy_list = internal.nanoseconds, internal.copy_list
 
+local FRESH_NUMBERS_FROM = 1000000000 -- above the workloads' numbers, and below those of the probes
+
 core.sources = {} -- maps the generator of a library workload to the Lua call that creates it
 
 --| @type Context [generators/generator-tables]
@@ -43,10 +45,10 @@ end
 -- The interface to the client loop in C. peek(now, is_free, process) returns the time of the next operation and true,
 -- or only the time to ask again, or nil (wait for a completion), or false (exhausted). take(now) commits to the
 -- operation, and update(...) reports a completion.
-local function driver(g, clients, recipes)
+local function driver(g, clients, recipes, last_call)
   local all, announced, successor, open, running = {}, nil, nil, {}, {}
   for client = 1, clients do all[client] = client end
-  local ctx, adopted = nil, {}
+  local ctx, adopted, number = nil, {}, FRESH_NUMBERS_FROM
   local self = {}
 
   local function context(now, is_free, process)
@@ -107,7 +109,16 @@ local function driver(g, clients, recipes)
   -- Replaces peek and take for an operation from the scenario's field `operations`.
   function self.adopt(op, process)
     op.composite = recipes ~= nil and recipes.by_name[op.f] ~= nil
-    open[op.client], adopted[op.client] = op, process
+    open[op.client], adopted[op.client], running[op.client] = op, process, nil
+  end
+
+  function self.last_call(latest, reads)
+    number = number + 1
+    local op = last_call(latest, number, reads)
+    if type(op) ~= "table" or type(op.f) ~= "string" then
+      core.fail('last_call must return an operation, such as { f = "write", key = op.key, value = number }')
+    end
+    return { f = op.f, key = op.key and tostring(op.key), value = op.value }
   end
 
   function self.take(now)
@@ -212,7 +223,7 @@ for name, make in pairs(gen) do
 end
 
 local Workload = { __name = "generator workload" }
-local workload_fields = { clients = true, final = true, recipes = true, checks = true, ordered = true }
+local workload_fields = { clients = true, final = true, recipes = true, last_call = true, checks = true, ordered = true }
 
 -- Validates the recipes early, while an error can still name the line of the workload.
 local function check_recipes(recipes)
@@ -249,6 +260,10 @@ end
 --| @option final Generator -- runs after all faults have ended
 --| @option recipes table<string, fun(store: Store, op: Operation): any> -- the [recipes](workloads.md#recipes), by the
 --|   names of their operations
+--| @option last_call fun(op: Operation, number: integer, reads: boolean): Operation -- returns a fresh operation for a
+--|   [last call](checks.md#outages). `op` is the latest one of the kind that is not being served. `number` is unique
+--|   and above a billion, for use as a new value. `reads` is true if a recipe's reading step is not being served.
+--|   harrow repeats plain reads by itself
 --| @option checks string[] = { "linearizable" } -- the [models](models.md) to check if the scenario has no `checks`
 --| @option ordered boolean = false -- whether the recipes need a total order of changes, as revisions and leases do.
 --|   If true, harrow refuses a target that has no total order, such as EPaxos
@@ -260,7 +275,7 @@ local function generator(given)
   for field in pairs(given) do
     if type(field) == "string" and not workload_fields[field] then
       core.fail("generator: unknown field '" .. field
-        .. "'; the fields are clients, final, recipes, checks and ordered", given, field)
+        .. "'; the fields are clients, final, recipes, last_call, checks and ordered", given, field)
     end
   end
   local clients = given.clients
@@ -271,13 +286,17 @@ local function generator(given)
     core.fail("generator: the table contains no generator; write generator { clients = 10, gen.mix { ... } }")
   end
   if given.recipes ~= nil then check_recipes(given.recipes) end
+  if given.last_call ~= nil and type(given.last_call) ~= "function" then
+    core.fail("generator: last_call must be a function(op, number), not a " .. type(given.last_call), given,
+      "last_call")
+  end
   if given.checks ~= nil then check_names_of_checks(given.checks) end
   note_origins(given)
   local body = #given == 1 and given[1] or copy_list(given)
   -- The final phase shares the memory of the processes.
   local recipes = given.recipes and { by_name = given.recipes, memory = {}, ordered = given.ordered }
   return setmetatable({ clients = clients, final = given.final, body = body, recipes = recipes,
-    checks = given.checks }, Workload)
+    last_call = given.last_call, checks = given.checks }, Workload)
 end
 
 -- Returns the list of checks that a workload names, or nil for any other value.
@@ -285,11 +304,12 @@ local function checks_of(value)
   return getmetatable(value) == Workload and (value.checks or {}) or nil
 end
 
--- Returns to the loader the generator, number of clients, final generator, recipes, checks and source of a workload.
+-- Returns to the loader a workload's generator, number of clients, final generator, recipes, last_call, checks and
+-- source.
 local function prepare(workload, clients, clients_given)
   if getmetatable(workload) == Workload then
     return workload.body, clients_given and clients or workload.clients or clients, workload.final, workload.recipes,
-      workload.checks, core.sources[workload.body]
+      workload.last_call, workload.checks, core.sources[workload.body]
   end
   if type(workload) == "table" and not is_object(workload) and not is_operation(workload) and #workload == 0 then
     core.fail("the workload is a table without a generator; write, for example, workload = register { rate = 100 }")

@@ -221,7 +221,7 @@ static double override_option(lua_State *L, const char *name, double low, double
 }
 
 /* Passes the value on top to the library's `prepare`, which validates it and returns generator, number of clients,
- * final generator, recipes, names of default checks, and source text. Returns whether the workload certainly has no
+ * final generator, recipes, last_call, names of default checks, and source text. Returns whether the workload certainly has no
  * rate. Only a run shows that of a scenario's own generator. */
 static bool read_lua_workload(struct fields *f, uint32_t clients, bool clients_given) {
     lua_State *L = f->L;
@@ -235,7 +235,7 @@ static bool read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     lua_pushvalue(L, value);
     lua_pushinteger(L, clients);
     lua_pushboolean(L, clients_given);
-    lua_call(L, 3, 6);
+    lua_call(L, 3, 7);
     if (lua_isstring(L, -1)) s->scenario.workload_source = script_keep(s, lua_tostring(L, -1));
     lua_pop(L, 1);
     checks_keep_models(L, s->workload.checks);
@@ -252,10 +252,13 @@ static bool read_lua_workload(struct fields *f, uint32_t clients, bool clients_g
     if (!lua_isnil(L, generator + 2)) {
         lua_pushvalue(L, generator + 2);
         lua_pushvalue(L, generator + 3);
+        lua_pushnil(L);
         generators_wrap(L, &s->workload.final, STREAM_FINAL);
     }
     lua_pushvalue(L, generator);
     lua_pushvalue(L, generator + 3);
+    lua_pushvalue(L, generator + 4);
+    if (!lua_isnil(L, -1)) s->scenario.last_calls = &s->workload.main.base;
     generators_wrap(L, &s->workload.main, STREAM_GENERATOR);
     lua_settop(L, value);
     return has_options && s->workload.rate <= 0;

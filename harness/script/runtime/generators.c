@@ -3,6 +3,7 @@
 #include "harness/script/runtime/runtime.h"
 
 #include "base/lua_inherit.h"
+#include "history/reads.h"
 
 struct generator_call { /* arguments and results of one protected call */
     struct lua_generator *g;
@@ -10,6 +11,7 @@ struct generator_call { /* arguments and results of one protected call */
     const struct gen_event *event;
     enum gen_state state;
     struct gen_op *op;
+    bool reads;
     uint32_t client;
     const struct gen_answer *answer;
     struct gen_step *next;
@@ -135,15 +137,29 @@ static int take_protected(lua_State *L) {
     return 0;
 }
 
-/* Calls driver.adopt(operation, process), which sets the operation's field `composite`. */
-static int adopt_protected(lua_State *L) {
-    struct generator_call *call = lua_touserdata(L, 1);
-    const struct history *h = call->context->history;
-    struct gen_op *op = call->op;
+static void push_operation(lua_State *L, const struct history *h, const struct gen_op *op) {
     lua_newtable(L);
     set_string(L, "f", history_function_name(h, op->f));
     set_text(L, "key", h, op->key);
     set_value(L, "value", h, op->argument);
+}
+
+/* Calls driver.last_call(operation, reads), and replaces the operation with the result. */
+static int last_call_protected(lua_State *L) {
+    struct generator_call *call = lua_touserdata(L, 1);
+    push_driver(L, call->g, "last_call");
+    push_operation(L, call->context->history, call->op);
+    lua_pushboolean(L, call->reads);
+    lua_call(L, 2, 1);
+    read_operation(L, lua_gettop(L), call->g, call->context->history, call->op);
+    return 0;
+}
+
+/* Calls driver.adopt(operation, process), which sets the operation's field `composite`. */
+static int adopt_protected(lua_State *L) {
+    struct generator_call *call = lua_touserdata(L, 1);
+    struct gen_op *op = call->op;
+    push_operation(L, call->context->history, op);
     set_integer(L, "client", (lua_Integer)op->client + 1);
     push_driver(L, call->g, "adopt");
     lua_pushvalue(L, 2);
@@ -256,6 +272,14 @@ static int driver_adopt(struct generator *g, const struct gen_context *c, struct
     return call_driver(g, c, &call, adopt_protected, e);
 }
 
+static int driver_last_call(struct generator *g, const struct gen_context *c, uint32_t model, bool reads,
+                            struct gen_op *op, struct error *e) {
+    const struct history *h = c->history;
+    *op = (struct gen_op){.f = h->f[model], .key = h->key[model], .argument = h->argument[model]};
+    struct generator_call call = {.op = op, .reads = reads};
+    return operation_is_read(h, model) ? 0 : call_driver(g, c, &call, last_call_protected, e);
+}
+
 static int driver_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev,
                          struct error *e) {
     struct generator_call call = {.event = ev};
@@ -278,16 +302,18 @@ void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream s
                                              .update = driver_update,
                                              .step = driver_step,
                                              .adopt = driver_adopt,
+                                             .last_call = driver_last_call,
                                              .stop = driver_stop};
     struct script *s = script_of(L);
-    int value = lua_gettop(L) - 1;
+    int value = lua_gettop(L) - 2;
     *g = (struct lua_generator){.base = {&ops}, .script = s};
     prng_seed(&g->prng, s->seed, stream);
     modules_push_field(L, "harness/script/generators/generator_run.lua", "driver");
     lua_pushvalue(L, value);
     lua_pushinteger(L, s->scenario.world.clients);
     lua_pushvalue(L, value + 1);
-    lua_call(L, 3, 1);
+    lua_pushvalue(L, value + 2);
+    lua_call(L, 4, 1);
     g->driver = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_settop(L, value - 1);
 }

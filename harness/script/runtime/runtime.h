@@ -12,7 +12,7 @@ void core_open(lua_State *L);
 uint32_t core_nodes_field(struct fields *f); /* reads the field `nodes` as a mask */
 
 void generators_start(struct script *s); /* sets the generators of the scenario */
-/* Pops the recipes (or nil) and then a Lua generator, and initializes g with both. */
+/* Pops the function last_call (or nil), the recipes (or nil) and a Lua generator, and initializes g with them. */
 void generators_wrap(lua_State *L, struct lua_generator *g, enum script_stream stream);
 void operations_read(struct fields *scenario); /* reads the field `operations`; call it after reading the workload */
 

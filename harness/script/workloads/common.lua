@@ -6,10 +6,11 @@ local common = { gen = gen, generator = run.generator, reserve = run.reserve_eve
 
 local COUNT_MAX = 1000000
 local SECONDS_MAX = 100000000 -- small multiples of it still fit in 64 bits of nanoseconds
+local FINAL_SLEEP_MAX = 100 -- seconds; the final phase ends after 120 s without progress
 
 -- The minimum and maximum of each option that may be fractional. A TTL is sent in milliseconds.
 local limits = {
-  rate = { 0.001, COUNT_MAX }, compact = { 0, 1 }, converge = { 0, 100 }, -- the final phase lasts at most 120 s
+  rate = { 0.001, COUNT_MAX }, compact = { 0, 1 }, converge = { 0, FINAL_SLEEP_MAX },
   ttl = { 0.001, SECONDS_MAX }, visible_after = { 0.001, SECONDS_MAX },
   hold = { 0, SECONDS_MAX }, pause = { 0, SECONDS_MAX }, reign = { 0, SECONDS_MAX }, within = { 0, SECONDS_MAX },
 }
@@ -152,6 +153,11 @@ end
 -- Tries the operation until it succeeds, at most five times.
 function common.until_ok(op)
   return common.gen.until_ok(common.gen.repeated(5, common.gen.synchronize(op)))
+end
+
+-- Waits for leases to expire, but not for so long that harrow would stop the final phase before its operations.
+function common.final_sleep(seconds)
+  return gen.sleep(math.min(seconds, FINAL_SLEEP_MAX))
 end
 
 function common.compact(store, op)

@@ -69,6 +69,10 @@ struct generator_ops {
                 struct gen_step *next, struct error *e);
     /* Accepts an operation that the caller made, and sets op->recipe if it has one for it. May be NULL. */
     int (*adopt)(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e);
+    /* Makes a fresh operation for a last call, which sends a request like one of the operation `model`. That request was
+     * a read if `reads` is set. NULL unless the generator is a scenario's `last_calls`. */
+    int (*last_call)(struct generator *g, const struct gen_context *c, uint32_t model, bool reads, struct gen_op *op,
+                     struct error *e);
     /* Returns the mask of the op_functions that `g` can generate. This pointer is NULL if the mask is not known. */
     uint32_t (*functions)(const struct generator *g);
     /* Called when the generator's phase ends, so that it counts the requests that still wait. May be NULL. */
@@ -113,7 +117,5 @@ struct generator *workload_new(const struct workload_config *c, uint64_t seed);
 void workload_reseed(struct generator *workload, uint64_t seed);
 /* Skips the values that a run can have written, so that new ones differ from those in its list of operations. */
 void workload_skip_values(struct generator *workload);
-/* Returns an operation on the key of the workload's operation `model`: the same read, or a write of a new value. */
-struct gen_op workload_similar_op(struct generator *workload, struct history *h, uint32_t model);
 /* Reads each key once, spread over the clients. For the workload `transactions`, each read is a transaction. */
 struct generator *workload_final_reads(const struct workload_config *c);

@@ -51,7 +51,7 @@ end
 -- Reads each lease after all must have expired, including those that a new leader renewed.
 local function final_reads(granted, ttl)
   return {
-    gen.sleep(3 * ttl + 11),
+    common.final_sleep(3 * ttl + 11),
     gen.sequential_keys(function(i) return granted[i] end, function() return gen.once { f = "read" } end),
   }
 end
@@ -100,6 +100,7 @@ function workloads.leases(given)
     ordered = true,
     clients = o.clients,
     recipes = { grant = grant(granted, true), keepalive = keepalive, revoke = revoke, read = count_keys },
+    last_call = function(_, number) return { f = "grant", key = "lease" .. number, value = milliseconds(o.ttl) } end,
     checks = { "leases" },
     final = final_reads(granted, o.ttl),
     gen.reserve((o.clients + 1) // 2, gen.each_client(owner), gen.each_client(reader(granted, 2 * o.clients, o.pause))),
@@ -153,6 +154,7 @@ function workloads.heartbeats(given)
     ordered = true,
     clients = o.clients,
     recipes = { grant = timed(grant(granted)), keepalive = timed(renew), read = count_leased_keys },
+    last_call = function(_, number) return { f = "grant", key = "lease" .. number, value = milliseconds(o.ttl) } end,
     checks = { "kept-alive", "leases" },
     final = final_reads(granted, o.ttl),
     gen.reserve(holders, gen.each_client(holder), gen.each_client(reader(granted, holders, o.ttl / 10))),

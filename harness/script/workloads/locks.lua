@@ -134,6 +134,7 @@ function workloads.lock(given)
     ordered = true,
     clients = o.clients,
     recipes = recipes,
+    last_call = function(op, number, reads) return reads and op or { f = "acquire", key = "lock" .. number } end,
     checks = { o.fencing and "fencing" or o.service and "owned-mutex" or "fenced-mutex" },
     gen.each_client(client),
   }

@@ -54,6 +54,9 @@ function workloads.log(given)
   return generator {
     clients = o.clients,
     recipes = { send = send, poll = poll },
+    last_call = function(_, number, reads)
+      return reads and read_from("log1") or { f = "send", value = { { "send", "log1", number } } }
+    end,
     checks = { "log" },
     final = gen.each_client(read_to_end),
     common.reserve((o.clients + 1) // 2, gen.rate(half, append), gen.rate(half, read)),

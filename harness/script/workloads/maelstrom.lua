@@ -18,12 +18,14 @@ local function options(name, defaults, given)
 end
 
 -- Every client runs `final` after the nodes have had time to converge. A node without a client gets one for that.
-local function workload(o, check, operations, final, recipes)
+local function workload(o, check, operations, last_call, final, recipes)
   local body, clients = gen.rate(o.rate, operations), o.clients
   if final and clients < o.nodes then body, clients = gen.reserve(clients, body), o.nodes end
-  return common.generator { body, clients = clients, checks = { check }, recipes = recipes,
+  return common.generator { body, clients = clients, checks = { check }, recipes = recipes, last_call = last_call,
     final = final and gen.phases(gen.sleep(o.converge), gen.each_client(final)) }
 end
+
+local function same_again(op) return op end
 
 -- Maelstrom's messages, elements and keys begin at 0, which a careless node takes for a missing value.
 local function counting()
@@ -41,7 +43,7 @@ end
 function workloads.echo(given)
   local number = counting()
   local function echo() return { f = "echo", value = "Please echo " .. number() } end
-  return workload(options("echo", {}, given), "echo", echo)
+  return workload(options("echo", {}, given), "echo", echo, echo)
 end
 
 --| @function maelstrom.unique_ids(options?) -> Workload
@@ -49,15 +51,16 @@ end
 --| @options MaelstromOptions
 --| @example(own) maelstrom.unique_ids { rate = 100 }
 function workloads.unique_ids(given)
-  return workload(options("unique_ids", {}, given), "unique-ids", gen.repeated { f = "generate" })
+  return workload(options("unique_ids", {}, given), "unique-ids", gen.repeated { f = "generate" }, same_again)
 end
 
 local function adds_and_reads(name, f, make_values)
   workloads[name] = function(given)
     local value, read = make_values(), { f = "read" }
     local function add() return { f = f, value = value() } end
+    local function last_call(_, number) return { f = f, value = f == "add" and 1 or number } end
     local o = options(name, { converge = CONVERGE_S }, given)
-    return workload(o, (name:gsub("_", "-")), gen.mix { add, gen.repeated(read) }, read)
+    return workload(o, (name:gsub("_", "-")), gen.mix { add, gen.repeated(read) }, last_call, read)
   end
 end
 
@@ -106,13 +109,14 @@ local function transactions(name, write, check)
   workloads[name] = function(given)
     local o = options(name, { keys = { 4, 1 }, txn_length = { 4, 1, 16 }, writes_per_key = { 16, 1 } }, given)
     local keys, next_write = key_pool(o, "k")
+    local function last_call(op, number) return { f = "txn", value = { { write, op.value[1][2], number } } } end
     return workload(o, check, function()
       local steps = {}
       for i = 1, random(o.txn_length) do
         steps[i] = chance(0.5) and { write, next_write() } or { n = 3, "r", choose(keys) }
       end
       return { f = "txn", value = steps }
-    end)
+    end, last_call)
   end
 end
 
@@ -210,7 +214,10 @@ function workloads.kafka(given)
     { 3, gen.repeated { f = "poll", value = { { "poll" } } } },
     { 1, some_keys },
   }
-  return workload(o, "log", operations, gen.time_limit(DRAIN_S, drain), recipes)
+  local function last_call(op, number, reads)
+    return reads and op or { f = "send", value = { { "send", keys[1], number } } }
+  end
+  return workload(o, "log", operations, last_call, gen.time_limit(DRAIN_S, drain), recipes)
 end
 
 return common.library(workloads, "maelstrom.")

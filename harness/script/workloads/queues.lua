@@ -21,6 +21,11 @@ local function dequeue(store, op)
   store:fail("others were faster")
 end
 
+-- A dequeue from an empty queue writes nothing.
+local function last_call(op, number, reads)
+  return reads and op or { f = "enqueue", key = "queue", value = number }
+end
+
 -- Each client dequeues until it finds the queue empty, and pauses briefly after a failure.
 local function drain(f)
   return gen.each_client(gen.react(function(event, ctx)
@@ -51,6 +56,7 @@ function workloads.queue(given)
     ordered = true,
     clients = o.clients,
     recipes = { enqueue = enqueue, dequeue = dequeue },
+    last_call = last_call,
     checks = { "queue" },
     final = drain("dequeue"),
     gen.rate(o.rate, gen.mix { put, gen.repeated { f = "dequeue", key = "queue" } }),
@@ -155,9 +161,10 @@ function workloads.jobs(given)
     recipes = {
       enqueue = add_task, dequeue = take_task(o.deliveries), ack = ack, nack = nack, ["dead-letter"] = dead_letter,
     },
+    last_call = last_call,
     checks = { "tasks" },
     final = {
-      gen.sleep(2 * math.max(o.visible_after, 2) + 1), -- etcd grants no lease of less than two seconds
+      common.final_sleep(2 * math.max(o.visible_after, 2) + 1), -- etcd grants no lease of less than two seconds
       gen.synchronize(gen.each_client(finish)),
       gen.synchronize(drain("dead-letter")),
     },

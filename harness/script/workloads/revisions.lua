@@ -102,6 +102,10 @@ function workloads.revisions(given)
     ordered = true,
     clients = o.clients,
     recipes = { update = update(latest), list = list, ["read-at"] = read_at, compact = common.compact },
+    last_call = function(_, number, reads)
+      return reads and { f = "list", key = PREFIX, value = 0 }
+        or { f = "update", value = { {}, { { PREFIX .. "a1", number } }, {} } }
+    end,
     checks = { "revisions" },
     final = common.until_ok { f = "update", value = { {}, {}, {} } },
     gen.rate(o.rate, operation),

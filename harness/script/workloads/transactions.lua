@@ -46,6 +46,7 @@ function workloads.bank(given)
   return generator {
     clients = o.clients,
     recipes = { read = read_accounts, transfer = transfer },
+    last_call = function(op) return { f = "transfer", value = { op.value[1], op.value[2], 0 } } end,
     checks = { "bank" },
     gen.rate(o.rate, gen.mix { move, gen.repeated { f = "read", value = o.accounts } }),
   }
@@ -76,6 +77,7 @@ function workloads.config(given)
   end
   return generator {
     clients = o.clients,
+    last_call = function(_, number) return steps("w", number) end,
     checks = { "rw-register" },
     gen.rate(o.rate, gen.weighted { { 1, change }, { 3, function() return steps("r") end } }),
   }
@@ -102,6 +104,7 @@ function workloads.long_fork(given)
   end
   return generator {
     clients = o.clients,
+    last_call = function(_, number) return { f = "txn", value = { { "w", "k" .. number, 1 } } } end,
     checks = { "long-fork" },
     gen.rate(o.rate, gen.weighted { { 1, write }, { 3, read } }),
   }
@@ -136,6 +139,7 @@ function workloads.write_skew(given)
   return generator {
     clients = o.clients,
     recipes = { insert = insert },
+    last_call = function(_, number) return { f = "insert", key = "k" .. number, value = { nil, number } } end,
     checks = { "write-skew" },
     gen.rate(o.rate, try),
   }

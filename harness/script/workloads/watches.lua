@@ -75,6 +75,7 @@ function workloads.watch(given)
     ordered = true,
     clients = o.clients,
     recipes = { put = put, ["put-all"] = put_all, remove = remove, compact = common.compact, watch = changes },
+    last_call = function(op, number, reads) return reads and op or { f = "put", key = "a1", value = number } end,
     checks = { "watch" },
     final = gen.each_client(gen.once { f = "watch", key = "", value = 1 }),
     common.reserve(o.watchers, gen.each_client(watcher), gen.rate(o.rate, writer)),
@@ -119,6 +120,7 @@ function workloads.history(given)
     ordered = true,
     clients = o.clients,
     recipes = { read = read_key, write = write_key },
+    last_call = function(op, number) return { f = "write", key = op.key, value = number } end,
     checks = { "register", "old-reads" },
     gen.rate(o.rate, gen.mix { read, write }),
   }
@@ -189,6 +191,9 @@ function workloads.registry(given)
     ordered = true,
     clients = o.clients,
     recipes = { register = register_service(o.ttl), remove = remove, list = list, watch = changes },
+    last_call = function(op, number, reads)
+      return reads and op or { f = "register", key = "service1", value = number }
+    end,
     checks = { "watch" },
     final = gen.phases(o.ttl <= TTL_TO_AWAIT_MAX and last_list or {}, gen.each_client(watch_all)),
     common.reserve(o.watchers, gen.each_client(watcher), gen.each_client(service)),

@@ -348,8 +348,8 @@ void workload_skip_values(struct generator *workload) {
     checked_workload(workload)->next_value = VALUES_SKIPPED;
 }
 
-struct gen_op workload_similar_op(struct generator *workload, struct history *h, uint32_t model) {
-    struct workload *w = checked_workload(workload);
+/* Returns an operation on the key of the operation `model`: the same read, or a write of a new value. */
+static struct gen_op similar_operation(struct workload *w, struct history *h, uint32_t model) {
     struct gen_op op = {.f = h->f[model], .key = h->key[model]};
     if (op.f == OP_TXN) {
         op.argument = similar_transaction(w, h, h->argument[model]);
@@ -370,6 +370,12 @@ struct gen_op workload_similar_op(struct generator *workload, struct history *h,
     }
     draw_argument(w, h, &op, &(struct client){0});
     return op;
+}
+
+static int workload_last_call(struct generator *g, const struct gen_context *c, uint32_t model, bool reads,
+                              struct gen_op *op, struct error *e) {
+    *op = similar_operation((struct workload *)g, c->history, model);
+    return 0;
 }
 
 static int workload_update(struct generator *g, const struct gen_context *c, const struct gen_event *ev,
@@ -431,6 +437,7 @@ struct generator *workload_new(const struct workload_config *c, uint64_t seed) {
                                              .update = workload_update,
                                              .free = workload_free,
                                              .functions = workload_functions,
+                                             .last_call = workload_last_call,
                                              .stop = workload_stop};
     assert(c->keys > 0 && c->clients > 0);
     struct workload *w = xcalloc(1, sizeof *w);

@@ -287,7 +287,8 @@ static void mistakes_are_explained(void **state) {
         {"\nlocal p = param('p')",
          "test.lua:2: param: the default of 'p' must be a number, a boolean or a string, not nothing"},
         {"return { workload = generator { client = 3 } }",
-         "test.lua:1: generator: unknown field 'client'; the fields are clients, final, recipes, checks and ordered"},
+         "test.lua:1: generator: unknown field 'client'; the fields are clients, final, recipes, last_call, checks and "
+         "ordered"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) expect_error(cases[i].text, cases[i].message);
 }

@@ -13,7 +13,7 @@ struct judgement {
     bool measured;
     double least, greatest, limit; /* ticks, or a count */
 };
-#define JUDGED(as) ((struct judgement){.outcome = (as)})
+#define JUDGED_AS(as) ((struct judgement){.outcome = (as)})
 
 struct judgement judgement_of_range(double least, double greatest, double limit, bool exercised);
 /* Frees the result. A check that does not appear is valid. */

@@ -580,21 +580,21 @@ static struct judgement catches_up(const struct ticks *x, const struct service_c
 }
 
 static struct judgement messages(const struct table *t, const struct service_check *k) {
-    if (!t->messages.clients) return JUDGED(IS_UNDECIDED);
+    if (!t->messages.clients) return JUDGED_AS(IS_UNDECIDED);
     int requests = 0;
     EACH_ROW(q, t->requests) requests += !q->is_last_call;
-    if (!requests) return JUDGED(IS_NOT_EXERCISED);
+    if (!requests) return JUDGED_AS(IS_NOT_EXERCISED);
     double per_op = (double)t->messages.servers / requests;
-    return judgement_of_range(per_op, per_op, k->per_op, true);
+    return judgement_of_range((double)t->messages.servers / (double)t->requests.count, per_op, k->per_op, true);
 }
 
 struct judgement reference_judge(const struct ticks *ticks, const struct service_check *k) {
     const struct table *t = ticks->table;
     if (k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_STABLE_LEADER) {
-        if (has_role(t, ROLE_PEER)) return JUDGED(IS_VALID);
-        if (t->several_leaders || !reports_roles(t)) return JUDGED(IS_UNDECIDED);
+        if (has_role(t, ROLE_PEER)) return JUDGED_AS(IS_VALID);
+        if (t->several_leaders || !reports_roles(t)) return JUDGED_AS(IS_UNDECIDED);
     }
-    if ((k->kind == SERVICE_LAG || k->kind == SERVICE_CATCHES_UP) && !t->samples.count) return JUDGED(IS_UNDECIDED);
+    if ((k->kind == SERVICE_LAG || k->kind == SERVICE_CATCHES_UP) && !t->samples.count) return JUDGED_AS(IS_UNDECIDED);
 
     switch (k->kind) {
     case SERVICE_AVAILABLE:

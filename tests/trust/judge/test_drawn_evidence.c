@@ -170,20 +170,20 @@ static void draw(const struct drawn_facts *d) {
 }
 
 static struct judgement valid_if(bool exercised) {
-    return JUDGED(exercised ? IS_VALID : IS_NOT_EXERCISED);
+    return JUDGED_AS(exercised ? IS_VALID : IS_NOT_EXERCISED);
 }
 
 static struct judgement load(const struct facts *f) {
     for (uint32_t op = 0; op < f->history->count; op++)
-        if (f->history->error_kind[op] == ERROR_UNDECODABLE) return JUDGED(IS_UNDECIDED);
+        if (f->history->error_kind[op] == ERROR_UNDECODABLE) return JUDGED_AS(IS_UNDECIDED);
     EACH_FACT(q, f->service.requests) {
         int sent = 0, served = 0;
         EACH_FACT(other, f->service.requests)
             if (f->history->f[other->op] == f->history->f[q->op]) sent++, served += other->served;
-        if (sent >= 3 && !served) return JUDGED(IS_UNDECIDED);
+        if (sent >= 3 && !served) return JUDGED_AS(IS_UNDECIDED);
     }
     EACH_FACT(kind, f->load.kinds)
-        if (!kind->served) return JUDGED(IS_NOT_EXERCISED);
+        if (!kind->served) return JUDGED_AS(IS_NOT_EXERCISED);
 
     uint32_t succeeded = 0;
     EACH_FACT(q, f->service.requests) succeeded += q->ok;
@@ -245,14 +245,14 @@ static struct judgement faults(const struct facts *f) {
     const struct history *h = f->history;
     const struct nemesis_log *log = &f->nemeses.log;
     for (uint32_t nemesis = 0; nemesis < log->nemeses_count; nemesis++)
-        if (!nemesis_did_its_part(f, nemesis)) return JUDGED(IS_NOT_EXERCISED);
+        if (!nemesis_did_its_part(f, nemesis)) return JUDGED_AS(IS_NOT_EXERCISED);
 
     bool tested = false, stated = false;
     for (uint32_t i = 0; i < h->faults_count; i++) {
         bool kind_had_effect = false;
         for (uint32_t j = 0; j < h->faults_count; j++)
             kind_had_effect |= h->faults[j].name == h->faults[i].name && had_effect(f, j);
-        if (!kind_had_effect && !f->nemeses.skipped[i]) return JUDGED(IS_NOT_EXERCISED);
+        if (!kind_had_effect && !f->nemeses.skipped[i]) return JUDGED_AS(IS_NOT_EXERCISED);
         tested |= is_tested(f, i);
     }
     EACH_FACT(x, log->expectations) stated |= x->stated > 0;
@@ -270,15 +270,15 @@ static struct judgement expectations(const struct facts *f) {
         for (size_t i = 0; i < f->late.count; i++)
             was_late |= f->late.start_ns[i] <= x->failed_ns &&
                         x->began_ns < f->late.start_ns[i] + LATE_WINDOW_NS + 10 * NS_PER_S;
-        if (!was_late) return JUDGED(IS_INVALID);
+        if (!was_late) return JUDGED_AS(IS_INVALID);
     }
-    if (log->failures_count) return JUDGED(IS_UNDECIDED);
+    if (log->failures_count) return JUDGED_AS(IS_UNDECIDED);
 
     bool decided = false;
     EACH_FACT(x, log->expectations) decided |= x->held > 0;
     EACH_FACT(x, log->expectations)
-        if (!x->held && (x->stated || x->nemesis_returns || !decided)) return JUDGED(IS_NOT_EXERCISED);
-    return JUDGED(IS_VALID);
+        if (!x->held && (x->stated || x->nemesis_returns || !decided)) return JUDGED_AS(IS_NOT_EXERCISED);
+    return JUDGED_AS(IS_VALID);
 }
 
 static struct drawn_check checks[] = {

@@ -155,7 +155,7 @@ static struct judgement exits(const struct facts *f) {
 }
 
 static struct judgement logs(const struct facts *f) {
-    if (!f->exits.looks_inside) return JUDGED(IS_VALID);
+    if (!f->exits.looks_inside) return JUDGED_AS(IS_VALID);
     double count = 0, missed = 0;
     EACH_FACT(x, f->exits.failures) {
         if (x->kind == FAILURE_WRONG_PATTERN) missed = INFINITY;
@@ -167,7 +167,7 @@ static struct judgement logs(const struct facts *f) {
 }
 
 static struct judgement assertions(const struct facts *f) {
-    if (!f->exits.looks_inside) return JUDGED(IS_VALID);
+    if (!f->exits.looks_inside) return JUDGED_AS(IS_VALID);
     double count = 0, missed = 0;
     EACH_FACT(x, f->exits.failures) {
         if (x->kind == FAILURE_WRONG_ASSERTION) missed = INFINITY;

@@ -297,7 +297,14 @@ static struct judgement recovers(const struct facts *f) {
     sum = range_max(sum, early_tries(f, &v->final_reads.wait));
     EACH_FACT(probe, v->probes) sum = range_max(sum, early_tries(f, probe));
     if (v->stopped || v->doubtful_jobs || v->final_reads.stalled_ns) sum.greatest = UNBOUNDED;
-    return judgement_of_time(sum, v->limit_ns);
+
+    bool lacks_probes = f->service.requests_count && !f->tests.is_workload && !v->kinds_served, was_served = false;
+    if (lacks_probes && !v->probes_count) sum.greatest = UNBOUNDED;
+    uint64_t from_ns = f->history->faults_count ? f->history->faults[f->history->faults_count - 1].start_ns : 0;
+    EACH_FACT(q, f->service.requests) was_served |= q->served && q->sent_ns >= from_ns;
+    struct judgement j = judgement_of_time(sum, v->limit_ns);
+    if (j.outcome == IS_VALID && lacks_probes && !was_served) j.outcome = IS_NOT_EXERCISED;
+    return j;
 }
 
 static struct facts as_own_cluster(const struct facts *f, const struct service *s) {
@@ -323,8 +330,8 @@ static struct judgement services_recover(const struct facts *f) {
 
 static struct judgement members(const struct facts *f) {
     const struct member_facts *m = &f->recovery.members;
-    if (m->has_conflict) return JUDGED(IS_INVALID);
-    if (!m->changes) return JUDGED(IS_VALID);
+    if (m->has_conflict) return JUDGED_AS(IS_INVALID);
+    if (!m->changes) return JUDGED_AS(IS_VALID);
 
     uint64_t limit_ns = MAX(20 * NS_PER_S, f->recovery.limit_ns);
     struct range longest = NO_WAIT;
@@ -602,6 +609,7 @@ static void draw(const struct drawn_facts *d) {
 
     if (!draw_health(d, &s, &v->health, &now_ns)) return;
     if (one_in(d->r, 4)) v->other_waits[v->other_waits_count++] = draw_wait(d, &now_ns, false);
+    v->kinds_served = !one_in(d->r, 4);
     v->stopped = one_in(d->r, 20);
     if (v->stopped || !draw_requests(d, v, &now_ns) || !s.third_party) return;
     if (draw_health(d, &s, &v->replicas, &now_ns) && v->compares_states) draw_digests(d, &s, &now_ns);

@@ -56,9 +56,8 @@ static struct check_result terms_result(const struct rule_search *s) {
     if (found->violations) {
         out = describe_violation(s, "terms", RULE_ONE_LEADER);
     } else if (found->judged) {
-        out = check_result_new("terms", VERDICT_VALID, "%lu term%s with one leader", found->judged,
-                               plural(found->judged));
-        result_judged(&out, found->judged, "terms");
+        out = check_result_valid("terms", JUDGED(found->judged, "terms"), "%lu term%s with one leader", found->judged,
+                                 plural(found->judged));
     } else {
         out = check_result_new("terms", VERDICT_UNKNOWN, "no node reported that it leads a term above 0");
         out.not_exercised = true;
@@ -86,9 +85,8 @@ static struct check_result describe_evidence(const struct rule_search *s, uint32
                                all->unread_lines, plural(all->unread_lines), all->first_unread);
         out.reason = "harrow cannot read a node's state";
     } else if (tests) {
-        out = check_result_new("log_rules", VERDICT_VALID, "%zu report%s kept %s", s->count, plural(s->count),
-                               (char *)names.data);
-        result_judged(&out, s->count, "reports");
+        out = check_result_valid("log_rules", JUDGED(s->count, "reports"), "%zu report%s kept %s", s->count,
+                                 plural(s->count), (char *)names.data);
     } else {
         out = check_result_new("log_rules", VERDICT_UNKNOWN,
                                "the nodes reported too little for any rule; `harrow target check` lists the fields");
@@ -151,8 +149,7 @@ struct check_result unchecked_states_note(const struct facts *f) {
     if (!has_lines) return NOTHING_TO_REPORT;
 
     struct check_result out = as_weakened(
-        check_result_new("log_rules", VERDICT_VALID,
-                         "not checked: the nodes log \"harrow_state\", but the target file names no `rules`"));
+        check_note("log_rules", "not checked: the nodes log \"harrow_state\", but the target file names no `rules`"));
     note_unused_input(all, &out);
     return out;
 }

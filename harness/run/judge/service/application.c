@@ -180,7 +180,7 @@ void service_judge(const struct facts *f, const struct service_check *k, struct 
         *out = judge_each_service(f, k);
     } else if (k->kind == SERVICE_MINORITY_REFUSES && !named) {
         const char *name = service_name(k->kind);
-        *out = as_weakened(check_result_new(name, VERDICT_VALID, "not checked: it is optional, and has no `service`"));
+        *out = as_weakened(check_note(name, "not checked: it is optional, and has no `service`"));
     } else {
         struct subject subject = subject_of(f, k, named);
         *out = judge_subject(f, k, &subject);

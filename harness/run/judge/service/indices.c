@@ -144,7 +144,8 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
     }
     free(all);
 
-    service_decide(out, count_measurement((struct range){certain.entries, possible.entries}, k->most, "entries"));
+    result_decide(out, count_measurement((struct range){certain.entries, possible.entries}, k->most, "entries"),
+                  JUDGED(compared, "samples of two or more nodes"));
     struct lag worst = out->verdict == VERDICT_INVALID ? certain : possible;
     if (worst.entries) {
         service_describe(out, "%s was %s%lu entr%s behind at %.1f s, the most in this run; the limit is %u",
@@ -159,7 +160,6 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
                   silent ? silence : old_answers, out);
     if (!compared) service_not_exercised(out, "no sample has the indices of two replicas");
     report_nodes_at_zero(f, out);
-    result_judged(out, compared, "samples of two or more nodes");
     result_left_out(out, silent, "samples", "a node without a fault reported no index");
 }
 
@@ -299,7 +299,7 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
     }
     free(all);
 
-    const struct owed_wait *w = decide_wait(&c.longest, k->limit_ns, out);
+    const struct owed_wait *w = decide_wait(&c.longest, k->limit_ns, JUDGED(c.advances, "samples"), out);
     double limit = ns_to_seconds(k->limit_ns);
     if (out->verdict == VERDICT_INVALID)
         service_describe(out,
@@ -327,5 +327,4 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
                               node_names_of(c.behind & ~c.advanced).text, limit);
     if (!c.advanced) service_not_exercised(out, "no two nodes were free of faults for long enough to catch up");
     report_nodes_at_zero(t->facts, out);
-    result_judged(out, c.advances, "samples");
 }

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/members.h"
+#include "harness/run/judge/results.h"
 #include "harness/run/judge/service/service.h"
 #include "history/figures/figures.h"
 
@@ -146,7 +147,8 @@ struct longest_wait { /* the waits with the highest least value and with the hig
 };
 void longest_wait_add(struct longest_wait *l, struct owed_wait w);
 /* Sets the measurement and the verdict. Returns the wait that decides, after recording its times and nodes. */
-const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out);
+const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct judged evidence,
+                                    struct check_result *out);
 #define SUM_OF_PARTS "that adds up several parts, between which faults may have set it back; use rarer faults"
 struct phrase show_longest_wait(const struct longest_wait *l);
 
@@ -171,8 +173,8 @@ bool is_delivery(const struct owed *o, const struct request *r);
 struct outages {
     struct longest_wait longest;
     /* These two are exact only above the limit. */
-    uint64_t seen_ns; /* the longest wait, with the time that was not owed */
-    uint64_t gap_ns;  /* the most owed time between two deliveries, with the time before the wait began */
+    struct interval seen; /* the longest wait, with the time that was not owed */
+    uint64_t gap_ns;      /* the most owed time between two deliveries, with the time before the wait began */
 };
 struct outages find_outages(const struct owed *owed);
 
@@ -180,11 +182,10 @@ struct due_operations requests_of(const struct timeline *t); /* the caller frees
 uint64_t start_end_ns(const struct facts *f); /* the checks of performance leave out the time until then */
 
 struct check_result judge_subject(const struct facts *f, const struct service_check *k, const struct subject *subject);
-void service_decide(struct check_result *out, struct measurement m); /* sets the measurement and the verdict */
 void service_describe(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
 /* If the verdict is unknown so far, says why the range is too wide: lateness between these times, or else `why`. */
 void explain_range(const struct facts *f, uint64_t from_ns, uint64_t to_ns, const char *why, struct check_result *out);
-/* If the verdict is valid so far, makes it "not exercised", with this description. */
+/* If the check is valid so far, or has no description yet, makes it "not exercised", with this description. */
 void service_not_exercised(struct check_result *out, const char *format, ...) PRINTF_LIKE(2, 3);
 void service_cannot_check(struct check_result *out, const char *why); /* the verdict is undecided */
 void service_skip(struct check_result *out, const char *why);         /* the verdict is valid */

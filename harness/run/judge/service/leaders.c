@@ -139,7 +139,7 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
     struct successions all = find_successions(t);
     struct longest_wait longest = longest_vacancy(t, all.first_ns, k->limit_ns);
 
-    const struct owed_wait *w = decide_wait(&longest, k->limit_ns, out);
+    const struct owed_wait *w = decide_wait(&longest, k->limit_ns, JUDGED(all.count, "new leaders"), out);
     if (out->verdict == VERDICT_VALID)
         service_describe(out, "%zu new leader%s; the longest wait for one lasted %s; the limit is %.14g s", all.count,
                          plural(all.count), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
@@ -159,14 +159,13 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
             "longer than the limit of %.14g s",
             ns_to_seconds(k->limit_ns));
     report_wrong_clocks(t, out);
-    result_judged(out, all.count, "new leaders");
 }
 
 struct elections {
     struct range count;
     uint64_t seen;
     const struct role_span *excess; /* it shows the first election beyond the limit */
-    bool led;
+    uint64_t leaders;               /* how often a member began to lead */
 };
 
 /* The first election after harrow has asked for a leadership transfer does not count, if it comes within 5 s.
@@ -208,7 +207,7 @@ static struct elections count_elections(const struct timeline *t, uint64_t quiet
         const struct role_span *election = NULL;
         uint32_t new_leaders = 0;
         uint64_t new_led_term = 0, old_term = term;
-        bool was_led = e.led;
+        bool was_led = e.leaders > 0;
         for (uint64_t now_ns = r->from_ns; r < end && r->from_ns == now_ns; r++) {
             bool begins = begins_to_lead(previous[r->node], r) || (!was_led && r->role == ROLE_LEADER);
             previous[r->node] = r;
@@ -217,7 +216,7 @@ static struct elections count_elections(const struct timeline *t, uint64_t quiet
             if (begins) new_led_term = MAX(new_led_term, r->term);
             term = MAX(term, r->term);
             new_leaders |= (uint32_t)begins << r->node;
-            e.led |= r->role == ROLE_LEADER;
+            e.leaders += begins;
         }
 
         if (new_leaders) {
@@ -262,7 +261,7 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
     struct elections e = count_elections(t, k->quiet_ns, allowed);
     struct phrase when = k->quiet_ns ? show("after %.14g s without a fault", ns_to_seconds(k->quiet_ns))
                                      : show("after the first leader");
-    service_decide(out, count_measurement(e.count, allowed, "elections"));
+    result_decide(out, count_measurement(e.count, allowed, "elections"), JUDGED(e.leaders, "leaders"));
     if (e.excess) {
         service_describe(out, "%lu election%s %s; the limit of %lu was exceeded at %.3f s", e.seen, plural(e.seen),
                          when.text, allowed, ns_to_seconds(e.excess->from_ns));
@@ -273,7 +272,7 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
     }
     if (e.count.greatest > e.seen) result_caveat(out, "the rise of the term allows for up to %lu", e.count.greatest);
     explain_range(f, 0, f->end_ns, NULL, out);
-    if (!e.led) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
+    if (!e.leaders) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
     if (k->quiet_ns && !has_quiet_time(f, k->quiet_ns))
         service_not_exercised(out, "the main phase had no %.14g s without a fault", ns_to_seconds(k->quiet_ns));
 }

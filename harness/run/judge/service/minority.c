@@ -62,8 +62,7 @@ static struct minority_writes count_writes(const struct timeline *t) {
 void judge_minority_refuses(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     struct minority_writes n = count_writes(t);
     assert((n.first != NULL) == (n.acknowledged.least > 0));
-    service_decide(out, count_measurement(n.acknowledged, 0, "writes"));
-    result_judged(out, n.asked, "writes");
+    result_decide(out, count_measurement(n.acknowledged, 0, "writes"), JUDGED(n.asked, "writes"));
     if (n.first) {
         const struct request *r = n.first;
         service_describe(out, "%s acknowledged a write at %.3f s, while its side (%s) %s%s",

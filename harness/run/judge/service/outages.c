@@ -135,7 +135,16 @@ static void describe_outage(const struct owed *o, const struct owed_wait *w, con
     if (f->tests.is_workload)
         result_caveat(out, "a request is an execution of a test command, which is served when it has passed");
     else if (out->verdict == VERDICT_UNKNOWN && !f->service.last_calls_count)
-        result_caveat(out, "harrow made no last calls in this run (docs/reference/checks.md#outages)");
+        result_caveat(out, "harrow made no last calls in this run (see `harrow help last-calls`)");
+}
+
+/* Names the check that would judge an outage which `available` has excused. */
+static const char *name_other_check(const struct owed *o, struct interval outage) {
+    const struct timeline *t = o->timeline;
+    if (o->check->kind != SERVICE_AVAILABLE || o->check->during) return "";
+    for (const struct period *p = period_at(t, outage.from_ns); p < t->end && p->from_ns < outage.to_ns; p++)
+        if (p->impaired && p->healthy) return "; `majority_serves` judges that outage";
+    return t->facts->application.count ? "" : "; `available { during = true }` judges that outage";
 }
 
 /* Says what a valid result does not cover. */
@@ -146,8 +155,10 @@ static void report_blind_times(const struct owed *o, const struct outages *found
     if (start_ns > limit_ns)
         result_caveat(out, "not checked: the %.1f s before the first answer", ns_to_seconds(start_ns));
     if (o->check->misses) return;
-    if (found->seen_ns > limit_ns)
-        result_caveat(out, "clients waited for up to %.1f s, but partly %s", ns_to_seconds(found->seen_ns), not_owed);
+    if (found->seen.to_ns - found->seen.from_ns > limit_ns)
+        result_caveat(out, "clients waited for up to %.1f s, from %.1f s on, but partly %s%s",
+                      ns_to_seconds(found->seen.to_ns - found->seen.from_ns), ns_to_seconds(found->seen.from_ns),
+                      not_owed, name_other_check(o, found->seen));
     if (found->gap_ns > limit_ns)
         result_caveat(out, "the workload is so light that an outage of up to %.1f s could go unseen",
                       ns_to_seconds(found->gap_ns));
@@ -168,7 +179,7 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
     uint64_t excused_ns = f->end_ns - MIN(f->end_ns, first_answer_ns(&f->service)) - owed_ns;
     double limit = ns_to_seconds(k->limit_ns);
 
-    const struct owed_wait *w = decide_wait(&found.longest, k->limit_ns, out);
+    const struct owed_wait *w = decide_wait(&found.longest, k->limit_ns, JUDGED(e.served, "periods"), out);
     if (out->verdict == VERDICT_VALID)
         service_describe(out, "%sthe longest outage%s lasted %s; the limit is %.14g s",
                          k->misses ? "apart from the allowed misses, " : "",
@@ -189,7 +200,7 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
                               "use longer pauses between the faults",
                               e.unserved, e.intervals, limit);
 
-    result_judged(out, out->verdict == VERDICT_INVALID ? MAX(e.intervals, 1) : e.served, "periods");
+    if (out->verdict == VERDICT_INVALID) result_judged(out, MAX(e.intervals, 1), "periods");
     if (k->during && excused_ns)
         result_caveat(out, "not checked: %.1f s in which a service had too few healthy nodes",
                       ns_to_seconds(excused_ns));
@@ -216,7 +227,7 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
     uint32_t named = t->subject->group ? s->declared.groups[t->subject->group - 1].nodes : UINT32_MAX;
     double limit = ns_to_seconds(k->limit_ns);
 
-    const struct owed_wait *w = decide_wait(&found.longest, k->limit_ns, out);
+    const struct owed_wait *w = decide_wait(&found.longest, k->limit_ns, JUDGED(e.served, "periods"), out);
     if (out->verdict == VERDICT_VALID)
         service_describe(
             out,
@@ -248,7 +259,7 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
     report_wrong_clocks(t, out);
     report_blind_times(&owed, &found,
                        "while no majority was free of faults, or none was active; that time was not checked", out);
-    result_judged(out, out->verdict == VERDICT_INVALID ? e.intervals : e.served, "periods");
+    if (out->verdict == VERDICT_INVALID) result_judged(out, e.intervals, "periods");
     report_unknown_nodes(k, e.unknown, out);
     free(owed.intervals);
 }

@@ -233,7 +233,6 @@ static void report_comparison(const struct timeline *t, const struct due_operati
                               struct check_result *out) {
     const struct sample_counts *after = &c->window;
     double seconds = seconds_of(after->when), seconds_before = seconds_of(before->when);
-    service_decide(out, c->measured);
     service_describe(
         out,
         "%.1f of %.1f requests a second were answered in time from %.1f s to %.1f s, and %.1f of %.1f before the first "
@@ -254,12 +253,12 @@ static void report_comparison(const struct timeline *t, const struct due_operati
 void judge_throughput_recovers(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     const struct facts *f = t->facts;
     uint64_t first_ns = next_disturbance(t, 0).start_ns;
+    result_judged(out, 0, "disturbances");
     if (first_ns >= f->end_ns) {
         if (f->service.surges.count)
             service_not_exercised(out, "the run ended before the surge began; set a longer --time");
         else
             service_not_exercised(out, "the run had neither a surge nor a fault");
-        result_judged(out, 0, "disturbances");
         return;
     }
 
@@ -269,6 +268,7 @@ void judge_throughput_recovers(const struct timeline *t, const struct service_ch
     struct sample_counts before = count_sample(f, &d, &answers, baseline, first_ns);
     struct comparison worst;
     size_t windows = before.useful < SAMPLE_MIN ? 0 : compare_windows(t, k, &d, &answers, &before, &worst);
+    if (windows) result_decide(out, worst.measured, JUDGED(windows, "disturbances"));
     if (windows)
         report_comparison(t, &d, &before, &worst, out);
     else if (before.useful < SAMPLE_MIN)
@@ -285,7 +285,6 @@ void judge_throughput_recovers(const struct timeline *t, const struct service_ch
             "no disturbance was followed by enough quiet time: %.14g s to recover, time for %d requests, and up to "
             "twice their timeout of %.14g s; set a longer --time, or longer pauses between faults",
             ns_to_seconds(k->limit_ns), SAMPLE_MIN, ns_to_seconds(f->service.timeout_ns));
-    result_judged(out, windows, "disturbances");
     free(answers.ns);
     due_operations_free(&d);
 }

@@ -304,7 +304,8 @@ static void judge_percentile(const struct timeline *t, const struct due_operatio
     struct percentile p = latencies_percentile(l, 10 * limit.percent);
     uint64_t rank = percentile_rank(l->count, 10 * limit.percent);
     struct measurement m = time_measurement(ns, limit.ns);
-    if (measurement_verdict(m) >= out->verdict) service_decide(out, m);
+    if (!out->measured.unit || measurement_verdict(m) >= out->verdict)
+        result_decide(out, m, JUDGED(l->answered ? l->count : 0, "operations"));
 
     if (rank == l->count && limit.percent < 100)
         result_caveat(out, "p%.10g is the maximum of only %lu operation%s", limit.percent, l->count, plural(l->count));
@@ -354,10 +355,12 @@ static uint64_t judge_percentiles(const struct timeline *t, const struct service
         else
             judge_percentile(t, d, l, *limit, range.ns, out);
     }
-    explain_rest(t->facts, out);
-    if (!untested.unit || out->verdict != VERDICT_VALID) return left_out;
+    if (out->measured.unit) {
+        explain_rest(t->facts, out);
+        if (!untested.unit || out->verdict != VERDICT_VALID) return left_out;
+    }
 
-    service_decide(out, untested);
+    result_decide(out, untested, JUDGED(l->count, "operations"));
     result_caveat(out, "the period was too short, because the verdict depends on operations that its end cut off");
     out->reason = NOTHING_CHECKED;
     out->not_exercised = true;
@@ -396,7 +399,7 @@ void judge_latency(const struct timeline *t, const struct service_check *k, stru
     uint64_t cut_off = l.count ? judge_percentiles(t, k, &d, &l, out) : 0;
     if (l.answered < l.count) result_caveat(out, "%lu got no answer", l.count - l.answered);
     if (l.count == 0 && k->operation) name_operations(t->facts->history, out);
-    result_judged(out, l.answered || out->verdict != VERDICT_VALID ? l.count : 0, "operations");
+    if (out->verdict != VERDICT_VALID) result_judged(out, l.count, "operations");
     name_start(start_ns, early, "operations", out);
     if (out->verdict != VERDICT_INVALID)
         result_left_out(out, cut_off, "operations", "still within the limit when their period ended");
@@ -503,8 +506,9 @@ static void judge_rate(const struct timeline *t, const struct service_check *k, 
         n.offered < needed * idle && (is_open ? n.with_enough_clients >= KEEPING_UP * n.offered : n.seen > 0);
     double most =
         too_slow || !working_ns ? (double)INFINITY : MAX(n.seen, n.with_enough_clients) / ns_to_seconds(working_ns);
-    service_decide(out,
-                   (struct measurement){"operations per second", n.seen / seconds, most, k->least, .is_minimum = true});
+    result_decide(out,
+                  (struct measurement){"operations per second", n.seen / seconds, most, k->least, .is_minimum = true},
+                  JUDGED(spans->count / 2, "periods"));
     service_describe(out, "%s operations a second succeeded %s (%.0f in %.1f s); the minimum is %.14g",
                      show_rate(n.seen / seconds, k->least).text, describe_time(k).text, n.seen, seconds, k->least);
     if (out->verdict != VERDICT_VALID)
@@ -530,7 +534,7 @@ void judge_throughput(const struct timeline *t, const struct service_check *k, s
     else
         service_not_exercised(out, "the run had no time %s%s", describe_time(k).text,
                               with_start.total_ns ? BUT_IN_START : "");
-    result_judged(out, spans.count / 2, "periods");
+    if (!out->measured.unit) result_judged(out, spans.count / 2, "periods");
     name_start(start_ns, select_requests(t, k, start_ns, &d), "operations", out);
     due_operations_free(&d);
     free(with_start.times);
@@ -654,11 +658,13 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
     assert(n.served + n.excused <= n.sent + n.hopeless); /* so the upper bound is at most 1 */
     free(spans.times);
     if (all == 0) {
+        result_judged(out, 0, "requests");
         service_not_exercised(out, "no request was sent %s%s", describe_time(k).text, n.early ? BUT_IN_START : "");
     } else {
         double most = (double)(n.served + n.dropped - n.hopeless + n.excused + n.overdue) / (double)all;
-        service_decide(
-            out, (struct measurement){"fraction", (double)n.served / (double)all, most, k->least, .is_minimum = true});
+        result_decide(
+            out, (struct measurement){"fraction", (double)n.served / (double)all, most, k->least, .is_minimum = true},
+            JUDGED(all, "requests"));
         struct phrase what = t->facts->tests.is_workload ? show("execution%s passed", plural(all))
                                                          : show("request%s served", all == 1 ? " was" : "s were");
         service_describe(out, "%lu of %lu %s %s; the minimum is %.14g %%", n.served, all, what.text,
@@ -676,7 +682,6 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
         }
         explain_rest(t->facts, out);
     }
-    result_judged(out, all, "requests");
     name_start(start_ns, n.early, "requests", out);
     result_left_out(out, n.overtaken, "requests", "still open when a fault began");
     result_left_out(out, n.waiting, "requests", "still waiting for a client at the end");
@@ -688,15 +693,19 @@ void judge_messages(const struct timeline *t, const struct service_check *k, str
     const struct message_counts *sent = &t->facts->service.messages;
     uint32_t ops = 0;
     for (uint32_t op = 0; op < h->count; op++) ops += !h->extra[op];
+    result_judged(out, 0, "operations");
     if (!sent->clients) {
         service_cannot_check(out, "harrow counts only the messages of node programs");
     } else if (ops == 0) {
         service_not_exercised(out, "no operation ran");
     } else {
         double per_op = (double)sent->servers / ops;
-        service_decide(out, (struct measurement){"messages per operation", per_op, per_op, k->per_op});
+        size_t calls = t->facts->service.last_calls_count; /* some of the messages may be theirs */
+        double least = (double)sent->servers / (double)(ops + calls);
+        result_decide(out, (struct measurement){"messages per operation", least, per_op, k->per_op},
+                      JUDGED(ops, "operations"));
         service_describe(out, "%.2f messages between servers per operation (%lu for %u); the limit is %.14g", per_op,
                          sent->servers, ops, k->per_op);
+        if (calls) result_caveat(out, "that includes the messages of %zu last call%s", calls, plural(calls));
     }
-    result_judged(out, sent->clients ? ops : 0, "operations");
 }

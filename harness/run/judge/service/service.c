@@ -1,8 +1,6 @@
 /* What the service-level checks share: their table, their default limits and their results. */
 #include "harness/run/judge/service/internal.h"
 
-#include "harness/run/judge/results.h"
-
 #define WITHIN_DEFAULT_NS (5 * NS_PER_S)
 
 static const struct {
@@ -40,11 +38,6 @@ uint64_t times_last(const struct times *t, uint64_t time_ns) {
     return after ? t->ns[after - 1] : 0;
 }
 
-void service_decide(struct check_result *out, struct measurement m) {
-    out->measured = m;
-    out->verdict = measurement_verdict(m);
-}
-
 void service_describe(struct check_result *out, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
@@ -54,7 +47,7 @@ void service_describe(struct check_result *out, const char *format, ...) {
 }
 
 void service_not_exercised(struct check_result *out, const char *format, ...) {
-    if (out->verdict != VERDICT_VALID) return;
+    if (out->verdict != VERDICT_VALID && out->detail) return;
     va_list arguments;
     va_start(arguments, format);
     free(out->detail);
@@ -72,10 +65,9 @@ void service_cannot_check(struct check_result *out, const char *why) {
 }
 
 void service_skip(struct check_result *out, const char *why) {
-    char *name = xstrdup(out->name);
+    struct check_result note = as_weakened(check_note(out->name, "not checked: %s", why));
     check_result_free(out);
-    *out = (struct check_result){.name = name, .verdict = VERDICT_VALID, .detail = xformat("not checked: %s", why)};
-    out->weakened = true;
+    *out = note;
 }
 
 void explain_range(const struct facts *f, uint64_t from_ns, uint64_t to_ns, const char *why, struct check_result *out) {
@@ -126,8 +118,9 @@ struct phrase show_longest_wait(const struct longest_wait *l) {
     return show_time_range(range_of(l));
 }
 
-const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct check_result *out) {
-    service_decide(out, time_measurement(range_of(l), limit_ns));
+const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit_ns, struct judged evidence,
+                                    struct check_result *out) {
+    result_decide(out, time_measurement(range_of(l), limit_ns), evidence);
     const struct owed_wait *w = out->verdict == VERDICT_INVALID ? &l->certain : &l->possible;
     if (out->verdict == VERDICT_VALID) return w;
     result_period(out, w->from_ns, w->to_ns);
@@ -157,7 +150,7 @@ struct owed_time service_owed_between(const struct facts *f, const struct servic
 }
 
 struct check_result judge_subject(const struct facts *f, const struct service_check *k, const struct subject *subject) {
-    struct check_result out = {.name = xstrdup(service_name(k->kind))};
+    struct check_result out = {.name = xstrdup(service_name(k->kind)), .verdict = VERDICT_UNKNOWN};
     if (k->optional && !subject->failover_ns) {
         service_skip(&out, "it is optional, and the target file has no `failover`");
         return out;
@@ -217,9 +210,10 @@ void parts_skip(struct parts *p, const char *name, const char *why) {
 struct check_result parts_result(struct parts *p, const struct service_check *k, const char *why_none) {
     struct check_result out = p->decides;
     const char *name = service_name(k->kind);
-    if (!out.name)
-        out = as_weakened(
-            check_result_new(name, k->optional ? VERDICT_VALID : VERDICT_UNKNOWN, "not checked: %s", why_none));
+    if (!out.name) {
+        out = as_weakened(check_note(name, "not checked: %s", why_none));
+        if (!k->optional) out.verdict = VERDICT_UNKNOWN;
+    }
     if (p->details.size && out.verdict != VERDICT_INVALID) {
         service_describe(&out, "%s", (char *)p->details.data);
         free(out.caveats); /* they are no longer the end of the detail */

@@ -252,10 +252,16 @@ static struct owed_wait measure_wait(const struct search *s, struct tries tries,
  * length if it begins later. Final operations that were served do not prolong a wait.
  *
  * For example, the main phase ends at 20 s, and the last try fails at 20.5 s. harrow waits for a node until 28 s,
- * and its first final read succeeds at once. The wait ends at 20.5 s, since nobody asked for anything after that. */
-static uint64_t watched_until_ns(const struct facts *f, struct tries tries, uint64_t answer_ns) {
+ * and its first final read succeeds at once. The wait ends at 20.5 s, since nobody asked for anything after that.
+ *
+ * That relies on the last calls, which go on until a wait of `available` has ended. In a run that cannot make any, such a
+ * wait may have lasted until a final operation or a probe of its class was served. */
+static uint64_t watched_until_ns(const struct search *s, struct tries tries, uint64_t answer_ns) {
+    const struct facts *f = s->owed->timeline->facts;
     if (answer_ns <= f->end_ns) return answer_ns;
     uint64_t until_ns = answer_ns == UINT64_MAX ? 0 : f->end_ns;
+    if (s->owed->check->kind == SERVICE_AVAILABLE)
+        until_ns = MAX(until_ns, f->recovery.unwatched_until_ns[s->view.class]);
     for (const struct seen_try *try = tries.first; try < tries.end; try++) {
         bool is_final = !try->is_last_call && try->request->sent_ns >= f->end_ns;
         if (is_final && try->request->served) continue;
@@ -295,12 +301,12 @@ static void add_without_misses(struct search *s, struct longest_wait *longest) {
 static void add_wait(struct search *s, struct tries tries, uint64_t previous_ns, uint64_t answer_ns,
                      struct outages *out) {
     const struct owed *owed = s->owed;
-    struct interval wait = {tries.first->start_ns, watched_until_ns(owed->timeline->facts, tries, answer_ns)};
+    struct interval wait = {tries.first->start_ns, watched_until_ns(s, tries, answer_ns)};
     assert(wait.from_ns <= wait.to_ns);
     if (wait.to_ns - previous_ns > owed->check->limit_ns && !s->view.skips_mismatches) {
         uint64_t gap_ns = owed_time_ns(owed, (struct interval){previous_ns, wait.to_ns});
         out->gap_ns = MAX(out->gap_ns, gap_ns);
-        if (previous_ns) out->seen_ns = MAX(out->seen_ns, wait.to_ns - wait.from_ns);
+        if (previous_ns && wait.to_ns - wait.from_ns > out->seen.to_ns - out->seen.from_ns) out->seen = wait;
     }
 
     if (wait.to_ns - wait.from_ns <= out->longest.certain.ns.least) return; /* it can change neither bound */
