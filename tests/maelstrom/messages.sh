@@ -57,4 +57,6 @@ expect_says "a broken assertion is a failure" "$out" '^  assertions +invalid .*n
 expect_says "a panic in the log is a failure" "$out" '^  logs +invalid +panic: planted'
 replay_last
 expect_says "the leader is known by its messages" "$(cat trace.txt)" '^ *1.500000  n2 killed'
+try 'function(c) c:await_leader() expect("no transfer", not c:transfer(1)) end' :leader_sends=heartbeat
+expect_says "a node program cannot transfer its leadership" "$out" '^  expectations +valid'
 finish

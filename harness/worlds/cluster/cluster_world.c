@@ -165,7 +165,7 @@ static uint8_t current_leader(const struct world *w) {
 static bool transfer_leadership(struct world *w, uint8_t to) {
     struct cluster *c = cluster_of(w);
     uint8_t from = current_leader(w);
-    return from != NODE_NONE && to < c->config.nodes && c->driver->transfer(c, from, to);
+    return c->driver->transfer && from != NODE_NONE && to < c->config.nodes && c->driver->transfer(c, from, to);
 }
 
 static struct node_status node_status(const struct world *w, uint8_t node) {

@@ -49,7 +49,7 @@ struct driver { /* how the cluster talks to the nodes of a target */
     void (*stopped)(struct cluster *c, uint8_t node); /* may be NULL */
     struct node_report (*report)(const struct cluster *c, uint8_t node);
     uint8_t (*leader)(const struct cluster *c);
-    bool (*transfer)(struct cluster *c, uint8_t from, uint8_t to);
+    bool (*transfer)(struct cluster *c, uint8_t from, uint8_t to); /* may be NULL */
     uint8_t (*submit)(struct cluster *c, uint32_t client, const struct world_op *op);
     void (*on_timer)(struct cluster *c, uint32_t client, bool send);
     void (*on_calls)(struct cluster *c);          /* handles finished calls of the target file; may be NULL */
