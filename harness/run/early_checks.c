@@ -62,6 +62,7 @@ void early_checks_begin(struct runner *r) {
     const struct scenario *s = r->scenario;
     struct early_checks *x = r->early;
     *x = (struct early_checks){0};
+    r->seen.early = (struct early_violation){0};
     if (!o->fail_fast && !(o->on_violation && o->rundb && r->time_ns >= LONG_RUN_NS)) return;
 
     for (size_t i = 0; i < s->checks_count; i++) x->active |= can_judge_prefix(&s->checks[i], keys_are_known(s));
@@ -91,6 +92,8 @@ static struct early_report judge_history_so_far(struct runner *r, uint64_t limit
         snprintf(report.check, sizeof report.check, "%s", found.name);
         snprintf(report.detail, sizeof report.detail, "%s", found.detail);
         mark_if_cut(report.detail, sizeof report.detail);
+        memcpy(report.anomaly, found.anomaly, sizeof report.anomaly);
+        report.index = (uint32_t)i;
     }
     report.cost_ns += checks_work_done_ns();
     return report;
@@ -181,10 +184,10 @@ static void report_violation(struct runner *r) {
     struct early_checks *x = r->early;
     const struct run_options *o = r->options;
     x->active = false;
-    x->found_ns = now_ns(r);
-    if (o->on_violation && o->rundb) o->on_violation(o->progress_ctx, x->found_ns, x->last.check, x->last.detail);
+    r->seen.early = (struct early_violation){x->last.detail, x->last.anomaly, x->last.index, now_ns(r)};
+    if (o->on_violation && o->rundb) o->on_violation(o->progress_ctx, now_ns(r), x->last.check, x->last.detail);
     /* The phase ends as if its time were up, so a run with this `--time` has the same trace. */
-    uint64_t end_ns = (x->found_ns / STOP_STEP_NS + 1) * STOP_STEP_NS;
+    uint64_t end_ns = (now_ns(r) / STOP_STEP_NS + 1) * STOP_STEP_NS;
     if (o->fail_fast && end_ns < r->loop.until_ns) r->failed_fast_ns = r->loop.until_ns = end_ns;
 }
 
@@ -220,10 +223,10 @@ void early_checks_warn(const struct runner *r, struct run_result *out) {
                   ns_to_seconds(r->failed_fast_ns), ns_to_seconds(r->time_ns), x->last.check);
         run_result_warn(out, text.text);
     }
-    /* The whole history may be too large to decide, or a host may have been lost since. */
-    if (x->found_ns && out->verdict != VERDICT_INVALID) {
+    /* For example, a host may have been lost since. */
+    if (r->seen.early.detail && out->verdict != VERDICT_INVALID) {
         error_set(&text, "the checks at the end could not confirm a violation that harrow found at %.1f s: %s: %s",
-                  ns_to_seconds(x->found_ns), x->last.check, x->last.detail);
+                  ns_to_seconds(r->seen.early.found_ns), x->last.check, x->last.detail);
         run_result_warn(out, text.text);
     }
 }

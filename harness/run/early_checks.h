@@ -1,5 +1,5 @@
 /* Checks safety during the main phase of a long run, reports the first violation, and ends the phase if the options ask
- * for that. The checks at the end of the run still decide the verdict. */
+ * for that. The violation becomes a fact, in case the checks at the end of the run cannot decide. */
 #pragma once
 
 #include <sys/types.h>
@@ -10,6 +10,8 @@ struct early_report {  /* what a child process has found */
     uint64_t cost_ns;  /* an estimate of its CPU time, which is the same on every machine */
     char check[64];    /* the name of the violated check, or "" */
     char detail[1024]; /* and its reason */
+    char anomaly[ANOMALY_BYTES];
+    uint32_t index; /* of that check in the scenario */
 };
 
 struct early_checks {
@@ -22,7 +24,6 @@ struct early_checks {
     pid_t child;            /* that has not been waited for, or 0 */
     int pipe;               /* from that child */
     struct early_report last;
-    uint64_t found_ns;    /* when a violation was reported, or 0 */
     struct error problem; /* why the checks could not begin or go on; empty if they could */
 };
 

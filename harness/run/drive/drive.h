@@ -6,6 +6,7 @@
 #include "harness/run/drive/last_calls.h"
 #include "harness/run/drive/polled_roles.h"
 #include "harness/run/judge/service/service.h"
+#include "harness/run/judge/setup_facts.h"
 #include "harness/run/run.h"
 #include "harness/worlds/members/membership.h"
 #include "history/reads.h"
@@ -98,6 +99,7 @@ struct observed { /* what the checks need besides the history */
         uint64_t *ns;
         size_t count, capacity;
     } asked; /* as in service_facts.asked_ns */
+    struct early_violation early;
     struct polled_roles roles;
     struct served_keys served;
     struct seen_shape shape;

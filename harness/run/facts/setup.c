@@ -96,6 +96,7 @@ void collect_setup(const struct runner *r, struct facts *f) {
                     .hosts = c->hosts ? describe_hosts(c, f) : NULL,
                     .host_problem = c->host_problem},
         .mistake = {m->text, m->last_lines, m->certain},
+        .early = r->seen.early,
     };
     collect_scenario(r->scenario, r->target, f);
     collect_findings(f);

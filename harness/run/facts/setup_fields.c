@@ -106,6 +106,13 @@ static const struct field mistake_fields[] = {
     {FIELD(mistake_facts, certain, AS_FLAG)},
     {0},
 };
+static const struct field early_fields[] = {
+    {FIELD(early_violation, detail, AS_STRING)},
+    {FIELD(early_violation, anomaly, AS_STRING)},
+    {FIELD(early_violation, check, AS_INTEGER)},
+    {FIELD(early_violation, found_ns, AS_INTEGER)},
+    {0},
+};
 const struct field setup_facts_fields[] = {
     {FIELD(setup_facts, time_ns, AS_INTEGER)},
     {FIELD(setup_facts, interrupted_ns, AS_INTEGER)},
@@ -123,5 +130,6 @@ const struct field setup_facts_fields[] = {
     {FIELD(setup_facts, settings, AS_OBJECT), settings_fields},
     {FIELD(setup_facts, machine, AS_OBJECT), machine_fields},
     {FIELD(setup_facts, mistake, AS_OBJECT), mistake_fields},
+    {FIELD(setup_facts, early, AS_OBJECT), early_fields},
     {0},
 };

@@ -6,6 +6,7 @@
  * assumes the start of the run. */
 #include "harness/run/judge/judge.h"
 
+#include "harness/run/judge/prefix.h"
 #include "harness/run/judge/recovery.h"
 #include "history/failures.h"
 
@@ -285,21 +286,32 @@ static struct history history_before(const struct history *h, uint64_t time_ns, 
     return out;
 }
 
+static bool has_ended_before(const struct history *h, uint64_t time_ns) {
+    for (uint32_t op = 0; op < h->count; op++)
+        if (h->complete_ns[op] >= time_ns) return false;
+    return true;
+}
+
 /* Whether the operations before a time already violate the check. Only checks that ignore time can say that.
  *
  * The outside cause cannot have changed an answer that came before it. An operation that was open at that time may
  * have had any outcome, so history_before makes it unknown. For example, if a write was open and a finished read had
- * seen its value, dropping the write would make that read look wrong. */
+ * seen its value, dropping the write would make that read look wrong.
+ *
+ * The later operations must not matter either. For example, `set` takes the last read for the final one, so in the
+ * beginning of a run it finds elements lost that are only late. */
 static bool failed_before(struct judge j, const struct listed_check *k, uint64_t time_ns) {
     if (!k->source || k->traits || j.facts->history->count == 0) return false;
     if (k->source->kind == CHECK_SERVICE) return violation_ended_before(k, time_ns);
+    if (has_ended_before(j.facts->history, time_ns)) return true;
+
     struct arena a = {0};
     struct history early = history_before(j.facts->history, time_ns, &a);
     struct facts then = *j.facts;
     then.history = &early;
     j.facts = &then;
     struct check_result result = scenario_check_judge(&j, k->source);
-    bool failed = result.verdict == VERDICT_INVALID;
+    bool failed = result.verdict == VERDICT_INVALID && violation_lasts(&j, k->source, &result);
     check_result_free(&result);
     arena_free(&a);
     return failed;

@@ -142,6 +142,21 @@ static void run_checks_of_first_commands(const struct facts *f, struct check_lis
     add_crash_checks(f, c, 0);
 }
 
+/* The whole history may be too large to decide, or the user may have interrupted its check. */
+static void keep_early_violation(const struct setup_facts *s, struct check_list *c) {
+    for (struct listed_check *k = c->items; s->early.detail && k < c->items + c->count; k++) {
+        if (!k->source || k->source - s->checks != s->early.check || k->result.verdict != VERDICT_UNKNOWN) continue;
+        struct check_result found = check_result_new(k->result.name, VERDICT_INVALID, "%s", s->early.detail);
+        if (s->early.anomaly) result_anomaly(&found, "%s", s->early.anomaly);
+        result_caveat(&found,
+                      "found at %.1f s, but the check of the whole history did not finish; --fail-fast ends the run "
+                      "there, and shows the operations",
+                      ns_to_seconds(s->early.found_ns));
+        check_result_free(&k->result);
+        k->result = found;
+    }
+}
+
 void excuse_violations(const struct judge *j, struct check_list *c) {
     known_causes_find(j->facts, c);
     check_outside_causes(j, c);
@@ -167,6 +182,7 @@ struct check_list judge_facts(const struct judge *j) {
         run_checks(j, &c);
     for (size_t i = 0; i < c.count; i++) result_require_evidence(&c.items[i].result);
     run_searches(j, &c);
+    keep_early_violation(&j->facts->setup, &c);
     excuse_violations(j, &c);
     for (size_t i = 0; i < c.count; i++)
         if (!(c.items[i].traits & TRAIT_OF_NEMESES)) locate_violation(j->facts, &c.items[i].result);

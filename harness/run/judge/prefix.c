@@ -25,8 +25,11 @@ bool can_judge_prefix(const struct scenario_check *k, bool keys_are_known) {
 }
 
 /* If the check names no model, later operations may choose another one. For example, a read of 0 from a missing key is
- * wrong for a register, but the first `add` makes the key a counter. */
-static bool another_model_accepts(struct judge j, struct scenario_check k) {
+ * wrong for a register, but the first `add` makes the key a counter.
+ *
+ * A model is ruled out only by operations: those of a violation, or one that it does not know. A search that ran out
+ * of time names none, and has rejected nothing. */
+static bool another_model_may_accept(struct judge j, struct scenario_check k) {
     size_t count;
     const struct model *const *models = models_all(&count);
     bool accepts = false;
@@ -34,19 +37,20 @@ static bool another_model_accepts(struct judge j, struct scenario_check k) {
     for (size_t i = 0; i < count && !accepts; i++) {
         k.model = model_name(models[i]);
         struct check_result result = scenario_check_judge(&j, &k);
-        accepts = result.verdict == VERDICT_VALID;
+        accepts = result.verdict != VERDICT_INVALID && !result.ops_count;
         check_result_free(&result);
     }
     return accepts;
 }
 
-/* Whether the violation is permanent. For example, a read returns 7, which nobody has written. Under
+/* For example, a read returns 7, which nobody has written. Under
  * linearizability, no later operation can take effect before that read. Under sequential consistency, a later write
  * of another client may be ordered before the read, and so explain it. */
-static bool violation_lasts(const struct judge *j, const struct scenario_check *k, const struct check_result *found) {
+bool violation_lasts(const struct judge *j, const struct scenario_check *k, const struct check_result *found) {
     const struct checker *c = k->kind == CHECK_NAMED ? checker_find(k->model) : NULL;
     if (found->consistency && !(c && c->takes_consistency)) return false; /* it was checked as sequential */
-    if (!c) return (k->model && *k->model) || !another_model_accepts(*j, *k);
+    if (!c) return k->kind == CHECK_MODEL || (k->model && *k->model) || !another_model_may_accept(*j, *k);
+    if (!c->violation_lasts) return false;
 
     struct check_result as_promised = *found; /* the verdict may rest on a weaker model than the result names */
     if (c->takes_consistency && j->facts->setup.target.transactions)
@@ -60,7 +64,7 @@ static bool violation_lasts(const struct judge *j, const struct scenario_check *
  *| An [early check](checks.md#checks-during-a-run) reports a violation only if it is permanent: no outcome of the
  *| open operations, and no later operation, can make the history valid. The target must promise the property that
  *| was violated, and no outside cause so far may excuse the violation. A host that is lost later still makes the
- *| verdict unknown. If the checks at the end do not confirm a violation, a note says so.
+ *| verdict unknown. The violation stands even if the check of the whole history does not finish.
  *|
  *| These violations are permanent:
  *|

@@ -82,11 +82,19 @@ static struct check_result judge_briefly(const struct judge *j, const struct sce
     return out;
 }
 
+/* If a brief search has proved a violation, the second one only looks for a better explanation. It may end before it
+ * gets that far, for example at Ctrl-C. */
 static void search(const struct judge *j, struct listed_check *k, bool briefly) {
-    check_result_free(&k->result);
-    k->result = briefly ? judge_briefly(j, k->source) : scenario_check_judge(j, k->source);
-    result_require_evidence(&k->result);
+    struct check_result found = briefly ? judge_briefly(j, k->source) : scenario_check_judge(j, k->source);
+    result_require_evidence(&found);
     k->is_pending = false;
+    if (k->result.verdict == VERDICT_INVALID && found.verdict != VERDICT_INVALID) {
+        result_caveat(&k->result, "the search for a smaller counterexample did not finish");
+        check_result_free(&found);
+        return;
+    }
+    check_result_free(&k->result);
+    k->result = found;
 }
 
 /* The named checks are mostly a few passes over the history. A model in Lua is slower than a built-in one. */

@@ -56,6 +56,13 @@ struct mistake_facts {      /* how a node program broke Maelstrom's protocol, wh
     bool certain;           /* false if the program has only exceeded a limit of harrow */
 };
 
+struct early_violation { /* a permanent one, which harrow found while the run went on */
+    const char *detail;  /* NULL if there is none */
+    const char *anomaly;
+    uint32_t check; /* an index of setup_facts.checks */
+    uint64_t found_ns;
+};
+
 struct setup_facts {
     struct scenario_check *checks;
     size_t checks_count;
@@ -79,4 +86,5 @@ struct setup_facts {
     struct machine_facts machine;
     struct first_finding findings[FINDING_KINDS];
     struct mistake_facts mistake;
+    struct early_violation early;
 };

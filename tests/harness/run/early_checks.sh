@@ -15,6 +15,8 @@ check_reports() {
     expect_said "a long run reports a stale read in its first minute, and goes on" 1 "$found" 'the run goes on'
     local checked
     checked=$(jq -c '[.trace_hash, .checks]' out.txt)
+    run check last --memory 1K
+    expect_said "it stands if the check of the whole history gives up" 1 'invalid +key.*found at [0-9.]+ s, but'
     run run "${stale[@]}" --time 130 --json --quiet
     expect_none "--quiet reports nothing early" "$(grep 'violation found' err.txt)"
     expect_same "early checks change neither the trace nor a result" "$checked" \

@@ -64,6 +64,22 @@ expect_same_again "harrow check stops at the same point"
 run check last --deadline 0.2 --json
 expect_same "but not with --deadline" false "$(jq '[.checks[].stopped] | any' out.txt)"
 
+# The model `strict` proves a violation, and is stopped while it explains it. Its second search fails, as at Ctrl-C.
+cat >twice.lua <<'END'
+local is_second = false
+local strict = linearizable { init = function() return {} end, step = function(s, op)
+  assert(not is_second)
+  if op.f == "write" then return true, { op.argument } end
+  return op.status == "info" or op.result == s[1], s
+end }
+local lax = linearizable { init = function() return {} end, step = function(s) is_second = true return true, s end }
+return { nodes = 3, time = 10, min_ops = 1, cluster = { reads = "local" }, checks = { strict, lax },
+  workload = register { keys = 1, rate = 20, steady = true, mix = { read = 1, write = 1 } },
+  nemesis = timeline { { "link", at = 8, lasts = 1.5, between = { 1, "all" }, cut = true } } }
+END
+run run twice.lua --seed 1 --no-invariants --no-report
+expect_said "a violation stands if its second search fails" 1 'invalid .*smaller counterexample did not finish'
+
 # One step of the search for the order of versions can follow thousands of edges. All of them count as work.
 echo 'return { nodes = 5, time = 20, client = { timeout = 1 }, cluster = { snapshot_entries = 20 },
   workload = register { keys = 1, clients = 20, rate = 200 },

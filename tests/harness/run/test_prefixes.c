@@ -241,6 +241,36 @@ static void test_what_is_excused_is_not_blamed(void **state) {
     history_free(h);
 }
 
+/* The element 1 is lost in the end. The first read lacks it, too, but `set` allows that. */
+static void test_a_wrong_answer_excuses_what_was_not_yet_lost(void **state) {
+    struct history *h = BY_HAND({"add", "1", "1"}, {"read", "null", "[]"}, {"read", "null", "[]"});
+    const struct scenario_check k = {CHECK_NAMED, .model = "set"};
+    for (uint64_t wrong_ns = 20; wrong_ns <= 30; wrong_ns += 10) {
+        struct facts f = {h, .setup.findings[FINDING_WRONG_ANSWER] = {"a wrong answer", wrong_ns}};
+        struct judge j = judge_of(&f);
+        struct check_list list = {0};
+        add_scenario_check(&j, &k, &list);
+        check_outside_causes(&j, &list);
+        assert_int_equal(list.items[list.count - 1].result.verdict, wrong_ns == 20 ? VERDICT_UNKNOWN : VERDICT_INVALID);
+        for (size_t i = 0; i < list.count; i++) check_result_free(&list.items[i].result);
+        free(list.items);
+    }
+    history_free(h);
+}
+
+static void test_a_model_that_gave_up_has_rejected_nothing(void **state) {
+    struct history *h = BY_HAND({"write", "1", "1"}, {"write", "2", "2"}, {"read", "null", "1"});
+    const struct scenario_check k = {CHECK_LINEARIZABLE};
+    struct facts f = {h};
+    struct judge j = judge_of(&f);
+    struct check_result found = scenario_check_judge(&j, &k);
+    assert_true(violation_lasts(&j, &k, &found));
+    j.limits.memory_bytes_max = 1;
+    assert_false(violation_lasts(&j, &k, &found));
+    check_result_free(&found);
+    history_free(h);
+}
+
 /* Returns false if the scenario has no check for prefixes, or cannot run on the target. */
 static bool try_scenario(const struct embedded_file *file, const char *target, uint32_t seed) {
     struct run_options o = {file->name,
@@ -302,6 +332,8 @@ int main(void) {
         cmocka_unit_test(test_the_simple_models_blame_only_wrong_answers),
         cmocka_unit_test(test_what_later_operations_repair_is_not_blamed),
         cmocka_unit_test(test_what_is_excused_is_not_blamed),
+        cmocka_unit_test(test_a_wrong_answer_excuses_what_was_not_yet_lost),
+        cmocka_unit_test(test_a_model_that_gave_up_has_rejected_nothing),
         cmocka_unit_test(test_no_prefix_of_a_shipped_scenario_is_blamed),
         cmocka_unit_test(test_each_model_was_tried),
     };
