@@ -55,17 +55,12 @@ static const struct field health_facts_fields[] = {
 };
 
 static const struct field probe_context_fields[] = {
-    {FIELD(probe_context, is_custom, AS_FLAG)},
-    {FIELD(probe_context, is_failed_write, AS_FLAG)},
-    {FIELD(probe_context, lacks_key, AS_FLAG)},
-    {FIELD(probe_context, was_refused, AS_FLAG)},
-    {FIELD(probe_context, has_unused_nodes, AS_FLAG)},
-    {FIELD(probe_context, has_declared_duty, AS_FLAG)},
-    {FIELD(probe_context, adds_to_key, AS_FLAG)},
-    {FIELD(probe_context, kind_works, AS_FLAG)},
-    {FIELD(probe_context, key_failures, AS_INTEGER)},
-    {FIELD(probe_context, refused_by_all, AS_FLAG)},
-    {0},
+    {FIELD(probe_context, is_custom, AS_FLAG)},        {FIELD(probe_context, is_failed_write, AS_FLAG)},
+    {FIELD(probe_context, lacks_key, AS_FLAG)},        {FIELD(probe_context, was_refused, AS_FLAG)},
+    {FIELD(probe_context, has_unused_nodes, AS_FLAG)}, {FIELD(probe_context, has_declared_duty, AS_FLAG)},
+    {FIELD(probe_context, adds_to_key, AS_FLAG)},      {FIELD(probe_context, kind_works, AS_FLAG)},
+    {FIELD(probe_context, key_failures, AS_INTEGER)},  {FIELD(probe_context, refused_by_all, AS_FLAG)},
+    {FIELD(probe_context, no_key_works, AS_FLAG)},     {0},
 };
 
 static const struct field request_wait_fields[] = {

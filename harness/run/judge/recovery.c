@@ -349,13 +349,13 @@ static void judge_final_reads(struct judgement *j) {
 
 /* If a probe that may rightly fail has failed, its wait has the lower bound 0 and no upper bound. harrow leaves such
  * a probe out entirely if the run had no fault, or if such a request was served after the last fault began. It does
- * not leave the probe out if a possible witness refused it. Otherwise it always leaves out a write that its key may
- * refuse. In the cases that are left out, the run shows no sign that a fault has broken this kind of request. */
+ * not leave the probe out if a possible witness refused it. It leaves out a write that its key may refuse if, and only
+ * if, another key still takes such a write. In the cases that are left out, the run shows no sign that a fault has broken this kind of request. */
 static bool is_left_out(const struct history *h, const struct request_wait *q) {
     if (q->served || is_unserved(q)) return false;
     if (!q->tries) return true;
     if (may_be_witness(q)) return false; /* it may also be broken */
-    if (is_refused_by_key(q)) return true;
+    if (is_refused_by_key(q)) return !q->context.no_key_works;
     return !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
 }
 

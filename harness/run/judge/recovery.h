@@ -70,7 +70,8 @@ uint64_t members_limit_ns(const struct recovery_facts *v); /* how long the membe
  * - A probe that is refused by a node which has never served a request, unless the target declares which nodes
  *   serve. That node may be a witness, which votes but holds no data.
  * - The workload's last failed write. harrow repeats this write if its kind has failed three times since its last
- *   success, with a new error. Transactions that write several keys are a kind of their own. */
+ *   success, with a new error. Transactions that write several keys are a kind of their own, and an operation that
+ *   only the target file knows counts as a write. */
 bool probe_may_fail(const struct request_wait *q);
 /* Whether the state of its key may be why a probe was refused: a list is full, a balance is 0, or a key is unique. */
 bool key_may_refuse(const struct probe_context *c);

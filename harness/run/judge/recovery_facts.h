@@ -55,6 +55,7 @@ struct probe_context {      /* what harrow saw around a probe that failed; see p
     bool kind_works;        /* a request of its kind has been served since the faults ended */
     uint32_t key_failures;  /* how many of the workload's latest such requests on the key failed in a row */
     bool refused_by_all;    /* the other nodes were asked, too, and did not serve it */
+    bool no_key_works;      /* then other keys and a new one were tried, and none was served */
 };
 
 struct request_wait { /* a request that harrow repeated until it was served, or gave up */

@@ -24,10 +24,11 @@ struct prober {
     const struct request_kind *kind; /* the one that is being probed */
     struct served_key *keys;         /* on which it was served, the latest first; none for the bundled store */
     size_t keys_count;
-    struct duty duty;         /* who must serve those keys */
-    bool kind_works;          /* it has been served since the faults ended */
-    uint64_t pace_ns, due_ns; /* the workload's pace, and when the next probe would be sent at that pace */
-    struct value highest;     /* the highest number that the workload wrote, or nil unless its numbers rise */
+    struct duty duty;                     /* who must serve those keys */
+    bool kind_works;                      /* it has been served since the faults ended */
+    bool has_tried_keys, has_working_key; /* see any_key_works */
+    uint64_t pace_ns, due_ns;             /* the workload's pace, and when the next probe would be sent at that pace */
+    struct value highest; /* the highest number that the workload wrote, or nil unless its numbers rise */
 };
 
 struct probe_plan {
@@ -202,6 +203,20 @@ static const char *key_text(struct runner *r, struct value key) {
     return key.kind == VALUE_STRING ? recovery_keep_text(r, history_text(r->history, key.string)) : NULL;
 }
 
+/* Looks once whether a new key, or any of the workload's, still takes this kind of write. If none does, the system may
+ * have begun to refuse all writes just before the end. */
+static bool any_key_works(struct prober *p, const struct probe_plan *plan) {
+    if (p->has_tried_keys) return p->has_working_key;
+    struct served_key fresh = p->keys[0];
+    fresh.key =
+        fresh.key.kind == VALUE_INT ? VALUE_OF_INT(PROBE_VALUE_BASE + p->r->recovery->probes_made) : fresh_name(p);
+    p->has_tried_keys = true;
+    p->has_working_key = try_request(p->r, make_request(p, p->kind, &fresh), plan);
+    for (size_t i = 0; !p->has_working_key && i < MIN(p->keys_count, PROBED_KEYS_MAX); i++)
+        p->has_working_key = try_request(p->r, make_request(p, p->kind, &p->keys[i]), plan);
+    return p->has_working_key;
+}
+
 /* Records what the workload has shown about the probe's key. If that may be why one node refused, asks the others. */
 static void observe_key(struct prober *p, const struct probe_plan *plan, struct probe_context *c) {
     struct runner *r = p->r;
@@ -214,6 +229,7 @@ static void observe_key(struct prober *p, const struct probe_plan *plan, struct 
 
     struct probe_plan elsewhere = {.node = serving_node_from(r, plan->node + 1u), .any_node = true};
     c->refused_by_all = plan->any_node || !try_request(r, make_request(p, p->kind, key), &elsewhere);
+    c->no_key_works = c->refused_by_all && !any_key_works(p, &elsewhere);
 }
 
 struct probe_tries {
@@ -254,7 +270,8 @@ static bool name_is_in(const char *name, const char *const *names, size_t count)
 
 /* Maelstrom's protocol lets a client repeat these. A target file may give the names another meaning. */
 static bool is_repeatable_rpc(const struct runner *r, const char *name) {
-    static const char *const rpcs[] = {"echo", "generate", "send", "poll", "commit_offsets", "list_committed_offsets"};
+    static const char *const rpcs[] = {
+        "echo", "generate", "broadcast", "send", "poll", "commit_offsets", "list_committed_offsets"};
     return r->target->maelstrom_workloads && name_is_in(name, rpcs, sizeof rpcs / sizeof *rpcs);
 }
 
@@ -448,8 +465,8 @@ static bool is_owed(const struct runner *r, const struct request_kind *k, const 
 /* Not so for a transaction without steps, or a step whose success depends on the state. */
 static bool can_repeat(const struct runner *r, const struct request_kind *k, const char *name) {
     if (k->step == NO_STRING) return k->f != OP_TXN;
-    if (is_repeatable_rpc(r, name) || strcmp(name, "changes") == 0) return k->served;
-    return operation_named(name) < OP_TXN || strcmp(name, "range") == 0 || is_lease_step(name);
+    return operation_named(name) < OP_TXN || strcmp(name, "range") == 0 || strcmp(name, "changes") == 0 ||
+           is_lease_step(name) || is_repeatable_rpc(r, name);
 }
 
 static int latest_first(const void *left, const void *right) {
@@ -475,6 +492,7 @@ static bool probe_or_skip(struct prober *p, size_t kind) {
     if (name_is_in(name, parts, sizeof parts / sizeof *parts)) return false;
 
     p->keys_count = 0;
+    p->has_tried_keys = false;
     for (size_t i = 0; i < served->count; i++)
         if (served->keys[i].kind == kind) p->keys[p->keys_count++] = served->keys[i];
     qsort(p->keys, p->keys_count, sizeof *p->keys, latest_first);
@@ -506,12 +524,20 @@ static bool writes_several_keys(const struct history *h, struct value steps) {
     return several;
 }
 
+/* An operation that only the target file knows may be a write. One with a recipe never reaches the target. */
+static bool is_sent_write(const struct runner *r, uint16_t f) {
+    if (f < OP_CUSTOM)
+        return runner_has_sent(r, f) && f != OP_DELETE && (f == OP_TXN || known_operations[f].effect != EFFECT_NONE);
+    for (size_t i = 0; i < r->seen.requests.kinds_count; i++)
+        if (r->seen.requests.kinds[i].f == f) return true;
+    return false;
+}
+
 /* Finds the workload's latest write of this function, if such writes used to succeed and now keep failing with a new
  * error. Returns UINT32_MAX otherwise. */
 static uint32_t find_failing_write(const struct runner *r, uint16_t f) {
     const struct history *h = r->history;
-    if (!runner_has_sent(r, f) || f == OP_DELETE || (f != OP_TXN && known_operations[f].effect == EFFECT_NONE))
-        return UINT32_MAX;
+    if (!is_sent_write(r, f)) return UINT32_MAX;
     uint32_t latest = UINT32_MAX, failures = 0;
     bool succeeded = false;
     for (uint32_t op = h->count; op-- > 0;) {
@@ -519,7 +545,8 @@ static uint32_t find_failing_write(const struct runner *r, uint16_t f) {
             continue;
         succeeded |= h->status[op] == OP_OK;
         if (succeeded && (failures < LASTING_FAILURES || h->error[op] == h->error[latest])) return UINT32_MAX;
-        if (h->status[op] == OP_FAIL && !history_answered(h, op) && failures++ == 0) latest = op;
+        bool counts = h->status[op] == OP_FAIL || f >= OP_CUSTOM; /* other probes settle a timeout of the others */
+        if (counts && !history_answered(h, op) && failures++ == 0) latest = op;
     }
     return succeeded ? latest : UINT32_MAX;
 }
@@ -534,7 +561,7 @@ static void restore_expected_value(struct runner *r, struct world_op cas, const 
 /* The other probes may ask for less than the workload did: they have one step, an old key or an old comparison. */
 static void probe_failing_writes(struct runner *r) {
     const struct history *h = r->history;
-    for (uint16_t f = 0; f < OP_CUSTOM && !has_ended(r) && serving_nodes(r); f++) {
+    for (uint16_t f = 0; f < OP_CUSTOM + h->custom_count && !has_ended(r) && serving_nodes(r); f++) {
         uint32_t failed = find_failing_write(r, f);
         if (failed == UINT32_MAX) continue;
         struct world_op op = {.f = f, .key = h->key[failed], .argument = h->argument[failed]};

@@ -130,6 +130,17 @@ fresh='generator { clients = 1, gen.stagger(0.1, (function(i) return function() 
   checks = { linearizable() }'
 workload=$fresh try "a key may refuse a second write" 0 "$valid.*not tried again: write$no_more" \
     'defect = function(_, f, key) return f == "write" and values[key] and fail("duplicate") end'
+workload=$fresh try "but some key must take one, even if the workload has not noticed" 2 \
+    '^why +recovers: no write succeeds any more' \
+    'defect = function(_, f) return f == "write" and os.clock() > 6 and fail("read-only") end'
+own='generator { clients = 1, gen.rate(20, gen.repeated { f = "buy", key = "k" }) },
+  checks = { success { at_least = 0.1 } }'
+for outcome in fail info; do
+    workload=$own try "an operation of the target's own must not keep failing ($outcome)" 2 \
+        '^why +recovers: no buy succeeds any more' "function t.operations.buy() return late() and $outcome('no') or ok() end"
+done
+workload=$own try "unless it has always failed in that way" 0 "$valid.*not tried again: buy" \
+    'function t.operations.buy() return (late() or os.clock() < 1) and fail("sold out") or ok() end'
 workload=$fresh try "writes of old keys do not stand for those of new keys" 2 \
     '^why +recovers: no write succeeds any more' \
     'defect = function(_, f, key) return f == "write" and late() and not values[key] and fail("full") end'

@@ -251,7 +251,7 @@ static struct range wait_for_request(const struct facts *f, const struct request
     if (!q->tries || is_served_early(f, q)) return NO_WAIT;
     if (!q->served && may_rightly_fail(q)) {
         bool is_left_out = !h->faults_count || q->last_served_ns > h->faults[h->faults_count - 1].start_ns;
-        is_left_out |= is_refused_for_key(&q->context);
+        if (is_refused_for_key(&q->context)) is_left_out = !q->context.no_key_works;
         return is_left_out && !is_refused_by_witness(q) ? NO_WAIT : (struct range){0, UNBOUNDED};
     }
     struct range length = elapsed(f, q->from_ns, q->failed_ns);
@@ -462,6 +462,7 @@ static void draw_context(const struct drawn_facts *d, struct probe_context *c) {
     c->kind_works = !one_in(d->r, 4);
     c->key_failures = (uint32_t)draw_between(d->r, 0, 3);
     c->refused_by_all = !one_in(d->r, 4);
+    c->no_key_works = one_in(d->r, 3);
 }
 
 static bool draw_requests(const struct drawn_facts *d, struct recovery_facts *v, uint64_t *now_ns) {
