@@ -13,13 +13,14 @@
  *
  * The shortcuts are numbered, and each has its argument at its function:
  * - Moves that need no choice: 1 place_reads, 2 place_closed_write, 3 due_add.
- * - Choices that are not tried: 4 offer, 5 unobserved_write, 6 offer_optional_sets, 7 offer_any.
+ * - Choices that are not tried: 4 offer, 5 unobserved_write, 6 offer_optional_sets, 7 offer_any,
+ *   17 wastes_last_call.
  * - Dead ends that are seen early: 8 abandons_readers, 9 skips_readers, 10 leaves_chain.
  * - Configurations that are not visited twice: 11 cache_insert, 12 state_to_cache, 13 is_dominated. Rules 11 and 13 are
  *   in search_cache.c.
  * - Ending the search sooner: 14 finished, 15 better, 16 search_in_turns.
  *
- * Of a custom model, only the step function is known (steps.c), so only rules 4, 7, 11, 13 and 15 apply to it. */
+ * Of a custom model, only the step function is known (steps.c), so only rules 4, 7, 11, 13 and 15 to 17 apply. */
 #include "checkers/linearizability/internal.h"
 
 struct search *search_new(void) {
@@ -344,6 +345,20 @@ static uint32_t due_add(const struct search *s) {
     return s->p->calls[c].effect == EFFECT_NONE ? NONE : c;
 }
 
+/* Rule 17, for custom models: an optional call must matter to the next call. Suppose that the last move placed an
+ * optional call A, and that B now leads to the state `to`, as it would have without A. A has no return, so B was ready
+ * before it. The configuration before A therefore has the move B too, which gives the same state and leaves A spare. By
+ * rule 13, that reaches all that "A, B" would. If this rule skips that move as well, the argument repeats for a shorter
+ * path. This is rule 6 without knowing what a write is: the model's answers show that B erases A.
+ *
+ * Example: of 40 writes with unknown outcomes, the search has placed write 5 [0,?]. Any other write gives the same
+ * state with or without it, so only a read of 5 is tried next. That makes 40 paths instead of 2^40. */
+static bool wastes_last_call(const struct search *s, const struct call *call, uint32_t to) {
+    if (!s->p->steps || s->undo_count == 0) return false;
+    const struct undo *last = &s->undo[s->undo_count - 1];
+    return s->p->calls[last->call].optional && steps_next(s->p->steps, s->p->h, last->state, call) == to;
+}
+
 /* Offers the choices on any key that is not a register key.
  *
  * Rule 7: skip an optional call that would change nothing. Deleting it from the front of a completion leaves all states
@@ -361,7 +376,7 @@ static void offer_any(struct search *s) {
             if (call->effect == EFFECT_NONE || !legal(s, call) || leaves_chain(s, call)) continue;
             if (call->optional || s->p->steps) {
                 uint32_t to = state_after(s, c);
-                if (to == NONE || (call->optional && to == s->state)) continue;
+                if (to == NONE || (call->optional && to == s->state) || wastes_last_call(s, call, to)) continue;
                 s->class_state[s->class_of[c]] = to;
             }
             offer(s, c, stamp);
@@ -600,7 +615,7 @@ static enum decision search_run(struct search *s, struct partition *p, bool thri
 #define STALL_MAX 4096u /* a search that makes good progress needs fewer */
 #define THRIFTY_STALL_MAX (UINT64_C(1) << 20)
 
-/* Rule 16, for register keys with optional calls: try a heuristic when the search stalls. The complete search uses an
+/* Rule 16, for register keys and custom models: try a heuristic when the search stalls. The complete search uses an
  * optional call wherever one helps. Late in a long history, it may then lack one, and the wrong choice lies too far
  * back to be revised in time. So after STALL_MAX moves without progress, a thrifty search starts. Before it uses an
  * optional call, it backtracks a little to look for a way without one. It discards choices, so only its "valid" counts.
@@ -609,7 +624,7 @@ static enum decision search_run(struct search *s, struct partition *p, bool thri
  * Example: the first search uses write 1 [0,?] for an early read, which swapping two writes would also have explained.
  * Thousands of calls later, another read needs that write. The thrifty search still has it. */
 static enum decision search_in_turns(struct search *s, struct partition *p) {
-    if (!p->sets_only || p->returns_count == p->count) return search_run(s, p, false, UINT64_MAX);
+    if ((!p->sets_only && !p->steps) || p->returns_count == p->count) return search_run(s, p, false, UINT64_MAX);
     enum decision d = search_run(s, p, false, STALL_MAX);
     if (d == UNDECIDED && s->budget->state == BUDGET_LEFT) d = search_run(s, p, true, THRIFTY_STALL_MAX);
     if (d == UNDECIDED && s->budget->state == BUDGET_LEFT) d = search_run(s, p, false, UINT64_MAX);

@@ -1,7 +1,8 @@
-/* The search for a linearization on histories that are too long or too wide for the brute-force oracle: rules 15 and 16
+/* The search for a linearization on histories that are too long or too wide for the brute-force oracle: rules 15 to 17
  * of search.c. Each history is a sequence of episodes that do not overlap, so its verdict follows from counting. A
  * spare is a write with an unknown outcome, which can explain one read at any later time. */
 /* Tier: check */
+#include "checkers/explanations/explanations.h"
 #include "checkers/work_clock.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
@@ -66,6 +67,15 @@ static void add_filler(struct history *h) {
     for (uint32_t i = 0; i < STALLING_EPISODES; i++) add_race(h, i % 2 ? USUAL : OTHER, i % 2 ? OTHER : USUAL);
 }
 
+static void expect_verdict_of_steps(const struct history *h, enum verdict verdict) {
+    struct check_result r;
+    struct object *o = object_make("cas-register", NULL, h);
+    check_steps(h, object_steps(o), &(struct check_options){.verdict_only = true}, &r);
+    if (r.verdict != verdict) fail_msg("as a custom model, %s: %s", verdict_name(r.verdict), r.detail);
+    check_result_free(&r);
+    object_free(o);
+}
+
 static void expect_verdict(struct history *h, enum verdict verdict) {
     struct check_result r;
     check_linearizable(h, model_find("cas-register"), &(struct check_options){.verdict_only = true}, &r);
@@ -88,13 +98,16 @@ static struct history *history_with_late_changes(uint32_t values) {
 
 /* The complete search alone would try 2^30 sets of wasted spares. */
 static void keeps_spares_for_the_reads_that_need_them(void **state) {
-    expect_verdict(history_with_late_changes(30), VERDICT_VALID);
+    struct history *h = history_with_late_changes(30);
+    expect_verdict_of_steps(h, VERDICT_VALID);
+    expect_verdict(h, VERDICT_VALID);
 }
 
 static void uses_no_spare_twice(void **state) {
     for (uint32_t v = 0; v < 2; v++) {
         struct history *h = history_with_late_changes(2);
         add_change(h, OTHER, v);
+        expect_verdict_of_steps(h, VERDICT_INVALID);
         expect_verdict(h, VERDICT_INVALID);
     }
 }
@@ -113,6 +126,7 @@ static void revises_the_choice_between_two_unknown_operations(void **state) {
         add_filler(h);
         add_change(h, USUAL, 1);
         add_race(h, 1, 4);
+        expect_verdict_of_steps(h, is_valid ? VERDICT_VALID : VERDICT_INVALID);
         expect_verdict(h, is_valid ? VERDICT_VALID : VERDICT_INVALID);
     }
 }
@@ -145,8 +159,21 @@ static void tries_each_of_many_choices(void **state) {
     }
 }
 
+/* Reads see a few of many spares, in the reverse order of their invocations. No spare can be seen twice. */
+static void a_custom_model_tries_no_sets_of_spares(void **state) {
+    for (int is_valid = 0; is_valid < 2; is_valid++) {
+        struct history *h = history_new();
+        for (uint32_t v = 0; v < WIDE; v++) add_spare(h, v);
+        for (uint32_t v = WIDE; v > WIDE / 2; v -= 5) add_read(h, v - 1);
+        add_read(h, is_valid ? 0 : WIDE - 1);
+        expect_verdict_of_steps(h, is_valid ? VERDICT_VALID : VERDICT_INVALID);
+        history_free(h);
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_custom_model_tries_no_sets_of_spares),
         cmocka_unit_test(keeps_spares_for_the_reads_that_need_them),
         cmocka_unit_test(uses_no_spare_twice),
         cmocka_unit_test(revises_the_choice_between_two_unknown_operations),

@@ -251,7 +251,9 @@ static uint64_t model_memory_bytes(void *context) {
  *| A model for `linearizable`. It describes how a single copy of your system handles one operation after another.
  *|
  *| - Unknown outcomes. An operation that timed out has the status `"info"` and no result, so `step` should apply it
- *|   without comparing results. harrow also tries leaving the operation out, in case it was lost.
+ *|   without comparing results. harrow also tries leaving the operation out, in case it was lost. Many such
+ *|   operations cost little if each erases the effect of the others, as writes do. If their effects add up, as those of
+ *|   appends do, the search can take exponential time.
  *| - Failed operations had no effect, so harrow does not pass them to `step`. But if a failed `cas` reports the
  *|   value that it found, `step` receives a `read` of that value.
  *| - States are plain data: nil, booleans, numbers, strings and tables without metatables. Leave out anything that
