@@ -310,7 +310,12 @@ static void swap_results(struct check_result *a, struct check_result *b) {
     *b = old;
 }
 
-/* Runs a rival that the file suggests. Returns true if it has decided the verdict. */
+static bool could_reverse(const struct rival *rival, enum verdict v) {
+    return rival->relation & (v == VERDICT_VALID ? STRICTER : v == VERDICT_INVALID ? WEAKER : 0u);
+}
+
+/* Runs a rival that the file suggests. Returns true if it has decided the verdict. One that runs out of time has not
+ * agreed with the first model: a slow machine must not give a verdict that a faster one would withhold. */
 static bool try_suggested(struct choice *c, const struct rival *rival) {
     struct check_options left = budget_left_as_options(&c->budget, c->o);
     struct check_result r;
@@ -324,6 +329,12 @@ static bool try_suggested(struct choice *c, const struct rival *rival) {
         doubt(show("valid with --model %s", c->first->name).text, rival->model, c->out);
     } else if (r.verdict == VERDICT_VALID && c->out->verdict == VERDICT_INVALID) {
         doubt(show("valid for %s (--model %s)", rival->words, rival->model).text, c->first->name, c->out);
+    } else if (r.verdict == VERDICT_UNKNOWN && budget_spent_now(&c->budget) && could_reverse(rival, c->out->verdict)) {
+        struct phrase undecided = show("not decided in time for %s (--model %s)", rival->words, rival->model);
+        if (c->out->verdict == VERDICT_INVALID)
+            doubt(undecided.text, c->first->name, c->out);
+        else
+            result_set(c->out, VERDICT_UNKNOWN, "valid with --model %s, but %s", c->first->name, undecided.text);
     } else {
         decided = false;
     }
@@ -349,10 +360,9 @@ static bool try_fitting(struct choice *c, const struct rival *rival) {
 
 /* Returns true if a rival has decided the verdict. */
 static bool try_rivals(struct choice *c) {
-    enum verdict v = c->out->verdict;
-    uint32_t reversing = BINDING | (v == VERDICT_VALID ? STRICTER : v == VERDICT_INVALID ? WEAKER : 0u);
     for (const struct rival *r = rivals; r < rivals + sizeof rivals / sizeof *rivals; r++) {
-        if (strcmp(r->first, c->first->name) != 0 || !(r->relation & reversing)) continue;
+        if (strcmp(r->first, c->first->name) != 0) continue;
+        if (!(r->relation & BINDING) && !could_reverse(r, c->out->verdict)) continue;
         if (r->suggested && !r->suggested(c->h)) continue;
         if (r->suggested && try_suggested(c, r)) return true;
         bool (*fits)(const struct history *h) = checker_find(r->model)->fits;
@@ -459,8 +469,8 @@ static void try_other_readings(struct choice *c) {
  *|
  *| When harrow chooses the model itself, it also tries the other models that fit. A model that could only add a remark
  *| is tried if the file has at most 5,000 operations and list elements in total. A model that could make the verdict
- *| unknown is tried on a file of any size. harrow tries no other models with `--model` or `--initial`, on a stored run,
- *| or in the C library.
+ *| unknown is tried on a file of any size. harrow tries no other models with `--model` or `--initial`, on a stored run
+ *| or its export, or in the C library. If the time runs out on a model that could change the verdict, that is unknown.
  *|
  *| Sometimes the verdict depends on a fact about your system that the file does not state. harrow then reports unknown,
  *| and you supply the fact with an option:

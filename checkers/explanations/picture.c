@@ -149,10 +149,13 @@ struct phrase show_op_of(const struct step_model *m, const struct history *h, ui
 static char *why_left(struct orders *s, const struct path *p, uint32_t i) {
     struct buffer text = {0};
     uint32_t state = p->state[p->count], next = state, before = awaited(s, p->placed, i);
+    enum step_answer answer;
     if (before != NONE) {
         buffer_printf(&text, "must follow %s, which ended before it began",
                       show_op_of(s->m, s->h, s->ops[before]).text);
-    } else if (try_step(s, state, i, &next) != STEP_TAKEN) {
+    } else if ((answer = try_step(s, state, i, &next)) == STEP_FAILED) {
+        buffer_printf(&text, "got no answer from the model");
+    } else if (answer == STEP_REFUSED) {
         if (s->m->print_refusal) s->m->print_refusal(s->m->context, state, s->h, s->ops[i], &text);
         if (text.size == 0) buffer_printf(&text, "is not possible in this state");
     } else if (next == state) {

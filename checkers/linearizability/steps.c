@@ -58,8 +58,11 @@ uint32_t steps_next(struct step_memo *m, const struct history *h, uint32_t state
     if (budget_spent_now(m->budget) || !steps_memo_claim(m, 0)) return NONE;
     uint32_t next = NONE;
     enum step_answer answer = m->model->step(m->model->context, state, h, call->op, &next, &m->error);
-    if (answer == STEP_FAILED) steps_fail(m, call->op);
-    if (answer != STEP_TAKEN) next = NONE;
+    if (answer == STEP_FAILED) {
+        steps_fail(m, call->op);
+        return NONE; /* not cached, since a later search with a new budget would take it for a refusal */
+    }
+    if (answer == STEP_REFUSED) next = NONE;
     *map64_put(&m->next, key, NULL) = next;
     return next;
 }
@@ -137,6 +140,10 @@ static uint32_t explain_next(const struct linearizability *l, uint32_t limit, st
             break;
         }
         uint32_t state = steps_next(p->steps, l->h, s->state, &p->calls[c]);
+        if (state == NONE && s->budget->state != BUDGET_LEFT) {
+            buffer_printf(out, "  ... (the model gave no answer about the others)\n");
+            break;
+        }
         ops[count++] = p->calls[c].op;
         const char *what = state == NONE ? "refused" : state == s->state ? "changes nothing" : "stuck later, from ";
         print_state_line(l, p->calls[c].op, what, state == s->state ? NONE : state, out);

@@ -226,12 +226,12 @@ static void judge_by_graph(struct tables *t, struct findings *f, const char *nam
 }
 
 static void judge_causal(const struct tables *t, const struct findings *f, const char *name, struct check_result *out) {
-    if (t->budget->state != BUDGET_LEFT) {
-        tables_unknown(t, out);
-    } else if (f->seen == 0) {
-        causal_judge(t, (enum causal_kind)causal_find(name), out);
-    } else {
+    if (f->seen) {
         findings_refute(t, f, f->seen, name, out);
+    } else if (t->budget->state != BUDGET_LEFT) {
+        tables_unknown(t, out);
+    } else {
+        causal_judge(t, (enum causal_kind)causal_find(name), out);
     }
 }
 
