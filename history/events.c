@@ -23,6 +23,9 @@
  *| A `cas` that ends `ok` with `false` counts as failed. But it still counts as successful if it expected `false`,
  *| because the answer may be the value that it found.
  *|
+ *| A read of a key that fails with Maelstrom's error `[:key-does-not-exist ...]` counts as a read of `null`, as in a
+ *| run.
+ *|
  *| harrow recognizes the beginning and end of a fault by these pairs of nemesis events: `start-X` and `stop-X`, `start`
  *| and `stop`, `kill` and `start`, or `pause` and `resume`.
  *|

@@ -239,6 +239,7 @@ static void finish_origin(struct events *ev) {
         history_caveat(ev->h, "the outcome of %u operation%s without an end is unknown", ev->unfinished,
                        plural(ev->unfinished));
     line_name_ignored_fields(ev);
+    report_unmatched_words(ev->h);
 }
 
 /*| @term history-values [checks/history-files]
@@ -281,6 +282,7 @@ bool events_finish(struct events *ev, bool keyed) {
         resolve_changed_values(h, (const uint32_t *)(const void *)ev->changed_values.data,
                                ev->changed_values.size / sizeof(uint32_t));
     if (h->origin && field_map_has(&h->origin->fields, RULE_ABSENT)) resolve_absent_keys(h);
+    if (h->origin) resolve_maelstrom_absence(h);
     fail_refused_cas(h);
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->f[op] == OP_TXN) {

@@ -41,7 +41,8 @@
  *| - `unfinished=info`: a client may invoke its next operation without completing the last one, whose outcome is then
  *|   unknown.
  *|
- *| The option also gives [meanings to the file's words](histories.md#words-and-their-meanings).
+ *| The option also gives [meanings to the file's words](histories.md#words-and-their-meanings). The result names each
+ *| field and word that matches nothing in the file.
  *|
  *| The list of fields that harrow prints with a refusal or an open question covers the first 100,000 records and 60
  *| fields. After a refusal, it covers only the part of a pipe that harrow had read. */
@@ -242,7 +243,8 @@ static bool is_for_field(const struct field_rule *rule, const char *field, struc
     return (is_type_or_outcome(field) || strcmp(field, "error") == 0) && !field_word_is_flag(word);
 }
 
-enum field_role field_map_word(const struct field_map *m, const char *field, struct bytes word, bool with_wildcards) {
+enum field_role field_map_word(const struct field_map *m, const char *field, struct bytes word, bool with_wildcards,
+                               bool *matched) {
     enum field_role best = FIELD_ROLES;
     int best_rank = 0;
     for (const struct field_rule *rule = m->rules; rule < m->rules + m->count; rule++) {
@@ -250,6 +252,7 @@ enum field_role field_map_word(const struct field_map *m, const char *field, str
         const char *source = rule->source + (*rule->source == ':');
         bool is_exact = field_name_is(word, source);
         if (!is_exact && !(with_wildcards && matches_pattern(word, source))) continue;
+        matched[rule - m->rules] = true;
         int precision = is_exact ? 3 : strcmp(source, "*") != 0 ? 2 : 1;
         int rank = 3 * precision + (*rule->operation ? 2 : rule->role != RULE_ABSENT);
         if (rank > best_rank) best = rule->role, best_rank = rank;

@@ -73,5 +73,6 @@ bool field_rule_has_own_field(const struct field_rule *rule);
 bool field_map_explains(const struct field_map *m, struct bytes path); /* whether the field has such a rule */
 bool field_word_is_flag(struct bytes word);                            /* true, false, 0, 1, null or empty */
 /* Returns the meaning of a word in this field, or FIELD_ROLES if it has none. With wildcards, "*" in a rule matches any
- * text. The most specific rule wins. */
-enum field_role field_map_word(const struct field_map *m, const char *field, struct bytes word, bool with_wildcards);
+ * text. The most specific rule wins. Sets matched[i] for each rule that matches, even if another one wins. */
+enum field_role field_map_word(const struct field_map *m, const char *field, struct bytes word, bool with_wildcards,
+                               bool *matched);

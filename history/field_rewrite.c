@@ -102,11 +102,12 @@ static uint64_t *name_operation(struct rewriting *r) {
 /* A rule may have a word with the file's escapes, or without them. */
 static enum field_role meaning_of(struct rewriter *w, const char *name, struct record_text field, bool with_wildcards) {
     struct bytes word = record_word(field), decoded;
-    if (memchr(word.data, '\\', word.size) && field_map_word(w->map, name, word, false) == FIELD_ROLES) {
+    bool *matched = w->h->origin->word_matched;
+    if (memchr(word.data, '\\', word.size) && field_map_word(w->map, name, word, false, matched) == FIELD_ROLES) {
         json_start(&w->decoder, field.raw);
         if ((w->edn ? edn_name : json_string_token)(&w->decoder, &decoded)) word = decoded;
     }
-    return field_map_word(w->map, name, word, with_wildcards);
+    return field_map_word(w->map, name, word, with_wildcards, matched);
 }
 
 /* harrow's own words keep their meaning, unless a rule names them. */

@@ -251,6 +251,9 @@ bool events_finish(struct events *ev, bool keyed);
 /* Gives the added processes their final numbers, after those that are numbers in the file. */
 void events_number_processes(struct events *ev);
 void resolve_absent_keys(struct history *h); /* applies the rule absent= */
+void resolve_maelstrom_absence(struct history *h);
+bool value_is_word_of(const struct history *h, struct value v, const struct field_rule *rule);
+void report_unmatched_words(struct history *h); /* before resolve_absent_keys, which removes words */
 /* Decides whether the ok values of these operations, which differ from the invoked ones, are arguments or replies. */
 void resolve_changed_values(struct history *h, const uint32_t *ops, size_t count);
 bool events_is_transaction(const struct history *h, struct value v); /* [[:append 1 2] [:r 1 nil]] */

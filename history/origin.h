@@ -17,10 +17,22 @@ struct op_origin {
     bool says_absent;            /* the completion has a word of the rule absent= */
 };
 
+#define RUN_MODELS_MAX 64u /* far more than a scenario has */
+/* The built-in models that a run applied to its history. An export names them, since the operations alone do not say
+ * what the system promised: for example, whether the reads of a counter may be stale. */
+struct run_models {
+    struct run_model {
+        uint32_t name, consistency; /* intern ids of the name with its options, and of a consistency or NO_STRING */
+    } all[RUN_MODELS_MAX];
+    uint32_t count;
+};
+
 struct origin {
     struct op_origin *ops; /* by operation */
     uint32_t capacity;
     struct field_map fields;
+    bool word_matched[FIELD_RULES_MAX]; /* for each rule that gives a meaning to a word: the file has that word */
+    struct run_models models;
     bool edn;
     bool known_tool;    /* Jepsen, porcupine, etcd or harrow has evidently written the file */
     bool whole_records; /* each operation is one record with a start and an end */
@@ -38,6 +50,9 @@ struct origin {
 static inline bool origin_has_doubts(const struct origin *o) {
     return o->lacks_starts || o->changed_line || (!o->known_tool && (o->ignores_fields || o->disorder_line));
 }
+
+/* Whether a rule with this meaning has matched a word. */
+bool origin_has_word(const struct origin *o, enum field_role meaning);
 
 void history_forget_origin(struct history *h);
 

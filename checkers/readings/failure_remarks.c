@@ -7,12 +7,11 @@
 #define WITNESSES_MAX 16u /* each failure is compared with this many of the last operations of a counterexample */
 
 static void count_failed_reads(const struct history *h, enum op_status status, struct check_result *out) {
-    uint32_t count = 0;
-    bool has_errors = false;
+    uint32_t count = 0, error = NO_STRING; /* the first one, since keys are most often missing at the start */
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->status[op] != status || h->f[op] != OP_READ || h->extra[op]) continue;
         count++;
-        has_errors |= h->error[op] != NO_STRING;
+        if (!*history_text(h, error)) error = h->error[op];
     }
     if (!count) return;
 
@@ -22,9 +21,11 @@ static void count_failed_reads(const struct history *h, enum op_status status, s
     failures_print(&failures, status, count, &text);
     result_caveat(out, "%u read%s %s: %s", count, plural(count), status == OP_FAIL ? "failed" : "had no result",
                   buffer_text(&text));
-    if (!h->origin->has_columns && !field_map_has(&h->origin->fields, RULE_ABSENT))
-        result_caveat(out, "if an error means that there is no such key, add --field '%s.absent=TEXT'",
-                      has_errors ? "error" : "FIELD");
+    struct phrase pattern = show_pattern(history_text(h, error));
+    struct phrase rule = *pattern.text ? show("error.absent=%s\n", pattern.text) : show("FIELD.absent=TEXT\n");
+    if (!h->origin->has_columns && !origin_has_word(h->origin, RULE_ABSENT))
+        result_caveat(out, "if an error means that there is no such key, name it (%s, where * matches any text)",
+                      show_options(rule.text).text);
     failures_free(&failures);
     buffer_free(&text);
 }

@@ -32,6 +32,7 @@
  *| - If the file has failed `cas` operations that all have the same `result`, then the result may not be the value that
  *|   they found.
  *| - If the file has increments with results, then the results may be totals, or something else such as revisions.
+ *|   Results that all repeat the amount are not totals.
  *| - If the file has writes whose values appear only in their completions, then a value that was read but that no
  *|   completed write explains may come from a write that never completed.
  *| - If the file has single values in writes, but lists or objects in reads, or the reverse, then the value may be
@@ -74,8 +75,8 @@ bool inquiry_is_open(const struct inquiry *q) {
 }
 
 bool inquiry_knows_outcome(const struct inquiry *q) {
-    bool is_named =
-        inquiry_has_rule(q, RULE_OUTCOME) || inquiry_has_rule(q, RULE_FAIL) || inquiry_has_rule(q, RULE_INFO);
+    const struct origin *o = q->h->origin;
+    bool is_named = inquiry_has_rule(q, RULE_OUTCOME) || origin_has_word(o, RULE_FAIL) || origin_has_word(o, RULE_INFO);
     return is_named && q->h->count > REMARK_OPS_MAX;
 }
 
