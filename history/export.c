@@ -14,6 +14,7 @@ enum event_kind { FAULT_START, FAULT_END, SAMPLE, COMPLETION };
 
 struct exporter {
     const struct history *h;
+    const struct run_models *models; /* may be NULL */
     FILE *out;
     struct buffer text;
     struct heap events; /* to come: by time, kind and number */
@@ -209,6 +210,14 @@ static void put_sample(struct exporter *x, const struct sample *s) {
     end_event(x);
 }
 
+static void put_model(struct exporter *x, const struct run_model *model) {
+    begin_aside(x, "model");
+    put_text(x, "name", history_text_bytes(x->h, model->name));
+    if (model->consistency != NO_STRING) put_text(x, "value", history_text_bytes(x->h, model->consistency));
+    put_u64(x, "time", 0);
+    end_event(x);
+}
+
 static uint64_t place_of(enum event_kind kind, uint64_t number) {
     return (uint64_t)kind << 32 | number;
 }
@@ -258,6 +267,7 @@ static int put_until(struct exporter *x, uint64_t time_ns, uint32_t op, struct e
 static int put_all(struct exporter x, struct error *e) {
     const struct history *h = x.h;
     int rc = 0;
+    for (uint32_t i = 0; x.models && i < x.models->count; i++) put_model(&x, &x.models->all[i]);
     expect_asides(&x);
     for (uint32_t op = 0; op < h->count && (rc = put_until(&x, h->invoke_ns[op], op, e)) == 0; op++) {
         put_invocation(&x, op);
@@ -283,13 +293,18 @@ static bool is_deep(const struct history *h, struct value v, uint32_t depth) {
     return deep;
 }
 
-int history_export(const struct history *h, enum history_format format, FILE *out, struct error *e) {
-    if (format == FORMAT_JSONL) return put_all((struct exporter){.h = h, .out = out}, e);
+int history_export_with_models(const struct history *h, const struct run_models *models, enum history_format format,
+                               FILE *out, struct error *e) {
+    if (format == FORMAT_JSONL) return put_all((struct exporter){.h = h, .models = models, .out = out}, e);
     if (format != FORMAT_EDN)
         return error_set(e, "harrow can write jsonl and edn, but not %s", history_format_name(format));
     bool keyed = h->count > 0;
     for (uint32_t op = 0; keyed && op < h->count; op++) /* a pair is one level more */
         keyed = h->key[op] != NO_STRING && !is_deep(h, h->argument[op], 1) && !is_deep(h, h->result[op], 1);
     fprintf(out, ";; harrow: exact times%s\n", keyed ? ", keyed values" : "");
-    return put_all((struct exporter){.h = h, .out = out, .edn = true, .keyed = keyed}, e);
+    return put_all((struct exporter){.h = h, .models = models, .out = out, .edn = true, .keyed = keyed}, e);
+}
+
+int history_export(const struct history *h, enum history_format format, FILE *out, struct error *e) {
+    return history_export_with_models(h, NULL, format, out, e);
 }

@@ -78,6 +78,10 @@ bool history_is_etcd_report(const char *folder);
 /* Writes JSON lines or EDN. Returns -1 for other formats and on write errors. Importing the output gives an equal
  * history, though ids of strings and custom functions may differ. */
 int history_export(const struct history *h, enum history_format format, FILE *out, struct error *e);
+/* The same, but the file begins with an event for each of these models (origin.h). They may be NULL. */
+struct run_models;
+int history_export_with_models(const struct history *h, const struct run_models *models, enum history_format format,
+                               FILE *out, struct error *e);
 /* Writes JSON lines in which each read of a growing list has only the new elements. */
 int history_export_short(const struct history *h, FILE *out, struct error *e);
 

@@ -13,6 +13,9 @@
  *|   elements of the previous long list, and then 7. The previous long list is the key's latest read result with 16 or
  *|   more elements.
  *|
+ *| A nemesis event such as `{"process":"nemesis","type":"info","f":"model","name":"g-counter"}` names a model that
+ *| `harrow check` applies [instead of choosing one](histories.md#which-model). Its `value` is the consistency, if any.
+ *|
  *| harrow [ignores other keys](histories.md#what-a-file-leaves-open). It is lenient about spelling: `"READ"` and
  *| `":read"` both mean `"read"`, and in a numeric field such as `time`, `1.0` and `"1"` both mean 1.
  *|
@@ -262,11 +265,21 @@ static bool sample(struct events *ev, const struct line *l, int kind, uint32_t t
     return true;
 }
 
+static bool run_model(struct events *ev, const struct line *l, uint32_t consistency) {
+    struct run_models *models = &ev->h->origin->models;
+    uint32_t name;
+    if (!line_text(ev, l, FIELD_NAME, &name)) return false;
+    if (models->count == RUN_MODELS_MAX) return json_fail(&ev->json, "more than %u models", RUN_MODELS_MAX);
+    models->all[models->count++] = (struct run_model){name, consistency};
+    return true;
+}
+
 bool line_nemesis(struct events *ev, const struct line *l, uint32_t text, bool *known) {
     struct bytes f = l->event.f;
     bool start = bytes_equal(f, bytes_str("start"));
     *known = true;
     if (line_has(l, FIELD_FAULT) && (start || bytes_equal(f, bytes_str("stop")))) return fault(ev, l, start, text);
+    if (line_has(l, FIELD_NAME) && bytes_equal(f, bytes_str("model"))) return run_model(ev, l, text);
     int kind = line_has(l, FIELD_TERM) ? history_name_index(f, history_sample_names, SAMPLE_KINDS) : -1;
     if (kind >= 0) return sample(ev, l, kind, text);
     *known = false;

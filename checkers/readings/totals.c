@@ -3,7 +3,8 @@
  * linearizable with one of these meanings.
  *
  * A result may also be something else, such as a revision or a status code. So a violation counts only if the user has
- * said that the results are totals, or if they evidently are. */
+ * said that the results are totals, or if they evidently are. Results that all
+ * repeat the amount, as in harrow's own runs, only acknowledge the increments. */
 #include "checkers/explanations/explanations.h"
 #include "checkers/readings/internal.h"
 
@@ -73,6 +74,13 @@ static bool look_like_totals(const struct history *h, bool returns_old) {
     return differ && in_reach && 2 * chained > count;
 }
 
+static bool repeat_amounts(const struct history *h) {
+    struct step s;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (step_of(h, op, false, &s) && (s.before != 0 || h->origin->ops[op].got_default_amount)) return false;
+    return true;
+}
+
 /* Describes the violation in `found` with the increments as the file has them. */
 static void report_violation(const struct history *h, const struct check_result *found, uint32_t first,
                              struct check_result *out) {
@@ -101,6 +109,10 @@ void review_totals(const struct history *h, const struct check_options *o, struc
     if (first == h->count || !h->origin || (out->verdict != VERDICT_VALID && !out->not_exercised)) return;
     if (field_map_says(&h->origin->fields, RULE_TOTAL, FIELD_NONE)) {
         result_caveat(out, "the results of the increments were not checked");
+        return;
+    }
+    if (!field_map_has(&h->origin->fields, RULE_TOTAL) && repeat_amounts(h)) {
+        result_caveat(out, "the results of the increments only repeat their amounts");
         return;
     }
     for (uint32_t op = 0; op < h->count; op++) is_counter &= h->f[op] == OP_ADD || h->f[op] == OP_READ;

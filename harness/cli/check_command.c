@@ -139,6 +139,7 @@ struct check_state {
     struct recheck own;
     json_t *own_json; /* their results, or NULL if a model was applied instead */
     struct rundb *rundb;
+    struct run_models models; /* of the run that wrote the file, unless the user asks for another check */
 };
 
 static void check_state_free(struct check_state *k) {
@@ -315,6 +316,43 @@ static bool asks_for_model(const struct cli *c) {
            c->given[OPTION_ORDER] || c->given[OPTION_MAP] || c->renamings_count || c->fields_count;
 }
 
+/* A converted file names the models of its run. For a stored run and its history.jsonl, the run's facts do. */
+static void find_run_models(const struct cli *c, struct check_state *k) {
+    struct history *h = library_history(k->history);
+    struct error e;
+    char folder[4096];
+    if (asks_for_model(c) || c->arguments_count > 1) return;
+    if (h->origin) k->models = h->origin->models;
+    if (k->models.count || (!k->info.run && strcmp(basename(strdupa(k->name)), "history.jsonl") != 0)) return;
+    if (!k->info.run) snprintf(folder, sizeof folder, "%s", dirname(strdupa(k->name)));
+    if ((k->info.run && rundb_run_folder(k->rundb, k->info.run, folder, sizeof folder, &e)) ||
+        run_models_load(folder, h, &k->models, &e))
+        history_caveat(h, "the models of the run are not known: %s", e.text);
+}
+
+/* Returns the first of the worst results. harrow wrote the file, so its names and values need no interpretation. */
+static harrow_result *check_with_run_models(const struct cli *c, struct check_state *k, struct error *e) {
+    const struct history *h = library_history(k->history);
+    harrow_result *worst = NULL;
+    for (const struct run_model *m = k->models.all; m < k->models.all + k->models.count; m++) {
+        const harrow_options o = {.size = sizeof o,
+                                  .deadline_ms = k->deadline_ms,
+                                  .memory_bytes_max = c->number[OPTION_MEMORY],
+                                  .consistency = m->consistency == NO_STRING ? NULL : history_text(h, m->consistency),
+                                  .verdict_only = c->given[OPTION_NO_EXPLAIN] != NULL};
+        harrow_result *r = library_check(k->history, history_text(h, m->name), false, &o);
+        if (!r) {
+            error_set(e, "%s names a model, but %s", k->name, harrow_history_error(k->history));
+            harrow_result_free(worst);
+            return NULL;
+        }
+        bool is_worse = !worst || harrow_result_verdict(r) > harrow_result_verdict(worst);
+        harrow_result_free(is_worse ? worst : r);
+        if (is_worse) worst = r, k->model = history_text(h, m->name);
+    }
+    return worst;
+}
+
 /* Returns the result that decides, or NULL if no check of the run could be repeated. */
 static harrow_result *repeat_own_checks(const struct cli *c, struct check_state *k) {
     const struct check_options limits = {.deadline_ms = deadline_ms(c),
@@ -354,7 +392,10 @@ static harrow_result *check_other_reading(void *context, harrow_history *h, uint
 static harrow_result *check_history(struct cli *c, struct check_state *k, struct error *e) {
     progress_show("checking %u operations", harrow_history_count(k->history));
     harrow_result *own = k->info.run && k->wants_own_checks ? repeat_own_checks(c, k) : NULL;
-    if (own || adapt_history(c, k, e)) return own;
+    if (own) return own;
+    if (!k->info.run) find_run_models(c, k);
+    if (k->models.count) return check_with_run_models(c, k, e);
+    if (adapt_history(c, k, e)) return NULL;
     uint64_t start_ns = library_now_ns();
     harrow_result *r = check_with_model(c, k, e);
     if (!r) return NULL;
@@ -417,6 +458,16 @@ static void print_detected_model(const struct check_state *k, FILE *out) {
     fprintf(out, "\n");
 }
 
+static void print_run_models(const struct check_state *k, FILE *out) {
+    const struct history *h = library_history(k->history);
+    fprintf(out, "detected format %s, model%s", format_name(k), plural(k->models.count));
+    for (const struct run_model *m = k->models.all; m < k->models.all + k->models.count; m++) {
+        fprintf(out, "%s %s", m == k->models.all ? "" : ",", history_text(h, m->name));
+        if (m->consistency != NO_STRING) fprintf(out, " (%s)", history_text(h, m->consistency));
+    }
+    fprintf(out, ", as in the run\n");
+}
+
 /* Checks of the same name get numbers, as in a suite. */
 static char *label_of(const json_t *checks, size_t index) {
     const char *name = json_text_at(json_array_get(checks, index), "name");
@@ -471,7 +522,8 @@ static void print_check_text(struct cli *c, const struct check_state *k, const h
         fprintf(out, ": %u operation%s%s\n", harrow_history_count(k->history), plural(harrow_history_count(k->history)),
                 harrow_history_cut_short(k->history) ? "; the last line is incomplete and was ignored" : "");
         print_own_checks(k, !cli_is_brief(c), out);
-        if (!c->given[OPTION_MODEL] && !k->own_json) print_detected_model(k, out);
+        if (!c->given[OPTION_MODEL] && !k->own_json)
+            (k->models.count ? print_run_models : print_detected_model)(k, out);
         if (order_lost)
             fprintf(out,
                     "note: events with the same time as the event before them: %lu; harrow treats them as concurrent\n",
@@ -519,12 +571,14 @@ int command_check(struct cli *c) {
 
 /* Writes a temporary file and renames it, so that a failure leaves the old file intact. Devices, pipes and symbolic
  * links are written in place. */
-static int export_to_file(const struct history *h, enum history_format format, const char *path, struct error *e) {
+static int export_to_file(const struct history *h, const struct run_models *models, enum history_format format,
+                          const char *path, struct error *e) {
     struct stat info;
     bool in_place = lstat(path, &info) == 0 && !S_ISREG(info.st_mode);
     char *file = in_place ? xstrdup(path) : xformat("%s.%ld.tmp", path, (long)getpid());
     FILE *out = fopen(file, "we");
-    int rc = out ? history_export(h, format, out, e) : error_set(e, "cannot write %s: %s", path, strerror(errno));
+    int rc = out ? history_export_with_models(h, models, format, out, e)
+                 : error_set(e, "cannot write %s: %s", path, strerror(errno));
     if (out && fclose(out) && rc == 0) rc = error_set(e, "cannot write %s: %s", path, strerror(errno));
     if (!in_place && rc == 0 && rename(file, path)) rc = error_set(e, "cannot write %s: %s", path, strerror(errno));
     if (!in_place && rc) unlink(file);
@@ -544,6 +598,7 @@ int command_convert(struct cli *c) {
         if (k.needs_form) print_field_form(c, k.history, stderr);
     } else {
         const struct history *h = library_history(k.history);
+        find_run_models(c, &k);
         if (!c->quiet) {
             print_input_name(c, &k, stderr);
             fprintf(stderr, ": %s, %u operations%s%s\n", format_name(&k), h->count, h->caveats ? "; " : "",
@@ -552,7 +607,8 @@ int command_convert(struct cli *c) {
         if (h->origin && origin_has_doubts(h->origin))
             fprintf(stderr, "note: the output has only one reading of this file; `harrow check` on the original tells "
                             "whether the verdict depends on that\n");
-        if (output ? export_to_file(h, to, output, &e) : history_export(h, to, stdout, &e))
+        if (output ? export_to_file(h, &k.models, to, output, &e)
+                   : history_export_with_models(h, &k.models, to, stdout, &e))
             status = cli_write_failed(status, c, &e);
     }
     check_state_free(&k);

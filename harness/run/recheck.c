@@ -6,6 +6,7 @@
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
 #include "harness/run/judge/judge.h"
+#include "history/origin.h"
 
 static char *model_of(const struct scenario_check *k, const struct history *h) {
     if (!k || (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_NAMED)) return NULL;
@@ -149,4 +150,28 @@ void recheck_free(struct recheck *r) {
     check_result_free(&r->doubt);
     free(r->model);
     free(r->note);
+}
+
+int run_models_load(const char *folder, struct history *h, struct run_models *out, struct error *e) {
+    struct facts f;
+    if (!folder_has(folder, FACTS_FILE)) return 0;
+    char *path = xformat("%s/" FACTS_FILE, folder);
+    int failed = facts_load(path, h, &f, e);
+    free(path);
+    if (failed) return -1;
+    for (size_t i = 0; i < f.setup.checks_count && !failed; i++) {
+        const struct scenario_check *k = &f.setup.checks[i];
+        char *model = model_of(k, h);
+        if (model && out->count == RUN_MODELS_MAX) {
+            failed = error_set(e, "there are more than %u", RUN_MODELS_MAX);
+        } else if (model) {
+            bool is_set = k->kind == CHECK_LINEARIZABLE && strcmp(model, "set") == 0; /* --model set is Jepsen's */
+            out->all[out->count++] = (struct run_model){history_intern(h, is_set ? "linearizable-set" : model),
+                                                        k->consistency ? history_intern(h, k->consistency) : NO_STRING};
+        }
+        free(model);
+    }
+    facts_free(&f);
+    if (failed) out->count = 0;
+    return failed;
 }

@@ -16,3 +16,8 @@ struct recheck {
 struct recheck run_recheck(struct rundb *s, const struct run_info *info, struct history *h,
                            struct check_options limits);
 void recheck_free(struct recheck *r);
+
+/* Finds the built-in models that the run in this folder applied to `h`, which is its history or an import of that.
+ * Finds none if the folder has no facts, and returns -1 if they cannot be read. */
+struct run_models;
+int run_models_load(const char *folder, struct history *h, struct run_models *out, struct error *e);

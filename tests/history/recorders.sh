@@ -37,12 +37,39 @@ expect_said "skipped records are counted" 0 'skipped 1 record, first in line 4'
 gives "a value or a flag may mean no such key" unknown "$(offers valid absent=-1) and $(offers valid hit.absent=false)"
 { record ok put -1 && record ok get -1 && record ok put 2 && record info get -1 '"hit":false'; } >>history
 gives "that value may be written, too" valid true absent=-1
+gives "and it matches before the operations are renamed" valid "($(notes 'matches nothing') | not)" absent=-1
 gives "the flag of a read that timed out says nothing" valid true hit.absent=false
 { record ok put 3 && record ok get 3 && record fail get null '"error":"no \"k\""'; } >history
 gives "failed reads are counted" valid "$(notes '1 read failed: no ') and $(notes error.absent=)"
+eval "run check history $(jq -r '.detail | capture("(?<option>--field .*), where").option' out.txt)"
+expect_status "and the option for their error works" 1
+gives "a rule that matches nothing is named, and the hint stays" valid \
+    "$(notes 'error.absent=no matches nothing') and $(notes 'if an error means')" error.absent=no
+for rule in absent=-1 info=late 'error.fail=*late*' skip=ping; do
+    gives "so is $rule" valid "$(notes "--field $rule matches nothing")" "$rule"
+done
+run check history --field error.absent=no --quiet
+expect_said "also in the text" 0 'error.absent=no matches nothing'
+run convert history --field error.absent=no
+expect_said "and by convert" 0 'error.absent=no matches nothing'
+gives "but not one that another rule overrides" invalid "($(notes 'matches nothing') | not)" \
+    'error.info=*' 'error.absent=no *'
 gives "an error may mean no such key" invalid '.lines[-1] == 3' 'error.absent=no "k"'
 { record ok put 3 && record 404 get null; } >history
 gives "and so may a type" invalid '.lines == [1, 2]' absent=404
+
+printf '{:process 0, :type :%s, :f :%s, :value [3 %s]%s}\n' invoke write 7 '' ok write 7 '' invoke read nil '' \
+    fail read nil ', :error [:key-does-not-exist "not found"]' >history
+gives "Maelstrom's error for a missing key needs no option" invalid "$(notes 'counts as a read of null')"
+printf '0\t:%s\t:%s\t[3 %b\n' invoke write '7]' ok write '7]' invoke read 'nil]' \
+    fail read 'nil]\t[:key-does-not-exist not found]' >history
+gives "nor in its history.txt" invalid "$(notes 'counts as a read of null')"
+sed -i 1,2d history
+gives "and it is right before the first write" valid "$(notes 'counts as a read of null')"
+{ record ok add 2 '"result":2' && record ok add 3 '"result":3' && record ok read 5; } >history
+gives "results that repeat the amounts are no totals" valid "$(notes 'only repeat their amounts')"
+{ record ok add 2 '"result":2' && record ok add 3 '"result":5' && record ok add 1 '"result":1'; } >history
+gives "unless one differs" invalid "$(notes 'an increment of')"
 
 for change in 'write 2 2' 'delete null null'; do
     read -r f argument seen <<<"$change"
