@@ -282,8 +282,8 @@ static int put_all(struct exporter x, struct error *e) {
     return rc;
 }
 
-int history_export_short(const struct history *h, FILE *out, struct error *e) {
-    return put_all((struct exporter){.h = h, .out = out, .shorter = true}, e);
+int history_export_short(const struct history *h, const struct run_models *models, FILE *out, struct error *e) {
+    return put_all((struct exporter){.h = h, .models = models, .out = out, .shorter = true}, e);
 }
 
 static bool is_deep(const struct history *h, struct value v, uint32_t depth) {

@@ -83,7 +83,7 @@ struct run_models;
 int history_export_with_models(const struct history *h, const struct run_models *models, enum history_format format,
                                FILE *out, struct error *e);
 /* Writes JSON lines in which each read of a growing list has only the new elements. */
-int history_export_short(const struct history *h, FILE *out, struct error *e);
+int history_export_short(const struct history *h, const struct run_models *models, FILE *out, struct error *e);
 
 const char *history_format_name(enum history_format format);             /* "guess" for FORMAT_GUESS */
 bool history_format_find(const char *name, enum history_format *format); /* false if there is no such format */

@@ -3,8 +3,8 @@
  * linearizable with one of these meanings.
  *
  * A result may also be something else, such as a revision or a status code. So a violation counts only if the user has
- * said that the results are totals, or if they evidently are. Results that all
- * repeat the amount, as in harrow's own runs, only acknowledge the increments. */
+ * said that the results are totals, or if they evidently are. Results that all repeat the amount, as in harrow's own
+ * runs, only acknowledge the increments. */
 #include "checkers/explanations/explanations.h"
 #include "checkers/readings/internal.h"
 

@@ -316,7 +316,7 @@ static bool asks_for_model(const struct cli *c) {
            c->given[OPTION_ORDER] || c->given[OPTION_MAP] || c->renamings_count || c->fields_count;
 }
 
-/* A converted file names the models of its run. For a stored run and its history.jsonl, the run's facts do. */
+/* An export names the models of its run. For a stored run, and the history.jsonl of 0.5.0 or earlier, its facts do. */
 static void find_run_models(const struct cli *c, struct check_state *k) {
     struct history *h = library_history(k->history);
     struct error e;

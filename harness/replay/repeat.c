@@ -219,7 +219,7 @@ void repeat_to_find_difference(FILE *out, const struct run_options *o, const cha
 static FILE *export_history(const struct history *h) {
     struct error ignored; /* the history is then not compared */
     FILE *file = tmpfile();
-    if (file && history_export_short(h, file, &ignored) == 0 && fseek(file, 0, SEEK_SET) == 0) return file;
+    if (file && history_export_short(h, NULL, file, &ignored) == 0 && fseek(file, 0, SEEK_SET) == 0) return file;
     if (file) fclose(file);
     return NULL;
 }

@@ -6,18 +6,14 @@
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
 #include "harness/run/judge/judge.h"
-#include "history/origin.h"
-
-static char *model_of(const struct scenario_check *k, const struct history *h) {
-    if (!k || (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_NAMED)) return NULL;
-    if (k->model && *k->model) return xstrdup(k->model);
-    return model_for(h) ? xstrdup(model_name(model_for(h))) : NULL;
-}
 
 static void take_results(struct check_list *c, const struct history *h, struct recheck *out) {
     for (size_t i = c->count; i-- > 0;)
         if (c->items[i].source) out->deciding = i;
-    for (size_t i = 0; i < c->count && !out->model; i++) out->model = model_of(c->items[i].source, h);
+    for (size_t i = 0; i < c->count && !out->model; i++) {
+        const char *model = scenario_check_model(c->items[i].source, h);
+        if (model) out->model = xstrdup(model);
+    }
     out->checks = checks_results(c);
     out->checks_count = c->count;
     const struct check_result *worst = deciding_check(out->checks, out->checks_count);
@@ -159,19 +155,7 @@ int run_models_load(const char *folder, struct history *h, struct run_models *ou
     int failed = facts_load(path, h, &f, e);
     free(path);
     if (failed) return -1;
-    for (size_t i = 0; i < f.setup.checks_count && !failed; i++) {
-        const struct scenario_check *k = &f.setup.checks[i];
-        char *model = model_of(k, h);
-        if (model && out->count == RUN_MODELS_MAX) {
-            failed = error_set(e, "there are more than %u", RUN_MODELS_MAX);
-        } else if (model) {
-            bool is_set = k->kind == CHECK_LINEARIZABLE && strcmp(model, "set") == 0; /* --model set is Jepsen's */
-            out->all[out->count++] = (struct run_model){history_intern(h, is_set ? "linearizable-set" : model),
-                                                        k->consistency ? history_intern(h, k->consistency) : NO_STRING};
-        }
-        free(model);
-    }
+    *out = scenario_checks_models(f.setup.checks, f.setup.checks_count, h);
     facts_free(&f);
-    if (failed) out->count = 0;
-    return failed;
+    return 0;
 }

@@ -61,7 +61,8 @@ check_exports() { # what
     [ -n "$verdict" ] || return 0
     ((++count[$verdict]))
 
-    run check store/*/history.jsonl --no-explain
+    cp store/*/history.jsonl export
+    run check export --no-explain
     expect_status "$1: history.jsonl is $verdict" "${status_of[$verdict]}"
     for format in "${formats[@]}"; do
         run convert last --to "$format" -o export
@@ -69,9 +70,9 @@ check_exports() { # what
         expect_status "$1: so is the export as $format" "${status_of[$verdict]}"
     done
     [ -z "$bug" ] || return 0
-    cp store/*/history.jsonl export
+    grep -v '"f":"model"' store/*/history.jsonl >export
     run check export --no-explain
-    expect "$1: away from its run, history.jsonl is not invalid" [ "$status" -eq 0 -o "$status" -eq 2 ]
+    expect "$1: without its models, history.jsonl is not invalid" [ "$status" -eq 0 -o "$status" -eq 2 ]
 }
 
 has_programs=true

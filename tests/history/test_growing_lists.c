@@ -51,7 +51,7 @@ static void complete_read(struct history *h, uint32_t op, uint32_t size, uint64_
 static void export(const struct history *h, bool shorter, char **text, size_t *size) {
     struct error e = {0};
     FILE *out = open_memstream(text, size);
-    int rc = shorter ? history_export_short(h, out, &e) : history_export(h, FORMAT_JSONL, out, &e);
+    int rc = shorter ? history_export_short(h, NULL, out, &e) : history_export(h, FORMAT_JSONL, out, &e);
     if (rc) fail_msg("%s", e.text);
     fclose(out);
 }

@@ -29,6 +29,7 @@
 
 #include "harness/run/judge/facts.h"
 #include "harness/run/judge/results.h"
+#include "history/origin.h"
 
 /* A final read may be stale by at most this time. Without a limit, a lost write could never be detected. */
 #define FINAL_READ_AGE_NS NS_PER_S
@@ -83,6 +84,9 @@ bool safety_is_violated(const struct judge *j);
 bool nodes_have_failed(const struct judge *j);
 
 void checks_insert(struct check_list *c, size_t at, struct check_result result, uint32_t traits);
+/* Returns the built-in model that the check applies to this history, or NULL. `k` may be NULL. */
+const char *scenario_check_model(const struct scenario_check *k, const struct history *h);
+struct run_models scenario_checks_models(const struct scenario_check *checks, size_t count, struct history *h);
 void add_scenario_check(const struct judge *j, const struct scenario_check *k, struct check_list *c);
 /* Like add_scenario_check, but a check that may search for long stays pending until run_searches. */
 void list_scenario_check(const struct judge *j, const struct scenario_check *k, struct check_list *c);

@@ -16,6 +16,26 @@ bool is_lua_check(const struct scenario_check *k) {
     return k->kind == CHECK_LUA || k->kind == CHECK_MODEL;
 }
 
+const char *scenario_check_model(const struct scenario_check *k, const struct history *h) {
+    if (!k || (k->kind != CHECK_LINEARIZABLE && k->kind != CHECK_NAMED)) return NULL;
+    if (k->model && *k->model) return k->model;
+    return model_for(h) ? model_name(model_for(h)) : NULL;
+}
+
+struct run_models scenario_checks_models(const struct scenario_check *checks, size_t count, struct history *h) {
+    struct run_models out = {0};
+    for (size_t i = 0; i < count; i++) {
+        const struct scenario_check *k = &checks[i];
+        const char *model = scenario_check_model(k, h);
+        if (!model) continue;
+        if (out.count == RUN_MODELS_MAX) return (struct run_models){0}; /* a part would give another verdict */
+        bool is_set = k->kind == CHECK_LINEARIZABLE && strcmp(model, "set") == 0; /* --model set is Jepsen's */
+        out.all[out.count++] = (struct run_model){history_intern(h, is_set ? "linearizable-set" : model),
+                                                  k->consistency ? history_intern(h, k->consistency) : NO_STRING};
+    }
+    return out;
+}
+
 static bool is_latency_check(const struct scenario_check *k) {
     return k->kind == CHECK_SERVICE && k->service.kind == SERVICE_LATENCY;
 }

@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "base/lua_bundle.h"
 #include "harness/run/facts/store.h"
+#include "harness/run/judge/judge.h"
 #include "harness/run/result/services.h"
 #include "harness/run/result/verdict.h"
 #include "history/import.h"
@@ -445,10 +446,13 @@ void stored_options_free(struct stored_options *s) {
     free(s);
 }
 
-static int export_history(const char *folder, const struct history *h, struct error *e) {
+/* `script` is NULL if the scenario no longer loads. Naming its models only adds strings to the history. */
+static int export_history(const char *folder, const struct history *h, const struct script *script, struct error *e) {
+    const struct scenario *s = script ? script_scenario(script) : &(struct scenario){0};
+    struct run_models models = scenario_checks_models(s->checks, s->checks_count, (struct history *)h);
     char *path = xformat("%s/history.jsonl", folder);
     FILE *out = fopen(path, "w");
-    int failed = out ? history_export_short(h, out, e) : error_set(e, "%s: %s", path, strerror(errno));
+    int failed = out ? history_export_short(h, &models, out, e) : error_set(e, "%s: %s", path, strerror(errno));
     if (out && fclose(out) && !failed) failed = error_set(e, "%s: %s", path, strerror(errno));
     free(path);
     return failed;
@@ -464,9 +468,7 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
                      const struct check_result *checks, size_t checks_count, char *path, size_t path_size,
                      struct error *warning, struct error *e) {
     char folder[4096];
-    if (rundb_run_folder(s, info->run, folder, sizeof folder, e) || export_history(folder, h, e) ||
-        rundb_export(s, info->run, e))
-        return -1;
+    if (rundb_run_folder(s, info->run, folder, sizeof folder, e) || rundb_export(s, info->run, e)) return -1;
     struct run_options o;
     struct stored_options *stored = run_options_of(info, &o, e);
     if (!stored) return -1;
@@ -488,7 +490,7 @@ int run_write_report(struct rundb *s, const struct run_info *info, const struct 
         .folder = folder,
         .main_ns = run_info_main_ns(info),
     };
-    int failed = report_html(&in, path, path_size, warning, e);
+    int failed = export_history(folder, h, script, e) ? -1 : report_html(&in, path, path_size, warning, e);
     free(is_custom);
     script_free(script);
     free(command);
