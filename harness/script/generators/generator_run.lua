@@ -223,7 +223,9 @@ for name, make in pairs(gen) do
 end
 
 local Workload = { __name = "generator workload" }
-local workload_fields = { clients = true, final = true, recipes = true, last_call = true, checks = true, ordered = true }
+local workload_fields = {
+  clients = true, final = true, recipes = true, last_call = true, checks = true, ordered = true,
+}
 
 -- Validates the recipes early, while an error can still name the line of the workload.
 local function check_recipes(recipes)

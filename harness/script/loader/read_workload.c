@@ -221,8 +221,8 @@ static double override_option(lua_State *L, const char *name, double low, double
 }
 
 /* Passes the value on top to the library's `prepare`, which validates it and returns generator, number of clients,
- * final generator, recipes, last_call, names of default checks, and source text. Returns whether the workload certainly has no
- * rate. Only a run shows that of a scenario's own generator. */
+ * final generator, recipes, last_call, names of default checks, and source text. Returns whether the workload
+ * certainly has no rate. Only a run shows that of a scenario's own generator. */
 static bool read_lua_workload(struct fields *f, uint32_t clients, bool clients_given) {
     lua_State *L = f->L;
     struct script *s = script_of(L);

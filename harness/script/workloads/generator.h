@@ -69,8 +69,8 @@ struct generator_ops {
                 struct gen_step *next, struct error *e);
     /* Accepts an operation that the caller made, and sets op->recipe if it has one for it. May be NULL. */
     int (*adopt)(struct generator *g, const struct gen_context *c, struct gen_op *op, struct error *e);
-    /* Makes a fresh operation for a last call, which sends a request like one of the operation `model`. That request was
-     * a read if `reads` is set. NULL unless the generator is a scenario's `last_calls`. */
+    /* Makes a fresh operation for a last call, which sends a request like one of the operation `model`. That request
+     * was a read if `reads` is set. NULL unless the generator is a scenario's `last_calls`. */
     int (*last_call)(struct generator *g, const struct gen_context *c, uint32_t model, bool reads, struct gen_op *op,
                      struct error *e);
     /* Returns the mask of the op_functions that `g` can generate. This pointer is NULL if the mask is not known. */

@@ -254,8 +254,8 @@ static struct owed_wait measure_wait(const struct search *s, struct tries tries,
  * For example, the main phase ends at 20 s, and the last try fails at 20.5 s. harrow waits for a node until 28 s,
  * and its first final read succeeds at once. The wait ends at 20.5 s, since nobody asked for anything after that.
  *
- * That relies on the last calls, which go on until a wait of `available` has ended. In a run that cannot make any, such a
- * wait may have lasted until a final operation or a probe of its class was served. */
+ * That relies on the last calls, which go on until a wait of `available` has ended. In a run that cannot make any,
+ * such a wait may have lasted until a final operation or a probe of its class was served. */
 static uint64_t watched_until_ns(const struct search *s, struct tries tries, uint64_t answer_ns) {
     const struct facts *f = s->owed->timeline->facts;
     if (answer_ns <= f->end_ns) return answer_ns;
