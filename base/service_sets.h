@@ -9,6 +9,9 @@
 const struct service *service_named(const struct services *all, const char *name); /* or NULL */
 uint32_t services_one_shot_nodes(const struct services *all);
 uint32_t services_serving_nodes(const struct services *all);
+/* Returns the nodes that are taken for the members of one cluster, although each is a service of its own: those that
+ * can say whether they lead. A shipped target is a whole cluster, so it is not among them. Never returns just one. */
+uint32_t services_separate_members(const struct services *all);
 /* Returns the nodes of the node's service. Without services, all bits are set. */
 uint32_t services_siblings(const struct services *all, uint32_t node);
 /* Returns the first service that has no majority without these nodes, or NULL. */

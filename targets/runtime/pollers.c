@@ -308,8 +308,8 @@ static void poll_once(struct poller *po) {
     if (is_fresh && !a.answer.ready) return;
 
     po->ready_life = life;
-    state_begin(&po->state,
-                began_ns + poll_timeout_ns(&po->state) + (service && !a.answer.ready ? service->ready_timeout_ns : 0));
+    uint64_t commands_ns = service ? service->leader_timeout_ns + (a.answer.ready ? 0 : service->ready_timeout_ns) : 0;
+    state_begin(&po->state, began_ns + poll_timeout_ns(&po->state) + commands_ns);
     if (state_protect(&po->state, poll_state, &a, &e)) {
         a.answer.known = a.answer.role_seen = a.answer.has_role = a.answer.has_index = false;
         if (!*a.answer.error.text) { /* why the node is not ready says more than what status() then raises */

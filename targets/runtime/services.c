@@ -17,14 +17,28 @@
  *| service, if you name no other. The fault `partition.majority_minority` also applies to the main service.
  *|
  *| The main service is normally the one with several nodes. If that does not single out one service, harrow prefers
- *| a service with a `status`, `leader` or `leaders` function, and then the last service in dependency order. For
- *| example, with three etcd nodes, one database and two web servers, the main service is etcd.
+ *| a service with `status`, `leader` or `leaders`, and then the last service in dependency order. For example, with
+ *| three etcd nodes, one database and two web servers, the main service is etcd.
+ *|
+ *| If each member of a cluster is a service of its own, let each say whether it leads:
+ *|
+ *|     ["db-1"] = { image = "mydb", leader = { command = { "mydb", "is-primary" } } },
+ *|
+ *| In a Compose file, write `x-harrow: { leader: { command: [mydb, is-primary] } }`. The command exits with 0 on the
+ *| leader. A function `status` that returns a `role` works, too. All such services with one node then count as one
+ *| service, unless they are shipped targets. To choose the members yourself, write
+ *| `{ service = { "db-1", "db-2", "db-3" }, who = "leader" }`.
+ *|
+ *| If the main service names no leader, it must be the only possible cluster: it has several nodes, and at most one
+ *| other node exists. For `"leader"` and `"leaders"`, that node must not name a leader either. Otherwise harrow refuses
+ *| a role without a service. If a shipped scenario or a running nemesis uses one, the `faults` check is unknown.
  *|
  *| In a nemesis of your own, `cluster:leader("etcd")` returns the leader of a service, and `cluster:pick("app")`
  *| returns the numbers of its nodes. `cluster:name(node)` converts a node's number to its name, such as `"app-2"`.
  *| `cluster:status` accepts either a number or a name.
  *|
- *| - If a service reports no leader, `"leader"` selects a random node of that service.
+ *| - If a service reports no leader, `"leader"` selects a random node of that service, and the `faults` check
+ *|   names that node.
  *| - `process.destroy` always spares a majority of each service's nodes.
  *| - Faults cannot select services with `once = true` or `suite`, and a scenario's `cluster.nodes` does not list
  *|   them.
@@ -35,6 +49,7 @@
 #define FIELDS_MAX 128
 #define COUNT_OF(array) (sizeof array / sizeof *array)
 #define HEALTH_TIMEOUT_NS (10 * NS_PER_S)
+#define LEADER_TIMEOUT_NS (3 * NS_PER_S)
 
 /* These fields are about a whole cluster, so a service cannot have them, and does not take them from its target. */
 static const char *const whole_file_fields[] = {
@@ -83,6 +98,24 @@ static void read_ready(const struct schema_reader *r, void *table) {
         schema_read_value(r, &(struct schema_field){.type = SCHEMA_TABLE, .fields = fields}, table);
     } else if (!lua_isfunction(r->L, -1)) {
         schema_fail(r, r->field, "ready must be the number of a TCP port, { command = { ... } }, or a function");
+    }
+}
+
+/*| @type LeaderCheck [target-files/service-fields]
+ *| A command that tells whether a node of a service leads. harrow runs it on each node, at most twice a second.
+ *| @option command Words = required -- exits with status 0 on the leader, and with another status elsewhere
+ *| @option timeout seconds = 3 -- how long the command may take. Until then, the node's previous answer counts */
+static void read_leader(const struct schema_reader *r, void *table) {
+    static const struct schema_field fields[] = {
+        {"command", WORDS(words), .low = 1, .required = true},
+        {"timeout", SCHEMA_SECONDS, AT(service.leader_timeout_ns), .low = 0.001, .high = 86400},
+        {NULL},
+    };
+    if (lua_istable(r->L, -1)) {
+        ((struct third_party_service *)table)->leader_timeout_ns = LEADER_TIMEOUT_NS;
+        schema_read_value(r, &(struct schema_field){.type = SCHEMA_TABLE, .fields = fields}, table);
+    } else if (!lua_isfunction(r->L, -1)) {
+        schema_fail(r, r->field, "leader must be { command = { ... } }, or a function");
     }
 }
 
@@ -237,6 +270,10 @@ static const struct schema_field service_fields[] = {
      *| [How to tell that a node is ready](applications.md#readiness): a TCP port, a health check or a function. By
      *| default, a node is ready as soon as it runs. */
     {"ready", SCHEMA_ANY, .read = read_ready},
+    /*| @field Service.leader LeaderCheck|(fun(cluster: TargetCluster): integer|nil)
+     *| [How to find the leader](applications.md#leaders-among-services): a command that succeeds only there, or a
+     *| function that returns its number within the service. */
+    {"leader", SCHEMA_ANY, .read = read_leader},
     /*| @field Service.hostname string = the name of the node [target-files/service-names]
      *| The host name that the node's programs see. Other nodes can resolve it, too. */
     {"hostname", SCHEMA_STRING, AT(service.hostname)},

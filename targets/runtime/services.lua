@@ -5,7 +5,7 @@
 -- A target with kinds gives several items, its `parts`. They share their `whole`. Any other item is its own whole.
 local file, core = ...
 
-local RETRY_SECONDS = 0.5 -- between the tries of a health check that fails; each one costs a process
+local RETRY_SECONDS = 0.5 -- between two commands that ask a node for its health or its role; each costs a process
 
 -- In a service without `node`, these fields are the result of that function.
 local node_fields = { command = "argv", args = "args", env = "env", files = "files", directory = "directory",
@@ -128,6 +128,17 @@ local function command_check(argv, image)
   end
 end
 
+-- Returns a function `status` for a command that exits with 0 on the leader.
+local function leader_check(argv, image)
+  local asked_at
+  return function(cluster, node)
+    if asked_at then os.sleep(math.max(0.001, asked_at + RETRY_SECONDS - os.clock())) end
+    asked_at = os.clock()
+    local status = process.run(resolve_paths(cluster, argv, image), { node = node })
+    return status and { role = status == 0 and "leader" or "follower" }
+  end
+end
+
 local function ready_function(given, ready, image)
   if given.once then return function() return false, "it runs once, and has not exited yet" end end
   if type(ready) == "number" then return port_check(ready) end
@@ -165,6 +176,14 @@ local function describe(name, given)
   end
   if not (own.node or given.command or own.image) then core.fail(name, "it needs a command, an image or a target") end
   if given.once and given.restart == "always" then core.fail(name, "with once, restart cannot be \"always\"") end
+
+  if type(given.leader) ~= "table" then
+    own.leader = given.leader or own.leader
+  elseif own.status or own.leader or own.leaders then
+    core.fail(name, "it already has a function that names its leader; remove the command", "leader")
+  else
+    own.status = leader_check(given.leader.command, own.image)
+  end
 
   local ready = given.ready or own.ready
   own.node = node_function(given, own.node, own.image)

@@ -187,6 +187,7 @@ struct third_party_service {
     bool has_ready;                               /* it can tell when it is ready */
     bool may_complete;                            /* an exit with status 0 means that its work is done */
     uint64_t ready_interval_ns, ready_timeout_ns; /* as its health check states them; 0 if it has none */
+    uint64_t leader_timeout_ns;                   /* 0 unless its `leader` is a command */
     uint64_t stop_grace_ns;                       /* 0 if it states none */
     const char *hostname;                         /* may be NULL */
     const char **aliases, **addresses, **publish; /* each is NULL, or ends with NULL */

@@ -4,6 +4,7 @@
 
 #include <sys/param.h>
 
+#include "base/service_sets.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/judge/recovery.h"
 
@@ -53,11 +54,21 @@ static struct node_view view_of(const struct node_status *s, uint32_t group, boo
                               .state_hash = s->state_hash};
 }
 
+/* A member that is a service of its own need not lead again once another member leads. */
+static bool has_successor(const struct runner *r, uint32_t node) {
+    uint32_t members = services_separate_members(&r->target->services);
+    EACH_PLACE(other, members >> node & 1 ? members & ~(1u << node) : 0) {
+        struct node_status status = r->world->ops->node_status(r->world, (uint8_t)other);
+        if (status.up && status.role == ROLE_LEADER) return true;
+    }
+    return false;
+}
+
 static void add_service(const struct runner *r, uint32_t node, struct node_view *view) {
     const struct service *s = service_of_node(&r->target->services, node);
     if (!s) return;
     view->service = s->nodes;
-    view->service_was_led = r->seen.shape.evidence.led & s->nodes;
+    view->service_was_led = r->seen.shape.evidence.led & s->nodes && !has_successor(r, node);
     view->several_leaders = target_of_node(r->target, node)->several_leaders;
 }
 

@@ -3,6 +3,7 @@
 #include "harness/script/loader/loader.h"
 
 #include "base/lua_inherit.h"
+#include "base/service_sets.h"
 #include "targets/runtime/target_file.h"
 #include "targets/runtime/tests_field.h"
 #include "targets/target.h"
@@ -156,6 +157,7 @@ static void push_service(lua_State *L, const struct target *t, uint32_t index) {
     set_boolean(L, "may_complete", third_party_service(t->file, index)->may_complete);
     set_boolean(L, "shipped", s->is_shipped);
     set_boolean(L, "has_leader", s->has_leader);
+    set_boolean(L, "is_member", services_separate_members(&t->services) & s->nodes);
 
     lua_newtable(L);
     EACH_PLACE(node, s->nodes) {
