@@ -204,6 +204,13 @@ static int kill_nodes(struct faults *all, struct active_fault *f, struct error *
     return 0;
 }
 
+/* The evidence of a fault is a sum over its nodes, in which one twin could hide another that never ran. */
+static void stop_twin(struct faults *all, uint8_t node, uint8_t slot) {
+    static const struct fault_spec twin = {.kind = FAULT_TWIN};
+    if (all->ops->count(all->world, node, &twin, true).affected) all->twins->proven |= 1u << node;
+    all->ops->stop_twin(all->world, slot);
+}
+
 /* A twin runs while its node has a twin fault, and the latest of these gives its routes. */
 static int update_twins(struct faults *all, uint32_t nodes, struct error *e) {
     EACH_PLACE(node, nodes) {
@@ -214,7 +221,7 @@ static int update_twins(struct faults *all, uint32_t nodes, struct error *e) {
         uint8_t slot = twins_assign(all->twins, (uint8_t)node);
         bool runs = !(vacant_places(all) >> slot & 1);
         all->twins->routes[node] = latest ? latest->spec.twin : (struct twin_condition){0};
-        if (!latest && runs) all->ops->stop_twin(all->world, slot);
+        if (!latest && runs) stop_twin(all, (uint8_t)node, slot);
         if (latest && !runs && all->ops->start_twin(all->world, slot, latest->spec.twin.empty, e)) return -1;
     }
     return 0;

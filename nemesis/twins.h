@@ -10,6 +10,7 @@
 
 struct twins {                  /* plain data; all zero in a run without slots for twins */
     uint32_t faulty;            /* mask of the nodes that have had a twin, and of the slots of those twins */
+    uint32_t proven;            /* mask of the nodes that have had a twin with an effect, and have lost it again */
     uint8_t first, end;         /* the range of the slots for twins; the clients' endpoints begin at `end` */
     uint8_t partner[NODES_MAX]; /* for each faulty slot: that of the other copy */
     struct twin_condition routes[NODES_MAX]; /* by original; zero while its twin does not run */

@@ -156,7 +156,7 @@ struct script_log {
     struct map64 waits;  /* by coroutine and place: `repetitions` and `decided` at its first wait there */
     struct map64 starts; /* by nemesis.start: whether a part that is not slight has begun; no entry before any part */
     json_t *kinds;       /* for the name of each fault that the scenario has built: whether it has used such a fault */
-    size_t faults_capacity, steps_capacity, expectations_capacity, failures_capacity;
+    size_t faults_capacity, steps_capacity, expectations_capacity, failures_capacity, fallbacks_capacity;
     bool complete;
 };
 

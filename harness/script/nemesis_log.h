@@ -36,13 +36,27 @@ struct failed_expectation {
     uint64_t began_ns, failed_ns, within_ns;
 };
 
+/* These numbers are stored with a run. */
+enum fallback_kind {
+    FALLBACK_NOTE,
+    FALLBACK_NO_LEADER, /* harrow knew no leader among the nodes that were meant */
+    FALLBACK_BLIND,     /* it did not even know which nodes were meant, so the fault may have tested nothing */
+};
+
+struct fallback { /* something that harrow guessed or could not do when it selected nodes or applied a fault */
+    const char *text;
+    uint32_t nodes; /* those that it concerned, in the whole run; may be 0 */
+    uint8_t kind;   /* enum fallback_kind */
+};
+
 struct nemesis_log {
     struct nemesis_record *nemeses;
     struct started_fault *faults;
     struct nemesis_step *steps;
     struct expectation_record *expectations;
     struct failed_expectation *failures; /* by failed_ns; at most one a second for each line */
-    size_t nemeses_count, faults_count, steps_count, expectations_count, failures_count;
+    struct fallback *fallbacks;          /* one for each text */
+    size_t nemeses_count, faults_count, steps_count, expectations_count, failures_count, fallbacks_count;
     uint64_t parts_waiting; /* the parts of staggered faults that had not begun at the end */
     uint64_t unused_count; /* the kinds of faults that the scenario built, but neither started nor gave to a schedule */
     const char *unused;    /* their names, with commas between them; NULL if there are none */

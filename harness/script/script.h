@@ -212,6 +212,8 @@ int script_wake(struct script *s, uint64_t tag, struct error *e);
 void script_stop(struct script *s); /* stops all nemeses; the caller ends their faults */
 /* Returns what the stopped nemeses have done, and what they had left to do. */
 const struct nemesis_log *script_nemesis_log(struct script *s);
+struct fallback;
+void script_note_fallback(struct script *s, struct fallback fallback); /* adds to that log, and copies the text */
 
 #define NEEDS_MEMBERS (UINT32_C(1) << FAULT_MEMBERS)
 #define NEEDS_TWINS (UINT32_C(1) << FAULT_TWIN)

@@ -453,7 +453,7 @@ static inline void world_exit(const struct world *w, struct node_exit x, const c
     if (w->caller.on_exit && !world_is_byzantine(w, x.node)) w->caller.on_exit(w->caller.ctx, &x);
 }
 
-/* Logs why a fault had no effect on a node. If all faults of a kind have no effect, the run's result cites `why`. */
+/* Logs why a fault had no effect on a node. The run's result cites `why`. */
 static inline void world_no_effect(const struct world *w, uint8_t node, const char *fault, const char *why) {
     world_log(w, node, "%s had no effect: %s", fault, why);
     if (w->caller.on_no_effect) w->caller.on_no_effect(w->caller.ctx, node, why);

@@ -74,6 +74,24 @@ sed -i 's/open = function() return/open = function(c) tcp.connect(c.nodes[1].add
 run run s.lua --target ./target.lua --world "$world" --seed 1 --no-report
 expect_said "$world: a twin that cannot start proves nothing" 2 'faults +unknown.*its twin never became ready'
 
+cat >two.py <<'END'
+import os, socket, sys, time
+if sys.argv[3].endswith("/n5"):  # the second twin
+    time.sleep(1000)
+server = socket.create_server((sys.argv[1], 80))
+while True:
+    server.accept()[0].close()
+END
+sed 's/node.py/two.py/; s/byzantine = 1/byzantine = 2/; s/quorum = 2/quorum = 3/' target.lua >two.lua
+for twins in 'process.twin({ 1, 2 }, all)' 'all_of(process.twin(1, all), process.twin(2, all))'; do
+    echo "local all = { clients = 1 }
+      return { nodes = 3, twins = 2, time = 3, min_ops = 1, workload = register { rate = 5, mix = { read = 1 } },
+        nemesis = function(c) c:during($twins, 2) end }" >s.lua
+    run run s.lua --target ./two.lua --world "$world" --seed 1 --no-report
+    expect_said "$world: one twin is no evidence for another in $twins" 2 \
+        'faults +unknown.*the twin of n2; n2: its twin never became ready'
+done
+
 # This node answers "no" until `started` has unlocked it.
 cat >node.py <<'END'
 import socket, sys

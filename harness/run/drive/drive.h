@@ -90,7 +90,6 @@ struct observed { /* what the checks need besides the history */
     struct requests requests;
     struct node_exit *exits;
     size_t exits_count, exits_capacity;
-    char *no_effect; /* the first reason why a fault had no effect, or NULL */
     uint64_t next_sample_ns;
     struct latest_answer {
         uint64_t asked_ns, noticed_ns;

@@ -384,9 +384,15 @@ static bool transfer_leadership(struct script_cluster *c, uint8_t to, bool is_fa
 void injector_watch_transfer(struct injector *in) {
     struct world *w = in->base.world;
     char detail[2 * NODE_LABEL_BYTES + 4];
-    if (!in->transfer.until_ns) return;
-    if (world_now_ns(w) > in->transfer.until_ns || in->healed || w->ops->leader(w) != in->transfer.to) return;
+    if (!in->transfer.until_ns || in->healed) return;
+    bool is_late = world_now_ns(w) > in->transfer.until_ns;
+    if (!is_late && w->ops->leader(w) != in->transfer.to) return;
     in->transfer.until_ns = 0;
+    if (is_late) {
+        w->caller.on_no_effect(w->caller.ctx, in->transfer.to, "a transfer did not make it the leader in time");
+        return;
+    }
+
     snprintf(detail, sizeof detail, "%s -> %s", node_name(in->transfer.from).text, node_name(in->transfer.to).text);
     struct fault_request r = {.name = "transfer", .detail = detail, .colour = FAULT_COLOUR_DEFAULT};
     uint32_t record = add_to_history(in, &r, false);

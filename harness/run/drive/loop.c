@@ -449,7 +449,7 @@ static void on_wake(void *ctx, uint64_t tag) {
 
 static void on_no_effect(void *ctx, uint8_t node, const char *why) {
     struct runner *r = ctx;
-    if (!r->seen.no_effect) r->seen.no_effect = xformat("%s: %s", node_name(node).text, why);
+    if (r->script) script_note_fallback(r->script, (struct fallback){why, 1u << node});
 }
 
 static void on_change_answer(void *ctx, uint64_t tag, enum change_answer answer, const char *text) {

@@ -116,8 +116,6 @@ void observed_reset(struct observed *o, uint32_t clients) {
     memset(o->recoveries.open, 0, sizeof o->recoveries.open);
     o->asked.count = 0;
     o->busiest = (struct busiest){0};
-    free(o->no_effect);
-    o->no_effect = NULL;
 }
 
 void observed_free(struct observed *o) {
@@ -130,7 +128,6 @@ void observed_free(struct observed *o) {
     free(o->recoveries.spans);
     free(o->exits);
     free(o->asked.ns);
-    free(o->no_effect);
 }
 
 void runner_free_for_report(struct runner *r) {

@@ -2,6 +2,12 @@
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
 
+static bool declares_no_leader(const struct shape *s) {
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->groups[i].leaders != LEADERS_NONE) return false;
+    return s->count > 0;
+}
+
 void collect_nemeses(const struct runner *r, struct facts *f) {
     const struct target *t = r->target;
     bool has_invariants = r->options->invariants && t->runs_in_process && !r->world->real_time;
@@ -9,6 +15,8 @@ void collect_nemeses(const struct runner *r, struct facts *f) {
                                         .skipped = r->injector.skipped,
                                         .skipped_count = r->injector.skipped ? r->history->faults_count : 0,
                                         .dead = r->world->roster.dead,
+                                        .twinned = twins_originals(&r->world->activity.twins),
+                                        .proven_twins = r->world->activity.twins.proven,
                                         .drawn = r->scenario->drawn != NULL,
                                         .optional = r->scenario->optional_nemeses,
                                         .lists_operations = r->scenario->lists_operations,
@@ -19,8 +27,8 @@ void collect_nemeses(const struct runner *r, struct facts *f) {
                                         .crash_too_wide = r->injector.spared.too_wide,
                                         .workload_ended = r->main_end_ns < r->time_ns,
                                         .names_no_leader = t->text.size && !target_names_leader(t),
-                                        .target = t->title,
-                                        .idle_remark = r->seen.no_effect};
+                                        .leaderless = declares_no_leader(&r->declared.shape),
+                                        .target = t->title};
 }
 
 static const struct field nemesis_fields[] = {
@@ -52,12 +60,19 @@ static const struct field failure_fields[] = {
     {FIELD(failed_expectation, began_ns, AS_INTEGER)},    {FIELD(failed_expectation, failed_ns, AS_INTEGER)},
     {FIELD(failed_expectation, within_ns, AS_INTEGER)},   {0},
 };
+static const struct field fallback_fields[] = {
+    {FIELD(fallback, text, AS_STRING)},
+    {FIELD(fallback, nodes, AS_NODES)},
+    {FIELD(fallback, kind, AS_INTEGER)},
+    {0},
+};
 static const struct field log_fields[] = {
     {FIELD_LIST(nemesis_log, nemeses, nemeses_count, AS_OBJECT), nemesis_fields},
     {FIELD_LIST(nemesis_log, faults, faults_count, AS_OBJECT), started_fields},
     {FIELD_LIST(nemesis_log, steps, steps_count, AS_OBJECT), step_fields},
     {FIELD_LIST(nemesis_log, expectations, expectations_count, AS_OBJECT), expectation_fields},
     {FIELD_LIST(nemesis_log, failures, failures_count, AS_OBJECT), failure_fields},
+    {FIELD_LIST(nemesis_log, fallbacks, fallbacks_count, AS_OBJECT), fallback_fields},
     {FIELD(nemesis_log, parts_waiting, AS_INTEGER)},
     {FIELD(nemesis_log, unused_count, AS_INTEGER)},
     {FIELD(nemesis_log, unused, AS_STRING)},
@@ -67,6 +82,8 @@ const struct field nemesis_facts_fields[] = {
     {FIELD(nemesis_facts, log, AS_OBJECT), log_fields},
     {FIELD_LIST(nemesis_facts, skipped, skipped_count, AS_FLAG)},
     {FIELD(nemesis_facts, dead, AS_NODES)},
+    {FIELD(nemesis_facts, twinned, AS_NODES)},
+    {FIELD(nemesis_facts, proven_twins, AS_NODES)},
     {FIELD(nemesis_facts, drawn, AS_FLAG)},
     {FIELD(nemesis_facts, optional, AS_INTEGER)},
     {FIELD(nemesis_facts, lists_operations, AS_FLAG)},
@@ -77,6 +94,7 @@ const struct field nemesis_facts_fields[] = {
     {FIELD(nemesis_facts, crash_too_wide, AS_FLAG)},
     {FIELD(nemesis_facts, workload_ended, AS_FLAG)},
     {FIELD(nemesis_facts, names_no_leader, AS_FLAG)},
+    {FIELD(nemesis_facts, leaderless, AS_FLAG)},
     {FIELD(nemesis_facts, target, AS_STRING)},
     {FIELD(nemesis_facts, idle_remark, AS_STRING)},
     {0},

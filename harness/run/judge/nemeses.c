@@ -251,6 +251,34 @@ static uint32_t judge_nemeses(struct judgement *j) {
     return left_out;
 }
 
+static void judge_twins(struct judgement *j) {
+    const struct nemesis_facts *n = &j->facts->nemeses;
+    uint32_t idle = n->twinned & ~n->proven_twins;
+    bool is_required = !n->drawn && !n->optional;
+    if (n->twinned && is_required) result_exercise(&j->out, "each twin", !idle);
+    if (idle && is_required && is_first_miss(j, "a fault had no effect"))
+        detail_append(&j->out, "without any measurable effect: the twin of %s", node_names_of(idle).text);
+}
+
+static void judge_selections(struct judgement *j) {
+    const struct nemesis_log *log = &j->facts->nemeses.log;
+    for (size_t i = 0; i < log->fallbacks_count; i++) {
+        if (log->fallbacks[i].kind != FALLBACK_BLIND) continue;
+        result_exercise(&j->out, "the nodes that a role selects", false);
+        if (is_first_miss(j, "a role may have selected the wrong nodes"))
+            detail_append(&j->out, "a role may have selected the wrong nodes");
+    }
+}
+
+static void name_fallbacks(struct judgement *j) {
+    const struct nemesis_facts *n = &j->facts->nemeses;
+    for (size_t i = 0; i < n->log.fallbacks_count; i++) {
+        const struct fallback *x = &n->log.fallbacks[i];
+        if (x->kind == FALLBACK_NO_LEADER && n->leaderless) continue;
+        result_caveat(&j->out, "%s%s%s", node_names_of(x->nodes).text, x->nodes ? ": " : "", x->text);
+    }
+}
+
 static void describe_effects(struct judgement *j, uint32_t kinds) {
     const struct facts *f = j->facts;
     uint32_t idle = 0;
@@ -318,6 +346,8 @@ static void name_unused_faults(struct judgement *j) {
  *|   restart.
  *| - Each kind of fault that started had an effect. Faults with the same name are of one kind.
  *| - Each nemesis that has faults had an effect, completed a step, or asked for a leadership transfer.
+ *| - Each node that had a twin had one with an effect. One twin is no evidence for another.
+ *| - harrow knew [which service](applications.md#leaders-among-services) a role such as `"leader"` refers to.
  *| - Some fault was tested. This is required if the history contains any fault, or if the scenario has a nemesis and
  *|   no expectation was stated.
  *|
@@ -331,6 +361,9 @@ static void name_unused_faults(struct judgement *j) {
  *| target has `idle_links=ok`. For any other fault that hits nodes which are not destroyed, one of those nodes must
  *| serve the request.
  *|
+ *| The result also names what harrow did in place of what the scenario asked for: for example, the nodes that it
+ *| took for an unknown leader, and the nodes on which a fault failed.
+ *|
  *| There are these exceptions:
  *|
  *| - A kind of fault that was built, but was neither started nor given to a schedule, is reported as left out.
@@ -338,7 +371,8 @@ static void name_unused_faults(struct judgement *j) {
  *|   steps.
  *| - In a scenario that a hunt has generated, a nemesis without an effect is only reported as left out.
  *| - The same holds for a nemesis of [`anything {}`](hunts.md#generated-faults). Its faults belong to no kind if they
- *|   had no effect. */
+ *|   had no effect.
+ *| - In both cases, a twin without an effect is only reported. */
 struct check_result faults_check(const struct facts *f) {
     struct judgement j = {f, xcalloc(f->history->faults_count + 1u, sizeof *j.tests),
                           xcalloc(f->history->faults_count + 1u, sizeof *j.is_reason),
@@ -349,9 +383,14 @@ struct check_result faults_check(const struct facts *f) {
     judge_steps(&j);
     judge_whole_run(&j);
     uint32_t kinds = judge_kinds(&j), idle_nemeses = judge_nemeses(&j);
+    judge_twins(&j);
+    judge_selections(&j);
 
     describe_effects(&j, kinds);
     name_unfinished(&j);
+    name_fallbacks(&j);
+    if (!j.out.not_exercised)
+        result_left_out(&j.out, mask_count(f->nemeses.twinned & ~f->nemeses.proven_twins), "twins", "no effect");
     for (enum fault_test test = BY_INVARIANTS; test < FAULT_TESTS; test++) name_faults(&j, test);
     result_left_out(&j.out, idle_nemeses, "schedules of faults", "generated, but without an effect in this run");
     result_left_out(&j.out, f->nemeses.log.parts_waiting, "parts of a staggered fault",

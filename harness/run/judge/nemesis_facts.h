@@ -10,6 +10,8 @@ struct nemesis_facts {
     bool *skipped; /* for each fault of the history: --without or `harrow explain` made harrow skip it */
     size_t skipped_count;
     uint32_t dead; /* the nodes that are destroyed for good */
+    /* The nodes that have had a twin, and those of them whose twin has become ready and sent something. */
+    uint32_t twinned, proven_twins;
 
     bool drawn;            /* a hunt has drawn the scenario */
     uint32_t optional;     /* how many of the last nemeses come from anything {} */
@@ -25,6 +27,7 @@ struct nemesis_facts {
     /* Only for messages: */
     bool workload_ended;     /* the workload ended before the scenario's time */
     bool names_no_leader;    /* the target file has neither `leader` nor `status` */
+    bool leaderless;         /* its shape says that no node leads */
     const char *target;      /* its title */
-    const char *idle_remark; /* what the world said about a fault without an effect; may be NULL */
+    const char *idle_remark; /* only in runs without log.fallbacks: why a fault had no effect; may be NULL */
 };

@@ -7,6 +7,7 @@
 #include "harness/script/runtime/runtime.h"
 
 #include "base/lua_inherit.h"
+#include "base/service_sets.h"
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
 
@@ -73,8 +74,8 @@ static const struct target *application_of(lua_State *L) {
     return t && t->services.count ? t : NULL;
 }
 
-/* services(): returns { name =, nodes =, once =, spared =, suite =, has_leader =, has_shards =, stop_grace =,
- * movable = } for each service, or nil without any. */
+/* services(): returns { name =, nodes =, once =, spared =, suite =, has_leader =, has_shards =, is_member =,
+ * stop_grace =, movable = } for each service, or nil without any. */
 static int core_services(lua_State *L) {
     const struct target *t = application_of(L);
     lua_pushnil(L);
@@ -92,6 +93,7 @@ static int core_services(lua_State *L) {
         lua_pushnumber(L, ns_to_seconds(third_party_service(t->file, i)->stop_grace_ns));
         lua_setfield(L, -2, "stop_grace");
         set_boolean(L, "has_leader", s->has_leader);
+        set_boolean(L, "is_member", services_separate_members(&t->services) & s->nodes);
         set_boolean(L, "has_shards", target_supports(&t->of_service[i], "leaders"));
         append_top(L);
     }
@@ -360,6 +362,24 @@ static int core_warn(lua_State *L) {
     return 0;
 }
 
+/* fallback(text, nodes?, kind?): tells the `faults` check what harrow has guessed, or could not do. */
+static int core_fallback(lua_State *L) {
+    static const char *const kinds[] = {
+        [FALLBACK_NOTE] = "note", [FALLBACK_NO_LEADER] = "no leader", [FALLBACK_BLIND] = "blind", NULL};
+    struct script *s = script_of(L);
+    struct fallback fallback = {luaL_checkstring(L, 1), .kind = (uint8_t)luaL_checkoption(L, 3, "note", kinds)};
+    lua_settop(L, 2);
+    if (lua_istable(L, 2)) fallback.nodes = pop_endpoint_mask(&(struct fields){.L = L}, "nodes", NODES_MAX);
+    script_note_fallback(s, fallback);
+    return 0;
+}
+
+/* loads_own(): returns whether harrow is loading a scenario that the user can change. */
+static int core_loads_own(lua_State *L) {
+    lua_pushboolean(L, !script_of(L)->loaded && !script_of(L)->built_in);
+    return 1;
+}
+
 static int core_warn_of_nil(lua_State *L) {
     warn(L, luaL_checkstring(L, 1), nil_hint);
     return 0;
@@ -467,6 +487,18 @@ static int core_hides_roles(lua_State *L) {
     const struct target *t = script_of(L)->scenario.target;
     lua_pushboolean(L, t && t->file && !t->services.count && !third_party_has(t->file, "status") &&
                            !third_party_has(t->file, "leader") && !third_party_has(t->file, "leaders"));
+    return 1;
+}
+
+/* reports_roles(nodes): returns whether one of these nodes tells harrow its role at present. */
+static int core_reports_roles(lua_State *L) {
+    struct world *w = world_of(L);
+    bool reports = false;
+    EACH_PLACE(node, pop_endpoint_mask(&(struct fields){.L = L}, "nodes", NODES_MAX)) {
+        struct node_status status = w->ops->node_status(w, (uint8_t)node);
+        reports |= !status.opaque || status.seen.has_role;
+    }
+    lua_pushboolean(L, reports);
     return 1;
 }
 
@@ -606,6 +638,7 @@ void core_open(lua_State *L) {
                                          {"status", core_node_status},
                                          {"peers", core_peers},
                                          {"hides_roles", core_hides_roles},
+                                         {"reports_roles", core_reports_roles},
                                          {"leaders", core_leaders},
                                          {"change", core_change},
                                          {"members", core_members},
@@ -626,6 +659,8 @@ void core_open(lua_State *L) {
                                          {"long_wait", core_long_wait},
                                          {"fail", core_fail},
                                          {"warn", core_warn},
+                                         {"fallback", core_fallback},
+                                         {"loads_own", core_loads_own},
                                          {"warn_of_nil", core_warn_of_nil},
                                          {"import", core_import},
                                          {"nearest", core_nearest_name},

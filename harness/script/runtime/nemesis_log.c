@@ -1,8 +1,9 @@
 /* Writes the log of the nemeses. */
 #include "harness/script/runtime/runtime.h"
 
-#define KINDS_MAX 256u /* a scenario may give each of its faults another name */
-#define CALLERS_MAX 4u /* lines in the place of an expectation; a recursion would give ever new places */
+#define KINDS_MAX 256u    /* a scenario may give each of its faults another name */
+#define FALLBACKS_MAX 12u /* they must fit into a line of the result, and the reasons of a world can vary */
+#define CALLERS_MAX 4u    /* lines in the place of an expectation; a recursion would give ever new places */
 
 void nemesis_log_start(lua_State *L) {
     struct script *s = script_of(L);
@@ -24,6 +25,7 @@ void nemesis_log_free(struct script_log *log) {
     free(log->all.steps);
     free(log->all.expectations);
     free(log->all.failures);
+    free(log->all.fallbacks);
     map64_free(&log->waits);
     map64_free(&log->starts);
     json_decref(log->kinds);
@@ -80,6 +82,21 @@ void nemesis_log_step(struct script *s, struct nemesis_step step) {
     step.name = script_keep(s, step.name);
     ARRAY_ROOM(all->steps, all->steps_count, s->log.steps_capacity);
     all->steps[all->steps_count++] = step;
+}
+
+void script_note_fallback(struct script *s, struct fallback fallback) {
+    struct nemesis_log *all = &s->log.all;
+    for (size_t i = 0; i < all->fallbacks_count; i++) {
+        if (strcmp(all->fallbacks[i].text, fallback.text) == 0) {
+            all->fallbacks[i].nodes |= fallback.nodes;
+            return;
+        }
+        if (i + 1 == FALLBACKS_MAX && fallback.kind != FALLBACK_BLIND)
+            fallback = (struct fallback){"there are more such notes"};
+    }
+    fallback.text = script_keep(s, fallback.text);
+    ARRAY_ROOM(all->fallbacks, all->fallbacks_count, s->log.fallbacks_capacity);
+    all->fallbacks[all->fallbacks_count++] = fallback;
 }
 
 static void note_kind(lua_State *L, int at, bool used) {
@@ -234,5 +251,6 @@ bool nemesis_log_is_sound(const struct nemesis_log *log, uint32_t history_faults
     for (size_t i = 0; i < log->expectations_count; i++) sound &= log->expectations[i].place != NULL;
     for (size_t i = 0; i < log->failures_count; i++)
         sound &= log->failures[i].text && log->failures[i].expectation < log->expectations_count;
+    for (size_t i = 0; i < log->fallbacks_count; i++) sound &= log->fallbacks[i].text != NULL;
     return sound;
 }

@@ -111,6 +111,16 @@ static void draw_steps(const struct drawn_facts *d, struct nemesis_log *log) {
     }
 }
 
+static void draw_fallbacks(const struct drawn_facts *d, struct nemesis_facts *n) {
+    DRAWN_ARRAY(d, n->log.fallbacks);
+    while (n->log.fallbacks_count < 2 && one_in(d->r, 4))
+        n->log.fallbacks[n->log.fallbacks_count++] =
+            (struct fallback){"a guess", drawn_nodes(d, 2), (uint8_t)draw_between(d->r, FALLBACK_NOTE, FALLBACK_BLIND)};
+    n->leaderless = one_in(d->r, 4);
+    n->twinned = one_in(d->r, 4) ? drawn_nodes(d, 2) : 0;
+    n->proven_twins = n->twinned & ~drawn_nodes(d, 4);
+}
+
 static void draw_expectations(const struct drawn_facts *d, struct nemesis_log *log) {
     static const char *const places[] = {"a.lua:1", "a.lua:2", "a.lua:3"};
     log->expectations_count = prng_below(d->r, 4);
@@ -166,6 +176,7 @@ static void draw(const struct drawn_facts *d) {
     draw_faults(d, n);
     draw_full_disk(d, &d->facts->exits);
     draw_steps(d, &n->log);
+    draw_fallbacks(d, n);
     draw_expectations(d, &n->log);
 }
 
@@ -246,6 +257,11 @@ static struct judgement faults(const struct facts *f) {
     const struct nemesis_log *log = &f->nemeses.log;
     for (uint32_t nemesis = 0; nemesis < log->nemeses_count; nemesis++)
         if (!nemesis_did_its_part(f, nemesis)) return JUDGED_AS(IS_NOT_EXERCISED);
+    EACH_FACT(x, log->fallbacks)
+        if (x->kind == FALLBACK_BLIND) return JUDGED_AS(IS_NOT_EXERCISED);
+    for (uint32_t node = 0; node < f->nodes && !f->nemeses.drawn; node++)
+        if (in_mask(f->nemeses.twinned, node) && !in_mask(f->nemeses.proven_twins, node))
+            return JUDGED_AS(IS_NOT_EXERCISED);
 
     bool tested = false, stated = false;
     for (uint32_t i = 0; i < h->faults_count; i++) {
