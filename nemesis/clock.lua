@@ -52,7 +52,7 @@ local function start_default_drift(cluster, who)
     end
   end
   if #nodes == 0 and #default_drifts > 0 then
-    print("clock.drift: the selected nodes already drift as much as clock_drift_ppm allows; harrow adds no drift")
+    lib.report("clock.drift: the selected nodes already drift as much as clock_drift_ppm allows; harrow adds no drift")
     return nil
   end
   local handle = cluster:inject { kind = "clock", name = "clock drift", nodes = nodes, drift_ppm = ppm,

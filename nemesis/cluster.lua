@@ -84,11 +84,17 @@ local function place_non_members(cluster, links, side)
   return links
 end
 
+-- Says in the run's log and in its result that harrow did not do what the scenario asked for.
+local function report(text)
+  print(text)
+  core.fallback(text)
+end
+
 -- Reports that a fault does not fit the cluster. That is a mistake only if the members are fixed; otherwise the fault
 -- is left out this time.
 local function misfit(message)
   if not members_can_change() then core.too_few_nodes(message) end
-  print("a fault is left out: " .. message)
+  report("a fault is left out: " .. message)
 end
 
 --| @function Cluster:inject(spec) -> table [faults/cluster-actions]
@@ -433,5 +439,7 @@ return {
   place_non_members = place_non_members, primitive = primitive, on_nodes = on_nodes, on_program = on_program,
   new = selection.new, check_who = selection.check_who, everyone = selection.everyone, widen = selection.widen,
   founders = selection.founders, group_of = selection.group_of, numbered = selection.numbered,
-  is_keyword = selection.is_keyword, terminate = terminate, stop_grace = services.stop_grace,
+  is_keyword = selection.is_keyword, terminate = terminate, stop_grace = services.stop_grace, report = report,
+  await_leader = selection.await_leader, report_role = selection.report_role,
+  report_no_leader = selection.report_no_leader,
 }

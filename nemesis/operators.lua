@@ -105,7 +105,7 @@ local function move_leader_from(cluster, from)
     if #others == 0 or not cluster:transfer(choose(others)) then break end
     if wait_until(has_moved, TRANSFER_SECONDS) then return end
   end
-  print(names(from) .. " did not hand over the leadership")
+  lib.report(names(from) .. " did not hand over the leadership")
 end
 
 -- Sends SIGTERM, and returns the fault's handle when the node has been down for `down` seconds.

@@ -133,9 +133,11 @@ function partition.majority_minority(options)
     if leader then -- the minority is taken from the front of the list
       order = shuffle(group:without(leader))
       table.insert(order, side == "minority" and 1 or #order + 1, leader)
+    elseif side then
+      lib.report_role(cluster, "leader", { order[side == "minority" and 1 or #order] }, true)
     end
     local inside = cluster:pick(table.pack(table.unpack(order, 1, math.max(1, group.minority))))
-    return split_off(cluster, inside, "partition.majority_minority")
+    return split_off(cluster, lib.report_role(cluster, "minority", inside), "partition.majority_minority")
   end)
 end
 
@@ -152,7 +154,9 @@ function partition.ring(options)
     local order, links = shuffle(cluster.nodes), {}
     local n = cluster.size
     if n == 3 then
-      local leader = cluster:await_leader(5) or order[1]
+      local found, is_guess = lib.await_leader(cluster, 5)
+      local leader = found or order[1]
+      if is_guess or not found then lib.report_no_leader(cluster, "leader", { leader }) end -- it is a ring all the same
       lib.both_ways({ leader }, { choose(cluster:without(leader)) }, links)
     end
     local reach = cluster.majority // 2 -- neighbours on each side; with the node itself, a majority

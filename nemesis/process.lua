@@ -130,7 +130,8 @@ local function unmovable_nodes(who)
   end
   if not can_any then return {} end
 
-  for _, name in ipairs(type(who) ~= "table" and { who } or who.service and { who.service } or who) do
+  local named = type(who) == "table" and who.service or who
+  for _, name in ipairs(type(named) == "table" and named or { named }) do
     if core.contains(fixed, (services.nodes_named(name) or { name })[1]) then
       core.fail("process.move: " .. name .. " has fixed addresses, or lacks `uses_names`; select another service")
     end

@@ -133,6 +133,7 @@ local function every(options)
         cluster:await(options.when, options.on)
       elseif options.link or options.otherwise then
         has_aim = core.import("nemesis/aim.lua").choose_nodes(cluster, options, count)
+        if not has_aim then core.fallback("a round of every {} is left out: it found no running node or link") end
       elseif options.on then
         cluster.there, cluster.some_peers = choose(cluster:pick(options.on)), nil
       end
@@ -182,7 +183,7 @@ local function swarm(options)
             state.active = state.active + 1
             -- Waits for a leader, since there is little to disturb without one. Retries a fault that had no effect.
             for _ = 1, 5 do
-              local chosen = (core.hides_roles() or cluster:await_leader(2)) and next_fault(fault, cluster)
+              local chosen = (core.hides_roles() or lib.await_leader(cluster, 2)) and next_fault(fault, cluster)
               if chosen and cluster:during(chosen, args.draw("swarm: duration", options.duration)) ~= 0 then break end
             end
             state.active = state.active - 1

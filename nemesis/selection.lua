@@ -61,19 +61,21 @@ local function set_nodes(cluster, nodes)
   return cluster
 end
 
--- Returns an object that selects nodes as if the service were the whole cluster.
-local function within(cluster, service)
+-- Returns an object that selects nodes as if the service were the whole cluster. `is_main` says that the scenario
+-- has named no service.
+local function within(cluster, service, is_main)
   cluster.views = cluster.views or {}
-  local view = cluster.views[service.name]
-    or setmetatable(set_nodes({ scope = service, region_nodes = {}, regions = {} }, service.nodes), Cluster)
+  local key = is_main or service.name
+  local view = cluster.views[key] or setmetatable(
+    set_nodes({ scope = service, is_main = is_main, region_nodes = {}, regions = {} }, service.nodes), Cluster)
   if view.there ~= cluster.there then view.there, view.some_peers = cluster.there, nil end
-  cluster.views[service.name] = view
+  cluster.views[key] = view
   return view
 end
 
 -- The nodes that share a leader and a majority: all of them, or those of one service.
 local function group_of(cluster)
-  return has_services and not cluster.scope and within(cluster, services.main()) or cluster
+  return has_services and not cluster.scope and within(cluster, services.main(), true) or cluster
 end
 
 -- regions: a list of { name, nodes }. clients: the endpoints of the clients, one for each region or one for all.
@@ -122,15 +124,69 @@ local function stand_in(cluster, peers)
 end
 
 -- Returns the live leader or nil; of several leaders, a random one. For a target without leaders, a random live node.
+-- The second result is true if that node stands in for a leader which may exist, but which harrow cannot know.
 local function find_leader(cluster)
   if has_services then
     local group = group_of(cluster)
     local leaders, peers = services.leaders(group.scope)
-    return group.scope.has_shards and leaders[1] and choose(leaders) or leaders[1] or stand_in(group, peers)
+    if leaders[1] then return group.scope.has_shards and choose(leaders) or leaders[1] end
+    return stand_in(group, peers), #peers > 0 and group.size > 1
   end
   local several = core.leaders()
   if several then return several[1] and choose(several) end
   return core.leader() or stand_in(cluster, core.peers())
+end
+
+local function await_leader(cluster, timeout)
+  local deadline = now() + timeout
+  local leader, is_guess = find_leader(cluster)
+  while not leader and now() < deadline do
+    sleep(0.01)
+    leader, is_guess = find_leader(cluster)
+  end
+  return leader, is_guess
+end
+
+local function why_no_leader(group)
+  if group.scope and not group.scope.has_leader then
+    return "harrow knows no leader of " .. group.scope.name .. "; " .. services.leader_advice
+  elseif core.hides_roles() then
+    return "harrow knows no leader; add `leader` or `status` to the target file, or shape = { leaders = \"none\" }"
+  elseif not core.reports_roles(group.nodes) then
+    return "no node reported its role; a target file reports it with `leader` or `status`, and a node program with "
+      .. "the setting leader_sends"
+  end
+  return "there was no leader for 5 s"
+end
+
+-- Tells the result that these nodes got a role although harrow knew no leader.
+local function report_no_leader(cluster, role, nodes)
+  core.fallback(('taken as "%s", because %s'):format(role, why_no_leader(group_of(cluster))), nodes, "no leader")
+end
+
+-- Tells the result what harrow has guessed in giving these nodes a role, and returns them. Each selection by role ends
+-- here. A random node of the right cluster still tests that cluster, but a node of another service tests nothing.
+local function report_role(cluster, role, nodes, is_guess)
+  if not (is_guess or has_services) or not nodes[1] then return nodes end
+  local group = group_of(cluster)
+  if group.is_main and services.is_unclear(role) then
+    core.fallback(('taken as "%s", but %s'):format(role, services.explain_unclear(role)), nodes, "blind")
+  elseif is_guess then
+    report_no_leader(group, role, nodes)
+  elseif group.is_main and group.scope.has_leader then
+    for _, other in ipairs(select(2, services.main())) do
+      if other.has_leader then
+        core.fallback(('"%s" referred to %s, but other services have leaders, too; name one, as in '
+          .. '{ service = NAME, who = "%s" }'):format(role, group.scope.name, role))
+      end
+    end
+  end
+  return nodes
+end
+
+local function report_leader(cluster, leader, is_guess)
+  if is_guess or has_services then report_role(cluster, "leader", { leader }, is_guess) end
+  return args.note_if_missed(leader)
 end
 
 -- Returns the leaders of a system with shards, or nil for another system.
@@ -145,7 +201,13 @@ local function did_you_mean(typed, known)
   return nearest and "; did you mean '" .. nearest .. "'?" or ""
 end
 
+-- `name` can also be a list of names, of services that form one cluster.
 local function service_named(name)
+  if type(name) == "table" and name[1] then
+    local list = {}
+    for i, item in ipairs(name) do list[i] = service_named(tostring(item)) end
+    return services.join(list)
+  end
   local service = services.named(name)
   if not service then
     local known = services.names()
@@ -160,17 +222,22 @@ end
 --| @function Cluster:leader(service?) -> integer
 --| Returns the number of the leader, or nil while there is none. On a target without leaders, it returns a random live
 --| node.
---| @arg service string -- on a target with services, the service whose leader you want
+--| @arg service string|string[] -- on a target with services, the service whose leader you want, or the services
+--|   that form one cluster
 --| @example if cluster:leader() == 1 then print("n1 leads") end
 function Cluster:leader(service)
-  return args.note_if_missed(find_leader(service and within(self, service_named(service)) or self))
+  local group = service and within(self, service_named(service)) or self
+  return report_leader(group, find_leader(group))
 end
 
 --| @function Cluster:leaders() -> integer[]
 --| Returns all current leaders. Only a system that splits its data into shards has more than one.
 --| @example print(#cluster:leaders() .. " leaders")
 function Cluster:leaders()
-  return shard_leaders(self) or { find_leader(self) }
+  local several = shard_leaders(self)
+  if several then return report_role(self, "leaders", several) end
+  local leader, is_guess = find_leader(self)
+  return report_role(self, "leaders", { leader }, is_guess)
 end
 
 --| @function Cluster:await_leader(timeout?) -> integer
@@ -178,13 +245,7 @@ end
 --| @arg timeout seconds = 30 -- the longest wait
 --| @example expect("a leader is elected", cluster:await_leader(5) ~= nil)
 function Cluster:await_leader(timeout)
-  local deadline = now() + (timeout or 30)
-  local leader = find_leader(self)
-  while not leader and now() < deadline do
-    sleep(0.01)
-    leader = find_leader(self)
-  end
-  return args.note_if_missed(leader)
+  return report_leader(self, await_leader(self, timeout or 30))
 end
 
 --| @function Cluster:await(moment, who?) -> integer
@@ -201,13 +262,20 @@ function Cluster:await(moment, who)
   return self.there
 end
 
+-- Also returns whether the leader may be among them. During an election, it cannot.
+local function find_followers(cluster)
+  local group, several = group_of(cluster), shard_leaders(cluster)
+  if several and #several < group.size then return group:without(several) end
+  local leader, is_guess = find_leader(group)
+  return group:without(leader), is_guess or not leader and not core.reports_roles(group.nodes)
+end
+
 --| @function Cluster:followers() -> integer[]
 --| Returns all nodes except the leaders. In a sharded system in which every node is a leader, it omits only the node
 --| that `cluster:leader()` returns.
 --| @example for _, node in ipairs(cluster:followers()) do cluster:during(process.kill(node), 0.5) end
 function Cluster:followers()
-  local group, several = group_of(self), shard_leaders(self)
-  return group:without(several and #several < group.size and several or find_leader(group))
+  return report_role(self, "followers", find_followers(self))
 end
 
 --| @function Cluster:name(node) -> string
@@ -299,15 +367,31 @@ local function any_node(cluster)
   return cluster:random_node()
 end
 
+local function pick_leader(cluster, role)
+  local leader, is_guess = await_leader(cluster, 5)
+  if leader and role == "leaders" then return cluster:leaders() end
+  return report_role(cluster, role, { leader or any_node(cluster) }, is_guess or not leader)
+end
+
+local function pick_voters(cluster, role, count)
+  return report_role(cluster, role, subset(voters(cluster), count))
+end
+
 local function there(cluster)
   return cluster.there or core.fail("\"there\" means the node on which a moment happened, but no moment was " ..
     "awaited; add when = MOMENT or on = WHO, or call cluster:await. \"others\", \"peer\" and \"peers\" need it, too")
 end
 
+-- The cluster has shrunk to one node, which is no mistake of the scenario.
+local function last_member(cluster, role)
+  core.fallback(('taken as "%s", because it was the only member'):format(role), cluster.nodes)
+  return cluster.nodes
+end
+
 local function peers_of_there(cluster)
   local others = core.without(cluster.nodes, there(cluster))
   if #others == 0 and not changing then core.too_few_nodes("a cluster of one node has no peers") end
-  return #others > 0 and others or cluster.nodes -- it has shrunk, which is no mistake of the scenario
+  return #others > 0 and others or last_member(cluster, "peer")
 end
 
 --| @type Selector = "random"|"some"|"all"|"leader"|"leaders"|"follower"|"followers"|"minority"|"majority"
@@ -327,7 +411,7 @@ end
 --| `on = "next"`, the next round continues from it.
 --| @type GroupSelector
 --| Selects nodes of one service or of one kind.
---| @option service string -- the name of a service
+--| @option service string|string[] -- the name of a service, or the names of services that form one cluster
 --| @option who Selector|RelativeSelector = "all" -- with `service`: which of its nodes
 --| @option kind string -- a kind of node that the target file defines
 --| @option count integer|"all" = all of a service, or one of a kind -- how many of these nodes to take at random
@@ -340,15 +424,15 @@ end
 --| instead, which waits for a leader.
 local selectors = {
   random = function(cluster) return { cluster:random_node() } end,
-  leader = function(cluster) return { cluster:await_leader(5) or any_node(cluster) } end,
-  leaders = function(cluster)
-    local leaders = cluster:await_leader(5) and cluster:leaders()
-    return leaders or { any_node(cluster) }
+  leader = function(cluster) return pick_leader(cluster, "leader") end,
+  leaders = function(cluster) return pick_leader(cluster, "leaders") end,
+  follower = function(cluster)
+    local followers, is_guess = find_followers(cluster)
+    return report_role(cluster, "follower", { choose(followers) }, is_guess)
   end,
-  follower = function(cluster) return { choose(cluster:followers()) } end,
   followers = function(cluster) return cluster:followers() end,
-  minority = function(cluster) return subset(voters(cluster), math.max(1, cluster.minority)) end,
-  majority = function(cluster) return subset(voters(cluster), cluster.majority) end,
+  minority = function(cluster) return pick_voters(cluster, "minority", math.max(1, cluster.minority)) end,
+  majority = function(cluster) return pick_voters(cluster, "majority", cluster.majority) end,
   some = function(cluster) return subset(cluster.nodes) end,
   all = function(cluster) return cluster.nodes end,
   there = function(cluster) return { there(cluster) } end,
@@ -384,7 +468,8 @@ local function nodes_named(name)
 end
 
 local function check_service_selection(who)
-  local size = #service_named(who.service).nodes
+  local service = service_named(who.service)
+  local size = #service.nodes
   for key, value in pairs(who) do
     if not (key == "service" or key == "who" and selectors[value] or key == "count" and is_count(value)) then
       core.fail('select nodes of a service as in { service = "etcd", who = "leader" } or { service = "etcd", '
@@ -393,7 +478,7 @@ local function check_service_selection(who)
   end
   if who.who == "there" then core.fail('"there" is one node of any service; write it without { service = ... }') end
   if number_type(who.count) and who.count > size then
-    core.fail("cannot select " .. who.count .. " nodes of the service " .. who.service .. ", which has " .. size)
+    core.fail("cannot select " .. who.count .. " nodes of the service " .. service.name .. ", which has " .. size)
   end
   return who
 end
@@ -401,6 +486,7 @@ end
 -- Checks the form of a selection of nodes, and returns it. It needs no cluster, so the functions that make faults can
 -- report a mistake at the scenario's line.
 local function check_who(who)
+  if of_group[who] and core.loads_own() and services.is_unclear(who) then core.fail(services.explain_unclear(who)) end
   -- the common case
   if who == nil or selectors[who] or (number_type(who) == "integer" and who > 0) then return who end
   args.refuse_cluster(who)
@@ -479,7 +565,7 @@ function Cluster:pick(who)
   if selectors[who] then
     local group = of_group[who] and group_of(self) or self
     if group.size == 1 and (who == "follower" or who == "followers") then
-      if changing then return self.nodes end -- it has shrunk, which is no mistake of the scenario
+      if changing then return last_member(self, who) end
       local subject = group.scope and group.scope.name .. ": a service" or "a cluster"
       core.too_few_nodes(subject .. " of one node has no " .. who)
     end
@@ -499,7 +585,8 @@ end
 return {
   Cluster = Cluster, new = new, objects = objects, orphans = orphans, all_places = all_places, voters = voters,
   everyone = everyone, widen = widen, group_of = group_of, check_who = check_who, numbered = numbered,
-  follow_members = follow_members, add_spares = add_spares,
+  follow_members = follow_members, add_spares = add_spares, await_leader = await_leader, report_role = report_role,
+  report_no_leader = report_no_leader,
   members_can_change = function() return changing end,
   has_services = function() return has_services end,
   founders = function() return founders end,

@@ -55,15 +55,57 @@ function services.lasting_nodes()
   return nodes
 end
 
--- The service that a plain "leader" or "majority" refers to: one with several nodes if there is any, and of those one
--- that can name its leader. Of equal ones it is the last, which is nearest to the clients.
-function services.main()
-  local main, best = nil, 0
-  for _, service in ipairs(core.services()) do
-    local rank = (#service.nodes > 1 and 2 or 0) + (service.has_leader and 1 or 0)
-    if not (service.once or service.suite) and rank >= best then main, best = service, rank end
+-- Returns a list of services as one service, whose nodes share a leader and a majority.
+function services.join(list)
+  if not list[2] then return list[1] end
+  local joined, names = { nodes = {} }, {}
+  for i, service in ipairs(list) do
+    local new = core.without(service.nodes, joined.nodes)
+    table.move(new, 1, #new, #joined.nodes + 1, joined.nodes)
+    names[i] = service.name
+    joined.has_leader = joined.has_leader or service.has_leader
+    joined.has_shards = joined.has_shards or service.has_shards
   end
-  return main or core.fail("all services run only once, so no node can be selected")
+  joined.name = table.concat(names, ", ")
+  table.sort(joined.nodes)
+  return joined
+end
+
+-- Returns the service that a plain "leader" or "majority" refers to, and a list of the others. It is one with several
+-- nodes if there is any, and of those one that can name its leader. Members that are separate services count as one
+-- such service. Of equal ones it is the last, which is nearest to the clients.
+function services.main()
+  local candidates, members = {}, {}
+  for _, service in ipairs(core.services()) do
+    if not (service.once or service.suite) then table.insert(service.is_member and members or candidates, service) end
+  end
+  if members[1] then table.insert(candidates, 1, services.join(members)) end
+
+  local main, best = nil, 0
+  for _, service in ipairs(candidates) do
+    local rank = (#service.nodes > 1 and 2 or 0) + (service.has_leader and 1 or 0)
+    if rank >= best then main, best = service, rank end
+  end
+  if not main then core.fail("all services run only once, so no node can be selected") end
+  return main, core.without(candidates, { main })
+end
+
+services.leader_advice = "give each member `leader` or `status` (harrow help service-selectors)"
+
+-- Whether a role such as "leader" could just as well mean other nodes than those of the main service. Unless that names
+-- a leader, any other service with several nodes could be the cluster, and so could any two services with one node. A
+-- single node has no followers and no majority, but it may be the leader that is meant.
+function services.is_unclear(role)
+  if not core.services() then return false end
+  local main, others = services.main()
+  if main.has_leader or not others[1] then return false end
+  return #main.nodes == 1 or #others > 1 or #others[1].nodes > 1
+    or others[1].has_leader and (role == "leader" or role == "leaders")
+end
+
+function services.explain_unclear(role)
+  return ('harrow cannot tell which service "%s" refers to; %s, or write { service = NAME, who = "%s" }')
+    :format(role, services.leader_advice, role)
 end
 
 local STOP_GRACE = 10 -- seconds, as in Docker

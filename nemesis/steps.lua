@@ -87,7 +87,11 @@ local function wait(seconds, deadline)
 end
 
 local function run_fault(cluster, step, deadline)
-  if has_passed(deadline) then return core.step(step.name, true) end
+  if has_passed(deadline) then
+    if not step.had_turn then core.fallback("a limit had passed before the first turn of the step " .. step.name) end
+    return core.step(step.name, true)
+  end
+  step.had_turn = true
   local nodes = choose_nodes(cluster, step.on)
   local peers = choose_nodes(cluster, step.peers, #nodes == 1 and nodes or nil)
   for _, group in ipairs(step.in_turn and nodes or { nodes }) do

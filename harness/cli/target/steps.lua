@@ -64,11 +64,11 @@ local function restartable_services()
   return found
 end
 
--- Finds the leader of the cluster or of the named service, and kills it. Returns the nemesis and its time.
+-- Finds the leader of the cluster or of a list of services, and kills it. Returns the nemesis and its time.
 local function leader_trial(service, size, promised_failover)
   local demand = expect -- a scenario that calls expect by its name must do so in every run
   local restarts, fails_over = service or supports("restarts"), service or supports("failover")
-  local wait, suffix = 5 + 2 * promised_failover, service and " in " .. service or ""
+  local wait, suffix = 5 + 2 * promised_failover, service and " in " .. table.concat(service, ", ") or ""
   return function(cluster)
     local function leader() return cluster:leader(service) end
     demand("some node is the leader" .. suffix, function() return leader() ~= nil end, wait)
@@ -112,13 +112,19 @@ elseif step == "restart" then
     cluster:start_node(node)
   end
 elseif step == "leader" and services then
-  local trials = {}
+  local trials, members, members_failover = {}, {}, 0
+  local function add_trial(...)
+    local trial, time = leader_trial(...)
+    trials[#trials + 1], scenario.time = trial, scenario.time + time
+  end
   for _, service in ipairs(restartable_services()) do
-    if service.has_leader then
-      local trial, time = leader_trial(service.name, #service.nodes, service.failover or 0)
-      trials[#trials + 1], scenario.time = trial, scenario.time + time
+    if service.is_member then
+      members[#members + 1], members_failover = service.name, math.max(members_failover, service.failover or 0)
+    elseif service.has_leader then
+      add_trial({ service.name }, #service.nodes, service.failover or 0)
     end
   end
+  if members[1] then add_trial(members, #members, members_failover) end
   scenario.nemesis = trials[1] and function(cluster)
     for i = #trials, 1, -1 do trials[i](cluster) end -- each before those that it depends on
   end

@@ -119,6 +119,8 @@ end
 --| A key of `map` is `LABEL=VALUE`, `namespace=NAME`, or the name of a pod or host. Its value is `"all"`, a service, a
 --| node, a role, or `SERVICE/ROLE`. The roles are `leader`, `leaders`, `follower`, `followers`, `minority` and
 --| `majority`; harrow finds their nodes each time the fault starts. `--set map=KEY:VALUE,KEY:VALUE` adds entries.
+--| A role applies to the services that the rest of the selector matches, and otherwise to the
+--| [main service](applications.md#leaders-among-services).
 --|
 --| A Schedule starts its first round at once, but within a Workflow after one period. A file can have 128 KiB, 64
 --| levels of nesting and, with its aliases expanded, 20,000 fields.

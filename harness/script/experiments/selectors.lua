@@ -81,6 +81,7 @@ function selectors.all(field)
 end
 
 function Selection:keep(nodes)
+  self.has_terms = true
   self.nodes = self.nodes and core.without(self.nodes, core.without(self.nodes, nodes)) or nodes
 end
 
@@ -128,17 +129,38 @@ function Selection:namespaces(field, names)
   if names[1] then field:note("all nodes count as part of each namespace") end
 end
 
+-- Returns the names of the services that consist of these nodes, or nil if one of them has further nodes.
+local function whole_services(nodes)
+  local names = {}
+  for _, service in ipairs(lasting_services()) do
+    local missing = #core.without(service.nodes, nodes)
+    if missing > 0 and missing < #service.nodes then return nil end
+    if missing == 0 then names[#names + 1] = service.name end
+  end
+  return names
+end
+
 -- Returns a Who.
 function Selection:who()
   local nodes = self.nodes
   if nodes and not nodes[1] then self.field:refuse("no node matches all of these terms. %s", what_exists()) end
-  if not nodes or core.services() and #nodes == #services.lasting_nodes() then return self.role or "all" end
+  if not nodes or core.services() and #nodes == #services.lasting_nodes() then
+    if not (self.role and services.is_unclear(self.role)) then return self.role or "all" end
+    if not self.has_terms then
+      self.field:refuse("harrow cannot tell which service the role %s refers to; %s, add a label of the members to the "
+        .. "selector, or map it to SERVICE/%s. %s", self.role, services.leader_advice, self.role, what_exists())
+    end
+  end
 
   local service = services.of_node(nodes[1])
   if service and core.names(service.nodes) == core.names(nodes) then
     return { service = service.name, who = self.role }
   end
-  if self.role then self.field:refuse("the role %s needs all nodes of one service", self.role) end
+  if self.role then
+    local names = service and whole_services(nodes)
+    if not names then self.field:refuse("the role %s needs all nodes of each service that it applies to", self.role) end
+    return { service = names, who = self.role }
+  end
   return service and core.words(core.names(nodes)) or nodes
 end
 

@@ -33,6 +33,9 @@ selectors() {
     gives 'service = "db", who = "leader"' --set map=tier=data:leader
     gives 'service = "web"' --set map=tier=data:web
     refused "mapped to 'wbe'" --set map=tier=data:wbe
+    selector 'labelSelectors: {role: primary, app: web}' && gives '"web", who = "leader"' --set map=role=primary:leader
+    selector 'labelSelectors: {role: primary, statefulset.kubernetes.io/pod-name: db-0}'
+    refused 'needs all nodes of each service' --set map=role=primary:leader
     selector 'pods: {shop: [db-0, web]}' && gives '"db-1", "web"'
     selector 'expressionSelectors: [{key: tier, operator: DoesNotExist}]' && gives 'service = "web"'
     selector 'labelSelectors: {app: x}' && refused ':3: spec.selector.labelSelectors.app: .*db .tier=data., web'

@@ -53,6 +53,11 @@ refusals() {
     jq -n '{services: {a: {image: "shop-app"}, b: {image: "shop-app", labels: {role: "leader", "a.b/c": ""}}}}' >c.json
     run draw "$tree/docs/examples/chaos/kill-leader.yaml" --target c.json
     expect_said "an experiment selects a service by its labels" 0 'service = "b"'
+    refuses "a leader without a command" '.["x-harrow"].services.a.leader = {}' 'service a: .*command'
+    jq -n '{a: {image: "shop-app"}, b: {image: "shop-app"}} | {services: ., "x-harrow": {services:
+        map_values({leader: {command: ["true"]}})}}' >c.json
+    run draw "$tree/docs/examples/chaos/kill-leader.yaml" --target c.json --set map=role=leader:leader
+    expect_said "services with a command for the leader share that role" 0 'who = "leader"'
 
     printf 'services:\n  a:\n    x-harrow: { redy: 80 }\n' >c.yml
     expect_refused "YAML needs Compose" 'needs `docker compose` or' run s.lua --target c.yml
