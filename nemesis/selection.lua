@@ -173,11 +173,11 @@ local function report_role(cluster, role, nodes, is_guess)
     core.fallback(('taken as "%s", but %s'):format(role, services.explain_unclear(role)), nodes, "blind")
   elseif is_guess then
     report_no_leader(group, role, nodes)
-  elseif group.is_main and group.scope.has_leader then
+  elseif group.is_main then
     for _, other in ipairs(select(2, services.main())) do
-      if other.has_leader then
-        core.fallback(('"%s" referred to %s, but other services have leaders, too; name one, as in '
-          .. '{ service = NAME, who = "%s" }'):format(role, group.scope.name, role))
+      if other.has_leader or not group.scope.has_leader then
+        core.fallback(('"%s" referred to %s; to mean another service, write { service = NAME, who = "%s" }')
+          :format(role, group.scope.name, role))
       end
     end
   end

@@ -94,9 +94,10 @@ services.leader_advice = "give each member `leader` or `status` (harrow help ser
 
 -- Whether a role such as "leader" could just as well mean other nodes than those of the main service. Unless that names
 -- a leader, any other service with several nodes could be the cluster, and so could any two services with one node. A
--- single node has no followers and no majority, but it may be the leader that is meant.
+-- single node has no followers, but it may be the leader that is meant. A majority needs no leader, so it is always
+-- one of the main service.
 function services.is_unclear(role)
-  if not core.services() then return false end
+  if not core.services() or role == "majority" or role == "minority" then return false end
   local main, others = services.main()
   if main.has_leader or not others[1] then return false end
   return #main.nodes == 1 or #others > 1 or #others[1].nodes > 1

@@ -29,9 +29,10 @@
  *| service, unless they are shipped targets. To choose the members yourself, write
  *| `{ service = { "db-1", "db-2", "db-3" }, who = "leader" }`.
  *|
- *| If the main service names no leader, it must be the only possible cluster: it has several nodes, and at most one
- *| other node exists. For `"leader"` and `"leaders"`, that node must not name a leader either. Otherwise harrow refuses
- *| a role without a service. If a shipped scenario or a running nemesis uses one, the `faults` check is unknown.
+ *| To select leaders or followers, the main service must name a leader, or be the only possible cluster: it has
+ *| several nodes, and at most one other node exists. For `"leader"` and `"leaders"`, that node must not name a leader
+ *| either. Otherwise harrow refuses these roles without a service. If a shipped scenario or a running nemesis uses one,
+ *| the `faults` check is unknown.
  *|
  *| In a nemesis of your own, `cluster:leader("etcd")` returns the leader of a service, and `cluster:pick("app")`
  *| returns the numbers of its nodes. `cluster:name(node)` converts a node's number to its name, such as `"app-2"`.

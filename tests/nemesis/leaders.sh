@@ -75,11 +75,14 @@ expect_said "an experiment must say which services have the role" 254 'e.yaml:3:
 experiment 'app: store' && try ./unnamed.lua e.lua
 expect_said "a label does that" 0 \
     'faults +valid .*; store-.: taken as "leader", because .* no leader of store-1, store-2'
-for role in leader leaders follower followers minority majority; do
+for role in leader leaders follower followers; do
     echo "return { nemesis = every { fault = process.kill('$role') } }" >s.lua
     expect_refused "so must a scenario with $role" "s.lua:1: .*which service \"$role\"" \
         draw s.lua --target ./unnamed.lua
 done
+scenario 'c:during(process.kill("minority"), 1)'
+try ./unnamed.lua
+expect_said "a minority is one of the main service, with a note" 0 'faults +valid .*"minority" referred to web'
 scenario 'c:during(process.kill("leader"), 1)'
 try ./unnamed.lua
 expect_said "once the run has begun, it is unknown" 2 'faults +unknown .*; web-.: taken as "leader", but .*give each'
