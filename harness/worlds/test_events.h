@@ -34,10 +34,17 @@ struct test_execution { /* one execution of a command; its texts are interned, o
     uint32_t output;       /* the end of its output, unless all went well; or why it did not start */
 };
 
-struct test_failure {   /* a test that failed in an execution whose status was not 0; its texts are interned */
+enum test_failure_kind {
+    TEST_HAS_REASON,
+    TEST_MAY_LACK_REASON,  /* the message may be the same for any failure, as a command's last line often is */
+    TEST_REPORT_UNREADABLE /* stands for the failures in a report; the message says why harrow cannot read it */
+};
+
+struct test_failure {   /* a failed attempt of a test; its texts are interned */
     uint32_t execution; /* its index */
-    uint32_t test;      /* NO_STRING if the command names no tests; it then has exactly one failure */
+    uint32_t test;      /* NO_STRING if the command names no tests */
     uint32_t message;
+    uint8_t kind; /* enum test_failure_kind */
 };
 
 struct test_events {

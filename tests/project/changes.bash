@@ -32,6 +32,7 @@ tests_of_file() {
         ;;
     scenarios/* | tests/traces.txt) echo tests/harness/worlds/sim/test_traces.c && return ;;
     tests/corpus/*) return ;; # only the fuzzers read these
+    tests/inputs/test_reports/*) echo tests/harness/worlds/cluster/test_report_formats.c && return ;;
     tests/inputs/*) directory=tests/history ;;
     tests/regressions/*) directory=tests/harness/search/hunt ;;
     tests/toy/*) directory=tests/targets/protocols ;;

@@ -26,6 +26,7 @@ static const struct field failure_fields[] = {
     {FIELD(test_failure, execution, AS_INTEGER)},
     {FIELD(test_failure, test, AS_INTERNED)},
     {FIELD(test_failure, message, AS_INTERNED)},
+    {FIELD(test_failure, kind, AS_INTEGER), .below = TEST_REPORT_UNREADABLE + 1},
     {0},
 };
 static const struct field events_fields[] = {

@@ -21,14 +21,14 @@ static bool began_in_recovery(const struct facts *f, const struct test_execution
 
 /* An execution of a suite is "disturbed" if it ended after the first fault began, and began in the main phase or
  * within `settle` after it. Each of its failed tests is one failure; without names of tests, the whole execution is
- * one. If the target has `allowed_failures`, a disturbed execution is invalid if it exited with a failure that no
- * item allows. */
+ * one. If the target has `allowed_failures`, a disturbed execution is invalid if it reported a failure that no
+ * item allows. It is unknown if it failed and harrow could not read its report. */
 bool test_is_disturbed(const struct facts *f, const struct test_execution *x) {
     bool is_suite = x->is_driver && !x->tolerates_faults;
     return is_suite && !precedes_faults(f, x) && (x->phase == TESTS_MAIN || began_in_recovery(f, x));
 }
 
-/* Returns the first failure of the execution that no fault may cause, or NULL. */
+/* Returns the first failure of the execution that no fault may cause, or NULL. An unreadable report comes last. */
 static const struct test_failure *unlisted_failure(const struct facts *f, const struct test_execution *x) {
     const struct test_failure *end;
     if (!f->tests.events.has_allowed || !test_is_disturbed(f, x)) return NULL;
@@ -39,7 +39,9 @@ static const struct test_failure *unlisted_failure(const struct facts *f, const 
 
 /* Returns the verdict if this execution has failed. */
 static enum verdict verdict_of_failure(const struct facts *f, const struct test_execution *x) {
-    if (x->tolerates_faults || unlisted_failure(f, x)) return VERDICT_INVALID;
+    const struct test_failure *unlisted = unlisted_failure(f, x);
+    if (unlisted) return unlisted->kind == TEST_REPORT_UNREADABLE ? VERDICT_UNKNOWN : VERDICT_INVALID;
+    if (x->tolerates_faults) return VERDICT_INVALID;
     /* A command that has never passed says nothing about faults. Most likely, it cannot reach the system. */
     if (x->phase == TESTS_BEFORE)
         return x->start_ns >= f->tests.events.start_limit_ns ? VERDICT_UNKNOWN : VERDICT_VALID;
@@ -56,7 +58,7 @@ static bool broke_assertion(const struct facts *f, const struct test_execution *
 }
 
 static enum verdict verdict_of_end(const struct facts *f, const struct test_execution *x) {
-    if (test_passed(x) || x->end == TEST_KILLED) return VERDICT_VALID;
+    if ((test_passed(x) || x->end == TEST_KILLED) && !unlisted_failure(f, x)) return VERDICT_VALID;
     if (x->end == TEST_NOT_STARTED) /* a fault of its node's disk can prevent a start */
         return x->node != NODE_NONE && x->phase == TESTS_MAIN && !precedes_faults(f, x) ? VERDICT_VALID
                                                                                         : VERDICT_UNKNOWN;
@@ -107,6 +109,8 @@ static void describe_end(const struct facts *f, const struct test_execution *x, 
 
     if (hangs)
         detail_append(out, " did not end within its timeout of %.1f s", ns_to_seconds(x->end_ns - x->start_ns));
+    else if (x->end == TEST_KILLED)
+        detail_append(out, " hung, and was killed");
     else
         detail_append(out, " exited with status %u", x->status);
     if (x->phase != TESTS_BEFORE) detail_append(out, " at %.1f s", ns_to_seconds(x->end_ns));
@@ -118,9 +122,16 @@ static void describe_end(const struct facts *f, const struct test_execution *x, 
         return;
     }
 
+    const struct test_failure *unlisted = unlisted_failure(f, x);
+    if (unlisted && unlisted->kind == TEST_REPORT_UNREADABLE) {
+        detail_append(out, ", and %s", history_text(f->history, unlisted->message));
+        out->reason = "harrow cannot read the report of a failed test command";
+        return;
+    }
+
     if (precedes_faults(f, x))
         detail_append(out, ", before any fault");
-    else if (unlisted_failure(f, x))
+    else if (unlisted)
         detail_append(out, ", with a failure that allowed_failures does not list");
     else if (x->phase == TESTS_AFTER)
         detail_append(out, ", though it began %.1f s after all faults had ended",
@@ -146,9 +157,10 @@ static void describe_end(const struct facts *f, const struct test_execution *x, 
 /* Whether the test has failed in the execution. Without a name, it stands for the whole command. */
 static bool has_failed(const struct facts *f, const struct test_execution *x, uint32_t test) {
     const struct test_failure *end;
+    if (test_passed(x)) return false;
     for (const struct test_failure *failure = failures_of(f, x, &end); failure != end; failure++)
         if (failure->test == test || failure->test == NO_STRING) return true;
-    return x->end == TEST_TIMED_OUT || (test == NO_STRING && !test_passed(x));
+    return x->end == TEST_TIMED_OUT || test == NO_STRING;
 }
 
 /* If a command fails after `settle`, the period of the result is the first execution since which the same test has
@@ -278,6 +290,17 @@ static struct check_result summarize(const struct facts *f) {
     return out;
 }
 
+static bool allows_whole_command(const struct facts *f) {
+    const struct test_events *t = &f->tests.events;
+    for (size_t i = 0; i < t->failures_count && t->has_allowed; i++) {
+        const struct test_failure *failure = &t->failures[i];
+        if (failure->test == NO_STRING && failure->execution < t->count &&
+            test_is_disturbed(f, &t->list[failure->execution]))
+            return true;
+    }
+    return false;
+}
+
 /*| @term tests [checks/automatic-checks]
  *| Checks that the [test commands](applications.md#the-check-tests) pass, if they are the workload.
  *|
@@ -298,6 +321,7 @@ static struct check_result summarize(const struct facts *f) {
  *| - A command could not start. This is ignored for a command on a node between the first fault and the end of the
  *|   main phase, because a disk fault can prevent the start.
  *| - harrow could not parse an assertion.
+ *| - A suite failed during faults, the target has `allowed_failures`, and harrow could not read the suite's report.
  *| - The run ended before harrow had run all final commands.
  *|
  *| An execution is evidence if it began in the main phase or later, and passed or evaluated an assertion. The check
@@ -316,6 +340,9 @@ struct check_result tests_check(const struct facts *f) {
     }
     struct check_result worst = find_worst(f);
     struct check_result out = worst.name ? worst : summarize(f);
+
+    if (out.verdict == VERDICT_VALID && allows_whole_command(f))
+        result_caveat(&out, "a suite named no failed tests, so the failure that was allowed may hide another");
 
     struct failure_groups groups = failure_groups_of(f);
     if (groups.count) {

@@ -21,6 +21,7 @@ const struct test_failure *failures_of(const struct facts *f, const struct test_
 bool failure_is_allowed(const struct facts *f, const struct test_failure *failure) {
     const struct test_events *t = &f->tests.events;
     const char *test = history_text(f->history, failure->test), *message = history_text(f->history, failure->message);
+    if (failure->kind == TEST_REPORT_UNREADABLE) return false;
     for (size_t i = 0; i < t->allowed_count; i++)
         if (t->allowed[i] && (strcasestr(message, t->allowed[i]) || strcmp(test, t->allowed[i]) == 0)) return true;
     return false;
@@ -44,15 +45,16 @@ static char *head_of(const char *message) {
 }
 
 void failure_groups_add(struct failure_groups *all, const char *test, const char *message, uint64_t count,
-                        bool is_allowed) {
+                        bool is_allowed, bool is_suggested) {
     bool is_new;
     uint64_t key = hash_bytes(bytes_str(message), hash_bytes(bytes_str(test), is_allowed));
     uint64_t *index = map64_put(&all->indices, key, &is_new);
     if (is_new) {
         *index = all->count;
         ARRAY_ROOM(all->list, all->count, all->capacity);
-        all->list[all->count++] = (struct failure_group){xstrdup(test), xstrdup(message), 0, is_allowed};
+        all->list[all->count++] = (struct failure_group){xstrdup(test), xstrdup(message), 0, is_allowed, true};
     }
+    all->list[*index].is_suggested &= is_suggested;
     all->list[*index].count += count;
 }
 
@@ -76,8 +78,11 @@ struct failure_groups failure_groups_of(const struct facts *f) {
         const struct test_failure *failure = &t->failures[i];
         if (failure->execution >= t->count || !test_is_disturbed(f, &t->list[failure->execution])) continue;
         uint32_t test = failure->test != NO_STRING ? failure->test : t->list[failure->execution].name;
-        char *head = head_of(history_text(f->history, failure->message));
-        failure_groups_add(&all, history_text(f->history, test), head, 1, failure_is_allowed(f, failure));
+        const char *message = history_text(f->history, failure->message);
+        char *head = failure->kind == TEST_REPORT_UNREADABLE ? xstrdup(message) : head_of(message);
+        /* A single word, such as "Failed" or "AssertionError", may be a part of every message. */
+        bool is_suggested = !t->has_allowed && failure->kind == TEST_HAS_REASON && strchr(head, ' ');
+        failure_groups_add(&all, history_text(f->history, test), head, 1, failure_is_allowed(f, failure), is_suggested);
         free(head);
     }
     failure_groups_sort(&all);
@@ -98,7 +103,8 @@ static bool is_printed(const struct failure_groups *all, size_t i) {
 
 static bool repeats_a_message(const struct failure_groups *all, size_t i) {
     for (size_t j = 0; j < i; j++)
-        if (is_printed(all, j) && strcmp(all->list[j].message, all->list[i].message) == 0) return true;
+        if (is_printed(all, j) && all->list[j].is_suggested && strcmp(all->list[j].message, all->list[i].message) == 0)
+            return true;
     return false;
 }
 
@@ -107,12 +113,19 @@ static void print_line_to_add(const struct failure_groups *all, struct buffer *o
                   "harrow cannot tell which of these are bugs. Add this line %s, keep only what faults may cause,\n"
                   "and any other failure will be invalid:\n  allowed_failures%s",
                   all->is_compose ? "under x-harrow" : "to the target file", all->is_compose ? ": [" : " = { ");
+    size_t items = 0, left_out = 0;
     for (size_t i = 0; i < all->count; i++) {
-        if (!is_printed(all, i) || repeats_a_message(all, i)) continue;
-        buffer_printf(out, "%s", i ? ", " : "");
+        left_out += is_printed(all, i) && !all->list[i].is_suggested;
+        if (!is_printed(all, i) || !all->list[i].is_suggested || repeats_a_message(all, i)) continue;
+        buffer_printf(out, "%s", items++ ? ", " : "");
         print_quoted(all->list[i].message, all->is_compose, out);
     }
-    buffer_printf(out, "%s\n", all->is_compose ? "]" : " },");
+    buffer_printf(out, "%s\n", all->is_compose ? "]" : items ? " }," : "},");
+    if (left_out)
+        buffer_printf(out,
+                      "The line leaves out %zu message%s that any failure might have. Add only a part that names the\n"
+                      "reason, or let the tests report one (harrow help test-output).\n",
+                      left_out, plural(left_out));
 }
 
 /* A rare failure is more likely a bug than a frequent one, so a long list loses its middle. */

@@ -7,6 +7,7 @@ struct failure_group {
     char *test, *message; /* the second is the beginning of the messages, without what varies between executions */
     uint64_t count;       /* of executions, or of a hunt's seeds */
     bool is_allowed;
+    bool is_suggested; /* there is no `allowed_failures`, and the message would be a good item */
 };
 
 struct failure_groups { /* zero-initialize it */
@@ -26,7 +27,7 @@ bool failure_is_allowed(const struct facts *f, const struct test_failure *failur
 
 struct failure_groups failure_groups_of(const struct facts *f); /* the largest group comes first */
 void failure_groups_add(struct failure_groups *all, const char *test, const char *message, uint64_t count,
-                        bool is_allowed);
+                        bool is_allowed, bool is_suggested);
 void failure_groups_sort(struct failure_groups *all);
 /* Appends the groups as lines, and the line that the target file lacks. `unit` names what a group counts. */
 void failure_groups_print(const struct failure_groups *all, const char *unit, struct buffer *out);

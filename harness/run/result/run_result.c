@@ -167,7 +167,7 @@ static json_t *joined_warnings(const struct run_result *r) {
  *| @option failures object[] -- the operations that did not succeed, in groups with `status`, `reason` and `count`
  *| @option test_failures object[] = absent -- the
  *|   [groups of tests that failed during faults](applications.md#failures-during-faults), each with `test`, `message`,
- *|   `count` and `allowed`
+ *|   `count`, `allowed` and `suggested`, which says whether harrow offers the message for `allowed_failures`
  *| @option messages object = absent -- the numbers of messages: `all`, `clients`, `servers`, `all_per_op` and
  *|   `servers_per_op`
  *| @option nodes integer -- the number of nodes

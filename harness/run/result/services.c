@@ -56,9 +56,9 @@ json_t *failure_groups_json(const struct failure_groups *all) {
     json_t *list = json_array();
     for (size_t i = 0; i < all->count; i++) {
         const struct failure_group *g = &all->list[i];
-        json_array_append_new(list, json_pack("{s:o, s:o, s:I, s:b}", "test", json_text(g->test), "message",
+        json_array_append_new(list, json_pack("{s:o, s:o, s:I, s:b, s:b}", "test", json_text(g->test), "message",
                                               json_text(g->message), "count", (json_int_t)g->count, "allowed",
-                                              g->is_allowed));
+                                              g->is_allowed, "suggested", g->is_suggested));
     }
     return list;
 }

@@ -90,15 +90,16 @@ void coverage_add(struct coverage *all, const struct history *h, const char *wor
     if (*workload) count(c, WORKLOADS, workload, verdict != VERDICT_UNKNOWN);
 }
 
-/* The name of a failure is "+" if it is allowed and otherwise "-", the test, a newline and the message. */
+/* The name of a failure is a mark, the test, a newline and the message. The mark is "+" if the failure is allowed,
+ * "-" if its message is suggested for the list, and otherwise "?". */
 void coverage_add_application(struct coverage *all, const struct run_result *r, json_t *log) {
     struct counting c = {all, log};
     const char *program;
     json_t *item;
     size_t i;
     json_array_foreach(r->test_failures, i, item) {
-        char *name = xformat("%c%s\n%s", json_true_at(item, "allowed") ? '+' : '-', json_text_at(item, "test"),
-                             json_text_at(item, "message"));
+        const char *mark = json_true_at(item, "allowed") ? "+" : json_true_at(item, "suggested") ? "-" : "?";
+        char *name = xformat("%s%s\n%s", mark, json_text_at(item, "test"), json_text_at(item, "message"));
         count(c, TEST_FAILURES, name, true);
         free(name);
     }
@@ -115,7 +116,8 @@ struct failure_groups coverage_test_failures(const struct coverage *c) {
     struct tally_row *rows = tally_rows(c->tables[TEST_FAILURES], TEST_FAILURES, &size);
     for (size_t i = 0; i < size; i++) {
         char *name = xstrdup(rows[i].name), *message = name, *marked_test = strsep(&message, "\n");
-        if (message && *marked_test) failure_groups_add(&all, marked_test + 1, message, rows[i].tried, *name == '+');
+        if (message && *marked_test)
+            failure_groups_add(&all, marked_test + 1, message, rows[i].tried, *name == '+', *name == '-');
         free(name);
     }
     free(rows);

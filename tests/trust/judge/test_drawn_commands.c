@@ -17,8 +17,8 @@ enum { TABLES = 20000, EXECUTIONS_MAX = 4, HEALED = 6, SETTLE = 3, START_LIMIT =
 struct table {
     struct facts f;
     struct test_execution list[EXECUTIONS_MAX];
-    struct test_failure failures[2 * EXECUTIONS_MAX];
-    bool has_unlisted[EXECUTIONS_MAX];
+    struct test_failure failures[3 * EXECUTIONS_MAX];
+    bool has_unlisted[EXECUTIONS_MAX], has_unreadable[EXECUTIONS_MAX];
     uint64_t late_ns[TICKS];
     bool is_late[TICKS], had_fault[TICKS];
 };
@@ -40,7 +40,8 @@ static struct test_execution draw_execution(struct prng *r, uint32_t text) {
     return x;
 }
 
-/* An item of the list is a part of the message in any letter case, or the whole name of the test. */
+/* An item of the list is a part of the message in any letter case, or the whole name of the test. Even an execution
+ * that passed or was killed may have reported failures. Nothing allows a report that is unreadable. */
 static void draw_failures(struct table *t, struct history *h, struct prng *r) {
     static const char *allowed[] = {"timed out", "test_a", NULL};
     static const struct {
@@ -52,14 +53,21 @@ static void draw_failures(struct table *t, struct history *h, struct prng *r) {
     events->has_allowed = prng_below(r, 3);
     events->allowed = allowed;
     events->allowed_count = events->has_allowed ? 2 : 0;
-    for (uint32_t i = 0; i < events->count; i++)
-        for (uint64_t left = 1 + prng_below(r, 2); left && t->list[i].end == TEST_EXITED && t->list[i].status; left--) {
+    for (uint32_t i = 0; i < events->count; i++) {
+        bool has_failed = t->list[i].end == TEST_EXITED && t->list[i].status;
+        bool reports = has_failed || (t->list[i].end <= TEST_KILLED && prng_below(r, 8) == 0);
+        for (uint64_t left = 1 + prng_below(r, 2); left && reports; left--) {
             uint64_t kind = prng_below(r, 3);
             uint32_t test = kinds[kind].test ? history_intern(h, kinds[kind].test) : NO_STRING;
             t->failures[events->failures_count++] =
                 (struct test_failure){i, test, history_intern(h, kinds[kind].message)};
             t->has_unlisted[i] |= events->has_allowed && !kinds[kind].is_listed;
         }
+        if (!has_failed || prng_below(r, 4)) continue;
+        t->failures[events->failures_count++] =
+            (struct test_failure){i, NO_STRING, history_intern(h, "timed out"), TEST_REPORT_UNREADABLE};
+        t->has_unreadable[i] = events->has_allowed;
+    }
 }
 
 static void draw_table(struct table *t, struct history *h, struct prng *r) {
@@ -91,8 +99,8 @@ static enum verdict reference(const struct table *t) {
         for (uint64_t tick = start; tick < end; tick++) late += t->is_late[tick];
         const bool by_phase[] = {false, !t->had_fault[end], calm >= SETTLE};
         bool has_failed = x->end == TEST_TIMED_OUT || (x->end == TEST_EXITED && x->status);
-        bool is_disturbed = x->is_driver && x->phase != TESTS_BEFORE && t->had_fault[end];
         bool must_pass = x->tolerates_faults || by_phase[x->phase];
+        bool is_disturbed = x->is_driver && x->phase != TESTS_BEFORE && t->had_fault[end] && !must_pass;
 
         if (inside && x->broken != NO_STRING) return VERDICT_INVALID;
         if (must_pass && x->end == TEST_EXITED && x->status) return VERDICT_INVALID;
@@ -101,6 +109,7 @@ static enum verdict reference(const struct table *t) {
             unknown = true;
         }
         if (is_disturbed && t->has_unlisted[x - t->list]) return VERDICT_INVALID;
+        unknown |= is_disturbed && t->has_unreadable[x - t->list];
         unknown |= x->phase == TESTS_BEFORE && start >= START_LIMIT && has_failed;
         unknown |= x->end == TEST_NOT_STARTED && !(x->node == 0 && x->phase == TESTS_MAIN && t->had_fault[end]);
         unknown |= x->is_final_check && has_failed;

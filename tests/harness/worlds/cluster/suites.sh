@@ -58,7 +58,7 @@ check_lists() {
     expect_run "without a report, the last line is the message" 0 'suite.sh: exit status 1: curl: \(7\) refused'
     run hunt s.lua --target ./app.lua --seeds 1..3 --no-coverage
     expect_run "a hunt sums up the groups" 0 '3 seeds +./suite.sh: exit status 1.*allowed_failures = .*do not count'
-    target 'echo "not ok 1 - a"; for i in 1 2 3 4 5 6 7 8 9 10 11 12; do echo "# error $i."; echo "not ok 1 - a"; done'
+    target 'for i in 1 2 3 4 5 6 7 8 9 10 11 12; do echo "not ok 1 - a"; echo "# error $i."; done'
     go
     sed -i "s/doc = 'a test',/& $(grep -o 'allowed_failures = .*' out.txt)/" app.lua
     go
@@ -78,6 +78,56 @@ check_lists() {
     expect_run "the list does not excuse lasting damage" 1 'has not passed since 0\.[6-9] s'
     expect "the result is about its beginning" between \
         "$(jq '.checks[] | select(.name == "tests").period.from' out.txt)" 0.6 1
+}
+
+check_unreadable_reports() {
+    local list='allowed_failures = { "refused", "harrow" },'
+    target 'echo "<testsuite><testcase" >$ANTITHESIS_OUTPUT_DIR/a.xml; echo refused' "$list"
+    go
+    expect_run "a report that is cut off is never allowed" 2 'tests +unknown .*cannot read a.xml: it is cut off'
+    go '' --json --no-report
+    expect_same_again "$world: harrow check agrees that it is unknown"
+    [ "$world" = sim ] || return 0
+
+    target 'truncate -s 33M $ANTITHESIS_OUTPUT_DIR/a.xml; echo refused' "$list"
+    go
+    expect_run "nor is one that is too large" 2 'cannot read a.xml: it has more than 32 MiB'
+    target 'echo refused' "$list" 'reports = "/tmp/none.xml"'
+    go
+    expect_run "nor one that is missing" 2 'cannot read /tmp/none.xml: the command wrote no such file'
+    target 'echo "not ok 1 - pays"; head -c 1100000 /dev/zero; echo; echo refused' "$list"
+    go
+    expect_run "nor output whose beginning is lost" 2 'cannot read the whole output'
+    target "$(junit '$ANTITHESIS_OUTPUT_DIR/b.xml'); : >\$ANTITHESIS_OUTPUT_DIR/a.xml" "$list"
+    go
+    expect_run "a failure in another report still counts" 1 'does not list: shop.list'
+}
+
+check_hidden_failures() {
+    local list='allowed_failures = { "timed out", "shop.pay" },' report
+    report=$(junit '$ANTITHESIS_OUTPUT_DIR/a.xml')
+    target "$report; echo 'Bail out! corrupt'" "$list"
+    go
+    expect_run "the output counts beside a report" 1 'does not list: the rest of the suite: corrupt'
+    target "${report//error/flakyError}; exit 0" 'allowed_failures = { "shop.pay" },'
+    go
+    expect_run "a failed attempt counts in a suite that passed" 1 'status 0 .*does not list: shop.list'
+    target 'echo 1..2; echo "not ok 1 - a"; echo "# charged twice"; sleep 99' "$list" 'timeout = 1'
+    go
+    expect_run "and in one that hangs" 1 'hung, and was killed .*does not list: a: charged twice'
+    target 'echo 1..2; echo "not ok 1 - a"; echo "# timed out"; sleep 99' "$list" 'timeout = 1'
+    go
+    expect_run "but harrow's kill is not an early end" 0 'allowed +a: timed out'
+    target 'echo timed out' "$list"
+    go
+    expect_run "an allowed last line gets a note" 0 'may hide another'
+
+    target 'printf "not ok 1 a\nnot ok 2 b\n# Failed\nnot ok 3 c\n# status 503\n"'
+    go
+    expect_run "only reasons are suggested" 0 'allowed_failures = \{ "status 503" \},.*leaves out 2 messages'
+    target 'echo "Result: FAIL"'
+    run hunt s.lua --target ./app.lua --seeds 1..2 --no-coverage
+    expect_run "a hunt suggests no last line" 0 'allowed_failures = \{ \},.*leaves out 1 message'
 }
 
 check_service_as_suite() {
@@ -123,9 +173,11 @@ check_many_assertions() {
 }
 
 check_reports
+check_unreadable_reports
 check_output
 [ "$world" = sim ] || finish
 check_lists
+check_hidden_failures
 check_service_as_suite
 check_head_start
 check_many_assertions

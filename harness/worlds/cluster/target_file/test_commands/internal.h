@@ -3,7 +3,7 @@
  *   discover.c   finds the commands, and chooses those of this run
  *   execute.c    starts a command, and records how it ends
  *   leftovers.c  keeps the files of an execution for the programs that it leaves in the background
- *   output.c     keeps a part of its output, and finds the tests that failed; report_formats.c reads their reports
+ *   output.c     keeps a part of its output, and finds the tests that failed; reports/ reads their reports
  *   schedule.c   decides what runs before, during and after the faults */
 #pragma once
 

@@ -9,36 +9,49 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "harness/worlds/cluster/target_file/test_commands/report_formats.h"
+#include "harness/worlds/cluster/target_file/test_commands/reports/reports.h"
 
 /*| @term test-output [applications/test-commands]
- *| What harrow keeps of a test command's output, and how it reads JUnit and TAP.
+ *| What harrow keeps of a test command's output, and how it reads the reports of test runners.
  *|
  *| The run's report opens at the time since which the test has failed, and has the last 8 KiB of the command's
  *| output. `tests.log` in the run directory has the last MiB of each execution's output. Once that file has 32 MiB,
  *| it gets only the last 8 KiB of failed executions. The result has a note if harrow has cut any output.
  *|
- *| harrow takes the names and messages of failed tests from the first of these sources that has a failure:
+ *| harrow takes the names and messages of failed tests from all of these sources:
  *|
  *| - The JUnit files that `reports` matches, as in
  *|   `tests = { { "mvn", "test" }, reports = "target/surefire-reports/TEST-*.xml" }`.
  *| - A JUnit file that the command line names, in a word that ends in `.xml`, such as `--junitxml=report.xml`.
  *| - JUnit files in `$ANTITHESIS_OUTPUT_DIR`. pytest writes one there, because harrow sets `PYTEST_ADDOPTS`.
- *| - TAP in the command's output, as from `node --test --test-reporter=tap` or `bats --tap`.
- *| - The exit status, with the exception in the output or else its last line. The test is then named after the
- *|   command, and a message begins like `exit status 22:`.
+ *| - TAP in the command's output, as from `node --test --test-reporter=tap`, `bats --tap` or Perl's Test::More.
+ *| - The output of `go test`, also with `-v` or `-json`, and of gotestsum.
  *|
- *| A message is the runner's summary of the failure, up to 1,000 bytes, without the stack trace. The last source
- *| sees only one failure of each execution, so an allowed one can hide another. Prefer a report if the suite has
- *| several tests.
+ *| A message is the reason of the failure, up to 1,000 bytes, without colours, quoted source code or the stack
+ *| trace. Each failed attempt of a test counts, even if a JUnit file shows that a later one passed. A test with
+ *| subtests counts if it has an error of its own. If a suite ends early, for example with `Bail out!`, a test named
+ *| `the rest of the suite` fails. If harrow kills a suite that hangs, the failures that it has reported count.
+ *|
+ *| If no source has a failure, the message is the exit status, with the exception in the output or else its last
+ *| line. The test is then named after the command, and a message begins like `exit status 22:`. This shows only one
+ *| failure of each execution, so an allowed one can hide another. Prefer a report if the suite has several tests.
+ *|
+ *| `allowed_failures` never allows a failed command whose report harrow cannot read. The check is then unknown, and
+ *| names the file and the cause. This applies to a JUnit file that is cut off, malformed or larger than 32 MiB, to a
+ *| missing file of `reports`, and to more than 1 MiB of output without a JUnit file.
+ *|
+ *| Some runners hide what harrow needs:
+ *|
+ *| - Go prints `t.Log` like `t.Error`. The message has all that the test logged, so one allowed line allows the test.
+ *|   A test that logged something counts as failed whenever one of its subtests fails.
+ *| - The JUnit file of Node.js 20 lacks the error of a test that has subtests, so prefer its TAP. Neither shows a
+ *|   call of `process.exit` after a failed test.
  *|
  *| Results group the failures by test and message. In JSON, the groups are `test_failures`. */
 
 #define LAST_LINES_BYTES 8192u       /* in the facts, and in a log that is full */
 #define LOG_BYTES_MAX (32u << 20)    /* of tests.log; afterwards, it gets only the last lines of failures */
 #define REPORT_BYTES_MAX (32u << 20) /* of a JUnit file */
-#define TEST_BYTES_MAX 200
-#define MESSAGE_BYTES_MAX 1000
 
 struct output {
     char *text; /* the end of it, and a NUL */
@@ -58,15 +71,12 @@ static struct output read_output(const char *path, size_t bytes_max) {
 
 /* Removes colours and control characters, but keeps the lines. */
 static void make_plain(struct output *o) {
-    struct buffer plain = {0};
-    struct bytes rest = without_colours(bytes_of(o->text, o->size), &plain);
-    for (o->size = 0; o->size < rest.size; o->size++) {
-        uint8_t byte = rest.data[o->size];
-        o->text[o->size] = (char)(byte < ' ' && byte != '\n' ? ' ' : byte);
-    }
-    o->text[o->size] = 0;
-    make_lines_printable(o->text);
-    buffer_free(&plain);
+    char *plain = report_text(bytes_of(o->text, o->size));
+    free(o->text);
+    o->text = plain;
+    o->size = strlen(plain);
+    for (char *tab = plain; (tab = strchr(tab, '\t'));) *tab = ' ';
+    make_lines_printable(plain);
 }
 
 static void append_to_log(struct cluster *c, const struct test_slot *slot, const char *path) {
@@ -95,66 +105,83 @@ static void append_to_log(struct cluster *c, const struct test_slot *slot, const
     free(o.text);
 }
 
-/* Interns the text as one line, with single spaces. */
-static uint32_t keep_as_line(struct cluster *c, const char *text, size_t bytes_max) {
-    struct output o = {xstrdup(text), strlen(text)};
-    make_plain(&o);
-    struct buffer line = {0};
-    char *rest = o.text;
-    for (const char *word; line.size < bytes_max && (word = strsep(&rest, " \n"));)
-        if (*word) buffer_printf(&line, "%s%s", line.size ? " " : "", word);
-    char *kept = buffer_text(&line);
-    kept[utf8_prefix(kept, bytes_max)] = 0;
-    uint32_t id = history_intern(c->world.caller.history, kept);
-    buffer_free(&line);
-    free(o.text);
-    return id;
+struct reading { /* of the reports of one execution */
+    struct cluster *c;
+    const struct test_slot *slot;
+    struct failed_tests failed;
+    struct map64 files;      /* those that were read, since several patterns may match one */
+    struct error unreadable; /* the first report that harrow could not read, and why; or "" */
+};
+
+/* `test` is "" if the command names none. */
+static void add_failure(struct cluster *c, const char *test, const char *message, enum test_failure_kind kind) {
+    struct test_events *events = &c->world.activity.tests;
+    struct history *h = c->world.caller.history;
+    ARRAY_ROOM(events->failures, events->failures_count, tests_of(c)->failures_capacity);
+    events->failures[events->failures_count++] =
+        (struct test_failure){(uint32_t)events->count, *test ? history_intern(h, test) : NO_STRING,
+                              history_intern(h, message), (uint8_t)kind};
 }
 
-/* `test` is NULL if the command names none. */
-static void add_failure(void *cluster, const char *test, const char *message) {
-    struct cluster *c = cluster;
-    struct test_events *events = &c->world.activity.tests;
-    ARRAY_ROOM(events->failures, events->failures_count, tests_of(c)->failures_capacity);
-    events->failures[events->failures_count++] = (struct test_failure){
-        (uint32_t)events->count, test && *test ? keep_as_line(c, test, TEST_BYTES_MAX) : NO_STRING,
-        keep_as_line(c, *message ? message : "no message", MESSAGE_BYTES_MAX)};
+static void give_up_on(struct reading *r, const char *report, const char *why) {
+    if (!*r->unreadable.text) error_set(&r->unreadable, "harrow cannot read %s: %s", report, why);
+    make_printable(r->unreadable.text);
 }
 
 /* A file from an earlier execution says nothing about this one. */
-static bool is_written_since(const char *path, struct timespec since) {
-    struct stat st;
-    if (stat(path, &st) || !S_ISREG(st.st_mode)) return false;
+static bool is_written_since(struct stat st, struct timespec since) {
     return st.st_ctim.tv_sec != since.tv_sec ? st.st_ctim.tv_sec > since.tv_sec : st.st_ctim.tv_nsec >= since.tv_nsec;
 }
 
-/* Reads the JUnit files that match a pattern in an open folder, which it closes. */
-static void read_reports(struct cluster *c, const struct test_slot *slot, int folder, const char *pattern) {
-    glob_t found = {0};
-    char *whole = xformat("/proc/self/fd/%d/%s", folder, pattern);
-    if (folder >= 0) glob(whole, 0, NULL, &found);
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        struct buffer xml = {0};
-        if (is_written_since(found.gl_pathv[i], slot->real_start) &&
-            (file_read(found.gl_pathv[i], REPORT_BYTES_MAX, &xml) || xml.size > REPORT_BYTES_MAX ||
-             !junit_visit_failures(bytes_of(xml.data, xml.size), add_failure, c)))
-            world_warn(&c->world, "a test command wrote a report that is not XML, or has more than 32 MiB");
-        buffer_free(&xml);
-    }
-    globfree(&found);
-    free(whole);
-    if (folder >= 0) close(folder);
+static void read_report(struct reading *r, const char *path, const char *name) {
+    struct stat st;
+    bool is_new;
+    if (stat(path, &st) || !S_ISREG(st.st_mode) || !is_written_since(st, r->slot->real_start)) return;
+    map64_put(&r->files, hash_mix(st.st_dev, st.st_ino), &is_new);
+    if (!is_new) return;
+
+    struct buffer xml = {0};
+    struct error e;
+    if (file_read(path, REPORT_BYTES_MAX, &xml))
+        give_up_on(r, name, strerror(errno));
+    else if (xml.size > REPORT_BYTES_MAX)
+        give_up_on(r, name, "it has more than 32 MiB");
+    else if (failed_tests_read_junit(&r->failed, bytes_of(xml.data, xml.size), &e))
+        give_up_on(r, name, e.text);
+    buffer_free(&xml);
 }
 
-/* `pattern` is as the command would see it. A fault of the node's disk could make harrow itself wait. */
-static void read_own_reports(struct cluster *c, const struct test_slot *slot, const char *pattern) {
-    const struct host *h = c->host;
-    uint8_t node = slot->execution.node;
-    const char *directory = slot->command->directory;
+/* Reads the JUnit files that match a pattern in an open folder, which it closes. */
+static void read_reports(struct reading *r, int folder, const char *pattern) {
+    if (folder < 0) {
+        give_up_on(r, pattern, "the command's directory is not accessible");
+        return;
+    }
+
+    glob_t found = {0};
+    char *whole = xformat("/proc/self/fd/%d/%s", folder, pattern);
+    glob(whole, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        read_report(r, found.gl_pathv[i], found.gl_pathv[i] + strlen(whole) - strlen(pattern));
+    globfree(&found);
+    free(whole);
+    close(folder);
+}
+
+/* `pattern` is as the command would see it. A slow disk makes harrow itself wait, so it reads from one only if the
+ * verdict depends on it, and if the wait is short enough to start a command. */
+static void read_own_reports(struct reading *r, const char *pattern) {
+    const struct host *h = r->c->host;
+    uint8_t node = r->slot->execution.node;
+    const char *directory = r->slot->command->directory;
     if (!directory) directory = node == NODE_NONE ? "/tmp" : h->node[node].container->directory;
-    if (node != NODE_NONE && h->real_time && faults_on_node(&c->faults, node).disk.io_delay_ns) return;
+    uint64_t delay_ns = node != NODE_NONE && h->real_time ? faults_on_node(&r->c->faults, node).disk.io_delay_ns : 0;
+    if (delay_ns >= NS_PER_S || (delay_ns && !r->c->world.activity.tests.has_allowed)) {
+        give_up_on(r, pattern, "a fault slows down its disk; let the command write it to $ANTITHESIS_OUTPUT_DIR");
+        return;
+    }
     struct confinement *place = h->confinement[node == NODE_NONE ? h->layout.size : node];
-    read_reports(c, slot, confinement_open_folder(place, *pattern == '/' ? "/." : directory), pattern);
+    read_reports(r, confinement_open_folder(place, *pattern == '/' ? "/." : directory), pattern);
 }
 
 /* Returns the file in a word such as report.xml or --junitxml=report.xml, or NULL. */
@@ -163,28 +190,73 @@ static const char *named_report(const char *word) {
     return extension && strcmp(extension, ".xml") == 0 ? (value ? value + 1 : word) : NULL;
 }
 
-/* Takes the failures from the first source that has any. */
-static void find_failures(struct cluster *c, const struct test_slot *slot, const struct output *o) {
-    const struct test_command *command = slot->command;
-    const size_t *count = &c->world.activity.tests.failures_count, before = *count;
-    if (command->field->reports) read_own_reports(c, slot, command->field->reports);
-    if (command->field->reports && *count == before && slot->execution.phase != TESTS_BEFORE)
-        world_warn(&c->world, "a test command failed, but harrow read no failure from the files that `reports` names; "
-                              "it used the command's other output instead");
-    for (const char *const *word = command->argv; *word && *count == before; word++)
-        if (named_report(*word)) read_own_reports(c, slot, named_report(*word));
-    if (*count == before) read_reports(c, slot, open(slot->folder, O_PATH | O_CLOEXEC), "*.xml");
-    if (*count == before) tap_visit_failures(o->text, add_failure, c);
-    if (*count > before) return;
+static void read_all_reports(struct reading *r) {
+    const struct test_command *command = r->slot->command;
+    if (command->field->reports) read_own_reports(r, command->field->reports);
+    for (const char *const *word = command->argv; *word; word++)
+        if (named_report(*word)) read_own_reports(r, named_report(*word));
+    read_reports(r, open(r->slot->folder, O_PATH | O_CLOEXEC), "*.xml");
+}
 
+static void read_printed_failures(struct reading *r, const struct output *o) {
+    struct failed_tests *failed = &r->failed;
+    bool has_report = failed->count;
+    if (o->left_out_bytes && !has_report)
+        give_up_on(r, "the whole output", "it has more than 1 MiB; let the command print less, or write a JUnit file");
+    char *text = report_text(bytes_of(o->text, o->size));
+    failed_tests_read_output(failed, text);
+    free(text);
+    const struct test_execution *x = &r->slot->execution;
+    if (!r->slot->command->field->reports || has_report || x->phase == TESTS_BEFORE || x->end != TEST_EXITED) return;
+
+    world_warn(&r->c->world, "a test command failed, but harrow read no failure from the files that `reports` names; "
+                             "it used the command's other output instead");
+    if (!failed->count)
+        give_up_on(r, r->slot->command->field->reports, "the command wrote no such file with a failure");
+}
+
+/* A script's last line may be the heading of a step. Only its status then tells failures apart. */
+static void add_whole_command(struct cluster *c, const struct test_slot *slot, struct output *o) {
+    make_plain(o);
     size_t end = o->size;
     while (end && strchr(" \n", o->text[end - 1])) end--;
     const char *newline = memrchr(o->text, '\n', end), *last_line = newline ? newline + 1 : o->text;
     const char *headline = crashes_headline(c, bytes_of(o->text, o->size));
-    /* A script's last line may be the heading of a step. Only its status then tells failures apart. */
-    const char *line = *headline ? headline : last_line;
-    add_failure(c, NULL,
-                tests_text(c, "%s%s%.*s", test_describe_end(c, slot), end ? ": " : "", MESSAGE_BYTES_MAX, line));
+    char *message =
+        as_one_line(xformat("%s%s%s", test_describe_end(c, slot), end ? ": " : "", *headline ? headline : last_line),
+                    FAILURE_MESSAGE_BYTES_MAX);
+    add_failure(c, "", message, *headline ? TEST_HAS_REASON : TEST_MAY_LACK_REASON);
+    free(message);
+}
+
+/* A suite that has passed may have repeated a test, and then its JUnit file has the failed attempts. Of a suite that
+ * harrow had to kill, only the failures that it had finished writing count. */
+static void find_failures(struct cluster *c, const struct test_slot *slot, const char *output_path) {
+    struct reading r = {c, slot};
+    bool has_passed = test_passed(&slot->execution), was_killed = slot->execution.end != TEST_EXITED;
+    struct output o = has_passed ? (struct output){0} : read_output(output_path, TEST_OUTPUT_BYTES_MAX);
+    read_all_reports(&r);
+    if (!has_passed) read_printed_failures(&r, &o);
+
+    size_t before = c->world.activity.tests.failures_count;
+    for (size_t i = 0; i < r.failed.count; i++) {
+        const struct failed_test *t = &r.failed.list[i];
+        if (!*t->message && (was_killed || (o.left_out_bytes && *r.unreadable.text))) continue; /* it may be cut */
+        if (was_killed && strcmp(t->test, REST_OF_SUITE) == 0) continue;
+        add_failure(c, t->test, *t->message ? t->message : "no message",
+                    *t->message && !t->may_be_log ? TEST_HAS_REASON : TEST_MAY_LACK_REASON);
+    }
+    bool has_failed = !has_passed && !was_killed;
+    if (*r.unreadable.text && has_passed)
+        world_warn(&c->world, tests_text(c, "a test command passed, but %s", r.unreadable.text));
+    else if (*r.unreadable.text && has_failed)
+        add_failure(c, "", r.unreadable.text, TEST_REPORT_UNREADABLE);
+    else if (has_failed && c->world.activity.tests.failures_count == before)
+        add_whole_command(c, slot, &o);
+
+    failed_tests_free(&r.failed);
+    map64_free(&r.files);
+    free(o.text);
 }
 
 void test_keep_output(struct cluster *c, struct test_slot *slot) {
@@ -196,12 +268,10 @@ void test_keep_output(struct cluster *c, struct test_slot *slot) {
         x->output = history_intern(c->world.caller.history, o.text);
         free(o.text);
     }
-    if (x->end == TEST_EXITED && x->status) {
-        struct output o = read_output(path, TEST_OUTPUT_BYTES_MAX);
-        make_plain(&o);
-        find_failures(c, slot, &o);
-        free(o.text);
-    }
+    bool may_be_disturbed = slot->command->kind == TEST_SUITE && c->world.caller.history->faults_count;
+    bool has_hung = x->end == TEST_TIMED_OUT || (x->end == TEST_KILLED && slot->command->outlasted && !slot->lost_node);
+    if (x->end == TEST_EXITED ? x->status || may_be_disturbed : has_hung && may_be_disturbed)
+        find_failures(c, slot, path);
     append_to_log(c, slot, path);
     unlink(path);
 }

@@ -1,0 +1,4 @@
+function connect() {
+  throw new Error("connection refused"); // after the timeout
+}
+connect();

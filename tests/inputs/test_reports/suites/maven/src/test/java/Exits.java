@@ -1,0 +1,3 @@
+public class Exits {
+    @org.junit.Test public void exits() { System.exit(3); }
+}
