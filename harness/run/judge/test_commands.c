@@ -273,10 +273,11 @@ static struct check_result summarize(const struct facts *f) {
         out.reason = "no driver passed or evaluated an assertion";
         out.not_exercised = true;
         detail_append(&out, ", but %s; if one is just slow, raise `timeout` in the field `tests`", out.reason);
-    } else if (t->finally_skipped && !f->history->faults_count) {
+    } else if (t->finally_skipped) {
         out.reason = "no `finally` command ran, because a driver did not end";
         out.not_exercised = true;
         detail_append(&out, ", but %s; raise `timeout` in the field `tests`, or use the kind `eventually`", out.reason);
+        list_exercises(f, &out);
     } else {
         result_pass(&out, JUDGED(evidence, "executions"));
         list_exercises(f, &out);
@@ -329,7 +330,7 @@ static bool allows_whole_command(const struct facts *f) {
  *| executions is evidence. This check replaces `load`. For the `faults` check, an execution that is evidence and
  *| ended after the start of a fault takes the place of a served request.
  *|
- *| The check is also not exercised if a run without faults skipped its `finally` commands. A valid check has one
+ *| The check is also not exercised if the run skipped its `finally` commands. Then, or if it is valid, it has one
  *| part for each command that any seed could use. A run exercises that part if it starts the command. */
 struct check_result tests_check(const struct facts *f) {
     if (!f->tests.is_workload) return NOTHING_TO_REPORT;

@@ -74,7 +74,7 @@ check_failures() {
     script killed/finally_never false
     target 'tests = "./killed", ready = { command = { "test", "-e", "/tmp/up" } }'
     go "$quick $kill_once"
-    expect_run "a command that dies with its node has not failed" '[02]' 'killed with their node.*kind finally'
+    expect_run "a command that dies with its node has not failed" 2 'killed with their node.*kind finally'
     can "$world: a power loss ends a command" fuse || return 0
     target 'tests = { { "sleep", "500", tolerates_faults = true }, timeout = 0.5 }' '' 'echo >file'
     go "${kill_once/process.kill/disk.power_loss}"
