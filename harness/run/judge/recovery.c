@@ -350,7 +350,8 @@ static void judge_final_reads(struct judgement *j) {
 /* If a probe that may rightly fail has failed, its wait has the lower bound 0 and no upper bound. harrow leaves such
  * a probe out entirely if the run had no fault, or if such a request was served after the last fault began. It does
  * not leave the probe out if a possible witness refused it. It leaves out a write that its key may refuse if, and only
- * if, another key still takes such a write. In the cases that are left out, the run shows no sign that a fault has broken this kind of request. */
+ * if, another key still takes such a write. In the cases that are left out, the run shows no sign that a fault has
+ * broken this kind of request. */
 static bool is_left_out(const struct history *h, const struct request_wait *q) {
     if (q->served || is_unserved(q)) return false;
     if (!q->tries) return true;
@@ -365,7 +366,7 @@ static void judge_probe(struct judgement *j, const struct request_wait *q) {
     const char *name = or_empty(q->name);
     struct check_result out = blank_result();
     if (probe_may_fail(q)) {
-        if (q->node == NODE_NONE)
+        if (q->node == NODE_NONE || q->context.no_key_works)
             detail_append(&out, "no %s succeeds any more; repeating one gives: %s", name, or_empty(q->error));
         else
             detail_append(&out,

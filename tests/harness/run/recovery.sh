@@ -137,7 +137,8 @@ own='generator { clients = 1, gen.rate(20, gen.repeated { f = "buy", key = "k" }
   checks = { success { at_least = 0.1 } }'
 for outcome in fail info; do
     workload=$own try "an operation of the target's own must not keep failing ($outcome)" 2 \
-        '^why +recovers: no buy succeeds any more' "function t.operations.buy() return late() and $outcome('no') or ok() end"
+        '^why +recovers: no buy succeeds any more' \
+        "function t.operations.buy() return late() and $outcome('no') or ok() end"
 done
 workload=$own try "unless it has always failed in that way" 0 "$valid.*not tried again: buy" \
     'function t.operations.buy() return (late() or os.clock() < 1) and fail("sold out") or ok() end'
