@@ -150,6 +150,11 @@ $(unit_tests): $(BUILD)/%: $(BUILD)/obj/%.o $(coverage_object) $(test_library)
 	$(call say,LD)
 	$(Q)mkdir -p $(@D) && $(link_test) -o $@ $^ $(libs) -lcmocka
 
+# harrow with the defects of tests/trust/matrix in its bundled store.
+$(BUILD)/tests/defective-harrow: $(call object_of,tests/trust/matrix/servers/bundled.c) $(objects) $(coverage_object)
+	$(call say,LD)
+	$(Q)mkdir -p $(@D) && $(link_test) -Wl,--wrap=sim_new,--wrap=sim_reset -o $@ $^ $(libs)
+
 $(fuzzers): $(BUILD)/%: $(BUILD)/obj/%.o $(test_library)
 	$(call say,LD)
 	$(Q)mkdir -p $(@D) && $(link_fuzzer) -o $@ $^ $(libs)
@@ -222,6 +227,7 @@ $(BUILD)/files: FORCE
 	$(call stamp,$(link) $(libs) $(objects) $(check_library_sources) $(embedded_files) $(test_support_sources))
 
 -include $(patsubst %.o,%.d,$(objects) $(hot_parts) $(call object_of,$(hot_sources) $(call tests_named,*.c)))
+-include $(BUILD)/obj/tests/trust/matrix/servers/bundled.d
 
 run_tests = @MAKEFLAGS= HARROW_MAKE='$(MAKE) $(MAKEOVERRIDES)' HARROW_JOBS=$(JOBS) FUZZ_SECONDS=$(1) tests/run.sh
 
