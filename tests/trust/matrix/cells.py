@@ -137,6 +137,11 @@ def try_cell(form, subject, defect, seed):
     return worst["verdict"], f"{worst['name']}: {worst['detail']}\n    {result.command}"
 
 
+def is_cell(form, subject, defect):
+    is_for_form = form == "program" or not subject.startswith("maelstrom.")
+    return is_for_form and (defect == "never_fails_over" or not subject.endswith("-failover"))
+
+
 def try_cells(cells):
     return [(cell, *try_cell(*cell)) for cell in cells]
 
@@ -144,7 +149,7 @@ def try_cells(cells):
 def main(pattern=".", sample=None):
     cells = [(form, subject, defect, seed) for form in FORMS for subject in sorted(SCENARIOS) for defect in PROMISES
              for seed in range(first, last + 1) if re.search(pattern, f"{form} {subject} {defect}")
-             and (defect == "never_fails_over" or not subject.endswith("-failover"))]
+             and is_cell(form, subject, defect)]
     if sample:
         cells = random.Random(first).sample(cells, min(int(sample), len(cells)))
     rows = collections.defaultdict(list)
