@@ -12,7 +12,7 @@
 #include "base/file.h"
 #include "harness/worlds/cluster/target_file/test_commands/reports/reports.h"
 
-#define RECORDED "tests/inputs/test_reports/recorded/" /* by the real tools; see record.sh beside it */
+#define RECORDED "tests/inputs/test_reports/recorded/" /* by the real tools; see record.bash beside it */
 #define REST(message) "[" REST_OF_SUITE "|" message "]"
 #define CORRUPT "the ledger is corrupt"
 #define PYTHON_REFUSED "ConnectionRefusedError: [Errno 111] Connection refused"
