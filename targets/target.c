@@ -574,6 +574,7 @@ bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "new_address") == 0) return t->movable != 0;
     if (strcmp(feature, "forgets") == 0) return t->forgets;
     if (strcmp(feature, "session_reads") == 0) return t->promises.session_order;
+    if (strcmp(feature, "stale_reads") == 0) return t->promises.stale_reads || *t->promises.transactions;
     if (strcmp(feature, "maelstrom") == 0) return t->maelstrom_workloads;
     if (t->driver == DRIVER_NODE_PROGRAM)
         return program_has_operation(feature) || third_party_is_assumed(feature) || strcmp(feature, "disorder") == 0;

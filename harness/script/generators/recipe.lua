@@ -44,6 +44,9 @@ function Store:txn(steps)
   if status ~= "ok" then return nil, reason end
   local answers = {}
   for i, step in ipairs(steps) do
+    if type(result) ~= "table" or type(result[i]) ~= "table" then
+      core.fail("the target's txn(connection, key, steps) must return ok with { name, key, answer } for each step")
+    end
     answers[i] = result[i][3]
     if step[1] == "revision" and not answers[i] and not has_else(steps) then
       error(setmetatable({ status = "info", reason = "the answer lacks the revision" }, Ended), 0)

@@ -136,6 +136,7 @@ static int given_text(lua_State *L) {
  *|   older copy.
  *| - `"forgets"`: a [protocol setting](kv.md#the-protocols) makes a node lose its state when it
  *|   restarts.
+ *| - `"stale_reads"`: it promises only stale reads, or weaker transactions than strict serializability.
  *| - `"session_reads"`: a protocol setting orders reads only within each session.
  *| - `"upkeep"`: it has maintenance tasks.
  *| - `"tests"`: it runs [test commands](applications.md#test-commands).

@@ -6,28 +6,53 @@ local workloads = {}
 
 local STEPS_MAX = 16 -- in one transaction
 
-local function read_accounts(store, op)
-  local steps, balances = {}, {}
-  for i = 1, op.value do steps[i] = { "read", "account" .. i } end
-  local found = store:txn(steps)
-  for i = 1, op.value do balances[i] = { i, found[i] or 100 } end
-  return balances
-end
+local INITIAL_BALANCE = 100
+local LAG_SECONDS = 1 -- for so long, a replica may lack a new account
 
-local function transfer(store, op)
-  local from, to, amount = table.unpack(op.value)
-  local found = store:txn { { "read", "account" .. from }, { "read", "account" .. to } }
-  if (found[1] or 100) < amount then store:fail("not enough") end
-  local steps = {
-    { "cas", "account" .. from, { found[1], (found[1] or 100) - amount } },
-    { "cas", "account" .. to, { found[2], (found[2] or 100) + amount } },
-  }
-  if not store:txn(steps) then store:fail("somebody else changed an account") end
-  return op.value
+-- An account has its initial balance until a transfer writes it. If it is missing later, its money is lost. Otherwise
+-- a store that forgets everything would keep the total.
+local function bank_recipes(may_be_stale)
+  local written = {} -- for each account, when the first transfer ended
+
+  local function read_balances(store, accounts)
+    local steps, balances, began = {}, {}, store.now
+    for i, account in ipairs(accounts) do steps[i] = { "read", "account" .. account } end
+    local found = store:txn(steps)
+    for i, account in ipairs(accounts) do
+      local is_owed = not may_be_stale and written[account] and began > written[account] + LAG_SECONDS
+      balances[i] = found[i] or is_owed and 0 or INITIAL_BALANCE
+    end
+    return balances, found
+  end
+
+  local function read(store, op)
+    local accounts, rows = {}, {}
+    for i = 1, op.value do accounts[i] = i end
+    for i, balance in ipairs((read_balances(store, accounts))) do rows[i] = { i, balance } end
+    return rows
+  end
+
+  local function transfer(store, op)
+    local from, to, amount = table.unpack(op.value)
+    local balances, found = read_balances(store, { from, to })
+    if balances[1] < amount then store:fail("not enough") end
+    local steps = {
+      { "cas", "account" .. from, { found[1], balances[1] - amount } },
+      { "cas", "account" .. to, { found[2], balances[2] + amount } },
+    }
+    if not store:txn(steps) then store:fail("somebody else changed an account") end
+    written[from], written[to] = written[from] or store.now, written[to] or store.now
+    return op.value
+  end
+
+  return { read = read, transfer = transfer }
 end
 
 --| @function bank(options?) -> Workload [workloads/transaction-workloads]
 --| Transfers money between accounts that start with 100 each. The total must never change. Its check is `bank`.
+--|
+--| An account that vanishes has the balance 0, unless the target promises only stale reads. A transfer that is lost as
+--| a whole keeps the total, and so does a stale read. Use `transactions` to find those.
 --|
 --| It tests this [guarantee](workloads.md#which-workload-tests-which-guarantee) of the store:
 --|
@@ -45,7 +70,7 @@ function workloads.bank(given)
   end
   return generator {
     clients = o.clients,
-    recipes = { read = read_accounts, transfer = transfer },
+    recipes = bank_recipes(supports "stale_reads"),
     last_call = function(op) return { f = "transfer", value = { op.value[1], op.value[2], 0 } } end,
     checks = { "bank" },
     gen.rate(o.rate, gen.mix { move, gen.repeated { f = "read", value = o.accounts } }),

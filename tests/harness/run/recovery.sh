@@ -153,6 +153,16 @@ workload='register { clients = 1, keys = 2, rate = 40, mix = { read = 1, cas = 1
       return ok()
     end'
 
+forgetful='function t.operations.txn(_, _, steps)
+      if late() and not has_forgotten then values, has_forgotten = {}, true end
+      for _, s in ipairs(steps) do
+        if s[1] == "cas" then values[s[2]] = s[3][2] else s[3] = values[s[2]] end
+      end
+      return ok(steps)
+    end'
+workload='bank { clients = 1, rate = 40 }' \
+    try "a bank must not lose all its accounts" 1 '^why +bank' "local has_forgotten $forgetful"
+
 wedged='late() and n == 3 and retry("wedged")' unserved='^why +recovers: no read succeeds through n3'
 maybe_witness='^why +recovers: no read succeeds through n3, but the run does not show that it should'
 clients=2 try "a node without a client that refuses may be a witness" 2 "$maybe_witness" \
