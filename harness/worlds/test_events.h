@@ -37,6 +37,7 @@ struct test_execution { /* one execution of a command; its texts are interned, o
 enum test_failure_kind {
     TEST_HAS_REASON,
     TEST_MAY_LACK_REASON,  /* the message may be the same for any failure, as a command's last line often is */
+    TEST_LOG_ENTRY,        /* one of several lines that the test logged; any of them may be the reason */
     TEST_REPORT_UNREADABLE /* stands for the failures in a report; the message says why harrow cannot read it */
 };
 

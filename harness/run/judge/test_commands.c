@@ -28,19 +28,32 @@ bool test_is_disturbed(const struct facts *f, const struct test_execution *x) {
     return is_suite && !precedes_faults(f, x) && (x->phase == TESTS_MAIN || began_in_recovery(f, x));
 }
 
-/* Returns the first failure of the execution that no fault may cause, or NULL. An unreadable report comes last. */
-static const struct test_failure *unlisted_failure(const struct facts *f, const struct test_execution *x) {
+/* Whether a failure that is not allowed may be harmless all the same. A log entry is, if an allowed entry of the same
+ * test can explain why that failed. */
+static bool is_doubtful(const struct facts *f, const struct test_execution *x, const struct test_failure *failure) {
     const struct test_failure *end;
+    if (failure->kind != TEST_LOG_ENTRY) return failure->kind == TEST_REPORT_UNREADABLE;
+    for (const struct test_failure *other = failures_of(f, x, &end); other != end; other++)
+        if (other->test == failure->test && failure_is_allowed(f, other)) return true;
+    return false;
+}
+
+/* Returns the first failure of the execution that no fault may cause, or NULL. Doubtful ones come last. */
+static const struct test_failure *unlisted_failure(const struct facts *f, const struct test_execution *x) {
+    const struct test_failure *end, *doubtful = NULL;
     if (!f->tests.events.has_allowed || !test_is_disturbed(f, x)) return NULL;
-    for (const struct test_failure *failure = failures_of(f, x, &end); failure != end; failure++)
-        if (!failure_is_allowed(f, failure)) return failure;
-    return NULL;
+    for (const struct test_failure *failure = failures_of(f, x, &end); failure != end; failure++) {
+        if (failure_is_allowed(f, failure)) continue;
+        if (!is_doubtful(f, x, failure)) return failure;
+        if (!doubtful) doubtful = failure;
+    }
+    return doubtful;
 }
 
 /* Returns the verdict if this execution has failed. */
 static enum verdict verdict_of_failure(const struct facts *f, const struct test_execution *x) {
     const struct test_failure *unlisted = unlisted_failure(f, x);
-    if (unlisted) return unlisted->kind == TEST_REPORT_UNREADABLE ? VERDICT_UNKNOWN : VERDICT_INVALID;
+    if (unlisted) return is_doubtful(f, x, unlisted) ? VERDICT_UNKNOWN : VERDICT_INVALID;
     if (x->tolerates_faults) return VERDICT_INVALID;
     /* A command that has never passed says nothing about faults. Most likely, it cannot reach the system. */
     if (x->phase == TESTS_BEFORE)
@@ -126,6 +139,13 @@ static void describe_end(const struct facts *f, const struct test_execution *x, 
     if (unlisted && unlisted->kind == TEST_REPORT_UNREADABLE) {
         detail_append(out, ", and %s", history_text(f->history, unlisted->message));
         out->reason = "harrow cannot read the report of a failed test command";
+        return;
+    }
+    if (unlisted && is_doubtful(f, x, unlisted)) {
+        detail_append(out,
+                      "; beside an allowed failure, %s logged \"%s\". If that is no error, add it to allowed_failures",
+                      history_text(f->history, unlisted->test), history_text(f->history, unlisted->message));
+        out->reason = "a failed test logged more than an allowed failure";
         return;
     }
 
@@ -291,12 +311,13 @@ static struct check_result summarize(const struct facts *f) {
     return out;
 }
 
-static bool allows_whole_command(const struct facts *f) {
+/* Whether a failure was allowed for a message that need not be its reason, or the only one. */
+static bool allows_by_output(const struct facts *f) {
     const struct test_events *t = &f->tests.events;
     for (size_t i = 0; i < t->failures_count && t->has_allowed; i++) {
         const struct test_failure *failure = &t->failures[i];
-        if (failure->test == NO_STRING && failure->execution < t->count &&
-            test_is_disturbed(f, &t->list[failure->execution]))
+        bool is_output = failure->test == NO_STRING || failure->kind == TEST_MAY_LACK_REASON;
+        if (is_output && failure->execution < t->count && test_is_disturbed(f, &t->list[failure->execution]))
             return true;
     }
     return false;
@@ -323,6 +344,7 @@ static bool allows_whole_command(const struct facts *f) {
  *|   main phase, because a disk fault can prevent the start.
  *| - harrow could not parse an assertion.
  *| - A suite failed during faults, the target has `allowed_failures`, and harrow could not read the suite's report.
+ *|   Or a failed test of Go logged an allowed entry, and another that is not allowed.
  *| - The run ended before harrow had run all final commands.
  *|
  *| An execution is evidence if it began in the main phase or later, and passed or evaluated an assertion. The check
@@ -342,8 +364,9 @@ struct check_result tests_check(const struct facts *f) {
     struct check_result worst = find_worst(f);
     struct check_result out = worst.name ? worst : summarize(f);
 
-    if (out.verdict == VERDICT_VALID && allows_whole_command(f))
-        result_caveat(&out, "a suite named no failed tests, so the failure that was allowed may hide another");
+    if (out.verdict == VERDICT_VALID && allows_by_output(f))
+        result_caveat(&out,
+                      "a failure was allowed although the suite gave only its output, which may hide another reason");
 
     struct failure_groups groups = failure_groups_of(f);
     if (groups.count) {

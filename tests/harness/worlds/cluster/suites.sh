@@ -121,6 +121,19 @@ check_hidden_failures() {
     target 'echo timed out' "$list"
     go
     expect_run "an allowed last line gets a note" 0 'may hide another'
+    target 'printf "not ok 1 a\n# (in test file a.bats, line 2)\n#   \140[ 1 = 2 ]\47 failed\n# timed out\n"' "$list"
+    go
+    expect_run "and so does what Bats prints below a comparison" 0 'may hide another'
+    report='printf "%s\n" "--- FAIL: TestPay (0.00s)" "    a_test.go:1: timed out" "    a_test.go:2: got 9" FAIL'
+    target "$report" "$list"
+    go
+    expect_run "an allowed entry in the log of a Go test hides no other" 2 'TestPay logged "got 9"'
+    target "$report" 'allowed_failures = { "timed out", "got 9" },'
+    go
+    expect_run "the user can list both" 0 'tests +valid'
+    target "$report" 'allowed_failures = { "refused" },'
+    go
+    expect_run "with neither, the failure is not allowed" 1 'does not list: TestPay'
 
     target 'printf "not ok 1 a\nnot ok 2 b\n# Failed\nnot ok 3 c\n# status 503\n"'
     go

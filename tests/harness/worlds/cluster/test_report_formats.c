@@ -179,12 +179,13 @@ static void go_gives_the_same_reasons_in_each_form(void **state) {
         "[TestWithTimeout|Error: Received unexpected error: connection refused][TestColours|charged twice]";
     expect_go("shop", "[TestPay|connection refused][TestGroup/pay|connection refused]"
                       "[TestOrder|charged twice: got 1000][TestOrder/pay|connection refused][TestSilent|]?"
-                      "[TestTwice|connection refused charged twice]?"
+                      "[TestTwice|connection refused]?[TestTwice|charged twice]?"
                       "[TestParallelA|connection refused][TestParallelB|charged twice]");
     expect_recorded("gotestsum-shop", "gotestsum-shop",
                     "[shop/pay.TestPay|connection refused][shop/pay.TestGroup/pay|connection refused]"
                     "[shop/pay.TestOrder/pay|connection refused][shop/pay.TestOrder|charged twice: got 1000]"
-                    "[shop/pay.TestSilent|]?[shop/pay.TestTwice|connection refused charged twice]?"
+                    "[shop/pay.TestSilent|]?"
+                    "[shop/pay.TestTwice|connection refused]?[shop/pay.TestTwice|charged twice]?"
                     "[shop/pay.TestParallelA|connection refused][shop/pay.TestParallelB|charged twice]");
     expect_go("testify", testify);
     expect_recorded(NULL, "gotestsum-testify", testify);

@@ -42,8 +42,12 @@
  *|
  *| Some runners hide what harrow needs:
  *|
- *| - Go prints `t.Log` like `t.Error`. The message has all that the test logged, so one allowed line allows the test.
- *|   A test that logged something counts as failed whenever one of its subtests fails.
+ *| - Go prints `t.Log` like `t.Error`, so each entry in the log of a failed test counts as a failure. If only some
+ *|   are allowed, the check is unknown; list the harmless entries, too. A test that logged something counts as failed
+ *|   whenever one of its subtests fails.
+ *| - Bats gives no reason for a comparison that fails, so the message is all that the test and its `teardown` printed.
+ *|   The result has a note if such a message was allowed.
+ *| - A skipped test counts as passed. So a test must fail, and not skip itself, if it cannot reach the system.
  *| - The JUnit file of Node.js 20 lacks the error of a test that has subtests, so prefer its TAP. Neither shows a
  *|   call of `process.exit` after a failed test.
  *|
@@ -243,8 +247,8 @@ static void find_failures(struct cluster *c, const struct test_slot *slot, const
         const struct failed_test *t = &r.failed.list[i];
         if (!*t->message && (was_killed || (o.left_out_bytes && *r.unreadable.text))) continue; /* it may be cut */
         if (was_killed && strcmp(t->test, REST_OF_SUITE) == 0) continue;
-        add_failure(c, t->test, *t->message ? t->message : "no message",
-                    *t->message && !t->may_be_log ? TEST_HAS_REASON : TEST_MAY_LACK_REASON);
+        enum test_failure_kind kind = *t->message && !t->may_be_log ? TEST_HAS_REASON : TEST_MAY_LACK_REASON;
+        add_failure(c, t->test, *t->message ? t->message : "no message", t->is_entry ? TEST_LOG_ENTRY : kind);
     }
     bool has_failed = !has_passed && !was_killed;
     if (*r.unreadable.text && has_passed)

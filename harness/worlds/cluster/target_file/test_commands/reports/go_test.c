@@ -17,7 +17,8 @@
 
 #include "base/json.h"
 
-#define LEVEL 4 /* the spaces of one level of indentation */
+#define LEVEL 4        /* the spaces of one level of indentation */
+#define ENTRY_END "\f" /* report_text has removed such characters */
 
 struct go_test {
     char *name;
@@ -60,18 +61,26 @@ static bool is_in_testify_place(struct line l, bool was_in_place) {
     return line_begins(l, "\tError Trace:") || line_begins(l, "\tTest: ") || (was_in_place && l.text[1] == ' ');
 }
 
+/* Any entry may be the error, so each is a failure. Otherwise, an allowed one would hide the others. */
+static void add_entries(struct failed_tests *all, const char *test, char *entries, size_t count) {
+    for (const char *entry; (entry = strsep(&entries, ENTRY_END));) {
+        struct failed_test *added = failed_tests_add(all, test, entry);
+        added->may_be_log = count != 1;
+        added->is_entry = count > 1;
+    }
+}
+
 void go_read_log(struct failed_tests *all, const char *test, const char *log, bool has_result) {
     struct buffer entries = {0};
     struct line printed = line_from(""), l = line_from(log);
-    size_t count = 0, last_entry = 0;
+    size_t count = 0;
     for (bool is_in_place = false; *l.text && !is_crash(l); l = line_from(l.next)) {
         is_in_place = is_in_testify_place(l, is_in_place);
         if (!l.size || is_in_place || is_runners_line(l)) continue;
         const char *entry = after_place(l);
         bool is_indented = l.indent;
         if (entry) {
-            count++;
-            last_entry = entries.size;
+            if (count++) buffer_printf(&entries, ENTRY_END);
             l = line_from(entry);
         }
         if (entry || is_indented) buffer_printf(&entries, "%.*s\n", l.size, l.text);
@@ -83,8 +92,7 @@ void go_read_log(struct failed_tests *all, const char *test, const char *log, bo
     if (has_exited) {
         failed_tests_add_line(all, test, printed)->may_be_log = true;
     } else if (!has_crashed || (has_result && count)) {
-        const char *text = buffer_text(&entries) + (entries.size > FAILURE_MESSAGE_BYTES_MAX ? last_entry : 0);
-        failed_tests_add(all, test, text)->may_be_log = count != 1;
+        add_entries(all, test, buffer_text(&entries), count);
     }
     if (has_crashed) failed_tests_add_line(all, test, l);
     buffer_free(&entries);

@@ -124,10 +124,17 @@ static char *reason_in(const char *text) {
     return buffer_text(&reason);
 }
 
+/* A comparison prints nothing, so the output that Bats shows below it comes from other commands, or from teardown. */
+static bool is_bats_comparison(const char *text) {
+    const char *code = strstr(text, "`[");
+    return code && code < after_bats_code(text);
+}
+
 struct failed_test *failed_tests_add(struct failed_tests *all, const char *test, const char *text) {
     ARRAY_ROOM(all->list, all->count, all->capacity);
     all->list[all->count] = (struct failed_test){as_one_line(xstrdup(test), TEST_BYTES_MAX),
                                                  as_one_line(reason_in(text), FAILURE_MESSAGE_BYTES_MAX)};
+    all->list[all->count].may_be_log = *all->list[all->count].message && is_bats_comparison(text);
     return &all->list[all->count++];
 }
 

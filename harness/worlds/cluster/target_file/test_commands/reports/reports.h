@@ -15,6 +15,7 @@
 struct failed_test {
     char *test, *message; /* each is one printable line, and may be empty */
     bool may_be_log;      /* the message has what the test printed, which need not be the reason */
+    bool is_entry;        /* it is one of several entries in the log of the test */
 };
 
 struct failed_tests { /* zero-initialize it */
