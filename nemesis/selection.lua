@@ -129,6 +129,9 @@ local function find_leader(cluster)
   if has_services then
     local group = group_of(cluster)
     local leaders, peers = services.leaders(group.scope)
+    if leaders[2] and not group.scope.has_shards then
+      core.fallback("claimed to lead at the same time, so harrow took the first", leaders)
+    end
     if leaders[1] then return group.scope.has_shards and choose(leaders) or leaders[1] end
     return stand_in(group, peers), #peers > 0 and group.size > 1
   end
@@ -152,6 +155,8 @@ local function why_no_leader(group)
     return "harrow knows no leader of " .. group.scope.name .. "; " .. services.leader_advice
   elseif core.hides_roles() then
     return "harrow knows no leader; add `leader` or `status` to the target file, or shape = { leaders = \"none\" }"
+  elseif group.scope and not core.reports_roles(group.nodes) then
+    return "no node reported its role; check that the `leader` or `status` of " .. group.scope.name .. " works"
   elseif not core.reports_roles(group.nodes) then
     return "no node reported its role; a target file reports it with `leader` or `status`, and a node program with "
       .. "the setting leader_sends"

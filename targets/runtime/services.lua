@@ -135,6 +135,7 @@ local function leader_check(argv, image)
     if asked_at then os.sleep(math.max(0.001, asked_at + RETRY_SECONDS - os.clock())) end
     asked_at = os.clock()
     local status = process.run(resolve_paths(cluster, argv, image), { node = node })
+    if status == 126 or status == 127 then return nil end -- the command could not start, so it says nothing
     return status and { role = status == 0 and "leader" or "follower" }
   end
 end

@@ -115,7 +115,14 @@ for target in command status; do
         'every kind took effect$' 'expectations +valid'
 done
 scenario 'c:during(process.kill("leader"), 0.5)' 2
+services always.lua 'leader = { command = { "true" } }'
+try ./always.lua
+expect_said "several leaders get a note" 0 'faults +valid .*store-1 store-2 store-3: claimed to lead at the same time'
 sed -i 's/store-3)/nobody)/' member
 try ./command.lua
 expect_said "some member must lead again" 1 'recovers +invalid.*leader'
+scenario 'c:during(process.kill("leader"), 0.5)' 8
+services typo.lua 'leader = { command = { "no-such-command" } }'
+try ./typo.lua
+expect_says "a command that cannot start names no followers" "$out" 'faults .*no node reported its role; check that'
 finish
