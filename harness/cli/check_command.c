@@ -465,7 +465,7 @@ static void print_run_models(const struct check_state *k, FILE *out) {
         fprintf(out, "%s %s", m == k->models.all ? "" : ",", history_text(h, m->name));
         if (m->consistency != NO_STRING) fprintf(out, " (%s)", history_text(h, m->consistency));
     }
-    fprintf(out, ", as in the run\n");
+    fprintf(out, ", as in the run; `harrow check RUN` repeats its other checks, too\n");
 }
 
 /* Checks of the same name get numbers, as in a suite. */

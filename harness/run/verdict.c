@@ -12,8 +12,13 @@
 /* Returns the summary line of a valid run, with the details of TRAIT_IN_SUMMARY checks. A hunt shows only this line. */
 static char *summarize_valid_run(const struct run_result *out, const struct check_list *c) {
     struct buffer text = {0};
-    buffer_printf(&text, "%lu operation%s ok, %lu fault%s, all %zu checks passed", out->ops_ok, plural(out->ops_ok),
-                  out->faults, plural(out->faults), c->count);
+    size_t skipped = 0;
+    for (size_t i = 0; i < c->count; i++) skipped += c->items[i].source && c->items[i].result.is_note;
+    buffer_printf(&text, "%lu operation%s ok, %lu fault%s, %s%zu checks passed", out->ops_ok, plural(out->ops_ok),
+                  out->faults, plural(out->faults), skipped ? "" : "all ", c->count - skipped);
+    for (size_t i = 0; i < c->count; i++)
+        if (c->items[i].source && c->items[i].result.is_note)
+            buffer_printf(&text, "; `%s` was skipped", c->items[i].result.name);
     for (size_t i = 0; i < c->count; i++)
         if (c->items[i].traits & TRAIT_IN_SUMMARY) buffer_printf(&text, "; %s", c->items[i].result.detail);
     return (char *)text.data;
