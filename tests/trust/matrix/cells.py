@@ -34,7 +34,7 @@ PROMISES = {
     "refuses_reads": {"recovers"},
     "never_fails_over": {"majority_serves"},  # refuses everything until the lost leader is back
     "loses_writes": DURABLE,  # acknowledges them, and changes nothing
-    "serves_stale": FRESH,  # repeats its first answer to each read
+    "serves_stale": FRESH,  # repeats its first answer to each read, except to a watch, which may lag
 }
 # A new check must be listed above or here.
 OTHERS = {"assertions", "available", "bank", "catches_up", "crashes", "echo", "exits", "expectations", "faults",
@@ -84,7 +84,7 @@ def run(form, subject, size, defect, seed):
         if FORMS[form]:
             command = [build + "/harrow", "run", "--target", ":".join([f"{SERVERS}/{FORMS[form]}", *assignments])]
         command += [SCENARIOS[subject], "--seed", str(seed), "--time", str(SECONDS), "--no-report"]
-        command += [f"--set={setting}" for setting in ["min_ops=1", "latency=0.01", "settle=3", *size]]
+        command += [f"--set={setting}" for setting in ["min_ops=1", "latency=0.01", *size]]
         done = subprocess.run(command + ["--json", "--out", directory], capture_output=True, text=True)
         with open(settings["record"], "a+") as file:
             file.seek(0)
@@ -133,6 +133,9 @@ def try_cell(form, subject, defect, seed):
         checks = [check for check in checks if check["measured"] and result.acted > check["measured"]["limit"] + SLACK]
     if result.acted is None or not checks:
         return "did not act", ""
+    if all(check["verdict"] == "valid" for check in checks):  # the defect may have stalled the workload instead
+        passed = {check["name"] for check in correct.checks if check["verdict"] == "valid"}
+        checks += [check for check in result.checks if check["name"] == "recovers" and "recovers" in passed]
     worst = max(checks, key=lambda check: ["valid", "unknown", "invalid"].index(check["verdict"]))
     return worst["verdict"], f"{worst['name']}: {worst['detail']}\n    {result.command}"
 

@@ -173,7 +173,9 @@ static void on_complete(void *ctx, const struct completion *real) {
     const struct request *q = &planted.requests[real->client];
     struct completion c = *real;
     if (c.status == OP_OK && q->is_lost) c.result = acknowledge(h, &q->op, c.result);
-    if (c.status == OP_OK && q->is_read && is_active("serves_stale")) c.result = cached_answer(h, *q, c.result);
+    bool is_watch = strcmp(step_name(h, list_element(h, q->op.argument, 0)), "changes") == 0; /* which may lag */
+    if (c.status == OP_OK && q->is_read && !is_watch && is_active("serves_stale"))
+        c.result = cached_answer(h, *q, c.result);
     if (c.status == OP_OK && (q->is_lost || !history_value_equal(h, c.result, real->result)))
         record_action(planted.onset_ns);
     planted.run.on_complete(ctx, &c);

@@ -185,7 +185,7 @@ class Node:
         if defect == ("refuses_reads" if is_read else "refuses_writes"):
             return "not now", True
         answer = self.store.execute(steps, now, defect == "loses_writes")
-        if isinstance(answer, list) and defect == "serves_stale" and is_read:
+        if isinstance(answer, list) and defect == "serves_stale" and is_read and steps[0][0] != "changes":
             cached = self.cache.setdefault(repr(steps), answer)
             return cached, cached != answer
         is_lost = defect == "loses_writes" and any(step[0] in PLAIN_WRITES for step in steps)
