@@ -61,17 +61,17 @@ check_exports() { # what
     [ -n "$verdict" ] || return 0
     ((++count[$verdict]))
 
-    cp store/*/history.jsonl export
-    run check export --no-explain
+    cp store/*/history.jsonl exported
+    run check exported --no-explain
     expect_status "$1: history.jsonl is $verdict" "${status_of[$verdict]}"
     for format in "${formats[@]}"; do
-        run convert last --to "$format" -o export
-        run check export --no-explain
+        run convert last --to "$format" -o exported
+        run check exported --no-explain
         expect_status "$1: so is the export as $format" "${status_of[$verdict]}"
     done
     [ -z "$bug" ] || return 0
-    grep -v '"f":"model"' store/*/history.jsonl >export
-    run check export --no-explain
+    grep -v '"f":"model"' store/*/history.jsonl >exported
+    run check exported --no-explain
     expect "$1: without its models, history.jsonl is not invalid" [ "$status" -eq 0 -o "$status" -eq 2 ]
 }
 
@@ -100,8 +100,8 @@ for folder in exports/*/; do
     run check "$folder/history.jsonl"
     expect_status "0.5.0: $folder" "${status_of[$verdict]}"
     run convert "$folder/history.jsonl" --to edn -o export.edn
-    run convert export.edn -o export
-    run check export
+    run convert export.edn -o exported
+    run check exported
     expect_status "0.5.0: $folder, converted twice" "${status_of[$verdict]}"
 done
 for file in exports/counter.*; do

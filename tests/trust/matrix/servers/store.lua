@@ -1,5 +1,5 @@
 -- The target file of store.py.
--- luacheck: read globals fail info json ok retry tcp
+-- luacheck: read globals fail info json ok os.sleep retry tcp
 local PORT = 7000
 
 -- Copies a value, with `null` in the place of nil and json.null.
