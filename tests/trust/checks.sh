@@ -17,10 +17,12 @@ rows_of_kind() { rows | awk -v kind="$1" '$(kind == "history" ? 2 : 3) == kind';
 # Prints the first group of each match in the files, also where a match spans lines.
 matches() { perl -0777 -ne 'BEGIN { $pattern = shift } print "$1\n" while /$pattern/g' "$@"; } # pattern, files...
 
+makes_result='(?:check_result_new|check_result_valid|check_note)\(\s*'
+
 all_checks() {
     "$harrow" models --json | jq -r '.[].name'
-    matches '(?:check_result_new\(\s*|(?:judge_failures|run_add_unknown|result_start)\(\s*\w+,\s*)"([^"]+)"' \
-        "${sources[@]}"
+    matches "$makes_result"'"([^"]+)"' "${sources[@]}"
+    matches '(?:judge_failures|run_add_unknown|result_start)\(\s*\w+,\s*"([^"]+)"' "${sources[@]}"
     matches '(?:out->name = xstrdup\(|\[SERVICE_\w+\] = \{|, CHECK_\w+, )"([^"]+)"' "${sources[@]}"
     matches 'const char name\[\] = "([^"]+)"' "$tree"/harness/run/judge/*.c
     matches '(?<![\w."])check(?:\(\s*| )"([^"]+)"' "${scripts[@]}" | tr ' ' _
@@ -71,9 +73,10 @@ check_table() {
     local checks planted model form statuses check verdict file text
     checks=$(all_checks | sort -u)
     expect_none "each of the $(wc -l <<<"$checks") checks has its rows" "$(claims | gaps "$checks")"
-    # k->name and own_rule are the names that a scenario gives to its checks in Lua.
+    # k->name and own_rule are the names that a scenario gives to its checks in Lua. The others replace a result.
+    local named='"|name,|k->name,|own_rule,|k->result.name,|out->name,'
     expect_none "each built-in check gets its name where all_checks looks" \
-        "$(matches '(?<!check_result )(check_result_new\(\s*(?!"|name,|k->name,|own_rule,)\S+)' "${sources[@]}")"
+        "$(matches "(?<!check_result )($makes_result(?!$named)\\S+)" "${sources[@]}")"
     planted=$({ claims && echo "old invalid"; } | gaps "$checks"$'\n'new)
     for text in 'new is never caught failing' 'new is never tried without evidence' 'there is no check old'; do
         expect_found "a gap is reported: $text" "^$text$" "$planted"
