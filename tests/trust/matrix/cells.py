@@ -133,9 +133,10 @@ def try_cell(form, subject, defect, seed):
         checks = [check for check in checks if check["measured"] and result.acted > check["measured"]["limit"] + SLACK]
     if result.acted is None or not checks:
         return "did not act", ""
-    if all(check["verdict"] == "valid" for check in checks):  # the defect may have stalled the workload instead
+    if all(check["verdict"] == "valid" for check in checks):
+        # The defect may have stalled the workload instead, or refused a kind of request from its first use on.
         passed = {check["name"] for check in correct.checks if check["verdict"] == "valid"}
-        checks += [check for check in result.checks if check["name"] == "recovers" and "recovers" in passed]
+        checks += [check for check in result.checks if check["name"] in passed & {"recovers", "load"}]
     worst = max(checks, key=lambda check: ["valid", "unknown", "invalid"].index(check["verdict"]))
     return worst["verdict"], f"{worst['name']}: {worst['detail']}\n    {result.command}"
 
