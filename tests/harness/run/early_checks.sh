@@ -16,7 +16,8 @@ check_reports() {
     local checked
     checked=$(jq -c '[.trace_hash, .checks]' out.txt)
     run check last --memory 1K
-    expect_said "it stands if the check of the whole history gives up" 1 '^why +linearizable: key.*found at [0-9.]+ s, but'
+    expect_said "it stands if the check of the whole history gives up" 1 \
+        '^why +linearizable: key.*found at [0-9.]+ s, but'
     run run "${stale[@]}" --time 130 --json --quiet
     expect_none "--quiet reports nothing early" "$(grep 'violation found' err.txt)"
     expect_same "early checks change neither the trace nor a result" "$checked" \
