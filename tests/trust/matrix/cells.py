@@ -25,9 +25,10 @@ INVALID_MIN = 0.95
 
 # The checks that promise to see a defect. `recovers` is a part of every run.
 FRESH = {"linearizable", "register", "cas-register", "kv", "multi-register", "counter", "append", "linearizable-set",
-         "list-append", "rw-register", "queue", "revisions", "watch"}
+         "list-append", "rw-register", "queue", "revisions"}
+# `watch` requires a list to be fresh only if its request says so, and no built-in workload does that.
 DURABLE = FRESH | {"set", "set-full", "g-set", "broadcast", "g-counter", "pn-counter", "log", "tasks", "leases",
-                   "nothing lost"}
+                   "watch", "nothing lost"}
 PROMISES = {
     "stops": {"recovers"},  # answers nothing
     "refuses_writes": {"recovers"},

@@ -145,7 +145,8 @@ class Store:
         for i in taken:
             answers[i] = self.step(*steps[i], now, is_lost)
         self.commit()
-        return [{"else": int(not matches), "revision": self.revision}.get(f, a) for f, a in zip(names, answers)]
+        special = {"else": None if matches else 1, "revision": self.revision}
+        return [special.get(f, a) for f, a in zip(names, answers)]
 
 
 class Node:
