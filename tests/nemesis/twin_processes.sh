@@ -76,7 +76,7 @@ expect_said "$world: a twin that cannot start proves nothing" 2 'faults +unknown
 
 cat >two.py <<'END'
 import os, socket, sys, time
-if sys.argv[3].endswith("/n5"):  # the second twin
+if sys.argv[3].endswith(("/n5", "/n5/data")):  # the second twin, in either world
     time.sleep(1000)
 server = socket.create_server((sys.argv[1], 80))
 while True:

@@ -24,7 +24,7 @@ local t = {
   end,
   node = function(cluster, node)
     local facts = ("%s of %s finds %s and"):format(node.incarnation, names(cluster.nodes), names(cluster.members))
-    return { argv = { "sh", "-c", [[echo $2 $(ls . /tmp/harrow-old 2>/dev/null); : >old; : >/tmp/harrow-old
+    return { argv = { "sh", "-c", [[echo $2 $(ls . /tmp/left-by-a-member 2>/dev/null); : >old; : >/tmp/left-by-a-member
       [ $1 = 1 ] || exec sleep 1000
       while grep -q '^1 ' "$0/members"; do sleep 0.5; done; echo leaves; echo panic: removed; exit 3]],
       cluster.here, node.id, facts } }
