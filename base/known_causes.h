@@ -17,13 +17,10 @@ struct known_causes {
     size_t count;
 };
 
-/* Returns the mask of the entries whose text occurs in the cause. `location` has the nodes of the service in which
+/* Returns a copy of the name of a crash without its line numbers and addresses, which change with each edit of the
+ * program. "log.c:63 in append, from server+0x1a2b" becomes "log.c in append, from server". */
+char *without_positions(const char *name);
+
+/* Returns the mask of the entries that match the name of a failure. `location` has the nodes of the service in which
  * the failure lies, or of those through which it was seen. */
-static inline uint64_t known_causes_matching(const struct known_causes *known, const char *cause, uint32_t location) {
-    uint64_t mask = 0;
-    for (size_t i = 0; i < known->count && i < KNOWN_CAUSES_MAX; i++) {
-        const struct known_cause *k = &known->items[i];
-        if (k->text && (!k->nodes || k->nodes == location) && strstr(cause, k->text)) mask |= UINT64_C(1) << i;
-    }
-    return mask;
-}
+uint64_t known_causes_matching(const struct known_causes *known, const char *name, uint32_t location);

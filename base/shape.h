@@ -53,3 +53,9 @@ static inline const struct shape_group *group_of_node(const struct shape *s, uin
         if (g->nodes >> node & 1) return g;
     return NULL;
 }
+
+static inline bool shape_has_no_leader(const struct shape *s) {
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->groups[i].leaders != LEADERS_NONE) return false;
+    return s->count > 0;
+}

@@ -144,6 +144,7 @@ struct check_result { /* every check initialises this itself */
     uint32_t ops_count;
     bool maybe_fewer;
     char anomaly[ANOMALY_BYTES]; /* for an invalid verdict: the worst kind of violation, in words; may be "" */
+    char crash[CAUSE_BYTES];     /* if the anomaly is a crash: its cause, which other checks may share; else "" */
     uint32_t violations;         /* for an invalid verdict: a bit for each kind of violation, the worst lowest */
     struct picture *picture;     /* for an invalid verdict; may be NULL; owned */
     uint64_t judged;             /* the evidence for a valid verdict */

@@ -10,7 +10,8 @@
 #define TAIL_OPERATIONS_MIN 20u /* above a percentile; with fewer, a single stall can decide it */
 
 struct late_share {
-    size_t late, all; /* windows of the main phase */
+    size_t late, all;  /* windows of the main phase */
+    bool is_simulated; /* then the simulated kernel has delayed a busy loop */
 };
 
 static struct late_share late_share_of(const struct history *h, uint64_t main_ns) {
@@ -18,14 +19,17 @@ static struct late_share late_share_of(const struct history *h, uint64_t main_ns
     struct map64 seen = {0}; /* a window can be recorded several times */
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
         if (s->kind == SAMPLE_LATE && s->time_ns < main_ns) map64_put(&seen, s->time_ns / LATE_WINDOW_NS, &(bool){0});
+    for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
+        share.is_simulated |= s->kind == SAMPLE_FINDING;
     share.late = seen.count;
     map64_free(&seen);
     return share;
 }
 
 static const char *late_text(struct late_share share) {
-    return text_printf("harrow was late, or nodes waited for a CPU, in %zu of %zu windows of 0.1 s", share.late,
-                       share.all);
+    const char *what = share.is_simulated ? "harrow delayed a thread that loops without waiting"
+                                          : "harrow was late, or nodes waited for a CPU,";
+    return text_printf("%s in %zu of %zu windows of 0.1 s", what, share.late, share.all);
 }
 
 /* In a long outage, requests wait for a client too, but more clients would not have helped. */
@@ -49,7 +53,9 @@ const char *latency_worthless(const struct history *h, uint64_t main_ns) {
     struct late_share share = late_share_of(h, main_ns);
     size_t sent = operations_sent(h, main_ns), sent_late = operations_sent_late(h, sent);
     if (100 * share.late > LATE_PERCENT_MAX * share.all)
-        return text_printf("%s; use a less busy machine, fewer nodes or a lower rate", late_text(share));
+        return text_printf("%s; %s", late_text(share),
+                           share.is_simulated ? "try --set processors=4, or use --world local"
+                                              : "use a less busy machine, fewer nodes or a lower rate");
     if (2 * sent_late > sent && latency_unsent(h, main_ns) && clients_set_the_median(h, main_ns))
         return text_printf("the clients were overloaded, and sent %zu of %zu operations more than 0.1 s late; use "
                            "more clients unless the system is saturated, or a lower rate",

@@ -41,6 +41,12 @@ capture() {
     ! last_run_crashed || { echo "$*" && evidence; } >>"$crash_log"
 }
 run() { capture "${as[@]}" "$harrow" "$@"; }
+# shrink_into FILE ARGUMENTS...: runs a hunt or `shrink`, and copies the shrunk scenario, if there is one.
+shrink_into() {
+    local pattern=$'\nshrunk +harrow run ([^ ]+)'
+    run "${@:2}"
+    [[ ! $out$'\n'$err =~ $pattern ]] || cp "${BASH_REMATCH[1]}" "$1"
+}
 evidence() { printf 'status %s\n' "$status" && tail -n 60 out.txt err.txt; }
 
 # expect WHAT CONDITION...: a condition is a command, such as: [ "$a" = "$b" ]

@@ -106,6 +106,14 @@ json_t *cli_run_json(const struct run_info *r);
  * status. */
 typedef int repeat_function(struct cli *c, struct replay *r);
 int cli_repeat_run(struct cli *c, repeat_function *repeat);
+/* If the checks have several causes, prints which one the command follows, and how to choose another. `run` is the id
+ * for that advice, or NULL if the command itself has the option. */
+void print_followed_cause(const struct cli *c, const struct check_result *checks, size_t count, const char *cause,
+                          const char *run);
+/* Saves a regression test for --write, and prints what it has measured. Sets *out to its JSON, and *seed to one that
+ * fails. The deadline is 0 for none. */
+int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadline_wall_ns, json_t **out, uint64_t *seed,
+                   struct error *e);
 /* Shrinks a failure; prints and saves the result. `folder` is the run's, or NULL. Sets *out even if saving fails.
  * The deadline is 0 for none. */
 int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, uint64_t deadline_wall_ns,

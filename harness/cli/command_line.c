@@ -1,7 +1,7 @@
 /* Parses the command line, and turns it into the plain structs that search/ takes. Numbers are parsed without floating
  * point, so that "--time 0.1" gives the same run on every machine.
  *
- * A scenario can pin options in a pragma, a comment line such as "-- harrow: --seed 7 --time 3". `hunt --write` writes
+ * A scenario can pin options in a pragma, a comment line such as "-- harrow: --seed 7 --time 3". Shrinking writes
  * such lines. */
 #include "harness/cli/cli.h"
 
@@ -383,6 +383,23 @@ static char *pragma_words(struct bytes text) {
     return (char *)words.data;
 }
 
+/* Replaces each HERE by the scenario's directory. A plain path is relative to the working directory, as in earlier
+ * releases. Only if it leads nowhere from there, it is tried from the scenario, too. */
+static char *locate_target(const char *spec, const char *scenario) {
+    const char *slash = strrchr(scenario, '/');
+    char *directory = slash ? xformat("%.*s", (int)(slash - scenario), scenario) : xstrdup(".");
+    char *name = xformat("%.*s", (int)third_party_name_size(spec), spec);
+    bool is_plain_path = *name != '/' && !strstr(name, HERE) && (strchr(name, '/') || strstr(name, ".lua"));
+    struct buffer out = {0};
+    if (is_plain_path && access(name, F_OK) != 0 && folder_has(directory, name)) buffer_printf(&out, "%s/", directory);
+    for (const char *at; (at = strstr(spec, HERE)); spec = at + strlen(HERE))
+        buffer_printf(&out, "%.*s%s", (int)(at - spec), spec, directory);
+    buffer_printf(&out, "%s", spec);
+    free(directory);
+    free(name);
+    return (char *)out.data;
+}
+
 static int parse_pragma(struct source *s, struct error *e) {
     char *argv[PRAGMA_WORDS_MAX], *rest = NULL;
     int argc = 0;
@@ -399,6 +416,8 @@ static int parse_pragma(struct source *s, struct error *e) {
     if (options_parse(&pinned, argc, argv, &help_asked, &inner) || help_asked)
         return error_set(e, "%s: in a \"" PRAGMA "\" line: %s", s->name, inner.text);
     s->pinned = cli_request(&pinned);
+    if (s->pinned.options.target)
+        s->pinned.options.target = s->pinned_target = locate_target(s->pinned.options.target, s->name);
     return 0;
 }
 

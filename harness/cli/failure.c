@@ -5,8 +5,23 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "harness/run/recheck.h"
 
+#define SHRUNK_FILE "shrunk.lua"
 #define PRINTED_SCENARIO_BYTES_MAX 4096u /* a larger scenario is not printed */
+
+void print_followed_cause(const struct cli *c, const struct check_result *checks, size_t count, const char *cause,
+                          const char *run) {
+    struct cause *all;
+    size_t causes = causes_of_checks(checks, count, &all);
+    if (causes > 1) fprintf(cli_out(c), "cause    %s\n", cause);
+    for (size_t i = 0; causes > 1 && i < causes; i++) {
+        if (strcmp(all[i].text, cause) == 0) continue;
+        fprintf(cli_out(c), "also     %s; to follow that: %s%s%s--cause %zu\n", all[i].text,
+                run ? "harrow shrink " : "", run ? run : "", run ? " " : "", i + 1);
+    }
+    free(all);
+}
 
 /* Runs the shrunk scenario and stores the run. If that fails, out->run_id stays empty. */
 static int store_run(const struct cli *c, struct run_options o, struct run_result *out, struct error *e) {
@@ -35,7 +50,8 @@ static void print_shrunk_scenario(const struct cli *c, const struct shrunk *s) {
     if (s->crashes)
         fprintf(out, "warning: harrow itself failed in %lu of these runs, so a smaller scenario may exist (%s)\n",
                 s->crashes, s->first_crash.text);
-    if (*s->undecided) fprintf(out, "note     this scenario may not pass once the bug is fixed (%s)\n", s->undecided);
+    if (*s->undecided && !c->given[OPTION_WRITE])
+        fprintf(out, "note     this scenario may not pass once the bug is fixed (%s)\n", s->undecided);
 }
 
 static void print_stored_run(const struct cli *c, const struct shrunk *s, const struct run_result *stored) {
@@ -61,12 +77,12 @@ static void print_stored_run(const struct cli *c, const struct shrunk *s, const 
 }
 
 /* Returns the command that runs the shrunk scenario. It omits options such as --set, which the file itself sets. */
-static char *replay_command_for(const char *path, const struct run_options *o) {
+static char *replay_command_for(const char *path, const struct run_options *o, uint64_t seed) {
     return run_replay_command(&(struct run_options){.scenario_name = path,
                                                     .target = target_reachable_spec(o->target),
                                                     .world = o->world,
                                                     .mutant = o->mutant,
-                                                    .seed = o->seed,
+                                                    .seed = seed,
                                                     .invariants = o->invariants});
 }
 
@@ -77,37 +93,84 @@ static void show_progress(const struct shrink_progress *p) {
     progress_show("shrinking: %lu runs%s; %lu faults and %lu operations left", p->runs, estimate, p->faults, p->ops);
 }
 
+/* Saves the shrunk scenario in the run's folder, and stores a run of it. Sets *path unless it was not saved. */
+static int save_smallest(const struct cli *c, const struct shrunk *s, const char *folder, char **path,
+                         struct run_result *stored, struct error *e) {
+    struct run_options o = s->options;
+    struct error why;
+    *path = xformat("%s/" SHRUNK_FILE, folder);
+    int failed = file_replace(*path, &s->text, &why);
+    if (failed) {
+        free(*path);
+        *path = NULL;
+    } else {
+        char *command = replay_command_for(*path, &o, o.seed);
+        fprintf(cli_out(c), "shrunk   %s\n", command);
+        free(command);
+    }
+    if (failed && c->given[OPTION_WRITE]) { /* the folder may be read-only, and the user has asked for another file */
+        fprintf(cli_out(c), "note     %s\n", why.text);
+        failed = 0;
+    } else if (failed) {
+        *e = why;
+    }
+
+    o.scenario_name = *path ? *path : SHRUNK_FILE;
+    o.test_file = c->given[OPTION_WRITE];
+    return store_run(c, o, stored, failed ? NULL : e) || failed ? -1 : 0;
+}
+
+static json_t *shrunk_json(const struct shrunk *s, const struct run_result *stored, const char *smallest) {
+    return json_pack("{s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:b, s:o, s:I, s:b}", "cause", json_text(s->cause),
+                     "smallest", json_text_or_null(smallest), "run", json_text_or_null(stored->run_id), "report",
+                     json_text_or_null(stored->report_path), "nodes", (json_int_t)s->nodes, "faults",
+                     (json_int_t)s->faults, "operations", (json_int_t)s->ops, "runs", (json_int_t)s->runs,
+                     "stopped_early", s->stopped_early, "undecided", json_text_or_null(s->undecided), "crashes",
+                     (json_int_t)s->crashes, "out_of_time", s->out_of_time);
+}
+
+/* Writes the test for --write, and adds the keys `test`, `file` and `replay`. */
+static int save_result(const struct cli *c, const struct shrunk *s, const char *smallest, uint64_t deadline_wall_ns,
+                       json_t *result, struct error *e) {
+    const char *test_path = c->given[OPTION_WRITE];
+    uint64_t seed = s->options.seed;
+    json_t *test = json_null();
+    int failed = test_path ? cli_write_test(c, s, deadline_wall_ns, &test, &seed, e) : 0;
+    const char *file = failed ? NULL : test_path ? test_path : smallest;
+    if (file && test_path) fprintf(cli_out(c), "written  %s\n", file);
+
+    char *command = file ? replay_command_for(file, &s->options, seed) : NULL;
+    json_object_update_new(result, json_pack("{s:o, s:o, s:o}", "file", json_text_or_null(file), "replay",
+                                             json_text_or_null(command), "test", test));
+    free(command);
+    return failed;
+}
+
 int cli_shrink(const struct cli *c, const struct run_options *o, const char *folder, uint64_t deadline_wall_ns,
                json_t **out, struct error *e) {
     struct shrunk s;
     struct run_result stored = {0};
-    const char *write_path = c->given[OPTION_WRITE];
+    struct shrink_options how = {cli_jobs(c), c->number[OPTION_RUNS], deadline_wall_ns, show_progress};
+    uint64_t now_ns = monotonic_ns();
+    if (c->given[OPTION_WRITE] && deadline_wall_ns > now_ns) /* the test needs some of the time */
+        how.deadline_wall_ns -= (deadline_wall_ns - now_ns) / 2;
     fflush(cli_out(c));
-    const struct shrink_options how = {cli_jobs(c), c->number[OPTION_RUNS], deadline_wall_ns, show_progress};
     int failed = shrink(o, &how, &s, e);
     if (s.passes_now && !target_of(o->target)->runs_in_process) repeat_to_find_difference(cli_out(c), o, NULL);
     if (s.interrupted) fprintf(cli_out(c), "note     shrinking was interrupted while it repeated the failing run\n");
     if (failed) return s.interrupted ? 0 : -1;
+
+    if (o->cause && strcmp(o->cause, s.cause) != 0)
+        fprintf(cli_out(c), "note     the run no longer has its stored cause, so harrow kept this one: %s\n", s.cause);
     print_shrunk_scenario(c, &s);
-    char *path = write_path ? xstrdup(write_path) : folder ? xformat("%s/shrunk.lua", folder) : NULL;
-    failed = path ? file_replace(path, &s.text, e) : 0;
-    char *command = path && !failed ? replay_command_for(path, &s.options) : NULL;
-    if (command) fprintf(cli_out(c), "shrunk   %s\n", command);
-    if (command && write_path) fprintf(cli_out(c), "written  %s\n", path);
-    s.options.scenario_name = command ? path : "shrunk.lua";
-    if (folder && store_run(c, s.options, &stored, failed ? NULL : e)) failed = -1;
+    char *smallest = NULL;
+    failed = folder ? save_smallest(c, &s, folder, &smallest, &stored, e) : 0;
     print_stored_run(c, &s, &stored);
-    *out = json_pack("{s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:b, s:o}", "file",
-                     json_text_or_null(command ? path : NULL), "replay", json_text_or_null(command), "run",
-                     json_text_or_null(stored.run_id), "report", json_text_or_null(stored.report_path), "nodes",
-                     (json_int_t)s.nodes, "faults", (json_int_t)s.faults, "operations", (json_int_t)s.ops, "runs",
-                     (json_int_t)s.runs, "stopped_early", s.stopped_early, "undecided", json_text_or_null(s.undecided));
-    json_object_set_new(*out, "crashes", json_integer((json_int_t)s.crashes));
-    json_object_set_new(*out, "out_of_time", json_boolean(s.out_of_time));
+    *out = shrunk_json(&s, &stored, smallest);
+    if (save_result(c, &s, smallest, deadline_wall_ns, *out, failed ? NULL : e)) failed = -1;
     run_result_free(&stored);
-    free(command);
-    free(path);
-    buffer_free(&s.text);
+    free(smallest);
+    shrunk_free(&s);
     return failed;
 }
 
@@ -131,6 +194,9 @@ static int shrink_stored_run(struct cli *c, struct replay *r) {
     if (check_invalid(c, &r->info, &e) || cli_check_write_option(c, &r->options, &e))
         return cli_fail(EXIT_USAGE, c, &e);
     if (!c->quiet) print_header(cli_out(c), &r->options);
+    if (c->given[OPTION_WRITE] && strcmp(basename(r->info.scenario_path), SHRUNK_FILE) == 0)
+        fprintf(cli_out(c),
+                "note     this run is shrunk already; the run that it came from may give a stronger test\n");
     uint64_t deadline_wall_ns = c->given[OPTION_FOR] ? monotonic_ns() + c->number[OPTION_FOR] : 0;
     int failed = cli_shrink(c, &r->options, r->folder, deadline_wall_ns, &result, &e);
     if (result) cli_print_json(c, result);
@@ -160,6 +226,12 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     char path[PATH_MAX];
     progress_show("running variants of the failing run");
     json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
+    struct history *stored = stored_history(r); /* the facts refer to its texts */
+    char *states = stored ? run_states_before(r->folder, stored, run_deciding_check(result)) : NULL;
+    if (states) json_object_set_new(x, "states", json_text(states));
+    free(states);
+    history_free(stored);
+
     char *outages = report_outages_text(
         &(struct report_input){&r->info, h, result->checks, result->checks_count, .nodes = result->nodes});
     if (outages) fprintf(cli_out(c), "%s\n", outages);

@@ -55,7 +55,7 @@ static void store_if_missing(const struct cli *c, const struct hunt *h, bool shr
     if (!is_missing || !(has_time(c) || shrinks) || interrupt_count > (interrupts ? 0 : 1)) return;
 
     progress_show("repeating the failing seed");
-    if (!hunt_store_run(h, interrupts, &second)) return;
+    if (!hunt_store_run(h, NULL, interrupts, &second)) return;
     hunt_take_second_run(h, &second, f);
     f->differs &= !interrupt_count; /* the first run may have been cut short */
     struct pool_report v;
@@ -147,6 +147,7 @@ static int finish_failure(const struct cli *c, const struct hunt *h, struct run_
     char *folder = *f->run ? xformat("%s/%s", cli_rundb_path(c), f->run) : NULL;
     if (f->differs) find_difference(c, &o, folder);
     shrinks &= !f->differs && !interrupt_count;
+    if (shrinks) print_followed_cause(c, stored->checks, stored->checks_count, f->cause, stored->run_id);
     int failed = shrinks ? cli_shrink(c, &o, folder, shrink_deadline_ns(c, &h->batch), shrunk, e) : 0;
     free(folder);
     return failed;
@@ -432,7 +433,7 @@ static int hunt_seeds(struct cli *c) {
     if (write_path && cli_real_time(c))
         return cli_usage(c, "--write needs a failure that can be reproduced, which only --world sim guarantees");
     if (write_path && c->given[OPTION_NO_SHRINK])
-        return cli_usage(c, "--write saves the shrunk run; remove --no-shrink");
+        return cli_usage(c, "--write begins with the shrunk run; remove --no-shrink");
     if (cli_source_load(&source, c->arguments_count ? c->arguments[0] : "anything", &e))
         return cli_fail(EXIT_USAGE, c, &e);
     int status = prepare_hunt(c, &source, &h, &e) ? cli_fail(EXIT_USAGE, c, &e)

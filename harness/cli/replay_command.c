@@ -49,8 +49,13 @@ static int refuse_real_time(struct cli *c, struct replay *r) {
 static int repeat_simulated(struct cli *c, struct replay *r, repeat_function *repeat) {
     struct error e = {{0}};
     print_other_build(cli_out(c), &r->info);
+    if (c->given[OPTION_CAUSE] && replay_choose_cause(r, c->given[OPTION_CAUSE], &e))
+        return cli_fail(EXIT_USAGE, c, &e);
+    r->has_other_target = c->given[OPTION_TARGET];
+    if (r->has_other_target) r->options.target = c->given[OPTION_TARGET];
     replay_restore_target(r);
     if (prepare_process(&r->options, &e)) return cli_fail(EXIT_USAGE, c, &e);
+    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
     catch_interrupts();
     return repeat(c, r);
 }
@@ -257,7 +262,7 @@ static int read_debug_options(const struct cli *c, struct debug_options *s, cons
     const char *const *given = c->given, *node = given[OPTION_DEBUG] ? given[OPTION_DEBUG] : given[OPTION_CORE];
     const option_mask own = OPTION_BIT(OPTION_UNTIL) | OPTION_BIT(OPTION_DEBUG) | OPTION_BIT(OPTION_DEBUGGER) |
                             OPTION_BIT(OPTION_CORE) | OPTION_BIT(OPTION_SHELL) | OPTION_BIT(OPTION_OUT) |
-                            OPTION_BIT(OPTION_QUIET);
+                            OPTION_BIT(OPTION_QUIET) | OPTION_BIT(OPTION_CAUSE) | OPTION_BIT(OPTION_TARGET);
     bool is_bundled = target_of(o->target)->runs_in_process;
     if (!!given[OPTION_DEBUG] + !!given[OPTION_CORE] + !!given[OPTION_SHELL] != 1)
         return error_set(e, "say what to do at the stop with one of --debug NODE, --core NODE and --shell");
@@ -379,6 +384,8 @@ static int replay_node(struct cli *c) {
     struct replay_report report;
     const char *path = c->given[OPTION_TRACE];
     if (c->arguments_count) return cli_usage(c, "name either a run or, with --node, a recording, but not both");
+    if (c->given[OPTION_TARGET] || c->given[OPTION_CAUSE])
+        return cli_usage(c, "--target and --cause are for a stored run, and not for the recording of --node");
     if (map_file(c->given[OPTION_NODE], &file, &e)) return cli_fail(EXIT_USAGE, c, &e);
     FILE *trace = path ? fopen(path, "w") : NULL;
     int status = EXIT_USAGE;

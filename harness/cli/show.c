@@ -46,6 +46,27 @@ static void print_run_info(const struct run_info *i) {
         printf("verdict   %s\nwhy       %s\n", cli_verdict_text(cli_parse_verdict(i->verdict), stdout), i->detail);
 }
 
+static json_t *causes_json(const struct stored_run *r) {
+    struct cause *all;
+    json_t *list = json_array();
+    for (size_t i = 0, count = causes_of_checks(r->checks, r->rows_count, &all); i < count; i++)
+        json_array_append_new(list, json_text(all[i].text));
+    free(all);
+    return list;
+}
+
+static void print_causes(const struct stored_run *r) {
+    json_t *cause, *all = causes_json(r);
+    size_t i;
+    json_array_foreach(all, i, cause) {
+        if (json_array_size(all) == 1)
+            printf("cause     %s\n", json_string_value(cause));
+        else
+            printf("cause %-3zu %s%s\n", i + 1, json_string_value(cause), i ? "" : " (the run stands for this one)");
+    }
+    json_decref(all);
+}
+
 static void print_operation_table(const struct stored_run *r) {
     struct buffer table = {0};
     report_operation_table(&(struct report_input){&r->info, r->history, .main_ns = run_info_main_ns(&r->info)}, &table);
@@ -105,6 +126,7 @@ static void print_outages(const struct stored_run *r) {
 
 static void show_text(struct cli *c, const struct stored_run *r) {
     print_run_info(&r->info);
+    print_causes(r);
     if (c->verbose) print_checks(c, r->checks, r->rows_count, SHOW_ALL);
     print_outages(r);
     print_operation_table(r);
@@ -142,6 +164,7 @@ static void show_json(const struct cli *c, const struct stored_run *r) {
     for (size_t i = 0; i < r->rows_count; i++)
         json_add_location(json_array_get(checks, i), r->checks[i].lies_in, r->checks[i].seen_through);
     json_object_set_new(root, "checks", checks);
+    json_object_set_new(root, "causes", causes_json(r));
     json_object_set_new(root, "findings", findings_json(r->history));
     json_object_set_new(root, "operations", json_integer(r->history->count));
     cli_print_json(c, root);

@@ -66,6 +66,10 @@ static json_int_t undecided_runs(const json_t *test) {
     return json_integer_at(test, "unknown") - json_integer_at(test, "not_exercised");
 }
 
+static bool is_weak(const json_t *test) {
+    return json_true_at(json_object_get(test, "regression"), "weak");
+}
+
 static int name_width(const json_t *test) {
     return json_object_get(test, "target") ? 50 : 36;
 }
@@ -79,11 +83,13 @@ static void print_test(FILE *out, const json_t *test, bool verbose) {
             plural((uint64_t)seeds), json_integer_at(more, "ops_ok_mean"), json_number_at(test, "seconds"),
             cli_verdict_text(cli_parse_verdict(json_text_at(test, "verdict")), out));
     if (json_string_at(more, "as_expected")) fprintf(out, " (%s)", json_string_at(more, "as_expected"));
+    if (is_weak(test)) fprintf(out, " (weak)");
     if (json_true_at(more, "expected_elsewhere")) fprintf(out, " (the expected failure is left to the other shards)");
     if (invalid || undecided || broken)
         fprintf(out, " (%lld invalid, %lld undecided, %lld not completed)", invalid, undecided, broken);
     fputc('\n', out);
     if (json_string_at(more, "note")) fprintf(out, "    note: %s\n", json_string_at(more, "note"));
+    print_indented(out, json_string_at(more, "regression"), "    ");
     print_indented(out, json_string_at(more, "expected_note"), "    ");
     print_indented(out, json_string_at(more, "exercises"), "    ");
     findings_print(out, json_object_get(test, "findings"));
@@ -94,7 +100,7 @@ static void print_test(FILE *out, const json_t *test, bool verbose) {
 
 static bool has_news(const json_t *test) {
     return cli_parse_verdict(json_text_at(test, "verdict")) != VERDICT_VALID || json_integer_at(test, "unknown") ||
-           json_array_size(json_object_get(test, "findings")) ||
+           is_weak(test) || json_array_size(json_object_get(test, "findings")) ||
            json_string_at(json_object_get(test, UNPRINTED), "note");
 }
 
@@ -145,7 +151,7 @@ static void log_test(const struct cli *c, const struct run_options *o, const jso
     struct buffer why = describe_test(test, true);
     why.size = strcspn((char *)why.data, "\n"); /* the first line */
     buffer_printf(&why, "%s%s", why.size ? "\n" : "", json_text_at(more, "as_expected"));
-    buffer_printf(&why, "%s", json_text_at(more, "exercises"));
+    buffer_printf(&why, "%s%s", json_text_at(more, "regression"), json_text_at(more, "exercises"));
     if (baseline == CASE_FAILED || baseline == CASE_ERROR) buffer_printf(&why, "%s", json_text_at(test, "baseline"));
     cli_log_result(c, file, o,
                    json_pack("{s:o, s:f, s:s, s:I, s:s, s:O}", "why", json_text((char *)why.data), "wall_seconds",
@@ -193,10 +199,13 @@ static void add_test_cases(json_t *cases, const json_t *test) {
         add_seed_cases(cases, test, more);
     } else {
         struct buffer detail = describe_test(test, true);
+        buffer_printf(&detail, "%s", json_text_at(more, "regression"));
         if (json_string_at(more, "as_expected"))
             buffer_printf(&detail, "%s\n%s", json_string_at(more, "as_expected"), json_text_at(more, "expected_note"));
         add_case(cases, test, "", json_number_at(test, "seconds"), json_integer_at(more, "result"), detail,
                  json_object_get(test, "failures"));
+        if (is_weak(test))
+            json_object_set_new(json_array_get(cases, json_array_size(cases) - 1), "notable", json_true());
     }
     if (json_string_at(more, "exercises")) {
         struct buffer counts = {0};

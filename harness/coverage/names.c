@@ -140,6 +140,16 @@ bool is_own_function(struct listing *l, const struct own_code *own, const struct
     return !function_matches(l, own->exclude, own->exclude_count, f) && is_included && !f->is_generated;
 }
 
+/* A user's own program may be called `node`, too. None of the interpreters is written in Go. */
+static bool is_interpreter(const char *name, int fd) {
+    if (!matches(INTERPRETERS, name)) return false;
+    elf_version(EV_CURRENT);
+    Elf *elf = elf_begin(fd, ELF_C_READ, NULL);
+    bool is_go = elf && is_go_program(elf);
+    elf_end(elf);
+    return !is_go;
+}
+
 /* `process` differs from the file's name if a symbolic link or a script was executed. */
 enum file_kind classify_file(const struct code_coverage *c, const struct code_file *file, const char *path) {
     const struct own_code *own = c->own;
@@ -148,7 +158,7 @@ enum file_kind classify_file(const struct code_coverage *c, const struct code_fi
     if (file->role == CODE_OF_LIBRARY && !is_run_by_loader)
         return matches_any(own->libraries, own->libraries_count, name) ? FILE_OWN : FILE_IGNORED;
     if (matches_any(own->programs, own->programs_count, name)) return FILE_OWN;
-    if (matches(INTERPRETERS, name)) return FILE_INTERPRETER;
+    if (is_interpreter(name, file->fd)) return FILE_INTERPRETER;
     if (matches(LAUNCHERS, name) || matches(LOADERS, name)) return FILE_IGNORED;
     if (own->programs_count)
         return matches_any(own->programs, own->programs_count, file->process) ? FILE_OWN : FILE_OTHER_PROGRAM;

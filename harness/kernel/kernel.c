@@ -232,6 +232,10 @@ uint64_t kernel_events_count(const struct kernel *k) {
     return k->events_handled;
 }
 
+void kernel_turns(const struct kernel *k, uint64_t *turns, size_t hosts) {
+    for (size_t i = 0; i < hosts && i < k->options.hosts - k->options.callers; i++) turns[i] = k->hosts[i].runs;
+}
+
 uint64_t kernel_cpu_ns(const struct kernel *k) {
     uint64_t used_ns = ended_children_ns();
     clockid_t clock;

@@ -175,6 +175,7 @@ uint32_t kernel_reset_connections(struct kernel *k, uint8_t a, uint8_t b, const 
 /* Returns the trace hash, which covers every delivered packet (time, connection and bytes), program start and sync. */
 uint64_t kernel_hash(const struct kernel *k);
 uint64_t kernel_events_count(const struct kernel *k);
+void kernel_turns(const struct kernel *k, uint64_t *turns, size_t hosts); /* how often the threads of each have run */
 uint64_t kernel_cpu_ns(const struct kernel *k); /* processor time of all programs; use only differences */
 struct kernel_cpu_use { /* the real CPU time of all processes of a host that had this name when they ended */
     uint8_t host;

@@ -18,7 +18,8 @@
  *|
  *| Go's runtime often wakes up to find nothing to do, so harrow lets two of its waits last longer, as Linux may. A
  *| timeout of `epoll_pwait` above 1 ms gets another millisecond. The monitor thread asks to sleep for 20 µs to 10
- *| ms, and sleeps for 100 ms while no goroutine is blocked in a system call.
+ *| ms, and sleeps for 100 ms while no goroutine is blocked in a system call or polls the clock. With one CPU, a
+ *| goroutine that polls still delays the others by 10 ms at a time, as on Linux. `--set processors=4` avoids that.
  *|
  *| A thread that never waits would need a million calls for each simulated second. So harrow takes shortcuts:
  *|

@@ -3,7 +3,8 @@
  *
  * Go's runtime wakes up often to find nothing to do, and each time costs a stop. We let two of its waits last longer,
  * as Linux may. Its monitor thread sleeps for 20 us in a loop. Its main job is to take the processor from a goroutine
- * that is blocked in a system call, so it may sleep long while there is none.
+ * that is blocked in a system call, or that has run for 10 ms. Computing takes no simulated time, so only a goroutine
+ * that polls the clock runs that long. The monitor may sleep long while there is neither.
  *
  * A hot loop in Java wakes a compiler thread, and goes on in the interpreter without another call. The compiler would
  * get no turn, so the loop would stay slow, and its counters would hide from spin.c that it waits. So a thread that
@@ -17,7 +18,12 @@
 #define MONITOR_SLEEP_NS (20 * NS_PER_US)
 #define MONITOR_SLEEP_MAX_NS (10 * NS_PER_MS) /* the longest that it asks for */
 #define IDLE_SLEEP_NS (100 * NS_PER_MS)
-#define LOOKS 2 /* it needs so many to see that a goroutine is blocked */
+#define LOOKS 2              /* it needs so many to see that a goroutine is blocked */
+#define POLLING_NS NS_PER_MS /* a thread that has done nothing but read the clock for this long is in a loop */
+
+static bool polls_the_clock(const struct thread *t) {
+    return t->state == THREAD_WAITING && t->wait == WAIT_CLOCK && t->k->now_ns >= t->polling_from_ns + POLLING_NS;
+}
 
 /* The runtime parks its threads on a plain futex or in epoll_pwait. */
 static bool blocks_a_goroutine(const struct thread *t) {
@@ -26,11 +32,15 @@ static bool blocks_a_goroutine(const struct thread *t) {
     return t->wait != WAIT_DESCRIPTORS || t->call != CALL_epoll_pwait;
 }
 
+static bool holds_a_processor(const struct thread *t) {
+    return blocks_a_goroutine(t) || (polls_the_clock(t) && !t->is_go_monitor);
+}
+
 static uint64_t monitor_sleep_ns(struct thread *t) {
     const struct kernel *k = t->k;
     bool is_needed = false;
     for (size_t i = 0; i < k->threads_count; i++)
-        is_needed |= k->threads[i]->program == t->program && blocks_a_goroutine(k->threads[i]);
+        is_needed |= k->threads[i]->program == t->program && holds_a_processor(k->threads[i]);
     if (!is_needed) return IDLE_SLEEP_NS;
     return ++t->short_sleeps < LOOKS ? MONITOR_SLEEP_NS : MONITOR_SLEEP_MAX_NS;
 }
@@ -45,7 +55,7 @@ void go_adjust_sleep(struct thread *t) {
 
 void go_wake_monitor(const struct thread *t) {
     const struct kernel *k = t->k;
-    if (!t->program->is_go || !blocks_a_goroutine(t)) return;
+    if (!t->program->is_go || !holds_a_processor(t)) return;
     for (size_t i = 0; i < k->threads_count; i++) {
         struct thread *monitor = k->threads[i];
         if (monitor->program != t->program || !monitor->is_go_monitor) continue;

@@ -60,13 +60,21 @@ struct replay {               /* a stored run, and the options that repeat it */
     char folder[PATH_MAX];
     struct run_options options;
     struct stored_options *stored; /* the memory that `options` points into */
-    char *trace;                   /* the file that replay_run has written, according to `traced` */
+    struct check_result *checks;   /* of the stored run */
+    size_t checks_count;
+    struct cause *causes; /* of those checks; the run stands for the first one */
+    size_t causes_count;
+    char *found_target;    /* the memory of options.target, if that is not in the working directory */
+    bool has_other_target; /* the user has replaced options.target */
+    char *trace;           /* the file that replay_run has written, according to `traced` */
     struct traced traced;
 };
 int replay_open(struct replay *r, const char *store, const char *name, struct error *e); /* always call replay_close */
 void replay_close(struct replay *r);
+/* Sets options.cause to the cause with this number, or to the only one that contains this text. */
+int replay_choose_cause(struct replay *r, const char *choice, struct error *e);
 /* Uses the target file that was stored with the run. The program itself is not stored, and may have changed. */
-void replay_restore_target(const struct replay *r);
+void replay_restore_target(struct replay *r);
 int replay_load_history(const struct replay *r, struct history *h, struct error *e); /* loads that of the stored run */
 /* Like runner_run, but writes a trace to the run's folder or `instead`, and records the run in `g`. Each may be
  * NULL. If the stored run was interrupted, the replay is interrupted at the same time. */

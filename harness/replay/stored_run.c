@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/program_output.h"
 #include "harness/replay/graph/graph.h"
+#include "harness/run/judge/judge.h"
 #include "harness/worlds/hosts/platform.h"
 #include "harness/worlds/hosts/programs.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
@@ -97,11 +98,45 @@ json_t *replay_command_json(const struct run_options *o, uint64_t seed) {
     return text;
 }
 
+/* Without its checks, a run can still be repeated. */
+static void load_causes(struct replay *r, struct rundb *s) {
+    struct check_row *rows;
+    struct error e;
+    if (rundb_checks(s, r->info.run, &rows, &r->checks_count, &e)) {
+        fprintf(stderr, "note: %s\n", e.text);
+        r->checks_count = 0;
+        return;
+    }
+    r->checks = run_checks_of_rows(rows, r->checks_count);
+    check_rows_free(rows, r->checks_count);
+    r->causes_count = causes_of_checks(r->checks, r->checks_count, &r->causes);
+    if (r->causes_count) r->options.cause = r->causes[0].text;
+}
+
+int replay_choose_cause(struct replay *r, const char *choice, struct error *e) {
+    size_t matches = 0;
+    bool is_number = !choice[strspn(choice, "0123456789")];
+    for (size_t i = 0; i < r->causes_count; i++) {
+        bool is_exact = is_number ? strtoul(choice, NULL, 10) == i + 1 : strcmp(r->causes[i].text, choice) == 0;
+        if (!is_exact && (is_number || !strstr(r->causes[i].text, choice))) continue;
+        r->options.cause = r->causes[i].text;
+        if (is_exact) return 0;
+        matches++;
+    }
+    if (matches == 1) return 0;
+
+    error_set(e, "--cause %s fits %s of the run's causes", choice, matches ? "several" : "none");
+    for (size_t i = 0; i < r->causes_count; i++)
+        string_append(e->text, sizeof e->text, "\n  %zu  %s", i + 1, r->causes[i].text);
+    return -1;
+}
+
 int replay_open(struct replay *r, const char *store, const char *name, struct error *e) {
     *r = (struct replay){store, name};
     struct rundb *s = store_find_run(store, name, true, &r->info, e);
     if (s) r->stored = run_options_of(&r->info, &r->options, e);
     if (r->stored) rundb_run_folder(s, r->info.run, r->folder, sizeof r->folder, NULL); /* only the trace needs it */
+    if (r->stored) load_causes(r, s);
     rundb_close(s); /* the database must be closed before a fork */
     return r->stored ? 0 : -1;
 }
@@ -109,10 +144,24 @@ int replay_open(struct replay *r, const char *store, const char *name, struct er
 void replay_close(struct replay *r) {
     stored_options_free(r->stored);
     run_info_free(&r->info);
+    run_checks_free(r->checks, r->checks_count);
+    free(r->causes);
+    free(r->found_target);
     free(r->trace);
 }
 
-void replay_restore_target(const struct replay *r) {
+/* If the target's path leads nowhere from this directory, looks where the stored run had the file. */
+static void find_target(struct replay *r) {
+    const char *spec = r->options.target;
+    char *name = xformat("%.*s", (int)third_party_name_size(spec), spec), folder[PATH_MAX];
+    if (access(name, F_OK) != 0 && programs_moved(r->folder, "", folder) && folder_has(folder, basename(name)))
+        r->options.target = r->found_target = xformat("%s/%s%s", folder, basename(name), spec + strlen(name));
+    free(name);
+}
+
+void replay_restore_target(struct replay *r) {
+    if (r->has_other_target) return;
+    find_target(r);
     char *target = xformat("%s/" SIMULATED_TARGET_FILE, r->folder), path[PATH_MAX];
     struct error how;
     if (programs_changed(r->folder, &how)) fprintf(stderr, "note: %s, so the replay may differ\n", how.text);
@@ -197,20 +246,39 @@ static const char *verdict_of_check(const struct run_result *result, const char 
     return found ? verdict_name(found->verdict) : "not run";
 }
 
+/* One seed may pass by luck, so this prints a command that tries many. */
+static void print_next_command(FILE *out, const struct replay *r, const struct run_result *result) {
+    const struct run_options *o = &r->options;
+    struct buffer command = {0};
+    bool has_test = o->test_file || result->is_regression;
+    char *scenario = o->test_file ? xstrdup(o->test_file) : script_argument(o->scenario_name, o->scenario_text);
+    char *settings =
+        run_settings(o->test_file ? &(struct run_options){.mutant = o->mutant, .invariants = o->invariants} : o);
+    run_add_option(&command, has_test ? "test" : "hunt", scenario);
+    run_add_option(&command, "--target", target_reachable_spec(o->target));
+    fprintf(out, "next     harrow%s%s%s\n", buffer_text(&command), has_test ? "" : " --seeds 1..100", settings);
+    buffer_free(&command);
+    free(scenario);
+    free(settings);
+}
+
 /* Prints for each check that failed in the stored run whether it fails again. */
-static void compare_checks(FILE *out, const struct run_info *info, const struct check_row *rows, size_t count,
-                           const struct run_result *result) {
+static void compare_checks(FILE *out, const struct replay *r, const struct run_result *result) {
     const char *invalid = verdict_name(VERDICT_INVALID);
-    fprintf(out, "stored   the stored run is %s, this one is %s\n", info->verdict, verdict_name(result->verdict));
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(rows[i].verdict, invalid) != 0) continue;
-        const char *now = verdict_of_check(result, rows[i].name);
+    fprintf(out, "stored   the stored run is %s, this one is %s\n", r->info.verdict, verdict_name(result->verdict));
+    for (const struct check_result *k = r->checks; k && k < r->checks + r->checks_count; k++) {
+        if (k->verdict != VERDICT_INVALID) continue;
+        const char *now = verdict_of_check(result, k->name);
         if (strcmp(now, invalid) == 0)
-            fprintf(out, "check    %s failed in the stored run, and fails again\n", rows[i].name);
+            fprintf(out, "check    %s failed in the stored run, and fails again\n", k->name);
+        else if (!strcmp(now, "not run") && check_passes_silently(k->name, r->options.invariants))
+            fprintf(out, "check    %s failed in the stored run, but not now; that alone does not show a fix\n",
+                    k->name);
         else
             fprintf(out, "check    %s failed in the stored run, but is %s now; that alone does not show a fix\n",
-                    rows[i].name, now);
+                    k->name, now);
     }
+    if (r->options.cause && !run_has_violation(result, r->options.cause)) print_next_command(out, r, result);
 }
 
 /* Names what may explain a replay that differs. Returns whether the target has found another program. */
@@ -231,24 +299,30 @@ static bool print_changes(FILE *out, const struct run_result *result, const char
 }
 
 /* Compares the replay with the stored run. Returns -1 if they differ although nothing has changed. */
-static int compare_runs(FILE *out, const struct run_info *info, const struct check_row *rows, size_t count,
-                        const struct run_result *result, const char *folder) {
-    const struct target *target = target_of(info->target);
+static int compare_runs(FILE *out, const struct replay *r, const struct run_result *result) {
+    const struct run_info *info = &r->info;
+    const char *folder = r->folder;
+    const struct target *target = target_of(r->options.target);
     char program[PATH_MAX];
     bool cut_short = false; /* the stored run was interrupted, so its check "complete" is unknown */
-    for (size_t i = 0; i < count; i++)
-        cut_short |= strcmp(rows[i].name, "complete") == 0 && strcmp(rows[i].verdict, "unknown") == 0;
-    if (cut_short && !folder_has(folder, "interrupt.json")) /* --fail-fast stops a replay at the same time */
-        for (size_t i = 0; i < result->checks_count; i++) cut_short &= strcmp(result->checks[i].name, "complete") != 0;
+    for (size_t i = 0; i < r->checks_count; i++)
+        cut_short |= strcmp(r->checks[i].name, "complete") == 0 && r->checks[i].verdict == VERDICT_UNKNOWN;
+    bool same = info->trace_hash == result->trace_hash;
+    bool is_changed = r->has_other_target || programs_changed(folder, NULL);
+    /* --fail-fast and early_stop end a replay at the same time, unless its failure has gone. */
+    if (cut_short && !folder_has(folder, "interrupt.json"))
+        for (size_t i = 0; i < result->checks_count; i++)
+            cut_short &= !is_changed && strcmp(result->checks[i].name, "complete") != 0;
     if (cut_short || strcmp(info->state, "done") != 0) {
         fprintf(out, "hash     %016lx; not compared, because the stored run is %s\n", result->trace_hash,
                 cut_short ? "interrupted" : info->state);
         return 0;
     }
-    bool same = info->trace_hash == result->trace_hash, found_another = !same && print_changes(out, result, folder);
+    bool found_another = !same && print_changes(out, result, folder);
     const char *changed = !run_is_of_this_build(info)                       ? "the build of harrow"
+                          : r->has_other_target                             ? "the target"
                           : programs_moved(folder, target->folder, program) ? "the path of the target"
-                          : found_another || programs_changed(folder, NULL) ? "the program of the target"
+                          : found_another || is_changed                     ? "the program of the target"
                                                                             : NULL;
     if (!same && !changed) {
         fflush(out);
@@ -267,22 +341,16 @@ static int compare_runs(FILE *out, const struct run_info *info, const struct che
     else
         fprintf(out, "hash     %016lx, not %016lx: this is another run, because %s has changed\n", result->trace_hash,
                 info->trace_hash, changed);
-    if (changed) compare_checks(out, info, rows, count, result);
+    if (changed) compare_checks(out, r, result);
     return 0;
 }
 
 bool replay_differs(FILE *out, const struct replay *r, const struct run_result *result, const struct history *h) {
     struct error e = {{0}};
-    struct check_row *rows = NULL;
-    size_t count = 0;
     struct history *stored = history_new();
-    struct rundb *s = store_find_run(r->store, r->name, true, NULL, &e);
-    bool readable = s && rundb_checks(s, r->info.run, &rows, &count, &e) == 0;
-    rundb_close(s);
-    bool differs = compare_runs(out, &r->info, rows, count, result, r->folder);
-    if (!readable || (differs && replay_load_history(r, stored, &e))) fprintf(stderr, "harrow replay: %s\n", e.text);
+    bool differs = compare_runs(out, r, result);
+    if (differs && replay_load_history(r, stored, &e)) fprintf(stderr, "harrow replay: %s\n", e.text);
     if (differs) print_replay_difference(out, &r->options, r->folder, stored, h, result->trace_hash);
     history_free(stored);
-    check_rows_free(rows, count);
     return differs;
 }

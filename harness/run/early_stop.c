@@ -1,10 +1,12 @@
 /* Ends a run of a target file whose rest would only waste a hunt's time. After a failure, a system may restart in a
- * loop, or its nodes may flood each other with messages. There are two reasons to stop:
+ * loop, or its nodes may flood each other with messages. There are three reasons to stop:
  *
  *   - A node has crashed without an excuse, or has broken an assertion or a rule. The run is invalid anyway.
+ *   - A node is in a restart loop, whatever its excuse. Only the main phase ends, and the recovery shows whether the
+ *     node stays down.
  *   - The run has used up its budget of events. harrow judges what it has recorded so far.
  *
- * Both depend only on simulated time and on counts, so a replay stops at the same event. */
+ * All depend only on simulated time and on counts, so a replay stops at the same event. */
 #include "harness/run/early_stop.h"
 
 #include <sys/param.h>
@@ -22,6 +24,10 @@
 #define EVENTS_PER_TEST_COMMAND 20000u /* it may be a whole suite */
 #define EVENTS_PER_NODE_SECOND 2000u
 
+/* Each start of a program costs CPU time, but few events. A service may need eight to outlast its database's start. */
+#define LOOP_EXITS 10u
+#define LOOP_LIFE_NS_MAX (5 * NS_PER_S) /* from one exit to the next */
+
 void early_stop_begin(struct runner *r) {
     *r->stop = (struct early_stop){r->world->activity.events};
 }
@@ -38,13 +44,26 @@ static uint64_t budget_of_events(const struct runner *r) {
     return EVENTS_AT_ONCE + per_operation * r->history->count + (uint64_t)(per_second * ns_to_seconds(now_ns(r)));
 }
 
+/* Returns, for example, "n2 did 93 % of the nodes' work". */
+static struct phrase describe_busiest_node(const struct runner *r) {
+    const uint64_t *turns = r->world->activity.turns;
+    uint64_t all = 0;
+    uint32_t busiest = 0;
+    for (uint32_t node = 0; node < r->scenario->world.nodes; node++) {
+        all += turns[node];
+        if (turns[node] > turns[busiest]) busiest = node;
+    }
+    return show("%s did %.0f %% of the nodes' work", node_name(busiest).text,
+                100.0 * (double)turns[busiest] / (double)MAX(all, 1));
+}
+
 static void watch_budget(struct runner *r) {
     uint64_t budget = budget_of_events(r);
     if (r->world->activity.events - r->stop->start_events <= budget) return;
     snprintf(r->shortage, sizeof r->shortage,
-             "it had used up its budget of %lu events; look for a node that spins or floods the others, or let the run "
-             "go on with --set early_stop=false",
-             budget);
+             "it had used up its budget of %lu events, and %s; see whether it spins or floods the others, or let the "
+             "run go on with --set early_stop=false",
+             budget, describe_busiest_node(r).text);
     r->stop->is_over_budget = true;
     stop_run(r, HALT_INTERRUPTED);
 }
@@ -71,8 +90,37 @@ static void watch_failures(struct runner *r) {
     s->next_look_ns = has_failed ? s->stop_ns : now + MAX(LOOK_INTERVAL_NS_MIN, now / LOOKS_PER_DOUBLING);
 }
 
+/* A fault may keep a correct node from starting, so exits count only while none is active. */
+static void watch_restarts(struct runner *r) {
+    struct early_stop *s = r->stop;
+    for (; s->exits_seen < r->seen.exits_count && r->halt == HALT_NONE; s->exits_seen++) {
+        const struct node_exit *x = &r->seen.exits[s->exits_seen];
+        struct restart_loop *loop = &s->loops[x->node];
+        if (x->of_child || x->phase.joining || !(x->status || x->signal)) continue;
+        bool goes_on = !r->injector.active_count && x->time_ns <= loop->last_ns + LOOP_LIFE_NS_MAX;
+        *loop = (struct restart_loop){goes_on ? loop->exits + 1 : 1, x->time_ns};
+        if (loop->exits < LOOP_EXITS) continue;
+
+        snprintf(r->shortage, sizeof r->shortage,
+                 "%s was in a restart loop, with %u exits in a row; to go on, use --set early_stop=false",
+                 node_name(x->node).text, LOOP_EXITS);
+        s->loop_ns = now_ns(r);
+        r->halt = HALT_DONE;
+    }
+}
+
+/* If the cluster has not recovered, that is the result. Otherwise the run is incomplete. */
+void early_stop_end(struct runner *r) {
+    if (!r->stop->loop_ns || r->stopped_ns) return;
+    if (recovery_gave_up(r->recovery))
+        world_warn(r->world, "a node was in a restart loop, so harrow ended the main phase early");
+    else
+        r->stopped_ns = r->stop->loop_ns;
+}
+
 void early_stop_step(struct runner *r) {
     if (!r->scenario->early_stop || !r->target->file || runner_stopped(r)) return;
     if (!r->main_end_ns) watch_failures(r); /* the recovery ends its long waits by itself */
+    if (!r->main_end_ns) watch_restarts(r);
     if (!r->world->real_time && !runner_stopped(r)) watch_budget(r);
 }

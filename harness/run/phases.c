@@ -42,5 +42,6 @@ void phases_run(struct runner *r) {
     injector_heal(&r->injector);
     recovery_run(r);
     if (r->target->file) r->last_shape = current_shape(r);
+    early_stop_end(r);
     early_checks_end(r);
 }

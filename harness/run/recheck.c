@@ -6,6 +6,7 @@
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
 #include "harness/run/judge/judge.h"
+#include "harness/run/judge/log_rules/log_rules.h"
 
 static void take_results(struct check_list *c, const struct history *h, struct recheck *out) {
     for (size_t i = c->count; i-- > 0;)
@@ -158,4 +159,16 @@ int run_models_load(const char *folder, struct history *h, struct run_models *ou
     *out = scenario_checks_models(f.setup.checks, f.setup.checks_count, h);
     facts_free(&f);
     return 0;
+}
+
+char *run_states_before(const char *folder, struct history *h, const struct check_result *violation) {
+    struct facts f;
+    struct buffer table = {0};
+    char *path = xformat("%s/" FACTS_FILE, folder);
+    if (facts_load(path, h, &f, &(struct error){""}) == 0) {
+        print_states_before(&f, violation, &table);
+        facts_free(&f);
+    }
+    free(path);
+    return (char *)table.data;
 }

@@ -403,6 +403,10 @@ static void collect_warnings(const struct runner *r, struct run_result *out) {
     const struct world *w = r->world;
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         run_result_warn(out, third_party_warning(r->target->file, i));
+    if (r->scenario->regression.is_weak)
+        run_result_warn(out, text_printf("%s is a weak regression test: after any change, it may pass although its bug "
+                                         "is still there",
+                                         r->options->scenario_name));
     warn_of_twins(r, out);
     warn_of_images(r->target, out);
     services_warn(r->target, out);
@@ -439,11 +443,15 @@ static void add_own_warnings(const struct runner *r, struct run_result *out) {
 static void name_failed_start(const struct runner *r, struct run_result *out) {
     if (r->seen.exits_count == 0 || !r->seen.exits[0].place.cause) return;
     struct phrase location = location_prefix(&(struct check_result){.lies_in = 1u << r->seen.exits[0].node});
-    format_cause(out->cause, sizeof out->cause, "%sstart: a node crashed: %s", location.text,
-                 r->seen.exits[0].place.cause);
+    char name[CAUSE_BYTES], *lasting = without_positions(r->seen.exits[0].place.cause);
+    format_cause(name, sizeof name, "%sstart: a node crashed: %s", location.text, r->seen.exits[0].place.cause);
+    format_cause(out->cause, sizeof out->cause, "%sstart: a node crashed: %s", location.text, lasting);
+    free(lasting);
+
     const struct service *service = service_of_node(&r->target->services, r->seen.exits[0].node);
     struct known_causes known = third_party_known_causes(r->target->file);
-    out->known.entries = known_causes_matching(&known, out->cause, service ? service->nodes : 0);
+    uint32_t nodes = service ? service->nodes : 0;
+    out->known.entries = known_causes_matching(&known, name, nodes) | known_causes_matching(&known, out->cause, nodes);
 }
 
 static bool is_silent_under_faults(const struct runner *r) {

@@ -27,6 +27,7 @@ struct journal_event {
     uint8_t moment_node;
     uint64_t waited_ns;
     uint32_t nemesis; /* as in struct script_cluster */
+    uint8_t leader;   /* just before the event; NODE_NONE if harrow knew none */
 };
 struct journal {
     struct journal_event *events; /* the owner of the journal frees this array */
@@ -61,6 +62,9 @@ struct run_options {
     const char *target, *world, *mutant; /* for example "raft", "sim" and "" */
     struct hosts_options hosts;
     uint64_t seed;
+    /* If the run has several causes, this one decides. NULL stands for that of the scenario's `regression`, if any. */
+    const char *cause;
+    const char *test_file;          /* the regression test for this shrunk run, which names the stored run; or NULL */
     struct revealed_needs revealed; /* from a run that this one repeats, or else zero */
     uint64_t time_ns;               /* the length of the main phase; 0: use the scenario's time */
     uint64_t warmup_ns;             /* the world's counters start at this time */
@@ -105,6 +109,8 @@ struct run_result {
     char *why;               /* the reason for the verdict, in one line; the result owns this and all pointers below */
     char cause[CAUSE_BYTES]; /* equal for runs that failed in the same way: the check, and its anomaly or invariant */
     char invariant[64];      /* the name of the invariant that failed, or "" */
+    bool follows_cause;      /* another check would have decided, but for run_options.cause */
+    bool is_regression;      /* the scenario is a regression test */
     bool only_speed;         /* the run is not valid, but only by limits on speed or for too few operations */
     struct revealed_needs revealed;
     uint32_t asked_needs;   /* the capabilities that the nemeses declared or asked for */
@@ -155,6 +161,7 @@ const char *runner_folder(const struct runner *r);            /* and the folder 
 bool runner_has_sent(const struct runner *r, uint16_t f);     /* and whether it sent a request with this function */
 /* Appends the shape of the third-party system of the last run. Returns whether any part of it is guessed. */
 bool runner_describe_shape(const struct runner *r, struct buffer *out);
+bool runner_has_no_leader(const struct runner *r); /* that shape says so */
 
 /* Returns 0 if the run has a verdict. Otherwise sets e, and returns 254 for a bad scenario or option, or 255 for an
  * internal error. */
@@ -190,6 +197,11 @@ char *run_settings(const struct run_options *o); /* returns the options after --
 /* Returns the command line that repeats a comparison for the seeds from o.seed to last_seed. */
 char *compare_command(struct run_options o, const char *targets, uint64_t last_seed);
 void run_add_option(struct buffer *out, const char *option, const char *word); /* quotes the word for a shell */
+/* Stores the different causes of the invalid checks in their order, and returns how many. The caller frees *out. */
+struct cause {
+    char text[CAUSE_BYTES];
+};
+size_t causes_of_checks(const struct check_result *checks, size_t count, struct cause **out);
 /* Returns the first check with the worst verdict, or NULL if all checks are valid. */
 const struct check_result *run_deciding_check(const struct run_result *r);
 

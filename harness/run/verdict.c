@@ -78,13 +78,16 @@ void judge_run(struct runner *r, struct run_result *out) {
     struct facts f;
     facts_collect(r, &f);
     collect_settings(r, &f);
+    const char *cause = r->options->cause ? r->options->cause : r->scenario->regression.cause;
     struct check_list c = judge_facts(&(struct judge){.facts = &f,
                                                       .script = r->script,
                                                       .interrupts = r->options->observers.interrupts,
                                                       .limits.memory_bytes_max = headroom_for_checks(r),
                                                       .expected_check = expected_check(r),
+                                                      .followed_cause = cause,
                                                       .tolerates_slowness = r->options->tolerates_slowness});
 
+    out->is_regression = r->scenario->regression.cause;
     out->is_over_budget = r->stop->is_over_budget;
     out->state_fields = states_fields(&f.states.reported);
     out->checks = checks_results(&c);
@@ -95,6 +98,7 @@ void judge_run(struct runner *r, struct run_result *out) {
         run_set_verdict(out, decides);
         out->only_speed = fails_only_by_speed(&c);
         out->known = known_result_of(&c);
+        if (cause) run_follow_cause(out, cause);
     } else {
         out->verdict = VERDICT_VALID;
         out->why = summarize_valid_run(out, &c);

@@ -116,6 +116,13 @@ struct expectation { /* a case in which the scenario is known to fail; omitted f
     const char *mutant, *target, *check;
 };
 
+struct regression {            /* the field `regression` */
+    const char *cause, *check; /* both are NULL if the scenario is not a regression test */
+    uint32_t failed, tried;    /* seeds, when the test was written */
+    uint32_t seeds;            /* how many the test must run */
+    bool is_weak;
+};
+
 #define TARGET_SETTINGS_MAX 32
 struct target_settings { /* the field `settings`, sorted by name */
     bool given;
@@ -141,6 +148,7 @@ struct scenario { /* the plain data of a scenario; the script owns it */
     size_t checks_count;
     struct expectation *expectations;
     size_t expectations_count;
+    struct regression regression;
     const char *options_json;                 /* the values of all parameters, for the report */
     struct generator *workload, *final_reads; /* final_reads may be NULL */
     struct generator *last_calls;             /* makes them; may be `workload`, or NULL */

@@ -47,9 +47,10 @@ struct plan_origin { /* the failing run from which all plans are derived */
     char *check, *why;   /* the check that failed, and its message */
     char cause[CAUSE_BYTES];
     uint64_t events, violation_ns;
-    bool has_stopped_check; /* see run_has_stopped_check */
-    bool liveness;          /* the failure is one of liveness, which a change of settings alone could cause */
-    bool broke_invariant;   /* an invariant failed, which ends a run at once */
+    bool has_other_causes; /* another check may decide a run that has this cause */
+    bool sets_its_limit;   /* the check is the scenario's own, so other faults could make a correct system fail it */
+    bool liveness;         /* the failure is one of liveness, which a change of settings alone could cause */
+    bool broke_invariant;  /* an invariant failed, which ends a run at once */
 };
 
 struct plan {
@@ -63,7 +64,16 @@ struct plan {
     struct journal_event *events;
     struct plan_op *ops;
     uint32_t events_count, ops_count;
+
+    /* The remaining members are set only in the form of a regression test; see forms.c. */
+    bool has_steady_load;                /* instead of `ops`, the workload runs on their keys */
+    bool uses_roles;                     /* the events name their nodes by what they were at that time */
+    bool varies_pace;                    /* the seed stretches all times by one factor */
+    const char *test_path;               /* where the scenario will be, or NULL */
+    const struct regression *regression; /* the field of that name, or NULL */
 };
+#define PACE_MIN 0.9
+#define PACE_MAX 1.5
 /* An empty list may be NULL, to which C allows no offset. */
 static inline struct plan_op *plan_ops_end(const struct plan *p) {
     return p->ops ? p->ops + p->ops_count : NULL;
@@ -77,13 +87,11 @@ static inline struct journal_event *plan_events_end(const struct plan *p) {
 #define PLAN_RUN_PASSES (-2)  /* from plan_record, if the run is no longer invalid; -1 for other errors */
 #define PLAN_INTERRUPTED (-3) /* the same, without a message */
 int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e);
-void plan_origin_free(struct plan_origin *origin);
+void plan_origin_free(struct plan_origin *origin); /* also the struct itself */
 struct plan plan_copy(const struct plan *p);
 void plan_free(struct plan *p);
 void plan_sort(struct plan *p);
 bool plan_cut_after(struct plan *p, uint64_t time_ns); /* returns false if the plan ends by then anyway */
-/* Returns when the violation that decides an invalid run was complete, or else the end of its main phase. */
-uint64_t violation_ns(const struct run_result *r, const struct history *h);
 /* Replaces the faults that affect random messages with one fault for each affected message. Returns false if there are
  * no such faults, or too many messages. */
 bool plan_split_message_faults(struct plan *p);
@@ -92,6 +100,16 @@ bool plan_split_message_faults(struct plan *p);
 bool plan_is_standalone(const struct plan *p);
 /* Writes the plan as a scenario, and returns the options to run it with. */
 struct run_options plan_write(const struct plan *p, struct buffer *text);
+
+struct form { /* a way to write a failure as a regression test */
+    char name[FORM_NAME_BYTES];
+    struct plan plan;
+    bool has_fixed_times; /* shrinking has left them at the edge of the failure */
+    uint64_t events;      /* estimates the cost of a run */
+};
+#define FORMS_MAX 8u
+/* Stores the different forms of a shrunk plan, and returns their number. The caller frees their plans. */
+size_t forms_of(const struct plan *shrunk, struct form forms[FORMS_MAX]);
 
 struct edit { /* a numbered list of possible changes to a plan, the largest change first */
     uint32_t (*count)(const struct plan *p);

@@ -13,6 +13,7 @@ void scenario_source_free(struct source *s) {
     free(s->name);
     free((void *)(uintptr_t)s->text.data);
     free(s->pinned_words);
+    free(s->pinned_target);
     *s = (struct source){0};
 }
 

@@ -18,7 +18,7 @@ struct source { /* a scenario file */
     char *name;
     struct bytes text;
     struct run_request pinned;            /* the options of its lines "-- harrow: --seed 7 --time 3" */
-    char *pinned_words;                   /* the memory that `pinned` points into */
+    char *pinned_words, *pinned_target;   /* the memory that `pinned` points into */
     struct script_set sets[2 * SETS_MAX]; /* the memory that the result of source_options points into */
     bool seed_known;                      /* the seed is pinned or requested; set by source_options */
 };

@@ -4,7 +4,7 @@
  *   worker.c       runs one scenario in a worker, and measures its figures
  *   tally.h        counts named things over the runs of all workers
  *   run_batch.h    declares what hunt/, suite/ and compare/ share: their options, progress, shards and exit status
- *   shrink/        searches for a smaller failing run
+ *   shrink/        searches for a smaller failing run, and turns it into a regression test
  *   explain/       finds when a failure became likely, the steps that led to it, and the faults that it needs */
 #pragma once
 
@@ -17,6 +17,7 @@
 #define JOBS_MAX 256u
 #define SETS_MAX 64u        /* --set options on one command line */
 #define PRAGMA "-- harrow:" /* begins a scenario's line that sets command-line options */
+#define HERE "{here}"       /* in the target of such a line, it stands for the scenario's directory */
 
 struct seed_range {
     uint64_t first, last; /* inclusive */
@@ -116,7 +117,9 @@ struct shrink_options {
     void (*progress)(const struct shrink_progress *p); /* optional */
 };
 struct shrunk {
-    struct buffer text;         /* the scenario; the caller frees it */
+    struct buffer text;         /* the scenario */
+    struct plan *plan;          /* the same, in a form that can be edited */
+    const char *cause;          /* of its failure */
     struct run_options options; /* the scenario's options; they point into this struct and the original options */
     struct script_set sets[2 * SETS_MAX];
     uint64_t nodes, faults, ops; /* ops includes the final reads */
@@ -133,6 +136,28 @@ struct shrunk {
 };
 /* Finds a small scenario that fails for the same cause as the run with these options. */
 int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e);
+void shrunk_free(struct shrunk *s);
+
+struct regression_options {
+    const char *path; /* where the caller will save the test */
+    uint32_t jobs;
+    uint64_t runs_max;                                       /* 0: the default */
+    uint64_t deadline_wall_ns;                               /* 0: none */
+    void (*progress)(uint64_t runs, double share_of_budget); /* optional */
+};
+#define FORM_NAME_BYTES 64u
+struct regression_test {
+    struct buffer text; /* the scenario; the caller frees it */
+    uint64_t seed;      /* with which it fails */
+    struct regression facts;
+    char form[FORM_NAME_BYTES]; /* says how it differs from the shrunk scenario */
+    json_t *forms; /* the `form`, `tried`, `failed` and `events` of all that were tried; the caller frees it */
+    uint64_t runs;
+    bool stopped_early; /* by the deadline or a signal */
+};
+const char *regression_budget_text(const struct shrunk *s, uint64_t runs_max); /* such as "150 runs" */
+/* Looks for the form of a shrunk scenario that fails most often on fresh seeds for its CPU time. */
+struct regression_test regression_test_make(const struct shrunk *s, const struct regression_options *how);
 
 /* Writes the scenario with the random values that the seed chooses. Returns false if it has no random values. */
 bool draw_scenario(const struct run_options *o, struct buffer *out, struct error *e);

@@ -276,6 +276,7 @@ struct world_activity {          /* what the nodes have done; the run only reads
     uint32_t never_ready;        /* with early_faults: mask of the founders that were never ready; set at the end */
     uint32_t doubtful_jobs;      /* mask of the nodes that may be servers, and exited with 0 only after a restart */
     uint64_t events, trace_hash; /* the count and hash of the events so far; real time has no hash */
+    uint64_t turns[NODES_MAX];   /* on the simulated kernel: how often a thread of the node has run */
     struct message_counts messages;
     struct twins twins;
     uint64_t twin_frames[NODES_MAX]; /* by original: what its twin has sent to those who reach it */

@@ -11,6 +11,7 @@ local common = require "reports.run.common"
 
 local FINDINGS_MAX, LINKS_MAX, LINE_BYTES_MAX, NODES_MAX, LANE_WIDTH = 3, 4, 400, 32, 64
 local LINES_TITLE = "Log lines that the passing runs lack, or mostly lack"
+local STATES_TITLE = "What the nodes reported before it: each new role or term, and their last two states"
 local ANSWERS = {
   { "yes", "chance gives such counts at most once in 50 times" },
   { "probably", "chance gives such counts at most once in 5 times" },
@@ -62,6 +63,9 @@ local function legend(c)
     return count_needed(c, answer[1]) > 0 and ("%s: %s."):format(table.unpack(answer))
   end), " ")
 end
+
+-- If the states explain the failure, nobody misses the log lines.
+local function has_lines_note(x) return x.lines and (x.lines[1] or not x.states) end
 
 local function lines_note(x)
   if x.contrast.passing == 0 then return "No similar run passed, so there are no logs to compare." end
@@ -209,7 +213,7 @@ local function print_contrast(x, say)
     say("  %8.3f s  %s  in %s passing and %s failing runs%s\n      %s", line.time, one_line(source), passing, failing,
       repeats, one_line(line.text))
   end
-  if x.lines then say("%s", lines_note(x)) end
+  if has_lines_note(x) then say("%s", lines_note(x)) end
 end
 
 function explanation.as_text(x)
@@ -217,6 +221,7 @@ function explanation.as_text(x)
   local function say(format, ...) table.insert(lines, format:format(...) .. "\n") end
   local has_steps = not x.contrast or x.recorded_from
   say("%s\n\n%s", x.why, summary(x))
+  if x.states then say("\n%s:\n%s", STATES_TITLE, x.states) end
   if has_steps then print_steps(x, say) end
   if has_steps and x.contrast then say "" end
   if x.contrast then print_contrast(x, say) end
@@ -242,7 +247,7 @@ local function contrast(x)
     #lines > 0 and { html.h3(LINES_TITLE),
       page.table({ { "time", class = "t" }, { "node", class = "t" }, "line", { "in passing runs", class = "r" },
         { "in failing runs", class = "r" } }, lines) },
-    x.lines and common.note(lines_note(x)),
+    has_lines_note(x) and common.note(lines_note(x)),
   }
 end
 
@@ -299,7 +304,8 @@ local function content(x)
     return { html.span { id = "line" .. trace.first_line + i - 1, line }, "\n" }
   end)
   return {
-    html.p(summary(x)), x.contrast and contrast(x), #steps > 0 and story(x, steps),
+    html.p(summary(x)), x.states and { html.h3(STATES_TITLE), html.pre(x.states) },
+    x.contrast and contrast(x), #steps > 0 and story(x, steps),
     #lines > 0 and { html.h3 { "The trace up to the failure", html.small { " from line ", trace.first_line, "; ",
       html.code "harrow replay", " writes all of it to trace.txt" } }, html.pre { class = "trace", lines } },
   }

@@ -84,7 +84,7 @@ run hunt --target ./pn_counter.py:workload=pn-counter --seeds 1..2
 expect_says "the name of a program tells the counters apart" "$status ${out//$'\n'/ }" '^0 .*workload pn-counter;'
 
 find_and_shrink() { # workload, bug, check, faults
-    run hunt --target "$node:workload=$1:bug=$2" --set "faults=$4" --seeds 1..500 --write "$2.lua" --json
+    shrink_into "$2.lua" hunt --target "$node:workload=$1:bug=$2" --set "faults=$4" --seeds 1..500 --json
     expect_says "a hunt finds $2" "$status ${out//$'\n'/ }" "^1 .*\"check\": \"$3\""
     expect_says "and shrinks it to at most 5 faults" "${out//$'\n'/ }" '"shrinking": .*"faults": [0-5],'
     run run "$2.lua" --no-report

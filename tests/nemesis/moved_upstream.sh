@@ -50,7 +50,7 @@ done
 run run move.lua --target ./proxy.lua:lookups=once --seed 1 --no-report
 expect_run "a proxy that keeps the address does not recover" 1 'recovers +invalid'
 if [ "${1:-}" = shrink ]; then
-    run hunt move.lua --target ./proxy.lua:lookups=once --seeds 1..1 -j 1 --write small.lua --no-report
+    shrink_into small.lua hunt move.lua --target ./proxy.lua:lookups=once --seeds 1..1 -j 1 --no-report
     expect_says "shrinking keeps the move, and drops the lag" "$(cat small.lua)" '"kill".*move = true, nodes = \{ 1 \}'
 fi
 

@@ -64,7 +64,7 @@ expect "a trace has only the last attempt" cmp declared.txt store/*/trace.txt
 expect_says "and its result has the note" "$(json .warning)" 'run again'
 
 try 'checks = { check("few", function(h) return #h:faults() == 0 end) },' 'c:add() c:during(process.pause(4), 0.1)'
-run shrink last --write small.lua --no-report
+shrink_into small.lua shrink last --no-report
 run run small.lua --no-report
 expect_said "a failure shrinks" 1 'few +invalid'
 

@@ -81,7 +81,7 @@ return { time = 2, workload = tests {}, nemesis = { every { max = 0.1, fault = n
 END
 if [ "${2-}" = shrink ]; then
     sed 's|app "ask",|& logs = { failures = { "/before/pooled" } },|' app.lua >strict.lua
-    run hunt fails.lua --target ./strict.lua --seeds 1 -j 1 --write small.lua --no-report --no-coverage
+    shrink_into small.lua hunt fails.lua --target ./strict.lua --seeds 1 -j 1 --no-report --no-coverage
     expect_status "a hunt finds the effect of a fault" 1
     expect_says "shrinking keeps the fault with its fields" "$(cat small.lua)" 'http_status = 500.*http_path = "/g\?"'
 fi

@@ -72,7 +72,7 @@ expect_said "a third-party twin gets time to boot" 0 ' time = 2[0-9],' 'duration
 echo 'return { nodes = 3, time = 3, min_ops = 1, workload = register { rate = 5, keys = 1, clients = 2 },
   nemesis = timeline { { "slow", at = 0.5, lasts = 0.1, nodes = 1 },
     { "twin", at = 1, nodes = { 1, 2, 3 }, clients = 0.5, empty = true } }, twins = 3 }' >s.lua
-run hunt s.lua --seeds 1..1 --no-report --write small.lua
+shrink_into small.lua hunt s.lua --seeds 1..1 --no-report
 expect_same "twins shrink" '"twin"' "$(grep -oE '"(twin|slow)"' small.lua)"
 run run small.lua --no-report
 expect_status "and the small scenario fails" 1

@@ -290,8 +290,10 @@ static void try_all_steps(struct trial *t) {
         try_step(t, &leader, leader.name, "no service of your own has `leader` or `status`");
         return;
     }
-    bool leads = target_names_leader(t->target);
-    try_step(t, &leader, leader.name, leads ? NULL : "without `leader` or `status`, no fault can aim at the leader");
+    try_step(t, &leader, leader.name,
+             runner_has_no_leader(t->runner)   ? "the `shape` says that there is no leader"
+             : !target_names_leader(t->target) ? "without `leader` or `status`, no fault can aim at the leader"
+                                               : NULL);
     if (!t->target->services.count)
         try_step(t, &members, members.name,
                  !t->target->changes_members ? "without `list_members`, no scenario can change the membership"

@@ -269,6 +269,7 @@ uint64_t graph_visible_ns(const struct run_result *r, const struct history *h) {
 
 uint64_t graph_failure_ns(const struct run_result *r, const struct history *h) {
     const struct check_result *c = run_deciding_check(r);
+    if (c->has_period && !c->ops_count && c->to_ns != UINT64_MAX) return c->to_ns;
     uint32_t op = graph_last_op(c, h, true);
     return op != GRAPH_NONE                     ? h->complete_ns[op]
            : strcmp(c->name, "invariants") == 0 ? (uint64_t)(r->virtual_seconds * 1e9) + 1

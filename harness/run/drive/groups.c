@@ -71,6 +71,10 @@ bool runner_describe_shape(const struct runner *r, struct buffer *out) {
     return false;
 }
 
+bool runner_has_no_leader(const struct runner *r) {
+    return shape_has_no_leader(&r->last_shape);
+}
+
 uint8_t group_of_key(struct runner *r, struct value key) {
     bool is_number = key.kind == VALUE_INT, is_new;
     if (!r->declared.shape.has_keys || !(is_number || (key.kind == VALUE_STRING && key.string != NO_STRING))) return 0;

@@ -26,13 +26,15 @@ static bool may_crash(const struct fault_spec *spec) {
 }
 
 /* Appends an event to the journal, if there is a journal, and returns the event's index. */
-static size_t add_to_journal(struct injector *in, const struct fault_spec *spec, struct awaited_moment moment) {
+static size_t add_to_journal(struct injector *in, const struct fault_spec *spec, struct awaited_moment moment,
+                             uint8_t leader) {
     struct journal *j = in->options->journal;
     if (!j) return 0;
     ARRAY_ROOM(j->events, j->count, j->capacity);
     struct journal_event *e = &j->events[j->count];
     *e = (struct journal_event){*spec, spec->kind == FAULT_KINDS, world_now_ns(in->base.world), UINT64_MAX};
     e->nemesis = in->base.nemesis;
+    e->leader = leader;
     if (moment.name) {
         snprintf(e->moment, sizeof e->moment, "%s", moment.name);
         e->moment_node = moment.node;
@@ -126,7 +128,7 @@ static int begin_change(struct injector *in, struct fault_request r, uint32_t *r
     update_partition_sides(in);
     if (!*r.detail) r.detail = change_text(wanted, what);
     *record = add_to_history(in, &r, true);
-    add_to_journal(in, &r.spec, r.moment);
+    add_to_journal(in, &r.spec, r.moment, NODE_NONE);
     membership_begin(in->base.membership, wanted, *record);
     return 0;
 }
@@ -327,10 +329,11 @@ static void arm_deliveries(struct injector *in, const struct fault_spec *spec, u
     in->armed[in->armed_count++] = a;
 }
 
-static void track_effects(struct injector *in, const struct fault_request *r, struct injected_fault *fault) {
+static void track_effects(struct injector *in, const struct fault_request *r, uint8_t leader,
+                          struct injected_fault *fault) {
     const struct fault_spec *spec = &r->spec;
     struct world *w = in->base.world;
-    fault->event = add_to_journal(in, spec, r->moment);
+    fault->event = add_to_journal(in, spec, r->moment, leader);
     fault->crashed = may_crash(spec) ? spec->nodes : 0;
     fault->kept_down = r->takes_over ? mask_count(fault->crashed) : 0;
     arm_deliveries(in, spec, fault->record);
@@ -350,13 +353,14 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
                     (!r.takes_over && would_lose_data(in, &r.spec, r.name));
     if (r.spec.kind == FAULT_MEMBERS && !left_out) return begin_change(in, r, record, e);
     struct injected_fault fault = {0};
+    uint8_t leader = in->options->journal ? c->world->ops->leader(c->world) : NODE_NONE; /* the fault may kill it */
     if (!left_out && !(fault.world_id = c->world->ops->fault_begin(c->world, &r.spec, e))) return -1;
     struct node_names hit = node_names_of(spared ? r.spec.nodes : 0);
     if (spared) r.detail = r.spec.nodes ? hit.text : "no node";
     *record = fault.record = add_to_history(in, &r, !left_out);
     in->skipped[*record] = skipped;
     if (left_out) strcpy(c->history->faults[*record].parameters, FAULT_LEFT_OUT);
-    if (!left_out) track_effects(in, &r, &fault);
+    if (!left_out) track_effects(in, &r, leader, &fault);
     ARRAY_ROOM(in->active, in->active_count, in->active_capacity);
     in->active[in->active_count++] = fault;
     update_partition_sides(in);
@@ -369,7 +373,7 @@ static bool transfer_leadership(struct script_cluster *c, uint8_t to, bool is_fa
     struct world *w = c->world;
     uint8_t from = w->ops->leader(w);
     if (!w->ops->transfer || !w->ops->transfer(w, to)) return false;
-    add_to_journal(in, &(struct fault_spec){.kind = FAULT_KINDS, .nodes = 1u << to}, moment);
+    add_to_journal(in, &(struct fault_spec){.kind = FAULT_KINDS, .nodes = 1u << to}, moment, from);
     if (from == to) return true;
 
     world_log(w, NODE_NONE, "asked the leader to transfer its leadership to %s", node_name(to).text);

@@ -122,10 +122,9 @@ void last_calls_on_ended(struct runner *r, const struct completion *done) {
 }
 
 /* A call follows no redirect, and a leader with a fault may still serve. So the unhealthy nodes get one, too. */
-static void send_round(struct runner *r, uint8_t group, uint8_t class, uint64_t limit_ns) {
+static void send_round(struct runner *r, struct watched *a, uint8_t class, uint64_t limit_ns) {
     const struct world_config *w = &r->scenario->world;
     struct last_calls *c = &r->calls;
-    struct watched *a = &c->awaited[group][class];
     a->called_before_ns = a->called_ns;
     a->called_ns = now_ns(r);
     EACH_PLACE(node, serving_nodes(r) & ~r->world->activity.vacant) {
@@ -168,7 +167,7 @@ static uint64_t watch_check(struct runner *r, const struct service_check *k, uin
     if (lacking_ns) return now + lacking_ns;
 
     a->owed_ns = r->calls.hurries ? 0 : owed.ns;
-    send_round(r, group, class, limit_ns);
+    send_round(r, a, class, limit_ns);
     return MAX(MIN(next_round_ns(a, limit_ns), now + patience_ns(limit_ns)), now + ROUND_NS_MIN);
 }
 
@@ -185,7 +184,7 @@ static uint64_t watch_recovery(struct runner *r) {
             if (!all[class].model || !all[class].was_served) continue;
             uint64_t due_ns = MAX(r->main_end_ns + patience_ns(limit_ns), next_round_ns(&all[class], limit_ns));
             if (now < due_ns) return due_ns;
-            send_round(r, group, class, limit_ns);
+            send_round(r, &r->calls.awaited[group][class], class, limit_ns);
             return MAX(next_round_ns(&all[class], limit_ns), now + ROUND_NS_MIN);
         }
     }
@@ -221,4 +220,41 @@ bool last_calls_hurry(struct runner *r, uint64_t *missing_ns) {
     if (is_open && !c->hurries) c->next_ns = now_ns(r);
     c->hurries = is_open;
     return is_open;
+}
+
+/* Whether a call like this operation could overwrite an acknowledged change before a final read has looked for it. */
+static bool may_hide_change(const struct history *h, uint32_t model) {
+    if (h->f[model] != OP_WRITE && h->f[model] != OP_DELETE) return false;
+    for (uint32_t op = 0; op < h->count; op++)
+        if (h->key[op] == h->key[model] && h->status[op] == OP_OK && !operation_is_read(h, op)) return true;
+    return false;
+}
+
+/* Returns the workload's latest operation with this function, plus one; or 0 if there is none or one was answered. */
+static uint32_t unserved_model(const struct history *h, uint16_t f) {
+    uint32_t model = 0;
+    for (uint32_t op = 0; op < h->count; op++) {
+        if (h->f[op] != f) continue;
+        if (history_answered(h, op)) return 0;
+        if (history_is_load(h, op)) model = op + 1;
+    }
+    return model;
+}
+
+bool last_calls_make_up(struct runner *r, uint16_t *next) {
+    const struct history *h = r->history;
+    struct last_calls *c = &r->calls;
+    assert(!c->open_count);
+    while (!r->target->transparent && *next < OP_CUSTOM + h->custom_count) {
+        uint32_t model = unserved_model(h, (*next)++);
+        if (!model || may_hide_change(h, model - 1)) continue;
+        bool reads = operation_is_read(h, model - 1);
+        if (reads && r->scenario->final_reads) continue; /* they are about to begin */
+
+        c->is_making_up = true;
+        c->made_up = (struct watched){model};
+        send_round(r, &c->made_up, reads ? REQUEST_READ : REQUEST_WRITE, r->scenario->world.op_timeout_ns);
+        return true;
+    }
+    return false;
 }

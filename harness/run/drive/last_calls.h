@@ -37,15 +37,21 @@ struct open_call {           /* an operation, whose recipe may send several requ
  *| `settle`. A third-party system that serves nothing after the faults also gets last calls for `recovers`, with the
  *| limit `settle`.
  *|
+ *| A short run of a third-party system may try some kind of operation only while it cannot be served. harrow then
+ *| makes up to three rounds of such calls after the recovery, so that the checks see one. It leaves out a `write` or a
+ *| `delete` that could hide a lost change from the final reads.
+ *|
  *| Last calls have their own clients. They are marked "extra" in the history, and count in no metric. harrow makes
  *| them for every built-in workload, and for a `generator` that has `last_call`, unless the scenario has
  *| `extra_reads = false`. Without them, an outage may be undecided. */
 struct last_calls {
     bool is_watching;
     bool hurries;                                                    /* see last_calls_hurry */
+    bool is_making_up;                                               /* see last_calls_make_up */
     uint64_t next_ns;                                                /* when to call last_calls_step */
     uint64_t served_ns;                                              /* when any request was last served */
     struct watched awaited[SHAPE_GROUPS_MAX + 1][REQUEST_OTHER + 1]; /* by request.group and request.class */
+    struct watched made_up;                                          /* what the calls of last_calls_make_up wait for */
     uint64_t *limits_ns; /* for each check of the scenario; 0 if it needs no calls */
 
     uint32_t first_client, clients, open_count;
@@ -76,3 +82,6 @@ void last_calls_step(struct runner *r);
 /* After the main phase: returns whether a wait of `available` is still open, and sends its calls from now on. Raises
  * *missing_ns to the start of the latest round that has been in vain. */
 bool last_calls_hurry(struct runner *r, uint64_t *missing_ns);
+/* After the recovery: sends a round of calls for one kind of operation that was never served. Returns false if there is
+ * no such kind from the function *next on. Sets *next to the function after it. No call may be open. */
+bool last_calls_make_up(struct runner *r, uint16_t *next);

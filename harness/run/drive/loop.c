@@ -243,6 +243,10 @@ void loop_send_last_call(struct runner *r, uint32_t client, uint8_t node, uint32
     r->loop.process[client] = loop_new_process(r, node % r->loop.clients);
     int failed = g->ops->last_call(g, &c, model, reads, &call, &r->failure);
     call.client = client;
+    if (r->calls.is_making_up && r->history->f[model] == OP_CAS && call.f == OP_WRITE) { /* a mismatch is enough here */
+        call.f = OP_CAS;
+        call.argument = r->history->argument[model];
+    }
     if (failed || (g->ops->adopt && g->ops->adopt(g, &c, &call, &r->failure)) || !fit_to_target(r, &call)) {
         halt_loop(r, HALT_SCRIPT);
         return;

@@ -250,7 +250,8 @@ struct lateness find_late_windows(const struct runner *r) {
     const struct history *h = r->history;
     struct lateness l = {.cause = "harrow itself was late", .cure = "use a less busy machine"};
     if (!r->world->real_time)
-        l = (struct lateness){.cause = "harrow delayed a thread that never waited", .cure = "use --world local"};
+        l = (struct lateness){.cause = "harrow delayed a thread that never waited",
+                              .cure = "try --set processors=4, or use --world local"};
     bool late = false, starved = false;
     size_t capacity = 0;
     for (size_t sample = 0; sample < h->samples_count; sample++) {

@@ -2,12 +2,6 @@
 #include "harness/run/facts/collect.h"
 #include "harness/run/facts/store.h"
 
-static bool declares_no_leader(const struct shape *s) {
-    for (uint32_t i = 0; i < s->count; i++)
-        if (s->groups[i].leaders != LEADERS_NONE) return false;
-    return s->count > 0;
-}
-
 void collect_nemeses(const struct runner *r, struct facts *f) {
     const struct target *t = r->target;
     bool has_invariants = r->options->invariants && t->runs_in_process && !r->world->real_time;
@@ -27,7 +21,7 @@ void collect_nemeses(const struct runner *r, struct facts *f) {
                                         .crash_too_wide = r->injector.spared.too_wide,
                                         .workload_ended = r->main_end_ns < r->time_ns,
                                         .names_no_leader = t->text.size && !target_names_leader(t),
-                                        .leaderless = declares_no_leader(&r->declared.shape),
+                                        .leaderless = shape_has_no_leader(&r->declared.shape),
                                         .target = t->title};
 }
 

@@ -8,6 +8,7 @@
 #include "nemesis/process/crash.h"
 
 #define EXITS_NAMED_MAX 3u
+#define CRASHED "a node crashed"
 #define MAY_CRASH_ADVICE "If a crash is by design, add a pattern for it to may_crash in the target file.\n"
 #define LOG_LINE_KINDS (1u << FAILURE_LINE | 1u << FAILURE_PANIC)
 
@@ -59,12 +60,33 @@ void name_log_line(struct check_result *out, const char *event, const char *line
     log_kind(words, &kind);
     free(words);
     result_anomaly(out, "%s: %s", event, kind.size ? (char *)kind.data : "no message");
+    *out->crash = 0;
     mark_if_cut(out->anomaly, sizeof out->anomaly);
     buffer_free(&kind);
 }
 
-static void name_place(struct check_result *out, const char *event, const struct failure_place *place) {
+static enum verdict exit_verdict(const struct facts *f, const struct node_exit *x) {
+    return exit_excuse(f, x) ? VERDICT_VALID : x->signal == SIGKILL ? VERDICT_UNKNOWN : VERDICT_INVALID;
+}
+
+static bool has_crashed_at(const struct facts *f, const struct failure_place *place) {
+    for (size_t i = 0; i < f->exits.exits_count; i++) {
+        const struct node_exit *x = &f->exits.exits[i];
+        if (x->place.cause && strcmp(x->place.cause, place->cause) == 0 && exit_verdict(f, x) == VERDICT_INVALID)
+            return true;
+    }
+    return false;
+}
+
+/* One panic can fail `logs`, `exits` and `recovers`. All three then get the cause of the exit. */
+static void name_place(const struct facts *f, const char *event, const struct failure_place *place,
+                       struct check_result *out) {
+    char *lasting = without_positions(place->cause);
+    bool is_exit = has_crashed_at(f, place);
     format_cause(out->anomaly, sizeof out->anomaly, "%s: %s", event, place->cause);
+    format_cause(out->crash, sizeof out->crash, "%s: %s: %s", is_exit ? "exits" : out->name, is_exit ? CRASHED : event,
+                 lasting);
+    free(lasting);
 }
 
 /*| @term crash-names [checks/check-details]
@@ -86,8 +108,11 @@ static void name_place(struct check_result *out, const char *event, const struct
  *| Python, Java, Go and Rust. It skips functions whose names say that they assert or panic. It also skips a signal
  *| handler that prints a report and then ends the process.
  *|
+ *| The [cause](hunts.md#causes) of a crash is its name without line numbers and offsets, so it survives an edit of
+ *| the program.
+ *|
  *| Build your program with `-g` to get files and lines; harrow does not read separate debug files. For a stripped
- *| program, you get offsets such as `server+0x1a2b`.
+ *| program, you get offsets such as `server+0x1a2b`, and all crashes by one signal have the same cause.
  *|
  *| A name of more than about 200 bytes is truncated. It then ends with a hash of the whole name, so that different
  *| crashes still have different names.
@@ -108,7 +133,7 @@ static void name_place(struct check_result *out, const char *event, const struct
  * panic, because the last line is then a part of the stack trace. */
 void name_exit(const struct facts *f, const struct node_exit *x, const char *event, struct check_result *out) {
     if (x->place.cause) {
-        name_place(out, event, &x->place);
+        name_place(f, event, &x->place, out);
         return;
     }
     const char *line = *x->last_line ? x->last_line : history_text(f->history, x->text);
@@ -135,10 +160,6 @@ static void append_exits(const struct facts *f, struct check_result *out) {
         if (excuse) detail_append(out, " (%s)", excuse);
     }
     if (count > EXITS_NAMED_MAX) detail_append(out, " and %zu more", count - EXITS_NAMED_MAX);
-}
-
-static enum verdict exit_verdict(const struct facts *f, const struct node_exit *x) {
-    return exit_excuse(f, x) ? VERDICT_VALID : x->signal == SIGKILL ? VERDICT_UNKNOWN : VERDICT_INVALID;
 }
 
 /*| @term exits [checks/automatic-checks]
@@ -189,7 +210,7 @@ struct check_result exits_check(const struct facts *f) {
     if (out.verdict == VERDICT_UNKNOWN) out.reason = "harrow cannot tell who sent a SIGKILL";
     if (out.verdict != VERDICT_INVALID) return out;
 
-    name_exit(f, worst, "a node crashed", &out);
+    name_exit(f, worst, CRASHED, &out);
     struct buffer text = {0};
     crash_list_print(f, &text);
     if (worst->place.cause && !worst->place.stack && signal_is_crash(worst->signal) && f->setup.machine.real_time)
@@ -224,7 +245,7 @@ static struct check_result describe_failure(const struct facts *f, const char *n
     else if (place->stack)
         detail_append(&out, " at %.*s", (int)strcspn(place->stack, "\n"), place->stack);
     if (failure->place.cause)
-        name_place(&out, "a node logged a failure", &failure->place);
+        name_place(f, "a node logged a failure", &failure->place, &out);
     else if (LOG_LINE_KINDS >> failure->kind & 1)
         name_log_line(&out, "a node logged a failure", text);
     if (failure->kind == FAILURE_ASSERTION) anomaly_append(&out, text, (size_t)summary);

@@ -194,6 +194,12 @@ struct check_list judge_facts(const struct judge *j) {
     return c;
 }
 
+/* A program need not report the assertions that hold. */
+bool check_passes_silently(const char *name, bool looks_inside) {
+    if (strcmp(name, "logs") == 0 || strcmp(name, "assertions") == 0) return looks_inside;
+    return strcmp(name, "exits") == 0 || strcmp(name, "protocol") == 0;
+}
+
 struct check_result *checks_results(const struct check_list *c) {
     struct check_result *results = xmalloc(c->count * sizeof *results);
     for (size_t i = 0; i < c->count; i++) results[i] = c->items[i].result;

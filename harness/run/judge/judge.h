@@ -40,6 +40,7 @@ struct judge {
     const volatile sig_atomic_t *interrupts; /* shortens long searches; may be NULL */
     struct check_options limits;             /* of each check of the history; zero for the defaults */
     const char *expected_check;              /* only its violation stops other checks; NULL for any check */
+    const char *followed_cause;              /* likewise, only a violation with this cause; or NULL */
     bool tolerates_slowness;                 /* the violation of a timed check stops no other check */
 };
 
@@ -101,10 +102,14 @@ struct phrase location_prefix(const struct check_result *c);          /* "in db:
 
 /* Writes the location, the check and its anomaly, which are equal for runs that failed in the same way. */
 void cause_of_check(const struct check_result *c, char cause[CAUSE_BYTES]);
+bool check_has_cause(const struct check_result *c, const char *cause); /* false unless it is invalid */
 /* Returns the mask of the target's known causes that match the result. */
 uint64_t known_entries_of(const struct facts *f, const struct check_result *c);
 void known_causes_find(const struct facts *f, struct check_list *c);      /* before check_outside_causes */
 void known_causes_set_aside(const struct facts *f, struct check_list *c); /* after it */
+
+/* Whether a run that does not list this check has passed it. Any other check that is missing has not looked. */
+bool check_passes_silently(const char *name, bool looks_inside);
 
 /* The built-in checks. Each returns NOTHING_TO_REPORT if it does not apply to the run. */
 struct check_result invariants_check(const struct facts *f);

@@ -13,12 +13,19 @@ struct load_counts {
     uint32_t all, ok;
     uint32_t tried[OP_CUSTOM + 256]; /* by function */
     bool served[OP_CUSTOM + 256];
+    bool made_up[OP_CUSTOM + 256];           /* a last call was served after the main phase */
     uint32_t undecodable, first_undecodable; /* only these include the extra reads */
 };
 
-static void count_operations(const struct history *h, struct load_counts *c) {
+static bool makes_up(const struct facts *f, uint32_t op) {
+    return f->history->extra[op] && f->history->invoke_ns[op] >= f->end_ns && history_answered(f->history, op);
+}
+
+static void count_operations(const struct facts *f, struct load_counts *c) {
+    const struct history *h = f->history;
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->error_kind[op] == ERROR_UNDECODABLE && c->undecodable++ == 0) c->first_undecodable = op;
+        c->made_up[h->f[op]] |= makes_up(f, op);
         if (h->extra[op]) continue;
         c->all++;
         c->ok += h->status[op] == OP_OK;
@@ -50,13 +57,23 @@ static bool is_of_kind(const struct history *h, uint32_t op, const struct sent_k
     return false;
 }
 
+static bool is_served(const struct load_counts *c, uint16_t function) {
+    return c->served[function] || c->made_up[function];
+}
+
+static bool step_is_served(const struct facts *f, const struct sent_kind *k) {
+    for (uint32_t op = 0; !k->served && op < f->history->count; op++)
+        if (makes_up(f, op) && is_of_kind(f->history, op, k)) return true;
+    return k->served;
+}
+
 static bool some_kind_keeps_failing(const struct facts *f, const struct load_counts *c) {
     const struct history *h = f->history;
     for (uint16_t function = 0; function < OP_CUSTOM + h->custom_count; function++)
-        if (c->tried[function] >= ATTEMPTS_TO_DOUBT && !c->served[function]) return true;
+        if (c->tried[function] >= ATTEMPTS_TO_DOUBT && !is_served(c, function)) return true;
     for (size_t i = 0; i < f->load.kinds_count; i++) {
         const struct sent_kind *k = &f->load.kinds[i];
-        if (k->served || (k->first_txn == UINT32_MAX && k->guess == NO_STRING)) continue;
+        if (k->served || (k->guess == NO_STRING && (k->first_txn == UINT32_MAX || step_is_served(f, k)))) continue;
         uint32_t attempts = 0;
         for (uint32_t op = 0; op < h->count; op++) attempts += !h->extra[op] && is_of_kind(h, op, k);
         if (attempts >= ATTEMPTS_TO_DOUBT) return true;
@@ -68,7 +85,7 @@ static bool some_kind_keeps_failing(const struct facts *f, const struct load_cou
 static void describe_unserved(const struct facts *f, const struct load_counts *c, struct buffer *text) {
     const struct history *h = f->history;
     for (uint16_t function = 0; function < OP_CUSTOM + h->custom_count; function++) {
-        if (c->tried[function] == 0 || c->served[function]) continue;
+        if (c->tried[function] == 0 || is_served(c, function)) continue;
         struct failures why;
         failures_find(h, function, &why);
         buffer_printf(text, "%sno %s operation succeeded in %u attempt%s: %s (%u)", text->size ? "; " : "",
@@ -77,9 +94,9 @@ static void describe_unserved(const struct facts *f, const struct load_counts *c
         failures_free(&why);
     }
 
-    for (size_t i = 0; i < f->load.kinds_count && c->served[OP_TXN]; i++) {
+    for (size_t i = 0; i < f->load.kinds_count && is_served(c, OP_TXN); i++) {
         const struct sent_kind *k = &f->load.kinds[i];
-        if (!k->served && k->guess == NO_STRING && k->first_txn < h->count)
+        if (k->guess == NO_STRING && k->first_txn < h->count && !step_is_served(f, k))
             buffer_printf(text, "%sno transaction with the step %s succeeded: %s", text->size ? "; " : "",
                           history_text(h, k->name), history_text(h, h->error[k->first_txn]));
     }
@@ -92,6 +109,13 @@ static void describe_unserved(const struct facts *f, const struct load_counts *c
                           "match, return exactly \"mismatch\"",
                           history_text(h, k->name), history_text(h, k->guess));
     }
+}
+
+static void note_made_up(const struct history *h, const struct load_counts *c, struct check_result *out) {
+    for (uint16_t function = 0; function < OP_CUSTOM + h->custom_count; function++)
+        if (c->tried[function] && !c->served[function])
+            result_caveat(out, "`%s` was served only after the faults, in a last call",
+                          history_function_name(h, function));
 }
 
 static void note_overload(const struct facts *f, struct check_result *out) {
@@ -149,7 +173,8 @@ static struct check_result report_too_few(const struct facts *f, const struct lo
  *| - Each kind of operation that the workload sent was served at least once. Each kind of step in a `txn` also
  *|   counts as a kind of operation.
  *|
- *| So a run in which all reads succeed and all writes are refused is unknown. Extra reads do not count. An operation
+ *| So a run in which all reads succeed and all writes are refused is unknown. An extra read or a
+ *| [last call](checks.md#outages) counts only for the second condition, and only after the main phase. An operation
  *| does not count as served merely because its error contains the word "mismatch".
  *|
  *| The check is undecided if three or more operations of one kind were sent and none was served. It is also
@@ -164,7 +189,7 @@ struct check_result load_check(const struct facts *f) {
     struct load_counts c = {0};
     struct buffer unserved = {0};
     struct check_result out;
-    count_operations(f->history, &c);
+    count_operations(f, &c);
     describe_unserved(f, &c, &unserved);
 
     if (c.undecodable) {
@@ -181,6 +206,7 @@ struct check_result load_check(const struct facts *f) {
         out = check_result_valid("load", JUDGED(c.all, "operations"), "%u of %u operations succeeded", c.ok, c.all);
         note_overload(f, &out);
         note_idle_nodes(f, &out);
+        note_made_up(f->history, &c, &out);
         if (!f->load.checks_values)
             result_caveat(&out, "no check looked at the values; add one such as linearizable() to `checks`");
     }

@@ -38,7 +38,11 @@ void list_scenario_check(const struct judge *j, const struct scenario_check *k, 
 static bool decides_verdict(const struct judge *j, const struct listed_check *k) {
     if (k->result.verdict != VERDICT_INVALID || k->is_known) return false;
     if (j->tolerates_slowness && k->source && is_timed_check(k->source)) return false;
-    return !j->expected_check || strcmp(k->result.name, j->expected_check) == 0;
+    if (j->expected_check) return strcmp(k->result.name, j->expected_check) == 0;
+    if (!j->followed_cause) return true;
+    struct check_result located = k->result;
+    if (!(k->traits & TRAIT_OF_NEMESES)) locate_violation(j->facts, &located);
+    return check_has_cause(&located, j->followed_cause);
 }
 
 /* Finds a check whose violation will stand, among those that were stopped or among those that were not. An excuse

@@ -9,6 +9,8 @@
 #define SEARCHES_MAX 2u             /* of the history during the waits: before the final reads, and after them */
 #define OPEN_READS_POLL_NS (100 * NS_PER_MS)
 #define CALLS_POLL_NS (10 * NS_PER_MS)
+#define MAKE_UP_ROUNDS 3u
+#define MAKE_UP_PAUSE_NS NS_PER_S /* a node may be healthy before it serves */
 #define TESTS_POLL_NS (10 * NS_PER_MS)
 
 struct recovery *recovery_new(const struct early_judge *judge) {
@@ -167,6 +169,28 @@ static struct next_try try_open_waits(void *ctx) {
     return (struct next_try){.is_waiting = again, .again = again, .pause_ns = CALLS_POLL_NS};
 }
 
+/* Lets the open calls go on until that time. After it, each may only finish its step: a recipe may retry for ever. */
+static void finish_open_calls(struct runner *r, uint64_t until_ns) {
+    while (r->calls.open_count && !runner_stopped(r)) {
+        r->loop.abandons = now_ns(r) >= until_ns;
+        loop_run(r, NULL, now_ns(r) + CALLS_POLL_NS, false);
+    }
+    r->loop.abandons = false;
+}
+
+/* Tries each kind of operation that the system has never served. The check `load` counts the answers. */
+static void make_up_for_unserved(struct runner *r) {
+    bool has_called = true;
+    for (uint32_t round = 0; round < MAKE_UP_ROUNDS && has_called; round++) {
+        has_called = false;
+        for (uint16_t f = 0; !runner_stopped(r) && last_calls_make_up(r, &f); has_called = true) {
+            uint64_t from_ns = now_ns(r);
+            finish_open_calls(r, from_ns + r->scenario->world.op_timeout_ns);
+            if (!r->calls.made_up.was_served) loop_run(r, NULL, from_ns + MAKE_UP_PAUSE_NS, false);
+        }
+    }
+}
+
 /* The end of the main phase ends no wait of `available`. But the final reads must follow all writes, so this is the
  * last chance to see whether the system serves again. */
 static void finish_last_calls(struct runner *r) {
@@ -177,15 +201,14 @@ static void finish_last_calls(struct runner *r) {
         recovery_add_wait(r, o.wait);
     }
     r->calls.is_watching = false;
-    r->loop.abandons = true; /* a recipe may retry for ever */
-    while (r->calls.open_count && !runner_stopped(r)) loop_run(r, NULL, now_ns(r) + CALLS_POLL_NS, false);
-    r->loop.abandons = false;
+    finish_open_calls(r, 0);
+    if (!r->recovery->gave_up) make_up_for_unserved(r);
 }
 
 /* After the faults, harrow goes through the following waits in order. They share one `settle`: harrow gives up when
  * the sum of their lower bounds reaches it, but gives each wait at least a second. It ignores destroyed nodes. A
  * "group" is a set of replicas of the same data, as the target's shape says. After step 1, harrow also waits for the
- * last calls of `available`.
+ * last calls of `available`, and of operations that were never served.
  *
  * 1. Nodes. Each member must be ready and not paused. It must answer `status` or `ready` if it ever did. The leaders
  *    must be in order, as leader_problem in judge/health.c defines. Bundled nodes must have applied the leader's

@@ -13,13 +13,38 @@ bool run_has_stopped_check(const struct run_result *r) {
     return false;
 }
 
+static size_t index_of_cause(const struct check_result *checks, size_t count, const char *cause) {
+    size_t at = 0;
+    while (at < count && !check_has_cause(&checks[at], cause)) at++;
+    return at;
+}
+
 bool run_has_violation(const struct run_result *r, const char *cause) {
-    for (size_t i = 0; i < r->checks_count; i++) {
-        char own[CAUSE_BYTES];
-        cause_of_check(&r->checks[i], own);
-        if (r->checks[i].verdict == VERDICT_INVALID && strcmp(own, cause) == 0) return true;
+    return index_of_cause(r->checks, r->checks_count, cause) < r->checks_count;
+}
+
+size_t causes_of_checks(const struct check_result *checks, size_t count, struct cause **out) {
+    struct cause *all = *out = xcalloc(count + 1, sizeof *all);
+    size_t found = 0;
+    for (size_t i = 0; i < count; i++) {
+        cause_of_check(&checks[i], all[found].text);
+        found += index_of_cause(checks, count, all[found].text) == i;
     }
-    return false;
+    return found;
+}
+
+void run_follow_cause(struct run_result *r, const char *cause) {
+    size_t at = index_of_cause(r->checks, r->checks_count, cause);
+    if (at == r->checks_count) return;
+    size_t first = (size_t)(run_deciding_check(r) - r->checks), first_known = r->checks_count - r->known.checks;
+    if (at == first) return;
+
+    struct check_result followed = r->checks[at];
+    memmove(&r->checks[first + 1], &r->checks[first], (at - first) * sizeof followed);
+    r->checks[first] = followed;
+    r->known.checks -= first < first_known && at >= first_known;
+    r->follows_cause = true;
+    run_set_verdict(r, &r->checks[first]);
 }
 
 void run_set_verdict(struct run_result *out, const struct check_result *decides) {

@@ -4,5 +4,7 @@
 #include "harness/run/run.h"
 
 void run_set_verdict(struct run_result *out, const struct check_result *decides);
+/* If a check has this cause, moves it before the other invalid ones. A stored run keeps that order. */
+void run_follow_cause(struct run_result *r, const char *cause);
 void run_add_unknown(struct run_result *out, const char *name, const char *detail); /* also updates the verdict */
 json_t *run_checks_json(const struct check_result *checks, size_t count);           /* as in run --json */

@@ -43,6 +43,7 @@ const struct field check_result_fields[] = {
     {FIELD(check_result, reason, AS_STRING)},
     {FIELD(check_result, maybe_fewer, AS_FLAG)},
     {FIELD(check_result, anomaly, AS_TEXT)},
+    {FIELD(check_result, crash, AS_TEXT)},
     {FIELD(check_result, violations, AS_INTEGER)},
     {FIELD(check_result, judged, AS_INTEGER)},
     {FIELD(check_result, judged_what, AS_STRING)},

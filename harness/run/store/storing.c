@@ -123,6 +123,7 @@ static char *options_json(const struct runner *r) {
     if (r->scenario->generated) json_object_set(root, "generated", r->scenario->generated);
     json_t *load = load_json(r->scenario);
     if (load) json_object_set_new(root, "load", load);
+    if (o->test_file) json_object_set_new(root, "test_file", json_text(o->test_file));
     if (o->fail_fast) json_object_set_new(root, "fail_fast", json_true());
     if (w->spares) json_object_set_new(root, "spares", json_integer(w->spares));
     if (w->twins) json_object_set_new(root, "twins", json_integer(w->twins));
@@ -140,7 +141,7 @@ static char *options_json(const struct runner *r) {
 static struct run_info make_run_row(const struct runner *r) {
     const struct run_options *o = r->options;
     struct run_info info = {
-        .scenario = safe_scenario_name(o->scenario_name),
+        .scenario = safe_scenario_name(o->test_file ? o->test_file : o->scenario_name),
         .scenario_path = xstrdup(o->scenario_name),
         .scenario_text = xcalloc(o->scenario_text.size + 1, 1),
         .target = xstrdup(o->target),
@@ -417,6 +418,7 @@ struct stored_options *run_options_of(const struct run_info *info, struct run_op
         .mutant = info->mutant,
         .hosts = {json_string_at(root, "hosts"), json_string_at(root, "connect"), json_string_at(root, "links")},
         .seed = info->seed,
+        .test_file = json_string_at(root, "test_file"),
         .time_ns = (uint64_t)json_integer_at(root, "time_ns"),
         .revealed = {(json_integer_at(root, "spares") > json_integer_at(root, "twins") ? NEEDS_MEMBERS : 0) |
                          (uint32_t)json_integer_at(root, "revealed"),

@@ -6,6 +6,7 @@
 
 #define TIME_MIN_S 1e-9 /* like --time, it may be anything but 0 */
 #define SETTLE_MAX_S 86400.0
+#define REGRESSION_SEEDS_MAX 1000000000u
 #define SCRAPE_INTERVAL_MIN_S 0.01 /* more scrapes would be a workload of their own */
 
 /* Replaces a fault on top by a nemesis that repeats the fault. Returns whether the top is now a function. */
@@ -97,6 +98,37 @@ static void read_expectations(struct fields *outer, struct scenario *out) {
         out->expectations[i] = x;
         lua_pop(L, listed ? 1 : 0);
     }
+    lua_pop(L, 1);
+}
+
+/*| @field Scenario.regression Regression|false [scenarios/scenario-fields]
+ *| Makes the scenario a [regression test](hunts.md#regression-tests) for one cause. `--write` sets this field.
+ *| @example regression = { cause = "invariants: election quorum", check = "invariants", seeds = 13 }
+ *|
+ *| @type Regression
+ *| What a regression test guards against, and how well.
+ *| @option cause string = required -- the [cause](hunts.md#causes) of the failure
+ *| @option check string = required -- the check that failed, which the test must exercise
+ *| @option seeds integer = 1 -- the number of seeds that `harrow test` runs at least
+ *| @option tried integer = 0 -- the number of fresh seeds on which the test was measured when it was written
+ *| @option failed integer = 0 -- how many of them failed with the cause
+ *| @option weak boolean = false -- the test may miss the bug more often than once in a hundred times */
+static void read_regression(struct fields *outer, struct regression *out) {
+    lua_State *L = outer->L;
+    if (!fields_any(outer, "regression")) return;
+    if (lua_istable(L, -1)) {
+        struct fields f = fields_within(outer, "regression");
+        out->seeds = 1;
+        fields_string(&f, "cause", &out->cause);
+        fields_string(&f, "check", &out->check);
+        fields_count(&f, "seeds", 1, REGRESSION_SEEDS_MAX, &out->seeds);
+        fields_count(&f, "tried", 0, REGRESSION_SEEDS_MAX, &out->tried);
+        fields_count(&f, "failed", 0, out->tried, &out->failed);
+        fields_boolean(&f, "weak", &out->is_weak);
+        fields_end(&f);
+    }
+    if (lua_toboolean(L, -1) && (!out->cause || !out->check))
+        fields_fail(outer, "regression", "regression must be a table with `cause` and `check`, as --write makes it");
     lua_pop(L, 1);
 }
 
@@ -285,6 +317,7 @@ void scenario_read(lua_State *L) {
             out->world.topology = TOPOLOGY_GRID;
     checks_require_regions(&f);
     read_expectations(&f, out);
+    read_regression(&f, &out->regression);
     read_metrics(&f, &out->world.metrics);
     refuse_misplaced_fields(&f);
     fields_end(&f);

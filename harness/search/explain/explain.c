@@ -75,6 +75,8 @@ static json_t *time_json(const struct point *p) {
 /*| @term explain-json [json/results]
  *| The result of `harrow explain`, and the contents of `explanation.json`.
  *| @option why string -- the reason why the run is invalid
+ *| @option cause string -- the [cause](hunts.md#causes) that is explained
+ *| @option states string = absent -- a table of what third-party nodes reported about their roles, terms and indices
  *| @option nodes integer -- the number of nodes, including spare slots
  *| @option likely seconds -- when the failure became likely. It is null for a third-party system
  *| @option certain seconds -- when the failure became certain. It is null for a third-party system
@@ -121,6 +123,7 @@ static json_t *build_explanation(const struct run_options *o, const struct run_r
                           json_text(r->why), "nodes", (int)(r->nodes + r->spares), "visible", ns_to_seconds(failure_ns),
                           "likely", time_json(first_point_failing(&c, (c.seeds + 1) / 2)), "certain",
                           time_json(certain), "seeds", (int)c.seeds, "curve", points);
+    json_object_set_new(x, "cause", json_text(r->cause));
     story_write(*o, r, h, certain ? certain->time_ns : failure_ns, x);
     return x;
 }

@@ -134,7 +134,10 @@ static void add_known(struct hunt *h, const struct pool_report *r) {
         json_t *group = add_to_group(h, h->known, known.items[i].name, r);
         json_int_t stuck = json_integer_at(group, "without_progress") + r->known_has_consequences;
         json_object_set_new(group, "without_progress", json_integer(stuck));
-        if (strstr(r->cause, known.items[i].text)) add_to_group(h, json_object_get(group, "causes"), r->cause, r);
+        struct known_cause entry = {.text = known.items[i].text};
+        bool is_only_entry = r->known == UINT64_C(1) << i && !pool_failed(r);
+        if (is_only_entry || known_causes_matching(&(struct known_causes){&entry, 1}, r->cause, 0))
+            add_to_group(h, json_object_get(group, "causes"), r->cause, r);
     }
 }
 

@@ -54,8 +54,10 @@ const char *hunt_find_workload(const struct run_options *o, struct error *e);
 
 /* The work of a hunt's pool. */
 void hunt_run_seed(void *hunt, uint64_t index, const volatile sig_atomic_t *interrupted, struct pool_report *out);
-/* Runs the seed of out->index again, stores the run, and fills in its report. Returns false if it was not completed. */
-bool hunt_store_run(const struct hunt *h, const volatile sig_atomic_t *interrupted, struct pool_report *out);
+/* Runs the seed of out->index again, stores the run, and fills in its report. Returns false if it was not completed.
+ * The stored run stands for `cause`, or if that is NULL, for its first one. */
+bool hunt_store_run(const struct hunt *h, const char *cause, const volatile sig_atomic_t *interrupted,
+                    struct pool_report *out);
 /* Gives the first report of a seed the stored run of the second, and notes whether the two differ. */
 void hunt_take_second_run(const struct hunt *h, const struct pool_report *second, struct pool_report *first);
 void hunt_note_repeated(const struct hunt *h, const struct pool_report *r); /* its cause needs no further stored run */

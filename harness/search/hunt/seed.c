@@ -39,12 +39,14 @@ static void move_trace(const char *from, const char *store, struct pool_report *
     free(to);
 }
 
-bool hunt_store_run(const struct hunt *h, const volatile sig_atomic_t *interrupted, struct pool_report *out) {
+bool hunt_store_run(const struct hunt *h, const char *cause, const volatile sig_atomic_t *interrupted,
+                    struct pool_report *out) {
     struct error e = {{0}};
     struct run_result result;
     struct traced traced = {0};
     struct run_options o = h->options;
     o.seed = h->batch.seeds.first + out->index;
+    o.cause = cause;
     o.report = h->with_reports;
     o.progress = pool_heartbeat;
     o.observers.interrupts = interrupted;
@@ -88,13 +90,17 @@ void hunt_note_repeated(const struct hunt *h, const struct pool_report *r) {
         tally_count(h->repeated, CAUSES, v.cause, true, NULL);
 }
 
+/* Finds the first violation of the run whose cause has no stored run yet. */
+static bool find_new_violation(const struct hunt *h, const struct pool_report *r, struct pool_report *out) {
+    for (size_t i = 0; report_violation(r, i, out); i++)
+        if (!tally_has(h->repeated, CAUSES, out->cause)) return true;
+    return false;
+}
+
 /* Whether no stored run has this cause or reason yet. A failing run counts as new if any of its causes is. */
 static bool is_new(const struct hunt *h, enum repeated_group group, const struct pool_report *r) {
-    if (group == REASONS) return !tally_has(h->repeated, group, r->undecided);
     struct pool_report v;
-    for (size_t i = 0; report_violation(r, i, &v); i++)
-        if (!tally_has(h->repeated, group, v.cause)) return true;
-    return false;
+    return group == REASONS ? !tally_has(h->repeated, group, r->undecided) : find_new_violation(h, r, &v);
 }
 
 /* Waits for the lower seeds, since one of them may have the same cause. Returns whether this seed is the first. */
@@ -136,11 +142,11 @@ static void remove_run(const struct hunt *h, struct pool_report *r) {
 
 static void store_if_first(const struct hunt *h, bool watched, const volatile sig_atomic_t *interrupted,
                            struct pool_report *r) {
-    struct pool_report second = {.index = r->index};
+    struct pool_report second = {.index = r->index}, violation;
     if (!is_new(h, CAUSES, r)) return;
     pool_announce(r, !watched);
-    if (!is_first_with(h, CAUSES, r, interrupted)) return;
-    if (!hunt_store_run(h, interrupted, &second)) return;
+    if (!is_first_with(h, CAUSES, r, interrupted) || !find_new_violation(h, r, &violation)) return;
+    if (!hunt_store_run(h, strcmp(violation.cause, r->cause) ? violation.cause : NULL, interrupted, &second)) return;
 
     if (watched && !prefer_unwatched(h, second, r)) tally_count(h->repeated, BREAKPOINTS, HARMLESS, true, NULL);
     hunt_take_second_run(h, &second, r);
@@ -195,6 +201,7 @@ static struct rundb *choose_first_run(void *ctx, const struct run_result *result
     struct error e;
     pool_announce(&r, true);
     if (!is_first_with(h, CAUSES, &r, f->interrupted)) return NULL;
+    if (tally_has(h->repeated, CAUSES, r.cause)) return NULL; /* a second run must follow the new cause */
     if (!(f->rundb = rundb_open(h->batch.store, false, &e)))
         fprintf(stderr, "harrow hunt: cannot store the failing run: %s\n", e.text);
     return f->rundb;

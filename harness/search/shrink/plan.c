@@ -43,11 +43,6 @@ static void copy_needed_sets(struct plan_origin *origin) {
     }
 }
 
-uint64_t violation_ns(const struct run_result *r, const struct history *h) {
-    const struct check_result *c = run_deciding_check(r);
-    return c->has_period && !c->ops_count ? c->to_ns : graph_failure_ns(r, h);
-}
-
 int plan_record(const struct run_options *o, struct plan_origin *origin, struct plan *out, struct error *e) {
     struct journal journal = {0};
     struct run_result result;
@@ -81,14 +76,17 @@ int plan_record(const struct run_options *o, struct plan_origin *origin, struct 
     origin->history = runner_history(origin->runner);
     origin->text = script_drawn_text(origin->script, o->scenario_text);
     if (!origin->text) origin->text = xformat("%.*s", (int)o->scenario_text.size, o->scenario_text.data);
-    origin->has_stopped_check = run_has_stopped_check(&result);
+    origin->has_other_causes = result.follows_cause || run_has_stopped_check(&result);
+    origin->sets_its_limit = depends_on_timing(origin->scenario, check) || strcmp(check, "expectations") == 0;
     origin->broke_invariant = strcmp(check, "invariants") == 0;
     origin->liveness = strcmp(check, "recovers") == 0 || depends_on_timing(origin->scenario, check);
     origin->check = xstrdup(check);
     origin->why = xstrdup(result.why);
     origin->events = result.events;
-    origin->violation_ns = violation_ns(&result, origin->history);
+    origin->violation_ns = graph_failure_ns(&result, origin->history);
     snprintf(origin->cause, sizeof origin->cause, "%s", result.cause);
+    origin->options.cause = origin->has_other_causes ? origin->cause : NULL;
+    origin->options.test_file = NULL;
     out->has_ops = can_list_ops(origin);
     out->time_ns = origin->options.time_ns ? origin->options.time_ns : origin->scenario->time_ns;
     out->end_ns = result.main_ns;
@@ -111,6 +109,7 @@ void plan_origin_free(struct plan_origin *origin) {
     free(origin->check);
     free(origin->why);
     free(origin->sets);
+    free(origin);
 }
 
 struct plan plan_copy(const struct plan *p) {

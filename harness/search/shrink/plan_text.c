@@ -2,12 +2,16 @@
  * scenario and replaces some of its fields. */
 #include "harness/search/internal.h"
 
+#include <unistd.h>
+
 #include "base/lua_bundle.h"
+#include "base/paths.h"
 
 #define ORIGINAL_BEGIN "local scenario = (function()\n"
 #define ORIGINAL_END "end)()\n\n"
 #define CHANGES_BEGIN "local changes = {"
 #define OPERATIONS_BEGIN "  operations = {"
+#define PACED_NS_MAX (600 * NS_PER_S) /* a longer delay stands for "never", and may be at the limit of its field */
 
 static void put_string(struct buffer *out, const char *before, struct bytes text) {
     buffer_printf(out, "%s\"", before);
@@ -18,6 +22,11 @@ static void put_string(struct buffer *out, const char *before, struct bytes text
             buffer_append(out, c, 1);
     }
     buffer_append(out, "\"", 1);
+}
+
+static void put_time(struct buffer *out, const struct plan *p, const char *before, uint64_t ns) {
+    buffer_seconds(out, before, ns);
+    if (p->varies_pace && ns) buffer_printf(out, " * pace");
 }
 
 /* The name of a service stands for all its nodes. Other nodes and the endpoints of clients have only numbers. */
@@ -56,8 +65,38 @@ static void put_named_links(struct buffer *out, const struct services *services,
     }
 }
 
-static void put_links(struct buffer *out, const struct services *services, const uint32_t *links, uint32_t nodes) {
-    uint32_t from = 0, to = 0, all = (1u << nodes) - 1;
+/* Returns the selector for these nodes of an event, or NULL if the plan has none for them. */
+static const char *role_of(const struct plan *p, const struct journal_event *e, uint32_t mask) {
+    uint32_t all = first_nodes(p->world.nodes), there = e->moment[0] ? 1u << e->moment_node : 0;
+    if (!p->uses_roles || mask & ~all) return NULL;
+    if (mask == all) return "all";
+    if (there)
+        return mask == there ? "there" : mask == (all & ~there) ? "others" : mask_count(mask) == 1 ? "peer" : NULL;
+    if (e->leader == NODE_NONE) return NULL;
+    uint32_t leader = 1u << e->leader;
+    return mask == leader            ? "leader"
+           : mask == (all & ~leader) ? "followers"
+           : mask_count(mask) == 1   ? "follower"
+                                     : NULL;
+}
+
+/* Writes the two ends of a link fault as roles, if both have one. A random follower and the rest of the cluster are
+ * "follower" and "all", since no node has a link to itself. */
+static bool put_roles(struct buffer *out, const struct plan *p, const struct journal_event *e, uint32_t from,
+                      uint32_t to, bool both_ways) {
+    const char *sender = role_of(p, e, from), *receiver = role_of(p, e, to);
+    bool is_split = (from ^ to) == first_nodes(p->world.nodes);
+    if (is_split && sender && !receiver) receiver = "all";
+    if (is_split && receiver && !sender) sender = "all";
+    if (!sender || !receiver || strcmp(sender, receiver) == 0) return false;
+    buffer_printf(out, both_ways ? ", between = { \"%s\", \"%s\" }" : ", from = \"%s\", to = \"%s\"", sender, receiver);
+    return true;
+}
+
+static void put_links(struct buffer *out, const struct plan *p, const struct services *services,
+                      const struct journal_event *e) {
+    const uint32_t *links = e->spec.links;
+    uint32_t from = 0, to = 0, all = first_nodes(p->world.nodes);
     for (uint32_t i = 0; i < ENDPOINTS_MAX; i++) {
         from |= (uint32_t)(links[i] != 0) << i;
         to |= links[i];
@@ -65,10 +104,12 @@ static void put_links(struct buffer *out, const struct services *services, const
     uint32_t side = from ? links[__builtin_ctz(from)] : 0;
     if (links_match(links, all, all, false)) return;
     if (links_match(links, from & ~side, side, true)) {
+        if (put_roles(out, p, e, from & ~side, side, true)) return;
         put_nodes(out, services, ", between = { ", from & ~side);
         put_nodes(out, services, ", ", side);
         buffer_printf(out, " }");
     } else if (links_match(links, from, to, false)) {
+        if (put_roles(out, p, e, from, to, false)) return;
         put_nodes(out, services, ", from = ", from);
         put_nodes(out, services, ", to = ", to);
     } else if (services->count) {
@@ -79,7 +120,8 @@ static void put_links(struct buffer *out, const struct services *services, const
     }
 }
 
-static void put_field(struct buffer *out, const struct fault_field *row, const struct fault_spec *spec) {
+static void put_field(struct buffer *out, const struct plan *p, const struct fault_field *row,
+                      const struct fault_spec *spec) {
     int64_t value = fault_field_get(row, spec);
     if (value == 0) return;
     buffer_printf(out, ", %s = ", row->name);
@@ -88,6 +130,11 @@ static void put_field(struct buffer *out, const struct fault_field *row, const s
     case FAULT_MOMENT: buffer_printf(out, "true"); break;
     case FAULT_SHARE: buffer_seconds(out, "", (uint64_t)value * (NS_PER_S / PPM)); break;
     case FAULT_SECONDS:
+        if ((uint64_t)value <= PACED_NS_MAX)
+            put_time(out, p, "", (uint64_t)value);
+        else
+            buffer_seconds(out, "", (uint64_t)value);
+        break;
     case FAULT_OFFSET: buffer_seconds(out, value < 0 ? "-" : "", (uint64_t)labs(value)); break;
     case FAULT_NODES: put_nodes(out, NULL, "", (uint32_t)value); break;
     case FAULT_TEXT: put_string(out, "", bytes_str((const char *)spec + row->offset)); break;
@@ -95,23 +142,25 @@ static void put_field(struct buffer *out, const struct fault_field *row, const s
     }
 }
 
-static void put_event(struct buffer *out, const struct services *services, const struct journal_event *e,
-                      uint32_t nodes) {
+static void put_event(struct buffer *out, const struct plan *p, const struct journal_event *e) {
+    const struct services *services = &target_of(p->origin->options.target)->services;
     buffer_printf(out, "    { \"%s\"", e->transfer ? "transfer" : fault_kinds[e->spec.kind].name);
-    buffer_seconds(out, ", at = ", e->at_ns);
+    put_time(out, p, ", at = ", e->at_ns);
     if (e->moment[0]) {
         put_string(out, ", when = ", bytes_str(e->moment));
         if (services->count)
             put_nodes(out, services, ", on = ", 1u << e->moment_node);
-        else
+        else if (!p->uses_roles)
             buffer_printf(out, ", on = %u", e->moment_node + 1u);
     }
-    if (e->lasts_ns != UINT64_MAX) buffer_seconds(out, ", lasts = ", e->lasts_ns);
-    EACH_FAULT_FIELD(row) put_field(out, row, &e->spec);
+    if (e->lasts_ns != UINT64_MAX) put_time(out, p, ", lasts = ", e->lasts_ns);
+    EACH_FAULT_FIELD(row) put_field(out, p, row, &e->spec);
     if (e->transfer)
         buffer_printf(out, ", to = %d", __builtin_ctz(e->spec.nodes) + 1);
     else if (e->spec.kind == FAULT_LINK)
-        put_links(out, services, e->spec.links, nodes);
+        put_links(out, p, services, e);
+    else if (role_of(p, e, e->spec.nodes))
+        buffer_printf(out, ", nodes = \"%s\"", role_of(p, e, e->spec.nodes));
     else if (e->spec.kind != FAULT_MEMBERS)
         put_nodes(out, services, ", nodes = ", e->spec.nodes);
     buffer_printf(out, " },\n");
@@ -149,7 +198,7 @@ static void put_ops(struct buffer *out, const struct plan *p) {
     struct map64 numbers = {0};
     buffer_printf(out, OPERATIONS_BEGIN "%s", p->ops_count ? "\n" : "");
     for (const struct plan_op *op = p->ops; op < plan_ops_end(p); op++) {
-        buffer_seconds(out, "    { at = ", op->at_ns);
+        put_time(out, p, "    { at = ", op->at_ns);
         buffer_printf(out, ", client = %u", op->client + 1);
         put_string(out, ", f = ", bytes_str(operation_name(p, op->op)));
         if (op->key != NO_STRING) put_string(out, ", key = ", history_text_bytes(h, op->key));
@@ -159,6 +208,25 @@ static void put_ops(struct buffer *out, const struct plan *p) {
     }
     buffer_printf(out, "%s},\n", p->ops_count ? "  " : "");
     map64_free(&numbers);
+}
+
+/* Writes the options that matter only if the workload makes the operations itself. */
+static void put_load(struct buffer *out, const struct workload_config *c) {
+    if (c->think_ns)
+        buffer_seconds(out, ", think = ", c->think_ns);
+    else
+        buffer_printf(out, ", rate = %.15g", c->rate_hz_milli / 1000.0);
+    if (c->values) buffer_printf(out, ", values = %u", c->values);
+    if (c->value_bytes) buffer_printf(out, ", value_bytes = %u", c->value_bytes);
+    if (c->steps) buffer_printf(out, ", steps = %u", c->steps);
+    const char *before = ", mix = { ";
+    for (uint16_t f = 0; f < OP_CUSTOM; f++) {
+        if (!c->weights[f]) continue;
+        const char *name = known_operations[f].name;
+        buffer_printf(out, strchr(name, '-') ? "%s[\"%s\"] = %u" : "%s%s = %u", before, name, c->weights[f]);
+        before = ", ";
+    }
+    if (strcmp(before, ", ") == 0) buffer_printf(out, " }");
 }
 
 /* Writes the workload, with only as many keys as the operations use, because the final reads read every key. */
@@ -172,13 +240,16 @@ static void put_workload(struct buffer *out, const struct plan *p) {
     }
     const struct target *t = target_of(p->origin->options.target);
     bool has_registers = !t->maelstrom_workloads && target_supports(t, "read") && target_supports(t, "write");
-    if (p->has_ops && p->ops_count == 0 && has_registers)
+    if (p->has_ops && p->ops_count == 0 && has_registers) {
         buffer_printf(out, "  workload = register { keys = 1 },\n");
-    else if (c)
-        buffer_printf(out, "  workload = %s { keys = %lu%s },\n", workload_kinds[c->kind].name, keys,
+    } else if (c) {
+        buffer_printf(out, "  workload = %s { keys = %lu%s", workload_kinds[c->kind].name, keys,
                       c->registers ? ", lists = false" : "");
-    else
+        if (p->has_steady_load) put_load(out, c);
+        buffer_printf(out, " },\n");
+    } else {
         buffer_printf(out, "  workload = %s,\n", k->workload_source);
+    }
 }
 
 static void put_surges(struct buffer *out, const struct surges *all) {
@@ -277,7 +348,7 @@ static void put_target_settings(struct buffer *out, const struct target_settings
 bool plan_is_standalone(const struct plan *p) {
     const struct scenario *k = p->origin->scenario;
     const struct scenario_check *c = failed_scenario_check(p->origin);
-    return p->has_timeline && (k->workload_source || (k->workload_config && p->has_ops)) &&
+    return p->has_timeline && (k->workload_source || (k->workload_config && (p->has_ops || p->has_steady_load))) &&
            (!c || c->kind == CHECK_NAMED || c->kind == CHECK_LINEARIZABLE);
 }
 
@@ -365,24 +436,80 @@ static void put_metrics(struct buffer *out, const struct metrics_request *m) {
     buffer_printf(out, " },\n");
 }
 
+/* An embedded scenario may be a regression test itself, whose rate says nothing about this file. */
+static void put_regression(struct buffer *out, const struct plan *p) {
+    const struct regression *r = p->regression;
+    if (!r && !plan_is_standalone(p) && p->origin->scenario->regression.cause)
+        buffer_printf(out, "  regression = false,\n");
+    if (!r) return;
+    put_string(out, "  regression = {\n    cause = ", bytes_str(r->cause));
+    put_string(out, ",\n    check = ", bytes_str(r->check));
+    if (r->tried) buffer_printf(out, ", failed = %u, tried = %u", r->failed, r->tried);
+    buffer_printf(out, ", seeds = %u%s,\n  },\n", r->seeds, r->is_weak ? ", weak = true" : "");
+}
+
+/* Appends a part of a target's spec. If that is the path of a file, it is made relative to the test's directory. A file
+ * in another tree, such as /opt, does not move with the test. */
+static void put_path(struct buffer *out, const char *directory, const char *part, bool is_path) {
+    char *own = is_path && directory ? absolute_folder_of(part) : NULL;
+    char *relative = own ? relative_path(directory, part) : NULL;
+    bool is_near = own && (*part != '/' || strncmp(own, directory, strcspn(directory + 1, "/") + 2) == 0);
+    if (is_near && access(part, F_OK) == 0)
+        buffer_printf(out, HERE "/%s", relative);
+    else
+        buffer_printf(out, "%s", part);
+    free(own);
+    free(relative);
+}
+
+/* Returns the target for the pragma, which the caller frees. Its file, `bin` and `image` can be paths. */
+static char *pinned_target(const struct plan *p) {
+    const char *given = p->origin->options.target, *spec = target_reachable_spec(given);
+    char *directory = p->test_path ? absolute_folder_of(p->test_path) : NULL;
+    struct buffer out = {0};
+    for (const char *at = spec; *at; at += *at == ':') {
+        size_t size = third_party_name_size(at), key_size = at == spec ? 0 : strcspn(at, "=") + 1;
+        char *key = xformat("%.*s", (int)key_size, at), *value = xformat("%.*s", (int)(size - key_size), at + key_size);
+        bool takes_path = strcmp(key, "bin=") == 0 || strcmp(key, "image=") == 0;
+        buffer_printf(&out, "%s%s", *key ? ":" : "", key);
+        put_path(&out, directory, value, *key ? takes_path && strchr(value, '/') : target_of(spec)->has_own_folder);
+        free(key);
+        free(value);
+        at += size;
+    }
+    free(directory);
+    if (!strpbrk(buffer_text(&out), " \t\r\n")) return (char *)out.data;
+    buffer_free(&out);
+    return xstrdup(given); /* a pragma cannot quote */
+}
+
+static void put_pragma(struct buffer *out, const struct plan *p, struct run_options o) {
+    char *target = pinned_target(p);
+    o.target = target;
+    pragma_write(&o, p->origin->script, out);
+    free(target);
+}
+
 struct run_options plan_write(const struct plan *p, struct buffer *out) {
     bool standalone = plan_is_standalone(p);
-    struct run_options o = run_options_for(p, standalone), pinned = o;
-    const char *reachable = target_reachable_spec(o.target);
-    if (!strpbrk(reachable, " \t\r\n")) pinned.target = reachable; /* a pragma cannot quote */
+    struct run_options o = run_options_for(p, standalone);
     const char *slots = p->world.twins ? "twins" : "spares";
-    pragma_write(&pinned, p->origin->script, out);
+    put_pragma(out, p, o);
+    if (p->varies_pace) buffer_printf(out, "local pace = between(%g, %g)\n", PACE_MIN, PACE_MAX);
     if (standalone) {
-        buffer_printf(out, "return {\n  nodes = %u", plan_founders(p));
+        buffer_printf(out, "return {\n");
+        put_regression(out, p);
+        buffer_printf(out, "  nodes = %u", plan_founders(p));
         if (p->world.spares) buffer_printf(out, ", %s = %u", slots, p->world.spares);
         buffer_printf(out, ", clients = %u", p->world.clients);
-        buffer_seconds(out, ", time = ", p->time_ns);
+        put_time(out, p, ", time = ", p->time_ns);
         buffer_seconds(out, ", settle = ", p->origin->scenario->settle_ns);
     } else {
         embed_scenario(out, scenario_to_embed(p));
     }
     buffer_printf(out, "%s min_ops = 1%s,\n", standalone ? "," : CHANGES_BEGIN "\n ",
                   p->world.stable ? ", stable = true" : "");
+    if (!standalone) put_regression(out, p);
     if (!standalone)
         buffer_printf(out, "  %s = %u,\n", slots, p->world.spares); /* the default depends on the nemeses */
     if (!standalone && p->origin->scenario->needs & NEEDS_DISKS && !target_of(o.target)->runs_in_process)
@@ -404,9 +531,10 @@ struct run_options plan_write(const struct plan *p, struct buffer *out) {
     }
     if (p->has_ops) put_ops(out, p);
     if (p->has_timeline) buffer_printf(out, "  nemesis = %s", p->events_count ? "timeline {\n" : "{},\n");
-    for (uint32_t i = 0; i < p->events_count; i++)
-        put_event(out, &target_of(o.target)->services, &p->events[i], p->world.nodes);
+    for (uint32_t i = 0; i < p->events_count; i++) put_event(out, p, &p->events[i]);
     buffer_printf(out, "%s}\n", p->events_count ? "  },\n" : "");
+    if (!standalone && p->regression && p->origin->scenario->expectations_count)
+        buffer_printf(out, "scenario.expect = nil -- or the failure would count as a success\n");
     if (!standalone)
         buffer_printf(out, "for field, value in pairs(changes) do scenario[field] = value end\nreturn scenario\n");
     o.scenario_text = bytes_of(out->data, out->size);

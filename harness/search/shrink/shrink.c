@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "checkers/work_clock.h"
+#include "harness/replay/graph/graph.h"
 
 /* These are the default limits. Long runs reach the event limit first. Runs of real processes cost 1,000 times more. */
 #define RUNS_DEFAULT 60000u
@@ -72,9 +73,7 @@ static void run_attempt(void *ctx, uint64_t index, const volatile sig_atomic_t *
     struct run_options o = plan_write(&p, &text);
     const struct history *h = worker_run(NULL, &o, o.seed, interrupted, out, NULL);
     bool same = out->verdict == VERDICT_INVALID && strcmp(out->cause, s->cause) == 0;
-    /* In a smaller run, a check that was stopped may finish, and then name the cause. */
-    if (h && p.origin->has_stopped_check) same = run_has_violation(worker_last_result(), s->cause);
-    if (same && s->expensive) out->end_ns = violation_ns(worker_last_result(), h) + SLACK_NS;
+    if (same && s->expensive) out->end_ns = graph_failure_ns(worker_last_result(), h) + SLACK_NS;
     if (same) find_unknown_checks(&p, o, interrupted, out);
     bool is_better = same && !(out->unknown_checks & ~s->result.unknown_checks) &&
                      !(s->deciding && out->unknown_checks == s->result.unknown_checks);
@@ -294,9 +293,13 @@ static void run_search_stages(struct search *s, bool shorten_only) {
 
 /*| @term shrink-json [json/results]
  *| The result of `harrow shrink`.
- *| @option file string -- the path of the shrunk scenario
- *| @option replay string -- the command that runs the shrunk scenario
- *| @option run string -- the id of its stored run
+ *| @option cause string -- the [cause](hunts.md#causes) that was kept
+ *| @option file string -- the path of `--write`, or else that of the shrunk scenario
+ *| @option replay string -- the command that runs this file
+ *| @option smallest string -- the path of the shrunk scenario
+ *| @option test object -- null, or with `--write` the fields of [`regression`](hunts.md#regression-tests), the chosen
+ *|   `form`, the number of `runs`, and the `forms` that were tried
+ *| @option run string -- the id of the stored run of the shrunk scenario
  *| @option report string -- the path of its report
  *| @option nodes integer -- the number of nodes that are left after shrinking
  *| @option faults integer -- the number of faults that are left
@@ -309,6 +312,9 @@ static void run_search_stages(struct search *s, bool shorten_only) {
  *| @option version string -- the release of harrow */
 static void fill_shrink_result(const struct search *s, const struct run_options *o, struct shrunk *out) {
     const struct plan *p = &s->best;
+    out->plan = xmalloc(sizeof *out->plan);
+    *out->plan = plan_copy(p);
+    out->cause = p->origin->cause;
     out->nodes = plan_founders(p);
     out->ops = s->result.ops;
     out->final_reads = p->has_ops && out->ops > p->ops_count ? out->ops - p->ops_count : 0;
@@ -330,19 +336,28 @@ static void fill_shrink_result(const struct search *s, const struct run_options 
 /* Runs one search. *again stays true only if the run had too many operations to list, so that it was only shortened. */
 static int record_and_search(struct search *s, const struct run_options *o, bool *again, struct shrunk *out,
                              struct error *e) {
-    struct plan_origin origin;
-    int failed = plan_record(o, &origin, &s->best, e);
-    if (!failed) {
-        s->cause = origin.cause;
-        s->result = (struct pool_report){.ops = origin.history->count, .events = origin.events};
-        snprintf(s->result.why, sizeof s->result.why, "%s", origin.why);
-        *again = *again && origin.history->count > PLAN_OPS_MAX;
+    struct plan_origin *origin = xmalloc(sizeof *origin);
+    int failed = plan_record(o, origin, &s->best, e);
+    if (failed) {
+        plan_origin_free(origin);
+    } else {
+        s->cause = origin->cause;
+        s->result = (struct pool_report){.ops = origin->history->count, .events = origin->events};
+        snprintf(s->result.why, sizeof s->result.why, "%s", origin->why);
+        *again = *again && origin->history->count > PLAN_OPS_MAX;
         run_search_stages(s, *again);
         fill_shrink_result(s, o, out);
     }
     plan_free(&s->best);
-    plan_origin_free(&origin);
     return failed;
+}
+
+void shrunk_free(struct shrunk *s) {
+    buffer_free(&s->text);
+    if (!s->plan) return;
+    plan_origin_free((struct plan_origin *)(uintptr_t)s->plan->origin);
+    plan_free(s->plan);
+    free(s->plan);
 }
 
 int shrink(const struct run_options *o, const struct shrink_options *how, struct shrunk *out, struct error *e) {
@@ -368,7 +383,7 @@ int shrink(const struct run_options *o, const struct shrink_options *how, struct
             out->stopped_early = true;
             failed = 0;
         } else {
-            buffer_free(&shorter.text);
+            shrunk_free(&shorter);
         }
     }
     out->interrupted = failed == PLAN_INTERRUPTED;

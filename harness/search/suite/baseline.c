@@ -7,10 +7,11 @@
 #include "harness/search/suite/suite.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <math.h>
 #include <sys/mman.h>
 #include <unistd.h>
+
+#include "base/paths.h"
 
 #define FILE_FORMAT 3 /* the version of the baseline file; files of version 1 have no "format" key */
 #define FIGURE_VALUES_MAX 200u
@@ -30,31 +31,6 @@ struct kind_latencies { /* of one run */
 static const char *const kind_prefixes[] = {"calm_latency_p50 of ", "calm_latency_p99 of ", "fault_latency_p50 of ",
                                             "fault_latency_p99 of "};
 #define KIND_FIGURES (sizeof kind_prefixes / sizeof *kind_prefixes)
-
-/* Returns the absolute path of a file's folder, ending in a slash, or NULL if the folder does not exist. */
-static char *absolute_folder_of(const char *file) {
-    char *copy = xstrdup(file), *real = realpath(dirname(copy), NULL);
-    char *folder = real ? xformat("%s%s", real, real[1] ? "/" : "") : NULL;
-    free(real);
-    free(copy);
-    return folder;
-}
-
-/* Returns the path of `file` relative to the folder `base`. The name of a built-in scenario is returned unchanged. */
-static char *relative_path(const char *base, const char *file) {
-    char *folder = access(file, F_OK) == 0 ? absolute_folder_of(file) : NULL;
-    if (!folder) return xstrdup(file);
-    struct buffer path = {0};
-    const char *slash = strrchr(file, '/');
-    size_t shared = 0;
-    for (size_t i = 0; base[i] && base[i] == folder[i]; i++)
-        if (base[i] == '/') shared = i + 1;
-    for (const char *at = base + shared; *at; at++)
-        if (*at == '/') buffer_printf(&path, "../");
-    buffer_printf(&path, "%s%s", folder + shared, slash ? slash + 1 : file);
-    free(folder);
-    return (char *)path.data;
-}
 
 /* Counts the keys whose PATH exists relative to `folder`. PATH may contain " on ", so every occurrence is tried. */
 static size_t count_keys_with_files(const char *folder, json_t *tests) {

@@ -2,6 +2,9 @@
  * such as a kind of fault. The workers count into suite.exercises, in which each test is a group. */
 #include "harness/search/suite/suite.h"
 
+#include "harness/run/judge/judge.h"
+
+#define ANY_FAULT "faults: any fault"
 #define COUNTS_SHOWN_MAX 6u /* in the line of a test, unless all are asked for */
 
 static uint32_t group_of(const struct suite *s, const struct test *t) {
@@ -38,6 +41,20 @@ void exercises_add_run(const struct suite *s, const struct test *t, const struct
         }
         free(label);
     }
+
+    const char *guarded = t->regression.check;
+    bool is_listed = false;
+    for (size_t i = 0; guarded && i < r->checks_count; i++) is_listed |= strcmp(r->checks[i].name, guarded) == 0;
+    if (guarded && !is_listed)
+        tally_count(s->exercises, group_of(s, t), guarded, check_passes_silently(guarded, t->options.invariants), log);
+}
+
+/* A regression test needs only the check that failed, with its parts, and a fault that took effect. Shrinking has
+ * removed what the other checks need. */
+static bool is_required(const struct test *t, const char *name) {
+    const char *check = t->regression.check;
+    if (!check || strcmp(name, ANY_FAULT) == 0) return true;
+    return strncmp(name, check, strlen(check)) == 0 && strchr(": ", name[strlen(check)]);
 }
 
 bool exercises_restore(const struct suite *s, const struct test *t, const struct pool_report *r, const json_t *log) {
@@ -69,7 +86,8 @@ bool exercises_are_missing(const struct suite *s, const struct test *t) {
     if (!has_all_seeds || t->expected || t->counts[OUTCOME_INVALID]) return false;
     size_t count;
     struct tally_row *rows = rarest_first(s, t, &count);
-    bool missing = count && !rows[0].happened;
+    bool missing = false;
+    for (size_t i = 0; i < count; i++) missing |= !rows[i].happened && is_required(t, rows[i].name);
     free(rows);
     return missing;
 }
@@ -89,14 +107,17 @@ void exercises_describe(const struct suite *s, const struct test *t, struct buff
     if (t->expected || t->counts[OUTCOME_INVALID]) return; /* a failure may cut its run short */
     size_t count, at = 0, partial = 0;
     struct tally_row *rows = rarest_first(s, t, &count);
-    if (exercises_are_missing(s, t)) {
+    bool are_missing = exercises_are_missing(s, t);
+    if (are_missing || (t->regression.cause && t->done == t->seeds)) {
         for (; at < count && !rows[at].happened; at++)
             buffer_printf(out, "%s`%s`", at ? ", " : "no seed exercised ", rows[at].name);
-        buffer_printf(out, "; try more seeds, or change the scenario\n");
+        if (at)
+            buffer_printf(out, are_missing ? "; try more seeds, or change the scenario\n"
+                                           : ", which a test of this cause does not need\n");
     }
 
     for (; at < count; at++) {
-        if (rows[at].happened >= t->done && !s->verbose) continue;
+        if ((rows[at].happened >= t->done || !is_required(t, rows[at].name)) && !s->verbose) continue;
         if (++partial == 1)
             buffer_printf(out, "exercised `%s` in %lu of %lu seed%s", rows[at].name, rows[at].happened, t->done,
                           plural(t->done));

@@ -15,13 +15,12 @@
 #include "reports/progress.h"
 #include "targets/node/catalogue.h"
 
-#define SEEDS_MAX UINT64_C(1000000000)
 #define EXERCISES_BYTES (16u << 20) /* for about 250,000 checks and parts of all tests */
 #define SKIPPED_FAULTS "the faults that --without skips"
 #define SEEDS_LOADED_MAX 100u /* before a scenario is left out; --for has endless seeds */
 #define TEST_WEIGHT_MAX 4u
 #define SHORT_RUN_S 3.0           /* of real time; a user who has pressed ^C can wait this long */
-#define TIMED_REPORTS_MAX 10u     /* with --for, later failures of a test are listed, but get no report */
+#define REPORTS_MAX 10u           /* of a regression test, or with --for; later failures are only listed */
 #define TIMED_BROKEN_RUNS_MAX 10u /* with --for, a test stops after this many refused or crashed runs */
 
 static struct test *add_test(struct suite *s, const char *file, const char *error) {
@@ -40,11 +39,11 @@ static struct test *add_test(struct suite *s, const char *file, const char *erro
 static void choose_seeds(const struct suite *s, struct test *t) {
     struct seed_range range = {1, 3};
     if (s->baseline_path) range.last = s->batch.real_time ? 10 : 30;
-    if (s->batch.for_ns) range.last = SEEDS_MAX;
+    if (s->batch.for_ns) range.last = SUITE_SEEDS_MAX;
     if (s->batch.has_seeds) range = s->batch.seeds;
     if (t->source.seed_known) range.first = range.last = t->options.seed;
     t->options.seed = range.first;
-    t->seeds = range.last - range.first < SEEDS_MAX ? range.last - range.first + 1 : SEEDS_MAX;
+    t->seeds = range.last - range.first < SUITE_SEEDS_MAX ? range.last - range.first + 1 : SUITE_SEEDS_MAX;
 }
 
 /* Loads a scenario and adds it as a test. If `script` is not NULL, sets *script, which the caller frees. */
@@ -56,7 +55,15 @@ static struct test *load_test(struct suite *s, const char *file, const struct ru
     t->source = source;
     t->options = source_routed_options(&t->source, r);
     choose_seeds(s, t);
-    if (scenario_check(&t->options, script, &e) || !target_get(t->options.target, &e)) t->error = xstrdup(e.text);
+
+    struct script *loaded;
+    if (scenario_check(&t->options, &loaded, &e) || !target_get(t->options.target, &e)) t->error = xstrdup(e.text);
+    if (!t->error && script_scenario(loaded)->regression.cause)
+        regression_load(s, t, &script_scenario(loaded)->regression);
+    if (script)
+        *script = loaded;
+    else
+        script_free(loaded);
     return t;
 }
 
@@ -94,6 +101,7 @@ static void test_free(struct test *t) {
     }
     scenario_source_free(&t->source);
     baseline_free_test(t);
+    regression_free(t);
     json_decref(t->figures);
     json_decref(t->findings);
     void *const owned[] = {t->file, t->name, t->error, t->expected, t->results, t->compared.data, t};
@@ -335,7 +343,7 @@ int suite_load(struct suite *s, const char *const *paths, size_t count) {
     const struct run_batch *b = &s->batch;
     struct error *e = &s->error;
     if (s->baseline_path && baseline_load(s, e)) return -1;
-    if (!s->batch.for_ns && b->seeds.last - b->seeds.first >= SEEDS_MAX)
+    if (!s->batch.for_ns && b->seeds.last - b->seeds.first >= SUITE_SEEDS_MAX)
         return error_set(e,
                          "--seeds needs both limits and at most a billion seeds, as in --seeds 1..300; or add --for");
     if (!s->targets)
@@ -432,8 +440,8 @@ static void run_seed(void *ctx, uint64_t index, const volatile sig_atomic_t *int
     /* Count the time before the report is written. Otherwise, a failing test would get fewer seeds. */
     t->progress->spent_ns += monotonic_ns() - start_ns;
     bool needs_report = s->stores && !o.report && outcome_of(t, out) == OUTCOME_INVALID;
-    if (needs_report && (!s->batch.for_ns || t->progress->reports++ < TIMED_REPORTS_MAX))
-        store_failure(s, o, interrupted, out);
+    bool has_many = s->batch.for_ns || t->regression.cause;
+    if (needs_report && (!has_many || t->progress->reports++ < REPORTS_MAX)) store_failure(s, o, interrupted, out);
     t->progress->running--;
 }
 
@@ -471,6 +479,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     if (t->optional && !t->lacks && r->refused) t->lacks = missing_capability(t, r->refused_needs);
     t->asked_needs |= r->asked_needs;
     t->counts[outcome]++;
+    regression_add_run(t, r);
     t->ops_ok += r->ops_ok;
     t->seconds += r->wall_seconds;
     if (outcome == OUTCOME_VALID && r->measured) baseline_add_run(t, r);

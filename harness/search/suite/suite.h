@@ -3,12 +3,15 @@
  *   suite.c        finds the scenarios, makes tests of them, and distributes their seeds to the workers
  *   verdicts.c     judges the tests, and returns the results as JSON
  *   exercises.c    counts the seeds that exercised each check and each kind of fault
+ *   regressions.c  counts how often a regression test fails for its own cause, and for others
  *   baseline.c     compares their figures with those of an earlier suite
  *   typical_run.c  stores one run that stands for the figures of a test */
 #pragma once
 
 #include "harness/search/run_batch.h"
 #include "harness/search/tally.h"
+
+#define SUITE_SEEDS_MAX UINT64_C(1000000000) /* of one test */
 
 enum outcome {
     OUTCOME_NONE,
@@ -42,8 +45,11 @@ struct test { /* a scenario with its options */
     struct source source;
     struct run_options options; /* options.seed is the first seed */
     uint64_t seeds, weight;
-    uint64_t due;   /* how many of the seeds belong to this shard; without --shard, all */
-    char *expected; /* the check that must fail; "" for any check; NULL if the runs must be valid */
+    uint64_t due;                 /* how many of the seeds belong to this shard; without --shard, all */
+    char *expected;               /* the check that must fail; "" for any check; NULL if the runs must be valid */
+    struct regression regression; /* of its scenario; the test owns the texts */
+    uint64_t failed_again;        /* the seeds that had the cause of `regression` */
+    json_t *other_causes;         /* of such a test: maps each to its `count` and lowest `seed` */
     struct test_progress *progress;
     struct seed_result *results; /* indexed by seed minus first seed */
     size_t results_count, results_capacity;
@@ -115,6 +121,14 @@ bool exercises_are_missing(const struct suite *s, const struct test *t);
 json_t *exercises_json(const struct suite *s, const struct test *t); /* `name` and `seeds` of each, the rarest first */
 /* Appends a line for what is missing, and one for what only some seeds exercised. */
 void exercises_describe(const struct suite *s, const struct test *t, struct buffer *out);
+
+void regression_load(const struct suite *s, struct test *t, const struct regression *r); /* may raise t->seeds */
+void regression_add_run(struct test *t, const struct pool_report *r);
+void regression_free(struct test *t);
+/* Whether --for has left the test fewer seeds than it needs, and none has failed. */
+bool regression_lacks_seeds(const struct suite *s, const struct test *t);
+json_t *regression_json(const struct test *t); /* null for another test */
+void regression_describe(const struct suite *s, const struct test *t, struct buffer *out);
 
 int baseline_load(struct suite *s, struct error *e);
 void baseline_free_test(struct test *t);

@@ -6,6 +6,7 @@
  *   running              the seeds that were running when the suite was stopped, like the failures
  *   problem              what is wrong with the test, apart from single seeds
  *   exercises            as exercises_describe says; exercises_result is its enum case_result
+ *   regression           as regression_describe says
  *   not_passed           the number of seeds for which `failures` stands
  *   runs                 on request, each seed with its enum case_result; but not for a test that counts as a whole
  *   result, baseline     the enum case_result of the test as a whole, and of its comparison with the baseline
@@ -19,7 +20,7 @@
 #define FAILURES_SHOWN_MAX 20u
 
 bool test_is_complete(const struct suite *s, const struct test *t) {
-    bool stopped = interrupt_count || *shard_gaps(s->batch.shard);
+    bool stopped = interrupt_count || *shard_gaps(s->batch.shard) || regression_lacks_seeds(s, t);
     return !t->error && (t->done == t->due || (s->batch.for_ns && s->batch.ended && t->done && !stopped));
 }
 
@@ -207,6 +208,9 @@ static json_t *test_problem(const struct suite *s, const struct test *t) {
     struct buffer out = {0};
     if (t->error) {
         buffer_printf(&out, "%s\n", t->error);
+    } else if (t->done && s->batch.ended && regression_lacks_seeds(s, t)) {
+        buffer_printf(&out, "the suite ended before this test had run the %u seeds that it needs\n",
+                      t->regression.seeds);
     } else if (!test_is_complete(s, t) && s->batch.for_ns) {
         buffer_printf(&out, s->batch.ended && !interrupt_count && !*shard_gaps(s->batch.shard)
                                 ? "the time limit of --for was reached before this test ran its first seed\n"
@@ -270,7 +274,12 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     json_object_set_new(more, "result", json_integer(result_of_all_seeds(s, t)));
     json_object_set_new(more, "baseline", json_integer(result_of_baseline(t)));
     add_exercises(s, t, o, more);
-    if (with_runs && !s->batch.for_ns && !t->expected) json_object_set_new(more, "runs", all_seeds(s, t));
+    struct buffer regression = {0};
+    regression_describe(s, t, &regression);
+    json_object_set_new(o, "regression", regression_json(t));
+    json_object_set_new(more, "regression", take_text(&regression));
+    bool is_one_case = s->batch.for_ns || t->expected || t->regression.cause;
+    if (with_runs && !is_one_case) json_object_set_new(more, "runs", all_seeds(s, t));
     json_object_set_new_nocheck(o, UNPRINTED, more);
     return o;
 }
@@ -290,6 +299,8 @@ static void describe_unknown_share(const struct suite *s, struct buffer *out) {
  *|   [exercised](hunts.md#when-a-scenario-passes).
  *| - `target`: the target of this test; only with [several targets](hunts.md#several-targets).
  *| - `exercised`: the `name` of each check or part of a check, with the number of `seeds` that exercised it.
+ *| - `regression`: null, or the fields of a [regression test](hunts.md#regression-tests). `failed_now` counts the
+ *|   seeds that had its cause, and `other_causes` has the `count` and the lowest `seed` of each other one.
  *| - `failures`: each has `replay`, the command that runs its seed again, and `replay_folder`, the command that replays
  *|   the run directory.
  *| @option verdict string -- `valid`, `invalid` or `unknown`

@@ -41,8 +41,8 @@ else
     skip "coverage of Rust: rustc is not installed"
 fi
 if command -v go >/dev/null; then
-    GOCACHE=$PWD/cache CGO_ENABLED=0 go build -buildmode=pie -ldflags=-s -o cas-go "$races/cas.go"
-    check_server cas-go main.main 'main\.'
+    GOCACHE=$PWD/cache CGO_ENABLED=0 go build -buildmode=pie -ldflags=-s -o node "$races/cas.go" # not Node.js
+    check_server node main.main 'main\.'
 else
     skip "coverage of Go: it is not installed"
 fi

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A Go program, which reads and writes without harrow, sees the same errors of TCP as on Linux. With the argument
 # "local", the cases run on Linux's TCP, which shows on an idle machine that their expectations are right.
+# A goroutine that polls the clock leaves the others about as much time as on Linux.
 # Tier: nightly
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -48,4 +49,14 @@ sees "during a cut, a socket takes less than 100 KB" stay "sleep=1400 fill=1000 
 sees "of large writes, less than 300 KB" stay "sleep=1400 fill=1000000" "([4-9]|[12][0-9])[0-9]"
 sees "with SO_SNDBUF, only that much" stay "buffer=8192 sleep=1400 fill=1000" "[0-9]"
 [ "$world" = local ] || sees "for which harrow intercepts the writes" stay "buffer=8192 intercepted" true
+
+# On one CPU, the runtime preempts a goroutine after 10 ms, and looks for such a one every 10 ms at the latest.
+[ "$world" = sim ] || finish
+GOCACHE=$PWD/cache CGO_ENABLED=0 go build -o polls "$here/servers/polls.go"
+sed -i 's|cluster.here .. "/errors"|cluster.here .. "/polls"|' errors.lua
+echo 'return { nodes = 2, time = 1, min_ops = 1, workload = register { rate = 20, mix = { read = 1 } } }' >calm.lua
+rm -rf store
+run run calm.lua --target ./errors.lua --seed 1 --no-report
+expect "a goroutine that polls the clock does not starve another" between "$(cat store/*/n1/log)" 1 30
+expect_says "the result names the loop, and the way out" "$out" 'loops without waiting.*processors=4'
 finish

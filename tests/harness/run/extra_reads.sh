@@ -52,7 +52,7 @@ expect_said "answers that cannot be stale get a note" 0 '^note +a node answered 
 
 write_cut 'register { clients = 1, start = 1.5 }' 'cluster = { leader = 1 },' "partition.one 'follower'"
 try --set reads=local --no-invariants
-run shrink last --runs 200 -j 1 --write small.lua --no-report
+shrink_into small.lua shrink last --runs 200 -j 1 --no-report
 run run small.lua --no-report --no-invariants
 expect_said "the shrunk scenario still fails" 1 '^why +linearizable'
 expect "and lists its operations" grep -q 'operations = ' small.lua

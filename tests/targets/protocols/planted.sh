@@ -58,9 +58,9 @@ fold_lines() {
 write_from() { # bug, scenario, options of the hunt...
     run hunt "${@:2}" --mutant "$1" -j 1 --no-shrink --no-report
     [ "$status" = 1 ] || return 1
-    run shrink last --runs 300 -j 1 --write shrunk.lua --no-report
+    shrink_into shrunk.lua shrink last --runs 300 -j 1 --no-report
     if [ "$status" = 0 ] && grep -q '^  operations = ' shrunk.lua; then # a run that keeps its workload costs far more
-        run shrink last --runs 3000 -j 1 --write shrunk.lua --no-report
+        shrink_into shrunk.lua shrink last --runs 3000 -j 1 --no-report
     fi
     [ "$status" = 0 ] || return 1
     sed -n '/^-- harrow: /,$p' shrunk.lua | fold_lines >new.lua

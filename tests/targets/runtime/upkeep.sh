@@ -80,7 +80,7 @@ expect_says "an unknown task is refused" "$err" "no task 'tidey'; its maintenanc
 expect_refused "and so is upkeep on a protocol" 'needs upkeep' run s.lua
 
 perform 'upkeep("tidy")' 'settings = { small = 1, other = "b" }'
-run hunt s.lua --target ./store.lua --seeds 1..1 -j 1 --write small.lua --no-report
+shrink_into small.lua hunt s.lua --target ./store.lua --seeds 1..1 -j 1 --no-report
 expect_says "shrinking keeps only the setting that is needed" "$(cat small.lua)" 'settings = \{ \["small"\] = "1" \},'
 expect_says "and drops the upkeep" "$(cat small.lua)" 'nemesis = \{\},'
 

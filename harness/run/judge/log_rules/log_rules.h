@@ -25,3 +25,5 @@ struct check_result unchecked_states_note(const struct facts *f);
 
 /* Appends each node's state at the time of a violation to its explanation, if both are known. */
 void append_node_states(const struct facts *f, struct check_result *violation);
+/* Appends a table of the reports that led up to a violation: the changes of role or term, and each node's last two. */
+void print_states_before(const struct facts *f, const struct check_result *violation, struct buffer *out);

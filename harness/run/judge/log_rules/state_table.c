@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#define STATES_SHOWN_MAX 24u
+
 static const size_t number_offsets[STATE_FIELDS] = {
     [STATE_TERM] = offsetof(struct node_state, term),
     [STATE_LAST] = offsetof(struct node_state, last),
@@ -144,4 +146,36 @@ void append_node_states(const struct facts *f, struct check_result *violation) {
     print_states(f, rows, remarks, count, &text);
     free(violation->explanation);
     violation->explanation = (char *)text.data;
+}
+
+static bool changes_role_or_term(const struct node_state *before, const struct node_state *after) {
+    return !before->given || before->life != after->life || before->role != after->role || before->term != after->term;
+}
+
+/* Inserts the row by its time. If there is no room, the oldest row goes. */
+static void keep_latest(struct node_state rows[STATES_SHOWN_MAX], size_t *count, struct node_state row) {
+    if (*count == STATES_SHOWN_MAX && row.from_ns < rows[0].from_ns) return;
+    if (*count == STATES_SHOWN_MAX) memmove(rows, rows + 1, --*count * sizeof *rows);
+    size_t at = (*count)++;
+    for (; at > 0 && rows[at - 1].from_ns > row.from_ns; at--) rows[at] = rows[at - 1];
+    rows[at] = row;
+}
+
+void print_states_before(const struct facts *f, const struct check_result *violation, struct buffer *out) {
+    const struct node_states *all = &f->states.reported;
+    uint64_t time_ns = time_of_violation(f->history, violation);
+    size_t left[NODES_MAX] = {0}, count = 0;
+    for (size_t i = 0; i < all->count && time_ns != UINT64_MAX; i++)
+        left[all->list[i].node] += all->list[i].from_ns <= time_ns;
+
+    struct node_state latest[NODES_MAX] = {0}, rows[STATES_SHOWN_MAX];
+    for (size_t i = 0; i < all->count; i++) {
+        const struct node_state *x = &all->list[i];
+        if (!left[x->node] || x->from_ns > time_ns) continue;
+        struct node_state before = latest[x->node];
+        update_row(&latest[x->node], x);
+        if (--left[x->node] < 2 || changes_role_or_term(&before, &latest[x->node]))
+            keep_latest(rows, &count, latest[x->node]);
+    }
+    if (count) print_states(f, rows, NULL, count, out);
 }

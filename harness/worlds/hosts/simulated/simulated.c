@@ -122,6 +122,7 @@ static void run_until(struct host *h, uint64_t until_ns, const bool *stop) {
     kernel_run(s->kernel, until_ns, stop);
     flush_logs(s);
     w->activity.events = kernel_events_count(s->kernel);
+    kernel_turns(s->kernel, w->activity.turns, NODES_MAX);
     w->activity.trace_hash = kernel_hash(s->kernel);
     w->caveats.halted |= kernel_has_halted(s->kernel);
 }

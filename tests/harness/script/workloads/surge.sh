@@ -62,7 +62,7 @@ refuses 'more than 1000000' '{ from = 1, factor = 1000 }' 'register { rate = 200
 cat >transfers.lua <<'LUA'
 return { nodes = 3, time = 3, min_ops = 1, workload = bank { rate = 20 }, surge = { from = 0, to = 2.5, factor = 1.5 } }
 LUA
-run hunt transfers.lua --mutant store/half-transaction --no-invariants --seeds 1..5 --jobs 1 --write small.lua
+shrink_into small.lua hunt transfers.lua --mutant store/half-transaction --no-invariants --seeds 1..5 --jobs 1
 run run small.lua --mutant store/half-transaction --no-invariants --no-report
 expect_said "a run with a surge can be shrunk" 1 '^why +bank'
 

@@ -46,7 +46,7 @@ scenario 'nodes = 3, time = 6, nemesis = anything { faults = { "kill", "clock", 
   end) }'
 run hunt s.lua --seeds 1..40 --keep-going --no-report -j 1
 expect_run "a hunt says which fault the failing seeds share" 1 'faults=[a-z,]*-kill'
-run shrink last --runs 60 --write found.lua --no-report -j 1
+shrink_into found.lua shrink last --runs 60 --no-report -j 1
 expect_same "shrinking leaves one fault" "$(grep -c '", at = ' found.lua)" 1
 run run found.lua --no-report
 expect_run "and keeps the scenario's check" 1 'a node was killed'

@@ -1,89 +1,100 @@
 #!/usr/bin/env bash
-# The causes by which hunts group failures: different bugs get different ones, in words. And the waits that
-# a hunt skips once a run has failed.
+# A failure of a third-party system keeps its cause: across edits of the program, from the hunt to the test, and from
+# any directory.
 #
 # Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+can "a target file in simulated time" programs || finish
+quick=(--no-shrink --no-report --no-coverage)
 
-expect_cause() { # MUTANT CAUSE
-    run run "$tree/tests/targets/protocols/planted/$1.lua" --mutant "$1" --no-report --json
-    expect "$1: $2" [ "$(field cause <out.txt)" = "$2" ]
-}
-expect_cause store/refused-write-applied "linearizable: a read saw the value of a failed write"
-expect_cause store/watch-after-compaction "watch: a watch missed a write"
-expect_cause store/compacts-too-much "watch: a watch was refused without a compaction"
-expect_cause store/lease-never-ends "leases: a lease never ended"
-expect_cause raft/one-node-refuses-writes "recovers: no write succeeds through a node"
-
-cat >stale.lua <<'END'
-return { nodes = 3, time = 3, cluster = { reads = "local" },
-  workload = register { keys = 1, mix = { read = 3, write = 1 } },
-  nemesis = every { min = 0.5, max = 0.5, duration = 1, fault = network.delay { by = 0.05 } } }
-END
-run hunt stale.lua --seeds 1..5 -k --no-shrink --no-invariants --no-report --json
-cause="linearizable: a read returned an old value"
-expect "one bug has one cause" [ "$(jq -r '[(.causes | keys[]), .failures[].cause] | unique[]' out.txt)" = "$cause" ]
-expect_says "the terminal names it" "$err" "^    cause: $cause\$"
-
-# The name of this check cannot be cut out of its cause.
-echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { rate = 20 },
-  checks = { check("orders: paid", function() return false, "no" end) } }' >own.lua
-by_check() { jq -c 'reduce .causes[] as $c ({}; .[$c.check] += $c.count)' out.txt; }
-expect_same "causes can be counted by check" "$(by_check)" "{\"linearizable\":$(field seeds_failed <out.txt)}"
-run hunt own.lua --seeds 1..3 -k --no-shrink --no-report --json
-expect_same "whatever the check is called" "$(by_check)" '{"orders: paid":3}'
-
-can "naming crashes" 'local|programs' || finish
-# The first start of the node writes its arguments to the log, and crashes.
+# With `line`, the node panics at that line after a second. Its commit index falls at the time `commit`, and its term
+# at the time `term`, if it is n2.
 cat >node.sh <<'END'
-[ -e crashed ] && exec sleep 100
-sleep 0.3
-touch crashed
-[ "$1" = TERM ] && echo listening && kill -TERM $$
-[ "$1" = silent ] && exit 1
-printf '%s\n' "pid $$ started" "$@"
-exit 1
+[ "$1" = 0 ] && exec sleep 1000
+sleep 1
+printf 'panic: no quorum\n\ngoroutine 1 [running]:\nmain.answer()\n\t/src/store.go:%s +0x1d\n' "$1"
+exit 2
 END
-echo 'return { nodes = 1, time = 2, min_ops = 1, checks = {},
-  workload = register { rate = 5, mix = { read = 1 } } }' >s.lua
-expect_crash() { # LINES CAUSE
-    cat >store.lua <<END
-return { doc = "a test", ready = function() return true end, open = function() return {} end,
-  node = function(cluster) return { argv = { "sh", cluster.here .. "/node.sh", $1 } } end,
-  operations = { read = function() return ok(nil) end } }
-END
-    run run s.lua --target ./store.lua --seed 1 --no-report --json
-    expect "$2" [ "$(field cause <out.txt)" = "$2" ]
+cat >store.lua <<'END'
+return {
+  doc = "a store with planted bugs", settings = { line = 0, commit = 99, term = 99 }, rules = "raft", stays_down = true,
+  node = function(cluster) return { argv = { "sh", cluster.here .. "/node.sh", cluster.settings.line } } end,
+  ready = function() return true end,
+  status = function(cluster, node)
+    cluster.since = cluster.since or os.clock()
+    local function after(setting) return os.clock() - cluster.since > tonumber(cluster.settings[setting]) end
+    return { role = node.id == 1 and "leader" or "follower", applied = 1, commit = after "commit" and 4 or 5,
+      term = node.id == 2 and after "term" and 6 or 7 }
+  end,
+  open = function() return {} end, operations = { read = function() return ok(nil) end },
 }
-expect_crash '"12:00:01 member 8e9e05c5 has no snapshot (index 17)"' \
-    "exits: a node crashed: member has no snapshot index"
-expect_crash '"panic: commit 7 is out of range", "goroutine 1 [running]:"' \
-    "exits: a node crashed: panic commit is out of range"
-expect_crash '"TERM"' "exits: a node crashed: Terminated"
-expect_crash '"silent"' "exits: a node crashed: no message"
-expect_crash '("seventeen "):rep(13)' "exits: a node crashed: $(printf 'seventeen %.0s' {1..12})seventeen"
+END
+echo 'return { nodes = in_turn { 1, 2 }, time = 2, settle = 3, min_ops = 1,
+  workload = register { keys = 1, clients = 1, rate = 5, mix = { read = 1 } } }' >s.lua
+crash='exits: a node crashed: store.go in main.answer: panic no quorum'
 
-# The digests never agree, and reads return READS.
-echo 'return { nodes = 2, time = 1, settle = 70, min_ops = 1,
-  workload = register { rate = 9, mix = { read = 1 } } }' >s.lua
-hunt_store() { # READS
-    cat >store.lua <<END
-return { doc = "a test", ready = function() return true end, open = function() return {} end,
-  node = function() return { argv = { "sleep", "1000" } } end, digest = function(_, node) return node.id end,
-  operations = { read = function() return ok($1) end } }
-END
-    run hunt s.lua --target ./store.lua --seeds 1..1 --no-shrink --no-report --verbose
+for line in 52 53; do
+    run hunt s.lua -t ./store.lua:line=$line --seeds 1 --keep-going "${quick[@]}" --json
+    expect_same "a panic in line $line is one cause, without that number" "[\"$crash\"]" "$(jq -c '.causes | keys' out.txt)"
+done
+expect_says "the reason still has the line" "$(jq -r '.failures[0].why' out.txt)" 'store.go:53 in main.answer'
+
+known() { # entry, status
+    echo "local t = require 'store' t.known = { bug = '$1' } return t" >known.lua
+    run hunt s.lua -t ./known.lua:line=53 --seeds 1 "${quick[@]}" --json
+    expect_same "a crash in line 53 with the known '$1'" "$2" "$(jq -c '[.seeds_failed, (.known.bug.causes | length)]' out.txt)"
 }
-hunt_store 7
-expect_says "a hunt does not wait in a run that is invalid anyway" "$out" '^note .*harrow did not wait'
-expect_says "nor does the run that it stores" "$out" 'recovers +unknown .*invalid anyway'
-expect_none "and has the same trace" "$(grep 'two runs' <<<"$out" || true)"
-hunt_store nil
-expect_says "it waits if the history is valid" "$out" '^  seed 1: recovers: the states of n1 and n2 differ'
-sed -i 's/read = 1/read = 1, write = 1/' s.lua
-sed -i 's/digest = .*//; s/operations = {/& write = function() return fail("no") end,/' store.lua
-run hunt s.lua --target ./store.lua --seeds 1..1 --no-report --json
-expect_says "the key of a released reason stays" "$(jq -r '.unknown_reasons | keys[]' out.txt)" \
-    '^load: one kind of operation was never answered$'
+known 'store.go in main.answer: panic no quorum' '[0,1]'
+known 'store.go:52 in main.answer: panic no quorum' '[0,1]'
+known 'store.go:53' '[0,1]'
+known 'store.go:52' '[1,0]'
+known 'store.go:52 in main.answer: panic no leader' '[1,0]'
+
+# Seed 1 has one node, and breaks one rule. Seed 2 breaks the same rule first, and is stored for the second one.
+both=./store.lua:commit=0.5:term=1
+commit="log_rules: a node's commit index decreased" term="log_rules: a node's term decreased"
+run hunt s.lua -t $both --seeds 1..2 --keep-going "${quick[@]}" --json --out runs
+expect_same "a run's first cause decides it in the hunt" "$commit" "$(jq -r '.failures[1].cause' out.txt)"
+folder=runs/$(jq -r --arg cause "$term" '.causes[$cause].run' out.txt)
+run show "$folder"
+expect_said "show lists both causes, the stored one first" 0 "^cause 1 +$term" "^cause 2 +$commit"
+run replay "$folder" --json
+expect_same "a replay follows the stored cause" "$term" "$(field cause <out.txt)"
+expect_says "and names the other" "$err" "^also +$commit.*--cause 2"
+run explain "$folder" --for 0.01 --cause commit --json
+expect_same "explain follows the chosen cause" "$commit" "$(field cause <out.txt)"
+expect "and has its time" between "$(field visible <out.txt)" 0.3 0.9
+expect_says "and the states before it" "$(field states <out.txt)" '^ +n1 +0\.[3-9][0-9]* s +leader +7 +4 '
+expect_refused "a choice must be clear" 'fits several' shrink "$folder" --cause decreased
+expect_refused "and exist" 'fits none' shrink "$folder" --cause 3
+
+mkdir tests elsewhere
+run shrink "$folder" --runs 12 --write tests/term.lua --no-report --json --out runs
+expect_same "shrinking keeps the stored cause" "$term" "$(field cause <out.txt)"
+shrunk=$PWD/runs/$(field run <out.txt)
+run test tests -t ./store.lua:commit=0.5 --json
+expect_same "the fix of that cause shows, and the other one still fails the test" '1 0 1' \
+    "$status $(jq -r '.scenarios[0].regression | "\(.failed_now) \(.other_causes | length)"' out.txt)"
+
+cd elsewhere
+run test ../tests
+expect_said "a test finds its target from another directory" 1 'and [1-9][0-9]* of [0-9]+ now'
+run replay "$shrunk"
+expect_said "and so does a replay" 1 'the same as in the stored run'
+run replay "$shrunk" --target ../store.lua
+expect_said "a replay with the fixed target names the test" 0 \
+    '^next +harrow test tests/term.lua --target ../store.lua$'
+run replay "../$folder" --target ../store.lua
+expect_said "or else a hunt" 0 '^next +harrow hunt s.lua --target ../store.lua --seeds'
+
+# Files of earlier releases have paths from the working directory.
+echo 'error "the wrong file"' >../tests/store.lua
+cd ..
+{ echo "-- harrow: --target $both --seed 2" && cat s.lua; } | tee beside.lua >tests/old.lua
+run test tests/old.lua --json
+expect_same "a plain path and a plain seed keep their meaning" '1 1' "$status $(jq '.scenarios[0].seeds' out.txt)"
+cd elsewhere
+run test ../beside.lua
+expect_status "a plain path that leads nowhere is tried from the scenario" 1
 finish

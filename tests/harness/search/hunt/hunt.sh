@@ -134,7 +134,7 @@ expect_refused "an event without a time" 's.lua:1: timeline: event 1 needs a kin
 mutant=(--mutant raft/old-vote-counted)
 scenario 'every { min = 0.1, max = 0.3, duration = 1, fault = network.delay { by = { 0.3, 0.6 } } }' \
     'cluster = { election_timeout = 0.15 }'
-run hunt s.lua "${mutant[@]}" --seeds 1..20 --keep-going --write small.lua --no-report
+shrink_into small.lua hunt s.lua "${mutant[@]}" --seeds 1..20 --keep-going --no-report
 expect_says "failures are grouped by cause" "$out" '^  seed [0-9]+ and [0-9]+ more like it: invariants: election quorum'
 expect_says "the shrunk run lists its events" "$(cat small.lua)" 'nemesis = timeline'
 run test small.lua
@@ -179,7 +179,7 @@ expect_says "late answers lower the commit index of a mutant" "$out" '^why +inva
 run hunt falls.lua --mutant raft/match-falls --no-invariants --seeds 1..5 -j 1
 expect_status "without invariants, that neither crashes harrow nor harms a client" 0
 
-run hunt --mutant multipaxos/no-promise-fsync --seeds 1..500 -j 1 --write blind.lua --no-report
+shrink_into blind.lua hunt --mutant multipaxos/no-promise-fsync --seeds 1..500 -j 1 --no-report
 expect_status "a hunt without a scenario finds a planted bug" 1
 run run blind.lua --mutant multipaxos/no-promise-fsync --no-report
 expect_status "and writes a scenario that shows it" 1

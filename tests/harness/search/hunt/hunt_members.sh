@@ -49,7 +49,7 @@ return {
 LUA
 mutant=(--mutant raft/joint-by-union)
 run hunt joint.lua "${mutant[@]}" --seeds 1..20 -j 1 --no-shrink --no-report
-run shrink last --runs 600 -j 1 --write small.lua --no-report
+shrink_into small.lua shrink last --runs 600 -j 1 --no-report
 expect_says "shrinking removes nodes and spares" "$(cat small.lua)" '^  nodes = 3, (spares = [12], )?clients'
 expect "and changes" [ "$(grep -c '"members"' small.lua)" = 1 ]
 run test small.lua

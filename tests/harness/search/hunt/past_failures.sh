@@ -166,7 +166,7 @@ return { nodes = 1, time = 60, settle = 2, min_ops = 1, workload = register { ra
 END
 run run long.lua --target ./toy.lua --seed 1 --no-report --json
 cause=$(json .cause)
-run shrink last --runs 6 --write small.lua --no-report --json
+shrink_into small.lua shrink last --runs 6 --no-report --json
 expect_same "a few runs of shrinking leave only the nemesis that matters" "$(json .faults)" 1
 expect_says "and the time up to the violation" "$(cat small.lua)" 'time = [67][.,]'
 run run small.lua --no-report --json

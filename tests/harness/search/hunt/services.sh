@@ -95,7 +95,7 @@ expect_said "the application passes target check" 0 '^ok +tests' '^ok +restart' 
 expect_none "it gets no advice on replicated logs" "$(grep -w rules out.txt || true)"
 run hunt --target ./buggy.lua --seeds 1..30 --no-shrink "${options[@]}"
 expect_run "a hunt finds the missing fencing" 1 'BUG: a write of a former holder'
-run shrink last --runs 24 --write found.lua --no-report -j 1
+shrink_into found.lua shrink last --runs 24 --no-report -j 1
 expect "it shrinks to at most two faults" between "$(grep -c '", at = ' found.lua)" 1 2
 expect "which name their nodes" grep -Eq ', at = .*"app-[12]"' found.lua
 run run found.lua --no-report

@@ -15,19 +15,19 @@ return {
 LUA
 run run stale.lua --seed 1 --no-report --json
 original=$(field run <out.txt)
-run shrink last --runs 12 --write one.lua -j 1 --no-report
+shrink_into one.lua shrink last --runs 12 -j 1 --no-report
 expect_status "shrink takes a failure that harrow run has stored" 0
-expect_says "it says that it stopped early, and how to continue" "$out" 'stopped early.*harrow shrink one-[^ ]+ --runs'
+expect_says "it says that it stopped early, and how to continue" "$out" 'stopped early.*harrow shrink shrunk-[^ ]+ --runs'
 expect_says "so does the file" "$(cat one.lua)" '^-- Shrinking stopped early'
-run shrink "$original" --runs 12 --write three.lua -j 3 --no-report --json
+shrink_into three.lua shrink "$original" --runs 12 -j 3 --no-report --json
 expect "--runs limits the runs" [ "$(field runs <out.txt)" -le 12 ]
 expect "the result does not depend on the number of workers" cmp -s one.lua three.lua
-run shrink last --write small.lua --no-report --json
+shrink_into small.lua shrink last --no-report --json
 expect "shrink --json is JSON" is_json <out.txt
 expect "shrinking continues from its own result, to the end" [ "$(field stopped_early <out.txt)" = false ]
 expect "which is smaller" [ "$(wc -l <small.lua)" -lt "$(wc -l <one.lua)" ]
 stored=$("$harrow" show last)
-run shrink last --write again.lua --no-report
+shrink_into again.lua shrink last --no-report
 expect_says "shrink counts the operations that the file lists" "$out" \
     " and $(grep -c ' f = ' again.lua) operations?[ ,]"
 run run small.lua --no-report --json
@@ -46,12 +46,12 @@ return {
 LUA
 run run own.lua --seed 1 --no-report
 run shrink last --runs 6 --no-report
-run shrink last --runs 60 --write twice.lua --no-report
+shrink_into twice.lua shrink last --runs 60 --no-report
 expect "a file that is shrunk again contains the original only once" [ "$(grep -c '^local scenario' twice.lua)" = 1 ]
 
 sed 's/every.*/timeline { { "link", at = 1, corrupt = 0.5, corrupt_regardless = true } },/' own.lua >bits.lua
 run run bits.lua --seed 1 --no-report
-run shrink last --runs 6 --write kept.lua --no-report
+shrink_into kept.lua shrink last --runs 6 --no-report
 expect_says "a shrunk fault keeps corrupt_regardless" "$(sed -n '/^local changes/,$p' kept.lua)" regardless
 
 cat >many.lua <<'LUA'
@@ -61,7 +61,7 @@ return {
 }
 LUA
 run run many.lua --seed 1 --no-report
-run shrink last --runs 200 --write few.lua --no-report
+shrink_into few.lua shrink last --runs 200 --no-report
 expect_says "a run with too many operations for a list is shortened, and then listed" "$(cat few.lua)" 'operations = '
 
 # The smallest failure of this bug has one write, which times out. That alone would be unknown on correct code.

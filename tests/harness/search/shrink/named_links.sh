@@ -23,7 +23,7 @@ END
 run run cut.lua --target ./idle.lua --seed 1 --no-report
 
 # With more runs, the shrinker would find that the planted failure needs no fault.
-run shrink last --runs 1 --no-report --write small.lua
+shrink_into small.lua shrink last --runs 1 --no-report
 links='links = { ["db"] = { "app" }, ["app-1"] = { "app-2" }, ["app-2"] = { "db" } }'
 expect "the timeline names senders and receivers" grep -qF "$links" small.lua
 run run small.lua --target ./idle.lua --seed 1 --no-report

@@ -79,7 +79,7 @@ hunt_each_protocol() {
 
 hunt_planted_bug() {
     can "a hunt finds $bug" fuse || return 0
-    run hunt --mutant "$bug" --seeds 2..50 --no-report --write small.lua
+    shrink_into small.lua hunt --mutant "$bug" --seeds 2..50 --no-report
     expect_status "a hunt finds $bug" 1
     run run small.lua --mutant "$bug" --no-report
     expect_status "and shrinks it" 1

@@ -84,7 +84,7 @@ expect_says "a stored run with costs replays, also with a trace" "$out" 'the sam
 echo 'return { time = 4, settle = 3, min_ops = 1, workload = register { rate = 20 }, checks = { linearizable() },
   nemesis = every { fault = process.kill("leader"), min = 1, max = 1 } }' >kill.lua
 run run kill.lua --mutant raft/no-writes-after-failover --seed 1 --no-report "${costs[@]}"
-run shrink last --runs 40 --write small.lua
+shrink_into small.lua shrink last --runs 40
 expect_says "a shrunk scenario keeps the costs" "$(cat small.lua)" 'message_cost = [0-9.e-]+, .*write_cost = 0.002,'
 expect_says "and the bandwidth" "$(cat small.lua)" 'bandwidth = 1000000'
 run run small.lua --mutant raft/no-writes-after-failover --seed 1 --no-report

@@ -1,0 +1,57 @@
+/* The option --write of hunt and shrink: saves a shrunk failure as a regression test, and says how good that is. */
+#include "harness/cli/cli.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+
+static void show_progress(uint64_t runs, double share_of_budget) {
+    progress_show("trying forms of the test on fresh seeds: %lu runs, %.0f %% of the budget", runs,
+                  100 * share_of_budget);
+}
+
+static void print_forms(FILE *out, const json_t *forms) {
+    const json_t *form;
+    size_t i;
+    json_array_foreach(forms, i, form) {
+        fprintf(out, "    %lld of %lld seeds failed, with %lld events each: %s\n", json_integer_at(form, "failed"),
+                json_integer_at(form, "tried"), json_integer_at(form, "events"), json_text_at(form, "form"));
+    }
+}
+
+static void print_test(const struct cli *c, const struct regression_test *t, double seconds) {
+    FILE *out = cli_out(c);
+    const struct regression *r = &t->facts;
+    if (c->verbose) print_forms(out, t->forms);
+    fprintf(out, "test     %s, chosen with %lu run%s in %.1f s\n", t->form, t->runs, plural(t->runs), seconds);
+    if (r->tried)
+        fprintf(out, "rate     this cause fails %u of %u fresh seeds; the test runs %u\n", r->failed, r->tried,
+                r->seeds);
+    if (!r->is_weak) return;
+
+    fprintf(out, "weak     this test may pass although the bug is still there; %s\n",
+            t->stopped_early ? "harrow had to stop before it had measured enough"
+                             : "too few other seeds failed. More --runs may help");
+}
+
+int cli_write_test(const struct cli *c, const struct shrunk *s, uint64_t deadline_wall_ns, json_t **out, uint64_t *seed,
+                   struct error *e) {
+    const struct regression_options how = {c->given[OPTION_WRITE], cli_jobs(c), c->number[OPTION_RUNS],
+                                           deadline_wall_ns, show_progress};
+    uint64_t start_ns = monotonic_ns();
+    if (!c->quiet && !interrupt_count)
+        fprintf(cli_out(c), "writing  a test that fails with other seeds, too; this takes at most %s, or until ^C\n",
+                regression_budget_text(s, how.runs_max));
+    fflush(cli_out(c));
+
+    struct regression_test t = regression_test_make(s, &how);
+    const struct regression *r = &t.facts;
+    print_test(c, &t, ns_to_seconds(monotonic_ns() - start_ns));
+    int failed = file_replace(how.path, &t.text, e);
+    *seed = t.seed;
+    *out = json_pack("{s:o, s:o, s:I, s:I, s:I, s:b, s:s, s:I, s:o}", "cause", json_text(r->cause), "check",
+                     json_text(r->check), "failed", (json_int_t)r->failed, "tried", (json_int_t)r->tried, "seeds",
+                     (json_int_t)r->seeds, "weak", r->is_weak, "form", t.form, "runs", (json_int_t)t.runs, "forms",
+                     t.forms);
+    buffer_free(&t.text);
+    return failed;
+}

@@ -1,0 +1,158 @@
+/* Lists the forms that a shrunk failure can take as a regression test. The smallest run fits one schedule: it cuts off
+ * n2 because n2 happened to lead, for just as long as the bug needs, and sends one read at the right moment. Each form
+ * gives up some of that, so that other seeds can fail, too. regression.c measures which form does so best. */
+#include "harness/search/internal.h"
+
+#include <sys/param.h>
+
+#define DECISECOND_NS (NS_PER_S / 10)
+#define ROUNDS 3u
+#define REPEATED_EVENTS_MAX 6u
+
+enum change { PACE = 1, BY_ROLE = 2, LOAD = 4, REPEAT = 8 };
+
+/* Each form has one change more than the one before it, as far as the plan allows. */
+static const uint32_t recipes[] = {0, PACE, PACE | BY_ROLE, PACE | BY_ROLE | LOAD, PACE | BY_ROLE | LOAD | REPEAT};
+
+/* A correct system survives these on any node. It need not survive, for example, damaged disks on two nodes. */
+static bool fits_any_node(const struct fault_spec *s) {
+    if (s->kind == FAULT_MEMBERS || s->kind == FAULT_TWIN || s->kind == FAULT_CLOCK) return false;
+    return !s->kill.forever && !s->kill.wipe && !s->kill.heir && !*s->settings && !disk_crash_damages(&s->crash) &&
+           !s->crash.restore && !s->crash.restore_from && !s->disk.sync_lie_ppm && !s->disk.read_rot_ppm;
+}
+
+static bool can_move_faults(const struct plan *p) {
+    for (const struct journal_event *e = p->events; e < plan_events_end(p); e++)
+        if (!fits_any_node(&e->spec)) return false;
+    return p->events_count && !p->world.spares && !target_of(p->origin->options.target)->services.count;
+}
+
+/* Runs the plan, and returns it with the events of that run, which know their leaders. Sets *events to its cost. */
+static struct plan observe(const struct plan *p, uint64_t *events) {
+    struct plan seen = plan_copy(p);
+    struct buffer text = {0};
+    struct journal journal = {0};
+    struct run_result result = {0};
+    struct run_options o = plan_write(p, &text);
+    o.journal = &journal;
+    o.observers.shows_slow_start = false;
+    bool ran = run_once(&o, &result, NULL) == 0;
+    *events = ran ? result.events : p->origin->events;
+    for (struct journal_event *e = seen.events; e < plan_events_end(&seen); e++) {
+        e->leader = NODE_NONE;
+        for (size_t i = 0; ran && i < journal.count; i++)
+            if (journal.events[i].at_ns == e->at_ns && e->leader == NODE_NONE) e->leader = journal.events[i].leader;
+    }
+    run_result_free(&result);
+    free(journal.events);
+    buffer_free(&text);
+    return seen;
+}
+
+static uint64_t stretched(uint64_t ns, double factor) {
+    return ((uint64_t)((double)ns * factor) / DECISECOND_NS + 1) * DECISECOND_NS;
+}
+
+static void repeat_events(struct plan *p) {
+    uint32_t count = p->events_count;
+    uint64_t period_ns = stretched(p->time_ns, 1.25);
+    p->events = xrealloc(p->events, (size_t)ROUNDS * count * sizeof *p->events);
+    for (uint32_t i = 0; i < ROUNDS * count; i++) {
+        struct journal_event e = p->events[i % count];
+        if (e.lasts_ns == UINT64_MAX) e.lasts_ns = p->time_ns - e.at_ns;
+        e.at_ns += i / count * period_ns;
+        p->events[i] = e;
+    }
+    p->events_count = ROUNDS * count;
+    p->time_ns += (ROUNDS - 1) * period_ns;
+}
+
+static bool has_times(const struct plan *p) {
+    return p->events_count || (p->has_ops && p->ops_count);
+}
+
+static void use_steady_load(struct plan *p) {
+    const struct scenario *k = p->origin->scenario;
+    p->has_steady_load = plan_is_standalone(p);
+    p->has_ops = false;
+    p->world.clients = k->world.clients;
+    if (k->lists_operations) /* it was shrunk before, and may have a single client */
+        p->world.clients = MAX(p->world.clients, 2 * plan_founders(p));
+}
+
+static void name_change(struct form *f, const char *change) {
+    string_append(f->name, sizeof f->name, "%s%s", *f->name ? ", " : "", change);
+}
+
+/* Makes those of the changes that the plan allows. */
+static struct form changed_form(const struct plan *shrunk, uint32_t changes) {
+    struct form f = {.plan = plan_copy(shrunk)};
+    struct plan *p = &f.plan;
+    p->uses_roles = changes & BY_ROLE && can_move_faults(p);
+    if (p->uses_roles) name_change(&f, "roles");
+    if (changes & LOAD && p->has_ops && p->ops_count) {
+        use_steady_load(p);
+        name_change(&f, "a steady load");
+    }
+    if (changes & REPEAT && can_move_faults(p) && p->events_count <= REPEATED_EVENTS_MAX) {
+        repeat_events(p);
+        name_change(&f, "repeated faults");
+    }
+
+    p->varies_pace = changes & PACE && has_times(p);
+    f.has_fixed_times = has_times(p) && !p->varies_pace;
+    if (p->varies_pace) name_change(&f, "times that vary");
+    if (p->varies_pace && !plan_is_standalone(p)) /* its time is on the pragma line, which cannot vary */
+        p->time_ns = stretched(p->time_ns, PACE_MAX);
+    if (!*f.name) name_change(&f, "the shrunk scenario");
+    return f;
+}
+
+/* Other seeds may fail later than this one did, so the run goes on for a while after its violation. If that came before
+ * all faults, the run stays whole: without a fault, it could not pass after the fix. */
+static struct form original_form(const struct plan *shrunk) {
+    const struct plan_origin *origin = shrunk->origin;
+    const struct scenario *k = origin->scenario;
+    uint64_t whole_ns = origin->options.time_ns ? origin->options.time_ns : k->time_ns;
+    struct plan p = {origin, origin->options.seed, whole_ns, .world = k->world, .settings = k->target_settings};
+    const struct history *h = origin->history;
+    bool lacks_faults = k->nemeses && (!h->faults_count || h->faults[0].start_ns > origin->violation_ns);
+    if (!origin->sets_its_limit && !lacks_faults) plan_cut_after(&p, stretched(origin->violation_ns, 1.25) + NS_PER_S);
+    return (struct form){"the original scenario", plan_copy(&p), k->lists_operations, origin->events};
+}
+
+static bool is_listed(const struct form *forms, size_t count, const struct plan *p) {
+    struct buffer text = {0};
+    bool found = false;
+    plan_write(p, &text);
+    for (size_t i = 0; i < count && !found; i++) {
+        struct buffer other = {0};
+        plan_write(&forms[i].plan, &other);
+        found = strcmp(buffer_text(&text), buffer_text(&other)) == 0;
+        buffer_free(&other);
+    }
+    buffer_free(&text);
+    return found;
+}
+
+/* If the scenario has set the limit that was broken, only its own faults are a fair test. For example, it may kill a
+ * follower and allow no election. With another seed, the shrunk "kill n2" hits the leader, and fails without a bug. */
+size_t forms_of(const struct plan *shrunk, struct form forms[FORMS_MAX]) {
+    size_t count = 0;
+    if (!shrunk->origin->sets_its_limit) {
+        uint64_t events;
+        struct plan seen = observe(shrunk, &events);
+        for (size_t i = 0; i < sizeof recipes / sizeof *recipes; i++) {
+            struct form f = changed_form(&seen, recipes[i]);
+            f.events = events;
+            if (is_listed(forms, count, &f.plan))
+                plan_free(&f.plan);
+            else
+                forms[count++] = f;
+        }
+        plan_free(&seen);
+    }
+    forms[count++] = original_form(shrunk);
+    assert(count <= FORMS_MAX);
+    return count;
+}
