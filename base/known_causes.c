@@ -40,7 +40,7 @@ static bool has_line_and_message(const char *text) {
 }
 
 /* The line number of an entry may be out of date, so "log.c:63 in append: bad index" also matches line 64. But
- * "log.c:63" and "server+0x1a2b: SIGSEGV" must match exactly. Without their positions, they would hide other crashes. */
+ * "log.c:63" and "server+0x1a2b: SIGSEGV" must match exactly. Without positions, they would hide other crashes. */
 static bool entry_matches(const char *entry, const char *name) {
     if (strstr(name, entry)) return true;
     if (!has_line_and_message(entry)) return false;

@@ -219,6 +219,16 @@ static struct history *stored_history(const struct replay *r) {
     return failed ? NULL : h;
 }
 
+/* A broken rule of the log has no operations, and often no log line. The states of the nodes explain it. */
+static void add_states(const struct replay *r, const struct check_result *violation, json_t *explanation) {
+    if (strcmp(violation->name, "log_rules") != 0 && strcmp(violation->name, "terms") != 0) return;
+    struct history *stored = stored_history(r); /* the facts refer to its texts */
+    char *states = stored ? run_states_before(r->folder, stored, violation) : NULL;
+    if (states) json_object_set_new(explanation, "states", json_text(states));
+    free(states);
+    history_free(stored);
+}
+
 static int explain_and_print(struct cli *c, const struct replay *r, const struct run_result *result,
                              const struct history *h, const struct observations *seen) {
     struct error e = {{0}}, warning = {{0}};
@@ -226,12 +236,7 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     char path[PATH_MAX];
     progress_show("running variants of the failing run");
     json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
-    struct history *stored = stored_history(r); /* the facts refer to its texts */
-    char *states = stored ? run_states_before(r->folder, stored, run_deciding_check(result)) : NULL;
-    if (states) json_object_set_new(x, "states", json_text(states));
-    free(states);
-    history_free(stored);
-
+    add_states(r, run_deciding_check(result), x);
     char *outages = report_outages_text(
         &(struct report_input){&r->info, h, result->checks, result->checks_count, .nodes = result->nodes});
     if (outages) fprintf(cli_out(c), "%s\n", outages);

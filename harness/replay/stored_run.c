@@ -246,7 +246,7 @@ static const char *verdict_of_check(const struct run_result *result, const char 
     return found ? verdict_name(found->verdict) : "not run";
 }
 
-/* One seed may pass by luck, so this prints a command that tries many. */
+/* One seed may pass by chance, so this prints a command that tries many. */
 static void print_next_command(FILE *out, const struct replay *r, const struct run_result *result) {
     const struct run_options *o = &r->options;
     struct buffer command = {0};

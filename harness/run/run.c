@@ -398,15 +398,20 @@ static void warn_of_twins(const struct runner *r, struct run_result *out) {
     texts_free();
 }
 
+static void warn_of_weak_test(const struct runner *r, struct run_result *out) {
+    if (!r->scenario->regression.is_weak) return;
+    run_result_warn(out, text_printf("%s is a weak regression test: after any change, it may pass although its bug is "
+                                     "still there",
+                                     r->options->scenario_name));
+    texts_free();
+}
+
 /* These are stored with the run, and a batch of runs passes them on. */
 static void collect_warnings(const struct runner *r, struct run_result *out) {
     const struct world *w = r->world;
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         run_result_warn(out, third_party_warning(r->target->file, i));
-    if (r->scenario->regression.is_weak)
-        run_result_warn(out, text_printf("%s is a weak regression test: after any change, it may pass although its bug "
-                                         "is still there",
-                                         r->options->scenario_name));
+    warn_of_weak_test(r, out);
     warn_of_twins(r, out);
     warn_of_images(r->target, out);
     services_warn(r->target, out);

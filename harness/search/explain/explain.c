@@ -76,7 +76,7 @@ static json_t *time_json(const struct point *p) {
  *| The result of `harrow explain`, and the contents of `explanation.json`.
  *| @option why string -- the reason why the run is invalid
  *| @option cause string -- the [cause](hunts.md#causes) that is explained
- *| @option states string = absent -- a table of what third-party nodes reported about their roles, terms and indices
+ *| @option states string = absent -- for a broken [rule](log-rules.md): a table of the nodes' states before it
  *| @option nodes integer -- the number of nodes, including spare slots
  *| @option likely seconds -- when the failure became likely. It is null for a third-party system
  *| @option certain seconds -- when the failure became certain. It is null for a third-party system

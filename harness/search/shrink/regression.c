@@ -251,7 +251,8 @@ static void write_text(struct plan p, const char *path, struct regression_test *
     plan_write(&p, &out->text);
 }
 
-/* A form that has failed without a good measurement still beats a single seed. It gets no more seeds than were tried. */
+/* A form that has failed without a good measurement still beats a single seed. It gets at most as many
+ * seeds as were tried. */
 static void choose_test(const struct plan *shrunk, const struct trial *winner, const struct trial *measured,
                         const struct contest *c, struct regression_test *out) {
     const struct trial *evidence = measured->failed ? measured : winner;

@@ -25,18 +25,18 @@ try() { # function, opens
     run run s.lua --target "./late.lua:opens=$2" --seed 1 --no-report "${@:3}"
 }
 try delete 2
-expect_said "an operation that was never served gets a last call" 0 'load +valid .*`delete` was served only after'
+expect_said "an operation that was never served gets a last call" 0 'load +valid .*.delete. was served only after'
 try delete 2 --json
 expect_same_again "and the stored facts give the same result"
 try write 2
-expect_said "the checks see that call" 1 '^why +linearizable' '`write` was served only after'
+expect_said "the checks see that call" 1 '^why +linearizable' '.write. was served only after'
 echo 'local read = { f = "read", key = "k" }
 return { nodes = 1, time = 1, min_ops = 1, checks = { linearizable() }, workload = generator { clients = 1,
   last_call = function() return { f = "write", key = "k", value = 2 } end,
   { read, { f = "cas", key = "k", value = { 7, 1 } } } } }' >cas.lua
 rm open
 run run cas.lua --target ./late.lua --seed 1 --no-report
-expect_said "a cas is repeated as a cas" 1 '^why +linearizable' '`cas` was served only after'
+expect_said "a cas is repeated as a cas" 1 '^why +linearizable' '.cas. was served only after'
 try delete 100
 expect_said "if it is still refused, the run is unknown" 2 '^why +load: no delete operation succeeded'
 
@@ -53,8 +53,9 @@ result() { jq -r '"\(.verdict) \(.virtual_seconds < 60) \(.warning) \([.checks[]
 
 target 'exec perl -e "select undef, undef, undef, 0.00001 while 1"' ''
 expect_says "a run that uses up its budget names the busy node" "$(result)" "^unknown true .*n2 did (9[0-9]|100) % of"
-target 'sleep 0.5; echo out of luck; exit 1' 'known = { loop = "out of luck" },'
+target 'sleep 0.5; echo no license; exit 1' 'known = { loop = "no license" },'
 expect_says "a restart loop ends a run, even if its cause is known" "$(result)" '^invalid true .*restart loop'
+# shellcheck disable=SC2016 # the node's shell expands it
 target 'echo >>starts; sleep 0.5; [ $(wc -l <starts) -gt 10 ] || exit 1; exec sleep 9999' 'may_exit = true,'
 expect_says "if the node then recovers, the run is unknown" "$(result)" '^unknown true .*n2 was in a restart loop'
 sed -i 's/time = 600/time = 70/' long.lua

@@ -105,7 +105,7 @@ planted leader 'some node is the leader' 't.leader, t.operations.delet = functio
 expect_says "an operation with an unknown name is skipped aloud" "$out" '^skipped +delet +harrow knows no operation'
 sed 's/^t.leader,.*/t.leader, t.shape = function() return nil end, { leaders = "none" }/' planted.lua >peers.lua
 run target check peers.lua --world sim
-expect_said "a system that has no leader needs none" 0 '^skipped +leader +the `shape` says'
+expect_said "a system that has no leader needs none" 0 '^skipped +leader +the .shape. says'
 sed -i 's/^t.leader,.*/t.leader = nil/' planted.lua
 echo 'return { nodes = 1, time = 1, min_ops = 1, workload = register { clients = 1, mix = { read = 1 } },
   nemesis = function(cluster) cluster:kill("leader") end }' >aimed.lua

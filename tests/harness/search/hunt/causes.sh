@@ -36,14 +36,16 @@ crash='exits: a node crashed: store.go in main.answer: panic no quorum'
 
 for line in 52 53; do
     run hunt s.lua -t ./store.lua:line=$line --seeds 1 --keep-going "${quick[@]}" --json
-    expect_same "a panic in line $line is one cause, without that number" "[\"$crash\"]" "$(jq -c '.causes | keys' out.txt)"
+    expect_same "a panic in line $line is one cause, without that number" "[\"$crash\"]" \
+        "$(jq -c '.causes | keys' out.txt)"
 done
 expect_says "the reason still has the line" "$(jq -r '.failures[0].why' out.txt)" 'store.go:53 in main.answer'
 
 known() { # entry, status
     echo "local t = require 'store' t.known = { bug = '$1' } return t" >known.lua
     run hunt s.lua -t ./known.lua:line=53 --seeds 1 "${quick[@]}" --json
-    expect_same "a crash in line 53 with the known '$1'" "$2" "$(jq -c '[.seeds_failed, (.known.bug.causes | length)]' out.txt)"
+    expect_same "a crash in line 53 with the known '$1'" "$2" \
+        "$(jq -c '[.seeds_failed, (.known.bug.causes | length)]' out.txt)"
 }
 known 'store.go in main.answer: panic no quorum' '[0,1]'
 known 'store.go:52 in main.answer: panic no quorum' '[0,1]'

@@ -17,7 +17,8 @@ run run stale.lua --seed 1 --no-report --json
 original=$(field run <out.txt)
 shrink_into one.lua shrink last --runs 12 -j 1 --no-report
 expect_status "shrink takes a failure that harrow run has stored" 0
-expect_says "it says that it stopped early, and how to continue" "$out" 'stopped early.*harrow shrink shrunk-[^ ]+ --runs'
+expect_says "it says that it stopped early, and how to continue" "$out" \
+    'stopped early.*harrow shrink shrunk-[^ ]+ --runs'
 expect_says "so does the file" "$(cat one.lua)" '^-- Shrinking stopped early'
 shrink_into three.lua shrink "$original" --runs 12 -j 3 --no-report --json
 expect "--runs limits the runs" [ "$(field runs <out.txt)" -le 12 ]

@@ -38,7 +38,8 @@ expect_says "one seed that passes is not called a fix" "$out" 'one seed does not
 
 for change in election_timeout=0.33 jitter=0.0001 heartbeat=0.045; do
     run test one.lua "${bug[@]}" --set "$change"
-    expect_said "the test still fails with $change" 1 "failed $failed of $tried seeds when .* and [1-9][0-9]* of $seeds now"
+    expect_said "the test still fails with $change" 1 \
+        "failed $failed of $tried seeds when .* and [1-9][0-9]* of $seeds now"
 done
 run test one.lua --junit junit.xml
 expect_said "it passes after the fix" 0 "when the test was written, and 0 of $seeds now"
@@ -50,10 +51,10 @@ expect_same "but longer" $((seeds + 5)) "$(of_test .seeds)"
 run test one.lua --seed 7
 expect_said "one seed is too few" 0 "does not show a fix: the test needs $seeds seeds"
 run test one.lua "${bug[@]}" --no-invariants --set reads=log
-expect_says "the check that failed must be exercised" "$out" 'no seed exercised `invariants`.*try more seeds'
+expect_says "the check that failed must be exercised" "$out" 'no seed exercised .invariants..*try more seeds'
 sed 's/expect = .*/regression = { cause = "invariants: any", check = "invariants" },/' cut.lua >by-hand.lua
 run test by-hand.lua --without link
-expect_said "and a fault must take effect" 2 'no seed exercised .*`faults: any fault`'
+expect_said "and a fault must take effect" 2 'no seed exercised .*.faults: any fault.'
 sed 's/seeds = [0-9]*/seeds = 1000000/' one.lua >long.lua
 run test long.lua --for 0.3
 expect_said "--for cannot cut its seeds" 2 'before this test had run the 1000000 seeds'
