@@ -150,12 +150,25 @@ void replay_close(struct replay *r) {
     free(r->trace);
 }
 
-/* If the target's path leads nowhere from this directory, looks where the stored run had the file. */
+/* If the target's path leads nowhere from this directory, looks from the one that holds the store, since the run was
+ * probably made there. That comes before the stored path, which in a copied project leads to the original. */
 static void find_target(struct replay *r) {
     const char *spec = r->options.target;
-    char *name = xformat("%.*s", (int)third_party_name_size(spec), spec), folder[PATH_MAX];
-    if (access(name, F_OK) != 0 && programs_moved(r->folder, "", folder) && folder_has(folder, basename(name)))
-        r->options.target = r->found_target = xformat("%s/%s%s", folder, basename(name), spec + strlen(name));
+    char *name = xformat("%.*s", (int)third_party_name_size(spec), spec), *project = xformat("%s/../..", r->folder);
+    char stored[PATH_MAX];
+    if (access(name, F_OK) != 0 && programs_moved(r->folder, "", stored)) {
+        char *beside = *name != '/' && folder_has(project, name) ? realpath(project, NULL) : NULL;
+        if (beside)
+            r->found_target = xformat("%s/%s", beside, spec + (strncmp(spec, "./", 2) == 0 ? 2 : 0));
+        else if (folder_has(stored, basename(name)))
+            r->found_target = xformat("%s/%s%s", stored, basename(name), spec + strlen(name));
+        free(beside);
+    }
+    if (r->found_target) {
+        fprintf(stderr, "note: there is no %s here, so the target is %s\n", name, r->found_target);
+        r->options.target = r->found_target;
+    }
+    free(project);
     free(name);
 }
 

@@ -72,8 +72,9 @@ struct plan {
     const char *test_path;               /* where the scenario will be, or NULL */
     const struct regression *regression; /* the field of that name, or NULL */
 };
-#define PACE_MIN 0.9
-#define PACE_MAX 1.5
+/* A bug may need a fault that outlasts a timeout, or one that hits a short window. A change can move either limit. */
+#define PACE_MIN 0.6
+#define PACE_MAX 1.6
 /* An empty list may be NULL, to which C allows no offset. */
 static inline struct plan_op *plan_ops_end(const struct plan *p) {
     return p->ops ? p->ops + p->ops_count : NULL;

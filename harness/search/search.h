@@ -84,6 +84,7 @@ const struct history *worker_run(const char *rundb_path, const struct run_option
                                  struct run_result *result);
 /* Returns the result of the last run whose caller did not take it. It is valid until the next such run. */
 const struct run_result *worker_last_result(void);
+const struct history *worker_last_history(void);
 /* Like worker_run, but also computes the run's figures. */
 void worker_measure(const char *rundb_path, const struct run_options *o, const volatile sig_atomic_t *interrupted,
                     struct pool_report *out, struct measured *m);

@@ -193,6 +193,10 @@ const struct run_result *worker_last_result(void) {
     return &last_result;
 }
 
+const struct history *worker_last_history(void) {
+    return runner_history(runner);
+}
+
 void worker_describe(const struct run_result *r, struct pool_report *out) {
     const struct check_result *deciding = run_deciding_check(r);
     out->verdict = r->verdict;

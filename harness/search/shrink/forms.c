@@ -88,6 +88,7 @@ static void name_change(struct form *f, const char *change) {
 static struct form changed_form(const struct plan *shrunk, uint32_t changes) {
     struct form f = {.plan = plan_copy(shrunk)};
     struct plan *p = &f.plan;
+    p->world.extra_reads = p->origin->scenario->world.extra_reads; /* last calls show that a fixed system serves */
     p->uses_roles = changes & BY_ROLE && can_move_faults(p);
     if (p->uses_roles) name_change(&f, "roles");
     if (changes & LOAD && p->has_ops && p->ops_count) {

@@ -5,6 +5,7 @@
 #include "harness/run/judge/judge.h"
 
 #define ANY_FAULT "faults: any fault"
+#define CALM_LOAD "load: operations without a fault"
 #define COUNTS_SHOWN_MAX 6u /* in the line of a test, unless all are asked for */
 
 static uint32_t group_of(const struct suite *s, const struct test *t) {
@@ -28,6 +29,40 @@ static bool was_exercised(const struct check_result *c) {
     return c->verdict != VERDICT_UNKNOWN || (done > 0 && done < c->exercises_count);
 }
 
+/* Returns whether the system served each kind of operation that it got without a fault: those that ended before the
+ * first fault by then, and the last calls at any time. Sets *any if there was such an operation. */
+static bool serves_without_faults(const struct history *h, bool *any) {
+    struct {
+        bool ended_early, served_early, called, served;
+    } kinds[OP_CUSTOM + 256] = {0};
+    for (uint32_t op = 0; op < h->count; op++) {
+        bool is_load = history_is_load(h, op), is_served = history_answered(h, op);
+        bool is_early = is_load && h->faults_count && h->complete_ns[op] < h->faults[0].start_ns;
+        kinds[h->f[op]].ended_early |= is_early;
+        kinds[h->f[op]].served_early |= is_early && is_served;
+        kinds[h->f[op]].called |= !is_load;
+        kinds[h->f[op]].served |= is_served;
+        *any |= is_early || !is_load;
+    }
+
+    for (size_t f = 0; f < sizeof kinds / sizeof *kinds; f++)
+        if ((kinds[f].ended_early && !kinds[f].served_early) || (kinds[f].called && !kinds[f].served)) return false;
+    return true;
+}
+
+/* After a fix, an operation may rightly fail during a fault. But if a write is now refused without one, the test no
+ * longer sets up its failure. */
+static void add_regression_run(const struct suite *s, const struct test *t, const struct run_result *r, json_t *log) {
+    const char *check = t->regression.check;
+    bool is_listed = false, has_calm_load = false;
+    for (size_t i = 0; i < r->checks_count; i++) is_listed |= strcmp(r->checks[i].name, check) == 0;
+    if (!is_listed)
+        tally_count(s->exercises, group_of(s, t), check, check_passes_silently(check, t->options.invariants), log);
+
+    bool serves = serves_without_faults(worker_last_history(), &has_calm_load);
+    if (has_calm_load) tally_count(s->exercises, group_of(s, t), CALM_LOAD, serves, log);
+}
+
 void exercises_add_run(const struct suite *s, const struct test *t, const struct run_result *r) {
     json_t *log = s->batch.shard ? s->batch.shard->detail = json_array() : NULL;
     for (const struct check_result *c = r->checks; c < r->checks + r->checks_count; c++) {
@@ -41,19 +76,14 @@ void exercises_add_run(const struct suite *s, const struct test *t, const struct
         }
         free(label);
     }
-
-    const char *guarded = t->regression.check;
-    bool is_listed = false;
-    for (size_t i = 0; guarded && i < r->checks_count; i++) is_listed |= strcmp(r->checks[i].name, guarded) == 0;
-    if (guarded && !is_listed)
-        tally_count(s->exercises, group_of(s, t), guarded, check_passes_silently(guarded, t->options.invariants), log);
+    if (t->regression.check) add_regression_run(s, t, r, log);
 }
 
-/* A regression test needs only the check that failed, with its parts, and a fault that took effect. Shrinking has
- * removed what the other checks need. */
+/* A regression test needs only the check that failed, with its parts, a fault that took effect, and service
+ * without it. Shrinking has removed what the other checks need. */
 static bool is_required(const struct test *t, const char *name) {
     const char *check = t->regression.check;
-    if (!check || strcmp(name, ANY_FAULT) == 0) return true;
+    if (!check || strcmp(name, ANY_FAULT) == 0 || strcmp(name, CALM_LOAD) == 0) return true;
     return strncmp(name, check, strlen(check)) == 0 && strchr(": ", name[strlen(check)]);
 }
 
@@ -113,7 +143,7 @@ void exercises_describe(const struct suite *s, const struct test *t, struct buff
             buffer_printf(out, "%s`%s`", at ? ", " : "no seed exercised ", rows[at].name);
         if (at)
             buffer_printf(out, are_missing ? "; try more seeds, or change the scenario\n"
-                                           : ", which a test of this cause does not need\n");
+                                           : "; that is allowed in a regression test\n");
     }
 
     for (; at < count; at++) {

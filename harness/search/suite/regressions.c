@@ -3,15 +3,15 @@
 
 #include <sys/param.h>
 
-/* The seeds of --seeds are as good as the test's own, except for a weak test, which needs the one that is known to
- * fail. No option but --seed makes the test run fewer seeds than its file asks for. */
+/* The seeds of --seed and --seeds are as good as the test's own, except for a weak test, which needs the one that is
+ * known to fail. No option makes the test run fewer seeds than its file asks for. */
 void regression_load(const struct suite *s, struct test *t, const struct regression *r) {
     const struct run_batch *b = &s->batch;
     t->regression = *r;
     t->regression.cause = xstrdup(r->cause);
     t->regression.check = xstrdup(r->check);
     t->other_causes = json_object();
-    if (b->request.has_seed) return;
+    if (r->is_weak && t->source.pinned.has_seed) t->options.seed = t->source.pinned.options.seed;
 
     uint64_t asked = b->has_seeds ? b->seeds.last - b->seeds.first + 1 : b->for_ns ? SUITE_SEEDS_MAX : t->seeds;
     if (b->has_seeds && !r->is_weak) t->options.seed = b->seeds.first;
@@ -44,8 +44,8 @@ void regression_add_run(struct test *t, const struct pool_report *r) {
 }
 
 bool regression_lacks_seeds(const struct suite *s, const struct test *t) {
-    return s->batch.for_ns && !s->batch.request.has_seed && !shard_is_part(s->batch.shard) &&
-           t->done < t->regression.seeds && !t->counts[OUTCOME_INVALID];
+    return s->batch.for_ns && !shard_is_part(s->batch.shard) && t->done < t->regression.seeds &&
+           !t->counts[OUTCOME_INVALID];
 }
 
 json_t *regression_json(const struct test *t) {
@@ -74,9 +74,10 @@ static void describe_other_causes(const struct test *t, struct buffer *out) {
     json_decref(rest);
 }
 
-void regression_describe(const struct suite *s, const struct test *t, struct buffer *out) {
+void regression_describe(const struct test *t, struct buffer *out) {
     const struct regression *r = &t->regression;
     if (!r->cause || t->error) return;
+    if (target_of(t->options.target)->has_own_folder) buffer_printf(out, "target: %s\n", t->options.target);
     buffer_printf(out, "cause: %s\n", r->cause);
     if (r->tried)
         buffer_printf(out, "This cause failed %u of %u seeds when the test was written, and %lu of %lu now.\n",
@@ -85,9 +86,6 @@ void regression_describe(const struct suite *s, const struct test *t, struct buf
         buffer_printf(out, "This cause failed %lu of %lu seed%s now. The test has no earlier rate.\n", t->failed_again,
                       t->done, plural(t->done));
 
-    if (r->is_weak)
-        buffer_printf(out, "This test is weak: it may pass although the bug is still there.\n");
-    else if (!t->failed_again && t->done < r->seeds && !shard_is_part(s->batch.shard))
-        buffer_printf(out, "That does not show a fix: the test needs %u seeds.\n", r->seeds);
+    if (r->is_weak) buffer_printf(out, "This test is weak: it may pass although the bug is still there.\n");
     describe_other_causes(t, out);
 }

@@ -128,7 +128,7 @@ void regression_free(struct test *t);
 /* Whether --for has left the test fewer seeds than it needs, and none has failed. */
 bool regression_lacks_seeds(const struct suite *s, const struct test *t);
 json_t *regression_json(const struct test *t); /* null for another test */
-void regression_describe(const struct suite *s, const struct test *t, struct buffer *out);
+void regression_describe(const struct test *t, struct buffer *out);
 
 int baseline_load(struct suite *s, struct error *e);
 void baseline_free_test(struct test *t);

@@ -275,7 +275,7 @@ json_t *test_json(const struct suite *s, const struct test *t, bool with_runs) {
     json_object_set_new(more, "baseline", json_integer(result_of_baseline(t)));
     add_exercises(s, t, o, more);
     struct buffer regression = {0};
-    regression_describe(s, t, &regression);
+    regression_describe(t, &regression);
     json_object_set_new(o, "regression", regression_json(t));
     json_object_set_new(more, "regression", take_text(&regression));
     bool is_one_case = s->batch.for_ns || t->expected || t->regression.cause;

@@ -39,6 +39,12 @@ run run cas.lua --target ./late.lua --seed 1 --no-report
 expect_said "a cas is repeated as a cas" 1 '^why +linearizable' '.cas. was served only after'
 try delete 100
 expect_said "if it is still refused, the run is unknown" 2 '^why +load: no delete operation succeeded'
+echo 'return { regression = { cause = "linearizable: any", check = "linearizable", seeds = 1 },
+  nodes = 1, clients = 1, time = 1, min_ops = 1, extra_reads = true, workload = register { keys = 1 },
+  operations = { { at = 0.5, client = 1, f = "read", key = "k0" }, { at = 0.6, client = 1, f = "delete", key = "k0" } },
+  nemesis = timeline { { "pause", at = 0.2, lasts = 0.1, nodes = 1 } } }' >regression.lua
+run test regression.lua --target ./late.lua:opens=100
+expect_said "and so is a regression test" 2 'no seed exercised .*load: operations without a fault'
 
 # Only n2 runs the command.
 target() { # command, fields

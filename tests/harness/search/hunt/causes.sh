@@ -90,6 +90,15 @@ expect_said "a replay with the fixed target names the test" 0 \
 run replay "../$folder" --target ../store.lua
 expect_said "or else a hunt" 0 '^next +harrow hunt s.lua --target ../store.lua --seeds'
 
+mkdir copy
+cp -r ../runs ../store.lua ../node.sh copy
+run replay "copy/$folder"
+expect_said "a copied project replays with its own target" 1 'so the target is .*/elsewhere/copy/store.lua:'
+mkdir artifact
+mv "copy/$folder" artifact/run
+run replay artifact/run
+expect_said "a run without its store takes the stored path" 1 'the same as in the stored run'
+
 # Files of earlier releases have paths from the working directory.
 echo 'error "the wrong file"' >../tests/store.lua
 cd ..

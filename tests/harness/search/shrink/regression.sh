@@ -47,14 +47,27 @@ expect_same "as one test case" 1 "$(grep -c '<testcase .*name="one.lua"' junit.x
 run test one.lua --seeds 7..8 --json
 expect_same "--seeds does not make it shorter" "$seeds" "$(of_test .seeds)"
 run test one.lua --seeds "1..$((seeds + 5))" --json
-expect_same "but longer" $((seeds + 5)) "$(of_test .seeds)"
-run test one.lua --seed 7
-expect_said "one seed is too few" 0 "does not show a fix: the test needs $seeds seeds"
+expect_same "but it can make it longer" $((seeds + 5)) "$(of_test .seeds)"
+run test one.lua --seed 7 --json
+expect_same "--seed does not make it shorter either" "$seeds" "$(of_test .seeds)"
 run test one.lua "${bug[@]}" --no-invariants --set reads=log
 expect_says "the check that failed must be exercised" "$out" 'no seed exercised .invariants..*try more seeds'
 sed 's/expect = .*/regression = { cause = "invariants: any", check = "invariants" },/' cut.lua >by-hand.lua
 run test by-hand.lua --without link
 expect_said "and a fault must take effect" 2 'no seed exercised .*.faults: any fault.'
+
+listed() { # when the only write is sent
+    echo "return { regression = { cause = 'invariants: any', check = 'invariants', seeds = 3 },
+      nodes = 3, clients = 1, time = 2, min_ops = 1, client = { timeout = 0.05 }, workload = register { keys = 1 },
+      operations = { { at = $1, client = 1, f = 'write', key = 'k0', value = 1 } },
+      nemesis = timeline { { 'link', at = 1, cut = true } } }" >listed.lua
+    run test listed.lua
+}
+listed 1.5
+expect_said "a write may fail during a fault" 0 'no seed exercised .load.*allowed in a regression test'
+listed 0 # before the first election
+expect_said "but not before it" 2 'no seed exercised .*load: operations without a fault'
+
 sed 's/seeds = [0-9]*/seeds = 1000000/' one.lua >long.lua
 run test long.lua --for 0.3
 expect_said "--for cannot cut its seeds" 2 'before this test had run the 1000000 seeds'
