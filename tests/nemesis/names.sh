@@ -85,6 +85,8 @@ expect_seen() { # WHAT, LINES...
     seen=$(sed -n 's/^sees //p' store/s-*/probe/log)
     if [ "$world" = local ] && [ "$status" -eq 2 ] && [ "$(wc -l <<<"$seen")" -lt $(($# - 1)) ]; then
         skip "$1: the machine stood still"
+    elif [ "$world" = local ] && [[ $out$err == *'was still waiting'* ]]; then
+        skip "$1: the probe started so slowly that the run ended before the nemesis"
     else
         expect_same "$world: $1" "$(printf '%s\n' "${@:2}")" "$seen"
     fi

@@ -382,7 +382,7 @@ run test found.lua --mutant "$mutant"
 expect_status "the written scenario fails with the mutant" 1
 expect_says "test names the seed and how to replay it" "$out" '^ +harrow run found.lua .*--seed'
 run test found.lua
-expect_says "and runs one seed with correct code" "$out" '^found.lua +1 seed '
+expect_says "and runs its seeds with correct code" "$out" 'when the test was written, and 0 of [0-9]+ now'
 expect_status "which is valid" 0
 
 run test calm.lua starved.lua --seeds 1..3 -j 2 --junit junit.xml

@@ -12,7 +12,8 @@ expect_refused "so is --world with it" 'only one of them' compare calm --worlds 
 expect_refused "and a sweep" 'one world' compare calm --worlds sim,local --sweep nodes=3,5
 
 if can "two worlds" 'limits|local|network|libpcap'; then
-    echo 'return { nodes = 3, time = 1.5, workload = register { clients = 4, rate = 50 } }' >short.lua
+    # With more than one client, a busy machine would batch their operations, and so send fewer messages for each.
+    echo 'return { nodes = 3, time = 2, workload = register { clients = 1, rate = 10 } }' >short.lua
     run compare short.lua --targets raft --worlds sim,local --seeds 1..1 --set latency=0.01 --out page
     holds() { jq -e "$1" page/compare.json >/dev/null; }
     expect_says "the terminal has both medians and their ratio" "$out" '^raft +latency p50, ms( +[0-9.]+){3}'
