@@ -360,9 +360,12 @@ void due_operations_free(struct due_operations *d) {
     arena_free(&d->sorted);
 }
 
-/* The origins share the clients evenly, so each needs as many as the one with the most requests in flight. */
+/* The origins share the clients evenly, so each needs as many as the one with the most requests in flight. If a request
+ * of the start had to wait until after it, the percentiles count it, and so there must be clients for the start, too. */
 uint32_t clients_needed(const struct due_operations *d, uint64_t from_ns) {
     BISECT(size_t, first, 0, d->count, d->ops[first].due_ns < from_ns);
+    for (size_t i = 0; i < first; i++)
+        if (is_after_start(&d->ops[i], from_ns)) first = 0;
     size_t count = d->count - first, ended = 0;
     struct request_end {
         uint64_t at_ns;

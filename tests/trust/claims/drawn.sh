@@ -3,6 +3,7 @@
 # The files *_sentences.py list the sentences, and history.py computes the truth from the manual and the stored runs.
 # `drawn.sh FIRST LAST` runs the cases of these seeds, and `drawn.sh tradeoffs` checks that command.
 # Tier: ci
+# Tier: ci regression 243356265 243356265
 # Tier: weekly tradeoffs
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
