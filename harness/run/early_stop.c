@@ -61,8 +61,8 @@ static void watch_budget(struct runner *r) {
     uint64_t budget = budget_of_events(r);
     if (r->world->activity.events - r->stop->start_events <= budget) return;
     snprintf(r->shortage, sizeof r->shortage,
-             "it had used up its budget of %lu events, and %s; see whether it spins or floods the others, or let the "
-             "run go on with --set early_stop=false",
+             "it had used up its budget of %lu events, and %.100s; see whether it spins or floods the others, or let "
+             "the run go on with --set early_stop=false",
              budget, describe_busiest_node(r).text);
     r->stop->is_over_budget = true;
     stop_run(r, HALT_INTERRUPTED);

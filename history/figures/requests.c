@@ -361,7 +361,7 @@ void due_operations_free(struct due_operations *d) {
 }
 
 /* The origins share the clients evenly, so each needs as many as the one with the most requests in flight. If a request
- * of the start had to wait until after it, the percentiles count it, and so there must be clients for the start, too. */
+ * of the start had to wait until after it, the percentiles count it, and so the start needs enough clients, too. */
 uint32_t clients_needed(const struct due_operations *d, uint64_t from_ns) {
     BISECT(size_t, first, 0, d->count, d->ops[first].due_ns < from_ns);
     for (size_t i = 0; i < first; i++)
