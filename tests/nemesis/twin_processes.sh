@@ -83,10 +83,13 @@ while True:
     server.accept()[0].close()
 END
 sed 's/node.py/two.py/; s/byzantine = 1/byzantine = 2/; s/quorum = 2/quorum = 3/' target.lua >two.lua
+# In real time, the first twin starts after the clients have connected. So each read connects again.
+sed -i 's/return {} end/return c end/
+    s/read = function()/read = function(c) tcp.connect(c.nodes[1].address, 80)/' two.lua
 for twins in 'process.twin({ 1, 2 }, all)' 'all_of(process.twin(1, all), process.twin(2, all))'; do
     echo "local all = { clients = 1 }
-      return { nodes = 3, twins = 2, time = 3, min_ops = 1, workload = register { rate = 5, mix = { read = 1 } },
-        nemesis = function(c) c:during($twins, 2) end }" >s.lua
+      return { nodes = 3, twins = 2, time = 5, min_ops = 1, workload = register { rate = 5, mix = { read = 1 } },
+        nemesis = function(c) c:during($twins, 4) end }" >s.lua
     run run s.lua --target ./two.lua --world "$world" --seed 1 --no-report
     expect_said "$world: one twin is no evidence for another in $twins" 2 \
         'faults +unknown.*the twin of n2; n2: its twin never became ready'
