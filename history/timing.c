@@ -2,6 +2,7 @@
 #include "history/lists.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define FIRST_ANSWER_MAX_NS (5 * NS_PER_S) /* enough for several elections, even with timeouts of a second */
 
@@ -63,7 +64,8 @@ static uint64_t first_due_ns(const struct history *h, uint64_t main_ns) {
  *| Without `--warmup`, the warm-up ends at the earliest of these times:
  *|
  *| - when the initial backlog is gone: all operations that were due before the first answer have ended, and no
- *|   operation is waiting to be sent;
+ *|   operation is waiting to be sent. The operations that were sent before then must have ended, too, since they met
+ *|   that backlog. But harrow waits for them only as long as the backlog has lasted since the first answer;
  *| - at the first fault after the first answer;
  *| - after a quarter of the time between the first request and the end of the main phase;
  *| - 5 s after the first request, if nothing has been answered by then.
@@ -91,7 +93,13 @@ uint64_t history_start_ns(const struct history *h, uint64_t main_ns) {
         uint64_t until_ns = h->intended_ns[op] < first_ns ? h->complete_ns[op] : h->invoke_ns[op];
         if (h->intended_ns[op] < end_ns && until_ns > end_ns) end_ns = until_ns;
     }
-    return end_ns < limit_ns ? end_ns : limit_ns;
+    if (end_ns >= limit_ns) return limit_ns;
+
+    /* Over slow links, the clients are still opening their sessions. */
+    uint64_t settled_ns = end_ns;
+    for (uint32_t op = 0; op < h->count && h->invoke_ns[op] < end_ns; op++)
+        if (history_is_load(h, op)) settled_ns = MAX(settled_ns, h->complete_ns[op]);
+    return MIN(settled_ns, MIN(end_ns + (end_ns - first_ns), limit_ns));
 }
 
 struct quantiles history_latency(const struct history *h, uint16_t f) {

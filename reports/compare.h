@@ -28,6 +28,7 @@ struct comparison { /* all borrowed */
     const char *scenario, *doc, *world, *command;
     const struct compared_target *targets; /* with two worlds, each is there twice in a row */
     uint32_t targets_count;
+    struct threshold threshold; /* of all its runs */
 };
 
 struct compare_row {      /* one figure to compare the targets by */
@@ -36,6 +37,7 @@ struct compare_row {      /* one figure to compare the targets by */
     const char *metric, *unit, *label;                              /* label is the name shown to people */
     char operation[MEASURE_NAME_BYTES], region[MEASURE_NAME_BYTES]; /* for a latency; "" means all */
     bool more_is_better;
+    char fault[MEASURE_NAME_BYTES]; /* the kind of fault, or "" */
 };
 #define KEY_FIGURES 4u /* the figures that baselines and trends track */
 struct compare_row compare_key_figure(size_t number);

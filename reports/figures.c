@@ -45,6 +45,12 @@ static const struct compare_row figures[MEASURES] = {
     [MEASURE_THROUGHPUT] = {.metric = "throughput", .unit = "ops/s", .label = "committed", .more_is_better = true},
     [MEASURE_CALM_LATENCY] = {.metric = "calm_latency_p50", .unit = "ms", .label = "p50 without faults"},
     [MEASURE_AVAILABILITY] = {.metric = "availability", .unit = "%", .label = "availability", .more_is_better = true},
+    [MEASURE_SERVED] = {.metric = "served_in_time", .unit = "%", .label = "served in time", .more_is_better = true},
+    [MEASURE_SURGE_GOODPUT] = {.metric = "surge_goodput",
+                               .unit = "ops/s",
+                               .label = "goodput during a surge",
+                               .more_is_better = true},
+    [MEASURE_SURGE_RECOVERY] = {.metric = "surge_recovery", .unit = "ms", .label = "recovery after a surge"},
     [MEASURE_OUTAGE] = {.metric = "longest_outage", .unit = "ms", .label = "longest outage"},
     [MEASURE_FAILOVER_MEDIAN] = {.metric = "failover_median", .unit = "ms", .label = "failover, median"},
     [MEASURE_FAILOVER_MAX] = {.metric = "failover_max", .unit = "ms", .label = "failover, longest"},
@@ -80,6 +86,15 @@ static const struct compare_row figures[MEASURES] = {
                                      .label = "availability",
                                      .more_is_better = true},
     [MEASURE_QUORUM_ROUND_TRIP] = {.metric = "quorum_round_trip", .unit = "ms", .label = "nearest majority"},
+    [MEASURE_REGION_SERVED] = {.metric = "region_served_in_time",
+                               .unit = "%",
+                               .label = "served in time",
+                               .more_is_better = true},
+    [MEASURE_FAULT_SERVED] = {.metric = "fault_served_in_time",
+                              .unit = "%",
+                              .label = "served in time",
+                              .more_is_better = true},
+    [MEASURE_FAULT_OUTAGE] = {.metric = "fault_outage", .unit = "ms", .label = "longest outage"},
 };
 const char *const compared_setting_names[COMPARED_SETTINGS] = {
     "nodes", "clients", "latency", "sync", "election_timeout", "heartbeat", "client_timeout", "reads", "leader"};
@@ -110,12 +125,22 @@ static const struct latency *find_latency(const struct measured *m, const char *
     return NULL;
 }
 
+static double value_of_measure(const struct compare_row *row, const struct measured *m) {
+    const struct service_level *level = &m->levels[m->level];
+    for (uint32_t i = 0; *row->region && i < m->regions_count; i++) {
+        if (strcmp(m->regions[i].name, row->region) != 0) continue;
+        if (row->measure == MEASURE_QUORUM_ROUND_TRIP) return m->regions[i].quorum_ms;
+        return row->measure == MEASURE_REGION_SERVED ? level->regions[i].served_in_time
+                                                     : level->regions[i].availability;
+    }
+    for (uint32_t i = 0; *row->fault && i < m->fault_kinds_count; i++)
+        if (strcmp(m->fault_kinds[i], row->fault) == 0)
+            return row->measure == MEASURE_FAULT_SERVED ? level->faults[i].served_in_time : level->faults[i].outage_ms;
+    return m->values[row->measure];
+}
+
 double compare_value(const struct compare_row *row, const struct measured *m) {
-    for (const struct measured_region *r = m->regions; row->measure != MEASURES && r < m->regions + m->regions_count;
-         r++)
-        if (*row->region && strcmp(r->name, row->region) == 0)
-            return row->measure == MEASURE_REGION_AVAILABILITY ? r->availability : r->quorum_ms;
-    if (row->measure != MEASURES) return m->values[row->measure];
+    if (row->measure != MEASURES) return value_of_measure(row, m);
     const struct latency *l = find_latency(m, row->operation, row->region);
     if (!l) return NAN;
     uint64_t ns = row->permille == 500 ? l->p50_ns : row->permille == 990 ? l->p99_ns : l->p999_ns;
@@ -135,6 +160,10 @@ const char *compare_marks(const struct compare_row *row, const struct compared_t
         too_few += run->measured->too_few_clients && l->too_few_clients >> bit & 1;
         unsupported |= !latency_is_supported(l->count, row->permille);
     }
+    for (const struct compared_run *run = t->runs; run < t->runs + t->runs_count; run++)
+        if (row->measure == MEASURE_SURGE_RECOVERY && run->done &&
+            run->measured->levels[run->measured->level].never_recovered)
+            return "+";
     if (runs == 0) return "";
     return text_printf("%s%s%s%s", at_least ? "+" : "", 2 * timeouts >= runs ? "^" : "", 2 * too_few >= runs ? "~" : "",
                        unsupported ? "*" : "");
@@ -156,6 +185,7 @@ static int order_rows(const struct compare_row *a, const struct compare_row *b) 
     int order = place_of(a) - place_of(b);
     if (order == 0) order = strcmp(a->operation, b->operation);
     if (order == 0) order = strcmp(a->region, b->region);
+    if (order == 0) order = strcmp(a->fault, b->fault);
     return order ? order : (int)a->permille - (int)b->permille;
 }
 
@@ -171,10 +201,17 @@ static void add_rows_of_run(struct rows *r, const struct measured *m) {
     for (enum measure measure = 0; measure < MEASURES; measure++)
         if (!isnan(m->values[measure])) add_row_once(r, compare_row_of(measure));
     for (uint32_t i = 0; i < m->regions_count; i++) {
-        for (enum measure measure = MEASURE_REGION_AVAILABILITY; measure < MEASURES; measure++) {
+        for (enum measure measure = MEASURE_REGION_AVAILABILITY; measure <= MEASURE_QUORUM_ROUND_TRIP; measure++) {
             struct compare_row row = compare_row_of(measure);
             memcpy(row.region, m->regions[i].name, sizeof row.region);
-            if (!isnan(m->regions[i].availability)) add_row_once(r, row);
+            if (!isnan(m->levels[m->level].regions[i].availability)) add_row_once(r, row);
+        }
+    }
+    for (uint32_t i = 0; i < m->fault_kinds_count; i++) {
+        for (enum measure measure = MEASURE_FAULT_SERVED; measure <= MEASURE_FAULT_OUTAGE; measure++) {
+            struct compare_row row = compare_row_of(measure);
+            memcpy(row.fault, m->fault_kinds[i], sizeof row.fault);
+            add_row_once(r, row);
         }
     }
     for (uint32_t i = 0; i < m->latencies_count; i++) {
@@ -222,6 +259,7 @@ struct spread compare_spread(const struct compare_row *row, const struct compare
 }
 
 const char *compare_row_label(const struct compare_row *row) {
+    if (*row->fault) return text_printf("%s: %s, %s", row->fault, row->label, row->unit);
     if (row->measure != MEASURES)
         return text_printf("%s%s%s, %s", row->label, *row->region ? " in " : "", row->region, row->unit);
     return text_printf("%s%s%s %s, %s", text_or(row->operation, "latency"), *row->region ? " in " : "", row->region,

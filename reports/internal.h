@@ -22,8 +22,12 @@ bool character_misleads(uint32_t c); /* it is invisible or changes the direction
 
 uint64_t history_end_ns(const struct history *h); /* the last moment anything was observed; at least 1 ms */
 
-/* run/faults.c. If the fault hit the leader, returns its number, counted from 1; otherwise 0. */
-int fault_leader_hit(const struct history *h, const struct fault_record *f, uint32_t nodes);
+/* run/faults.c. If the fault hit the leader, returns its number, counted from 1; otherwise 0. Call it for the
+ * faults in their order, with one `seen` that starts as zero. */
+struct leaders_seen {
+    uint32_t samples, mask;
+};
+int fault_leader_hit(const struct history *h, const struct fault_record *f, uint32_t nodes, struct leaders_seen *seen);
 
 /* hdr_log.c. `sorted` has at least one latency; `tag` may be "". */
 void hdr_print_header(struct buffer *out, int64_t start_s);

@@ -25,6 +25,7 @@ static const struct {
 struct work { /* on one run */
     const struct report_input *in;
     struct run_requests requests;
+    uint64_t end_ns; /* of the history */
     json_t *groups;
     struct buffer *log; /* the HdrHistogram log; NULL for a summary, which has no details */
 };
@@ -76,9 +77,9 @@ static json_t *with_span(json_t *object, struct span when) {
 }
 
 static json_t *intervals_json(struct work *w, struct latency_group g, const char *tag) {
-    uint64_t end_ns = history_end_ns(w->in->history), step_ns = nice_step(end_ns, INTERVALS_MAX);
+    uint64_t step_ns = nice_step(w->end_ns, INTERVALS_MAX);
     json_t *intervals = json_array();
-    for (uint64_t start_ns = 0; start_ns <= end_ns; start_ns += step_ns) {
+    for (uint64_t start_ns = 0; start_ns <= w->end_ns; start_ns += step_ns) {
         struct span when = {start_ns, start_ns + step_ns};
         struct latencies l = latencies_of(&w->requests.due, g, when, PHASE_INTERVAL);
         if (l.answered) hdr_print_interval(w->log, tag, when, l.answered_ns, l.answered);
@@ -87,8 +88,9 @@ static json_t *intervals_json(struct work *w, struct latency_group g, const char
     return intervals;
 }
 
-static struct span fault_span(const struct history *h, uint32_t fault) {
-    return (struct span){h->faults[fault].start_ns, fault_end_ns(&h->faults[fault], history_end_ns(h))};
+static struct span fault_span(const struct work *w, uint32_t fault) {
+    const struct fault_record *f = &w->in->history->faults[fault];
+    return (struct span){f->start_ns, fault_end_ns(f, w->end_ns)};
 }
 
 /* "Before" and "after" are as long as the fault, and at least a second. */
@@ -115,8 +117,8 @@ static void add_group(struct work *w, struct latency_group g) {
     if (!w->log) return;
     json_t *faults = json_array(), *intervals = intervals_json(w, g, *operation || *region ? name : "");
     for (uint32_t i = 0; i < h->faults_count; i++)
-        json_array_append_new(faults, around_fault_json(w, g, fault_span(h, i)));
-    json_object_update_new(with_span(group, (struct span){w->requests.input.warmup_ns, history_end_ns(h) + 1}),
+        json_array_append_new(faults, around_fault_json(w, g, fault_span(w, i)));
+    json_object_update_new(with_span(group, (struct span){w->requests.input.warmup_ns, w->end_ns + 1}),
                            json_pack("{s:o, s:o, s:o, s:o}", "operation", json_string_nocheck(operation), "region",
                                      json_string_nocheck(region), "intervals", intervals, "faults", faults));
 }
@@ -142,13 +144,14 @@ static json_t *details_json(struct work *w, json_t *options) {
     uint32_t places = MIN(w->in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
     json_t *faults = json_array(), *late = json_array();
     if (w->in->run) run_info_name_nodes(w->in->run); /* a report can have several runs */
+    struct leaders_seen seen = {0};
     for (uint32_t i = 0; i < h->faults_count; i++) {
-        int leader = fault_leader_hit(h, &h->faults[i], places);
+        int leader = fault_leader_hit(h, &h->faults[i], places, &seen);
         json_t *fault = json_pack("{s:b, s:s*, s:o, s:o}", "has_effect", h->faults[i].affected > 0, "leader",
                                   leader ? node_name((uint32_t)leader - 1).text : NULL, "name",
                                   json_string_nocheck(history_text(h, h->faults[i].name)), "title",
                                   json_string_nocheck(fault_title(h, &h->faults[i], places)));
-        json_array_append_new(faults, with_span(fault, fault_span(h, i)));
+        json_array_append_new(faults, with_span(fault, fault_span(w, i)));
     }
     for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
         if (s->kind == SAMPLE_LATE)
@@ -164,11 +167,12 @@ static json_t *details_json(struct work *w, json_t *options) {
                      with_span(percentiles_json(&l), start), "curves", curves, "faults", faults, "late_windows", late,
                      "window_seconds", ns_to_seconds(LATE_WINDOW_NS), "options", options, "slowest",
                      latency_slowest_json(&w->requests), "bins",
-                     latency_over_time_json(&w->requests, nice_step(history_end_ns(h), INTERVALS_MAX)));
+                     latency_over_time_json(&w->requests, nice_step(w->end_ns, INTERVALS_MAX)));
 }
 
 static json_t *other_figures_json(const struct measured *m) {
-    static const enum measure wanted[] = {MEASURE_AVAILABILITY, MEASURE_OUTAGE, MEASURE_FAILOVER_MEDIAN,
+    static const enum measure wanted[] = {MEASURE_AVAILABILITY,  MEASURE_SERVED,         MEASURE_OUTAGE,
+                                          MEASURE_SURGE_GOODPUT, MEASURE_SURGE_RECOVERY, MEASURE_FAILOVER_MEDIAN,
                                           MEASURE_FIRST_ANSWER};
     json_t *figures = json_object();
     for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++) {
@@ -180,21 +184,44 @@ static json_t *other_figures_json(const struct measured *m) {
 
 static json_t *regions_json(const struct measured *m) {
     json_t *regions = json_array();
-    for (const struct measured_region *r = m->regions; r < m->regions + m->regions_count; r++)
-        if (!isnan(r->availability))
-            json_array_append_new(regions,
-                                  json_pack("{s:o, s:f}", "name", json_text(r->name), "availability", r->availability));
+    for (uint32_t i = 0; i < m->regions_count; i++) {
+        const struct service_received *r = &m->levels[m->level].regions[i];
+        if (isnan(r->availability)) continue;
+        json_array_append_new(regions,
+                              json_pack("{s:o, s:f, s:o?}", "name", json_text(m->regions[i].name), "availability",
+                                        r->availability, "served_in_time", json_real(r->served_in_time)));
+    }
     return regions;
+}
+
+static json_t *outages_found_json(const struct work *w, const struct measured *m) {
+    size_t count;
+    struct long_wait *outages = outages_find(&w->requests.input, &w->requests.due, m->threshold.ns, &count);
+    json_t *all = json_array();
+    double down_ms = 0, uncertain_ms = 0;
+    for (const struct long_wait *o = outages; o < outages + count; o++) {
+        double ms = (double)span_length_ns(o->when) / 1e6, resolution_ms = (double)o->resolution_ns / 1e6;
+        json_array_append_new(all, json_pack("{s:f, s:f, s:f}", "from", ns_to_seconds(o->when.start_ns), "ms", ms,
+                                             "resolution_ms", resolution_ms));
+        down_ms += ms;
+        uncertain_ms += resolution_ms;
+    }
+    free(outages);
+
+    double points = count ? (100 - m->values[MEASURE_AVAILABILITY]) * uncertain_ms / down_ms : 0;
+    return json_pack("{s:o, s:f}", "outages", all, "availability_resolution", fmin(points, 100));
 }
 
 static json_t *run_json(const struct report_input *in, struct buffer *log) {
     const struct run_info *run = in->run;
     const struct history *h = in->history;
     json_t *options = json_loads(text_or(run->options_json, "{}"), 0, NULL);
-    struct work w = {in, .groups = json_array(), .log = log};
+    struct work w = {in, .end_ns = history_end_ns(h), .groups = json_array(), .log = log};
     struct measured m;
     w.requests.input = input_of(in, &w.requests.regions);
+    if (in->threshold.ns) w.requests.input.late_after_ns = in->threshold.ns;
     measure_run(&w.requests.input, &m); /* it lists the requests, too, and one such list at a time is enough */
+    if (in->threshold.ns) m.threshold = in->threshold;
     due_operations_init(&w.requests.due, &w.requests.input);
     add_groups(&w, ALL);
     for (uint32_t f = 0; f < OP_CUSTOM + h->custom_count; f++) {
@@ -208,6 +235,10 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
                           "worthless", latency_worthless(h, m.main_ns), "closed_loop", m.closed_loop, "groups",
                           w.groups, "figures", other_figures_json(&m), "notes", latency_notes(&w.requests, &m));
     json_object_update_new(o, json_pack("{s:o, s:o}", "regions", regions_json(&m), "limits", latency_limits_json(in)));
+    json_object_update_new(o, json_pack("{s:f, s:s, s:b}", "late_after_ms", (double)m.threshold.ns / 1e6,
+                                        "late_after_source", threshold_source_names[m.threshold.source],
+                                        "never_recovered", m.levels[m.level].never_recovered));
+    if (log || in->threshold.ns) json_object_update_new(o, outages_found_json(&w, &m));
     if (log) json_object_update_new(o, details_json(&w, options));
     run_requests_free(&w.requests);
     json_decref(options);
@@ -219,13 +250,26 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
  *|
  *| Each of a run's `groups` has `name`, `answered`, `not_answered`, and the percentiles under `ms`. Marked percentiles
  *| are listed in `at_least` (`+`), `timeout` (`^`), `too_few_clients` (`~`) and `unsupported` (`*`).
+ *|
+ *| `late_after_ms` and `late_after_source` are as in `compare-json`. Each of the `outages` has its start in seconds
+ *| (`from`), its length (`ms`) and `resolution_ms`. `availability_resolution` is the sum of those, in percentage points.
+ *| If `never_recovered` is true, `surge_recovery` is a lower bound.
  *| @option run string -- the id of the first run
  *| @option report string -- the path of the report
  *| @option latency object[] = absent -- with `--latency`, for each run: `run`, `title`, `worthless`, `closed_loop`,
- *|   `figures` (the metrics, each `null` if it has no value), `notes` and `groups`. After a regression, also `baseline`
+ *|   `figures` (the metrics, each `null` if it has no value), `notes`, `groups`, `regions` and `outages`. After a
+ *|   regression, also `baseline`
  *| @option version string -- the release of harrow */
 json_t *latency_summary(const struct report_input *in) {
     return run_json(in, NULL);
+}
+
+struct threshold latency_threshold(const struct report_input *in) {
+    struct run_requests r;
+    run_requests_init(&r, in);
+    struct threshold threshold = threshold_of(&r.input, normal_duration_of(&r.input, &r.due));
+    run_requests_free(&r);
+    return threshold;
 }
 
 /*| @term latency-files [commands/measuring]

@@ -8,6 +8,7 @@ local gnuplot = require "reports.gnuplot"
 local html = require "reports.html"
 local charts = require "reports.latency.charts"
 local limits = require "reports.latency.limits"
+local service = require "reports.latency.service"
 local slowest = require "reports.latency.slowest"
 local list = require "reports.list"
 local page = require "reports.page"
@@ -16,8 +17,6 @@ local text = require "reports.text"
 local RANKS = { "p50", "p90", "p99", "p99.9", "max" }
 local PHASES = { "before", "during", "after" }
 local FAULTS_SHOWN_MAX = 40 -- on the page; the CSV has all
-local OTHER_FIGURES = { { "availability", "availability", "%" }, { "longest_outage", "longest outage", "ms" },
-  { "failover_median", "failover, median", "ms" }, { "first_answer", "first answer after", "ms" } }
 
 local latency = {}
 
@@ -120,30 +119,6 @@ local function faults_text(run)
   return rows[1] and text.table(list.flat { { heads }, rows }, text.pad_right, text.pad_left)
 end
 
-local function worst_region(run)
-  local worst = list.sorted(run.regions, function(region) return region.availability end)[1]
-  return worst and text.figure(worst.availability) ~= "100" and worst
-end
-
--- Returns the metrics besides latency, as for page.facts.
-local function service_facts(run)
-  local facts = list.map(OTHER_FIGURES, function(f)
-    local metric, name, unit = table.unpack(f)
-    local now, before = run.figures[metric], ((run.baseline or {}).figures or {})[metric]
-    if not now or metric == "longest_outage" and not run.faults[1] and run.figures.availability == 100 then return end
-    local remarks = list.present {
-      before and ("baseline: %s %s"):format(text.figure(before), unit),
-      metric == "availability" and run.regions[2] and "in at least one region",
-      metric == "longest_outage" and run.groups[1].timeout.max and "the clients' timeouts can add to it",
-    }
-    return { name, text.figure(now) .. " " .. unit, remarks[1] and "(" .. table.concat(remarks, "; ") .. ")" }
-  end)
-  return list.flat { list.map(run.regions, function(region)
-    return { "availability in " .. region.name, text.figure(region.availability) .. " %",
-      region == worst_region(run) and "(the worst region)" or nil }
-  end), facts }
-end
-
 local function summary_text(run, verbose)
   local baseline, shown = run.baseline or {}, {}
   local lines = list.present {
@@ -159,13 +134,14 @@ local function summary_text(run, verbose)
     table.insert(lines, before and group_line("  baseline", before) or false)
     shown = list.flat { shown, { group, before } }
   end
-  local figures = list.map(service_facts(run), function(fact)
+  local figures = list.map(service.facts(run), function(fact)
     return ("%-18s %s"):format(fact[1], table.concat(fact, " ", 2))
   end)
-  local faults = verbose and faults_text(run)
-    or { run.faults[1] and "--verbose adds the p99 around each fault." }
+  local faults = verbose and list.flat { service.outages_text(run), faults_text(run) or {} }
+    or { (run.faults[1] or run.outages[1]) and "--verbose adds the outages and the p99 around each fault." }
   local used = all_marks(shown, RANKS) .. (verbose and all_marks(list.flat(run.groups[1].faults), { "p99" }) or "")
-  return text.lines(list.flat { lines, figures, faults, text.explain_marks(used), run.notes })
+  local notes = list.flat { text.explain_marks(used), run.notes, { service.coarse_note(run) } }
+  return text.lines(list.flat { lines, figures, faults, notes })
 end
 
 local function worthless(run, name)
@@ -252,7 +228,7 @@ local function settings_of(run)
   }
 end
 
-local function facts_of(run) return list.flat { service_facts(run), settings_of(run) } end
+local function facts_of(run) return list.flat { service.facts(run), settings_of(run) } end
 
 local function baseline_section(run)
   local groups, names, changes = {}, {}, {}
@@ -290,6 +266,7 @@ local function run_section(report, run, number, saved)
     html.h3 "The run after its start",
     latency.table(list.flat { list.slice(run.groups, is_alone and 1 or 2), { run.start } }),
     page.notes(run.notes),
+    service.outages_table(run),
     faults_table(run, run.groups[1]),
     slowest.table(run),
     others,
@@ -327,11 +304,11 @@ local function add_answer(p, runs)
     p.headline = ("The median latency is %s, and the p99 is %s"):format(in_words(all, "p50"), in_words(all, "p99"))
     p.lead = before and ("A suite found worse metrics than its baseline, in which these two are %s and %s.")
       :format(in_words(before, "p50"), in_words(before, "p99")) or describe_worst_fault(best)
-    local missed, region = limits.missed(best)[1], worst_region(best)
+    local missed, region = limits.missed(best)[1], service.worst_region(best)
     if missed then p.headline, p.lead = limits.sentence(missed):gsub("^t", "T"), { p.headline, ". ", p.lead } end
     if region then
       p.headline = ("%s. The worst region is %s, with an availability of %s %%")
-        :format(p.headline, region.name, text.figure(region.availability))
+        :format(p.headline, region.name, text.percent(region.availability))
     end
   end
   if failed and not spoilt[1] then p.verdict, p.badge = failed.verdict, failed.verdict .. " run" end

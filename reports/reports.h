@@ -25,6 +25,7 @@ struct report_input {
     struct span span;           /* if set, the page has only the charts of this interval */
     uint64_t main_ns;           /* the length of the main phase; with 0, it ends with its last operation */
     struct rundb *rundb;        /* has the nodes' metrics; may be NULL */
+    struct threshold threshold; /* of a latency report; without it, a summary has the run's own, and no outages */
 };
 
 /* Writes FOLDER/report.html and returns its path in `path`. Also writes the plots of latency, throughput, lag and
@@ -60,6 +61,7 @@ int report_counterexample(const char *path, const char *name, const struct histo
 int report_latency(const struct report_input *runs, json_t *report, struct error *warning, struct error *e);
 /* Returns the main metrics of a latency report of one run; `harrow help report-json` describes the keys. */
 json_t *latency_summary(const struct report_input *in);
+struct threshold latency_threshold(const struct report_input *in); /* the run's own */
 /* If a run's folder has this file, it is the summary of the baseline that the run was compared with. */
 #define BASELINE_SUMMARY_FILE "baseline.json"
 /* Returns why the latencies of a run say nothing about the system, as a temporary string; or NULL. */

@@ -38,6 +38,12 @@ function text.figure(value)
   return ("%." .. decimals .. "f"):format(value)
 end
 
+-- Like text.figure, but only a full 100 % reads "100": 99.9992 gives "99.999".
+function text.percent(value)
+  if not (value and value >= 99.95 and value < 100) then return text.figure(value) end
+  return ("%." .. math.ceil(-math.log(2 * (100 - value), 10) + 1e-6) .. "f"):format(value)
+end
+
 -- "1,234,567"
 function text.count(count)
   if count < 1000 then return ("%d"):format(count) end

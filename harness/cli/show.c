@@ -1,6 +1,7 @@
 /* harrow show and harrow report: present a stored run as text, as JSON or as a page. */
 #include "harness/cli/cli.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "harness/run/result/services.h"
@@ -214,10 +215,26 @@ static void add_missing_figures(json_t *baseline, const json_t *summary) {
             json_object_set_new(figures, json_object_iter_key(at), json_null());
 }
 
+/* The runs of a report share one threshold. Beside a baseline it is the baseline's, since a slower run has a higher
+ * default. */
+static struct threshold shared_threshold(const struct cli *c, const struct stored_run *runs) {
+    struct threshold shared = {0};
+    for (size_t i = 0; i < c->arguments_count; i++) {
+        struct report_input in = input_of(&runs[i]);
+        json_t *baseline = baseline_of(&runs[i]);
+        struct threshold recorded = {(uint64_t)llround(1e6 * json_number_at(baseline, "late_after_ms")), THRESHOLD_SET};
+        shared = threshold_of_both(shared, recorded.ns ? recorded : latency_threshold(&in));
+        json_decref(baseline);
+    }
+    return shared;
+}
+
 static json_t *latency_summaries(const struct cli *c, const struct stored_run *runs) {
+    struct threshold threshold = shared_threshold(c, runs);
     json_t *summaries = json_array();
     for (size_t i = 0; i < c->arguments_count; i++) {
         struct report_input in = input_of(&runs[i]);
+        in.threshold = threshold;
         json_t *summary = latency_summary(&in), *baseline = baseline_of(&runs[i]);
         if (baseline) {
             add_missing_figures(baseline, summary);
@@ -267,10 +284,12 @@ static int write_extra_report(const struct cli *c, const struct stored_run *runs
     char folder[4000], *name = span.end_ns ? xformat("%s/span-%s", runs->info.run, c->given[OPTION_SPAN])
                                            : xformat("%s/latency", runs->info.run);
     struct report_input in[ARGUMENTS_MAX];
+    struct threshold threshold = span.end_ns ? (struct threshold){0} : shared_threshold(c, runs);
     for (size_t i = 0; i < c->arguments_count; i++) {
         in[i] = input_of(&runs[i]);
         in[i].folder = folder;
         in[i].span = span;
+        in[i].threshold = threshold;
         in[i].rundb = runs[i].rundb;
     }
     int failed = rundb_run_folder(runs->rundb, name, folder, sizeof folder, e);

@@ -286,8 +286,10 @@ static json_t *measure_stored_run(struct rundb *s, const struct run_info *info) 
     struct history *h = history_new();
     struct measured m;
     json_t *figures = rundb_load(s, info->run, h, &(struct error){""}) ? NULL : json_object();
-    uint64_t main_ns = run_info_main_ns(info), start_ns = history_start_ns(h, main_ns);
-    if (figures) measure_run(&(struct measure_input){.history = h, .warmup_ns = start_ns, .main_ns = main_ns}, &m);
+    struct arena memory = {0};
+    struct measure_input in = measure_input_of(h, run_info_main_ns(info), info->options_json, &memory);
+    if (figures) measure_run(&in, &m);
+    arena_free(&memory);
     for (size_t i = 0; figures && i < KEY_FIGURES; i++) {
         struct compare_row row = compare_key_figure(i);
         double value = compare_value(&row, &m);

@@ -150,6 +150,7 @@ struct run_result {
     uint64_t time_ns;                  /* as the scenario and the options set it */
     struct world_config world;         /* the scenario's settings; its pointers are not valid */
     struct regions regions;            /* the regions of the nodes and the clients */
+    struct surges surges;
 };
 
 /* A runner reuses its world and history for many runs, with the same results as a fresh one. */

@@ -65,7 +65,6 @@ static const struct field fault_time_fields[] = {
 };
 static const struct field region_fields[] = {
     {FIELD(measured_region, name, AS_TEXT)},
-    {FIELD(measured_region, availability, AS_REAL)},
     {FIELD(measured_region, quorum_ms, AS_REAL)},
     {0},
 };
@@ -75,6 +74,31 @@ static const struct field around_fields[] = {
     {FIELD_ARRAY(around_faults, answers, AS_INTEGER)},
     {FIELD_ARRAY(around_faults, requests, AS_INTEGER)},
     {FIELD_ARRAY(around_faults, latency_us, AS_INTEGER)},
+    {0},
+};
+static const struct field threshold_fields[] = {
+    {FIELD(threshold, ns, AS_INTEGER)},
+    {FIELD(threshold, source, AS_INTEGER)},
+    {0},
+};
+static const struct field received_fields[] = {
+    {FIELD(service_received, availability, AS_REAL)},
+    {FIELD(service_received, served_in_time, AS_REAL)},
+    {FIELD(service_received, outage_ms, AS_REAL)},
+    {0},
+};
+static const struct field in_faults_fields[] = {
+    {FIELD(service_in_faults, served_in_time, AS_REAL)},
+    {FIELD(service_in_faults, outage_ms, AS_REAL)},
+    {0},
+};
+static const struct field level_fields[] = {
+    {FIELD(service_level, late_after_ns, AS_INTEGER)},
+    {FIELD(service_level, all, AS_OBJECT), received_fields},
+    {FIELD_ARRAY(service_level, regions, AS_OBJECT), received_fields},
+    {FIELD_ARRAY(service_level, faults, AS_OBJECT), in_faults_fields},
+    {FIELD(service_level, surge_recovery_ms, AS_REAL)},
+    {FIELD(service_level, never_recovered, AS_FLAG)},
     {0},
 };
 static const struct field measured_fields[] = {
@@ -100,6 +124,12 @@ static const struct field measured_fields[] = {
     {FIELD_MATRIX(measured, parts_ms, AS_REAL)},
     {FIELD(measured, regions_count, AS_INTEGER)},
     {FIELD(measured, around_count, AS_INTEGER)},
+    {FIELD(measured, threshold, AS_OBJECT), threshold_fields},
+    {FIELD_ARRAY(measured, levels, AS_OBJECT), level_fields},
+    {FIELD(measured, levels_count, AS_INTEGER)},
+    {FIELD(measured, level, AS_INTEGER)},
+    {FIELD_ARRAY(measured, fault_kinds, AS_TEXT)},
+    {FIELD(measured, fault_kinds_count, AS_INTEGER)},
     {FIELD_ARRAY(measured, regions, AS_OBJECT), region_fields},
     {FIELD_ARRAY(measured, around, AS_OBJECT), around_fields},
     {FIELD_ARRAY(measured, latencies, AS_OBJECT), latency_fields},
@@ -123,7 +153,9 @@ bool measured_from_json(const json_t *detail, struct measured *m) {
     fields_from_json(measured_fields, detail, m, NULL, NULL);
     bool sound = json_object_get(detail, "values") && m->latencies_count <= MEASURE_LATENCIES_MAX &&
                  m->faults_count <= MEASURE_FAULTS_MAX && m->bins_count <= MEASURE_BINS_MAX &&
-                 m->regions_count <= MEASURE_REGIONS_MAX && m->around_count <= AROUND_KINDS_MAX;
+                 m->regions_count <= MEASURE_REGIONS_MAX && m->around_count <= AROUND_KINDS_MAX &&
+                 m->levels_count <= THRESHOLD_STEPS && m->level < THRESHOLD_STEPS &&
+                 m->fault_kinds_count <= MEASURE_FAULT_KINDS_MAX && m->threshold.source <= THRESHOLD_SET;
     if (!sound) memset(m, 0, sizeof *m);
     return sound;
 }

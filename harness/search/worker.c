@@ -272,6 +272,10 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
     uint8_t *region_of_client = xmalloc(r->clients);
     for (uint32_t i = 0; i < r->regions.count; i++) names[i] = r->regions.name[i];
     for (uint32_t i = 0; i < r->clients; i++) region_of_client[i] = (uint8_t)regions_of_process(&r->regions, i);
+    struct span surges[SURGES_MAX];
+    for (uint32_t i = 0; i < r->surges.count; i++)
+        surges[i] = (struct span){r->surges.items[i].from_ns, r->surges.items[i].to_ns};
+
     measure_run(&(struct measure_input){.history = h,
                                         .warmup_ns = r->warmup_ns,
                                         .warmup_is_start = warmup_is_start,
@@ -286,6 +290,9 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .region_of_node = r->regions.of_node,
                                         .region_names = names,
                                         .regions_count = r->regions.count,
+                                        .late_after_ns = r->world.late_after_ns,
+                                        .surges = surges,
+                                        .surges_count = r->surges.count,
                                         .messages = r->counters.messages,
                                         .message_bytes = r->counters.message_bytes,
                                         .syncs = r->counters.syncs,

@@ -4,17 +4,23 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/clock.h"
 #include "base/node_names.h"
 #include "history/figures/figures.h"
 
 #define ROLE_LAG_NS NS_PER_S /* harrow polls the roles of third-party nodes, so it sees an election late */
+
+struct election_times { /* sorted */
+    uint64_t *ns;
+    size_t count, capacity;
+};
 
 struct search {
     const struct measure_input *in;
     const struct try_record *tries; /* in the order of their ends */
     uint32_t count;
     bool writes_only; /* reads may be served throughout, as by the tail of a chain or under a lease */
-    bool has_leaders;
+    struct election_times elections, new_leaders;
     uint64_t longest_failure_ns;             /* of a try */
     uint64_t first_answer_ns[UINT8_MAX + 1]; /* by node; 0 if it gave none */
 };
@@ -69,24 +75,34 @@ bool sample_is_new_leader(const struct history *h, const struct sample *s) {
     return true;
 }
 
-static uint64_t first_new_leader_ns(const struct history *h, struct span when) {
-    for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
-        if (s->time_ns >= when.start_ns && s->time_ns < when.end_ns && sample_is_new_leader(h, s)) return s->time_ns;
-    return MEASURE_NEVER;
+static struct election_times list_elections(const struct history *h, bool only_new_leaders) {
+    struct election_times all = {0};
+    for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++) {
+        if (!is_leader_sample(s) || (only_new_leaders && !sample_is_new_leader(h, s))) continue;
+        ARRAY_ROOM(all.ns, all.count, all.capacity);
+        all.ns[all.count++] = s->time_ns;
+    }
+    if (all.count) qsort(all.ns, all.count, sizeof *all.ns, order_u64);
+    return all;
 }
 
-static uint64_t last_elected_ns(const struct history *h, struct span when) {
-    uint64_t found_ns = MEASURE_NEVER;
-    for (const struct sample *s = h->samples; s && s < h->samples + h->samples_count; s++)
-        if (s->time_ns >= when.start_ns && s->time_ns < when.end_ns && is_leader_sample(s)) found_ns = s->time_ns;
-    return found_ns;
+static uint64_t first_new_leader_ns(const struct search *s, struct span when) {
+    const struct election_times *all = &s->new_leaders;
+    size_t at = first_at_or_after(all->ns, all->count, when.start_ns);
+    return at < all->count && all->ns[at] < when.end_ns ? all->ns[at] : MEASURE_NEVER;
+}
+
+static uint64_t last_elected_ns(const struct search *s, struct span when) {
+    const struct election_times *all = &s->elections;
+    size_t after = first_at_or_after(all->ns, all->count, when.end_ns);
+    return after && all->ns[after - 1] >= when.start_ns ? all->ns[after - 1] : MEASURE_NEVER;
 }
 
 /* Returns when `answer` could have been sent at the earliest: after the election, or else after the fault, and after
  * the last try that its node did not serve. That counts only if a client was then waiting for a timeout. */
 static uint64_t earliest_start_ns(const struct search *s, const struct fault_record *f,
                                   const struct try_record *answer) {
-    uint64_t at_ns = last_elected_ns(s->in->history, (struct span){f->start_ns, answer->end_ns});
+    uint64_t at_ns = last_elected_ns(s, (struct span){f->start_ns, answer->end_ns});
     if (at_ns == MEASURE_NEVER) at_ns = f->end_ns;
 
     uint64_t since_ns = at_ns, timeout_ns = 0;
@@ -128,14 +144,15 @@ static bool clients_moved(const struct search *s, struct span when) {
 /* What happens after the next fault has begun counts only if the first answer was still missing then. */
 static bool service_moved(const struct search *s, uint32_t fault, uint64_t answered_ns) {
     const struct fault_record *f = &s->in->history->faults[fault];
-    uint64_t lag_ns = s->has_leaders ? ROLE_LAG_NS : 0, next_ns = next_fault_ns(s->in, fault);
+    uint64_t lag_ns = s->elections.count ? ROLE_LAG_NS : 0, next_ns = next_fault_ns(s->in, fault);
     uint64_t over_ns = MAX(fault_end_ns(f, s->in->main_ns), answered_ns) + lag_ns;
     struct span when = {f->start_ns, next_ns < answered_ns ? answered_ns + lag_ns : MIN(over_ns, next_ns)};
-    return s->has_leaders ? first_new_leader_ns(s->in->history, when) != MEASURE_NEVER : clients_moved(s, when);
+    return s->elections.count ? first_new_leader_ns(s, when) != MEASURE_NEVER : clients_moved(s, when);
 }
 
 static void survey_run(struct search *s) {
-    s->has_leaders = last_elected_ns(s->in->history, (struct span){0, UINT64_MAX}) != MEASURE_NEVER;
+    s->elections = list_elections(s->in->history, false);
+    s->new_leaders = list_elections(s->in->history, true);
     for (const struct try_record *t = s->tries; t < s->tries + s->count; t++) {
         if (t->outcome >= TRY_REFUSED) s->longest_failure_ns = MAX(s->longest_failure_ns, t->end_ns - t->start_ns);
         if (!s->first_answer_ns[t->node] && is_answer(s, t)) s->first_answer_ns[t->node] = t->end_ns;
@@ -186,9 +203,10 @@ struct failover *failovers_find(const struct measure_input *in) {
     uint64_t moved_ns = 0; /* the end of the latest failover */
     for (uint32_t i = 0; i < h->faults_count; i++) {
         const struct fault_record *f = &h->faults[i];
-        const struct try_record *t = first_answer(&s, f->start_ns);
-        uint64_t leader_ns = first_new_leader_ns(h, (struct span){f->start_ns, next_fault_ns(in, i)});
-        all[i] = (struct failover){MEASURE_NEVER, MEASURE_NEVER, MEASURE_NEVER};
+        bool is_down_for_good = i > 0 && all[i - 1].answered_ns == MEASURE_NEVER;
+        const struct try_record *t = is_down_for_good ? NULL : first_answer(&s, f->start_ns);
+        uint64_t leader_ns = first_new_leader_ns(&s, (struct span){f->start_ns, next_fault_ns(in, i)});
+        all[i] = (struct failover){MEASURE_NEVER, MEASURE_NEVER, MEASURE_NEVER, .fault_ns = f->start_ns};
         if (leader_ns != MEASURE_NEVER) all[i].new_leader_ns = leader_ns - f->start_ns;
         if (!t) continue;
         all[i].answered_ns = t->end_ns;
@@ -196,13 +214,18 @@ struct failover *failovers_find(const struct measure_input *in) {
         all[i].moved = f->start_ns >= moved_ns && service_moved(&s, i, t->end_ns);
         if (all[i].moved) moved_ns = t->end_ns;
     }
+    free(s.elections.ns);
+    free(s.new_leaders.ns);
     free(derived);
     return all;
 }
 
+/* Faults are in the order of their starts, and so are the first answers after them. */
 uint64_t failovers_hidden_ns(const struct failover *all, uint32_t count, struct span when) {
     uint64_t sum = 0;
-    for (const struct failover *f = all; f < all + count; f++) {
+    BISECT(uint32_t, first, 0, count, all[first].answered_ns <= when.start_ns);
+    for (const struct failover *f = all + first; f < all + count; f++) {
+        if (f->fault_ns >= when.end_ns || f->answered_ns == MEASURE_NEVER) break;
         uint64_t start_ns = MAX(f->ready_ns, when.start_ns), end_ns = MIN(f->answered_ns, when.end_ns);
         if (start_ns >= end_ns) continue;
         sum += end_ns - start_ns;

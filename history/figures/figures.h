@@ -2,8 +2,8 @@
  * these metrics. docs/reference/comparisons.md explains the concepts, and each metric has its exact definition in a
  * description beside its computation. tests/trust/load/reference.py is written from both.
  *
- * requests.c gives each request its latency, and percentiles.c ranks them. downtime.c and failover.c measure outages,
- * and measure.c has most other metrics.
+ * requests.c gives each request its latency, and percentiles.c ranks them. threshold.c says when an answer is late.
+ * downtime.c and failover.c find outages, and service_levels.c adds them up. measure.c has most other metrics.
  *
  * Only the main phase after the warm-up is measured. An operation is committed if it was answered. All metrics come
  * from the history and the world's counters, so in the simulator a seed always gives the same, except CPU time. */
@@ -15,6 +15,9 @@ struct span {
     uint64_t start_ns, end_ns;
 };
 
+static inline uint64_t span_length_ns(struct span s) {
+    return s.end_ns - s.start_ns;
+}
 static inline uint64_t fault_end_ns(const struct fault_record *f, uint64_t end_ns) {
     return f->end_ns < end_ns ? f->end_ns : end_ns;
 }
@@ -24,21 +27,25 @@ uint64_t nice_step(uint64_t span, uint32_t parts);
 #define MEASURE_WINDOW_NS (500 * NS_PER_MS) /* the window for the rate after a recovery */
 /* Raise this number when a metric gets another definition, or when a correction of the simulator moves metrics.
  * Baselines record it, and was_redefined in harness/search/suite/baseline.c must name the affected metrics. */
-#define FIGURES_MODEL 6
+#define FIGURES_MODEL 7
 #define SATURATED_PERCENT 80 /* if a CPU or a link is this busy, more clients only make its queue longer */
 #define MEASURE_REGIONS_MAX 15u
 #define MEASURE_LATENCIES_MAX 160u /* kinds of operations times regions */
 #define MEASURE_FAULTS_MAX 200u    /* faults per run that the page can show; the metrics include all */
 #define MEASURE_BINS_MAX 120u      /* points in the plot of throughput */
+#define MEASURE_FAULT_KINDS_MAX 32u
 #define MEASURE_NAME_BYTES 32u
 #define LATENCY_PART_BITS 5u
 #define LATENCY_BUCKETS 896u /* 32 per power of two of microseconds (3 % wide); the last takes all longer ones */
 
 enum measure {
-    MEASURE_THROUGHPUT,   /* committed operations per second */
-    MEASURE_CALM_LATENCY, /* ms; the median of the operations that overlap no fault */
-    MEASURE_AVAILABILITY, /* percent of the time without downtime; see downtime.c */
-    MEASURE_OUTAGE,       /* ms; the longest wait for any request, for a read or for a write */
+    MEASURE_THROUGHPUT,     /* committed operations per second */
+    MEASURE_CALM_LATENCY,   /* ms; the median of the operations that overlap no fault */
+    MEASURE_AVAILABILITY,   /* percent of the time without an outage */
+    MEASURE_SERVED,         /* percent of the due requests that were answered in time */
+    MEASURE_OUTAGE,         /* ms; the longest */
+    MEASURE_SURGE_GOODPUT,  /* committed operations per second */
+    MEASURE_SURGE_RECOVERY, /* ms */
     /* Failover: from the start of a fault until the cluster answers a write that was sent after it; see failover.c. */
     MEASURE_FAILOVER_MEDIAN, /* ms, over the faults after which service moved */
     MEASURE_FAILOVER_MAX,
@@ -65,8 +72,11 @@ enum measure {
     MEASURE_PARTS,            /* ms; the mean of each enum latency_part, in that order */
     MEASURE_BUSIEST_DISK = MEASURE_PARTS + (int)LATENCY_PARTS, /* percent of the time */
     MEASURE_BUSIEST_LINK,
-    MEASURE_REGION_AVAILABILITY, /* this and the next are in measured.regions */
+    MEASURE_REGION_AVAILABILITY, /* this and the next two have a value for each region */
+    MEASURE_REGION_SERVED,
     MEASURE_QUORUM_ROUND_TRIP,
+    MEASURE_FAULT_SERVED, /* this and the next have one for each kind of fault */
+    MEASURE_FAULT_OUTAGE,
     MEASURES,
 };
 
@@ -101,9 +111,28 @@ struct fault_time {
 
 struct measured_region {
     char name[MEASURE_NAME_BYTES];
-    double availability; /* NAN if it has no clients */
-    double quorum_ms;    /* the round trip to the nearest majority of the nodes; the caller of measure_run sets it */
+    double quorum_ms; /* the round trip to the nearest majority of the nodes; the caller of measure_run sets it */
 };
+
+#define THRESHOLD_STEPS 16u
+struct threshold { /* after which an answer is late */
+    uint64_t ns;
+    enum threshold_source { THRESHOLD_MEASURED, THRESHOLD_GUESSED, THRESHOLD_SET } source;
+};
+extern const char *const threshold_source_names[THRESHOLD_SET + 1];
+struct service_received { /* by some requests; NAN if there are none */
+    double availability, served_in_time, outage_ms;
+};
+struct service_level { /* the metrics that depend on the threshold */
+    uint64_t late_after_ns;
+    struct service_received all, regions[MEASURE_REGIONS_MAX];
+    struct service_in_faults {
+        double served_in_time, outage_ms;
+    } faults[MEASURE_FAULT_KINDS_MAX];
+    double surge_recovery_ms;
+    bool never_recovered; /* then surge_recovery_ms is a lower bound */
+};
+
 #define AROUND_KINDS_MAX 12u
 #define AROUND_BINS 56u
 struct around_faults { /* sums over the faults with this name, for each bin of the time since their starts */
@@ -143,6 +172,11 @@ struct measured {            /* one run; has no pointers, so that it can be in s
     struct measured_region regions[MEASURE_REGIONS_MAX];
     struct around_faults around[AROUND_KINDS_MAX];
     uint32_t regions_count, around_count;
+    struct threshold threshold;
+    struct service_level levels[THRESHOLD_STEPS];
+    uint32_t levels_count, level; /* `level` is the index of the one with `threshold` */
+    char fault_kinds[MEASURE_FAULT_KINDS_MAX][MEASURE_NAME_BYTES];
+    uint32_t fault_kinds_count;
     struct fault_time faults[MEASURE_FAULTS_MAX];
     uint32_t faults_count;
     uint32_t buckets[LATENCY_BUCKETS]; /* latencies of all operations */
@@ -165,16 +199,21 @@ struct measure_input {
     const uint8_t *region_of_client; /* by slot; NULL: there are no regions */
     const char *const *region_names;
     uint32_t regions_count;
+    uint64_t late_after_ns;    /* 0 for the default */
+    const struct span *surges; /* in order */
+    uint32_t surges_count;
     const bool *last_step_answered; /* by operation; if it is NULL, the tries tell */
     /* Totals over all nodes for the main phase after the warm-up; UINT64_MAX if unknown. */
     uint64_t messages, message_bytes, syncs, fast_commits, slow_commits, cpu_ns;
     uint64_t busiest_ns, busiest_messages, busiest_disk_ns,
         busiest_link_ns; /* the maxima over the nodes; 0 if unknown */
 };
-/* Describes a stored run, with its start as the warm-up and without totals. The arena holds the regions. */
+/* Describes a stored run, with its start as the warm-up and without totals. The arena holds the regions and surges. */
 struct measure_input measure_input_of(const struct history *h, uint64_t main_ns, const char *options_json,
                                       struct arena *a);
 void measure_run(const struct measure_input *in, struct measured *out);
+/* Switches the metrics to another threshold. Returns false if the run was not measured for that one. */
+bool measure_select_threshold(struct measured *m, struct threshold threshold);
 uint32_t latency_bucket(uint64_t latency_ns);
 uint64_t latency_bucket_us(uint32_t bucket); /* the greatest latency in it */
 
@@ -264,6 +303,7 @@ struct failover {           /* after one fault; MEASURE_NEVER for what did not h
     uint64_t ready_ns;      /* when it would have been answered if no client had waited for its timeout */
     uint64_t new_leader_ns; /* from the fault's start until a node became the leader, before the next fault */
     bool moved;             /* service moved to another node, and no earlier fault has the same failover */
+    uint64_t fault_ns;      /* when the fault began */
 };
 struct failover *failovers_find(const struct measure_input *in); /* one for each fault; the caller frees them */
 /* The part of this time in which the cluster could serve, but the clients waited for their timeout. */
@@ -299,10 +339,41 @@ static inline bool wait_next(struct wait_cursor *c, uint64_t end_ns) {
     return true;
 }
 
+/* threshold.c */
+struct normal_duration {
+    uint64_t ns;
+    bool is_complete; /* every region with requests has contributed */
+};
+struct normal_duration normal_duration_of(const struct measure_input *in, const struct due_operations *due);
+struct threshold threshold_of(const struct measure_input *in, struct normal_duration normal);
+/* Returns the threshold for comparing two runs: one that the user has set, or else the higher one. */
+struct threshold threshold_of_both(struct threshold a, struct threshold b);
+uint64_t threshold_step_ns(uint32_t step);
+
+/* downtime.c */
+struct long_wait { /* also an outage */
+    struct span when;
+    uint64_t down_until_ns, resolution_ns;
+    uint32_t region; /* or LATENCY_ALL */
+};
+struct long_waits {
+    struct long_wait *items; /* the caller frees them */
+    size_t count, capacity;
+    size_t total_count; /* the first items are waits of all requests, in order */
+    struct span tested; /* this and the mask of regions cover the short waits, too */
+    uint32_t regions;
+};
+struct long_waits long_waits_find(const struct measure_input *in, const struct due_operations *due,
+                                  const struct failover *failovers, uint64_t normal_ns, uint64_t shortest_ns);
+/* These return outages that are in order and do not overlap. The caller frees them. */
+struct long_wait *outages_among(const struct long_waits *all, uint32_t region, uint64_t late_after_ns, size_t *count);
+struct long_wait *outages_find(const struct measure_input *in, const struct due_operations *due, uint64_t late_after_ns,
+                               size_t *count);
+
 /* The steps of measure_run. */
 bool measure_is_committed(const struct measure_input *in, uint32_t op); /* answered, and in the measured time */
 void measure_parts(const struct measure_input *in, struct measured *out);
-void measure_downtime(const struct measure_input *in, const struct due_operations *due,
-                      const struct failover *failovers, struct measured *out);
+void measure_service_levels(const struct measure_input *in, const struct due_operations *due,
+                            const struct failover *failovers, struct measured *out);
 void measure_around_faults(const struct due_operations *due, const uint64_t *answers_ns, size_t answers_count,
                            struct measured *out); /* needs out->faults; the answers are sorted */

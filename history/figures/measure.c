@@ -103,13 +103,13 @@ static void count_successes(struct work *w) {
 static void measure_rate(struct work *w) {
     const struct history *h = w->in->history;
     double *rates = xmalloc((w->windows + (size_t)1) * sizeof *rates);
-    uint32_t count = 0;
+    uint32_t count = 0, next = 0;
+    uint64_t calm_from_ns = w->in->warmup_ns;
     for (uint32_t i = 0; i < w->windows; i++) {
         uint64_t start_ns = i * MEASURE_WINDOW_NS, end_ns = start_ns + MEASURE_WINDOW_NS;
-        bool faultless = w->wanted[i] && start_ns >= w->in->warmup_ns;
-        for (uint32_t f = 0; f < h->faults_count && faultless; f++)
-            faultless = h->faults[f].start_ns >= end_ns || h->faults[f].end_ns <= start_ns;
-        if (faultless) rates[count++] = w->successes[i];
+        for (; next < h->faults_count && h->faults[next].start_ns < end_ns; next++)
+            calm_from_ns = MAX(calm_from_ns, h->faults[next].end_ns);
+        if (w->wanted[i] && start_ns >= calm_from_ns) rates[count++] = w->successes[i];
     }
     w->rate = spread_of(rates, count).median;
     if (count == 0) w->rate = NAN;
@@ -376,6 +376,23 @@ static void measure_throughput(const struct work *w, struct measured *out) {
             out->bins[h->complete_ns[op] / out->bin_ns]++;
 }
 
+/*| @term surge_goodput [checks/metrics]
+ *| Answered operations per second during the surges. An answer counts even if it is late, but not if its client has
+ *| given up. */
+
+static void measure_surge_goodput(const struct work *w, struct measured *out) {
+    uint64_t answers = 0, length_ns = 0;
+    for (uint32_t i = 0; i < w->in->surges_count; i++) {
+        struct span surge = w->in->surges[i];
+        struct span when = {MAX(surge.start_ns, w->in->warmup_ns), MIN(surge.end_ns, w->in->main_ns)};
+        if (when.start_ns >= when.end_ns) continue;
+        answers += first_at_or_after(w->ends_ns, w->ends_count, when.end_ns) -
+                   first_at_or_after(w->ends_ns, w->ends_count, when.start_ns);
+        length_ns += span_length_ns(when);
+    }
+    if (length_ns) out->values[MEASURE_SURGE_GOODPUT] = (double)answers / ns_to_seconds(length_ns);
+}
+
 /*| @term delayed_by_timeout [checks/metrics]
  *| The percentage of the sent operations that waited for a client timeout. It includes those that waited for a free
  *| client while timeouts prolonged a failover. */
@@ -395,6 +412,18 @@ static void measure_timeouts(const struct work *w, struct measured *out) {
     free(timed_out);
 }
 
+static void read_surges(const json_t *stored, struct arena *a, struct measure_input *in) {
+    struct span *surges = arena_alloc(a, (json_array_size(stored) + 1) * sizeof *surges);
+    for (size_t i = 0; i < json_array_size(stored); i++) {
+        const json_t *surge = json_array_get(stored, i);
+        surges[i].start_ns = (uint64_t)llround(1e9 * json_number_at(surge, "from"));
+        surges[i].end_ns =
+            json_object_get(surge, "to") ? (uint64_t)llround(1e9 * json_number_at(surge, "to")) : UINT64_MAX;
+    }
+    in->surges = surges;
+    in->surges_count = (uint32_t)json_array_size(stored);
+}
+
 struct measure_input measure_input_of(const struct history *h, uint64_t main_ns, const char *options_json,
                                       struct arena *a) {
     struct measure_input in = {.history = h, .warmup_ns = history_start_ns(h, main_ns), .main_ns = main_ns};
@@ -403,6 +432,8 @@ struct measure_input measure_input_of(const struct history *h, uint64_t main_ns,
     const json_t *regions = json_object_get(options, "regions");
     in.regions_count = (uint32_t)MIN(json_array_size(regions), MEASURE_REGIONS_MAX);
     in.pinned_nodes = MIN((uint32_t)json_integer_at(options, "pinned_nodes"), NODES_MAX);
+    in.late_after_ns = (uint64_t)json_integer_at(options, "late_after_ns");
+    read_surges(json_object_get(json_object_get(options, "load"), "surges"), a, &in);
 
     const char **names = arena_alloc(a, MEASURE_REGIONS_MAX * sizeof *names);
     uint8_t *region_of_client = arena_alloc(a, UINT16_MAX),
@@ -445,7 +476,8 @@ void measure_run(const struct measure_input *in, struct measured *out) {
     count_successes(&w);
     out->committed = w.ends_count;
     measure_throughput(&w, out);
-    measure_downtime(in, &w.due, w.failovers, out);
+    measure_surge_goodput(&w, out);
+    measure_service_levels(in, &w.due, w.failovers, out);
     measure_first_answer(in, out);
     measure_rate(&w);
     measure_faults(&w, out);

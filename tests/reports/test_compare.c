@@ -118,8 +118,8 @@ static void slow_links_are_no_outage(void **state) {
         act(h, at + 200, at + 1000, 0, OP_WRITE, OP_OK);
     }
     expect(measure(h, 10000).values[MEASURE_AVAILABILITY], 100);
-    act(h, 10000, 12500, 0, OP_WRITE, OP_OK);
-    expect(measure(h, 13000).values[MEASURE_AVAILABILITY], 80);
+    act(h, 10000, 16000, 0, OP_WRITE, OP_OK);
+    expect(measure(h, 17000).values[MEASURE_AVAILABILITY], 62.5);
     history_free(h);
 }
 
@@ -155,6 +155,7 @@ static void answers_to_operations_of_the_warm_up_end_a_wait(void **state) {
     struct measure_input in = input(h, 3000);
     struct measured m;
     in.warmup_ns = 1000 * MS;
+    in.late_after_ns = MS;
     measure_run(&in, &m);
     expect(m.values[MEASURE_OUTAGE], 10);
     history_free(h);

@@ -142,9 +142,25 @@ static int read_scenario(struct compare *k, struct error *e) {
                      (double)o->warmup_ns / 1e9, (double)time_ns / 1e9);
 }
 
+static int check_thresholds(const struct compare *k, struct error *e) {
+    uint64_t first_ns = 0;
+    for (uint32_t i = 0; i < k->sides_count; i++) {
+        struct script *s;
+        if (scenario_check(&k->sides[i].options, &s, e)) return -1;
+        uint64_t ns = script_scenario(s)->world.late_after_ns;
+        script_free(s);
+        if (i == 0) first_ns = ns;
+        if (ns != first_ns)
+            return error_set(e,
+                             "%s and %s differ in late_after; give all targets the same with --set late_after=SECONDS",
+                             k->sides[0].name, k->sides[i].name);
+    }
+    return 0;
+}
+
 int compare_prepare(struct compare *k, struct error *e) {
     k->seeds = k->batch->has_seeds ? k->batch->seeds : (struct seed_range){1, 5};
-    if (add_sides(k, e) || read_scenario(k, e)) return -1;
+    if (add_sides(k, e) || read_scenario(k, e) || check_thresholds(k, e)) return -1;
     uint64_t count = k->seeds.last - k->seeds.first;
     if (count >= RUNS_MAX / k->sides_count)
         return error_set(e, "too many --seeds: at most %u runs are allowed, which is %u seeds for %u targets", RUNS_MAX,
@@ -284,6 +300,15 @@ static char *repeating_command(const struct compare *k) {
     return command;
 }
 
+/* A run that did not end has no threshold, and no metrics to switch. */
+static struct threshold share_threshold(const struct compare *k) {
+    struct threshold shared = {0};
+    for (uint32_t i = 0; i < compare_runs_count(k); i++)
+        shared = threshold_of_both(shared, k->results[i].measured.threshold);
+    for (uint32_t i = 0; i < compare_runs_count(k); i++) measure_select_threshold(&k->results[i].measured, shared);
+    return shared;
+}
+
 static void build_comparison(struct compare *k) {
     for (uint32_t i = 0; i < k->sides_count; i++) {
         struct compared_run *runs = arena_alloc(&k->memory, k->seeds_count * sizeof *runs);
@@ -299,7 +324,8 @@ static void build_comparison(struct compare *k) {
                                         .world = k->worlds ? k->worlds : k->common.world,
                                         .command = keep_text(&k->memory, repeating_command(k)),
                                         .targets = k->targets,
-                                        .targets_count = k->sides_count};
+                                        .targets_count = k->sides_count,
+                                        .threshold = share_threshold(k)};
 }
 
 int compares_run(struct compare *all, size_t count, struct error *e) {
@@ -354,9 +380,10 @@ bool target_is_overloaded(const struct compared_target *t) {
 }
 
 json_t *figure_json(const struct compare_row *row) {
-    return json_pack("{s:s, s:o, s:o, s:s}", "metric", row->metric, "operation",
+    return json_pack("{s:s, s:o, s:o, s:o*, s:s}", "metric", row->metric, "operation",
                      result_text(*row->operation ? row->operation : NULL), "region",
-                     result_text(*row->region ? row->region : NULL), "unit", row->unit);
+                     result_text(*row->region ? row->region : NULL), "fault",
+                     *row->fault ? json_text(row->fault) : NULL, "unit", row->unit);
 }
 
 static json_t *numbers_json(const double *numbers, size_t count) {
@@ -534,6 +561,9 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
  *| @option all_valid boolean -- true if every run is valid
  *| @option interrupted boolean -- true if a signal ended the comparison
  *| @option availability_window_ms milliseconds -- always 0, because availability is not measured in windows
+ *| @option late_after_ms milliseconds -- the [threshold](comparisons.md#late-answers) of all targets and regions
+ *| @option late_after_source string -- `"set"`, `"measured"`, or `"guessed"` if too few answers preceded the first
+ *|   fault or surge
  *| @option again string -- the command that repeats the comparison
  *| @option conclusions string[] -- the [conclusions](comparisons.md#conclusions)
  *| @option agreement object = absent -- with `--worlds`: the compared medians (`cells`), how many are `agreeing`, the
@@ -559,6 +589,8 @@ json_t *compare_json(const struct compare *k, bool with_details) {
                           (int)interrupt_count, "availability_window_ms", 0.0, /* it has no windows */
                           "again", json_text(c->command), "conclusions", "agreement",
                           k->worlds ? agreement_json(c) : NULL, "targets", targets);
+    json_object_set_new(o, "late_after_ms", json_real((double)c->threshold.ns / 1e6));
+    json_object_set_new(o, "late_after_source", json_string(threshold_source_names[c->threshold.source]));
     with_unprinted(o, json_pack("{s:o, s:b, s:i}", "doc", result_text(c->doc), "simulated_time", !k->batch->real_time,
                                 "seeds_count", c->targets->runs_count));
     json_object_set_new(o, "conclusions", render_list("compare.answer.conclusions", o));

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <math.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/paths.h"
@@ -18,13 +19,19 @@
 #define ALL_FIGURES ((1u << KEY_FIGURES) - 1)
 #define DOWNTIME_RISE_MIN 0.1 /* in points of availability; one short wait can cost less than this */
 #define SIGNIFICANCE_MIN 3.1  /* in standard deviations; noise exceeds this once in a thousand comparisons */
-#define MODEL_OF_WAITS 6      /* the first with the present definitions of availability and failover */
+#define MODEL_OF_THRESHOLD 7  /* the first with the present definition of availability */
+#define MODEL_OF_WAITS 6      /* likewise, of failover */
 #define MODEL_OF_SCHEDULE 5   /* the first in which every request counts from when it was due */
 
-struct kind_latencies { /* of one run */
+struct run_metrics { /* of one run */
     uint32_t count;
     uint32_t clients_needed; /* 0 if there were enough */
     struct latency items[MEASURE_LATENCIES_MAX];
+    struct threshold threshold;
+    struct {
+        uint64_t late_after_ns;
+        double availability;
+    } levels[THRESHOLD_STEPS];
 };
 
 /* Each kind of operation has these figures, named like "calm_latency_p50 of write". */
@@ -147,20 +154,26 @@ static double round_as_stored(double figure) {
 
 void baseline_prepare(struct suite *s) {
     for (size_t i = 0; s->baseline && i < s->count; i++)
-        s->tests[i]->kinds = shared_calloc(FIGURE_VALUES_MAX * sizeof(struct kind_latencies));
+        s->tests[i]->metrics = shared_calloc(FIGURE_VALUES_MAX * sizeof(struct run_metrics));
 }
 
 void baseline_free_test(struct test *t) {
-    if (t->kinds) munmap(t->kinds, FIGURE_VALUES_MAX * sizeof(struct kind_latencies));
+    if (t->metrics) munmap(t->metrics, FIGURE_VALUES_MAX * sizeof(struct run_metrics));
 }
 
 void baseline_share_run(const struct test *t, uint32_t run, const struct measured *m) {
-    if (!t->kinds || run >= FIGURE_VALUES_MAX) return;
-    struct kind_latencies *kinds = &t->kinds[run];
-    kinds->count = 0;
-    kinds->clients_needed = m->clients_needed;
+    if (!t->metrics || run >= FIGURE_VALUES_MAX) return;
+    struct run_metrics *shared = &t->metrics[run];
+    shared->count = 0;
+    shared->clients_needed = m->clients_needed;
     for (const struct latency *l = m->latencies; l < m->latencies + m->latencies_count; l++)
-        if (*l->operation && !*l->region) kinds->items[kinds->count++] = *l;
+        if (*l->operation && !*l->region) shared->items[shared->count++] = *l;
+
+    shared->threshold = m->threshold;
+    for (uint32_t i = 0; i < THRESHOLD_STEPS; i++) {
+        shared->levels[i].late_after_ns = m->levels[i].late_after_ns;
+        shared->levels[i].availability = m->levels[i].all.availability;
+    }
 }
 
 static void add_value(struct test *t, const char *name, double figure) {
@@ -180,8 +193,8 @@ void baseline_add_run(struct test *t, const struct pool_report *r) {
 /* Goes through the runs in order, so that the order of the figures does not depend on the workers either. */
 static void add_kinds(struct test *t) {
     for (size_t run = 0; run < t->results_count && run < FIGURE_VALUES_MAX; run++) {
-        uint32_t count = t->results[run].outcome == OUTCOME_VALID ? t->kinds[run].count : 0;
-        for (const struct latency *l = t->kinds[run].items; l < t->kinds[run].items + count; l++) {
+        uint32_t count = t->results[run].outcome == OUTCOME_VALID ? t->metrics[run].count : 0;
+        for (const struct latency *l = t->metrics[run].items; l < t->metrics[run].items + count; l++) {
             const uint64_t ns[KIND_FIGURES] = {l->calm_p50_ns, l->calm_p99_ns, l->faulty_p50_ns, l->faulty_p99_ns};
             for (size_t i = 0; i < KIND_FIGURES; i++) {
                 char *name = xformat("%s%s", kind_prefixes[i], l->operation);
@@ -192,14 +205,40 @@ static void add_kinds(struct test *t) {
     }
 }
 
+static uint64_t recorded_threshold_ns(const json_t *known) {
+    return (uint64_t)json_integer_at(known, "late_after_ns");
+}
+
+/* Replaces the availabilities of the runs, each with its own threshold, by those for one threshold, and returns that.
+ * By default it is the baseline's. Otherwise a slower system would get a higher one, and so fewer outages. */
+static uint64_t use_one_threshold(struct test *t, const json_t *known) {
+    size_t runs = MIN(t->results_count, FIGURE_VALUES_MAX);
+    struct threshold shared = {0};
+    for (size_t run = 0; run < runs; run++)
+        if (t->results[run].outcome == OUTCOME_VALID) shared = threshold_of_both(shared, t->metrics[run].threshold);
+    for (uint32_t step = 0; step < THRESHOLD_STEPS && shared.source != THRESHOLD_SET; step++)
+        if (threshold_step_ns(step) == recorded_threshold_ns(known)) shared.ns = threshold_step_ns(step);
+
+    const char *name = compare_row_of(MEASURE_AVAILABILITY).metric;
+    json_array_clear(json_object_get(t->figures, name));
+    for (size_t run = 0; run < runs; run++) {
+        for (uint32_t i = 0; t->results[run].outcome == OUTCOME_VALID && i < THRESHOLD_STEPS; i++) {
+            double availability = t->metrics[run].levels[i].availability;
+            if (t->metrics[run].levels[i].late_after_ns == shared.ns && !isnan(availability))
+                add_value(t, name, availability);
+        }
+    }
+    return shared.ns;
+}
+
 /* A regression stays one, since a slower system also needs more clients. */
 static void name_too_few_clients(struct test *t) {
     uint32_t runs = 0, lacking = 0, needed = 0;
     for (size_t run = 0; run < t->results_count && run < FIGURE_VALUES_MAX; run++) {
         if (t->results[run].outcome != OUTCOME_VALID) continue;
         runs++;
-        lacking += t->kinds[run].clients_needed > 0;
-        if (t->kinds[run].clients_needed > needed) needed = t->kinds[run].clients_needed;
+        lacking += t->metrics[run].clients_needed > 0;
+        if (t->metrics[run].clients_needed > needed) needed = t->metrics[run].clients_needed;
     }
     if (lacking && 2 * lacking >= runs)
         buffer_printf(&t->compared,
@@ -249,7 +288,8 @@ static bool is_of_this_model(const json_t *known) { /* releases before 0.3.0 rec
  * can be enough to move the median. These models gave every fault a failover, so a test with faults has one. */
 static bool was_redefined(struct compare_row row, const json_t *known) {
     json_int_t model = json_integer_at(known, "model");
-    if (row.measure == MEASURE_AVAILABILITY || row.measure == MEASURE_FAILOVER_MEDIAN) return model < MODEL_OF_WAITS;
+    if (row.measure == MEASURE_AVAILABILITY) return model < MODEL_OF_THRESHOLD;
+    if (row.measure == MEASURE_FAILOVER_MEDIAN) return model < MODEL_OF_WAITS;
     if (model >= MODEL_OF_SCHEDULE) return false;
     return row.permille != 500 || json_object_get(known, compare_row_of(MEASURE_FAILOVER_MEDIAN).metric);
 }
@@ -293,11 +333,22 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
     if (significant)
         buffer_printf(&t->compared, "a regression (--tolerance is %lu %%; --update-baseline accepts it)\n", tolerance);
     else if (too_few)
-        buffer_printf(&t->compared, "this may be noise; the baseline and this test each need at least %u runs\n",
-                      RANK_VALUES_MIN);
+        buffer_printf(&t->compared, "undecided\n");
     else
         buffer_printf(&t->compared, "noise can explain this\n");
+    t->lacks_runs |= too_few;
     return significant ? VERDICT_INVALID : too_few ? VERDICT_UNKNOWN : VERDICT_VALID;
+}
+
+static enum verdict compare_key(struct compare_row row, const json_t *known, struct test *t, uint64_t tolerance) {
+    uint64_t recorded_ns = recorded_threshold_ns(known);
+    if (row.measure != MEASURE_AVAILABILITY || !recorded_ns || recorded_ns == t->late_after_ns)
+        return compare_figure(row, known, t, tolerance);
+    buffer_printf(&t->compared,
+                  "availability was not compared: the baseline has another threshold; use --set late_after=%.9g, or "
+                  "--update-baseline\n",
+                  (double)recorded_ns / 1e9);
+    return VERDICT_UNKNOWN;
 }
 
 static enum verdict compare_kinds(const json_t *known, struct test *t, uint64_t tolerance) {
@@ -397,13 +448,17 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
     s->compared++;
     for (size_t i = 0; i < KEY_FIGURES; i++) {
         if (was_redefined(compare_key_figure(i), known)) continue;
-        enum verdict verdict = compare_figure(compare_key_figure(i), known, t, tolerance);
+        enum verdict verdict = compare_key(compare_key_figure(i), known, t, tolerance);
         t->baseline = verdict_merge(t->baseline, verdict);
         worse |= (uint32_t)(verdict != VERDICT_VALID) << i;
     }
     t->baseline = verdict_merge(t->baseline, compare_kinds(known, t, tolerance));
     if (!worse && t->baseline != VERDICT_VALID) worse = ALL_FIGURES;
     if (!t->compared.size) buffer_printf(&t->compared, "no metric is more than %lu %% worse\n", tolerance);
+    if (t->lacks_runs)
+        buffer_printf(&t->compared,
+                      "to decide, the baseline and this test each need at least %u runs with the metric\n",
+                      RANK_VALUES_MIN);
     name_uncompared(known, t);
     name_too_few_clients(t);
     if (worse && !is_of_this_model(known))
@@ -418,7 +473,13 @@ static json_t *record_test(const struct suite *s, struct test *t) {
     json_t *record = json_copy(t->figures), *typical = store_typical_run(s, t, ALL_FIGURES, NULL, &e);
     uint64_t valid = t->counts[OUTCOME_VALID];
     json_object_set_new(record, "model", json_integer(FIGURES_MODEL));
+    json_object_set_new(record, "late_after_ns", json_integer((json_int_t)t->late_after_ns));
     buffer_printf(&t->compared, "recorded from %lu run%s; nothing was compared\n", valid, plural(valid));
+    if (valid < RANK_VALUES_MIN)
+        buffer_printf(&t->compared,
+                      "these are too few to tell a regression from noise; record at least %u, as with --seeds 1..%u "
+                      "--update-baseline\n",
+                      RANK_VALUES_MIN, RANK_VALUES_MIN);
     name_too_few_clients(t);
     if (typical) {
         json_object_del(typical, "run"); /* it has the date, and equal runs should give equal files */
@@ -437,6 +498,7 @@ static void compare_or_record_test(struct suite *s, struct test *t, const char *
     json_t *tests = json_object_get(s->baseline, "tests");
     const json_t *known = s->updates_baseline ? NULL : json_object_get(tests, key);
     uint64_t valid = t->counts[OUTCOME_VALID];
+    t->late_after_ns = use_one_threshold(t, known);
     if (known && valid && is_outdated(known)) {
         t->uncompared = true;
         s->outdated++;
@@ -478,6 +540,8 @@ static bool may_record(const struct suite *s, const char *folder) {
  *| - `latency_p50`, `latency_p99`, `availability` and `failover_median`;
  *| - for each kind of operation, the p50 and p99 of the requests that overlapped no fault
  *|   (`calm_latency_p50 of write`), and of the requests that did (`fault_latency_p50 of write`).
+ *|
+ *| It also keeps the [threshold](comparisons.md#late-answers) of `availability`, and later runs use that by default.
  *|
  *| A metric has regressed, and the exit status is 1, if both of these hold:
  *|

@@ -55,10 +55,12 @@ struct test { /* a scenario with its options */
     size_t results_count, results_capacity;
     uint64_t done, counts[OUTCOMES], ops_ok, ops_ok_min;
     double seconds;
-    json_t *findings;             /* as findings_collect sets it */
-    json_t *figures;              /* maps each figure to its values in the valid runs */
-    struct kind_latencies *kinds; /* by run, in shared memory, since they do not fit into a pool_report */
-    struct buffer compared;       /* the result of the comparison with the baseline, as text */
+    json_t *findings;            /* as findings_collect sets it */
+    json_t *figures;             /* maps each figure to its values in the valid runs */
+    struct run_metrics *metrics; /* by run, in shared memory, since they do not fit into a pool_report */
+    uint64_t late_after_ns;      /* with a baseline, the threshold of its availability */
+    bool lacks_runs;             /* a metric is worse, but too few runs have it */
+    struct buffer compared;      /* the result of the comparison with the baseline, as text */
     enum verdict baseline;
     bool uncompared;      /* nothing was compared with the baseline; `compared` says why */
     bool optional;        /* nobody has named its scenario, so it is left out if the target lacks what it needs */

@@ -95,6 +95,7 @@ class Comparison:
                     run = history.repeat(reported["replay"])
                     if warmup := re.search(r"--warmup (\S+)", result["again"]):
                         run.start = round(float(warmup[1]) * S)
+                    run.use_threshold(round(result["late_after_ms"] * MS))
                     self.runs[name].append(run)
                     settle_percentiles(run, metrics)
                     metrics |= run.metrics

@@ -11,12 +11,16 @@ import functools
 import itertools
 import json
 import math
+import pathlib
 import shlex
 import sqlite3
 import statistics
 import subprocess
 import sys
 import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+import service_reference  # noqa: E402
 
 MS, S, NEVER = 10**6, 10**9, math.inf
 PERCENTILES = {"latency_p50": 50, "latency_p99": 99, "latency_p999": 99.9}
@@ -85,6 +89,10 @@ class Request:
     behind_timeout: int = 0  # if it waited for a client: its time in which only timeouts prolonged a failover
     blur: int = 0  # the error of `due`: a row of the table unsent has only the first and the last of its times
 
+    @property
+    def starts(self):
+        return {self.sent, *(t.start_ns for t in self.tries)} - {NEVER}
+
 
 @functools.cache
 def row_type(columns):
@@ -113,7 +121,7 @@ class Run:
         for r in self.requests:
             r.latency = self.end_of_latency(r) - r.due
         self.leaders = [s for s in self.samples if s.kind == "role" and s.role == "leader"]
-        self.start = self.end_of_warmup()
+        self.start, self.threshold = self.end_of_warmup(), self.own_threshold
         for r, (_, possible, real, _) in itertools.product(self.requests, self.failovers):
             if r.sent > r.due:
                 r.behind_timeout += max(0, min(r.due + r.latency, real) - max(r.due, possible))
@@ -151,6 +159,7 @@ class Run:
         time = max(r.ended for r in sent if r.due < first_answer)
         while waiting := [r.sent for r in sent if r.due <= time < r.sent]:
             time = max(waiting)
+        time = min(max(time, *(r.ended for r in sent if r.sent < time)), 2 * time - first_answer)
         return min(time, first_request + (self.end - first_request) // 4,
                    first_request + 5 * S if first_answer > first_request + 5 * S else NEVER,
                    *(f.start_ns for f in self.faults if f.start_ns > first_answer))
@@ -220,32 +229,35 @@ class Run:
                               is_own and self.has_moved(fault, write.ended, following)))
         return found
 
-    def waits(self, requests):
-        """Yields the start and the end of each wait, and its length without the time that only a timeout added."""
-        starts = sorted(t.start_ns for r in requests for t in r.tries) + [NEVER]
-        answers = sorted(r.ended for r in requests if r.answered)
-        for last, following in zip([0] + answers, answers + [self.end]):
-            begin, end = max(starts[bisect.bisect_left(starts, last)], self.start), min(following, self.end)
-            if begin < end:
-                added = [min(end, real) - max(begin, possible) for _, possible, real, _ in self.failovers]
-                yield begin, end, end - begin - max([0] + added)
+    @functools.cached_property
+    def normal_durations(self):
+        surges = [round(s["from"] * S) for s in self.options.get("load", {}).get("surges", [])]
+        calm_until = min([self.end, *surges, *(f.start_ns for f in self.faults)])
+        return service_reference.normal_durations(self.requests, calm_until)
 
-    def normal_duration(self, region):
-        answers = [r for r in select(self.counted, region=region) if r.answered]
-        calm = list(filter(self.is_calm, answers))
-        sample = calm if len(calm) >= 5 else answers
-        groups = [sample] + [g for kind in {r.kind for r in sample} if len(g := select(sample, kind)) >= 5]
-        return max((sorted(r.ended - r.sent for r in g)[9 * (len(g) - 1) // 10] for g in groups if g), default=0)
+    @functools.cached_property
+    def own_threshold(self):
+        normal_ms = max(self.normal_durations.values(), default=0) / MS
+        return self.options.get("late_after_ns") or service_reference.default_threshold_ms(normal_ms) * MS
 
-    def classes(self, region=None):
-        requests = select(self.requests, region=region)
-        return requests, select(requests, "read"), [r for r in requests if r.kind != "read"]
+    @functools.cached_property
+    def service(self):
+        def added(begin, end):
+            return max([0] + [min(end, real) - max(begin, possible) for _, possible, real, _ in self.failovers])
+
+        normal = max(self.normal_durations.values(), default=0)
+        return service_reference.Service(self.requests, self.start, self.end, normal, added)
+
+    def use_threshold(self, ns):
+        """Runs that are shown together share the highest of their own thresholds."""
+        self.threshold = ns
+        vars(self).pop("metrics", None)
 
     def availability(self, region=None):
-        waits = list(self.waits(select(self.requests, region=region)))
-        threshold = max(50 * MS, 3 * self.normal_duration(region))
-        down = max(sum(ns for *_, ns in self.waits(group) if ns > threshold) for group in self.classes(region))
-        return 100 - 100 * down / (waits[-1][1] - waits[0][0])
+        return self.service.availability(self.threshold, region)
+
+    def served_in_time(self, region=None):
+        return self.service.served_in_time(select(self.counted, region=region), self.threshold)
 
     def totals(self):
         done = sum(self.start < a.ended <= self.end for a in self.answers)
@@ -256,7 +268,8 @@ class Run:
         totals = {
             "throughput": min(done, offered) * S / (self.end - self.start),
             "availability": self.availability(),
-            "longest_outage": max(length for group in self.classes() for *_, length in self.waits(group)) / MS,
+            "longest_outage": self.service.longest_outage(self.threshold) / MS,
+            "served_in_time": self.served_in_time(),
             "first_answer": (self.answers[0].ended - min(r.due for r in self.requests)) / MS,
             "unanswered": 100 * sum(not r.answered for r in self.counted) / len(self.counted),
             "delayed_by_timeout": 100 * len(delayed) / sum(r.sent < NEVER for r in self.counted),
@@ -288,4 +301,5 @@ class Run:
             distances = sorted(ms for ms, other in zip(region["rtt_ms"], self.regions) for _ in other["nodes"])
             result["quorum_round_trip", None, region["name"]] = distances[len(distances) // 2]
             result["region_availability", None, region["name"]] = self.availability(region["name"])
+            result["region_served_in_time", None, region["name"]] = self.served_in_time(region["name"])
         return result

@@ -13,7 +13,7 @@ RESULTS = {"valid": "pass", "invalid": "FAIL", "unknown": "unknown"}
 OUTCOMES = {"answered": "answered", "session": "opened a session", "refused": "refused or failed",
             "timeout": "timed out", "unknown": "gave no result"}
 FACTS = {"availability": "availability", "longest outage": "longest_outage", "failover, median": "failover_median",
-         "first answer after": "first_answer"}
+         "first answer after": "first_answer", "served in time": "served_in_time"}
 SUBJECTS = {
     "the fraction served": "success", "throughput": "throughput", "the longest owed wait": "available",
     "the longest time without a leader": "new_leader", "the majority's longest outage": "majority_serves",
@@ -99,9 +99,19 @@ def worst_fault(report, title, time, value):
             and re.findall(r"(\w+) was the leader", title) in ([], leaders[-1:]))
 
 
-def region_availability(report, region, value, is_worst=True):
+def worst_region(report, region, value):
     own, lowest = report.run.availability(region), min(report.run.availability(r["name"]) for r in report.run.regions)
-    return shows(value, own) and (not is_worst or own == lowest)
+    return shows(value, own) and own == lowest < report.run.availability()
+
+
+def threshold(report, value, guess):
+    measured = all({region for _, region in x.normal_durations} == {r.region for r in x.requests} for x in report.runs)
+    return shows(value, report.run.threshold / MS) and measured != bool(guess)
+
+
+def coarse_availability(report, points):
+    return any(shows(points, min(100, 100 * sum(o.resolution for o in x.service.outages(x.threshold))
+                                 / x.service.tested_time())) for x in report.runs)
 
 
 def clients_would_do(report, clients):
@@ -137,8 +147,12 @@ SENTENCES = {
     "The median latency is <VALUE>, and the p99 is <VALUE>": lambda r, p50, p99:
         shows_percentile(p50, r.run.counted, 50) and shows_percentile(p99, r.run.counted, 99),
     "The fault with the highest p99 is (.*) at <N> s: <VALUE>": worst_fault,
-    r"The worst region is (\w+), with an availability of <N> %": region_availability,
-    r"availability in (\w+) <N> %( \(the worst region\))?": region_availability,
+    r"The worst region is (\w+), with an availability of <N> %": worst_region,
+    r"availability in (\w+) <N> % \(<N> % served in time\)": lambda r, region, value, served:
+        shows(value, r.run.availability(region)) and shows(served, r.run.served_in_time(region)),
+    r"late after <N> ms \((?:the default|(a guess))[^)]*\)": threshold,
+    "The availability may be off by up to <N> points, because few requests tested the ends of the outages. Use a "
+    "higher rate or more clients": coarse_availability,
     f"({'|'.join(FACTS)}) <VALUE>": lambda r, name, value: shows(value, r.run.metrics[key_of(FACTS[name])]),
     "The metrics leave out the start: <n> operations? sent in the first <value>": lambda r, count, time:
         shows(count, sum(q.sent <= r.run.start > q.due for q in r.run.requests))
@@ -158,7 +172,8 @@ SENTENCES = {
     "the darkest cell has <n> operations?": lambda r, count: shows(count, max(cell[4] for cell in r.heat_cells())),
     "Each latency covers the operations that were due within <value>, so it can rise just before a fault":
         lambda r, width: shows(width, 1000 * (r.heat_cells()[0][1] - r.heat_cells()[0][0])),
-    "faults are pink|--verbose adds the p99 around each fault": lambda r: r.run.faults,
+    "faults are pink": lambda r: r.run.faults,
+    "--verbose adds the outages and the p99 around each fault": lambda r: r.run.faults or r.run.availability() < 100,
     r"(\S+): HdrHistogram log": lambda r, name: name == r.run.row.run,
     "All metrics are in latency.csv . This page is from (harrow report .*) ": lambda r, command:
         all(run.row.run in command for run in r.runs),
@@ -196,6 +211,10 @@ def check_tables(reader, run):
             count = sum(r.answered for r in group)
             reader.expect(all(shows_percentile(cell, group, p) for cell, p in zip(cells, RANKS))
                           and shows(answered, count) and shows(others, len(group) - count), f"the row {name}: {cells}")
+    longest = sorted(sorted(run.service.outages(run.threshold), key=lambda o: o.begin - o.end)[:10])
+    for o, row in zip(longest, next((t[1:] for t in tables if "resolution" in t[0]), []), strict=True):
+        truths = o.begin, o.end - o.begin, o.resolution
+        reader.expect(all(shows(cell, ns / MS) for cell, ns in zip(row, truths)), f"the outage {row} is {o}")
     for f, row in zip(run.faults, next((t[1:] for t in tables if "during" in t[0]), []), strict=True):
         length = max(S, f.end_ns - f.start_ns)
         edges = f.start_ns - length, f.start_ns, f.end_ns, f.end_ns + length
@@ -253,8 +272,10 @@ def check_charts(reader, report):
 
 def check_report(runs, *options):
     output = harrow("report", "--latency", *(run.row.run for run in runs), *options)
+    for run in runs:
+        run.use_threshold(max(other.own_threshold for other in runs))
     report, reader = Report(runs), Reader(SENTENCES, f"store/{runs[0].row.run}/latency/latency.html")
-    paragraphs, _ = terminal(re.sub(rf"(?m)^({'|'.join(FACTS)}|availability in \w+) +", r"\1 ", output))
+    paragraphs, _ = terminal(re.sub(rf"(?m)^({'|'.join(FACTS)}|late after|availability in \w+) +", r"\1 ", output))
     tries = {note for table in reader.page.all(".slowest") for note in table.prose()}
     paragraphs += [element.text(".chip") for element in reader.page.prose() if element not in tries]
     for paragraph in paragraphs:

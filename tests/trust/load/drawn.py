@@ -85,8 +85,9 @@ def plays(case, schedule):
         yield reference.play(case, schedule, lambda region: r.uniform(0, most[region]))
 
 
-def true_metrics(case, schedule):
-    return (reference.metrics(case, requests) for requests in plays(case, schedule))
+def true_metrics(case, schedule, measured):
+    """The threshold is the one that harrow states, since the second target has a part in it."""
+    return (reference.metrics(case, requests, measured["late_after_ms"] / 1000) for requests in plays(case, schedule))
 
 
 def measure(case):
@@ -97,7 +98,8 @@ def measure(case):
     result, late_s = harrow("compare", "case.lua", "--targets", "./planned.lua,raft", "--seeds", case.seed,
                             "--world", WORLD, "-j", 2 if WORLD == "local" else 1, *warmup)
     figures = result["targets"][0]["runs"][0]["figures"]
-    return {(f["metric"], f["operation"], f["region"]): f["value"] for f in figures}, late_s
+    measured = {(f["metric"], f["operation"], f["region"]): f["value"] for f in figures}
+    return measured | {"late_after_ms": result["late_after_ms"]}, late_s
 
 
 def differences(truths, measured):
@@ -114,7 +116,7 @@ def differences(truths, measured):
 def compare_simulated(case, schedule):
     """Returns the differences, and whether a busy machine can explain them."""
     measured, _ = measure(case)
-    truths = true_metrics(case, schedule)
+    truths = true_metrics(case, schedule, measured)
     wrong = list(differences([next(truths)], measured))
     if wrong and any(not any(differences([truth], measured)) for truth in truths):
         print(f"    case {case.seed} agrees only with late messages; without them, {wrong[0]}")
@@ -162,10 +164,10 @@ def compare_ranges(case, schedule):
 
 
 def compare_real(case, schedule):
-    truths, was_late = list(true_metrics(case, schedule)), False
+    was_late = False
     for _ in range(ATTEMPTS):
         measured, late_s = measure(case)
-        wrong = list(differences(truths, measured))
+        wrong = list(differences(list(true_metrics(case, schedule, measured)), measured))
         was_late |= late_s > NOISE_S[WORLD]
         if not wrong:
             break

@@ -10,6 +10,11 @@ import dataclasses
 import fractions
 import itertools
 import math
+import pathlib
+import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+import service_reference  # noqa: E402
 
 PERCENTILES = {"latency_p50": "50", "latency_p99": "99", "latency_p999": "99.9"}
 CATCH_UP_S = 0.000004  # after a stall, the server makes about four system calls for each request that it has held
@@ -24,6 +29,10 @@ class Request:
     ended: float = math.inf  # when it was answered, failed, timed out or was dropped
     answered: bool = False
     timed_out: bool = False
+
+    @property
+    def starts(self):
+        return [] if self.sent is None else [self.sent]
 
 
 @dataclasses.dataclass
@@ -111,6 +120,7 @@ def end_of_start(case, requests):
     time = max(r.ended for r in sent if r.due < first_answer)
     while waiting := [r for r in sent if r.due <= time < r.sent]:
         time = min(r.sent for r in waiting)
+    time = min(max(time, *(r.ended for r in sent if r.sent < time)), 2 * time - first_answer)
 
     limits = [p.begin for p in pauses(case) if p.begin > first_answer]
     limits.append(first_request + (case.time - first_request) / 4)
@@ -150,7 +160,7 @@ def is_calm(case, begin, end):
 
 
 def possible_answers(case, requests):
-    """Yields when the first write after a fault would have had its answer, had the clients not waited for timeouts."""
+    """Yields when the first write after a fault would have had its answer without timeouts, and when it had it."""
     kind = "write" if "write" in case.kinds else "read"
     for pause in pauses(case):
         later = [r for r in requests if r.answered and r.kind == kind and r.sent >= pause.begin]
@@ -158,46 +168,29 @@ def possible_answers(case, requests):
         if not first or first.sent <= pause.end:
             continue
         if any(r.timed_out and pause.end < r.ended <= first.sent for r in requests):
-            yield pause.end + first.ended - first.sent
+            yield pause.end + first.ended - first.sent, first.ended
 
 
-def waits(case, requests, start):
-    """A wait lasts from the first try that is sent after an answer until the next answer. A request has one try."""
-    times = [0] + sorted(r.ended for r in requests if r.answered and r.ended < case.time) + [case.time]
-    for last, following in zip(times, times[1:]):
-        tries = [r.sent for r in requests if r.sent is not None and last <= r.sent < following]
-        if tries and following > start:
-            yield max(min(tries), start), following
+def normal_duration(case, requests):
+    calm_until = min([case.time] + [p.begin for p in pauses(case)])
+    return max(service_reference.normal_durations(requests, calm_until).values(), default=0)
 
 
-def lengths_of(stretches, possible):
-    return [min([end] + [time for time in possible if time > begin]) - begin for begin, end in stretches]
-
-
-def normal_duration(case, answers):
-    calm = [a for a in answers if is_calm(case, a.due, a.ended)]
-    sample = calm if len(calm) >= 5 else answers
-    by_kind = [[a for a in sample if a.kind == kind] for kind in set(case.kinds)]
-    groups = [sample] + [group for group in by_kind if len(group) >= 5]
-    return max((sorted(a.ended - a.sent for a in g)[9 * (len(g) - 1) // 10] for g in groups if g), default=0)
-
-
-def metrics(case, requests):
+def metrics(case, requests, threshold):
     """Returns {(metric, kind or None, region or None): value}, in the units of `harrow compare`."""
     start = case.warmup or end_of_start(case, requests)
     answers = [r for r in requests if r.answered]
     counted = [r for r in requests if (r.ended if r.sent is None else r.sent) > start]
     latencies = [(r, latency(case, r, answers)) for r in counted]
 
-    stretches = list(waits(case, requests, start))
     possible = list(possible_answers(case, requests))
-    classes = [requests] + [[r for r in requests if r.kind == kind] for kind in ("read", "write")]
-    lengths = [lengths_of(waits(case, group, start), possible) for group in classes]
-    threshold = max(0.05, 3 * normal_duration(case, [r for r in counted if r.answered]))
-    downtime = max(sum(x for x in group if x > threshold) for group in lengths)
+    service = service_reference.Service(
+        requests, start, case.time, normal_duration(case, requests),
+        lambda begin, end: max([0] + [min(end, real) - max(begin, early) for early, real in possible]))
     totals = {
-        "availability": 100 - 100 * downtime / (stretches[-1][1] - stretches[0][0]),
-        "longest_outage": 1000 * max(sum(lengths, [])),
+        "availability": service.availability(threshold),
+        "longest_outage": 1000 * service.longest_outage(threshold),
+        "served_in_time": service.served_in_time(counted, threshold),
         "first_answer": 1000 * (min(a.ended for a in answers) - requests[0].due),
         "throughput": min(sum(start < a.ended < case.time for a in answers), sum(r.due >= start for r in requests))
         / (case.time - start),

@@ -1,0 +1,82 @@
+"""The threshold and the outages of some requests, as `harrow help normal-duration` and `harrow help outage` define them.
+
+The references of load/ and claims/ share this. A request has `due`, `sent`, `ended`, `answered`, `kind`, `region`, and
+the `starts` of its tries. Change this file from the descriptions, not from the code.
+"""
+import bisect
+import collections
+import math
+
+STEPS_MS = [50, 70, 100, 150, 200, 300, 500, 700, 1000, 1500, 2000, 3000, 5000, 10000, 20000, 60000]
+Wait = collections.namedtuple("Wait", "begin end evidence resolution")
+
+
+def normal_durations(requests, calm_until):
+    """Returns {(kind, region): p90}."""
+    taken = collections.defaultdict(list)
+    for r in sorted(requests, key=lambda r: r.due):
+        group = taken[r.kind, r.region]
+        if r.answered and r.ended <= calm_until and (not group or r.sent >= group[-1].ended):
+            group.append(r)
+    return {key: sorted(r.ended - r.sent for r in g)[9 * (len(g) - 1) // 10] for key, g in taken.items() if len(g) > 1}
+
+
+def default_threshold_ms(normal_ms):
+    return next((ms for ms in STEPS_MS if ms >= 3 * normal_ms), STEPS_MS[-1])
+
+
+class Service:
+    def __init__(self, requests, start, end, normal, added):
+        """`added` gives the part of a wait that only the clients' timeouts added to a failover."""
+        self.requests, self.start, self.end, self.normal, self.added = requests, start, end, normal, added
+
+    def evidence(self, tries, answer):
+        answered = [i for i, (_, r) in enumerate(tries) if r.answered and r.ended == answer]
+        if answer == math.inf:
+            return tries[-1][0]
+        if not answered or answer - tries[answered[-1]][0] > 2 * self.normal:
+            return answer - self.normal
+        return tries[max(0, answered[-1] - 1)][0]
+
+    def waits(self, requests):
+        tries = sorted(((time, r) for r in requests for time in r.starts), key=lambda pair: pair[0])
+        starts, answers = [time for time, _ in tries], sorted(r.ended for r in requests if r.answered)
+        for last, following in zip([0] + answers, answers + [math.inf]):
+            own = tries[bisect.bisect_left(starts, last):bisect.bisect_left(starts, following)]
+            if own and (begin := max(own[0][0], self.start)) < (answer := min(following, self.end)):
+                end = answer - self.added(begin, answer)
+                evidence = min(max(begin, self.evidence(own, following)), end)
+                yield Wait(begin, end, evidence, self.normal + max(begin - max(last, self.start), answer - evidence))
+
+    def waits_of_classes(self, region):
+        requests = [r for r in self.requests if region in (None, r.region)]
+        for group in requests, [r for r in requests if r.kind == "read"], [r for r in requests if r.kind != "read"]:
+            yield from self.waits(group)
+
+    def outages(self, threshold, region=None):
+        total = [w for w in self.waits(self.requests) if w.end - w.begin > threshold]
+        partial = [w for where in {None, region} for w in self.waits_of_classes(where) if w.end - w.begin > threshold
+                   and not any(t.begin <= w.begin and w.evidence <= t.end for t in total)]
+        merged = []
+        for w in sorted(total + partial):
+            if merged and w.begin < merged[-1].end:
+                first = merged.pop()
+                w = first._replace(end=max(first.end, w.end), resolution=max(first.resolution, w.resolution))
+            merged.append(w)
+        return merged
+
+    def tested_time(self):
+        waits = [w for region in {None, *(r.region for r in self.requests)} for w in self.waits_of_classes(region)]
+        return max(w.end for w in waits) - min(w.begin for w in waits)
+
+    def availability(self, threshold, region=None):
+        down = sum(w.end - w.begin for w in self.outages(threshold, region))
+        return 100 - 100 * down / self.tested_time() if down else 100
+
+    def longest_outage(self, threshold):
+        return max((w.end - w.begin for w in self.outages(threshold)), default=0)
+
+    def served_in_time(self, counted, threshold):
+        decided = [r for r in counted if r.starts or r.ended < math.inf or self.end - r.due > threshold]
+        if decided:
+            return 100 * sum(r.answered and r.ended - r.due <= threshold for r in decided) / len(decided)
