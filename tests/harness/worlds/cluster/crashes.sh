@@ -27,9 +27,9 @@ cause() { jq -r '.cause // .verdict' out.txt; }
 expect_cause() { expect_same "$world: $1" "$(cause)" "$2"; }
 expect_no_crash() { expect_same "$world: $1" "$(jq -c '[.checks[] | select(.verdict == "invalid")]' out.txt)" '[]'; }
 crashed='exits: a node crashed:' logged='logs: a node logged a failure:'
-assertion="$crashed crashes.c:$(line_of assert): assertion strcmp(how, \"assert\") != 0"
-store="$crashed crashes.c:$(line_of store) in store_entry, from append_entry: SIGSEGV"
-vote="$crashed crashes.c:$(line_of vote) in count_vote, from work: SIGSEGV"
+assertion="$crashed crashes.c: assertion strcmp(how, \"assert\") != 0"
+store="$crashed crashes.c in store_entry, from append_entry: SIGSEGV"
+vote="$crashed crashes.c in count_vote, from work: SIGSEGV"
 
 check_stacks() {
     local arguments
@@ -38,11 +38,12 @@ check_stacks() {
         crash "$arguments"
         expect_cause "the top frames name a crash: $arguments" "$store"
     done
+    expect_says "the result has the line, which the cause leaves out" "$(cat out.txt)" "crashes.c:$(line_of store)"
     expect_same_again "a stored run has the same crashes"
     crash 'main vote'
     expect_cause "another place is another cause" "$vote"
     crash 'main abort'
-    expect_says "abort's caller names it" "$(cause)" "^$crashed crashes.c:$(line_of abort) in work, from main: SIGABRT"
+    expect_says "abort's caller names it" "$(cause)" "^$crashed crashes.c in work, from main: SIGABRT"
     try "\$here/crashes main vote; exit"
     expect_cause "a shell only passes a crash on" "$vote"
     expect_none "so that is one crash" "$(grep 'different crashes' err.txt || true)"
@@ -105,10 +106,10 @@ check_long_causes() {
     fails_assertion() { try "sleep 0.2; echo \"a: log.c:7: f: Assertion '$1' failed.\"; kill -ABRT \$\$"; }
     long=$(printf 'entry->term && %.0s' {1..10})
     fails_assertion "${long}voted"
-    expect_cause "a long cause is kept whole" "$crashed log.c:7: assertion ${long}voted"
+    expect_cause "a long cause is kept whole" "$crashed log.c: assertion ${long}voted"
     fails_assertion "$long${long}voted"
     first=$(cause)
-    expect_says "one that is too long ends with a hash" "$first" "^$crashed log.c:7: .* \.\.\. #[0-9a-f]{8}$"
+    expect_says "one that is too long ends with a hash" "$first" "^$crashed log.c: .* \.\.\. #[0-9a-f]{8}$"
     go
     expect_cause "which is the same in each run" "$first"
     fails_assertion "$long${long}synced"
@@ -127,7 +128,7 @@ for work in apply, elect:
 time.sleep(1000)
 END
     try "exec python3 -S \$here/threads.py" 'digest = function(_, node) return node.id end,' 'nodes = 2, settle = 70,'
-    expect_cause "an uncaught exception comes before its effects" "$logged threads.py:2 in apply: KeyError"
+    expect_cause "an uncaught exception comes before its effects" "$logged threads.py in apply: KeyError"
     expect_said "so does the next, and harrow does not wait" 1 'threads.py:3 in elect: AssertionError \(2 times' \
         'recovers +unknown .*invalid anyway' '^note .*did not wait'
     try "exec python3 -S \$here/threads.py" 'may_crash = { "KeyError", "in elect" },'
@@ -137,7 +138,7 @@ END
     expect_run "a thread may end with its connection" 0 'logs +valid .*BrokenPipeError'
     sed 's/^time.sleep.*/time.sleep(0.2); [][1]/' threads.py >main.py
     try "exec python3 -S \$here/main.py" 'may_crash = { "KeyError", "in elect" },'
-    expect_cause "which excuse no exit just after them" "$crashed main.py:8 in <module>: IndexError"
+    expect_cause "which excuse no exit just after them" "$crashed main.py in <module>: IndexError"
     sed 's/^time.sleep.*/time.sleep(0.2); os.abort()/' threads.py >main.py
     try "exec python3 -S \$here/main.py" 'may_crash = { "KeyError", "in elect" },'
     expect_says "$world: nor an abort" "$(cause)" "^$crashed .*SIGABRT"
