@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Compares the speed of a program with that of a reference: the last release, another commit, or an existing program.
+# Compares the speed and the peak memory of a program with those of a reference: the last release, another commit, or
+# an existing program.
 # `make bench-compare` runs it. The exit status is 1 for a loss of more than 5 %, and 254 if nothing could be compared.
 #
 #     packaging/compare-speed.sh PROGRAM [COMMIT | PROGRAM]
@@ -23,6 +24,7 @@ ratio_min=0.95
 rounds=7 # odd, so that the median is one of them
 seeds_per_round=30
 check_row=five-values-50 # it needs the search for a linearization, and is short enough to repeat
+long_run=(run leader-isolation --seed 41 --time 1800)
 
 fail() { echo "compare-speed: $1" >&2 && exit 254; }
 
@@ -113,6 +115,25 @@ print_table() {
         END { exit status }'
 }
 
+peak_memory_kib() { # old or new
+    python3 -c '
+import resource, subprocess, sys
+subprocess.run(sys.argv[1:], capture_output=True, check=True)
+print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)
+' "${programs[$1]}" "${long_run[@]}" --out "store-$1" || fail "${programs[$1]} ${long_run[*]} has failed"
+}
+
+# The peak hardly varies, so one run of each program is enough.
+print_memory() {
+    local old new
+    old=$(peak_memory_kib old) && new=$(peak_memory_kib new) || exit
+    awk -v old="$old" -v new="$new" -v least=$ratio_min -v run="${long_run[*]}" 'BEGIN {
+        note = old / new < least ? "  too much" : ""
+        printf "peak memory of %s: %d MiB; the reference needs %d%s\n", run, new / 1024, old / 1024, note
+        exit note != ""
+    }'
+}
+
 [ -x "${1:-}" ] || fail "usage: packaging/compare-speed.sh PROGRAM [COMMIT | PROGRAM]"
 command -v jq >/dev/null || fail "jq is not installed; 'make deps' installs it"
 declare -A programs
@@ -135,4 +156,7 @@ done
 for target in raft epaxos; do
     [ ! -d suite-$target ] || echo "The hunts of $target differ, so both programs ran the reference's scenarios."
 done
-print_table
+loss=0
+print_table || loss=1
+print_memory || loss=1
+exit $loss

@@ -55,9 +55,7 @@ static int run_until_prepared(struct runner *r, struct run_options o, bool judge
 
 /* A trace or a debugger must not see an abandoned attempt. Coverage may. */
 static bool needs_unobserved_run(const struct run_options *o) {
-    const struct world_observers *x = &o->observers;
-    bool is_observed = x->trace || x->note || x->stops || (x->on_log_line && !x->coverage);
-    if (!is_observed || o->revealed.is_known || world_is_real_time(o->world)) return false;
+    if (!run_is_observed(o) || o->revealed.is_known || world_is_real_time(o->world)) return false;
 
     struct script *s = target_get(o->target, &(struct error){""}) ? run_load_script(o, NULL) : NULL;
     bool may_reveal = s && script_may_reveal_needs(s);

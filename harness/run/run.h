@@ -177,6 +177,7 @@ bool run_has_violation(const struct run_result *r, const char *cause); /* in any
 /* Loads the scenario as runner_run does. Returns NULL with e set on failure. */
 struct script *run_load_script(const struct run_options *o, struct error *e);
 bool run_script_loads(const struct run_options *o, const char **unknown_key); /* see script_options.unknown_key */
+bool run_is_observed(const struct run_options *o);                            /* by a trace or a debugger */
 /* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
 const char *run_size_warning(const struct target *target, uint32_t nodes);
 void run_result_warn(struct run_result *r, const char *text); /* does nothing for NULL and "" */

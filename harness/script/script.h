@@ -53,6 +53,8 @@ struct script_options {
     const char **unknown_key;
     uint32_t name_capabilities; /* those that the world has if it knows before the run that they are needed */
     bool prepares_disks;        /* the world must know before the run whether there will be disk faults */
+    bool saves_without_disks;   /* it need not, but then it can free removed files */
+    uint64_t time_ns;           /* replaces the scenario's time, unless it is 0 */
     uint32_t revealed;          /* capabilities to prepare besides the declared ones; see script_unprepared_need */
     bool only_printed;          /* the scenario will not run, so the target need not support its workload */
     const json_t *generated;    /* scenario.generated of an earlier load with the same text and options; may be NULL */

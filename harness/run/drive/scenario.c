@@ -46,6 +46,11 @@ static const struct target *use_settings(const void *asked, const char *settings
 
 _Static_assert(LOG_PATTERNS_MAX <= MOMENTS_MAX, "one array takes the moments of any target");
 
+bool run_is_observed(const struct run_options *o) {
+    const struct world_observers *x = &o->observers;
+    return x->trace || x->note || x->stops || (x->on_log_line && !x->coverage);
+}
+
 static struct script *load_script(const struct run_options *o, const char **unknown_key, struct error *e) {
     const char *moments[MOMENTS_MAX];
     size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
@@ -66,6 +71,9 @@ static struct script *load_script(const struct run_options *o, const char **unkn
                                 .moments = moments,
                                 .moments_count = moments_count,
                                 .prepares_disks = !target->runs_in_process && !world_is_real_time(o->world),
+                                .saves_without_disks =
+                                    target->runs_in_process && !world_is_real_time(o->world) && !run_is_observed(o),
+                                .time_ns = o->time_ns,
                                 .name_capabilities = name_capabilities(target, &o->hosts),
                                 .messages = messages,
                                 .messages_count = messages ? MESSAGE_KINDS_MAX : 0};

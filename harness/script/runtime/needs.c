@@ -7,6 +7,8 @@
 
 #include "targets/target.h"
 
+#define LONG_RUN_NS (300 * NS_PER_S) /* at a usual rate, a bundled node has removed no log file before */
+
 /* Maps faults and nemeses to their needs. It is filled only during loading, so that it keeps no garbage alive. */
 static const char declarations[] = "harrow.needs";
 
@@ -103,6 +105,7 @@ static void note_unprepared(lua_State *L, uint32_t needs, bool is_guess) {
         snprintf(field, sizeof field, "twins = %u", twins_by_default(s->scenario.target, s->scenario.world.nodes));
     *u = (struct unprepared_need){needs, is_guess};
     if (of_slots && !would_get_spares(&s->scenario)) return; /* there is no field to add */
+    if (needs == NEEDS_DISKS && s->scenario.target && s->scenario.target->runs_in_process) return; /* it is quick */
     error_set(&u->note,
               "%s:%d: this line needs %s, so harrow started the run again; add `%s` to the scenario to avoid that",
               at.file, at.line, describe_need(needs), field);
@@ -178,8 +181,12 @@ void needs_read(struct fields *f) {
     uint32_t prepared = n->listed | s->load.options->revealed;
     if (may_be_shrunk(s)) prepared |= n->built & (NEEDS_MEMBERS | NEEDS_DISKS);
 
-    /* Only the simulated kernel runs differently if it is ready for disk faults. */
-    bool disk_faults = false, has_effect = s->load.options->prepares_disks;
+    /* Only the simulated kernel runs differently if it is ready for disk faults. The simulator then only
+     * keeps every removed file, which a power loss could bring back. In a long run, those take as much memory as all
+     * else, and saving that is worth the risk of a second start. */
+    const struct script_options *o = s->load.options;
+    bool is_long = (o->time_ns ? o->time_ns : s->scenario.time_ns) > LONG_RUN_NS;
+    bool disk_faults = false, has_effect = o->prepares_disks || (o->saves_without_disks && is_long);
     fields_boolean(f, "disk_faults", &disk_faults);
     if (disk_faults || (s->scenario.has_own_nemesis && !has_effect)) prepared |= NEEDS_DISKS;
 

@@ -67,6 +67,16 @@ if [ "${1:-quick}" = quick ]; then
 fi
 
 expect_bytes_per_operation 450 25 100 leader-kill --set rate=2000 --set segment_bytes=65536
+expect_bytes_per_operation 450 400 1200 leader-isolation --set segment_bytes=65536 # its nemesis is a function
+
+echo 'return { nodes = 3, time = 320, cluster = { segment_bytes = 65536 }, workload = register { rate = 100 },
+  disk_faults = param("declared", false),
+  nemesis = function(c) sleep(300) c:during(disk.power_loss("all"), 1) end }' >late.lua
+run run late.lua --seed 1 --no-report --json --set declared=true
+hash=$(field trace_hash <out.txt)
+run run late.lua --seed 1 --no-report --json
+expect_same "an undeclared power loss in a long run still finds the removed files" "$hash" "$(field trace_hash <out.txt)"
+
 expect_bytes_per_operation 2800 60 140 orchestrator --set segment_bytes=65536
 
 limited -d 80000 run stale-reads --mutant raft/leader-reads-locally --no-invariants --seed 3 --set rate=60 --time 36000
