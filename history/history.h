@@ -316,8 +316,8 @@ uint64_t history_start_ns(const struct history *h, uint64_t main_ns);
 uint64_t history_start_limit_ns(const struct history *h, uint64_t main_ns); /* a later first answer ends an outage */
 
 /* Latency quantiles of the ok operations of function f (of all with FUNCTION_NONE), to 3 significant digits. Latency
- * counts from intended_ns. */
+ * counts from intended_ns, which must be at least from_ns. */
 struct quantiles {
     uint64_t count, p50_ns, p90_ns, p99_ns, p999_ns, max_ns, mean_ns;
 };
-struct quantiles history_latency(const struct history *h, uint16_t f);
+struct quantiles history_latency(const struct history *h, uint16_t f, uint64_t from_ns);

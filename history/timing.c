@@ -102,12 +102,12 @@ uint64_t history_start_ns(const struct history *h, uint64_t main_ns) {
     return MIN(settled_ns, MIN(end_ns + (end_ns - first_ns), limit_ns));
 }
 
-struct quantiles history_latency(const struct history *h, uint16_t f) {
+struct quantiles history_latency(const struct history *h, uint16_t f, uint64_t from_ns) {
     struct histogram *all = xcalloc(1, sizeof *all);
     unsigned __int128 sum = 0;
     for (uint32_t op = 0; op < h->count; op++) {
         if (h->status[op] != OP_OK || (f != UINT16_MAX && h->f[op] != f)) continue;
-        if (h->extra[op]) continue;
+        if (h->extra[op] || h->intended_ns[op] < from_ns) continue;
         uint64_t latency_ns = h->complete_ns[op] - h->intended_ns[op];
         histogram_add(all, latency_ns);
         sum += latency_ns;

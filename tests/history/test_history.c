@@ -201,7 +201,7 @@ static void latency_quantiles_are_within_a_thousandth_of_the_exact_ones(void **s
             sum += latencies[i];
         }
         qsort(latencies, count, sizeof *latencies, compare_u64);
-        struct quantiles q = history_latency(h, UINT16_MAX);
+        struct quantiles q = history_latency(h, UINT16_MAX, 0);
         assert_int_equal(q.count, count);
         assert_int_equal(q.max_ns, latencies[count - 1]);
         assert_int_equal(q.mean_ns, sum / count);
@@ -222,11 +222,12 @@ static void latency_counts_ok_operations_of_the_function_only(void **state) {
         history_complete(h, op, 100 + 10 * (i + 1), ends[i], VALUE_OF_NIL, NO_STRING);
     }
     history_invoke(h, 100, 100, 9, 0, OP_WRITE, NO_STRING, VALUE_OF_NIL);
-    assert_int_equal(history_latency(h, OP_WRITE).count, 1);
-    assert_int_equal(history_latency(h, OP_WRITE).p99_ns, 10);
-    assert_int_equal(history_latency(h, UINT16_MAX).count, 2);
-    assert_int_equal(history_latency(h, UINT16_MAX).p50_ns, 10);
-    assert_int_equal(history_latency(h, OP_CAS).max_ns, 0);
+    assert_int_equal(history_latency(h, OP_WRITE, 0).count, 1);
+    assert_int_equal(history_latency(h, OP_WRITE, 0).p99_ns, 10);
+    assert_int_equal(history_latency(h, UINT16_MAX, 0).count, 2);
+    assert_int_equal(history_latency(h, UINT16_MAX, 0).p50_ns, 10);
+    assert_int_equal(history_latency(h, UINT16_MAX, h->intended_ns[h->count - 1] + 1).count, 0);
+    assert_int_equal(history_latency(h, OP_CAS, 0).max_ns, 0);
     history_free(h);
 }
 
@@ -236,7 +237,7 @@ static void the_largest_latencies_do_not_overflow(void **state) {
         uint32_t op = history_invoke(h, 0, 0, i, 0, OP_READ, NO_STRING, VALUE_OF_NIL);
         history_complete(h, op, UINT64_MAX - 1, OP_OK, VALUE_OF_NIL, NO_STRING);
     }
-    struct quantiles q = history_latency(h, OP_READ);
+    struct quantiles q = history_latency(h, OP_READ, 0);
     assert_true(q.max_ns == UINT64_MAX - 1 && q.p50_ns == q.max_ns && q.mean_ns == q.max_ns);
     history_free(h);
 }

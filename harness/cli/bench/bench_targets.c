@@ -18,11 +18,12 @@ enum { FEW_KEYS = 1000, MANY_KEYS = 1000000, KEY_AND_VALUE_BYTES = 116 /* as in 
 struct trial { /* one run of a scenario of this folder */
     const char *scenario, *world, *target;
     struct script_set sets[2];
-    uint64_t time_ns;           /* 0: as usual */
-    bool ends_by_itself;        /* as in struct run_options */
-    uint16_t f;                 /* the operation whose latency is measured */
-    struct quantiles latency;   /* run_trial sets this and the rest */
-    uint64_t nodes_ns, used_ns; /* the CPU time of the nodes under load, and of the whole run */
+    uint64_t time_ns;              /* 0: as usual */
+    bool ends_by_itself;           /* as in struct run_options */
+    uint16_t f;                    /* the operation whose latency is measured */
+    struct quantiles latency;      /* run_trial sets this and the rest */
+    uint64_t nodes_ns, used_ns;    /* the CPU time of the nodes under load, and of the whole run */
+    uint64_t warmup_ns, all_count; /* `latency` leaves out the warm-up, and all_count includes it */
     uint64_t peak_memory_bytes;
     uint32_t keys_filled, new_leaders;
 };
@@ -55,7 +56,11 @@ static int run_trial(struct cli *c, struct trial *t, struct error *e) {
     struct runner *r = runner_new();
     uint64_t before_ns = total_cpu_ns();
     failed = failed || runner_run(r, &o, &result, e);
-    t->latency = history_latency(runner_history(r), t->f);
+    /* Each client's first operation waits for the first election. In a short run, those would decide the p99.9. The
+     * warm-up has no limit here, since it may take more than a quarter of such a run. */
+    t->warmup_ns = history_start_ns(runner_history(r), UINT64_MAX);
+    t->latency = history_latency(runner_history(r), t->f, t->warmup_ns);
+    t->all_count = history_latency(runner_history(r), t->f, 0).count;
     count_events(t, runner_history(r));
     runner_free(r); /* ends the nodes, so that their CPU time is counted */
     t->used_ns = total_cpu_ns() - before_ns;
@@ -97,8 +102,8 @@ static json_t *measure_load(struct cli *c, const char *target, const char *mix, 
     fprintf(cli_out(c), "%-6s %-4s %3s clients  ", target, mix, clients);
     if (failed) return not_measured(c, &e);
 
-    json_t *metrics = print_latency(c, &t.latency, t.time_ns);
-    double cpu_us = t.latency.count ? (double)t.nodes_ns / 1e3 / (double)t.latency.count : 0;
+    json_t *metrics = print_latency(c, &t.latency, t.warmup_ns < t.time_ns ? t.time_ns - t.warmup_ns : t.time_ns);
+    double cpu_us = t.all_count ? (double)t.nodes_ns / 1e3 / (double)t.all_count : 0;
     fprintf(cli_out(c), "  %6.1f us CPU\n", cpu_us);
     json_object_set_new(metrics, "cpu_us_per_op", json_real(cpu_us));
     return metrics;
@@ -152,8 +157,9 @@ int bench_local(struct cli *c) {
     static const char *const clients[] = {"1", "16", "64"};
     json_t *figures = json_object();
     FILE *out = cli_out(c);
-    fprintf(out, "three nodes that sync their disks; each client sends one put or linearizable get at a time;\n"
-                 "CPU time per operation is the sum of the three nodes\n");
+    fprintf(out,
+            "three nodes that sync their disks; each client sends one put or linearizable get at a time;\n"
+            "CPU time per operation is the sum of the three nodes; the other metrics leave out the first election\n");
     for (size_t m = 0; m < 2; m++) {
         for (size_t n = 0; n < 3; n++) {
             for (size_t t = 0; t < 2 && !interrupt_count; t++) { /* alternate targets, so noise affects both */

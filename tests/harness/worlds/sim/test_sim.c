@@ -446,7 +446,7 @@ static void a_stalled_or_slow_disk_delays_what_needs_it(void **state) {
         driver_free(&d);
         f.nodes = 3; /* a minority: nobody waits for it */
         run_under(&f, &s);
-        struct quantiles q = history_latency(d.history, OP_WRITE);
+        struct quantiles q = history_latency(d.history, OP_WRITE, 0);
         assert_true(q.p50_ns < 50 * NS_PER_MS);
         driver_free(&d);
     }
