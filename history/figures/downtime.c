@@ -74,19 +74,27 @@ static struct wait_cursor select_events(const struct work *w, uint32_t region, e
     return c;
 }
 
-/* Returns the last time at which the cursor's wait shows that there was no service.
- *
- * The tries before the one that was answered were in vain. And if the system held that one for much longer than normal,
- * it stood still until just before the answer, although nobody may have tried since. */
+static uint64_t answer_ns(const struct work *w, const struct event *try) {
+    return try->answered ? w->in->history->complete_ns[try->op] : UINT64_MAX;
+}
+
+static bool is_vain(const struct work *w, const struct event *try) {
+    return answer_ns(w, try) - try->at_ns > 2 * w->normal_ns;
+}
+
+/* Returns the last time at which the cursor's wait shows that there was no service. That is its last vain try. But if
+ * the system held the request that it answered first, it stood still until just before, although nobody may have tried
+ * for a long time. */
 static uint64_t down_until_ns(const struct work *w, const struct wait_cursor *c) {
-    const struct event *first = w->selected_tries + c->first_try, *end = w->selected_tries + c->end_try;
-    for (const struct event *e = end; e-- > first;) {
-        if (!e->answered || w->in->history->complete_ns[e->op] != c->wait.end_ns) continue;
-        if (c->wait.end_ns - e->at_ns > 2 * w->normal_ns) return c->wait.end_ns - w->normal_ns;
-        return e > first ? e[-1].at_ns : e->at_ns;
+    uint64_t vain_ns = c->wait.start_ns;
+    bool was_held = c->wait.end_ns != UINT64_MAX;
+    for (const struct event *try = w->selected_tries + c->first_try; try < w->selected_tries + c->end_try; try++) {
+        if (is_vain(w, try))
+            vain_ns = try->at_ns;
+        else if (answer_ns(w, try) == c->wait.end_ns)
+            was_held = false;
     }
-    /* There is no answer, or it is to a try from before the wait. */
-    return c->wait.end_ns == UINT64_MAX ? end[-1].at_ns : c->wait.end_ns - MIN(w->normal_ns, c->wait.end_ns);
+    return was_held ? c->wait.end_ns - MIN(w->normal_ns, c->wait.end_ns) : vain_ns;
 }
 
 static void add_wait(const struct work *w, const struct wait_cursor *c, struct span when, uint32_t region) {
@@ -102,8 +110,19 @@ static void add_wait(const struct work *w, const struct wait_cursor *c, struct s
     w->out->items[w->out->count++] = wait;
 }
 
+/* Returns whether a later request was answered well before the wait ended. If not, the wait of some requests may be
+ * chance. For example, a queue holds 200 ms of work, and its next 60 ms happen to be reads. Writes then get no answer
+ * for 60 ms, although the system serves them like all requests. */
+static bool was_overtaken(const struct work *w, struct span wait) {
+    BISECT(size_t, at, 0, w->answers_count, w->answers[at].at_ns < wait.start_ns);
+    for (; at < w->answers_count && w->answers[at].at_ns + w->normal_ns < wait.end_ns; at++)
+        if (w->in->history->invoke_ns[w->answers[at].op] >= wait.start_ns) return true;
+    return false;
+}
+
 static void add_waits(const struct work *w, uint32_t region, enum wanted class) {
     struct wait_cursor c = select_events(w, region, class);
+    bool is_total = region == LATENCY_ALL && class == ANY_REQUEST;
     struct span *tested = &w->out->tested;
     while (wait_next(&c, w->in->main_ns)) {
         struct span when = {MAX(c.wait.start_ns, w->in->warmup_ns), MIN(c.wait.end_ns, w->in->main_ns)};
@@ -111,7 +130,8 @@ static void add_waits(const struct work *w, uint32_t region, enum wanted class) 
         if (region != LATENCY_ALL) w->out->regions |= 1u << region;
         if (!tested->end_ns) *tested = when;
         *tested = (struct span){MIN(tested->start_ns, when.start_ns), MAX(tested->end_ns, when.end_ns)};
-        if (span_length_ns(when) > w->shortest_ns) add_wait(w, &c, when, region);
+        if (span_length_ns(when) > w->shortest_ns && (is_total || was_overtaken(w, when)))
+            add_wait(w, &c, when, region);
     }
 }
 
@@ -158,9 +178,13 @@ static bool is_part_of_total_outage(const struct long_waits *all, const struct l
  *| harrow finds the waits of all requests, of reads alone and of writes alone, and merges the outages that overlap. A
  *| region has these outages, and also those of its own requests, reads and writes.
  *|
- *| The *evidence* for a wait ends when the last try before the answered one was sent. If the answered try took more
- *| than twice the `normal-duration`, or was sent before the wait, it ends one normal duration before the answer. A wait
- *| of some requests does not count if its start and the end of its evidence lie within one outage of all requests.
+ *| A try is *in vain* if its request has no answer within twice the `normal-duration`. The *evidence* for a wait ends
+ *| with the start of its last vain try. But if the wait ends with a request that had no other tries in it than vain
+ *| ones, the evidence ends one normal duration before that answer.
+ *|
+ *| A wait of only some requests counts if it shows that they were worse off than the others. Another request must have
+ *| been sent during it, and answered more than one normal duration before its end. And the wait's start and the end of
+ *| its evidence must not lie within one outage of all requests.
  *|
  *| The *resolution* says how far the start and the length of an outage can be from the truth. It is the normal duration
  *| plus the longer of two times: from the previous answer to the start, and from the end of the evidence to the next

@@ -171,6 +171,88 @@ static void any_percentile_has_the_nearest_rank(void **state) {
     assert_int_equal(percentile_rank(3, 1000), 3);
 }
 
+static void fault(const char *name, uint64_t from_ms, uint64_t to_ms) {
+    history_fault_end(h, history_fault_start(h, from_ms * MS, name, "", ""), to_ms * MS, 1, 1);
+}
+
+static void an_outage_outside_faults_does_not_raise_the_threshold(void **state) {
+    run((struct load){CLIENTS_MAX, 20, 2, 20000, 1000, 16000});
+    assert_int_equal(m.threshold.ns, 50 * MS);
+    assert_int_equal(lround(m.values[MEASURE_AVAILABILITY]), 25);
+    assert_int_equal(lround(m.values[MEASURE_SERVED]), 25);
+}
+
+static void slowness_after_the_first_fault_or_surge_does_not_raise_it(void **state) {
+    for (uint64_t due = 0; due < MAIN_MS; due += 100) answer(due, due, due + (due < 2000 ? 30 : 400), 0, OP_READ);
+    measure(1);
+    assert_int_equal(m.threshold.ns, 1500 * MS);
+
+    struct span surge = {2000 * MS, 3000 * MS};
+    measure_run(&(struct measure_input){h, .main_ns = MAIN_MS * MS, .surges = &surge, .surges_count = 1}, &m);
+    assert_int_equal(m.threshold.ns, 100 * MS);
+    assert_true(m.levels[m.level].never_recovered && m.values[MEASURE_SURGE_RECOVERY] == 17000);
+
+    fault("kill", 2000, 3000);
+    measure(1);
+    assert_true(m.threshold.ns == 100 * MS && m.threshold.source == THRESHOLD_MEASURED);
+    assert_true(m.values[MEASURE_SERVED] == 10);
+}
+
+static void a_fault_before_any_answer_makes_it_a_guess(void **state) {
+    run((struct load){CLIENTS_MAX, 10, 200, 5000});
+    fault("delay", 0, 1000);
+    measure(CLIENTS_MAX);
+    assert_true(m.threshold.ns == 50 * MS && m.threshold.source == THRESHOLD_GUESSED);
+}
+
+static void runs_share_the_higher_threshold_unless_one_is_set(void **state) {
+    struct threshold higher = {1000 * MS}, set = {123 * MS, THRESHOLD_SET};
+    run((struct load){CLIENTS_MAX, 10, 2, 5000, 5000, 5800});
+    assert_true(m.values[MEASURE_OUTAGE] == 802);
+    assert_true(measure_select_threshold(&m, threshold_of_both(m.threshold, higher)));
+    assert_true(m.values[MEASURE_OUTAGE] == 0 && m.values[MEASURE_AVAILABILITY] == 100);
+    assert_int_equal(threshold_of_both(higher, set).ns, set.ns);
+    assert_false(measure_select_threshold(&m, set));
+}
+
+static void an_outage_belongs_to_the_fault_before_it(void **state) {
+    run((struct load){CLIENTS_MAX, 10, 2, 5000, 6000, 8000});
+    fault("delay", 1000, 2000);
+    fault("isolate", 4000, 5900);
+    fault("kill", 7000, 9000);
+    fault("delay", 12000, 13000);
+    measure(CLIENTS_MAX);
+    const struct service_in_faults *kinds = m.levels[m.level].faults;
+    assert_int_equal(m.fault_kinds_count, 3);
+    assert_true(kinds[0].outage_ms == 0 && kinds[0].served_in_time == 100);
+    assert_true(kinds[1].outage_ms == 2002 && kinds[1].served_in_time == 100);
+    assert_true(kinds[2].outage_ms == 2002 && kinds[2].served_in_time == 52);
+}
+
+/* Nothing is served from 4 s to 6 s, when region b sends nothing. Only b is cut off from 10 s to 15 s. */
+static void a_region_has_its_own_outages_and_those_of_all(void **state) {
+    for (uint64_t due = 0; due < MAIN_MS; due += 10) {
+        bool is_down = due >= 4000 && due < 6000;
+        answer(due, due, is_down ? 6000 : due + 2, 0, OP_READ);
+        if (!is_down) answer(due, due, due >= 10000 && due < 15000 ? 15000 : due + 2, 1, OP_READ);
+    }
+    measure_run(&(struct measure_input){h, .main_ns = MAIN_MS * MS, .clients = 2, .region_of_client = (uint8_t[]){0, 1},
+                                        .region_names = (const char *[]){"a", "b"}, .regions_count = 2},
+                &m);
+    assert_int_equal(lround(m.values[MEASURE_AVAILABILITY]), 90);
+    assert_int_equal(lround(m.levels[m.level].regions[0].availability), 90);
+    assert_int_equal(lround(m.levels[m.level].regions[1].availability), 65);
+}
+
+static void the_warm_up_includes_what_met_its_backlog(void **state) {
+    answer(0, 0, 100, 0, OP_READ);
+    answer(50, 50, 700, 1, OP_WRITE);
+    uint32_t behind = answer(600, 600, 1200, 2, OP_WRITE);
+    assert_int_equal(history_start_ns(h, MAIN_MS * MS), 1200 * MS);
+    h->complete_ns[behind] = 4000 * MS; /* an outage is no warm-up */
+    assert_int_equal(history_start_ns(h, MAIN_MS * MS), 1300 * MS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -185,6 +267,13 @@ int main(void) {
         TEST(a_failed_write_waits_for_an_answered_write),
         TEST(failures_of_a_rare_kind_prove_no_long_wait),
         TEST(the_backlog_of_the_start_is_no_throughput),
+        TEST(an_outage_outside_faults_does_not_raise_the_threshold),
+        TEST(slowness_after_the_first_fault_or_surge_does_not_raise_it),
+        TEST(a_fault_before_any_answer_makes_it_a_guess),
+        TEST(runs_share_the_higher_threshold_unless_one_is_set),
+        TEST(an_outage_belongs_to_the_fault_before_it),
+        TEST(a_region_has_its_own_outages_and_those_of_all),
+        TEST(the_warm_up_includes_what_met_its_backlog),
         TEST(any_percentile_has_the_nearest_rank),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

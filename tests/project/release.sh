@@ -116,10 +116,8 @@ check_baseline() { # sample, its median of latency_p50, pattern of its row in a 
     expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
     if [ "${4:-0}" -lt 5 ]; then
         expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
-    elif [ "$4" -eq 5 ]; then
-        expect_says "$1: only its availability has been corrected since" "$out" 'not compared.*: availability;'
     else
-        expect_none "$1: all its metrics are compared" "$(grep 'not compared' out.txt || true)"
+        expect_says "$1: only its availability has been corrected since" "$out" 'not compared.*: availability;'
     fi
     run test speed --baseline speed/baseline.json --set latency_ms=10
     expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"

@@ -1,4 +1,4 @@
-"""The threshold and the outages of some requests, as `harrow help normal-duration` and `harrow help outage` define them.
+"""The threshold and the outages of requests, as `harrow help normal-duration` and `harrow help outage` define them.
 
 The references of load/ and claims/ share this. A request has `due`, `sent`, `ended`, `answered`, `kind`, `region`, and
 the `starts` of its tries. Change this file from the descriptions, not from the code.
@@ -8,7 +8,7 @@ import collections
 import math
 
 STEPS_MS = [50, 70, 100, 150, 200, 300, 500, 700, 1000, 1500, 2000, 3000, 5000, 10000, 20000, 60000]
-Wait = collections.namedtuple("Wait", "begin end evidence resolution")
+Wait = collections.namedtuple("Wait", "begin end answer evidence resolution")
 
 
 def normal_durations(requests, calm_until):
@@ -31,12 +31,9 @@ class Service:
         self.requests, self.start, self.end, self.normal, self.added = requests, start, end, normal, added
 
     def evidence(self, tries, answer):
-        answered = [i for i, (_, r) in enumerate(tries) if r.answered and r.ended == answer]
-        if answer == math.inf:
-            return tries[-1][0]
-        if not answered or answer - tries[answered[-1]][0] > 2 * self.normal:
-            return answer - self.normal
-        return tries[max(0, answered[-1] - 1)][0]
+        vain = [time for time, r in tries if not r.answered or r.ended - time > 2 * self.normal]
+        is_prompt = any(r.answered and r.ended == answer <= time + 2 * self.normal for time, r in tries)
+        return max(vain, default=0) if is_prompt or answer == math.inf else answer - self.normal
 
     def waits(self, requests):
         tries = sorted(((time, r) for r in requests for time in r.starts), key=lambda pair: pair[0])
@@ -46,7 +43,8 @@ class Service:
             if own and (begin := max(own[0][0], self.start)) < (answer := min(following, self.end)):
                 end = answer - self.added(begin, answer)
                 evidence = min(max(begin, self.evidence(own, following)), end)
-                yield Wait(begin, end, evidence, self.normal + max(begin - max(last, self.start), answer - evidence))
+                uncertain = max(begin - max(last, self.start), answer - evidence)
+                yield Wait(begin, end, answer, evidence, self.normal + uncertain)
 
     def waits_of_classes(self, region):
         requests = [r for r in self.requests if region in (None, r.region)]
@@ -56,6 +54,7 @@ class Service:
     def outages(self, threshold, region=None):
         total = [w for w in self.waits(self.requests) if w.end - w.begin > threshold]
         partial = [w for where in {None, region} for w in self.waits_of_classes(where) if w.end - w.begin > threshold
+                   and any(r.answered and r.sent >= w.begin and r.ended + self.normal < w.answer for r in self.requests)
                    and not any(t.begin <= w.begin and w.evidence <= t.end for t in total)]
         merged = []
         for w in sorted(total + partial):
@@ -67,7 +66,7 @@ class Service:
 
     def tested_time(self):
         waits = [w for region in {None, *(r.region for r in self.requests)} for w in self.waits_of_classes(region)]
-        return max(w.end for w in waits) - min(w.begin for w in waits)
+        return max(w.answer for w in waits) - min(w.begin for w in waits)
 
     def availability(self, threshold, region=None):
         down = sum(w.end - w.begin for w in self.outages(threshold, region))

@@ -136,6 +136,17 @@ suite down.lua --baseline down.json
 outage down.lua 10 1.8
 suite down.lua --baseline down.json
 expect_says "availability is compared as downtime" "$out" 'availability went from 9[78].* more downtime: a regression'
+suite down.lua --baseline down.json --set latency=0.05 --json
+expect_says "slow links do not raise the threshold of a baseline" "$out" 'availability went from 9[78][.0-9]* to [1-8]'
+outage down.lua 10 0.5
+suite down.lua --baseline down.json --set late_after=10
+expect_run "a higher threshold is no improvement" 2 'availability was not compared: .*--set late_after=0.05,'
+
+run test down.lua --baseline three.json --seeds 1..3
+expect_run "recording says that there are too few seeds" 0 'too few to tell a regression from noise'
+run test down.lua --baseline three.json --seeds 1..3 --set sync=0.004
+expect_same "and a comparison says so once" "2 1" "$status $(grep -c 'at least 8 runs' out.txt)"
+
 outage down.lua 10 100
 suite down.lua --baseline down.json
 expect_says "an outage until the end counts in the latencies" "${out//$'\n'/ }" \

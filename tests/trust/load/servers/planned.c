@@ -1,12 +1,14 @@
 /* planned PLAN: a store of integers whose service times and outages follow a plan, so that a test knows them.
  *
  * A request is the line "read KEY" or "write KEY VALUE", and its answer is a value, "nil" or "refused". Each connection
- * has one request at a time. Requests do not delay each other. The plan's times are seconds since the first request:
+ * has one request at a time. The plan's times are seconds since the first request:
  *
  *   service AT READ WRITE   the service times of requests that arrive at AT; linear between two such lines
  *   stall FROM TO           the server stands still, as after SIGSTOP
  *   refuse FROM TO          requests that arrive then are refused after their service time
  *   ignore FROM TO          requests that arrive then get no answer
+ *   capacity FROM TO RATE   requests that arrive then queue, and RATE a second begin; others do not delay each other
+ *   from-start              the times count from the start of the server instead
  */
 #define _GNU_SOURCE
 #include <err.h>
@@ -25,7 +27,7 @@ enum { PORT = 7000, MAX_LINES = 1024, MAX_KEYS = 1024, MAX_FDS = 4096, WORD_BYTE
 static struct point { double at_s, read_s, write_s; } points[MAX_LINES];
 static struct outage {
     char kind[WORD_BYTES];
-    double from_s, to_s;
+    double from_s, to_s, rate_hz;
 } outages[MAX_LINES];
 static struct entry { char key[WORD_BYTES], value[WORD_BYTES]; } entries[MAX_KEYS];
 static struct answer {
@@ -34,7 +36,13 @@ static struct answer {
 } answers[MAX_FDS];
 static size_t point_count, outage_count, entry_count;
 static int highest_fd;
-static double first_request_s = INFINITY; /* so that no outage begins before it */
+static double origin_s = INFINITY; /* so that no outage begins before it */
+
+static double clock_s(void) {
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+}
 
 static void read_plan(const char *path) {
     FILE *file = fopen(path, "r");
@@ -45,8 +53,10 @@ static void read_plan(const char *path) {
         struct outage *o = &outages[outage_count];
         if (sscanf(line, "service %lf %lf %lf", &p->at_s, &p->read_s, &p->write_s) == 3)
             point_count++;
-        else if (sscanf(line, "%31s %lf %lf", o->kind, &o->from_s, &o->to_s) == 3)
+        else if (sscanf(line, "%31s %lf %lf %lf", o->kind, &o->from_s, &o->to_s, &o->rate_hz) >= 3)
             outage_count++;
+        else if (strcmp(line, "from-start\n") == 0)
+            origin_s = clock_s();
         else
             errx(1, "%s has a wrong line: %s", path, line);
     }
@@ -54,18 +64,12 @@ static void read_plan(const char *path) {
     if (point_count == 0) errx(1, "%s has no service times", path);
 }
 
-static double clock_s(void) {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
-
 static double plan_time_s(void) {
-    return clock_s() - first_request_s;
+    return clock_s() - origin_s;
 }
 
 static struct timespec clock_at(double plan_s) {
-    double s = first_request_s + plan_s;
+    double s = origin_s + plan_s;
     return (struct timespec){(time_t)s, (long)((s - floor(s)) * 1e9)};
 }
 
@@ -95,6 +99,16 @@ static struct entry *entry_of(const char *key) {
     return entry;
 }
 
+/* Returns when the service of a request begins. */
+static double queue_request(double now_s) {
+    static double free_s;
+    const struct outage *limit = outage_at("capacity", now_s);
+    if (!limit) return now_s;
+    double begin_s = fmax(now_s, free_s);
+    free_s = begin_s + 1 / limit->rate_hz;
+    return begin_s;
+}
+
 static void receive_request(int fd, double now_s) {
     char line[4 * WORD_BYTES] = "", key[WORD_BYTES], value[WORD_BYTES];
     struct answer *answer = &answers[fd];
@@ -105,7 +119,7 @@ static void receive_request(int fd, double now_s) {
         return;
     }
     if (isinf(now_s)) {
-        first_request_s = clock_s();
+        origin_s = clock_s();
         now_s = 0;
     }
     if (outage_at("ignore", now_s)) return;
@@ -114,7 +128,7 @@ static void receive_request(int fd, double now_s) {
     const struct outage *refusal = outage_at("refuse", now_s);
     if (words == 2 && !refusal) snprintf(entry->value, sizeof entry->value, "%s", value);
     struct point service = service_at(now_s);
-    answer->at_s = now_s + (words == 2 ? service.write_s : service.read_s);
+    answer->at_s = queue_request(now_s) + (words == 2 ? service.write_s : service.read_s);
     snprintf(answer->line, sizeof answer->line, "%s\n", refusal ? "refused" : entry->value);
 }
 
