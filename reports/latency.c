@@ -252,8 +252,8 @@ static json_t *run_json(const struct report_input *in, struct buffer *log) {
  *| are listed in `at_least` (`+`), `timeout` (`^`), `too_few_clients` (`~`) and `unsupported` (`*`).
  *|
  *| `late_after_ms` and `late_after_source` are as in `compare-json`. Each of the `outages` has its start in seconds
- *| (`from`), its length (`ms`) and `resolution_ms`. `availability_resolution` is the sum of those, in percentage points.
- *| If `never_recovered` is true, `surge_recovery` is a lower bound.
+ *| (`from`), its length (`ms`) and `resolution_ms`. `availability_resolution` is the sum of the resolutions, in
+ *| percentage points. If `never_recovered` is true, `surge_recovery` is a lower bound.
  *| @option run string -- the id of the first run
  *| @option report string -- the path of the report
  *| @option latency object[] = absent -- with `--latency`, for each run: `run`, `title`, `worthless`, `closed_loop`,

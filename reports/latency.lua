@@ -138,7 +138,8 @@ local function summary_text(run, verbose)
     return ("%-18s %s"):format(fact[1], table.concat(fact, " ", 2))
   end)
   local faults = verbose and list.flat { service.outages_text(run), faults_text(run) or {} }
-    or { (run.faults[1] or (run.figures.longest_outage or 0) > 0) and "--verbose adds the outages and the p99 around each fault." }
+    or { (run.faults[1] or (run.figures.longest_outage or 0) > 0)
+      and "--verbose adds the outages and the p99 around each fault." }
   local used = all_marks(shown, RANKS) .. (verbose and all_marks(list.flat(run.groups[1].faults), { "p99" }) or "")
   local notes = list.flat { text.explain_marks(used), run.notes, { service.coarse_note(run) } }
   return text.lines(list.flat { lines, figures, faults, notes })

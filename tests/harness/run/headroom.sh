@@ -75,7 +75,7 @@ echo 'return { nodes = 3, time = 320, cluster = { segment_bytes = 65536 }, workl
 run run late.lua --seed 1 --no-report --json --set declared=true
 hash=$(field trace_hash <out.txt)
 run run late.lua --seed 1 --no-report --json
-expect_same "an undeclared power loss in a long run still finds the removed files" "$hash" "$(field trace_hash <out.txt)"
+expect_same "an undeclared power loss in a long run finds the removed files" "$hash" "$(field trace_hash <out.txt)"
 
 expect_bytes_per_operation 2800 60 140 orchestrator --set segment_bytes=65536
 
