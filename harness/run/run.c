@@ -101,7 +101,7 @@ static int prepare_world(struct runner *r, struct error *e) {
     const struct run_options *o = r->options;
     c.target = r->maker == &sim_maker ? r->target->variant : r->target->spec;
     c.mutant = o->mutant ? o->mutant : "";
-    c.seed = o->seed;
+    c.seed = o->world_seed ? o->world_seed : o->seed;
     c.invariants = o->invariants;
     c.early_faults &= !r->only_starts;
     c.extra_clients = cut_off_reads_wanted(r) ? c.nodes : 0;

@@ -86,6 +86,7 @@ struct run_options {
     struct journal *journal;         /* records the actions of the nemeses; may be NULL */
     uint64_t branch_ns, branch_seed; /* if branch_seed is not 0, it replaces the seed at time branch_ns */
     bool branch_keeps_script;        /* but only for the world: the nemeses and the workload draw as before */
+    uint64_t world_seed;             /* if not 0, the world has this seed from the start, and the script keeps `seed` */
     struct fault_choice leave_out;   /* single faults that are skipped as well */
     /* Called for an invalid run before its report is written into the folder; may be NULL. */
     void (*explain)(const struct run_options *o, const struct run_result *r, const struct history *h,

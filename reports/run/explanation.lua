@@ -13,11 +13,14 @@ local FINDINGS_MAX, LINKS_MAX, LINE_BYTES_MAX, NODES_MAX, LANE_WIDTH = 3, 4, 400
 local LINES_TITLE = "Log lines that the passing runs lack, or mostly lack"
 local STATES_TITLE = "What the nodes reported before it: each new role or term, and their last two states"
 local ANSWERS = {
-  { "yes", "chance gives such counts at most once in 50 times" },
-  { "probably", "chance gives such counts at most once in 5 times" },
+  { "yes", "if the fault made no difference, or a third of the runs failed without it, this answer would come at " ..
+    "most once in 50 times" },
+  { "probably", "the runs did not suffice for yes. If the fault made no difference, or a third of the runs failed " ..
+    "without it, this answer would come at most once in 5 times" },
   { "no", "a run without this one fault failed, too" },
-  { "unknown", "too few runs failed with it, or passed without it" },
+  { "unknown", "the runs did not suffice, because too few failed with it, or passed without it" },
 }
+local TOO_FEW_RUNS = "An earlier release gave these answers, from too few runs to rely on yes or probably."
 
 local explanation = {}
 
@@ -49,6 +52,9 @@ end
 local function runs(c)
   local s = ("harrow made %s of %.1f s, without some faults or with other timing: %d failed, %d passed."):format(
     text.plural(c.failing + c.passing, "similar run"), c["until"], c.failing, c.passing)
+  if is_positive(c.other_seeds) then
+    s = s .. (" It also left faults out of %s with other seeds."):format(text.plural(c.other_seeds, "run"))
+  end
   if is_positive(c.not_counted) then
     s = s .. (" Not counted: %d that did not finish, had another result, or repeated a run."):format(c.not_counted)
   end
@@ -59,9 +65,10 @@ local function runs(c)
 end
 
 local function legend(c)
+  if not c.other_seeds then return TOO_FEW_RUNS end
   return table.concat(list.map(ANSWERS, function(answer)
     return count_needed(c, answer[1]) > 0 and ("%s: %s."):format(table.unpack(answer))
-  end), " ")
+  end), "\n")
 end
 
 -- If the states explain the failure, nobody misses the log lines.
@@ -200,10 +207,12 @@ end
 local function print_contrast(x, say)
   local c, late = x.contrast, late_packets(x.late_packets)
   say("%s%s\n", late and late .. "\n\n" or "", runs(c))
-  if #c.faults > 0 then say "Which faults the failure needs:\n  needed    fail without  fail with  fault" end
+  if #c.faults > 0 then
+    say "Which faults the failure needs:\n  needed    fail with  fail without  without, other seeds  fault"
+  end
   for _, fault in ipairs(c.faults) do
-    say("  %-8s  %12s  %9s  %s: %s", fault.needed, share(fault.without), share(fault.with), period(fault),
-      one_line(fault.text))
+    say("  %-8s  %9s  %12s  %20s  %s: %s", fault.needed, share(fault.with), share(fault.without),
+      share(fault.other_seeds), period(fault), one_line(fault.text))
   end
   if #c.faults > 0 then say("%s", legend(c)) end
   if together(c) then say("%s", together(c)) end
@@ -231,7 +240,8 @@ end
 local function contrast(x)
   local c = x.contrast
   local faults = list.map(c.faults, function(fault)
-    return { period(fault), html.value(fault.text), html.b(fault.needed), share(fault.without), share(fault.with) }
+    return { period(fault), html.value(fault.text), html.b(fault.needed), share(fault.with), share(fault.without),
+      share(fault.other_seeds) }
   end)
   local lines = list.map(x.lines, function(line)
     local source, passing, failing, repeats = line_facts(c, line)
@@ -241,8 +251,8 @@ local function contrast(x)
   return {
     common.note(runs(c)),
     #faults > 0 and { html.h3 "Which faults the failure needs",
-      page.table({ { "time", class = "t" }, "fault", { "needed", class = "t" }, { "fail without it", class = "r" },
-        { "fail with it", class = "r" } }, faults),
+      page.table({ { "time", class = "t" }, "fault", { "needed", class = "t" }, { "fail with it", class = "r" },
+        { "fail without it", class = "r" }, { "without it, other seeds", class = "r" } }, faults),
       common.note { together(c), " ", legend(c) } },
     #lines > 0 and { html.h3(LINES_TITLE),
       page.table({ { "time", class = "t" }, { "node", class = "t" }, "line", { "in passing runs", class = "r" },

@@ -1,22 +1,22 @@
 /* Finds the faults that a failure needs. An experiment leaves a fault out. If the run still fails, that settles it.
  * If it passes, the reason may be mere chance, because any change shifts the timing of all that follows. So harrow
- * repeats it with other timings, does the same with the fault in place, and compares the counts. See
- * the description above contrast_write. */
+ * repeats it with other timings, does the same with the fault in place, and compares the counts. See necessity.c.
+ *
+ * Neighbours inherit the nodes' memory. A program that has seeded its random generator at its start chooses the same
+ * election timeouts in all of them, so they may all pass where a third of the seeds fail. Therefore harrow also leaves
+ * the fault out of runs whose world has another seed from the start. */
 #include "harness/search/explain/contrast.h"
 
 #include <sys/mman.h>
 
+#include "harness/search/explain/necessity.h"
 #include "reports/reports.h"
 
-enum {
-    FAULTS_TESTED = 10, /* of more faults, the earliest share one experiment */
-    TIMINGS = 6,        /* the most runs with a fault, and without it */
-};
-#define CHANCE_NEEDED 0.02
-#define CHANCE_PROBABLY_NEEDED 0.2
+enum { FAULTS_TESTED = 10 };     /* of more faults, the earliest share one experiment */
 #define RUN_ON_NS (3 * NS_PER_S) /* a neighbour may fail this much later */
 #define LINES_AFTER_NS NS_PER_S  /* a node may log the cause only after a client has seen the effect */
-_Static_assert((FAULTS_TESTED + 1) * 2 * TIMINGS <= NEIGHBOURS_MAX, "all experiments fit");
+_Static_assert((FAULTS_TESTED + 1) * (RUNS_WITH + 2 * TRIES_WITHOUT_MAX) + RUNS_WITH <= NEIGHBOURS_MAX,
+               "all experiments fit");
 
 struct experiment {
     uint32_t left_out;   /* its own bit; the last experiment may have the bits of several others */
@@ -36,10 +36,6 @@ struct contrast {
     uint32_t count, started;
     bool stopped_early;
     struct log_contrast lines;
-};
-
-struct tally {
-    uint32_t runs, failed;
 };
 
 static bool is_left_out(const void *ctx, uint32_t fault) {
@@ -79,8 +75,14 @@ static void run_neighbour(void *ctx, uint64_t index, const volatile sig_atomic_t
     struct neighbour *n = &c->neighbours[c->lines.neighbour = c->started + (uint32_t)index];
     struct run_options o = c->options;
     struct run_result result;
-    o.branch_ns = n->branch_ns;
-    o.branch_seed = n->timing ? hash_mix(hash_mix(o.seed, n->branch_ns), n->timing) | 1 : 0;
+    uint64_t seed = hash_mix(hash_mix(o.seed, n->branch_ns), n->timing) | 1;
+    if (n->branch_ns == OTHER_SEED) {
+        o.world_seed = seed;
+    } else if (n->timing) {
+        o.branch_ns = n->branch_ns;
+        o.branch_seed = seed;
+    }
+
     const struct history *h = worker_run(NULL, &o, o.seed, interrupted, out, &result);
     if (!h) return;
     n->trace_hash = result.trace_hash;
@@ -115,21 +117,21 @@ static struct tally tally(const struct contrast *c, uint32_t left_out, uint64_t 
     struct tally t = {0};
     for (const struct neighbour *n = c->neighbours; n < c->neighbours + c->count; n++) {
         if (n->left_out != left_out || n->branch_ns != branch_ns) continue;
+        t.tried++;
         t.runs += n->outcome != NOT_COUNTED;
         t.failed += n->outcome == FAILS;
     }
     return t;
 }
 
-static struct tally tally_without(const struct contrast *c, const struct experiment *x) {
-    return tally(c, x->left_out, x->start_ns);
+static struct run_counts counts_of(const struct contrast *c, const struct experiment *x) {
+    return (struct run_counts){tally(c, 0, x->control_ns), tally(c, x->left_out, x->start_ns),
+                               tally(c, x->left_out, OTHER_SEED)};
 }
 
-/* Fisher's exact test: if the fault made no difference, how likely is it that only runs with the fault fail? */
-static double chance_of_coincidence(struct tally with, uint32_t runs_without) {
-    double chance = 1;
-    for (uint32_t i = 0; i < with.failed; i++) chance *= (double)(with.runs - i) / (with.runs + runs_without - i);
-    return chance;
+static bool fails_without(const struct contrast *c, const struct experiment *x) {
+    struct run_counts e = counts_of(c, x);
+    return necessity_of(&e) == NEEDED_NO;
 }
 
 /* Runs with all faults. Once nearly all of them fail, later branches would hardly fail more often, so these serve. */
@@ -137,30 +139,29 @@ static uint64_t run_controls(struct contrast *c, uint64_t start_ns) {
     uint64_t branch_ns = UINT64_MAX;
     for (const struct neighbour *n = c->neighbours; n < c->neighbours + c->count; n++) {
         bool serves =
-            n->branch_ns < start_ns ? tally(c, 0, n->branch_ns).failed >= TIMINGS - 1 : n->branch_ns == start_ns;
+            n->branch_ns < start_ns ? tally(c, 0, n->branch_ns).failed >= RUNS_WITH - 1 : n->branch_ns == start_ns;
         if (!n->left_out && serves) branch_ns = n->branch_ns;
     }
     if (branch_ns != UINT64_MAX) return branch_ns;
-    for (uint32_t timing = 1; timing <= TIMINGS; timing++) add_neighbour(c, start_ns, 0, timing);
+    for (uint32_t timing = 1; timing <= RUNS_WITH; timing++) add_neighbour(c, start_ns, 0, timing);
     run_new_neighbours(c);
     return start_ns;
 }
 
-/* Runs the experiments from `first` on, each until a run fails or more runs would tell little. */
+/* Runs the experiments from `first` on, each until a run fails or more runs would tell little. They advance together,
+ * so that each has some evidence if the time runs out. */
 static void run_experiments(struct contrast *c, struct experiment *first) {
     const struct experiment *end = c->experiments + c->experiments_count;
     for (const struct experiment *x = first; x < end; x++) add_neighbour(c, x->start_ns, x->left_out, 0);
     run_new_neighbours(c);
-    for (struct experiment *x = first; x < end; x++) {
-        struct tally without = tally_without(c, x);
-        if (!without.failed) x->control_ns = run_controls(c, x->start_ns);
-    }
-    for (uint32_t timing = 1; timing < TIMINGS; timing++) {
+    for (struct experiment *x = first; x < end; x++)
+        if (!fails_without(c, x)) x->control_ns = run_controls(c, x->start_ns);
+
+    for (uint32_t round = 0; round < TRIES_WITHOUT_MAX; round++) {
         for (const struct experiment *x = first; x < end; x++) {
-            struct tally with = tally(c, 0, x->control_ns), without = tally_without(c, x);
-            if (with.failed && !without.failed && without.runs + 1 >= timing &&
-                chance_of_coincidence(with, without.runs) > CHANCE_NEEDED)
-                add_neighbour(c, x->start_ns, x->left_out, timing);
+            struct run_counts e = counts_of(c, x);
+            if (necessity_wants_run(&e, e.without)) add_neighbour(c, x->start_ns, x->left_out, e.without.tried);
+            if (necessity_wants_run(&e, e.other_seeds)) add_neighbour(c, OTHER_SEED, x->left_out, e.other_seeds.tried);
         }
         run_new_neighbours(c);
     }
@@ -179,7 +180,7 @@ static void plan_experiments(struct contrast *c, uint32_t faults) {
 static void leave_out_together(struct contrast *c) {
     struct experiment together = {.control_ns = UINT64_MAX};
     for (uint32_t i = c->experiments_count; i-- > 0;) {
-        if (!tally_without(c, &c->experiments[i]).failed) continue;
+        if (!fails_without(c, &c->experiments[i])) continue;
         together.left_out |= 1u << i;
         together.start_ns = c->experiments[i].start_ns;
     }
@@ -193,14 +194,13 @@ static json_t *tally_json(struct tally t) {
 }
 
 static json_t *experiment_json(const struct contrast *c, const struct experiment *x) {
-    struct tally with = tally(c, 0, x->control_ns), without = tally_without(c, x);
-    double chance = chance_of_coincidence(with, without.runs);
-    const char *needed = without.failed                     ? "no"
-                         : chance <= CHANCE_NEEDED          ? "yes"
-                         : chance <= CHANCE_PROBABLY_NEEDED ? "probably"
-                                                            : "unknown";
-    json_t *o = json_pack("{s:s, s:o, s:o, s:o}", "needed", needed, "without", tally_json(without), "with",
-                          tally_json(with), "chance", without.failed ? json_null() : json_real(chance));
+    static const char *const answers[NECESSITIES] = {
+        [NEEDED_UNKNOWN] = "unknown", [NEEDED_NO] = "no", [NEEDED_PROBABLY] = "probably", [NEEDED_YES] = "yes"};
+    struct run_counts e = counts_of(c, x);
+    json_t *chance = fails_without(c, x) ? json_null() : json_real(chance_of_coincidence(e.with, e.without.runs));
+    json_t *o =
+        json_pack("{s:s, s:o, s:o, s:o, s:o}", "needed", answers[necessity_of(&e)], "without", tally_json(e.without),
+                  "with", tally_json(e.with), "other_seeds", tally_json(e.other_seeds), "chance", chance);
     if (x->first == x->end) return o;
     const struct fault_record *f = &c->h->faults[x->first];
     uint64_t end_ns = c->h->faults[x->end - 1].end_ns;
@@ -217,16 +217,21 @@ static json_t *experiment_json(const struct contrast *c, const struct experiment
 
 static json_t *contrast_json(const struct contrast *c, uint32_t later_faults) {
     json_t *faults = json_array(), *together = json_null();
-    int outcomes[NEIGHBOUR_OUTCOMES] = {0};
+    int outcomes[NEIGHBOUR_OUTCOMES] = {0}, other_seeds = 0;
     for (const struct experiment *x = c->experiments; x < c->experiments + c->experiments_count; x++) {
         if (x->first < x->end) json_array_append_new(faults, experiment_json(c, x));
         if (x->first == x->end) together = experiment_json(c, x);
     }
-    for (uint32_t i = 0; i < c->count; i++) outcomes[c->neighbours[i].outcome]++;
-    return json_pack("{s:o, s:o, s:i, s:i, s:i, s:i, s:f, s:b}", "faults", faults, "together", together, "later_faults",
-                     (int)later_faults, "failing", outcomes[FAILS], "passing", outcomes[PASSES], "not_counted",
-                     outcomes[NOT_COUNTED], "until", ns_to_seconds(c->options.time_ns), "stopped_early",
-                     c->stopped_early);
+    for (const struct neighbour *n = c->neighbours; n < c->neighbours + c->count; n++) {
+        if (n->branch_ns == OTHER_SEED && n->outcome != NOT_COUNTED)
+            other_seeds++;
+        else
+            outcomes[n->outcome]++;
+    }
+    return json_pack("{s:o, s:o, s:i, s:i, s:i, s:i, s:i, s:f, s:b}", "faults", faults, "together", together,
+                     "later_faults", (int)later_faults, "failing", outcomes[FAILS], "passing", outcomes[PASSES],
+                     "other_seeds", other_seeds, "not_counted", outcomes[NOT_COUNTED], "until",
+                     ns_to_seconds(c->options.time_ns), "stopped_early", c->stopped_early);
 }
 
 /* Returns until when the neighbours must run to show the failure, and until when its faults are tested. */
@@ -244,14 +249,20 @@ static uint64_t failure_end_ns(const struct run_result *r, const struct history 
  *| failed run of a bundled protocol shows these steps even without `harrow explain`, unless the run has more than two
  *| million events. In a run of more than 300,000 events, harrow follows the causes back for only about 15 s.
  *|
- *| For a third-party system, harrow finds out which faults are needed. For each fault, it runs up to six
- *| [neighbours](runs.md#third-party-systems) with the fault and six without. `needed` then has one of these values:
+ *| For a third-party system or an outage, harrow finds out which faults are needed. For each fault, it runs six
+ *| [neighbours](runs.md#third-party-systems) with the fault. Without the fault, it runs ten neighbours, and ten runs in
+ *| which the nodes, the network and the disks have other seeds from the start. It stops as soon as one of these fails.
+ *| `needed` then has one of these values:
  *|
- *| - `no`: a run without the fault also failed.
- *| - `yes`: only runs with the fault failed, and p is at most 0.02 in Fisher's exact test.
- *| - `probably`: the same, with p at most 0.2.
- *| - `unknown`: too few runs fail even with the fault, time ran out, or the fault cannot be removed (such as a
- *|   leadership transfer).
+ *| - `no`: a run without the fault also failed. The fault may still make the failure more likely.
+ *| - `yes`: all 20 runs without the fault passed, and p is at most 0.02 in Fisher's exact test of the neighbours.
+ *| - `probably`: no run without the fault failed, at least four of each kind passed, and p is at most 0.2.
+ *| - `unknown`: the runs did not suffice. Too few fail even with the fault, time ran out, or the fault cannot be
+ *|   removed (such as a leadership transfer).
+ *|
+ *| Suppose that a fault makes no difference, or that a third of the runs of either kind fail without it. It then gets
+ *| `yes` at most once in 50 times, and `probably` at most once in 5 times. harrow can miss a lower rate of failure. To
+ *| measure that rate, use `harrow test --without` with many seeds.
  *|
  *| If either of two faults is enough to cause the failure, both are marked `no`. To detect this case, harrow also tries
  *| removing all faults marked `no` at once.

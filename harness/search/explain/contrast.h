@@ -6,7 +6,8 @@
 #include "harness/replay/graph/graph.h"
 #include "harness/search/internal.h"
 
-#define NEIGHBOURS_MAX 160u
+#define NEIGHBOURS_MAX 512u
+#define OTHER_SEED (UINT64_MAX - 1) /* as a branch: the run shares only its script with the failing one */
 
 struct neighbour {
     uint64_t branch_ns;

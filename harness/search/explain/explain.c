@@ -93,7 +93,8 @@ static json_t *time_json(const struct point *p) {
  *|   `to` the counts `sent` and `lost` for each `node` (0 for clients)
  *| @option contrast object = absent -- for an outage or a [third-party system](runs.md#third-party-systems): the
  *|   `failing` and `passing` neighbours, and the results of removing single `faults` or several `together`. Each result
- *|   has `needed`, the p-value `chance`, and the counts `runs` and `failed`, both `with` and `without` the fault
+ *|   has `needed`, the p-value `chance`, and the counts `runs` and `failed`, both `with` and `without` the fault. Its
+ *|   `other_seeds` has these counts for the runs with other seeds, which also lack the fault
  *| @option lines object[] = absent -- the suspicious log lines, each with `time`, `node`, `program`, `text`, `failing`
  *|   and `passing`
  *| @option late_packets object = absent -- the late packets, listed under `links`

@@ -108,6 +108,7 @@ static struct candidate rate_line(const struct log_contrast *c, const struct log
     uint32_t all[NEIGHBOUR_OUTCOMES] = {0};
     for (uint32_t i = 0; i < count; i++) {
         const struct neighbour *n = &neighbours[i];
+        if (n->branch_ns == OTHER_SEED) continue;
         all[n->outcome]++;
         k.runs[n->outcome] +=
             line->time_ns < n->branch_ns || c->seen_until_ns[i * c->patterns_count + pattern] > n->branch_ns;

@@ -47,10 +47,10 @@ if [ "${1:-}" = timings ]; then
     expect_status "the run fails" 1
     run explain last -j 2
     expect_status "explain succeeds" 0
-    expect_says "the long pause is needed" "$out" 'yes +0 of 3 +6 of 6 +2.25 to 3.45 s: .*pause'
-    expect "each of the others is not" [ "$(grep -cE '^  no +1 of 1 ' <<<"$out")" = 3 ]
+    expect_says "the long pause is needed" "$out" 'yes +6 of 6 +0 of 10 +0 of 10 +2.25 to 3.45 s: .*pause'
+    expect "each of the others is not" [ "$(grep -cE '^  no +- +1 of 1 ' <<<"$out")" = 3 ]
     expect_says "but one of them is" "$out" \
-        'Each of 3 faults can be left out alone, but not all of them: 0 of 3 runs fail'
+        'Each of 3 faults can be left out alone, but not all of them: 0 of 10 runs fail'
     expect_says "the line of the cause is shown, as text" "$out" 'dropped the <b>lease</b> \[2J after'
     expect "lines that differ only in numbers and ids are not" [ "$(grep -c 'tick after' <<<"$out")" = 0 ]
     page=$(cat store/*/report.html)
@@ -58,13 +58,13 @@ if [ "${1:-}" = timings ]; then
     expect_says "and the line, as text" "$page" '<code>dropped the &lt;b&gt;lease'
 
     run explain last --for 0.001
-    expect_says "without time for runs, nothing is claimed" "$out" 'unknown +- +- +2.25 to'
+    expect_says "without time for runs, nothing is claimed" "$out" 'unknown +- +- +- +2.25 to'
     expect_says "and it says so" "$out" 'It stopped early'
     finish
 fi
 
 run run s.lua --target ./store.lua --seed 1 --no-report --set jitter=0
 run explain last -j 2
-expect_says "equal runs count once" "$out" 'unknown +0 of 1 +1 of 1 +2.25 to'
+expect_says "equal runs count once" "$out" 'unknown +1 of 1 +0 of 1 +[-0-9 of]+ 2.25 to'
 expect_says "the line of the cause is shown" "$out" 'dropped the <b>lease'
 finish
