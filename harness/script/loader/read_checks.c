@@ -268,6 +268,10 @@ static int new_lua_check(lua_State *L) {
  *| that harrow asked for does not count. Like `new_leader`, this check needs a target that has one leader and
  *| reports it.
  *|
+ *| harrow polls the nodes of a target file, and can miss an election. The check is unknown if the rise of the term
+ *| allows for more elections than the limit. If a node is silent or has no leader when the workload ends, that includes
+ *| the terms that are reported afterwards. If `status` gives no term, only a change of the leader counts.
+ *|
  *| Message delays and clock offsets of up to 10 ms do not count for `per_fault`. A fault with several parts or
  *| repetitions, such as `clock.strobe`, counts once. However, each part that stops a node or cuts a link counts
  *| separately.

@@ -1,6 +1,7 @@
 /* The service-level checks, as the comments in harness/run/judge/service/ define them. */
 #include "tests/trust/judge/reference.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -400,6 +401,25 @@ static bool follows_quiet(const struct table *t, const struct service_check *k, 
     return from >= 0;
 }
 
+/* The elections that may have happened by the last tick, and show only in later terms or never. */
+static int hidden_elections(const struct ticks *x, uint32_t highest) {
+    const struct table *t = x->table;
+    const struct tick_state *last = &x->at[t->end - 1];
+    uint32_t eventually = highest;
+    bool may_hide = false;
+    EACH_PLACE(n, last->faults.members & ~t->not_judged) {
+        bool settles = last->role[n] != ROLE_CANDIDATE;
+        may_hide |= !settles || last->role[n] == ROLE_NOT_SEEN;
+        EACH_ROW(s, t->roles) {
+            if (s->node != n || s->from < t->end || s->role == ROLE_DOWN) continue;
+            settles |= s->role != ROLE_CANDIDATE;
+            eventually = MAX(eventually, s->term);
+        }
+        if (!settles) return -1; /* any number */
+    }
+    return may_hide && highest ? (int)(eventually - highest) : 0;
+}
+
 static struct judgement stable_leader(const struct ticks *x, const struct service_check *k) {
     const struct table *t = x->table;
     int first = first_leader_tick(x, true), previous = -1, least = 0, greatest = 0;
@@ -430,7 +450,9 @@ static struct judgement stable_leader(const struct ticks *x, const struct servic
 
     bool was_quiet = false;
     for (int tick = 0; tick < t->end && !was_quiet; tick++) was_quiet = follows_quiet(t, k, tick);
-    return judgement_of_range(least, greatest, limit, first < t->end && was_quiet);
+    int hidden = t->third_party && first < t->end && follows_quiet(t, k, t->end - 1) ? hidden_elections(x, highest) : 0;
+    return judgement_of_range(least, hidden < 0 ? (double)INFINITY : greatest + hidden, limit,
+                              first < t->end && was_quiet);
 }
 
 static int index_in(const struct table *t, const struct table_sample *sample, uint32_t node) {

@@ -141,8 +141,9 @@ void judge_new_leader(const struct timeline *t, const struct service_check *k, s
 
     const struct owed_wait *w = decide_wait(&longest, k->limit_ns, JUDGED(all.count, "new leaders"), out);
     if (out->verdict == VERDICT_VALID)
-        service_describe(out, "%zu new leader%s; the longest wait for one lasted %s; the limit is %.14g s", all.count,
-                         plural(all.count), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
+        service_describe(out, "%s%zu new leader%s; the longest wait for one lasted %s; the limit is %.14g s",
+                         t->facts->exits.has_target_file ? "at least " : "", all.count, plural(all.count),
+                         show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
     else
         service_describe(out, "from %.3f s on, a healthy majority had no leader for %s; the limit is %.14g s",
                          ns_to_seconds(w->from_ns), show_longest_wait(&longest).text, ns_to_seconds(k->limit_ns));
@@ -166,6 +167,7 @@ struct elections {
     uint64_t seen;
     const struct role_span *excess; /* it shows the first election beyond the limit */
     uint64_t leaders;               /* how often a member began to lead */
+    uint64_t term;                  /* the highest of the main phase */
 };
 
 /* The first election after harrow has asked for a leadership transfer does not count, if it comes within 5 s.
@@ -235,7 +237,35 @@ static struct elections count_elections(const struct timeline *t, uint64_t quiet
         assert(e.count.least <= e.seen && e.seen <= e.count.greatest);
         if (!e.excess && e.count.greatest > allowed) e.excess = election;
     }
+    e.term = term;
     return e;
+}
+
+/* Returns how many elections a target file's nodes may not have reported yet when the main phase ended. A member may
+ * hide some if it is silent then, or if it is a candidate whose term can be out of date. The terms that are reported
+ * later limit their number. Nothing does if such a candidate never leads or follows again.
+ *
+ * For example, etcd reports the term of its last applied entry. A member that is cut off campaigns in the terms 5 to 8,
+ * and reports 4 until the partition has healed. */
+static uint64_t unreported_elections(const struct timeline *t, uint64_t quiet_ns, uint64_t term) {
+    const struct facts *f = t->facts;
+    uint64_t last_ns = f->end_ns - 1, later_term = term;
+    if (!f->exits.has_target_file || (quiet_ns && !follows_quiet_time(f, quiet_ns, last_ns))) return 0;
+
+    struct roles roles = {0};
+    roles_advance(&roles, f, last_ns);
+    bool has_exact_terms = !f->application.count && f->states.rules >> RULE_ONE_LEADER & 1;
+    uint32_t members = period_at(t, last_ns)->members & t->subject->nodes;
+    uint32_t candidates = has_exact_terms ? 0 : members & roles.with[ROLE_CANDIDATE];
+    if (!candidates && !(members & ~roles.seen)) return 0;
+
+    for (size_t i = roles.next; i < f->service.roles_count; i++) {
+        const struct role_span *r = &f->service.roles[i];
+        if (r->role == ROLE_DOWN || !has_node(members, r->node)) continue;
+        later_term = MAX(later_term, r->term);
+        if (r->role != ROLE_CANDIDATE) candidates &= ~(1u << r->node);
+    }
+    return candidates ? UNBOUNDED : term ? later_term - term : 0;
 }
 
 /* A quiet time ends when a fault begins, or with the main phase. */
@@ -259,18 +289,30 @@ void judge_stable_leader(const struct timeline *t, const struct service_check *k
     for (const struct fault_scope *s = f->scopes; s && s < f->scopes + f->history->faults_count; s++)
         if (s->severity == SEVERITY_STOPS || (s->severity != SEVERITY_SLIGHT && !s->continues)) allowed += k->per_fault;
     struct elections e = count_elections(t, k->quiet_ns, allowed);
+    uint64_t unreported = e.leaders ? unreported_elections(t, k->quiet_ns, e.term) : 0;
+    e.count.greatest += MIN(unreported, UNBOUNDED - e.count.greatest);
+
+    bool lacks_terms = f->exits.has_target_file && !e.term;
+    bool may_be_more = e.count.greatest > e.seen || lacks_terms;
+    struct phrase count = may_be_more && !e.seen
+                              ? show("no election seen")
+                              : show("%s%lu election%s", may_be_more ? "at least " : "", e.seen, plural(e.seen));
     struct phrase when = k->quiet_ns ? show("after %.14g s without a fault", ns_to_seconds(k->quiet_ns))
                                      : show("after the first leader");
     result_decide(out, count_measurement(e.count, allowed, "elections"), JUDGED(e.leaders, "leaders"));
     if (e.excess) {
-        service_describe(out, "%lu election%s %s; the limit of %lu was exceeded at %.3f s", e.seen, plural(e.seen),
-                         when.text, allowed, ns_to_seconds(e.excess->from_ns));
+        service_describe(out, "%s %s; the limit of %lu %s exceeded at %.3f s", count.text, when.text, allowed,
+                         e.count.greatest > e.seen && e.seen <= allowed ? "may have been" : "was",
+                         ns_to_seconds(e.excess->from_ns));
         result_period(out, e.excess->from_ns, e.excess->from_ns);
         out->nodes = 1u << e.excess->node;
     } else {
-        service_describe(out, "%lu election%s %s; the limit is %lu", e.seen, plural(e.seen), when.text, allowed);
+        service_describe(out, "%s %s; the limit is %lu", count.text, when.text, allowed);
     }
-    if (e.count.greatest > e.seen) result_caveat(out, "the rise of the term allows for up to %lu", e.count.greatest);
+    if (e.count.greatest > e.seen && e.count.greatest != UNBOUNDED)
+        result_caveat(out, "the rise of the term allows for up to %lu", e.count.greatest);
+    if (unreported) result_caveat(out, "a node was silent or had no leader when the workload ended");
+    if (lacks_terms) result_caveat(out, "no node reports a term, so only a change of the leader counts");
     explain_range(f, 0, f->end_ns, NULL, out);
     if (!e.leaders) service_not_exercised(out, "no node reported itself as the leader before the workload ended");
     if (k->quiet_ns && !has_quiet_time(f, k->quiet_ns))
