@@ -235,25 +235,20 @@ return {
     local answer = ask(cluster, node)
     if not answer then return nil end
     local leads, term = answer.leader == answer.header.member_id, answer.raftTerm -- that of the last applied entry
-    local vote, match
+    local campaigns, vote, match = not answer.leader or answer.leader == "0", nil, nil -- or it only knows no leader
     if cluster.settings.terms == "exact" then
       local status, body = asking(node).http:get("/debug/vars")
       local raft = status == 200 and body:match('"raft%.status": (%b{})')
       if not raft then return nil end
       leads, term = raft:find('"StateLeader"') ~= nil, raft:match('"term":(%d+)')
+      campaigns = raft:find('"State%a*Candidate"') ~= nil
       vote, match = node_with_id(raft:match('"vote":"(%x+)"')), {}
       for id, index in raft:gmatch('"(%x+)":{"match":(%d+)') do
         if node_with_id(id) then match[node_with_id(id)] = index end
       end
     end
-    local role = "follower"
-    if leads then
-      role = "leader"
-    elseif not answer.leader or answer.leader == "0" then
-      role = "candidate"
-    end
     return {
-      role = role,
+      role = leads and "leader" or campaigns and "candidate" or "follower",
       leader = numbers and numbers[answer.leader],
       term = math.tointeger(term),
       applied = math.tointeger(answer.raftAppliedIndex),
@@ -358,7 +353,8 @@ return {
 --|   watch shares its stream with 300 watches of a key that never changes.
 --| - `terms` (default: `applied`): `applied` checks only that the commit and applied indices never decrease. `exact`
 --|   also checks the [rules](log-rules.md) for leaders, terms, votes and match indices. It needs one more request for
---|   each status, so a seed gives a different run.
+--|   each status, so a seed gives a different run. With `applied`, a node reports the term of its last applied entry,
+--|   and counts as a candidate whenever it knows no leader. Use `exact` to see which node campaigns in which term.
 --| - `bin` (default: `etcd` in `PATH`): the server. A relative path starts at your working directory.
 --| - `etcdctl` (default: `etcdctl`): the program that restores a backup. From etcd 3.6, the default is the `etcdutl`
 --|   beside `bin` or in `PATH`.

@@ -221,11 +221,11 @@ static json_t *examples_json(json_t *ops, const struct run_view *v) {
     return examples;
 }
 
-/* Returns what was logged about a node at the moment when it went down, or NO_STRING. */
+/* Returns what was logged about a node just before it went down, or NO_STRING. A later line is not the cause. */
 static uint32_t why_down(const struct history *h, uint32_t down) {
     enum { NEAR = 8 }; /* samples */
     const struct sample *s = &h->samples[down];
-    for (uint32_t i = down > NEAR ? down - NEAR : 0; i < h->samples_count && i <= down + NEAR; i++) {
+    for (uint32_t i = down; i-- > 0 && i + NEAR >= down;) {
         const struct sample *log = &h->samples[i];
         bool is_near = log->time_ns + NS_PER_MS > s->time_ns && log->time_ns < s->time_ns + NS_PER_MS;
         if (log->kind == SAMPLE_LOG && log->node == s->node && is_near) return log->text;

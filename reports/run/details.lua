@@ -12,7 +12,7 @@ local lanes = require "reports.run.lanes"
 local ROWS_MAX, FAULT_KINDS_MAX, EXAMPLES_MAX, LATE_ROWS_MAX, OPTIONS_MAX, FILES_MAX = 300, 40, 3, 10, 40, 100
 local SOURCE_BYTES_MAX = 128 << 10
 local SHOWN_ELSEWHERE = { nodes = true, parameters = true, sets = true, set_bytes = true, without = true,
-  names_clients = true, pcap_snap_bytes = true, load = true }
+  names_clients = true, pcap_snap_bytes = true, load = true, exact_roles = true, exact_terms = true }
 local DURATIONS = { latency = "link, one way", jitter = "jitter", sync_min = "fastest sync", sync_max = "slowest sync" }
 local CHANGE_CHIPS = { done = "valid", refused = "fail", ["given up"] = "quiet" }
 local LINK_COLUMNS = { "offered", "delivered", "cut", "lost", "over_rate", "delayed", "duplicated", "reordered",

@@ -13,6 +13,7 @@ local FAULT_LANES_LEAST, FAULT_LANES_MAX = 2, 30
 local BYTES_MAX = 500000 -- of the lanes of one picture
 local LATE_WINDOW, LATE_BANDS_MAX = 0.1, 1000
 
+local STATE_KINDS = { role = true, ["no-answer"] = true, ["node-up"] = true, ["node-down"] = true }
 local ROLE_LOOKS = { leader = { "lead", "solid" }, candidate = { "info", "tint" }, down = { "ink", "hatched" },
   ["no answer"] = { "late", "hatched" } }
 local SEAT_LOOKS = { voter = { "ok", "quiet" }, learner = { "info", "solid" }, outgoing = { "late", "solid" } }
@@ -22,18 +23,20 @@ local FAULT_COLOURS = { ["#111111"] = "ink", ["#d62728"] = "p99" }
 
 local lanes = {}
 
--- The `role`, `term` and `cause` of this bar are for the texts of the page, and are not drawn.
-local function role_bar(state, stop)
-  local look = ROLE_LOOKS[state.role] or { "late", "quiet" }
-  local has_term = state.term > 0 and state.role ~= "up" and state.role ~= "down"
-  local why = state.why or {}
-  return { start = state.since, stop = stop, colour = look[1], look = look[2], short = state.role,
-    tip = why.logged or why.text, text = has_term and ("%s, term %d"):format(state.role, state.term) or state.role,
-    role = state.role, term = has_term and state.term, cause = why.text or why.logged }
-end
-
 local Cluster = {} -- follows the samples in the order of time
 Cluster.__index = Cluster
+
+-- The `role`, `term` and `cause` of this bar are for the texts of the page, and are not drawn. Many systems do not tell
+-- a candidate from a follower that knows no leader, and their target files call both a candidate.
+function Cluster:role_bar(state, stop)
+  local look = ROLE_LOOKS[state.role] or { "late", "quiet" }
+  local has_term = state.term > 0 and state.role ~= "up" and state.role ~= "down"
+  local name = state.role == "candidate" and not self.exact_roles and "knows no leader" or state.role
+  local why = state.why or {}
+  return { start = state.since, stop = stop, colour = look[1], look = look[2], short = name,
+    text = has_term and ("%s, term %s%d"):format(name, self.exact_terms and "" or "≥ ", state.term) or name,
+    tip = why.logged or why.text, role = state.role, term = has_term and state.term, cause = why.text or why.logged }
+end
 
 -- Each service has its own leader and terms. A target without services counts as one, with the name "".
 function Cluster:service(name)
@@ -51,7 +54,8 @@ function Cluster:node(number)
 end
 
 function Cluster:end_leaderless(service)
-  local gap = { start = service.leaderless_since, stop = self.now, colour = "bad", look = "tint", text = "no leader" }
+  local gap = { start = service.leaderless_since, stop = self.now, colour = "bad", look = "tint",
+    text = self.exact_roles and "no leader" or "no leader seen" }
   if gap.stop > gap.start then table.insert(service.leaderless, gap) end
 end
 
@@ -59,9 +63,12 @@ end
 function Cluster:turn(node, role, term, why)
   if node.role == role and node.term == term then return end
   local service, led, leads = node.service, node.role == "leader", role == "leader"
-  if node.role ~= "absent" and (node.since < self.now or led) then table.insert(node.bars, role_bar(node, self.now)) end
+  if node.role ~= "absent" and (node.since < self.now or led) then
+    table.insert(node.bars, self:role_bar(node, self.now))
+  end
   if (leads or role == "candidate") and term > service.highest_term then
     service.highest_term, service.elections = term, service.elections + 1
+    service.first_term = service.first_term or term
   end
   -- A leader that answers again after a silence has won nothing.
   if leads and not (node.role == "no answer" and node.led_term == term) then service.won = service.won + 1 end
@@ -91,7 +98,7 @@ end
 
 function Cluster:follow(sample)
   local node = self:node(sample.node)
-  self.now = math.max(self.now, sample.time)
+  self.now = sample.time
   if sample.kind == "role" then
     node.service.has_roles = node.service.has_roles or sample.role ~= "peer"
     node.down = false
@@ -115,16 +122,33 @@ local function mark_as_twin(bars)
   for _, bar in ipairs(bars) do bar.text, bar.short = "twin: " .. bar.text, "twin" end
 end
 
+-- Returns the samples in the order of time. A silence moves back to the node's last answer, but not past another sample
+-- of its state.
+local function dated_samples(data)
+  local now, changed = 0, {}
+  local samples = list.map(data.samples, function(sample)
+    now = math.max(now, sample.time)
+    local seen_ns = sample.kind == "no-answer" and type(sample.value) == "table" and tonumber(sample.value.last_seen_ns)
+    local time = seen_ns and math.max(math.min(seen_ns / 1e9, now), changed[sample.node] or 0) or now
+    if STATE_KINDS[sample.kind] then changed[sample.node] = time end
+    return time == sample.time and sample or setmetatable({ time = time }, { __index = sample })
+  end)
+  return list.sorted(samples, function(sample) return sample.time end)
+end
+
 -- Returns what the nodes did: `lanes` with their roles, and the services that are `led`. Each of those has counts, and
--- the bars of the times that were `leaderless`.
+-- the bars of the times that were `leaderless`. With `exact_roles`, the nodes reported each change. With `exact_terms`,
+-- they reported their current terms. Both are nil if that is unknown, as in runs of earlier releases.
 function lanes.cluster(data)
   local cluster = setmetatable({ nodes = {}, lanes = {}, services = {}, now = 0, left_out = 0 }, Cluster)
+  local options = data.options or {}
+  cluster.exact_roles, cluster.exact_terms = options.exact_roles, options.exact_terms
   for number = 1, data.nodes do cluster:node(number).role = "up" end
-  for _, given in ipairs(common.service(1) ~= "" and data.options and data.options.services or {}) do
+  for _, given in ipairs(common.service(1) ~= "" and options.services or {}) do
     local service = cluster:service(given.name)
     service.once, service.is_single = given.once, #(given.nodes or {}) == 1
   end
-  for _, sample in ipairs(data.samples) do cluster:follow(sample) end
+  for _, sample in ipairs(dated_samples(data)) do cluster:follow(sample) end
   cluster.now = data.duration
   cluster.led = list.filter(cluster.services, function(s) return s.has_roles and not s.is_single end)
   for _, service in ipairs(cluster.led) do

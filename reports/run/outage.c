@@ -85,19 +85,30 @@ static json_t *cuts_json(const struct history *h, uint32_t node, uint32_t places
     return cuts;
 }
 
-/* Adds the first and the last applied index that each node reported in the wait. */
+/* Adds the first and the last applied index that each node reported in the wait. If these are not from the first
+ * and the last sample, it also adds their times. */
 static void add_indexes(json_t *nodes, const struct history *h, struct span wait) {
+    struct span all = {UINT64_MAX}, reported[FAULT_ENDPOINTS_MAX] = {0};
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
         if (s->kind != SAMPLE_APPLIED || s->time_ns < wait.start_ns || s->time_ns >= wait.end_ns) continue;
         uint64_t applied[FAULT_ENDPOINTS_MAX];
         history_sample_applied(h, s, applied, FAULT_ENDPOINTS_MAX);
+        all = (struct span){MIN(all.start_ns, s->time_ns), s->time_ns};
         for (size_t n = 0; n < json_array_size(nodes); n++) {
+            if (applied[n] == APPLIED_UNKNOWN) continue;
             json_t *node = json_array_get(nodes, n);
-            const char *key = json_object_get(node, "first_index") ? "last_index" : "first_index";
-            if (applied[n] != APPLIED_UNKNOWN) json_object_set_new(node, key, json_integer((json_int_t)applied[n]));
+            bool is_first = !json_object_get(node, "first_index");
+            json_object_set_new(node, is_first ? "first_index" : "last_index", json_integer((json_int_t)applied[n]));
+            reported[n] = (struct span){is_first ? s->time_ns : reported[n].start_ns, s->time_ns};
         }
     }
+
+    for (size_t n = 0; n < json_array_size(nodes); n++)
+        if (reported[n].start_ns != all.start_ns || reported[n].end_ns != all.end_ns)
+            json_object_set_new(json_array_get(nodes, n), "reported",
+                                json_pack("{sf sf}", "start", ns_to_seconds(reported[n].start_ns), "stop",
+                                          ns_to_seconds(reported[n].end_ns)));
 }
 
 json_t *outage_json(const struct history *h, const struct check_result *c, uint32_t places) {

@@ -12,6 +12,8 @@ local ERROR_BYTES_MAX = 120
 local OUTCOMES = { answered = "answered", refused = "refused or failed", timeout = "timed out",
   unknown = "with unknown outcome", open = "still open at the end" }
 local ROLES = { up = "running", ["no answer"] = "role unknown" }
+local SEEN_ROLES = { leader = "seen as leader", follower = "seen as follower", candidate = "seen without a leader" }
+local POLL_LAG = 0.5 -- seconds: the term of the election that ends a wait may be reported this much later
 local EACH_TRY = "Each try of a request counts, but harrow's own probes do not. A node may refuse a request just " ..
   "because it does not lead."
 local NO_REQUESTS = "The history has no request to these nodes in that time; harrow's own probes are not part of it."
@@ -23,9 +25,20 @@ local NO_REQUESTS = "The history has no request to these nodes in that time; har
 --|
 --| - role: how long it had each role, and in which terms. `running` means that it has reported no role since it
 --|   started.
---| - applied index: the first and the last one that it reported during the wait.
+--| - applied index: the first and the last one that it reported during the wait. If it reported none at the start or
+--|   the end of the wait, the times of these reports follow.
 --| - cut off from: the nodes to which a partition kept it from sending.
 --| - requests: how the clients' tries at this node ended. harrow's own probes are not counted.
+--|
+--| A bundled node reports each change of its role. harrow polls other nodes, so their lines say only what it saw:
+--|
+--| - `seen as leader for about 2.0 s`: all answers in that time had this role. The node may have had another role
+--|   between two answers.
+--| - `seen without a leader`: `status` returned `"candidate"`. Many systems, such as etcd, give the same answer for a
+--|   candidate and for a follower that knows no leader.
+--| - `role unknown`: a poll got no answer. This lasts from the last answer before it to the next one.
+--| - `in term 3 or later`: the node reported term 3, which may be out of date. harrow takes it as the current term only
+--|   if the target has no services and declares `exact_terms` or the rule `one_leader`.
 --|
 --| An outage becomes visible when it passes the limit. If only a part of the wait counts, harrow gives the latest
 --| possible time: "passed the limit by". No single step causes a wait. So instead of steps, the explanation of a
@@ -110,7 +123,7 @@ end
 local function share(o, total) return total > o.stop - o.start - 1e-6 and "throughout" or "for " .. seconds(total) end
 
 -- "follower in term 1 for 0.302 s; candidate in 14 terms from 2 to 15 for 9.98 s"
-local function roles(o, lane)
+local function roles(o, cluster, lane)
   local bars = list.filter(lane.bars, function(bar) return bar.start < o.stop and bar.stop > o.start end)
   return table.concat(list.map(list.groups(bars, function(bar) return bar.role end), function(group)
     local total, terms = 0, common.distinct(list.pluck(group, "term"))
@@ -118,14 +131,42 @@ local function roles(o, lane)
     local lowest, _, highest = list.spread(terms)
     local term = #terms > 1 and (" in %d terms from %d to %d"):format(#terms, lowest, highest) or
       lowest and " in term " .. lowest or ""
+    if lowest and not cluster.exact_terms then
+      term = (" in term %d or later"):format(lowest)
+    elseif #terms > 1 and not cluster.exact_roles then
+      term = (" in at least %d terms from %d to %d"):format(#terms, lowest, highest)
+    end
+
+    local seen = not cluster.exact_roles and SEEN_ROLES[group.key]
+    if seen then return ("%s%s for about %.1f s"):format(seen, term, math.max(total, 0.1)) end
     return ("%s%s %s"):format(ROLES[group.key] or group.key, term, share(o, total))
   end), "; ")
 end
 
+-- Returns a note on polled roles, or nil. A rise of the term is often the only sign of the elections in a wait.
+local function polling_note(o, cluster)
+  if cluster.exact_roles or #cluster.led == 0 then return nil end
+  local rises = list.map(cluster.led, function(service)
+    local before, after = 0, 0
+    for _, lane in ipairs(cluster.lanes) do
+      for _, bar in ipairs(common.service(lane.number) == service.name and lane.bars or {}) do
+        if bar.start <= o.start then before = math.max(before, bar.term or 0) end
+        if bar.start <= o.stop + POLL_LAG then after = math.max(after, bar.term or 0) end
+      end
+    end
+    return before > 0 and after > before and ("The highest reported term%s rose from %d to %d by %s. "):format(
+      service.name ~= "" and " of " .. service.name or "", before, after, common.moment(o.stop + POLL_LAG, 1))
+  end)
+  return table.concat(rises) .. "These roles come from samples, which can miss elections."
+end
+
 local function progress(node)
   local first, last = node.first_index, node.last_index
-  return not first and "" or not last and ("%d"):format(first) or first == last and ("still %d"):format(first) or
+  if not first then return "" end
+  local indexes = not last and ("%d"):format(first) or first == last and ("still %d"):format(first) or
     ("%d to %d"):format(first, last)
+  return indexes .. (node.reported and (" (seen only %s %s)"):format(last and "from" or "at",
+    common.period(node.reported, 3)) or "")
 end
 
 local function cuts(o, node)
@@ -146,7 +187,7 @@ end
 -- Returns the titles of the columns that have any content, and a row for each node that was a member.
 local function node_table(data, o)
   local rows = list.map(data.cluster.lanes, function(lane)
-    local node, role = o.nodes[lane.number], roles(o, lane)
+    local node, role = o.nodes[lane.number], roles(o, data.cluster, lane)
     return node and role ~= "" and { lane.name, role, progress(node), cuts(o, node), answers(node) }
   end)
   local function used(cells)
@@ -173,6 +214,8 @@ function outage.as_text(data)
       end)
       say(("    %s: %s%s"):format(row[1], row[2], table.concat(cells)))
     end
+    local note = polling_note(o, data.cluster)
+    if note then say("    " .. note) end
   end
   return text.lines(lines)
 end
@@ -184,7 +227,7 @@ function outage.section(data, check)
     html.p { times(o, common.time_link), " ", faults(data, o) },
     html.h3 { "What each node did from ", common.moment(o.start), " to ", common.moment(o.stop) },
     page.table(list.map(titles, function(title, i) return { title, class = i == 1 and "k" } end), rows),
-    common.note(has_requests(o) and EACH_TRY or NO_REQUESTS),
+    common.note { polling_note(o, data.cluster) or "", " ", has_requests(o) and EACH_TRY or NO_REQUESTS },
   }
 end
 

@@ -14,6 +14,7 @@ local OPS_MAX = 60
 local HIGH_LANES_MAX, OWN_LANES_MAX = 7, 14 -- of operations; more share the lane of their client
 local FAULTS_LEAST, FAULTS_MAX = 3, 5
 local LEADERS_MAX = 3 -- changes of the leader that get a place on the axis
+local DOWNS_MAX = 7 -- causes of "down" below the picture, and times of each
 local OP_ROOM, MARGIN_LEFT, MARGIN_RIGHT = 5, 0.9, 1 -- the shortest gap has the width 1
 local LABEL_BYTES_USUAL, LABEL_BYTES_MAX = 22, 50 -- a longer label gets more room
 local CAUSE_BYTES_MAX = 160 -- an older run has only the log line about an exit, with the end of the node's log
@@ -193,29 +194,36 @@ local function add_context(all, data, check, span, first)
   return list.flat { moments, common.last(elected, LEADERS_MAX) }, #active - FAULTS_MAX, faults
 end
 
--- Says why nodes are down in the picture, unless a fault in it shows that.
-local function down_notes(data, shown, drawn_faults)
-  local causes, nodes = {}, {}
-  for _, lane in ipairs(data.cluster.lanes) do
-    local cause
-    for _, bar in ipairs(lane.bars) do
-      local function hits(fault)
-        return fault.nodes >> (lane.number - 1) & 1 == 1 and math.abs(fault.start - bar.start) < ROUNDING
-      end
-      if bar.role == "down" and common.overlap(bar, shown) and (bar.cause or not list.find(drawn_faults, hits)) then
-        local fault = list.find(data.faults, hits)
-        cause = bar.cause or fault and
-          ("the fault “%s” at %s, which is not drawn"):format(fault.title, common.moment(fault.start)) or cause
-      end
-    end
-    if cause then
-      table.insert(causes, cause)
-      nodes[cause] = (nodes[cause] or "") .. " " .. lane.name
-    end
+-- Returns why a node went down at the start of this bar, unless the drawn faults show that.
+local function down_cause(data, lane, bar, drawn_faults)
+  local function hits(fault)
+    return fault.nodes >> (lane.number - 1) & 1 == 1 and math.abs(fault.start - bar.start) < ROUNDING
   end
-  return list.map(common.distinct(causes), function(cause)
-    return common.note { html.b { "Cause of “down” (hatched) on", nodes[cause], ": " }, scene.cause(cause) }
+  local function titles(faults) return common.distinct(list.pluck(list.filter(faults, hits), "title")) end
+  if bar.cause then return bar.cause end
+
+  local all = titles(data.faults)
+  return #all > #titles(drawn_faults) and ("the fault “%s”"):format(table.concat(all, "” or “"))
+end
+
+-- Says why nodes are down in the picture. A node may go down several times, each time for another reason.
+local function down_notes(data, shown, drawn_faults)
+  local downs = list.flat(list.map(data.cluster.lanes, function(lane)
+    return list.map(lane.bars, function(bar)
+      local cause = bar.role == "down" and common.overlap(bar, shown) and down_cause(data, lane, bar, drawn_faults)
+      return cause and { cause = cause, time = bar.start, node = lane.name }
+    end)
+  end))
+  local groups = list.groups(list.sorted(downs, function(d) return d.time end), function(d) return d.cause end)
+  local notes = list.map(common.last(groups, DOWNS_MAX), function(group)
+    local places = list.map(common.last(group, DOWNS_MAX), function(d)
+      return d.node .. " at " .. common.moment(d.time)
+    end)
+    local more = #group > #places and ", and " .. text.plural(#group - #places, "earlier time")
+    return common.note { html.b { "Cause of “down” (hatched) on ", table.concat(places, ", "), more, ": " },
+      scene.cause(group.key) }
   end)
+  return { notes, #groups > #notes and common.note { "Not listed: ", text.plural(#groups - #notes, "cause"), "." } }
 end
 
 local function span_of(ops)

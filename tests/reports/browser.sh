@@ -85,7 +85,8 @@ expect_says "a failed recovery has the times of its wait" "$(header stuck)" \
     '13\.6 s after the workload ended\) when 0\.9[0-9]* s to 16\.6.* node n2 .*in that period n1 cut off'
 expect_says "and the transfer that had no effect" "$(opening stuck)" 'transfer its leadership to n1'
 run run failover-reads --seed 6 --mutant raft/vote-without-log-check --no-invariants --out down
-expect "a node that stops itself has its reason" grep -q 'on n1 n4 n5: </b>a committed entry would' down/*/report.html
+expect "a node that stops itself has its reason" \
+    grep -qE 'on (n[145] at [0-9.]+ s(, )?){3,}: </b>a committed entry would' down/*/report.html
 
 echo 'local function broken(name) return check(name, function() return false, "no", { 1 } end) end
 return { time = 2, workload = register {}, checks = { broken "first", broken "second" } }' >own.lua

@@ -130,7 +130,8 @@ static inline void ordinary_run(struct fixture *f, uint32_t count) {
         .world = "sim",
         .mutant = "raft/forgets-its-vote",
         .seed = 8675309,
-        .options_json = "{\"rate\":200,\"bold\":true,\"regions\":[{\"name\":\"eu\",\"nodes\":[1,3],\"clients\":6}]}",
+        .options_json = "{\"exact_roles\":true,\"exact_terms\":true,"
+                        "\"rate\":200,\"bold\":true,\"regions\":[{\"name\":\"eu\",\"nodes\":[1,3],\"clients\":6}]}",
         .verdict = "invalid",
         .detail = "a read went back in time",
         .started_at = "2026-11-23T06:30:01Z",

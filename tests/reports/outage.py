@@ -56,10 +56,14 @@ def roles(node: int, wait: range) -> Iterator[str]:
 
 def index(node: int, wait: range) -> str:
     samples = db.execute("SELECT time_ns, text FROM samples WHERE kind = 'applied' ORDER BY sample")
-    seen = [i for time, text in samples if time in wait and (i := json.loads(text)[node]) is not None]
-    if len(seen) < 2:
-        return "".join(map(str, seen))
-    return f"still {seen[0]}" if seen[0] == seen[-1] else f"{seen[0]} to {seen[-1]}"
+    asked = [(time, json.loads(text)[node]) for time, text in samples if time in wait]
+    seen = [sample for sample in asked if sample[1] is not None]
+    if not seen:
+        return ""
+    (start, first), (stop, last) = seen[0], seen[-1]
+    said = str(first) if len(seen) == 1 else f"still {first}" if first == last else f"{first} to {last}"
+    when = f"at {start / 1e9:.3f} s" if len(seen) == 1 else f"from {start / 1e9:.3f} s to {stop / 1e9:.3f} s"
+    return said if asked[0] in seen and asked[-1] in seen else f"{said} (seen only {when})"
 
 
 def cuts(node: int, wait: range) -> dict[str, str]:

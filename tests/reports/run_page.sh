@@ -59,7 +59,7 @@ expect_says "an outage may lie between faults" "$page" 'while no fault was activ
 expect_says "the next fault is not active in it" "$page" 'n. killed until [0-9.]* s; it began only at the end'
 outage_end=$(sed -nE 's/^why .* to ([0-9.]+ s), an outage.*/\1/p' out.txt)
 expect_says "a fault that is not drawn has its title" "$page" \
-    "\\(hatched\\) on (n.): the fault .+\\1 killed.+ at ${outage_end:-none}, which is not drawn"
+    "\\(hatched\\) on [^:]*(n.) at ${outage_end:-none}: the fault .+\\1 killed"
 
 echo 'return { time = 2, workload = register {}, checks = { check("latency", function() return false, "no" end) } }' \
     >own.lua

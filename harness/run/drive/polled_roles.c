@@ -50,6 +50,20 @@ static void record_change(struct sample *last, struct history *h, struct sample 
     *last = now;
 }
 
+/* A poll fails only at its timeout. So the sample also says when the node last had a known role. */
+static void record_silence(struct polled_roles *p, struct history *h, uint64_t now_ns, uint8_t node) {
+    struct sample silence = {now_ns, SAMPLE_NO_ANSWER, node, .text = NO_STRING};
+    const struct role_span *latest = latest_span(p, node);
+    if (p->node[node].last.kind == SAMPLE_NO_ANSWER) return;
+
+    if (latest) {
+        char text[48];
+        snprintf(text, sizeof text, "{\"last_seen_ns\":%lu}", MIN(latest->to_ns, now_ns));
+        silence.text = history_intern(h, text);
+    }
+    record_change(&p->node[node].last, h, silence);
+}
+
 void polled_roles_update(struct polled_roles *p, struct history *h, uint64_t now_ns, uint8_t node, uint32_t siblings,
                          const struct node_status *status) {
     struct polled_node *n = &p->node[node];
@@ -73,8 +87,7 @@ void polled_roles_update(struct polled_roles *p, struct history *h, uint64_t now
         return;
     }
     n->unseen_ns = now_ns;
-    if (p->telling >> node & 1)
-        record_change(&n->last, h, (struct sample){now_ns, SAMPLE_NO_ANSWER, node, .text = NO_STRING});
+    if (p->telling >> node & 1) record_silence(p, h, now_ns, node);
 }
 
 void polled_roles_free(struct polled_roles *p) {

@@ -111,6 +111,9 @@ static char *options_json(const struct runner *r) {
     add_set_bytes(root, o);
     json_object_set_new(root, "clients", json_integer(w->clients));
     json_object_set_new(root, "names_clients", json_true());
+    bool names_terms = !r->target->services.count && r->target->promises.log_rules >> RULE_ONE_LEADER & 1;
+    json_object_set_new(root, "exact_roles", json_boolean(r->target->transparent));
+    json_object_set_new(root, "exact_terms", json_boolean(r->target->transparent || names_terms));
     if (w->clients_pinned || w->clients_stay_on_side) json_object_set_new(root, "pinned_nodes", json_integer(w->nodes));
     bool simulated = !world_is_real_time(o->world);
     if (!w->regions.count && (simulated || w->network_given))

@@ -251,7 +251,8 @@ size_t leaderships_of(const struct history *h, struct leadership *all) {
 
 /*| @function History:leaders() -> { node: integer, term: integer, started: seconds, ended: seconds? }[]
  *| Returns a list of `{ node, term, started, ended }`, with one entry for each period in which a node claimed to be
- *| the leader. `ended` is nil if the node still led at the end of the run.
+ *| the leader. `ended` is nil if the node still led at the end of the run. For a polled node, the times say when harrow
+ *| noticed a change. It notices a silence only when a poll times out, which takes a second or more.
  *| @example checks = { check("had a leader", function(history)
  *|     return #history:leaders() > 0
  *|   end) } */

@@ -111,19 +111,22 @@ static uint64_t time_of_violation(const struct history *h, const struct check_re
     return time_ns;
 }
 
-/* Returns a remark if the process that made the report has ended by that time, or else "". */
+/* Returns a remark if the process that made the report has ended or fallen silent by that time, or else "". */
 static struct phrase describe_downtime(const struct history *h, const struct node_state *report, uint64_t time_ns) {
-    uint64_t down_ns = 0;
+    uint64_t down_ns = 0, silent_ns = 0;
     bool is_down = false;
     for (uint32_t i = 0; i < h->samples_count; i++) {
         const struct sample *s = &h->samples[i];
         if (s->node != report->node || s->time_ns > time_ns) continue;
+        if (s->kind == SAMPLE_NO_ANSWER) silent_ns = s->time_ns;
+        if (s->kind == SAMPLE_ROLE) silent_ns = 0;
         if (s->kind == SAMPLE_NODE_DOWN && !is_down) down_ns = s->time_ns;
         if (s->kind == SAMPLE_NODE_DOWN || s->kind == SAMPLE_NODE_UP) is_down = s->kind == SAMPLE_NODE_DOWN;
     }
 
     if (is_down) return show("down since %.3f s", ns_to_seconds(down_ns));
-    return show("%s", down_ns > report->from_ns ? "before its restart" : "");
+    if (down_ns > report->from_ns) return show("before its restart");
+    return show("%s", silent_ns > report->from_ns ? "before it stopped answering" : "");
 }
 
 void append_node_states(const struct facts *f, struct check_result *violation) {
