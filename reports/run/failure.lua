@@ -139,9 +139,11 @@ local function change_text(cluster, lane, before, bar)
       local is_rival = other ~= lane and common.service(other.number) == common.service(lane.number)
       return is_rival and list.find(other.bars, leads) and other.name
     end)
-    return { "is ", html.b { "leader", bar.term and { " in term ", bar.term } },
+    return { "is ", html.b { "leader", bar.term and { " in term ", bar.term,
+      not cluster.exact_terms and " or later" } },
       #others > 0 and "; not yet seen to step down: " .. table.concat(others, " ") }
   end
+  if before.role == "leader" and bar.role == "no answer" then return "is last seen as leader, then is silent" end
   return before.role == "down" and "starts again" or before.role == "leader" and "no longer leads: " .. bar.text
 end
 

@@ -16,7 +16,9 @@ local LOAD_CURVES = { { "p50", "offered" }, { "ok", "answered in time" }, { "cur
 --| What the [timeline](runs.md#the-timeline) in `report.html` shows, and what a report leaves out.
 --|
 --| - If the scenario records [the nodes' own metrics](node-metrics.md), each series has a plot below the others.
---| - harrow polls third-party nodes for their roles, so a change appears a little late.
+--| - harrow polls third-party nodes for their roles, so a change appears a little late, and a short one may be
+--|   missing. The number of elections is therefore a lower bound. A node that stops answering has no role from its last
+--|   answer on. `harrow help outage-reports` says more about polled roles and terms.
 --| - Beside a failure, the report shows a few log lines that harrow guesses to be relevant. For a simulated run, you
 --|   get a better selection with [`harrow explain`](runs.md#third-party-systems).
 --| - A report holds at most 110,000 operations, 2 MB of log lines, and 10 MB in total. If the run is larger, the report
@@ -56,19 +58,24 @@ local function panel(name, title, note)
   return { html.h3 { title, " ", html.small(note) }, canvas(name, title), "\n" }
 end
 
-local function elections_of(service)
+local function elections_of(cluster, service)
   local total, longest = 0, 0
   for _, gap in ipairs(service.leaderless) do
     total, longest = total + gap.stop - gap.start, math.max(longest, gap.stop - gap.start)
   end
-  return (service.name == "" and "" or service.name .. ": ") ..
-    ("%s, %d won; without a leader for %s in all, %s at most"):format(text.plural(service.elections, "election"),
-      service.won, common.duration(total), common.duration(longest))
+  local name, count = service.name == "" and "" or service.name .. ": ", text.plural(service.elections, "election")
+  local gaps = ("for %s in all, %s at most"):format(common.duration(total), common.duration(longest))
+  if cluster.exact_roles then return ("%s%s, %d won; without a leader %s"):format(name, count, service.won, gaps) end
+
+  local first, last = service.first_term or 0, service.highest_term
+  return ("%sat least %s%s, at least %d won; no leader seen %s"):format(name, count,
+    last > first and (" in the terms %d to %d"):format(first, last) or "", service.won, gaps)
 end
 
 local function elections(cluster)
   local has_roles = list.find(cluster.services, function(service) return service.has_roles end)
-  return has_roles and table.concat(list.map(cluster.led, elections_of), ". ") or "no leader was reported"
+  local texts = list.map(cluster.led, function(service) return elections_of(cluster, service) end)
+  return has_roles and table.concat(texts, ". ") or "no leader was reported"
 end
 
 -- "7 changes: 6 done, 1 refused"
