@@ -32,6 +32,7 @@
 #pragma once
 
 #include "checkers/model_options.h"
+#include "history/diagnosis.h"
 #include "history/history.h"
 
 enum verdict { VERDICT_VALID, VERDICT_UNKNOWN, VERDICT_INVALID }; /* from best to worst */
@@ -167,6 +168,7 @@ struct check_result { /* every check initialises this itself */
     char part[64];      /* the group or service that failed a liveness check, if there are several; or "" */
     /* If the period is a window after a disturbance: when that began, and when it and its backlog had ended. */
     uint64_t disturbed_ns, quiet_ns;
+    struct diagnosis diagnosis; /* only for an invalid verdict */
     bool not_exercised; /* the verdict is unknown only because the run did not test this; else it is undecided */
     bool lacks_input; /* with not_exercised: the run gave the check nothing to judge, and another check may know why */
     bool stopped;     /* it ended early, because another check had found a violation; if invalid, it was explaining */

@@ -3,6 +3,7 @@
 #include "harness/run/judge/judge.h"
 
 #include "harness/run/judge/crash_list.h"
+#include "harness/run/judge/diagnosis/diagnosis.h"
 #include "harness/run/judge/log_rules/log_rules.h"
 #include "harness/run/judge/recovery.h"
 
@@ -189,7 +190,9 @@ struct check_list judge_facts(const struct judge *j) {
     for (struct listed_check *k = c.items; k < c.items + c.count; k++) {
         assert(!k->is_pending);
         bool is_stored = !j->script && k->source && is_lua_check(k->source); /* its explanation is complete */
-        if (k->result.verdict == VERDICT_INVALID && !is_stored) append_node_states(j->facts, &k->result);
+        if (k->result.verdict != VERDICT_INVALID || is_stored) continue;
+        diagnose_failure(j->facts, &k->result);
+        append_node_states(j->facts, &k->result);
     }
     return c;
 }

@@ -32,6 +32,27 @@ static const struct field exercise_fields[] = {
     {FIELD(exercise, done, AS_FLAG)},
     {0},
 };
+static const struct field suspect_fields[] = {
+    {FIELD(suspect, from_ns, AS_INTEGER)}, {FIELD(suspect, to_ns, AS_INTEGER)},  {FIELD(suspect, fault, AS_INTEGER)},
+    {FIELD(suspect, is_surge, AS_FLAG)},   {FIELD(suspect, misses, AS_INTEGER)}, {0},
+};
+static const struct field diagnosis_fields[] = {
+    {FIELD(diagnosis, trouble, AS_INTEGER), .below = TROUBLES},
+    {FIELD(diagnosis, from_ns, AS_INTEGER)},
+    {FIELD(diagnosis, to_ns, AS_INTEGER)},
+    {FIELD(diagnosis, noticed_ns, AS_INTEGER)},
+    {FIELD(diagnosis, overdue_ns, AS_INTEGER)},
+    {FIELD(diagnosis, onset, AS_INTEGER), .below = ONSETS},
+    {FIELD(diagnosis, nearest, AS_OBJECT), suspect_fields},
+    {FIELD(diagnosis, others, AS_INTEGER)},
+    {FIELD(diagnosis, miss_ns, AS_INTEGER)},
+    {FIELD(diagnosis, operation, AS_TEXT)},
+    {FIELD(diagnosis, misses, AS_INTEGER)},
+    {FIELD(diagnosis, misses_in_period, AS_INTEGER)},
+    {FIELD(diagnosis, calm_misses, AS_INTEGER)},
+    {FIELD_ARRAY(diagnosis, suspects, AS_OBJECT), suspect_fields},
+    {0},
+};
 #define FIELDS_IN_COLUMNS 5 /* the first ones have columns of their own in a row */
 const struct field check_result_fields[] = {
     {FIELD(check_result, name, AS_STRING)},
@@ -66,6 +87,7 @@ const struct field check_result_fields[] = {
     {FIELD(check_result, part, AS_TEXT)},
     {FIELD(check_result, disturbed_ns, AS_INTEGER)},
     {FIELD(check_result, quiet_ns, AS_INTEGER)},
+    {FIELD(check_result, diagnosis, AS_OBJECT), diagnosis_fields},
     {FIELD_LIST(check_result, left_out, left_out_count, AS_OBJECT), left_out_fields},
     {FIELD_LIST(check_result, limits, limits_count, AS_OBJECT), limit_fields},
     {FIELD_LIST(check_result, exercises, exercises_count, AS_OBJECT), exercise_fields},

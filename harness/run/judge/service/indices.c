@@ -280,6 +280,26 @@ static void add_silences(const struct timeline *t, const struct index_sample *al
     }
 }
 
+/* The wait counts only within one stretch, but the node may have been behind for much longer. Goes back to the last
+ * sample in which no other replica was beyond what the node has reached since. That may be more than its final index,
+ * because a node that restarts falls back to its snapshot. */
+static struct diagnosis time_behind(const struct facts *f, const struct index_sample *all, size_t count,
+                                    const struct catching_up *c) {
+    const struct owed_wait *w = &c->longest.certain;
+    uint8_t node = (uint8_t)__builtin_ctz(w->nodes);
+    struct diagnosis d = {TROUBLE_OUTAGE, w->from_ns, w->to_ns, w->from_ns};
+    BISECT(size_t, at, 0, count, all[at].time_ns < w->from_ns);
+    for (uint64_t reached = c->index; at-- > 0;) {
+        uint64_t highest = 0;
+        EACH_PLACE(other, other_replicas(f, node)) highest = MAX(highest, all[at].index[other]);
+        d.noticed_ns = all[MIN(at + 2, count - 1)].time_ns; /* a sound follower may be behind in the next sample */
+        d.from_ns = all[at].time_ns;
+        reached = MAX(reached, all[at].index[node]);
+        if (highest <= reached) break;
+    }
+    return d;
+}
+
 /* A node must make progress while it is running, is healthy, and has no faulty link to a node that can lead. The
  * check measures how long the node takes to reach an index that a sample shows for another healthy replica. It
  * counts only time within one stretch, for as long as these conditions hold without a break. The check is exercised
@@ -297,9 +317,11 @@ void judge_catches_up(const struct timeline *t, const struct service_check *k, s
         add_sums(t, all, count, node, &c.longest);
         add_silences(t, all, count, node, &c.longest);
     }
-    free(all);
 
     const struct owed_wait *w = decide_wait(&c.longest, k->limit_ns, JUDGED(c.advances, "samples"), out);
+    if (out->verdict == VERDICT_INVALID) out->diagnosis = time_behind(t->facts, all, count, &c);
+    free(all);
+
     double limit = ns_to_seconds(k->limit_ns);
     if (out->verdict == VERDICT_INVALID)
         service_describe(out,

@@ -177,6 +177,8 @@ struct outages {
     uint64_t gap_ns;      /* the most owed time between two deliveries, with the time before the wait began */
 };
 struct outages find_outages(const struct owed *owed);
+/* Returns the whole outage of which `w` is a part beyond the limit. It may change the class and op of `w`. */
+struct diagnosis whole_outage(const struct owed *owed, struct owed_wait *w);
 
 struct due_operations requests_of(const struct timeline *t); /* the caller frees them */
 uint64_t start_end_ns(const struct facts *f); /* the checks of performance leave out the time until then */

@@ -95,14 +95,18 @@ static struct write_outage write_outage_at(const struct writes *w, uint64_t time
  * An unhealthy leader may claim its role without doing its work, for example while its disk hangs. So during an
  * outage of writes, harrow treats the role of such a leader as not seen. If the claim lasts until a write ends the
  * outage, there was a leader at the time of that write. Faults on the clients' links and wrong wall clocks do not
- * make a leader unhealthy here. */
-static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t first_ns, uint64_t limit_ns) {
+ * make a leader unhealthy here.
+ *
+ * `whole` gets the vacancy that the longest proven wait is a part of. */
+static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t first_ns, uint64_t limit_ns,
+                                           struct diagnosis *whole) {
     const struct facts *f = t->facts;
     struct writes writes = find_writes(&f->service, t->subject);
     struct longest_wait longest = {0};
     struct roles roles = {0};
     uint64_t led_until_ns = first_ns, maybe_led_until_ns = 0;
-    uint64_t owed_ns = 0; /* for how long a leader has been owed since led_until_ns */
+    uint64_t owed_ns = 0;    /* for how long a leader has been owed since led_until_ns */
+    uint64_t overdue_ns = 0; /* when the wait since then first passed the limit */
     for (uint64_t at_ns = first_ns, until_ns; at_ns < f->end_ns; at_ns = until_ns) {
         const struct period *p = period_at(t, at_ns);
         struct write_outage outage = write_outage_at(&writes, at_ns);
@@ -114,11 +118,16 @@ static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t fi
         uint32_t leaders = roles.with[ROLE_LEADER] & p->can_lead;
         if (leaders & p->unhindered || (leaders && !in_outage)) led_until_ns = until_ns;
         if (leaders || p->can_lead & ~roles.seen) maybe_led_until_ns = until_ns;
-        if (led_until_ns >= at_ns) owed_ns = 0;
+        if (led_until_ns >= at_ns) owed_ns = overdue_ns = 0;
         if (p->healthy && led_until_ns < until_ns) {
             uint64_t from_ns = MAX(led_until_ns, p->stretch_ns);
             owed_ns += until_ns - at_ns;
             struct range ns = {time_between(&f->late, MAX(maybe_led_until_ns, from_ns), until_ns).least, owed_ns};
+            if (ns.least > limit_ns && !overdue_ns) overdue_ns = until_ns - (ns.least - limit_ns);
+            if (ns.least > MAX(limit_ns, longest.certain.ns.least))
+                *whole = (struct diagnosis){TROUBLE_OUTAGE, led_until_ns, until_ns,
+                                            MAX(led_until_ns, MIN(maybe_led_until_ns, from_ns)),
+                                            overdue_ns < from_ns + limit_ns ? overdue_ns : 0};
             longest_wait_add(
                 &longest, (struct owed_wait){ns, ns.least > limit_ns ? from_ns : led_until_ns, until_ns, p->healthy});
         }
@@ -137,7 +146,7 @@ static struct longest_wait longest_vacancy(const struct timeline *t, uint64_t fi
 void judge_new_leader(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     if (!has_one_leader(t, k, out)) return;
     struct successions all = find_successions(t);
-    struct longest_wait longest = longest_vacancy(t, all.first_ns, k->limit_ns);
+    struct longest_wait longest = longest_vacancy(t, all.first_ns, k->limit_ns, &out->diagnosis);
 
     const struct owed_wait *w = decide_wait(&longest, k->limit_ns, JUDGED(all.count, "new leaders"), out);
     if (out->verdict == VERDICT_VALID)

@@ -119,19 +119,25 @@ static struct evidence find_evidence(const struct owed *o, uint8_t class) {
 }
 
 /* `advice` is for a wait that the tries did not watch closely enough. */
-static void describe_outage(const struct owed *o, const struct owed_wait *w, const char *who, const char *advice,
+static void describe_outage(const struct owed *o, struct owed_wait w, const char *who, const char *advice,
                             struct check_result *out) {
     const struct facts *f = o->timeline->facts;
-    service_describe(out, "%s served no %s from %.3f s to %.3f s, an outage of %s; the limit is %.14g s", who,
-                     class_names[w->class], ns_to_seconds(w->from_ns), ns_to_seconds(w->to_ns),
-                     show_time_range((struct range){w->ns.least, MIN(w->ns.greatest, w->to_ns - w->from_ns)}).text,
-                     ns_to_seconds(o->check->limit_ns));
-    out->awaited = w->class == REQUEST_READ    ? AWAITED_READ
-                   : w->class == REQUEST_WRITE ? AWAITED_WRITE
-                                               : AWAITED_REQUEST;
-    if (out->verdict == VERDICT_INVALID) service_name_operation(out, w->op);
-    if (owed_after(o, w->from_ns)->to_ns < w->to_ns) advice = SUM_OF_PARTS;
-    if (advice) explain_range(f, w->from_ns, w->to_ns, advice, out);
+    bool excuses_faults = o->check->kind == SERVICE_AVAILABLE && !o->check->during;
+    struct interval whole = {w.from_ns, w.to_ns};
+    if (out->verdict == VERDICT_INVALID) {
+        out->diagnosis = whole_outage(o, &w);
+        whole = (struct interval){out->diagnosis.from_ns, out->diagnosis.to_ns};
+        service_name_operation(out, w.op);
+    }
+    service_describe(out, "%s served no %s from %.3f s to %.3f s, with %s of %s%s; the limit is %.14g s", who,
+                     class_names[w.class], ns_to_seconds(whole.from_ns), ns_to_seconds(whole.to_ns),
+                     excuses_faults ? "a wait" : "an owed wait",
+                     show_time_range((struct range){w.ns.least, MIN(w.ns.greatest, w.to_ns - w.from_ns)}).text,
+                     excuses_faults ? " while no fault was active" : "", ns_to_seconds(o->check->limit_ns));
+    out->awaited = w.class == REQUEST_READ ? AWAITED_READ : w.class == REQUEST_WRITE ? AWAITED_WRITE : AWAITED_REQUEST;
+
+    if (owed_after(o, w.from_ns)->to_ns < w.to_ns) advice = SUM_OF_PARTS;
+    if (advice) explain_range(f, w.from_ns, w.to_ns, advice, out);
     if (f->tests.is_workload)
         result_caveat(out, "a request is an execution of a test command, which is served when it has passed");
     else if (out->verdict == VERDICT_UNKNOWN && !f->service.last_calls_count)
@@ -181,12 +187,12 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
 
     const struct owed_wait *w = decide_wait(&found.longest, k->limit_ns, JUDGED(e.served, "periods"), out);
     if (out->verdict == VERDICT_VALID)
-        service_describe(out, "%sthe longest outage%s lasted %s; the limit is %.14g s",
-                         k->misses ? "apart from the allowed misses, " : "",
-                         k->during ? "" : show(" in %.1f s without a fault", ns_to_seconds(owed_ns)).text,
-                         show_longest_wait(&found.longest).text, limit);
+        service_describe(
+            out, "%sthe longest %s lasted %s; the limit is %.14g s", k->misses ? "apart from the allowed misses, " : "",
+            k->during ? "owed wait" : show("outage in %.1f s without a fault", ns_to_seconds(owed_ns)).text,
+            show_longest_wait(&found.longest).text, limit);
     else
-        describe_outage(&owed, w, k->during ? "the cluster" : "while no fault was active, the cluster",
+        describe_outage(&owed, *w, "the cluster",
                         f->tests.is_workload
                             ? "the commands ran too rarely to tell; use a shorter `pause`"
                             : "the clients tried too rarely to tell; use a higher rate, or more clients",
@@ -235,7 +241,7 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
             class_names[required], e.served, e.intervals, plural(e.intervals), show_longest_wait(&found.longest).text,
             limit);
     else
-        describe_outage(&owed, w, show("the healthy majority (%s)", node_names_of(w->nodes & named).text).text,
+        describe_outage(&owed, *w, show("the healthy majority (%s)", node_names_of(w->nodes & named).text).text,
                         e.unknown
                             ? NULL
                             : "the clients asked it too rarely to tell, or turned to another node, such as a lost "

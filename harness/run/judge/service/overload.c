@@ -245,7 +245,10 @@ static void report_comparison(const struct timeline *t, const struct due_operati
     result_period(out, after->when.start_ns, after->when.end_ns);
     out->disturbed_ns = c->disturbed_ns;
     out->quiet_ns = c->quiet_ns;
-    if (out->verdict == VERDICT_INVALID) out->explanation = explain_collapse(t, d, after->when.end_ns);
+    if (out->verdict == VERDICT_INVALID) {
+        out->explanation = explain_collapse(t, d, after->when.end_ns);
+        out->diagnosis = (struct diagnosis){TROUBLE_OUTAGE, c->disturbed_ns, after->when.end_ns, c->disturbed_ns};
+    }
     explain_undecided(t->facts, before, after, out);
 }
 

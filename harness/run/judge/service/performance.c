@@ -5,6 +5,8 @@
 
 #include <math.h>
 
+#include "harness/run/judge/diagnosis/diagnosis.h"
+
 #define THROUGHPUT_SAMPLE_MIN 10 /* operations; fewer may be missing by chance */
 #define KEEPING_UP 0.9           /* a system that serves this fraction of its load has not shown its limit */
 #define FIRST_ANSWER_WITHIN_NS (5 * NS_PER_S) /* after a node has taken charge; the default limit of `available` */
@@ -378,6 +380,17 @@ static void name_operations(const struct history *h, struct check_result *out) {
     buffer_free(&names);
 }
 
+/* Of several missed limits, this takes the one whose measurement the result has kept. */
+static void locate_slow_requests(const struct facts *f, const struct service_check *k, const struct due_operations *d,
+                                 struct check_result *out) {
+    uint64_t limit_ns = (uint64_t)llround(1e9 * out->measured.limit);
+    struct trials all = {0};
+    for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++)
+        trials_add(&all, (struct trial){r->due_ns, r->count, r->latency_ns > limit_ns});
+    out->diagnosis = locate_misses(f, TROUBLE_SLOW, limit_ns, &all);
+    snprintf(out->diagnosis.operation, sizeof out->diagnosis.operation, "%s", k->operation ? k->operation : "");
+}
+
 void judge_latency(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     struct due_operations d = requests_of(t);
     uint64_t start_ns = start_end_ns(t->facts), early = select_requests(t, k, start_ns, &d);
@@ -401,7 +414,9 @@ void judge_latency(const struct timeline *t, const struct service_check *k, stru
     if (l.count == 0 && k->operation) name_operations(t->facts->history, out);
     if (out->verdict != VERDICT_VALID) result_judged(out, l.count, "operations");
     name_start(start_ns, early, "operations", out);
-    if (out->verdict != VERDICT_INVALID)
+    if (out->verdict == VERDICT_INVALID)
+        locate_slow_requests(t->facts, k, &d, out);
+    else
         result_left_out(out, cut_off, "operations", "still within the limit when their period ended");
     due_operations_free(&d);
 }
@@ -525,6 +540,26 @@ static void judge_rate(const struct timeline *t, const struct service_check *k, 
     explain_rest(t->facts, out);
 }
 
+/* Divides the run into intervals of whole seconds that are long enough to measure the rate. An interval counts if the
+ * check looks at half of it or more. */
+static struct diagnosis locate_low_rates(const struct facts *f, const struct service_check *k,
+                                         const struct due_operations *d, const struct spans *spans) {
+    uint64_t step_ns = (uint64_t)ceil(THROUGHPUT_SAMPLE_MIN / k->least) * NS_PER_S;
+    uint64_t *successes = xcalloc(f->end_ns / step_ns + 1, sizeof *successes);
+    for (const struct due_operation *r = d->ops; r < d->ops + d->count; r++)
+        if (r->answered && f->history->status[r->op] == OP_OK && spans_contain(spans, r->due_ns + r->latency_ns))
+            successes[(r->due_ns + r->latency_ns) / step_ns]++;
+
+    struct trials all = {0};
+    for (uint64_t at_ns = 0; at_ns < f->end_ns; at_ns += step_ns) {
+        uint64_t judged_ns = overlap_ns(spans, at_ns, at_ns + step_ns), count = successes[at_ns / step_ns];
+        if (2 * judged_ns >= step_ns)
+            trials_add(&all, (struct trial){at_ns, 1, (double)count < k->least * ns_to_seconds(judged_ns)});
+    }
+    free(successes);
+    return locate_misses(f, TROUBLE_LOW_RATE, step_ns, &all);
+}
+
 void judge_throughput(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     uint64_t start_ns = start_end_ns(t->facts);
     struct spans spans = spans_of(t, k, start_ns), with_start = spans_of(t, k, 0);
@@ -534,6 +569,7 @@ void judge_throughput(const struct timeline *t, const struct service_check *k, s
     else
         service_not_exercised(out, "the run had no time %s%s", describe_time(k).text,
                               with_start.total_ns ? BUT_IN_START : "");
+    if (out->verdict == VERDICT_INVALID) out->diagnosis = locate_low_rates(t->facts, k, &d, &spans);
     if (!out->measured.unit) result_judged(out, spans.count / 2, "periods");
     name_start(start_ns, select_requests(t, k, start_ns, &d), "operations", out);
     due_operations_free(&d);
@@ -551,6 +587,7 @@ struct outcomes {
     uint64_t overtaken;         /* unserved, but a fault began before they ended */
     uint64_t overdue;           /* the same, but they had already waited unusually long by then */
     const struct request *first_unserved;
+    struct trials trials; /* the sent and the dropped ones */
 };
 
 /* Returns the time between the last answer in the main phase and the first one after it. */
@@ -606,6 +643,7 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
         }
         n.sent++;
         n.served += r->served;
+        trials_add(&n.trials, (struct trial){step.due_ns, 1, !r->served});
         if (r->served) continue;
         if (step.due_ns < started_ns || follows_lateness(&t->facts->late, r->ended_ns))
             n.excused++;
@@ -631,6 +669,7 @@ static struct outcomes count_outcomes(const struct timeline *t, const struct ser
         bool starves = is_watched && r->due_ns > silence.from_ns && r->due_ns < silence.to_ns &&
                        silence.to_ns - r->due_ns >= t->facts->service.timeout_ns;
         *(r->dropped || starves ? &n.dropped : &n.waiting) += r->count;
+        if (r->dropped || starves) trials_add(&n.trials, (struct trial){r->due_ns, r->count, true});
         n.starved += starves && !r->dropped ? r->count : 0;
         if (!r->hopeless || !r->dropped) continue;
         n.hopeless += r->count;
@@ -686,6 +725,9 @@ void judge_success(const struct timeline *t, const struct service_check *k, stru
     result_left_out(out, n.overtaken, "requests", "still open when a fault began");
     result_left_out(out, n.waiting, "requests", "still waiting for a client at the end");
     if (n.first_unserved && out->verdict == VERDICT_INVALID) service_name_operation(out, n.first_unserved->op);
+    if (out->verdict == VERDICT_INVALID)
+        out->diagnosis = locate_misses(t->facts, TROUBLE_UNSERVED, under_way_ns(t->facts), &n.trials);
+    free(n.trials.items);
 }
 
 void judge_messages(const struct timeline *t, const struct service_check *k, struct check_result *out) {
@@ -706,6 +748,7 @@ void judge_messages(const struct timeline *t, const struct service_check *k, str
                       JUDGED(ops, "operations"));
         service_describe(out, "%.2f messages between servers per operation (%lu for %u); the limit is %.14g", per_op,
                          sent->servers, ops, k->per_op);
+        if (out->verdict == VERDICT_INVALID) out->diagnosis.trouble = TROUBLE_MESSAGES;
         if (calls) result_caveat(out, "that includes the messages of %zu last call%s", calls, plural(calls));
     }
 }

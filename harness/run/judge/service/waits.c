@@ -26,6 +26,10 @@ struct view { /* the requests among which a wait is measured */
     bool trusts_unknown;   /* an answer from an unknown node ends a wait, so again only the lower bound counts */
 };
 
+static const struct view views[] = {
+    {ANY_CLASS}, {REQUEST_WRITE}, {REQUEST_READ}, {REQUEST_WRITE, .skips_mismatches = true}};
+#define VIEWS (sizeof views / sizeof *views)
+
 struct seen_try {
     uint64_t start_ns, end_ns; /* start_ns is the key for sorting */
     const struct request *request;
@@ -344,20 +348,72 @@ static bool search_view(const struct owed *owed, struct tries all, struct view v
  * either side, so the view is measured twice. Without such answers, the waits are as long as they can have been,
  * which gives the upper bound. With them, they are as short as they can have been. */
 struct outages find_outages(const struct owed *owed) {
-    static const struct view views[] = {
-        {ANY_CLASS}, {REQUEST_WRITE}, {REQUEST_READ}, {REQUEST_WRITE, .skips_mismatches = true}};
     struct tries all = gather_tries(owed->timeline);
     struct outages out = {0};
     bool has_mismatches = false;
     for (const struct seen_try *try = all.first; try < all.end; try++) has_mismatches |= is_mismatch(try->request);
 
-    for (const struct view *view = views; view < views + sizeof views / sizeof *views; view++) {
+    for (const struct view *view = views; view < views + VIEWS; view++) {
         if (view->skips_mismatches && !has_mismatches) continue; /* it is the view of the writes */
         if (search_view(owed, all, *view, &out))
             search_view(owed, all, (struct view){view->class, view->skips_mismatches, .trusts_unknown = true}, &out);
     }
     free(all.first);
     return out;
+}
+
+/* Returns when the first part of a wait that is proven to be too long passed the limit, or 0 if there is none. */
+static uint64_t first_overdue_ns(const struct owed *owed, struct tries tries, struct interval wait) {
+    for (const struct interval *i = owed_after(owed, wait.from_ns); i < owed->end && i->from_ns < wait.to_ns; i++) {
+        struct interval part = {MAX(i->from_ns, wait.from_ns), MIN(i->to_ns, wait.to_ns)};
+        if (proven_ns(owed, tries, part) > owed->check->limit_ns) return part.from_ns + owed->check->limit_ns;
+    }
+    return 0;
+}
+
+/* Returns the time without a delivery in this view that includes all of `w`, or TROUBLE_NONE. Sets `op` to its first
+ * operation. */
+static struct diagnosis outage_around(const struct owed *owed, struct tries all, struct view view,
+                                      const struct owed_wait *w, uint32_t *op) {
+    view.trusts_unknown = true;
+    struct search s = search_open(owed, all, view);
+    uint64_t served_ns = times_last(&s.answers, w->from_ns), answer_ns = times_next(&s.answers, w->from_ns + 1);
+    struct tries tries = s.tries;
+    while (tries.first < tries.end && tries.first->start_ns < served_ns) tries.first++;
+    while (tries.first < tries.end && tries.end[-1].start_ns >= answer_ns) tries.end--;
+
+    struct diagnosis d = {0};
+    if (answer_ns >= w->to_ns && tries.first < tries.end) {
+        struct interval wait = {tries.first->start_ns, MAX(watched_until_ns(&s, tries, answer_ns), w->to_ns)};
+        d = (struct diagnosis){TROUBLE_OUTAGE, served_ns, wait.to_ns, MIN(wait.from_ns, w->from_ns),
+                               first_overdue_ns(owed, tries, wait)};
+        *op = tries.first->request->op;
+    }
+    search_close(&s);
+    return d;
+}
+
+/* One kind of outage can lead to another: writes stop at 5 s, and reads stop at 15 s, when the server's queue is full.
+ * Later parts of the two waits are equally long, so chance decides which one `w` belongs to. The diagnosis takes the
+ * other wait if that also broke the limit, and had begun earlier by more than the limit. */
+struct diagnosis whole_outage(const struct owed *owed, struct owed_wait *w) {
+    struct tries all = gather_tries(owed->timeline);
+    struct diagnosis found[VIEWS];
+    uint32_t ops[VIEWS] = {0};
+    size_t best = VIEWS;
+    for (size_t i = VIEWS; i-- > 0;) {
+        found[i] = outage_around(owed, all, views[i], w, &ops[i]);
+        if (found[i].trouble && views[i].class == w->class) best = i;
+    }
+    free(all.first);
+    assert(best < VIEWS); /* `w` has a try of its class, and no delivery of it */
+
+    for (size_t i = 0; i < VIEWS; i++)
+        if (found[i].overdue_ns && found[i].noticed_ns + owed->check->limit_ns < found[best].from_ns) best = i;
+    w->class = views[best].class;
+    w->op = ops[best];
+    if (found[best].overdue_ns >= w->from_ns + owed->check->limit_ns) found[best].overdue_ns = 0;
+    return found[best];
 }
 
 uint64_t proven_outage_after_faults_ns(const struct facts *f) {
