@@ -59,3 +59,7 @@ json_t *latency_notes(struct run_requests *r, const struct measured *m); /* an a
 /* Runs one gnuplot in the folder for all the scripts NAME.gp, and kills it after the timeout. Each script must draw
  * NAME.svg, which must not exist yet. */
 int gnuplot_run(const char *folder, const char *const *names, size_t count, uint64_t timeout_ms, struct error *e);
+
+/* diagnosis.c */
+bool has_diagnosis(const struct check_result *c);
+json_t *diagnosis_json(const struct history *h, const struct check_result *c, uint32_t places); /* or null */

@@ -250,10 +250,15 @@ local function run_section(report, run, number, saved)
   local is_alone = not report.runs[2]
   local by_group, overview = charts.of_run(run, "run" .. number, RANKS, fault_title)
   for _, one in ipairs(list.flat { by_group, overview }) do table.insert(saved, one) end
+  local function has_missed(group)
+    return list.find(limits.missed(run), function(limit) return limits.is_of(limit, group) end)
+  end
+  local missed = list.map(run.groups, function(group, i) return i > 1 and has_missed(group) and by_group[i] end)
+  local shown = list.flat { missed, list.present { by_group[1] }, overview }
   local others = list.map(run.groups, function(group, i)
     return i > 1 and html.details {
-      html.summary { "Only ", html.value(group.name) }, by_group[i] and chart.lines(by_group[i]),
-      faults_table(run, group),
+      html.summary { "Only ", html.value(group.name) },
+      not has_missed(group) and by_group[i] and chart.lines(by_group[i]), faults_table(run, group),
     }
   end)
   run.start.name = "the start"
@@ -261,7 +266,7 @@ local function run_section(report, run, number, saved)
     title = not is_alone and { "Run ", number, " ", page.chip(run.verdict) },
     note = not is_alone and title_of(run),
     not is_alone and { page.facts(facts_of(run)), run.replay and page.command("Replay", run.replay) },
-    html.div { class = "aligned", list.map(list.present { by_group[1], table.unpack(overview) }, chart.lines) },
+    html.div { class = "aligned", list.map(shown, chart.lines) },
     page.notes { ("Each latency covers the operations that were due within %s, so it can rise just before a fault.")
       :format(text.duration(run.groups[1].intervals[1].to * 1e9)) },
     html.h3 "The run after its start",
@@ -306,7 +311,13 @@ local function add_answer(p, runs)
     p.lead = before and ("A suite found worse metrics than its baseline, in which these two are %s and %s.")
       :format(in_words(before, "p50"), in_words(before, "p99")) or describe_worst_fault(best)
     local missed, region = limits.missed(best)[1], service.worst_region(best)
-    if missed then p.headline, p.lead = limits.sentence(missed):gsub("^t", "T"), { p.headline, ". ", p.lead } end
+    local diagnosis = list.map(limits.missed(best), function(limit) -- only one percentile of a check has it
+      return limit.check == missed.check and limits.diagnosis(limit)
+    end)[1]
+    if missed then
+      p.lead = diagnosis and { diagnosis, " ", p.headline, ". ", before and p.lead } or { p.headline, ". ", p.lead }
+      p.headline = limits.sentence(missed):gsub("^t", "T")
+    end
     if region then
       p.headline = ("%s. The worst region is %s, with an availability of %s %%")
         :format(p.headline, region.name, text.percent(region.availability))

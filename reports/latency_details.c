@@ -19,6 +19,19 @@ static json_t *limit_json(const struct check_result *c, enum verdict verdict, st
                      json_text(c->detail));
 }
 
+static void add_diagnosis(json_t *limit, const struct report_input *in, const struct check_result *c) {
+    if (!has_diagnosis(c)) return;
+    json_t *options = json_loads(text_or(in->run->options_json, "{}"), 0, NULL);
+    uint32_t places = MIN(in->nodes + (uint32_t)json_integer_at(options, "spares"), FAULT_ENDPOINTS_MAX);
+    json_decref(options);
+
+    run_info_name_nodes(in->run); /* a report can have several runs */
+    json_t *d = diagnosis_json(in->history, c, places);
+    if (in->main_ns && c->diagnosis.to_ns > in->main_ns)
+        json_object_set_new(d, "main_end", json_real(ns_to_seconds(in->main_ns)));
+    json_object_set_new(limit, "diagnosis", d);
+}
+
 /* Lists the service-level checks, also those that could measure nothing. Each percentile is a limit of its own. */
 json_t *latency_limits_json(const struct report_input *in) {
     static const char names[] = "latency throughput success available majority_serves new_leader stable_leader "
@@ -27,9 +40,11 @@ json_t *latency_limits_json(const struct report_input *in) {
     for (const struct check_result *c = in->checks; c && c < in->checks + in->checks_count; c++) {
         if (!is_word_of(names, text_or(c->name, "?")) || (!c->measured.unit && c->verdict == VERDICT_VALID)) continue;
         struct measurement none = {"", NAN, NAN, NAN};
-        if (!c->limits_count)
-            json_array_append_new(
-                limits, limit_json(c, c->verdict, c->measured.unit && !c->not_exercised ? c->measured : none));
+        if (!c->limits_count) {
+            json_t *o = limit_json(c, c->verdict, c->measured.unit && !c->not_exercised ? c->measured : none);
+            add_diagnosis(o, in, c);
+            json_array_append_new(limits, o);
+        }
 
         for (const struct percentile_limit *p = c->limits; p && p < c->limits + c->limits_count; p++) {
             /* A check can end as unknown for a reason that no percentile shows. */
@@ -40,6 +55,7 @@ json_t *latency_limits_json(const struct report_input *in) {
                                                 json_text(p->operation), "region", json_text(p->region), "period",
                                                 json_text(p->period)));
             json_object_set_new(o, "too_few_clients", json_boolean(p->too_few_clients));
+            if (verdict == VERDICT_INVALID && p->limit == c->measured.limit) add_diagnosis(o, in, c);
             json_array_append_new(limits, o);
         }
     }

@@ -39,7 +39,7 @@ void report_explanation_text(const json_t *explanation, struct buffer *out); /* 
 void report_contrast_findings(json_t *explanation); /* sums up its key "contrast" under "findings" */
 
 struct outage {       /* the wait of a failed liveness check */
-    struct span wait; /* it may end after the main phase; with a probe, it begins before the time that counts */
+    struct span wait; /* it may end after the main phase; it includes the time that does not count */
     uint64_t overdue_ns;
     enum overdue {
         OVERDUE_AT,    /* the wait passed the limit at overdue_ns */
@@ -48,7 +48,7 @@ struct outage {       /* the wait of a failed liveness check */
     } overdue;
 };
 bool outage_of(const struct check_result *c, struct outage *out); /* false for any other result; `out` may be NULL */
-/* Describes each outage for a terminal. Returns a text that the caller frees, or NULL if there is no outage. */
+/* Describes each outage and missed limit for a terminal. Returns a text that the caller frees, or NULL for none. */
 char *report_outages_text(const struct report_input *in);
 
 /* Writes a page for one checked history called `name`, with a picture of the counterexample if it is invalid. Returns

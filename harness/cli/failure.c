@@ -189,6 +189,7 @@ static int check_invalid(const struct cli *c, const struct run_info *info, struc
 }
 
 static int shrink_stored_run(struct cli *c, struct replay *r) {
+    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
     struct error e = {{0}};
     json_t *result = NULL;
     if (check_invalid(c, &r->info, &e) || cli_check_write_option(c, &r->options, &e))
@@ -229,6 +230,19 @@ static void add_states(const struct replay *r, const struct check_result *violat
     history_free(stored);
 }
 
+/* If the failure is an outage or a missed limit, its time and fault come first. */
+static void print_opening(const struct cli *c, const struct replay *r, const struct run_result *result,
+                          const struct history *h) {
+    const struct check_result *check = run_deciding_check(result);
+    bool is_described = outage_of(check, NULL) || check->diagnosis.misses;
+    if (!is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
+    char *outages = report_outages_text(
+        &(struct report_input){&r->info, h, result->checks, result->checks_count, .nodes = result->nodes});
+    if (outages) fprintf(cli_out(c), "%s\n", outages);
+    free(outages);
+    if (is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
+}
+
 static int explain_and_print(struct cli *c, const struct replay *r, const struct run_result *result,
                              const struct history *h, const struct observations *seen) {
     struct error e = {{0}}, warning = {{0}};
@@ -237,10 +251,7 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     progress_show("running variants of the failing run");
     json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
     add_states(r, run_deciding_check(result), x);
-    char *outages = report_outages_text(
-        &(struct report_input){&r->info, h, result->checks, result->checks_count, .nodes = result->nodes});
-    if (outages) fprintf(cli_out(c), "%s\n", outages);
-    free(outages);
+    print_opening(c, r, result, h);
     report_explanation_text(x, &text);
     print_excerpt(c, text_printf("%s\n", (char *)text.data), "", SCREEN_LINES - 1);
     buffer_free(&text);

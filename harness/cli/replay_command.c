@@ -55,7 +55,6 @@ static int repeat_simulated(struct cli *c, struct replay *r, repeat_function *re
     if (r->has_other_target) r->options.target = c->given[OPTION_TARGET];
     replay_restore_target(r);
     if (prepare_process(&r->options, &e)) return cli_fail(EXIT_USAGE, c, &e);
-    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
     catch_interrupts();
     return repeat(c, r);
 }
@@ -193,6 +192,7 @@ static int run_and_print(const struct cli *c, struct replay *r, struct runner *r
 }
 
 static int replay_to_end(struct cli *c, struct replay *r) {
+    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
     struct error e = {{0}};
     if (check_otlp(c, &e)) return cli_fail(EXIT_USAGE, c, &e);
     struct run_options *o = &r->options;
@@ -289,6 +289,7 @@ static int read_debug_options(const struct cli *c, struct debug_options *s, cons
 }
 
 static int replay_to_stop(struct cli *c, struct replay *r) {
+    print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
     struct error e = {{0}};
     struct debug_options how = {0};
     r->options.observers.interrupts = &interrupt_count;

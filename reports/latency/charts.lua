@@ -101,7 +101,8 @@ function charts.of_run(run, name, ranks, fault_title)
   for i, group in ipairs(run.groups) do
     local lines = limits.of_latency(run, group)
     by_group[i] = (group.operation == "" or group.region == "" or #lines > 0) and with_axes {
-      name = ("%s_%d"):format(name, i - 1), title = "Over time", note = note, x = x, shades = shades, limits = lines,
+      name = ("%s_%d"):format(name, i - 1), note = note, x = x, shades = shades, limits = lines,
+      title = i > 1 and "Over time: " .. group.name or "Over time",
       series = list.map(ranks, function(rank) return over_time(group, rank, rank) end), legend = true,
     }
   end
@@ -109,8 +110,8 @@ function charts.of_run(run, name, ranks, fault_title)
   local lines, cells, most = limits.of_latency(run, all), heat_cells(run.bins)
   local curves = { "all operations", "those that met no fault", "those that met a fault" }
   return by_group, list.present {
-    with_axes { name = name .. "_heat", title = "Heat map", x = x, shades = shades, limits = lines, cells = cells,
-      note = "the darkest cell has " .. text.plural(most, "operation") },
+    with_axes { name = name .. "_heat", title = "Heat map", x = x, shades = shades, cells = cells,
+      limits = limits.of_latency(run, all, true), note = "the darkest cell has " .. text.plural(most, "operation") },
     cells[1] and with_axes {
       name = name .. "_throughput", title = "Throughput and errors", note = "operations per second", x = x,
       shades = shades, limits = limits.of_throughput(run), scale = { log = false }, legend = true,

@@ -53,10 +53,21 @@ end
 
 function limits.missed(run) return list.filter(run.limits, function(limit) return limit.verdict == "invalid" end) end
 
+-- Says where a limit was missed, or returns nil. A check follows a wait to its end, unlike the metrics beside it.
+function limits.diagnosis(limit)
+  local d = limit.diagnosis
+  if not d then return nil end
+  if d.misses then return text.capital(d.misses) .. "." end
+  return ("The trouble began at about %.3f s, %s."):format(d.began, d.onset) .. (d.main_end and
+    (" The check followed it until %.3f s, but the metrics end with the main phase, at %.3f s."):format(d.stop,
+      d.main_end) or "")
+end
+
 function limits.lines(run)
   return list.map(run.limits, function(limit)
-    local why = limit.verdict == "unknown" and "\n         " .. limit.detail or ""
-    return ("%-8s %s: %s%s"):format(RESULTS[limit.verdict], limit.check, limits.sentence(limit), why)
+    local why = limit.verdict == "unknown" and limit.detail or limits.diagnosis(limit)
+    return ("%-8s %s: %s%s"):format(RESULTS[limit.verdict], limit.check, limits.sentence(limit),
+      why and "\n         " .. why:gsub("%c", " ") or "")
   end)
 end
 
@@ -71,13 +82,22 @@ function limits.section(runs)
   return rows[1] and page.section { id = "limits", class = "stacked", title = "Limits", page.table(columns, rows) }
 end
 
--- Returns the lines for a chart of a group's latencies, in ms.
-function limits.of_latency(run, group)
+local function line(limit)
+  return limit.percentile and { y = 1000 * limit.limit, label = ("%s of %s: %s"):format(
+    limit.verdict == "invalid" and "missed limit" or "limit", subject(limit), allowed(limit)) }
+end
+
+function limits.is_of(limit, group) return limit.operation == group.operation and limit.region == group.region end
+
+-- Returns the lines for a chart of a group's latencies, in ms. A chart of single operations can also show the limits
+-- that a part of the group has missed.
+function limits.of_latency(run, group, with_missed)
   return list.map(run.limits, function(limit)
-    return limit.percentile and limit.operation == group.operation and limit.region == group.region
-      and { y = 1000 * limit.limit, label = ("limit of %s: %s"):format(subject(limit), allowed(limit)) }
+    return (limits.is_of(limit, group) or with_missed and limit.verdict == "invalid") and line(limit)
   end)
 end
+
+function limits.missed_lines(run) return list.map(limits.missed(run), line) end
 
 function limits.of_throughput(run)
   return list.map(run.limits, function(limit)

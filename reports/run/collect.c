@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 
 #include "base/json.h"
@@ -61,6 +62,7 @@ static struct run_view view_of(const struct report_input *in, const json_t *expl
         if (c->verdict == VERDICT_UNKNOWN && !c->not_exercised && v.culprit->not_exercised) v.culprit = c;
     }
     struct span all = {0, history_end_ns(v.h)};
+    struct outage outage;
     /* A failure that stops the run also ends its faults. They must not seem to have ended before it. */
     double visible_s = json_number_at(explanation, "visible");
     if (fabs(visible_s - ns_to_seconds(all.end_ns)) < ROUNDING_S) visible_s = ns_to_seconds(all.end_ns);
@@ -70,13 +72,17 @@ static struct run_view view_of(const struct report_input *in, const json_t *expl
         span_widen(&all, ns_to_seconds(v.culprit->to_ns)); /* the test of a recovery comes after the history */
     }
     for (size_t i = 0; i < in->checks_count; i++)
-        if (outage_of(&in->checks[i], NULL)) span_widen(&all, ns_to_seconds(in->checks[i].to_ns));
+        if (outage_of(&in->checks[i], &outage)) span_widen(&all, ns_to_seconds(outage.wait.end_ns));
     v.end_ns = all.end_ns;
     v.shown = in->span.end_ns ? in->span : all;
     v.failure = failure_span(&v, visible_s);
-    struct outage outage;
     if (v.culprit && outage_of(v.culprit, &outage)) {
         v.failure = outage.wait;
+        v.is_outage = true;
+    } else if (v.culprit && has_diagnosis(v.culprit)) {
+        const struct diagnosis *d = &v.culprit->diagnosis;
+        uint64_t end_ns = MIN(d->to_ns + (d->trouble == TROUBLE_LOW_RATE ? 0 : d->miss_ns), v.end_ns);
+        v.failure = (struct span){MIN(d->from_ns, end_ns), end_ns}; /* the last request takes that long to miss */
         v.is_outage = true;
     }
     return v;
@@ -201,6 +207,10 @@ static json_t *check_json(json_t *ops, const struct history *h, const struct che
     put(o, "anomaly", raw_text(text_or(c->anomaly, NULL)));
     put(o, "rule", raw_text(text_or(c->rule, NULL)));
     put(o, "not_exercised", json_boolean(c->not_exercised));
+    put(o, "is_statistical", json_boolean(is_statistical(&c->diagnosis)));
+    put(o, "counted",
+        json_pack("{sf sf sb}", "start", ns_to_seconds(c->from_ns), "stop", ns_to_seconds(c->to_ns), "is_later_part",
+                  c->diagnosis.overdue_ns > 0));
     put(o, "lies_in", json_integer(c->lies_in));
     put(o, "seen_through", json_integer(c->seen_through));
     put(o, "nodes", json_array());
@@ -262,6 +272,7 @@ static json_t *common_json(const struct run_view *v, uint32_t places) {
     for (size_t i = 0; i < in->checks_count; i++) {
         json_t *check = check_json(ops, v->h, &in->checks[i], in->is_custom && in->is_custom[i]);
         put(check, "outage", outage_json(v->h, &in->checks[i], places));
+        put(check, "diagnosis", diagnosis_json(v->h, &in->checks[i], places));
         json_array_append_new(checks, check);
     }
     json_t *data = json_pack("{so so so sI sI sb sf sf sf s{sf sf sb}}", "checks", checks, "samples",
@@ -271,7 +282,8 @@ static json_t *common_json(const struct run_view *v, uint32_t places) {
                              ns_to_seconds(v->shown.end_ns), "failure", "start", ns_to_seconds(v->failure.start_ns),
                              "stop", ns_to_seconds(v->failure.end_ns), "is_outage", v->is_outage);
     if (v->culprit) put(data, "culprit", json_integer(v->culprit - in->checks + 1));
-    if (v->is_outage && !v->culprit->ops_count) put(data, "examples", examples_json(ops, v));
+    if (v->is_outage && !v->culprit->ops_count && !is_statistical(&v->culprit->diagnosis))
+        put(data, "examples", examples_json(ops, v));
     tries_add(ops, v->h);
     json_decref(ops);
     return data;
@@ -359,7 +371,7 @@ static json_t *cluster_json(const struct run_view *v) {
 
 json_t *outages_json(const struct report_input *in) {
     for (size_t i = 0; i < in->checks_count; i++) {
-        if (!outage_of(&in->checks[i], NULL)) continue;
+        if (!outage_of(&in->checks[i], NULL) && !has_diagnosis(&in->checks[i])) continue;
         struct run_view v = view_of(in, NULL);
         return cluster_json(&v);
     }

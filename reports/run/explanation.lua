@@ -2,7 +2,8 @@
 --
 -- Of a bundled protocol, it shows the steps that led to the failure. Of a third-party system, it shows how the failing
 -- run differs from similar ones: the faults that it needs, and the log lines that the passing runs lack. Of an outage,
--- it shows the faults that it needs, and the messages of the wait instead of steps.
+-- it shows the faults that it needs, and the messages of the wait instead of steps. Of a missed limit on many
+-- requests, it shows only the faults that it needs.
 local html = require "reports.html"
 local list = require "reports.list"
 local page = require "reports.page"
@@ -118,6 +119,7 @@ function explanation.findings(x)
 end
 
 local function summary(x)
+  if x.statistical then return "This limit applies to many requests together, so no single step broke it." end
   local visible = ("became visible at %.3f s."):format(x.visible or 0)
   if not x.certain then return "The failure " .. visible end
   if x.certain == 0 then
@@ -338,12 +340,13 @@ function explanation.prepare(data)
 end
 
 function explanation.section(data)
-  local x = data.explanation
-  local hint = not (x and (x.contrast or #(x.curve or {}) > 0)) and (not data.culprit.outage or #data.faults > 0) and
+  local x, has_steps = data.explanation, not (data.culprit.outage or data.culprit.is_statistical)
+  local hint = not (x and (x.contrast or #(x.curve or {}) > 0)) and (has_steps or #data.faults > 0) and
     { html.code { "harrow explain ", data.run.id },
-      data.culprit.outage and " finds out which faults were needed." or " finds out when the failure became certain." }
+      has_steps and " finds out when the failure became certain." or " finds out which faults were needed." }
   if not x then return { data.story, common.note(hint) } end
-  if data.culprit.outage then
+  if x.statistical and not x.contrast then return common.note(hint) end
+  if not has_steps then
     return { hint and common.note(hint),
       page.folded { id = "story", title = "How it went wrong", open = x.contrast ~= nil, data.story } }
   end

@@ -4,6 +4,7 @@ local list = require "reports.list"
 local page = require "reports.page"
 local text = require "reports.text"
 local common = require "reports.run.common"
+local diagnosis = require "reports.run.diagnosis"
 local lanes = require "reports.run.lanes"
 local outage = require "reports.run.outage"
 local promise = require "reports.run.promises"
@@ -23,13 +24,14 @@ local failure = {}
 local function quiet(content) return { " ", html.span { class = "quiet", content } } end
 
 -- Names the same faults as the picture.
-local function titles(faults)
-  local shown, words, stop = common.last(faults, scene.FAULTS_MAX), "", nil
+local function titles(faults, span)
+  local shown, words, stop = scene.closest(faults, span, scene.FAULTS_MAX), "", nil
   for _, fault in ipairs(shown) do
     words = words .. (not stop and "" or fault.start >= stop and ", then " or "; ") .. fault.title
     stop = math.max(stop or 0, fault.stop)
   end
-  return html.value(words), #faults > #shown and "after " .. text.plural(#faults - #shown, "other")
+  return html.value(words), #faults > #shown and
+    (span.is_outage and "and " or "after ") .. text.plural(#faults - #shown, "other")
 end
 
 -- The reason of a check of transactions only names the anomaly. Its picture has the keys, clients and values.
@@ -57,7 +59,7 @@ function failure.facts(data)
   local lies_in, seen_through = common.services(data.culprit.lies_in), common.services(data.culprit.seen_through)
   if lies_in[1] then add("in the service", lies_in[1]) end
   if seen_through[1] then add("seen through", table.concat(seen_through, " or "), "the cause may be in any service") end
-  if #nodes > 0 or span.is_outage then
+  if #nodes > 0 or span.is_outage and not data.culprit.is_statistical then
     add(#nodes == 1 and "node" or "nodes", #nodes > 0 and table.concat(nodes, " ") or "the whole cluster")
   end
   local latest, sets = earlier[#earlier], data.options and data.options.sets or {}
@@ -71,7 +73,7 @@ function failure.facts(data)
     add("faults in the run", text.count(#data.faults))
   elseif #active > 0 then
     local has_ended = list.find(active, function(fault) return fault.stop < span.stop - 1e-3 end)
-    add(has_ended and "faults in that period" or "faults at that time", titles(active))
+    add(has_ended and "faults in that period" or "faults at that time", titles(active, span))
   elseif latest then
     add("faults at that time", "none")
     add("latest fault", html.value(latest.title), { "ended at ", common.moment(latest.stop) })
@@ -118,7 +120,7 @@ end
 local function fault_events(add, data)
   local faults = scene.faults_until(data, data.failure)
   local recent = list.filter(faults, function(fault) return fault.stop >= data.failure.start - LEAD_IN end)
-  for _, fault in ipairs(common.last(recent, FAULTS_MAX)) do
+  for _, fault in ipairs(scene.closest(recent, data.failure, FAULTS_MAX)) do
     local is_later = data.failure.is_outage and fault.start > data.failure.stop - scene.ROUNDING
     add(fault.start, 0, { common.dot(lanes.fault_colour(fault)), html.b(html.value(lanes.fault_text(fault))), quiet {
       fault.count > 1 and fault.count .. " times on top of each other, ",
@@ -154,11 +156,12 @@ local function role_events(add, data)
       local before = lane.bars[i - 1] or {}
       local is_known = bar.start <= data.failure.stop + (bar.role == "down" and 0 or STATUS_LAG)
       if is_known and (notable[bar.role] or notable[before.role]) then
-        table.insert(changes, { lane, before, bar })
+        table.insert(changes, { lane, before, bar, start = bar.start })
       end
     end
   end
-  for _, change in ipairs(common.last(list.sorted(changes, function(c) return c[3].start end), CHANGES_MAX)) do
+  changes = list.sorted(changes, function(change) return change.start end)
+  for _, change in ipairs(scene.closest(changes, data.failure, CHANGES_MAX)) do
     add(change[3].start, change[1].number, change_text(data.cluster, table.unpack(change)))
   end
   return #changes - CHANGES_MAX
@@ -178,21 +181,22 @@ end
 local function story(data)
   local events = {}
   local function add(time, node, content, class)
-    table.insert(events, { time = time, node = node, content = content, class = class })
+    table.insert(events, { start = time, node = node, content = content, class = class })
   end
   local left_out = list.map({
-    { fault_events(add, data), "earlier fault" },
-    { role_events(add, data), "earlier change of a role", "earlier changes of roles" },
+    { fault_events(add, data), "other fault" },
+    { role_events(add, data), "other change of a role", "other changes of roles" },
     { op_events(add, data.culprit), "offending operation" },
   }, function(part) return part[1] > 0 and text.plural(table.unpack(part)) end)
   line_events(add, data.hints)
-  events = list.sorted(events, function(event) return event.time end)
+  events = list.sorted(events, function(event) return event.start end)
   local context = list.filter(events, function(event) return not event.class end)
-  for i = 1, #context - CONTEXT_OPEN do context[i].class = "extra" end
+  local open = scene.closest(context, data.failure, CONTEXT_OPEN)
+  for _, event in ipairs(list.without(context, open)) do event.class = "extra" end
   local extra = #list.filter(events, function(event) return (event.class or ""):find("extra") end)
   local longest = 0 -- of the names of nodes
   local items = list.map(events, function(event)
-    local cells = { common.time_link(event.time), html.b(common.node(event.node)), html.div(event.content) }
+    local cells = { common.time_link(event.start), html.b(common.node(event.node)), html.div(event.content) }
     longest = math.max(longest, #common.node(event.node))
     return { html.li { class = event.class, cells }, "\n" }
   end)
@@ -276,9 +280,11 @@ local function evidence(data, check, has_story)
   local has_picture = has_story or #check.ops > 0 and not check.outage
   local words = check.explanation and html.pre(check.explanation)
   local is_output = check.name == "tests" and not check.is_custom -- what the command printed says the most
+  local misses = diagnosis.misses(check)
   return html.div {
     class = has_picture and "scene",
     has_picture and scene.picture(data, check),
+    misses and html.p(table.concat(misses, " ")),
     check.outage and { outage.section(data, check), has_story and data.traffic },
     is_output and words and { check.verdict ~= "valid" and html.h3 "Output", words },
     check.picture and { orders(check.picture), cycle(check.picture) },
@@ -288,13 +294,13 @@ local function evidence(data, check, has_story)
   }
 end
 
--- The first failure is open. The others have a section if they have operations, an explanation or an outage.
+-- The first failure is open. The others have a section if they have operations, an explanation or a diagnosis.
 function failure.sections(data)
   local first = data.culprit and data.culprit.verdict == "invalid" and data.culprit
   local others = list.filter(data.checks, function(check)
     local has_failed_tests = check.name == "tests" and not check.is_custom and check.explanation
-    return check ~= first
-      and (has_failed_tests or check.verdict ~= "valid" and (#check.ops > 0 or check.explanation or check.outage))
+    local has_evidence = #check.ops > 0 or check.explanation or check.outage or check.diagnosis
+    return check ~= first and (has_failed_tests or check.verdict ~= "valid" and has_evidence)
   end)
   others = list.sorted(others, function(check) return check.verdict == "invalid" and 0 or 1 end)
   local more = #others - (CHECKS_MAX - 1)

@@ -92,7 +92,8 @@ function drawLatency(canvas, shown) {
   const bins = binsOf(canvas, shown, 'start'), log = seconds => Math.log10(Math.max(seconds, 1e-6));
   const points = OUTCOMES.flatMap(outcome => bins.flatMap(bin => bin[outcome]));
   const steps = data.percentiles.filter(step => step.start < shown.to && step.stop > shown.from);
-  const latencies = points.map(op => op.latency).concat(steps.flatMap(step => step.p50 ? [step.p50, step.p99] : []));
+  const latencies = points.map(op => op.latency).concat(steps.flatMap(step => step.p50 ? [step.p50, step.p99] : []),
+    data.limits.map(limit => limit.y / 1e3));
   const low = Math.floor(log(latencies.reduce((a, b) => Math.min(a, b), latencies.length ? 1e9 : 1e-3)));
   const high = Math.max(low + 1, Math.ceil(log(latencies.reduce((a, b) => Math.max(a, b), 0))));
   const ticks = Array.from({length: high - low + 1}, (_, i) => 10 ** (low + i))
@@ -109,6 +110,11 @@ function drawLatency(canvas, shown) {
   }
   for (const rank of ['p50', 'p99'])
     drawCurve(pen, y, steps.flatMap(step => [[step.start, step[rank]], [step.stop, step[rank]]]), rank);
+  for (const limit of data.limits) {
+    const top = Math.round(y(limit.y / 1e3));
+    pen.use('bad').fillRect(pen.left, top, pen.width, 1);
+    pen.text(limit.label, pen.left + 6, top + (top > 2 * PLOT_TOP ? -PLOT_TOP : PLOT_TOP), 'bad');
+  }
   veil(pen, data.opsKept);
   return pen;
 }

@@ -1,6 +1,7 @@
 -- The timeline of a run and the lists of its operations and log lines. This file writes their frames and their data;
 -- the scripts draw them.
 local html = require "reports.html"
+local limits = require "reports.latency.limits"
 local list = require "reports.list"
 local page = require "reports.page"
 local text = require "reports.text"
@@ -36,13 +37,15 @@ function timeline.marks(data)
   if check and check.outage then
     local o = check.outage
     spans = { o, { start = o.overdue }, o.disturbed and { start = o.disturbed } }
+  elseif check and check.is_statistical then
+    spans = { check.diagnosis and data.failure }
   elseif check and #check.ops > 0 and data.failure.stop - data.failure.start > WINDOW_SHARE_MAX * data.duration then
     spans = list.slice(check.ops, 1, MARKS_MAX)
   elseif check and (#check.ops > 0 or check.verdict == "invalid") then
     spans = { data.failure }
   end
   for _, key in ipairs { "certain", "visible" } do
-    if type(x[key]) == "number" and x[key] > 0 and not data.failure.is_outage then
+    if type(x[key]) == "number" and x[key] > 0 and not data.failure.is_outage and not x.statistical then
       table.insert(spans, { start = x[key] })
     end
   end
@@ -212,6 +215,7 @@ local function script_data(data, x, drawn, marks, recorded)
     percentiles = list.map(data.plots.bins, function(bin)
       return { start = bin.start, stop = bin.start + data.plots.width, p50 = bin.p50, p99 = bin.p99 }
     end),
+    limits = limits.missed_lines(data.latency),
     risk = list.map(x.curve, function(point) return { point.time, point.share } end),
     ops = html.raw(lists.ops.text), offending = html.raw(lists.ops.offending), tries = html.raw(lists.tries.text),
     extra = html.raw(lists.ops.extra), lines = html.raw(lists.lines.text),

@@ -82,7 +82,7 @@ expect_says "faults that end because the run stops are active at the failure" "$
     'faults at that time delay from n1 to n2; n2 cannot send to n3; n3 cannot send to n2'
 run run "$planted/raft/transfer-never-ends.lua" --seed 1 --mutant raft/transfer-never-ends --out stuck
 expect_says "a failed recovery has the times of its wait" "$(header stuck)" \
-    '13\.6 s after the workload ended\) when 0\.9[0-9]* s to 16\.6.* node n2 .*in that period n1 cut off'
+    '13\.6 s after the workload ended\); .* when 0\.9[0-9]* s to 16\.6.* node n2 .*in that period n1 cut off'
 expect_says "and the transfer that had no effect" "$(opening stuck)" 'transfer its leadership to n1'
 run run failover-reads --seed 6 --mutant raft/vote-without-log-check --no-invariants --out down
 expect "a node that stops itself has its reason" \

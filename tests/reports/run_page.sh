@@ -38,11 +38,11 @@ for seed in {1..12}; do
 done
 
 run_page leader-kill --seed 1 --set election_timeout=5
-expect_says "an outage has its times" "$page" 'when 8\.489 s to 13\.595 s'
+expect_says "an outage has its times" "$page" 'when 6\.301 s to 19\.556 s.* counts from 8\.489 s .* until 13\.595 s'
 expect_none "and no note on a later crash" "$(grep -o ' Notes .* Events ' <<<"$page" || true)"
 run report last
 read_page store/*/report.html
-expect_says "the page of a stored run has them, too" "$page" 'when 8\.489 s to 13\.595 s nodes the whole'
+expect_says "the page of a stored run has them, too" "$page" 'when 6\.301 s to 19\.556 s nodes the whole'
 
 run_page leader-kill --seed 1 --without kill --time 20
 expect_says "skipped faults are counted apart" "$page" ' faults 0 \([1-9] left out'
@@ -55,9 +55,17 @@ expect_none "and its faults" "$(grep -oE ', then .* Replay harrow' <<<"$page" ||
 expect_says "a note says whose answer it means" "$page" 'n1 became leader [^;]*; n5[^ ]*s answer .*; n5 answers at once'
 
 run_page leader-kill --seed 2 --mutant raft/no-writes-after-failover --set extra_reads=false
-expect_says "an outage may lie between faults" "$page" 'while no fault was active, the cluster served no write'
-expect_says "the next fault is not active in it" "$page" 'n. killed until [0-9.]* s; it began only at the end'
-outage_end=$(sed -nE 's/^why .* to ([0-9.]+ s), an outage.*/\1/p' out.txt)
+expect_says "an outage may lie between faults" "$page" 'the cluster served no write [^;]* while no fault was active'
+
+cat >vacancy.lua <<'END'
+local leader
+return { nodes = 3, time = 6, min_ops = 1, workload = register {}, checks = { new_leader { within = 1 } },
+  nemesis = { function(c) sleep(1) leader = c:leader() c:during(partition.isolate(leader), 4) end,
+    function(c) sleep(4) c:during(process.kill(leader % 3 + 1), 1) end } }
+END
+run_page vacancy.lua --seed 1 --mutant raft/election-livelock
+expect_says "the next fault is not active in a wait" "$page" 'n. killed until [0-9.]* s; it began only at the end'
+outage_end='4\.000 s'
 expect_says "a fault that is not drawn has its title" "$page" \
     "\\(hatched\\) on [^:]*(n.) at ${outage_end:-none}: the fault .+\\1 killed"
 

@@ -81,6 +81,8 @@ static json_t *time_json(const struct point *p) {
  *| @option likely seconds -- when the failure became likely. It is null for a third-party system
  *| @option certain seconds -- when the failure became certain. It is null for a third-party system
  *| @option visible seconds -- when the failure became visible
+ *| @option statistical boolean -- the failure is a [missed limit](runs.md#missed-limits) on many requests. Then
+ *|   `likely` and `certain` are null, `curve`, `steps` and `trace` are empty, and there is a `contrast`
  *| @option seeds integer -- the number of seeds that were tried from each point of `curve`
  *| @option curve object[] -- for each `time`, the number of seeds that `failed`
  *| @option steps object[] -- each step's `time` and `text`. A step on a node also has `node`, `effects`, `remarks`,
@@ -106,7 +108,8 @@ static json_t *build_explanation(const struct run_options *o, const struct run_r
     struct failure_curve c = {.options = options_to_repeat(*o, r),
                               .failure = r,
                               .seeds = runs / POINTS_MAX > SEEDS_MAX ? SEEDS_MAX : (uint32_t)(runs / POINTS_MAX)};
-    uint64_t failure_ns = graph_visible_ns(r, h);
+    const struct diagnosis *d = &run_deciding_check(r)->diagnosis;
+    uint64_t failure_ns = d->misses ? d->from_ns : graph_visible_ns(r, h);
     c.options.report = false;
     if (c.seeds < SEEDS_MIN) c.seeds = SEEDS_MIN;
     /* End the continuations soon after the failure. Otherwise they would mostly show how often the bug occurs again
@@ -125,7 +128,11 @@ static json_t *build_explanation(const struct run_options *o, const struct run_r
                           "likely", time_json(first_point_failing(&c, (c.seeds + 1) / 2)), "certain",
                           time_json(certain), "seeds", (int)c.seeds, "curve", points);
     json_object_set_new(x, "cause", json_text(r->cause));
-    story_write(*o, r, h, certain ? certain->time_ns : failure_ns, x);
+    json_object_set_new(x, "statistical", json_boolean(is_statistical(d)));
+    if (is_statistical(d))
+        json_object_update_new(x, json_pack("{s:[], s:{s:i, s:[]}}", "steps", "trace", "first_line", 1, "lines"));
+    else
+        story_write(*o, r, h, certain ? certain->time_ns : failure_ns, x);
     return x;
 }
 
@@ -151,8 +158,9 @@ json_t *explain_failure(const struct run_options *o, const struct run_result *r,
     struct pool pool = {.jobs = jobs, .deadline_wall_ns = monotonic_ns() + for_ns};
     uint64_t runs = COMMAND_EVENTS_MAX / (r->events + 1), runs_min = 3 * INITIAL_POINTS * SEEDS_MIN;
     struct run_options fixed = options_to_repeat(*o, r);
-    if (!target_of(o->target)->runs_in_process) {
-        json_t *x = build_explanation(o, r, h, 0, pool); /* real processes are too slow for a curve */
+    /* Real processes are too slow for a curve. For a percentile, it would only show when enough had been slow. */
+    if (!target_of(o->target)->runs_in_process || is_statistical(&run_deciding_check(r)->diagnosis)) {
+        json_t *x = build_explanation(o, r, h, 0, pool);
         contrast_write(&fixed, r, h, seen, pool, x);
         return x;
     }
