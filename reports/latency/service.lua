@@ -6,6 +6,7 @@ local text = require "reports.text"
 
 local OUTAGES_SHOWN_MAX = 10 -- JSON has all
 local COARSE_POINTS = 2 -- a finer resolution of the availability needs no note
+local ROUNDING = 1e-5 -- seconds
 local METRICS = {
   { "availability", "availability", "%", of_threshold = true },
   { "served_in_time", "served in time", "%", of_threshold = true },
@@ -29,19 +30,27 @@ function service.worst_region(run)
   return worst and worst.availability < run.figures.availability and worst
 end
 
+-- The metrics stop there, while a check on the same page follows that outage to its end.
+local function ends_in_outage(run)
+  local last = run.bins and run.outages[#run.outages]
+  return last and last.from + last.ms / 1000 > run.bins[#run.bins].to - ROUNDING
+end
+
 local function metric_fact(run, row)
   local metric, name, unit = table.unpack(row)
   local baseline, value = run.baseline or {}, run.figures[metric]
   if not value or metric == "longest_outage" and value == 0 then return nil end
   local is_comparable = not row.of_threshold or baseline.late_after_ms == run.late_after_ms
   local before = is_comparable and (baseline.figures or {})[metric]
+  local is_cut = metric == "longest_outage" and ends_in_outage(run)
   local remarks = list.present {
     before and "baseline: " .. amount(before, unit),
     metric == "availability" and run.regions[2] and "in at least one region",
+    is_cut and "the main phase ended during an outage",
     metric == "longest_outage" and run.groups[1].timeout.max and "the clients' timeouts can add to it",
   }
-  local bound = metric == "surge_recovery" and run.never_recovered and "at least " or ""
-  return { name, bound .. amount(value, unit), remarks[1] and "(" .. table.concat(remarks, "; ") .. ")" }
+  local bound = (is_cut or metric == "surge_recovery" and run.never_recovered) and "at least " or ""
+  return { name, bound .. amount(value, unit), remarks[1] and "(" .. table.concat(remarks, ", ") .. ")" }
 end
 
 -- Returns the threshold and the metrics besides latency, as for page.facts.

@@ -32,6 +32,10 @@ bool outage_of(const struct check_result *c, struct outage *out) {
     }
     /* harrow sends probes long after such requests have stopped working, and the cause lies at that earlier time. */
     if (c->awaited == AWAITED_PROBE) out->wait.start_ns = MIN(c->served_ns, c->from_ns);
+    if (c->quiet_ns || !has_diagnosis(c)) return true;
+
+    out->wait = (struct span){c->diagnosis.from_ns, c->diagnosis.to_ns};
+    if (c->diagnosis.overdue_ns) *out = (struct outage){out->wait, c->diagnosis.overdue_ns, OVERDUE_AT};
     return true;
 }
 

@@ -5,6 +5,7 @@ local list = require "reports.list"
 local page = require "reports.page"
 local text = require "reports.text"
 local common = require "reports.run.common"
+local diagnosis = require "reports.run.diagnosis"
 local lanes = require "reports.run.lanes"
 local scene = require "reports.run.scene"
 
@@ -43,8 +44,7 @@ local NO_REQUESTS = "The history has no request to these nodes in that time; har
 --| An outage becomes visible when it passes the limit. If only a part of the wait counts, harrow gives the latest
 --| possible time: "passed the limit by". No single step causes a wait. So instead of steps, the explanation of a
 --| bundled protocol or a node program counts the messages that each node sent from the start of the wait until that
---| time, for at most 60 s. If one of the probes of `recovers` fails, the description begins when the workload last had
---| such a request served.
+--| time, for at most 60 s. `harrow help diagnosis` says when an outage begins.
 --|
 --| When `harrow explain` looks for the faults that an outage needs, a neighbour fails if it has an outage with the same
 --| cause, even at another time. It passes if the check is valid or not exercised.
@@ -74,32 +74,41 @@ local MISSING = {
   end,
 }
 
+-- Whether the headline has the whole outage, and not the part of it that the check measured.
+local function shows_whole(check)
+  return check.diagnosis and (check.name == "available" or check.name == "majority_serves")
+end
+
 function outage.headline(check)
   local o = check.outage
   if o.disturbed then
     return ("At most %d %% of the throughput was back %.6g s after a disturbance and its backlog; the limit is %.6g %%")
       :format(math.ceil(100 * o.greatest), o.overdue - o.start, 100 * o.limit)
   end
-  return ("%s%s for %s; the limit is %.14g s"):format(MISSING[check.name](check, o),
-    o.part and " in " .. o.part or "", length(o), o.limit)
+  return ("%s%s %s; the limit is %.14g s"):format(MISSING[check.name](check, o), o.part and " in " .. o.part or "",
+    shows_whole(check) and "from " .. common.period(o, 3) or "for " .. length(o), o.limit)
 end
 
 -- Returns the parts of a text. `moment` shows a time.
-local function times(o, moment)
+local function times(check, moment)
+  local o, counted = check.outage, check.counted
   if o.disturbed then
     return { "The disturbance began at ", moment(o.disturbed), ", and its backlog had ended at ", moment(o.start),
       ". The throughput was due at ", moment(o.overdue), ", and was measured until ", moment(o.stop), "." }
   end
 
-  local parts = not o.probed and { "The wait began at " } or o.start == 0 and
-    { "This kind of request was never served. The wait for harrow's probe began at " } or
-    { "This kind of request was last served at ", moment(o.start), ". The wait for harrow's probe began at " }
-  local function add(...) table.move({ ... }, 1, select("#", ...), #parts + 1, parts) end
-  add(moment(o.probed or o.start))
-  if o.passed ~= "in_sum" then add(", passed the limit ", o.passed, " ", moment(o.overdue)) end
-  add(", and was measured until ", moment(o.stop), ".")
+  if counted.is_later_part then
+    return { "The wait first passed the limit at ", moment(o.overdue), ". Its longest part that counts lasted ",
+      length(o), ", from ", moment(counted.start), " to ", moment(counted.stop), "." }
+  end
 
-  local others = o.least - (o.stop - (o.probed or o.start))
+  local parts = { o.probed and "The wait for harrow's probe began at " or "The wait counts from " }
+  local function add(...) table.move({ ... }, 1, select("#", ...), #parts + 1, parts) end
+  add(moment(counted.start))
+  if o.passed ~= "in_sum" then add(", passed the limit ", o.passed, " ", moment(o.overdue)) end
+  add(", and was measured until ", moment(counted.stop), shows_whole(check) and (" (%s)."):format(length(o)) or ".")
+
+  local others = o.least - (counted.stop - counted.start)
   if o.passed == "in_sum" then
     add " It passed the limit together with other waits."
   elseif others > scene.ROUNDING then
@@ -116,7 +125,7 @@ local function faults(data, o)
       (earlier[1] and ". The last one before: " .. describe(earlier[#earlier]) or ", and none came before") .. "."
   end
   local shown = list.map(list.slice(active, 1, scene.FAULTS_MAX), describe)
-  return ("Active faults: %s%s."):format(table.concat(shown, "; "),
+  return ("Faults in that time: %s%s."):format(table.concat(shown, "; "),
     #active > #shown and ("; and %d more"):format(#active - #shown) or "")
 end
 
@@ -202,11 +211,12 @@ function outage.as_text(data)
   data.cluster = lanes.cluster(data)
   local lines = {}
   local function say(line) table.insert(lines, (line:gsub("\n", " "))) end
-  for _, check in ipairs(list.filter(data.checks, function(check) return check.outage end)) do
-    local o = check.outage
+  local function say_outage(check)
+    local o, onset = check.outage, diagnosis.onset(check, common.moment)
     local titles, rows = node_table(data, o)
     say(outage.headline(check) .. ".")
-    say("    " .. table.concat(times(o, common.moment)))
+    if onset then say("    " .. table.concat(onset)) end
+    say("    " .. table.concat(times(check, common.moment)))
     say("    " .. faults(data, o))
     for _, row in ipairs(rows) do
       local cells = list.map(row, function(cell, i)
@@ -217,6 +227,11 @@ function outage.as_text(data)
     local note = polling_note(o, data.cluster)
     if note then say("    " .. note) end
   end
+
+  for _, check in ipairs(data.checks) do
+    if check.outage then say_outage(check) end
+    for i, sentence in ipairs(diagnosis.misses(check) or {}) do say((i > 1 and "    " or "") .. sentence) end
+  end
   return text.lines(lines)
 end
 
@@ -224,7 +239,8 @@ function outage.section(data, check)
   local o = check.outage
   local titles, rows = node_table(data, o)
   return {
-    html.p { times(o, common.time_link), " ", faults(data, o) },
+    html.p { diagnosis.onset(check, common.time_link) or "", " ", times(check, common.time_link), " ",
+      faults(data, o) },
     html.h3 { "What each node did from ", common.moment(o.start), " to ", common.moment(o.stop) },
     page.table(list.map(titles, function(title, i) return { title, class = i == 1 and "k" } end), rows),
     common.note { polling_note(o, data.cluster) or "", " ", has_requests(o) and EACH_TRY or NO_REQUESTS },

@@ -48,6 +48,15 @@ function scene.faults(data, span)
   return active, common.last(earlier, math.max(0, FAULTS_LEAST - #active))
 end
 
+-- Returns those of some faults or events that there is room for. The trouble of a period is at its start.
+function scene.closest(items, span, count)
+  local first = #items - count + 1
+  if span.is_outage then
+    first = math.min(first, #list.filter(items, function(item) return item.start <= span.start end) - count // 2 + 1)
+  end
+  return list.slice(items, math.max(first, 1), math.max(first, 1) + count - 1)
+end
+
 function scene.cause(cause) return html.clip(cause, CAUSE_BYTES_MAX) end
 
 -- Returns the names of the nodes that served the check's operations, or else of those that its result is about, or
@@ -171,7 +180,7 @@ end
 -- left out, and the faults that it added.
 local function add_context(all, data, check, span, first)
   local active, earlier = scene.faults(data, span)
-  local faults, moments = list.flat { earlier, common.last(active, FAULTS_MAX) }, {}
+  local faults, moments = list.flat { earlier, scene.closest(active, span, FAULTS_MAX) }, {}
   append(all, list.map(faults, function(fault)
     table.insert(moments, fault.start)
     table.insert(moments, math.min(fault.stop, span.stop))
@@ -275,7 +284,7 @@ function scene.picture(data, check)
         { " Not drawn: ", text.plural(#check.ops - #essential, "operation"), " that only added what was read." },
       check.ops_count - #check.ops + #essential > #ops and
         (" The first %d of %s operations are drawn."):format(#ops, text.count(check.ops_count)),
-      faults_left_out > 0 and { " Not drawn: ", text.plural(faults_left_out, "earlier fault"), " of that period." },
+      faults_left_out > 0 and { " Not drawn: ", text.plural(faults_left_out, "other fault"), " of that period." },
     },
     cut,
   }

@@ -99,7 +99,7 @@ def compare_node(node: int, line: str, wait: range) -> None:
 def compare_faults(line: str, wait: range) -> None:
     faults = db.execute("SELECT start_ns, end_ns FROM faults WHERE start_ns < ?", [wait.stop - 10**6]).fetchall()
     active = [f for f in faults if f[1] >= wait.start + 10**6]
-    same("faults were active", line.startswith("Active"), bool(active))
+    same("faults were active", line.startswith("Faults in that time"), bool(active))
     same("faults", re.findall(r"\((\S+) s to (\S+) s\)", line),
          [(f"{a / 1e9:.3f}", f"{b / 1e9:.3f}") for a, b in active or sorted(faults, key=lambda f: f[1])[-1:]])
 
@@ -121,30 +121,51 @@ def compare_traffic(traffic: Any) -> None:
     same("messages", said - sent, sent - said)
 
 
-def compare_outage(check: Any, lines: list[str], decides: bool) -> None:
-    wait, m = range(check["quiet_ns"] or check["from_ns"], check["to_ns"]), check["measured"]
+def last_success(check: Any) -> int:
+    """For other checks than these, diagnosis.py tests the judge's time against a planted one."""
+    missing = re.match(r"no (\w+) .*succeeds through|.* served no (\w+)", check["detail"])
+    if not missing:
+        return int(check["diagnosis"]["from_ns"])
+    kinds = [missing[1]] if missing[1] else {"read": ["read"], "write": ["write", "cas"]}.get(missing[2])
+    served = db.execute("""SELECT f, complete_ns FROM ops WHERE (status = 'ok' OR error = 'mismatch' AND :any)
+        AND complete_ns <= :start AND op NOT IN (SELECT op FROM extra_reads)""",
+                        {"any": not missing[1], "start": check["from_ns"]})
+    return max((ns for f, ns in served if not kinds or f in kinds), default=0)
+
+
+def same_times(what: str, text: str, times: list[float]) -> None:
+    same(what, re.findall(r"(?:at|by|from|to|until|since|after) ([\d.]+) s", text), [f"{ns / 1e9:.3f}" for ns in times])
+
+
+def compare_outage(check: Any, all_lines: list[str], decides: bool) -> None:
+    wait, m, whole = range(check["quiet_ns"] or check["from_ns"], check["to_ns"]), check["measured"], check["diagnosis"]
+    lines = list(all_lines)
+    onset = lines.pop(1) if whole["trouble"] else ""
+    moments, _, others = lines[1].partition(" Other waits add ")
     if check["quiet_ns"]:
         times = [check["disturbed_ns"], wait.start, check["from_ns"], wait.stop]
         same("headline", [float(n) for n in re.findall(r"(\d+) %", lines[0])],
              [math.ceil(100 * m["greatest"]), 100 * m["limit"]])
+        same_times("times", moments, times)
     else:
-        times = [wait.start, wait.start + m["limit"] * 1e9, wait.stop]
-        same("headline", re.findall(r"[\d.]+ s", lines[0]), [seconds(m["least"]), f"{m['limit']:g} s"])
-    moments, _, others = lines[1].partition(" Other waits add ")
-    if not check["quiet_ns"]:
+        times = [wait.start, whole["overdue_ns"] or wait.start + m["limit"] * 1e9, wait.stop]
+        same_times("times", moments, sorted(times))
         rest = m["least"] - len(wait) / 1e9
         same("other waits", others, seconds(rest) + "." if rest > 0.001 else "")
-    said = times
-    if probed := re.match(r"no (\w+) .*succeeds through", check["detail"]):
-        served, = db.execute("SELECT ifnull(max(complete_ns), 0) FROM ops WHERE f = ? AND status = 'ok'",
-                             [probed[1]]).fetchone()
-        wait, said, times = range(served, wait.stop), [served] * bool(served) + times, [served] + times[1:]
-    same("times", re.findall(r"([\d.]+) s", moments), [f"{ns / 1e9:.3f}" for ns in said])
+        if onset:
+            wait = range(last_success(check), whole["to_ns"])
+            times[0] = wait.start
+            same_times("last success", onset.partition("The trouble")[0], [wait.start] * bool(wait.start))
+        if " served no " in check["detail"]:
+            same_times("headline", lines[0], [wait.start, wait.stop])
+            same("length and limit", seconds(m["least"]) in moments and f"is {m['limit']:g} s" in lines[0], True)
+        else:
+            same("headline", re.findall(r"[\d.]+ s", lines[0]), [seconds(m["least"]), f"{m['limit']:g} s"])
     compare_faults(lines[2], wait)
     for node in range(result["nodes"]):
         compare_node(node, lines[3 + node], wait)
-    same("missing in show", [line for line in lines if line not in shown], [])
-    same("missing in the page", [line for line in lines[:3] if line[:-1] not in page], [])
+    same("missing in show", [line for line in all_lines if line not in shown], [])
+    same("missing in the page", [line for line in lines[:3] + [onset] if line[:-1] not in page], [])
     if not decides:
         return
 
@@ -158,7 +179,7 @@ def compare_outage(check: Any, lines: list[str], decides: bool) -> None:
 
 
 failed = list(db.execute("SELECT fields_json, detail FROM checks NATURAL JOIN check_fields WHERE verdict = 'invalid'"))
-blocks = re.findall(r"^\S.*\n    Th(?:e wait|e disturbance|is kind) .*(?:\n    .*)+", terminal, re.M)
+blocks = re.findall(r"^\S.*\n    (?:The wait|.*The trouble began) .*(?:\n    .*)+", terminal, re.M)
 same("outages", len(blocks), len(failed))
 for number, ((fields, detail), block) in enumerate(zip(failed, blocks)):
     stored = {"quiet_ns": 0, "from_ns": 0, "detail": detail} | json.loads(fields)

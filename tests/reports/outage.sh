@@ -20,7 +20,7 @@ scenario() { echo "return { nodes = 3, time = 6, min_ops = 1, workload = registe
 
 scenario 'checks = { available { within = 1, during = true } }, nemesis = timeline {
     { "pause", at = 1, lasts = 0.1, nodes = { 3 } }, { "power", at = 2, lasts = 2, nodes = { 1, 2 } } }' >power.lua
-outage "no majority" 'No (request|read|write) was served for' power.lua --seed 1
+outage "no majority" 'No (request|read|write) was served from' power.lua --seed 1
 run explain last -j 1 --for 2
 expect_said "explain shows the wait" 0 'passed the limit at 3\.' 'visible at 3\.' 'n3: .*applied index'
 if ! says "$out" 'It stopped early'; then
@@ -32,8 +32,8 @@ expect_says "the page then has the faults, too" "$page" 'applied index.*Which fa
 
 scenario 'checks = { available { within = 1 } }, settle = 2,
     nemesis = function(c) sleep(1) c:during(process.kill(c:leader()), 1) end' >failover.lua
-outage "no writes" 'No write was served for' failover.lua --seed 1 --mutant raft/no-writes-after-failover
-expect_says "the page shows a leader that refuses writes" "$page" 'leader in term 2 throughout [^;]* read; refused or f'
+outage "no writes" 'No write was served from' failover.lua --seed 1 --mutant raft/no-writes-after-failover
+expect_says "the page shows a leader that refuses writes" "$page" 'leader in term 2 for [^;]* read; refused or f'
 
 planted raft/one-node-refuses-writes 'The cluster did not recover for'
 expect_says "the page shows the node that refuses" "$page" 'n2 request [-a-z0-9 ]* → answer busy'
@@ -41,7 +41,7 @@ planted raft/transfer-never-ends 'The cluster did not recover for'
 expect_says "the page begins where writes stopped" "$page" 'served at 0\.9.*n2 leader[^;]*; refused or failed'
 planted raft/follower-never-catches-up 'n5 did not catch up for'
 expect_says "the page shows the follower's refusals" "$page" 'n5 append term=[^?]* no [0-9]+ to n'
-planted raft/election-livelock 'was served by the healthy majority for'
+planted raft/election-livelock 'was served by the healthy majority from'
 expect_says "the page shows elections with votes" "$page" 'candidate in [0-9]+ terms.* vote term=[0-9]+ yes'
 
 scenario 'checks = { new_leader { within = 1 } }, nemesis = function(c)
@@ -69,7 +69,7 @@ return { doc = "a test",
 END
 scenario 'checks = { available { within = 1 } }, settle = 2' >calm.lua
 if can "an outage of a third-party system" programs; then
-    outage "a third-party system" 'No write was served for' calm.lua --target ./broken.lua --seed 1
+    outage "a third-party system" 'No write was served from 0' calm.lua --target ./broken.lua --seed 1
     expect_says "the page has its error, as text" "$page" 'such as “&lt;b&gt;read-only'
 fi
 

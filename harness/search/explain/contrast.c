@@ -237,9 +237,9 @@ static json_t *contrast_json(const struct contrast *c, uint32_t later_faults) {
 /* Returns until when the neighbours must run to show the failure, and until when its faults are tested. */
 static uint64_t failure_end_ns(const struct run_result *r, const struct history *h) {
     const struct check_result *check = run_deciding_check(r);
-    struct outage outage;
-    if (!outage_of(check, &outage)) return graph_failure_ns(r, h);
-    return outage.wait.end_ns + (check->quiet_ns ? r->world.op_timeout_ns : 0); /* the load must outlast a window */
+    if (is_statistical(&check->diagnosis)) return r->main_ns; /* a shorter run would have other percentiles */
+    if (!outage_of(check, NULL)) return graph_failure_ns(r, h);
+    return check->to_ns + (check->quiet_ns ? r->world.op_timeout_ns : 0); /* the load must outlast a window */
 }
 
 /*| @term explanations [commands/debugging]

@@ -3,6 +3,7 @@ import csv
 import pathlib
 import re
 
+import diagnosis_sentences
 from compare_sentences import CLOSED_LOOP, EVERYWHERE
 from comparison import key_of, shows_parts
 from history import MS, NEVER, S, Run, harrow, latency_ms, marks, nearest_possible_ms, select
@@ -138,6 +139,7 @@ def overloaded_clients(report, name, late, total):
 
 SENTENCES = {
     **EVERYWHERE,
+    **diagnosis_sentences.SENTENCES,
     r"(?:\S+: )?limits on <name> in the sim world, seed <n>(?:, with --set (\S+))?": begin_run,
     r"The run is (\w+)": lambda r, verdict: r.run.row.verdict == verdict,
     RESULT + r"p(\d+)(?: of (\w+))? is <VALUE>; the limit is <value>": latency_limit,

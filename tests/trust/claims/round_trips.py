@@ -172,7 +172,7 @@ def check_latency_reports():
     said = re.search(r"FAIL +latency: (p99 is (.*); the limit is 10 ms)", output.partition("latency, ms")[0])
     expect("a missed limit comes first in the terminal and on the page, and is a line in the charts",
            said and shows(said[2], run.metrics[key_of("latency_p99")]) and said[1] in headline
-           and "limit of p99: 10 ms" in [line.text() for line in page.all(".limit")], (headline, output))
+           and "missed limit of p99: 10 ms" in [line.text() for line in page.all(".limit")], (headline, output))
 
 
 if __name__ == "__main__":
