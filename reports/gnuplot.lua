@@ -6,7 +6,7 @@ local axis = require "reports.axis"
 local list = require "reports.list"
 
 local TIMEOUT_MS = 60000 -- only a hang may reach it, also on a busy machine
-local LABEL_BYTES_MAX = 60
+local LABEL_CHARACTERS_MAX = 60
 local DASHES = { "solid", "(9,4)", "(2,3)", "(10,3,2,3)", "(5,4)", "(14,4)", "(7,3,2,3,2,3)" }
 local COLOURS = 8
 
@@ -33,7 +33,11 @@ local failure -- what keeps gnuplot from drawing one plot keeps it from drawing 
 
 function gnuplot.colour(name) return native.embedded("reports/page.css"):match("%-%-" .. name .. ":(#%x+)") end
 
-function gnuplot.label(text) return (text:sub(1, LABEL_BYTES_MAX):gsub("µ", "u"):gsub("[^%w_%-. /:=+,@%%]", "?")) end
+-- Only ASCII characters mean anything to gnuplot. Of the others, native.escape replaces those that an SVG cannot have.
+function gnuplot.label(text)
+  local safe = native.escape((text:gsub("[^%w_%-. /:=+,@%%()\x80-\xff]", "?")))
+  return safe:sub(1, (utf8.offset(safe, LABEL_CHARACTERS_MAX + 1) or 0) - 1)
+end
 
 local function axis_settings(name, a)
   local ticks = list.map(a.ticks, function(tick)
