@@ -101,6 +101,11 @@ static const struct field level_fields[] = {
     {FIELD(service_level, never_recovered, AS_FLAG)},
     {0},
 };
+static const struct field effects_fields[] = {
+    {FIELD(client_effects, too_few, AS_FLAG)},
+    {FIELD(client_effects, timeouts, AS_FLAG)},
+    {0},
+};
 static const struct field measured_fields[] = {
     {FIELD_ARRAY(measured, values, AS_REAL)},
     {FIELD(measured, clients, AS_INTEGER)},
@@ -121,6 +126,12 @@ static const struct field measured_fields[] = {
     {FIELD(measured, schedule_hash, AS_INTEGER)},
     {FIELD_ARRAY(measured, settings, AS_TEXT)},
     {FIELD(measured, remark, AS_TEXT)},
+    {FIELD(measured, clients_to_compare, AS_INTEGER)},
+    {FIELD(measured, leader_region, AS_TEXT)},
+    {FIELD(measured, client_timeout_ns, AS_INTEGER)},
+    {FIELD(measured, effects, AS_OBJECT), effects_fields},
+    {FIELD_ARRAY(measured, region_effects, AS_OBJECT), effects_fields},
+    {FIELD_ARRAY(measured, fault_effects, AS_OBJECT), effects_fields},
     {FIELD_MATRIX(measured, parts_ms, AS_REAL)},
     {FIELD(measured, regions_count, AS_INTEGER)},
     {FIELD(measured, around_count, AS_INTEGER)},

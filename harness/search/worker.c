@@ -2,6 +2,7 @@
 #include "harness/search/internal.h"
 
 #include <math.h>
+#include <sys/param.h>
 
 #include "harness/run/judge/judge.h"
 
@@ -285,6 +286,7 @@ static void get_figures(const struct run_result *r, const struct history *h, boo
                                         .busiest_link_ns = r->busiest.link_ns,
                                         .main_ns = r->main_ns,
                                         .clients = r->clients,
+                                        .nodes = r->world.nodes - r->world.spares,
                                         .pinned_nodes = pinned ? r->world.nodes : 0,
                                         .region_of_client = r->regions.count ? region_of_client : NULL,
                                         .region_of_node = r->regions.of_node,
@@ -344,7 +346,8 @@ static void get_settings(const struct run_result *r, const struct target *t, boo
         fprintf(stderr, "warning: %s\n", e.text);
     set_seconds(m, COMPARED_ELECTION_TIMEOUT, timeouts[0]);
     set_seconds(m, COMPARED_HEARTBEAT, timeouts[1]);
-    set_seconds(m, COMPARED_CLIENT_TIMEOUT, (double)(t->retries ? w->try_timeout_ns : w->op_timeout_ns) / 1e9);
+    m->client_timeout_ns = t->retries ? w->try_timeout_ns : w->op_timeout_ns;
+    set_seconds(m, COMPARED_CLIENT_TIMEOUT, (double)m->client_timeout_ns / 1e9);
     snprintf(m->settings[COMPARED_NODES], MEASURE_NAME_BYTES, "%u", r->nodes);
     snprintf(m->settings[COMPARED_CLIENTS], MEASURE_NAME_BYTES, "%u", r->clients);
     snprintf(m->settings[COMPARED_LEADER], MEASURE_NAME_BYTES, "%s", meaning_of_leader(t, m));
@@ -358,6 +361,22 @@ static void get_settings(const struct run_result *r, const struct target *t, boo
     m->third_party = t->third_party;
 }
 
+/* A node counts as the leader until the next one is elected. */
+static void get_leader_region(const struct regions *regions, const struct history *h, struct measured *m) {
+    uint64_t led_ns[REGIONS_MAX] = {0}, until_ns = m->main_ns, longest_ns = 0;
+    for (uint32_t i = h->samples_count; i-- > 0 && until_ns > m->warmup_ns;) {
+        const struct sample *s = &h->samples[i];
+        if (s->kind != SAMPLE_ROLE || s->role != ROLE_LEADER || s->time_ns >= until_ns) continue;
+        led_ns[regions->of_node[s->node]] += until_ns - MAX(s->time_ns, m->warmup_ns);
+        until_ns = s->time_ns;
+    }
+    for (uint32_t i = 0; i < regions->count; i++) {
+        if (led_ns[i] <= longest_ns) continue;
+        longest_ns = led_ns[i];
+        snprintf(m->leader_region, sizeof m->leader_region, "%s", regions->name[i]);
+    }
+}
+
 void worker_measure(const char *rundb_path, const struct run_options *options, const volatile sig_atomic_t *interrupted,
                     struct pool_report *out, struct measured *m) {
     struct run_result result;
@@ -367,6 +386,7 @@ void worker_measure(const char *rundb_path, const struct run_options *options, c
     if (!h) return;
     get_figures(&result, h, !o.warmup_ns, m);
     get_settings(&result, target_of(result.world.target), world_is_real_time(o.world), m);
+    if (!target_of(result.world.target)->several_leaders) get_leader_region(&result.regions, h, m);
     m->schedule_hash = hash_schedule(h, result.main_ns);
     out->measured = true;
     for (size_t i = 0; i < KEY_FIGURES; i++) {

@@ -28,7 +28,8 @@ uint64_t nice_step(uint64_t span, uint32_t parts);
 /* Raise this number when a metric gets another definition, or when a correction of the simulator moves metrics.
  * Baselines record it, and was_redefined in harness/search/suite/baseline.c must name the affected metrics. */
 #define FIGURES_MODEL 7
-#define SATURATED_PERCENT 80 /* if a CPU or a link is this busy, more clients only make its queue longer */
+#define SATURATED_PERCENT 80           /* if a CPU or a link is this busy, more clients only make its queue longer */
+#define QUEUED_MIN_NS (10 * NS_PER_MS) /* in real time, even a free client sends a little late */
 #define MEASURE_REGIONS_MAX 15u
 #define MEASURE_LATENCIES_MAX 160u /* kinds of operations times regions */
 #define MEASURE_FAULTS_MAX 200u    /* faults per run that the page can show; the metrics include all */
@@ -89,7 +90,7 @@ struct percentile {
     uint64_t ns, least_ns;
     bool at_least;        /* it rests on requests that got no answer */
     bool timeout;         /* it shows how long harrow's client waits, and not how long the system takes */
-    bool too_few_clients; /* ns is more than 10 % above least_ns */
+    bool too_few_clients; /* with enough clients, it could be more than 10 % lower or higher */
 };
 struct latency { /* of one kind of operation in one region; nearest rank */
     char operation[MEASURE_NAME_BYTES], region[MEASURE_NAME_BYTES]; /* "" means all */
@@ -157,14 +158,19 @@ enum compared_setting {
 };
 extern const char *const compared_setting_names[COMPARED_SETTINGS];
 
+struct client_effects { /* on some requests; see `service-marks` in reports/marks.c */
+    bool too_few, timeouts;
+};
+
 #define MEASURE_REMARK_BYTES 128u
 struct measured {            /* one run; has no pointers, so that it can be in shared memory */
     double values[MEASURES]; /* NAN if not measured or if there is no data */
     uint32_t clients;
-    uint32_t clients_needed; /* with too_few_clients, about how many would have been enough */
-    bool too_few_clients;    /* for one of `latencies`, although no simulated node was saturated */
-    bool closed_loop;        /* the latencies hide stalls */
-    bool overloaded;         /* far fewer operations ended than became due */
+    uint32_t clients_needed;     /* with too_few_clients, about how many would have been enough */
+    bool too_few_clients;        /* for one of `latencies`, although no simulated node was saturated */
+    uint32_t clients_to_compare; /* like clients_needed, but also if only the effects below show too few */
+    bool closed_loop;            /* the latencies hide stalls */
+    bool overloaded;             /* far fewer operations ended than became due */
     uint64_t warmup_ns, main_ns, committed;
     struct latency latencies[MEASURE_LATENCIES_MAX];
     uint32_t latencies_count;
@@ -177,14 +183,17 @@ struct measured {            /* one run; has no pointers, so that it can be in s
     uint32_t levels_count, level; /* `level` is the index of the one with `threshold` */
     char fault_kinds[MEASURE_FAULT_KINDS_MAX][MEASURE_NAME_BYTES];
     uint32_t fault_kinds_count;
+    struct client_effects effects, region_effects[MEASURE_REGIONS_MAX], fault_effects[MEASURE_FAULT_KINDS_MAX];
     struct fault_time faults[MEASURE_FAULTS_MAX];
     uint32_t faults_count;
     uint32_t buckets[LATENCY_BUCKETS]; /* latencies of all operations */
     uint64_t bin_ns;
     uint32_t bins[MEASURE_BINS_MAX], bins_count; /* ok operations over time, including the warm-up */
-    /* The caller of measure_run sets these four. A setting is "" if it does not apply. */
+    /* The caller of measure_run sets the rest. A setting is "" if it does not apply. */
     char settings[COMPARED_SETTINGS][MEASURE_NAME_BYTES];
-    char remark[MEASURE_REMARK_BYTES]; /* as in struct protocol */
+    char remark[MEASURE_REMARK_BYTES];      /* as in struct protocol */
+    char leader_region[MEASURE_NAME_BYTES]; /* for most of the measured time; "" if there is none */
+    uint64_t client_timeout_ns;             /* how long a client waits for one node */
     bool third_party;
     uint64_t schedule_hash; /* of the times at which operations were due */
 };
@@ -194,6 +203,7 @@ struct measure_input {
     uint64_t warmup_ns, main_ns;     /* the end of the warm-up, and of the main phase */
     bool warmup_is_start;            /* then only the totals count from warmup_ns, and all else from history_start_ns */
     uint32_t clients;                /* the number of client slots; process p uses slot p % clients */
+    uint32_t nodes;                  /* without spares; 0 if unknown */
     uint32_t pinned_nodes;           /* if clients are pinned, the number of nodes; else 0 */
     const uint8_t *region_of_node;   /* may be NULL */
     const uint8_t *region_of_client; /* by slot; NULL: there are no regions */
@@ -226,14 +236,17 @@ struct due_operation {             /* a request of the load, or several unsent o
     uint32_t count, region, origin;
     uint16_t f; /* unsent requests get the kinds of the others, in proportion */
     bool answered, timeout, overlaps_fault;
-    bool dropped;  /* it waited for a client until its timeout */
-    bool hopeless; /* it was dropped, and the system would not have answered it in that time either */
+    bool dropped;      /* it waited for a client until its timeout */
+    bool hopeless;     /* it was dropped, and the system would not have answered it in that time either */
+    bool queued : 1;   /* it waited for a client for more than QUEUED_MIN_NS */
+    bool diverted : 1; /* see clients.c */
 };
 #define UNSENT UINT32_MAX
 struct due_operations {        /* of the main phase */
     struct due_operation *ops; /* in the order in which they were due */
     size_t count, capacity;
     uint32_t origins;
+    uint64_t stuck_ns;   /* the longest operation, if requests can be diverted; else 0 */
     struct arena sorted; /* the memory of the last struct latencies */
 };
 void due_operations_init(struct due_operations *d, const struct measure_input *in);
@@ -249,6 +262,12 @@ size_t operations_sent(const struct history *h, uint64_t main_ns); /* where the 
 size_t operations_sent_late(const struct history *h, size_t sent);
 /* Counts the requests that became due but never got a client. It is an estimate if h->loops is 0. */
 uint64_t latency_unsent(const struct history *h, uint64_t main_ns);
+
+/* clients.c */
+void mark_diverted(struct due_operations *d,
+                   const struct measure_input *in); /* d has only operations, as they were sent */
+/* Needs the regions and kinds of fault in `out`. Returns whether some requests had too few clients. */
+bool measure_client_effects(const struct measure_input *in, const struct due_operations *d, struct measured *out);
 
 /* load.c */
 struct load_served {  /* of the requests that were due in some time */
@@ -282,6 +301,7 @@ struct latencies {                            /* valid until the next call of la
     const uint64_t *answered_ns;              /* sorted */
     const struct ranked_latency *greatest, *least;
     size_t ranked_count;
+    uint64_t diverted;
 };
 struct latencies latencies_of(struct due_operations *d, struct latency_group g, struct span when,
                               enum latency_phase phase);
@@ -373,6 +393,7 @@ struct long_wait *outages_find(const struct measure_input *in, const struct due_
 /* The steps of measure_run. */
 bool measure_is_committed(const struct measure_input *in, uint32_t op); /* answered, and in the measured time */
 void measure_parts(const struct measure_input *in, struct measured *out);
+struct span measured_span_of_fault(const struct fault_record *f, uint64_t main_ns);
 void measure_service_levels(const struct measure_input *in, const struct due_operations *due,
                             const struct failover *failovers, struct measured *out);
 void measure_around_faults(const struct due_operations *due, const uint64_t *answers_ns, size_t answers_count,

@@ -261,9 +261,12 @@ static void measure_clients(const struct work *w, struct measured *out) {
     out->clients = w->in->clients;
     out->closed_loop = w->in->history->loops & LOOP_CLOSED;
     out->overloaded = is_overloaded(w);
+    bool too_few = measure_client_effects(w->in, &w->due, out);
     if (fmax(out->values[MEASURE_BUSIEST], out->values[MEASURE_BUSIEST_LINK]) >= SATURATED_PERCENT) return;
     for (uint32_t i = 0; i < out->latencies_count; i++) out->too_few_clients |= out->latencies[i].too_few_clients != 0;
-    if (out->too_few_clients) out->clients_needed = MAX(clients_needed(&w->due, w->in->warmup_ns), 2 * out->clients);
+    if (!too_few && !out->too_few_clients) return;
+    out->clients_to_compare = MAX(clients_needed(&w->due, w->in->warmup_ns), 2 * out->clients);
+    if (out->too_few_clients) out->clients_needed = out->clients_to_compare;
 }
 
 /*| @term elections [checks/metrics]
@@ -431,6 +434,7 @@ struct measure_input measure_input_of(const struct history *h, uint64_t main_ns,
     json_t *options = json_loads(options_json ? options_json : "{}", 0, NULL);
     const json_t *regions = json_object_get(options, "regions");
     in.regions_count = (uint32_t)MIN(json_array_size(regions), MEASURE_REGIONS_MAX);
+    in.nodes = MIN((uint32_t)json_integer_at(options, "nodes"), NODES_MAX);
     in.pinned_nodes = MIN((uint32_t)json_integer_at(options, "pinned_nodes"), NODES_MAX);
     in.late_after_ns = (uint64_t)json_integer_at(options, "late_after_ns");
     read_surges(json_object_get(json_object_get(options, "load"), "surges"), a, &in);

@@ -2,11 +2,12 @@
  * answer or were never sent, because those are the slowest. See docs/reference/comparisons.md, under "Latency". */
 #include <math.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "history/figures/figures.h"
 
 #define DOUBT_PERCENT 5u    /* a percentile that could be higher by more than this is marked as a lower bound */
-#define TOO_FEW_PERCENT 10u /* the clients are too few if waiting for them adds more to a percentile */
+#define TOO_FEW_PERCENT 10u /* the clients are too few if that changes a percentile by more */
 
 struct ranked_latency { /* small, since a long run has two for each operation */
     uint64_t ns;
@@ -52,6 +53,7 @@ struct latencies latencies_of(struct due_operations *d, struct latency_group g, 
         greatest[l.ranked_count++] = (struct ranked_latency){op->latency_ns, .op = op};
         is_range |= op->least_ns < op->latency_ns;
         l.count += op->count;
+        l.diverted += op->diverted;
         if (op->op == UNSENT) l.unsent += op->count;
     }
 
@@ -115,7 +117,9 @@ struct percentile latencies_percentile(const struct latencies *l, double permill
     const struct ranked_latency *r = at_rank(l->greatest, l->ranked_count, rank);
     struct percentile p = {r->ns, at_rank(l->least, l->ranked_count, rank)->ns, .timeout = r->timeout};
     p.at_least = rank > l->answered || l->answered_ns[rank - 1] > p.ns + p.ns * DOUBT_PERCENT / 100;
-    p.too_few_clients = p.ns > p.least_ns + p.least_ns * TOO_FEW_PERCENT / 100;
+    uint64_t most_ns = latencies_at_rank(l, MIN(rank + l->diverted, l->count));
+    p.too_few_clients =
+        p.ns > p.least_ns + p.least_ns * TOO_FEW_PERCENT / 100 || most_ns > p.ns + p.ns * TOO_FEW_PERCENT / 100;
     return p;
 }
 

@@ -12,12 +12,11 @@
 #include "base/clock.h"
 #include "history/figures/figures.h"
 
-#define UNSENT_MIN 10u /* a smaller estimate can be chance, since operations become due at random times */
-#define QUEUED_MIN_NS (10 * NS_PER_MS) /* in real time, even a free client sends a little late */
-#define UNSENT_STEP_NS NS_PER_MS       /* unsent requests that are closer together share an entry */
-#define UNSENT_ENTRIES_MAX 65536u      /* for one record; only an estimate covers so much time */
-#define TIMEOUT_PARTS 10u              /* one in this many parts of a latency is negligible */
-#define VAIN_TRIES_MIN 2u              /* after a failure; fewer of one kind may have been lost by chance */
+#define UNSENT_MIN 10u            /* a smaller estimate can be chance, since operations become due at random times */
+#define UNSENT_STEP_NS NS_PER_MS  /* unsent requests that are closer together share an entry */
+#define UNSENT_ENTRIES_MAX 65536u /* for one record; only an estimate covers so much time */
+#define TIMEOUT_PARTS 10u         /* one in this many parts of a latency is negligible */
+#define VAIN_TRIES_MIN 2u         /* after a failure; fewer of one kind may have been lost by chance */
 
 struct stream {
     struct stream_op {
@@ -190,10 +189,10 @@ static uint64_t stall_ns(const struct work *w, const struct due_operation *r) {
 }
 
 /*| @term too-few-clients [checks/metric-definitions]
- *| The mark `~` on a percentile, which says that it would have been lower with more clients.
+ *| The mark `~` on a percentile, which says that it would have been different with more clients.
  *|
  *| The *least latency* of a request estimates how long it would have taken with enough clients. A percentile is marked
- *| `~` if it is more than 10 % above the same percentile of the least latencies.
+ *| `~` if it is more than 10 % above the same percentile of the least latencies, or if `diverted-requests` lower it.
  *|
  *| If a request did not wait for a client, its least latency is its latency. Otherwise harrow looks at *similar*
  *| requests: those of the same kind from the same region, or to the same node if clients are pinned. The least latency
@@ -216,6 +215,7 @@ static uint64_t stall_ns(const struct work *w, const struct due_operation *r) {
 static void set_range(const struct work *w, struct due_operation *r, uint64_t queued_ns) {
     uint64_t end_ns = w->h->status[r->op] == OP_PENDING ? MAX(r->sent_ns, w->in->main_ns) : w->h->complete_ns[r->op];
     uint64_t stalled_ns = queued_ns ? stall_ns(w, r) : 0;
+    r->queued = queued_ns > QUEUED_MIN_NS;
     if (r->answered) {
         r->latency_ns = time_between(r->due_ns, end_ns);
         r->proven_ns = r->least_ns = MIN(r->latency_ns, MAX(r->latency_ns - queued_ns, stalled_ns));
@@ -293,6 +293,7 @@ static void set_unsent_range(const struct work *w, struct due_operation *r) {
     if (open) usual_ns = time_between(h->invoke_ns[s->ops[open - 1].op], s->ops[open - 1].first_answer_ns);
     r->latency_ns = latency_with_retry_ns(w, r, r->sent_ns);
     r->proven_ns = r->least_ns = MIN(r->latency_ns, MAX(usual_ns, stalled_ns));
+    r->queued = r->sent_ns > r->due_ns + QUEUED_MIN_NS;
     r->hopeless = r->dropped && stalled_ns >= r->sent_ns - r->due_ns;
 }
 
@@ -343,6 +344,7 @@ void due_operations_init(struct due_operations *d, const struct measure_input *i
     list_operations(&w);
     find_first_answers(&w);
     set_ranges(&w);
+    mark_diverted(d, in);
     for (uint32_t i = 0; i < h->unsent_count; i++) add_unsent(&w, h->unsent[i], false);
     add_unsent(&w, estimate_unsent(h, in->main_ns), true);
     mark_timeouts(&w);
@@ -361,7 +363,8 @@ void due_operations_free(struct due_operations *d) {
 }
 
 /* The origins share the clients evenly, so each needs as many as the one with the most requests in flight. If a request
- * of the start had to wait until after it, the percentiles count it, and so the start needs enough clients, too. */
+ * of the start had to wait until after it, the percentiles count it, and so the start needs enough clients, too.
+ * The nodes of an origin also share its clients evenly, so each needs as many as one that is stuck. */
 uint32_t clients_needed(const struct due_operations *d, uint64_t from_ns) {
     BISECT(size_t, first, 0, d->count, d->ops[first].due_ns < from_ns);
     for (size_t i = 0; i < first; i++)
@@ -372,7 +375,8 @@ uint32_t clients_needed(const struct due_operations *d, uint64_t from_ns) {
         const struct due_operation *request;
     } *ends = xmalloc((count + 1) * sizeof *ends);
     const struct due_operation *ops = d->ops + first;
-    for (size_t i = 0; i < count; i++) ends[i] = (struct request_end){ops[i].due_ns + ops[i].least_ns, &ops[i]};
+    for (size_t i = 0; i < count; i++)
+        ends[i] = (struct request_end){ops[i].due_ns + MAX(ops[i].least_ns, d->stuck_ns), &ops[i]};
     qsort(ends, count, sizeof *ends, order_u64);
 
     uint64_t *in_flight = xcalloc(d->origins, sizeof *in_flight), most = 0, origins = 0;

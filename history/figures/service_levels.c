@@ -95,9 +95,8 @@ static void measure_regions(const struct work *w, uint32_t regions_count, struct
     level->all = service_of(w, LATENCY_ALL, level->late_after_ns, all);
 }
 
-static struct span span_of_fault(const struct work *w, uint32_t fault) {
-    const struct fault_record *f = &w->in->history->faults[fault];
-    return (struct span){f->start_ns, MIN(MAX(f->end_ns, f->start_ns + FAULT_MIN_NS), w->in->main_ns)};
+struct span measured_span_of_fault(const struct fault_record *f, uint64_t main_ns) {
+    return (struct span){f->start_ns, MIN(MAX(f->end_ns, f->start_ns + FAULT_MIN_NS), main_ns)};
 }
 
 static void list_fault_kinds(struct work *w, struct measured *out) {
@@ -106,7 +105,7 @@ static void list_fault_kinds(struct work *w, struct measured *out) {
     for (uint32_t i = 0; i < h->faults_count; i++) {
         char name[MEASURE_NAME_BYTES];
         snprintf(name, sizeof name, "%s", history_text(h, h->faults[i].name));
-        struct span when = span_of_fault(w, i);
+        struct span when = measured_span_of_fault(&w->in->history->faults[i], w->in->main_ns);
         uint32_t kind = when.end_ns > MAX(when.start_ns, w->in->warmup_ns) ? 0 : MEASURE_FAULT_KINDS_MAX;
         while (kind < out->fault_kinds_count && strcmp(out->fault_kinds[kind], name) != 0) kind++;
         if (kind == out->fault_kinds_count && kind < MEASURE_FAULT_KINDS_MAX)
@@ -124,7 +123,7 @@ static void measure_served_in_faults(const struct work *w, uint32_t kind, struct
     size_t at = 0; /* it never goes back, since faults may overlap */
     for (uint32_t i = 0; i < w->in->history->faults_count; i++) {
         if (w->kind_of_fault[i] != kind) continue;
-        struct span when = span_of_fault(w, i);
+        struct span when = measured_span_of_fault(&w->in->history->faults[i], w->in->main_ns);
         size_t first = first_due_from(w->due, when.start_ns), end = first_due_from(w->due, when.end_ns);
         for (at = MAX(at, first); at < end; at++) count_request(w, &w->due->ops[at], level->late_after_ns, &served);
     }

@@ -68,10 +68,13 @@ def marks(requests, p):
     value = percentile([r.latency for r in requests], p)
     lost = max((r.behind_timeout + sum(t.end_ns - t.start_ns for t in r.tries if t.outcome == "timeout")
                 for r in requests if r.latency == value))
+    gave_up = any(r.latency == value and not r.answered and any(t.outcome == "timeout" for t in r.tries)
+                  for r in requests)
     must = {"+": percentile([r.latency if r.answered else NEVER for r in requests], p) > 1.05 * value,
             "*": p < 100 and len(requests) - rank(len(requests), p) < 20}
-    may = {"^": lost > 0.1 * value or any(r.latency == value and not r.tries for r in requests),
-           "~": value > 1.1 * percentile([max(0, r.due + r.latency - r.sent) for r in requests], p)}
+    may = {"^": lost > 0.1 * value or gave_up or any(r.latency == value and not r.tries for r in requests),
+           "~": value > 1.1 * percentile([max(0, r.due + r.latency - r.sent) for r in requests], p)
+           or value * 1.1 < percentile([NEVER if r.met_full_pool else r.latency for r in requests], p)}
     return {m for m in must if must[m]}, {m for m, holds in (must | may).items() if holds}
 
 
@@ -87,6 +90,7 @@ class Request:
     tries: tuple = ()
     latency: int = None
     behind_timeout: int = 0  # if it waited for a client: its time in which only timeouts prolonged a failover
+    met_full_pool: bool = False  # when it was sent, the last client of some node of its region was busy
     blur: int = 0  # the error of `due`: a row of the table unsent has only the first and the last of its times
 
     @property
@@ -120,6 +124,7 @@ class Run:
         self.answers = sorted((r for r in self.requests if r.answered), key=lambda r: r.ended)
         for r in self.requests:
             r.latency = self.end_of_latency(r) - r.due
+        self.find_full_pools()
         self.leaders = [s for s in self.samples if s.kind == "role" and s.role == "leader"]
         self.start, self.threshold = self.end_of_warmup(), self.own_threshold
         for r, (_, possible, real, _) in itertools.product(self.requests, self.failovers):
@@ -143,6 +148,15 @@ class Run:
                 yield Request(due, due + (row.waited_ns or NEVER), homes[row.client % len(homes)],
                               blur=row.last_ns - row.first_ns)
 
+    def find_full_pools(self):
+        end = 0
+        for region in self.regions or [{**self.options, "name": None, "nodes": range(self.options["nodes"])}]:
+            end, busy_until = end + region["clients"], 0
+            for r in (r for r in select(self.requests, region=region["name"]) if r.row):
+                r.met_full_pool = r.sent < busy_until
+                if r.row.process % self.options["clients"] >= end - len(region["nodes"]):
+                    busy_until = max(busy_until, r.ended)
+
     def answers_from(self, time):
         """Yields the answered requests that were sent at this time or later, the earliest answer first."""
         later = self.answers[bisect.bisect_left(self.answers, time, key=lambda a: a.ended):]
@@ -151,7 +165,8 @@ class Run:
     def end_of_latency(self, r):
         if r.answered or r.ended == NEVER:
             return r.ended if r.answered else self.end
-        return next((a.ended for a in self.answers_from(r.ended) if r.kind in (None, a.kind)), max(self.end, r.ended))
+        retry = next((a.ended for a in self.answers_from(r.ended) if r.kind in (None, a.kind)), NEVER)
+        return max(min(retry, self.end), r.ended)
 
     def end_of_warmup(self):
         sent = [r for r in self.requests if r.row]
