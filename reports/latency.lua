@@ -22,7 +22,7 @@ local latency = {}
 
 -- Here and below, a group may come from the baseline file of an older harrow, and then lack some keys.
 local function marks(group, rank)
-  return table.concat(list.map(text.CAVEATS, function(c) return (group[c.key] or {})[rank] and c.mark end))
+  return text.mark(function(key) return (group[key] or {})[rank] end)
 end
 
 local function cell(group, rank)
@@ -294,16 +294,16 @@ local function add_answer(p, runs)
   local spoilt = list.filter(runs, function(run) return run.worthless end)
   local failed = list.find(runs, function(run) return run.verdict ~= "valid" end)
   local measured = list.filter(runs, function(run) return run.groups[1].ms.p99 end)
-  local best = list.sorted(measured, function(run) return run.groups[1].ms.p99 end)[1]
+  local sorted = list.sorted(measured, function(run) return run.groups[1].ms.p99 end)
+  local best = sorted[1]
   if spoilt[1] then
     p.verdict, p.badge, p.headline = "unknown", "worthless", "These latencies say nothing about the system"
     p.lead = table.concat(list.map(spoilt, function(run) return worthless(run, run.run) end), " ")
   elseif not best then
     p.headline = "No operation was measured"
-  elseif runs[2] and list.find(runs, function(run) return run.groups[1].too_few_clients.p99 end) then
-    p.headline = "With too few clients, these runs cannot be ranked"
   elseif runs[2] then
-    p.headline = ("%s has the lowest p99"):format(text.capital(best.name))
+    p.headline = ("The p99 ranges from %s to %s")
+      :format(in_words(best.groups[1], "p99"), in_words(sorted[#sorted].groups[1], "p99"))
     p.lead = "Each is a single run. harrow compare uses several seeds to tell a difference from noise."
   else
     local all, before = best.groups[1], baseline_group(best, best.groups[1])

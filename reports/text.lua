@@ -7,27 +7,35 @@ local text = {}
 
 text.CLOSED_LOOP_NOTE = "The load is a closed loop, so its latencies hide stalls. Give it a rate to see them."
 
--- The caveats of a percentile: its key in JSON, its mark in a table, and what a sentence says instead of the mark.
-text.CAVEATS = {
-  { key = "at_least", mark = "+", note = "A metric with + is a lower bound: it counts operations that got no answer." },
-  { key = "timeout", mark = "^", words = "set by the clients' timeout",
-    note = "A percentile with ^ is set by the clients' timeout or try_timeout, not by the system." },
+-- The marks of values, the gravest first. A value shows only the first that applies. Each has its key in JSON, and may
+-- have `words` that a sentence says instead.
+local MARKS = {
+  { key = "not_valid", mark = "!", note = "A value with ! comes from runs that are not all valid." },
+  { key = "overloaded", mark = "#", note = "A value with # was measured while the target fell behind the rate." },
   { key = "too_few_clients", mark = "~", words = "with too few clients",
-    note = "A percentile with ~ is more than 10 % too high, because requests waited for a free client." },
+    note = "A value with ~ depends on the number of clients: too few were free." },
+  { key = "timeout", mark = "^", words = "set by the clients' timeout",
+    note = "A value with ^ is set by the clients' timeout or try_timeout, not by the system." },
+  { key = "at_least", mark = "+", note = "A value with + is a lower bound: harrow did not see the end of some waits." },
   { key = "unsupported", mark = "*", words = "from few operations",
-    note = "A percentile with * rests on fewer than 20 operations." },
+    note = "A value with * rests on fewer than 20 operations." },
 }
 
-local function caveats_of(marks)
-  return list.filter(text.CAVEATS, function(caveat) return marks:find(caveat.mark, 1, true) end)
+-- Returns the one mark of a value, or "". `applies` gets the key and the character of each mark.
+function text.mark(applies)
+  return list.map(MARKS, function(m) return applies(m.key, m.mark) and m.mark end)[1] or ""
 end
 
-function text.explain_marks(marks) return list.pluck(caveats_of(marks), "note") end
+local function marks_in(characters)
+  return list.filter(MARKS, function(m) return characters:find(m.mark, 1, true) end)
+end
 
--- Puts marks into words: returns "at least 1.00 s", and "(set by the clients' timeout)" or nil.
-function text.with_caveats(value, marks)
-  local words = list.pluck(caveats_of(marks), "words")
-  return (marks:find "%+" and "at least " or "") .. value, words[1] and "(" .. table.concat(words, ", ") .. ")"
+function text.explain_marks(characters) return list.pluck(marks_in(characters), "note") end
+
+-- Puts a mark into words: returns "at least 1.00 s", or "1.00 s" and "(set by the clients' timeout)".
+function text.with_caveats(value, mark)
+  local words = list.pluck(marks_in(mark), "words")[1]
+  return (mark == "+" and "at least " or "") .. value, words and "(" .. words .. ")"
 end
 
 -- At least three significant digits; "-" for nil and NaN.
@@ -105,14 +113,20 @@ function text.wrap(line)
   end))
 end
 
-function text.pad_right(cell, width) return cell .. (" "):rep(width - #cell) end
-function text.pad_left(cell, width) return (" "):rep(width - #cell) .. cell end
+-- The columns that a text takes in a terminal. Chinese, Japanese and Korean characters, from U+3000, take two.
+local function width_of(cell) return #cell:gsub("[\x80-\xbf]", ""):gsub("[\xe3-\xed]", "..") end
+
+function text.pad_right(cell, width) return cell .. (" "):rep(width - width_of(cell)) end
+function text.pad_left(cell, width) return (" "):rep(width - width_of(cell)) .. cell end
+
+-- Keeps a user's name from beginning a line of its own.
+function text.one_line(name) return (name:gsub("[\n\t]", " ")) end
 
 -- Returns the lines of a table. The two functions align its first column and the others. The columns that do not fit go
 -- into further tables, which repeat the first column.
 function text.table(rows, pad_first, pad)
   local widths = list.map(rows[1], function(_, column)
-    return select(3, list.spread(list.map(rows, function(row) return #row[column] end)))
+    return select(3, list.spread(list.map(rows, function(row) return width_of(row[column]) end)))
   end)
   local lines, column = {}, 2
   while widths[column] do

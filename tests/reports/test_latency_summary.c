@@ -86,8 +86,8 @@ static void an_outage_at_the_end_is_no_overload_but_is_counted(void **state) {
     expect_first(h, "x: x on x");
     expect_says(h, "2 operations failed or timed out");
     expect_says(h, "About 94 operations were never sent");
-    expect_says(h, " 380             96     2.00      1022+     1937+*    2000+*    2000+\n");
-    expect_says(h, "A metric with + is a lower bound");
+    expect_says(h, " 380             96     2.00      1022+     1937+     2000+     2000+\n");
+    expect_says(h, "A value with + is a lower bound");
     history_free(h);
 }
 

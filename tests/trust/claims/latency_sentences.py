@@ -7,7 +7,8 @@ import diagnosis_sentences
 from compare_sentences import CLOSED_LOOP, EVERYWHERE
 from comparison import key_of, shows_parts
 from history import MS, NEVER, S, Run, harrow, latency_ms, marks, nearest_possible_ms, select
-from reading import VALUE, Reader, constants, curves, is_close, marks_in, milliseconds, shows, split, terminal, undrawn
+from reading import (VALUE, Reader, constants, curves, is_close, is_one_mark, marks_in, milliseconds, shows, split,
+                     terminal, undrawn)
 
 RANKS = [50, 90, 99, 99.9, 100]
 RESULTS = {"valid": "pass", "invalid": "FAIL", "unknown": "unknown"}
@@ -50,7 +51,7 @@ def shows_percentile(text, requests, p):
     if not requests:
         return shows(text, None)
     must, may = marks(requests, p)
-    return shows(text, nearest_possible_ms(requests, p, milliseconds(text))) and must <= marks_in(text) <= may
+    return shows(text, nearest_possible_ms(requests, p, milliseconds(text))) and is_one_mark(text, must, may)
 
 
 def settings(run):
@@ -153,7 +154,7 @@ SENTENCES = {
     r"availability in (\w+) <N> % \(<N> % served in time\)": lambda r, region, value, served:
         shows(value, r.run.availability(region)) and shows(served, r.run.served_in_time(region)),
     r"late after <N> ms \((?:the default|(a guess))[^)]*\)": threshold,
-    "The availability may be off by up to <N> points, because few requests tested the ends of the outages. Use a "
+    "The availability may be off by up to <n> points, because few requests tested the ends of the outages. Use a "
     "higher rate or more clients": coarse_availability,
     f"({'|'.join(FACTS)}) <VALUE>": lambda r, name, value: shows(value, r.run.metrics[key_of(FACTS[name])]),
     "The metrics leave out the start: <n> operations? sent in the first <value>": lambda r, count, time:
@@ -168,9 +169,9 @@ SENTENCES = {
     "These latencies say nothing about the system": lambda r: any(map(is_worthless, r.runs)),
     r"The latencies of (\S+) are worthless: the clients were overloaded, and sent <n> of <n> operations more than "
     "0.1 s late; use more clients unless the system is saturated, or a lower rate": overloaded_clients,
-    "With too few clients, these runs cannot be ranked": lambda r: any("~" in marks(x.counted, 99)[1] for x in r.runs),
-    "Run <n> on <name> has the lowest p99": lambda r, number, name:
-        (int(number), name) == min((latency_ms(x.counted, 99), x.row.id, x.row.target) for x in r.runs)[1:],
+    "The p99 ranges from <VALUE> to <VALUE>": lambda r, *values: all(
+        shows_percentile(value, x.counted, 99)
+        for value, x in zip(values, sorted(r.runs, key=lambda x: latency_ms(x.counted, 99)))),
     "the darkest cell has <n> operations?": lambda r, count: shows(count, max(cell[4] for cell in r.heat_cells())),
     "Each latency covers the operations that were due within <value>, so it can rise just before a fault":
         lambda r, width: shows(width, 1000 * (r.heat_cells()[0][1] - r.heat_cells()[0][0])),

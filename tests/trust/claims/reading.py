@@ -13,7 +13,7 @@ import pathlib
 import re
 
 NUMBER = r"\d+(?:,\d{3})*(?:\.\d+)?"
-NAME = r"(?:raft|multipaxos|epaxos|paxos|vr|zab|chain|pbft)(?::\w+=[\w.]*\w)?"
+NAME = r"(?:raft|multipaxos|epaxos|paxos|vr|zab|chain|pbft|etcd)(?::\w+=[\w.]*\w)?"
 AND = "(?:, | and )"
 VALUE = rf"(?:at least )?{NUMBER}(?: m?s| µs| %| ops/s)?(?: to {NUMBER})?(?: m?s| µs| ns| %| ops/s)?(?: \([a-z', ]+\))?"
 PLACEHOLDERS = {"n": NUMBER, "value": VALUE, "name": NAME, "names": f"{NAME}(?:{AND}{NAME})*",
@@ -65,6 +65,15 @@ def milliseconds(text):
 
 def marks_in(text):
     return {mark for mark, words in MARK_WORDS.items() if mark in text or words in text}
+
+
+def gravest(marks):
+    return set(sorted(marks, key="~^+*".index)[:1])
+
+
+def is_one_mark(text, must, may):
+    """Whether the text has only the gravest of the marks that apply."""
+    return marks_in(text) == gravest(must | marks_in(text)) <= may
 
 
 class Element:
@@ -125,7 +134,7 @@ def terminal(output):
     for line in output.splitlines():
         if re.search(r"\S  +\S|^ {10}", line) and not re.match("(note|page|report|pass|FAIL|unknown|each) ", line):
             rows.append(re.split("  +", line.strip()))
-        elif re.match(r"  (?! |harrow run|\S+: \S+ = |\S+, seed |and \d+ more)|\* overloaded", line):
+        elif re.match(r"  (?! |harrow run|\S+: \S+ = |\S+, seed |and \d+ more)", line):
             paragraphs[-1] += " " + line
         elif line:
             paragraphs.append(line)
