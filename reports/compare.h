@@ -23,6 +23,9 @@ struct compared_target {
 static inline uint32_t compare_not_valid(const struct compared_target *t) { /* slow runs are excused */
     return t->runs_count - t->valid - t->slow;
 }
+/* This many clients count as a full load, and a sweep chooses no more. The bundled store has 1,024 sessions, and a
+ * client that times out takes a new one. */
+#define FULL_LOAD_CLIENTS 800
 #define COMPARE_TARGETS_MAX 16u
 struct comparison { /* all borrowed */
     const char *scenario, *doc, *world, *command;
@@ -44,6 +47,7 @@ struct compare_row compare_key_figure(size_t number);
 struct compare_row compare_row_of(enum measure measure);
 /* Returns the figures that some run of these comparisons has, in the order of the table. The caller frees them. */
 struct compare_row *compare_rows(const struct comparison *all, size_t all_count, uint32_t *count);
+const struct latency *compare_latency(const struct compare_row *row, const struct measured *m); /* or NULL */
 double compare_value(const struct compare_row *row, const struct measured *m); /* NAN if the run lacks this figure */
 
 /* If no run has the figure, the numbers are NAN. */
@@ -59,5 +63,5 @@ double *compare_values(const struct compare_row *row, const struct compared_targ
 double rank_distance(const double *a, uint32_t a_count, const double *b, uint32_t b_count);
 
 /* These texts are temporary, like those of text_printf. */
-const char *compare_marks(const struct compare_row *row, const struct compared_target *t); /* see text.lua */
+const char *compare_marks(const struct compare_row *row, const struct compared_target *t); /* all that apply */
 const char *compare_row_label(const struct compare_row *row);

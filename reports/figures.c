@@ -118,9 +118,9 @@ struct compare_row compare_key_figure(size_t number) {
                       : compare_row_of(number == 2 ? MEASURE_AVAILABILITY : MEASURE_FAILOVER_MEDIAN);
 }
 
-static const struct latency *find_latency(const struct measured *m, const char *operation, const char *region) {
+const struct latency *compare_latency(const struct compare_row *row, const struct measured *m) {
     for (uint32_t i = 0; i < m->latencies_count; i++)
-        if (strcmp(m->latencies[i].operation, operation) == 0 && strcmp(m->latencies[i].region, region) == 0)
+        if (strcmp(m->latencies[i].operation, row->operation) == 0 && strcmp(m->latencies[i].region, row->region) == 0)
             return &m->latencies[i];
     return NULL;
 }
@@ -141,32 +141,10 @@ static double value_of_measure(const struct compare_row *row, const struct measu
 
 double compare_value(const struct compare_row *row, const struct measured *m) {
     if (row->measure != MEASURES) return value_of_measure(row, m);
-    const struct latency *l = find_latency(m, row->operation, row->region);
+    const struct latency *l = compare_latency(row, m);
     if (!l) return NAN;
     uint64_t ns = row->permille == 500 ? l->p50_ns : row->permille == 990 ? l->p99_ns : l->p999_ns;
     return (double)ns / (double)NS_PER_MS;
-}
-
-/* A timeout or a lack of clients decides the median only if it applies to half of the runs. */
-const char *compare_marks(const struct compare_row *row, const struct compared_target *t) {
-    uint32_t bit = row->permille == 500 ? 0 : row->permille == 990 ? 1 : 2, runs = 0, timeouts = 0, too_few = 0;
-    bool at_least = false, unsupported = false;
-    for (const struct compared_run *run = t->runs; row->measure == MEASURES && run < t->runs + t->runs_count; run++) {
-        const struct latency *l = run->done ? find_latency(run->measured, row->operation, row->region) : NULL;
-        if (!l) continue;
-        runs++;
-        at_least |= l->at_least >> bit & 1;
-        timeouts += l->timeout >> bit & 1;
-        too_few += run->measured->too_few_clients && l->too_few_clients >> bit & 1;
-        unsupported |= !latency_is_supported(l->count, row->permille);
-    }
-    for (const struct compared_run *run = t->runs; run < t->runs + t->runs_count; run++)
-        if (row->measure == MEASURE_SURGE_RECOVERY && run->done &&
-            run->measured->levels[run->measured->level].never_recovered)
-            return "+";
-    if (runs == 0) return "";
-    return text_printf("%s%s%s%s", at_least ? "+" : "", 2 * timeouts >= runs ? "^" : "", 2 * too_few >= runs ? "~" : "",
-                       unsupported ? "*" : "");
 }
 
 struct rows { /* in the order of the table */

@@ -1,105 +1,125 @@
--- The answer of a comparison: who is best at each figure, what that costs elsewhere, and what the scenario cannot tell.
+-- The answer of a comparison: the figures that the scenario asks for, who is best at each, and what it cannot tell.
 local claim = require "reports.compare.claim"
+local doubt = require "reports.compare.doubt"
 local figure = require "reports.compare.figure"
 local method = require "reports.compare.method"
 local list = require "reports.list"
 local text = require "reports.text"
 
--- A topic without `best` is named only as a price. One without a `name` is not reported as undecided.
-local TOPICS = {
-  { metric = "calm_latency_p50", name = "median latency", best = "lowest", price = "a higher median latency" },
-  { metric = "latency_p50", operation = "write", name = "median latency of writes", best = "lowest",
-    price = "slower writes" },
-  { metric = "latency_p50", operation = "read", name = "median latency of reads", best = "lowest",
-    price = "slower reads" },
-  { metric = "latency_p99", name = "p99", best = "lowest", price = "a higher p99 of all operations" },
-  { metric = "failover_median", name = "failover", best = "shortest", price = "a longer failover" },
-  { metric = "availability", name = "availability", best = "highest", price = "a lower availability" },
-  { metric = "throughput", name = "throughput", best = "highest", price = "a lower throughput" },
-  { metric = "unanswered", best = "fewest unanswered operations", price = "more unanswered operations" },
-  { metric = "longest_outage", price = "a longer worst outage" },
-  { metric = "busiest_node", price = "more load on the busiest node" },
-  { metric = "messages_per_op", price = "more messages per operation" },
-  { metric = "syncs_per_op", price = "more disk syncs per operation" },
+local REMEDIES = {
+  { key = "clients", purpose = "To compare with clients that do not decide the result:" },
+  { key = "capacity", purpose = "To compare the highest throughputs:" },
+  { key = "leader", purpose = "To compare with the leader in one region:" },
 }
-local OF_FAULTS = { "failover_median", "availability", "longest_outage", "region_availability" }
-local MEDIAN, WRITES, READS = TOPICS[1], TOPICS[2], TOPICS[3]
 
 local answer = {}
 
--- Returns the topics by which the targets can be compared, each with its row and its ranking.
-local function rank_topics(c, conditions)
-  local first = c.targets[1]
-  local by_kind = figure.by_kind(c.targets)
-  return list.map(list.without(TOPICS, by_kind and { MEDIAN } or { WRITES, READS }), function(topic)
-    local row = figure.row(c.targets, topic == MEDIAN and figure.of(first, MEDIAN).runs == 0 and "latency_p50" or topic)
-    return row and figure.is_apt(conditions, row)
-      and setmetatable({ row = row, ranking = figure.rank(c.targets, row), priced = {} }, { __index = topic })
-  end)
+-- A topic is a row of the first table. Only one with a `name` and a word for its `best` value is ranked. Those that are
+-- `asked` answer the scenario's question.
+local function topic(c, row, name, best, asked)
+  row = figure.row(c.targets, row)
+  return row and { row = row, name = name, best = best, asked = asked }
 end
 
-local function is_same(targets, others) return #targets == #others and #list.without(targets, others) == 0 end
-
--- Names the topics at which all the winners are worse than the best target. Each figure is given only once.
-local function price_of(winners, topics, conditions, failover)
-  local prices = list.map(topics, function(topic)
-    if #list.without(winners, topic.ranking.worse) > 0 then return nil end
-    local of_outages = topic.metric == "longest_outage" or topic.metric == "availability"
-    if of_outages and not topic.claim and failover then return nil end -- the failover says the same
-    local known = topic.claim or #list.without(winners, topic.priced) < #winners
-    local price = topic.price .. (topic.metric == "latency_p99" and conditions.faults and " under these faults" or "")
-    local first = topic.ranking.first
-    topic.priced = list.flat { topic.priced, winners }
-    return known and price or ("%s (%s, against %s for %s)")
-      :format(price, figure.medians(winners, topic.row), figure.medians({ first }, topic.row), first.name)
+-- Each kind of fault is ranked by itself, because a figure for all of them depends on how often each occurs.
+local function fault_topics(c)
+  local by_kind = list.map(figure.rows(c.targets, "fault_outage"), function(row)
+    return list.present {
+      topic(c, { metric = "fault_served_in_time", fault = row.fault }, "fraction served in time", "highest", true),
+      topic(c, row, "outage", "shortest", true),
+    }
   end)
-  return prices[1] and ("The price is %s."):format(text.list(prices))
+  local rows = list.flat { { "served_in_time" }, figure.rows(c.targets, "region_served_in_time"),
+    { "availability", "failover_median" } }
+  return list.flat { list.flat(by_kind), list.map(rows, function(row) return topic(c, row) end) }
 end
 
-local function make_claims(topics, conditions)
-  local failover
-  local claims = list.map(topics, function(topic)
-    local r = topic.ranking
-    local repeats_failover = topic.metric == "availability" and failover and is_same(failover.ranking.best, r.best)
-    if not topic.best or not r.worse[1] or repeats_failover then return nil end
-    local best = "the " .. topic.best .. (topic.name and " " .. topic.name or "")
-    if topic.row.metric == "calm_latency_p50" and conditions.faults then best = best .. " without faults" end
-    topic.claim = claim.make(topic.row, r, best)
-    if topic.metric == "failover_median" then failover = topic.claim end
-    return topic.claim
-  end)
-  for i, made in ipairs(claims) do
-    local winners = made.ranking.best
-    if not list.find(list.slice(claims, i + 1), function(later) return is_same(later.ranking.best, winners) end) then
-      made.price = price_of(winners, topics, conditions, failover)
+local function latency_topics(c, asked)
+  local regional, overall = {}, {}
+  for _, kind in ipairs(figure.by_kind(c.targets) and { "write", "read" } or { false }) do
+    for _, region in ipairs(figure.regions(c.targets)) do
+      regional[#regional + 1] = topic(c, { metric = "latency_p50", operation = kind, region = region })
     end
+    local name = "median latency" .. (kind and " of " .. kind .. "s" or "")
+    overall[#overall + 1] = topic(c, { metric = "latency_p50", operation = kind }, name, "lowest", asked)
   end
-  if not conditions.faults then return claims, claims[1] end
-  return claims, failover or list.find(claims, function(made) return made.row.metric == "availability" end)
+  return list.flat { regional, overall, { topic(c, "latency_p99", "p99", "lowest", asked) } }
 end
 
-local function describe_outages(c)
-  local row = figure.row(c.targets, "longest_outage")
-  if not row then return nil end
-  local values = c.targets[4] and figure.medians(figure.measured(c.targets, row), row)
-  return ("Under these faults, the median of each run's longest outage is %s.")
-    :format(values or figure.standings(c.targets, row))
+local function other_topics(c, conditions, is_steady)
+  local metrics = list.present { "unanswered", "busiest_node", is_steady and not conditions.mixed and "messages_per_op",
+    is_steady and "syncs_per_op" }
+  return list.map(metrics, function(metric)
+    return list.find(c.targets, function(t) return figure.median(t, metric) > 0 end) and topic(c, metric)
+  end)
 end
 
-local function describe_worst_region(c)
-  local cells = list.flat(list.map(figure.region_rows(c.targets), function(row)
-    return list.map(figure.measured(c.targets, row), function(t) return { t = t, f = figure.of(t, row) } end)
+local function topics_of(c, conditions)
+  local is_steady = not conditions.faults and not conditions.surges
+  local asks_throughput = is_steady and (not figure.regions(c.targets)[1] or list.find(c.targets, figure.is_saturated))
+  return list.flat {
+    { topic(c, "surge_goodput", "goodput during a surge", "highest", true) },
+    { topic(c, "surge_recovery", "recovery after a surge", "shortest", true) },
+    conditions.faults and fault_topics(c) or {},
+    latency_topics(c, is_steady),
+    asks_throughput and { topic(c, "throughput", "throughput", "highest", true) } or {},
+    other_topics(c, conditions, is_steady),
+  }
+end
+
+-- Names topics that differ only in their faults: "outage under kill and pause".
+local function name_of(same)
+  local faults = list.pluck(list.pluck(same, "row"), "fault")
+  return same[1].name .. (faults[1] and " under " .. text.one_line(text.list(faults)) or "")
+end
+
+local function superlative(same) return "the " .. same[1].best .. " " .. name_of(same) end
+
+local function names_of(topics)
+  return table.concat(list.map(list.groups(topics, function(t) return t.name end), name_of), "; ")
+end
+
+-- Gives each topic its `ranking` or its `doubt`, and its `claim` if it has a winner.
+local function rank_topics(c, a)
+  for _, t in ipairs(a.topics) do
+    if t.best then t.ranking, t.doubt = doubt.rank(a.conditions, c.targets, t.row) end
+    t.claim = t.ranking and t.ranking.worse[1] and claim.make(t.row, t.ranking, superlative { t })
+    a.main = a.main or t.asked and t.claim
+  end
+  a.claims = list.pluck(a.topics, "claim")
+end
+
+local function describe_unclaimed(topics)
+  local undecided = list.filter(topics, function(t) return t.ranking and not t.claim end)
+  local doubted = list.filter(topics, function(t) return t.doubt end)
+  return list.flat {
+    { undecided[1] and ("No clear winner: %s."):format(names_of(undecided)) },
+    list.map(list.groups(doubted, function(t) return t.doubt end), function(same)
+      return ("Not ranked, because %s: %s."):format(same.key.because, names_of(same))
+    end),
+  }
+end
+
+-- Says why the scenario's own question has no winner.
+local function summarize(a)
+  local asked = list.filter(a.topics, function(t) return t.asked end)
+  local when = a.conditions.surges and " under this surge" or a.conditions.faults and " under these faults" or ""
+  if asked[1] and not list.pluck(asked, "ranking")[1] then
+    return ("No target is ranked%s, because %s."):format(when, asked[1].doubt.because)
+  end
+  return ("These runs show no clear winner%s."):format(when)
+end
+
+local function doubts_of(topics)
+  return list.flat(list.map(topics, function(t)
+    return t.ranking and list.pluck(t.ranking.unranked, "key") or { t.doubt }
   end))
-  local worst = list.sorted(cells, function(cell) return cell.f.median end)[1]
-  return worst and figure.text(worst.f) ~= "100"
-    and ("The worst region is %s, with an availability of %s %% for %s.")
-      :format(worst.f.region, figure.text(worst.f), worst.t.name)
 end
 
-local function describe_no_failover(c)
-  local without = list.without(c.targets, figure.measured(c.targets, "failover_median"))
-  return without[1] and ("harrow saw no fault move the service of %s to another node, so there is no failover.")
-    :format(figure.names(without))
+local function remedies(c, keys)
+  return list.map(REMEDIES, function(r)
+    return list.has(keys, r.key) and c.remedies[r.key] and { purpose = r.purpose, command = c.remedies[r.key] }
+  end)
 end
 
 local function describe_rare_failovers(c)
@@ -108,31 +128,6 @@ local function describe_rare_failovers(c)
     return runs < #t.runs and ("Only %d of the %d runs of %s had a failover."):format(runs, #t.runs, t.name)
   end)
   return sentences[1] and table.concat(sentences, " ")
-end
-
-local function describe_timeouts(c, conditions)
-  local delayed = list.filter(c.targets, function(t)
-    return figure.has_mark(figure.of(t, "latency_p99"), "^")
-  end)
-  return #delayed > 0
-    and ("The p99 of %s depends on the clients' timeout (%s), which delays %s of the operations.%s"):format(
-      figure.names(delayed), method.setting(delayed, "client_timeout") or "",
-      figure.medians(delayed, "delayed_by_timeout"),
-      conditions.faults and " Failover, outage and availability leave that wait out." or "")
-end
-
-local function describe_too_few_clients(c)
-  local lacking = figure.lacking_clients(c.targets)
-  local example = list.find(lacking[1].figures, function(f) return figure.has_mark(f, "~") end)
-  return ("Requests to %s waited for a free client. For example, that raised the %s of %s by more than 10 %%. %s")
-    :format(figure.names(lacking), example.label:gsub(", ms$", ""), lacking[1].name, method.advise_clients(lacking))
-end
-
-local function describe_undecided(topics)
-  local names = list.map(topics, function(topic)
-    return topic.ranking.measured[2] and not topic.ranking.worse[1] and topic.name
-  end)
-  return #names > 0 and ("These runs show no clear winner in %s."):format(text.list(names))
 end
 
 local function describe_agreement(c)
@@ -149,64 +144,66 @@ local function describe_agreement(c)
   return { cells, c.targets[3] and order }
 end
 
--- Returns the ranked `topics`, the `claims` and the `main` one, the paragraphs of the `method`, and `notes`. Without
--- a main claim, `summary` is the answer. With faults, both are about those. `region` names the worst region.
+-- Returns the `topics`, the `claims` and the `main` one, the paragraphs of the `method`, `notes`, and `remedies`, each
+-- with a purpose and a command. Without a main claim, `summary` is the answer. `threshold` is also in the method.
 function answer.of(c)
   local conditions = figure.conditions(c)
-  local a = { conditions = conditions, topics = rank_topics(c, conditions), claims = {}, method = {} }
+  local a = { conditions = conditions, topics = topics_of(c, conditions), claims = {}, method = {}, notes = {} }
   if list.find(c.targets, function(t) return t.verdicts.valid < c.seeds_count end) then
-    a.notes = { c.interrupted and "The comparison was interrupted, so its metrics are incomplete."
-      or "Some runs are not valid, so their metrics are not comparable." }
+    a.summary = c.interrupted and "The comparison was interrupted, so its metrics are incomplete."
+      or "Some runs are not valid, so their metrics are not comparable."
   elseif c.agreement then
+    local lacking = figure.lacking_clients(c.targets)
     a.notes = list.present(list.flat { describe_agreement(c),
-      { conditions.too_few_clients and describe_too_few_clients(c) },
+      { lacking[1] and ("There are too few clients for %s."):format(figure.names(lacking)) },
       { conditions.closed_loop and text.CLOSED_LOOP_NOTE } })
-  elseif conditions.too_few_clients then
-    a.method = method.describe(c, conditions)
-    a.notes = { "There are too few clients to name a winner.", describe_too_few_clients(c) }
+    a.summary, a.remedies = table.remove(a.notes, 1), remedies(c, { lacking[1] and "clients" })
   elseif c.seeds_count < figure.RUNS_MIN then
     a.method = method.describe(c, conditions)
-    a.notes = { ("It takes at least %d seeds to tell a difference from noise."):format(figure.RUNS_MIN) }
+    a.summary = ("It takes at least %d seeds to tell a difference from noise."):format(figure.RUNS_MIN)
+    a.remedies = remedies(c, { figure.lacking_clients(c.targets)[1] and "clients" })
   else
-    a.method = method.describe(c, conditions)
-    a.claims, a.main = make_claims(a.topics, conditions)
-    a.summary = conditions.faults and describe_outages(c) or describe_undecided(a.topics)
-    a.notes = list.present {
-      conditions.faults and not a.main and describe_outages(c),
-      conditions.faults and describe_no_failover(c),
-      describe_timeouts(c, conditions),
-      describe_undecided(a.topics),
-      not conditions.saturated and "Throughput is not compared, because no CPU or link is saturated.",
-    }
+    rank_topics(c, a)
+    a.method, a.notes = method.describe(c, conditions), describe_unclaimed(a.topics)
+    a.summary = not a.main and summarize(a) or nil
+    a.remedies = remedies(c, { "leader", table.unpack(list.pluck(doubts_of(a.topics), "remedy")) })
   end
+
+  a.threshold = method.threshold { c }
+  if a.threshold then table.insert(a.method, { a.threshold, is_caveat = conditions.faults or conditions.surges }) end
   if c.all_valid then a.notes[#a.notes + 1] = describe_rare_failovers(c) end
-  a.region = c.all_valid and describe_worst_region(c)
-  a.summary = a.summary or a.notes[1] or "These runs show no clear winner."
   return a
 end
 
--- Returns the topics that are not 0 for all targets: the main one, those about faults, those with a claim, the rest.
-function answer.shown_topics(c, a)
-  local shown = list.filter(a.topics, function(topic)
-    return list.find(c.targets, function(t) return figure.median(t, topic.row) > 0 end)
+-- Returns the claims without their figures. Those that differ only in their faults share a paragraph.
+function answer.verdicts(a)
+  local groups = list.groups(list.filter(a.topics, function(t) return t.claim end), function(t)
+    return table.concat({ t.name, figure.names(t.ranking.best), table.unpack(t.claim.caveats) }, "\0")
   end)
-  local regions = list.map(a.region and figure.region_rows(c.targets), function(row) return { row = row } end)
-  return list.sorted(list.flat { shown, regions }, function(topic)
-    if topic.claim and topic.claim == a.main then return 1 end
-    return list.has(OF_FAULTS, topic.row.metric) and 2 or topic.claim and 3 or 4
+  return list.map(groups, function(same, i)
+    local made = same[1].claim
+    return table.concat(list.flat {
+      { claim.verdict(made.ranking, superlative(same)) .. "." },
+      { made == a.main and made.causes[1] or nil },
+      claim.new_caveats(made, i > 1 and groups[i - 1][1].claim),
+    }, " ")
   end)
 end
 
--- Returns the paragraphs of the method that a reader of the figures must know.
+-- Returns the paragraphs of the method that a reader of the figures must know, unless a claim already has them.
 function answer.caveats(a)
-  return list.map(a.method, function(paragraph) return paragraph.is_caveat and paragraph[1] end)
+  local caveats = list.map(a.method, function(paragraph) return paragraph.is_caveat and paragraph[1] end)
+  return list.without(caveats, list.flat(list.pluck(a.claims, "caveats")))
 end
 
--- Returns the whole answer as a list of paragraphs.
+-- Returns the whole answer but its remedies.
+function answer.paragraphs(a)
+  return list.flat { list.pluck(a.method, 1), { a.summary }, list.pluck(a.claims, "text"), a.notes }
+end
+
 function answer.conclusions(c)
   local a = answer.of(c)
-  local claims = list.map(a.claims, function(made) return table.concat({ made.text, made.price }, " ") end)
-  return list.flat { list.pluck(a.method, 1), claims, { a.region or nil }, a.notes }
+  return list.flat { answer.paragraphs(a), list.map(a.remedies, function(r) return r.purpose .. " " .. r.command end) }
 end
 
 return answer

@@ -33,7 +33,7 @@ end
 
 -- After figure 4 of Moraru, Andersen and Kaminsky (SOSP 2013). All bars have the same scale.
 function breakdown.regions(c)
-  local regions = list.pluck(figure.region_rows(c.targets), "region")
+  local regions = figure.regions(c.targets)
   local kinds = list.map(figure.by_kind(c.targets) and { "write", "read" } or { "operation" }, function(kind)
     return list.map(regions, function(region)
       return { title = ("%ss from %s"):format(text.capital(kind), region),
@@ -58,8 +58,8 @@ local function bands_of(targets)
   local bands = figure.by_kind(targets) and { "write", "read", "p50", "p99" } or { "p50", "p99" }
   return list.map(bands, function(band)
     local bars = list.map(targets, function(t)
-      local ms = figure.parts(t, band)
-      return ms and { name = t.name, ms = ms, sum = parts.sum(ms) }
+      local ms, whole = figure.parts(t, band)
+      return ms and { name = t.name, ms = ms, sum = whole.median }
     end)
     return bars[1] and { title = BAND_TITLES[band], bars = bars }
   end)
@@ -67,7 +67,7 @@ end
 
 function breakdown.parts_text(targets)
   return list.flat(list.map(bands_of(targets), function(band)
-    return { "", band.title .. ", mean ms", table.unpack(list.map(band.bars, function(bar)
+    return { "", band.title .. ", ms", table.unpack(list.map(band.bars, function(bar)
       return ("  %s: %s = %s"):format(bar.name, text.figure(bar.sum), parts.text(bar.ms))
     end)) }
   end))
@@ -81,7 +81,8 @@ function breakdown.parts(targets)
     end) } }
   end)
   return cards[1] and { parts.legend(), html.div { class = "cards pairs", cards }, page.notes {
-    "Each bar is the mean of the answered operations from the p45 to the p55, or from the p98.5 to the p99.5." } }
+    "Each bar divides a percentile like the answered operations near it, in the run with the median value. A bar is "
+      .. "missing if their mean latency is more than 25 % away from the percentile." } }
 end
 
 -- A bin is { seconds, ops/s, ms }, and `column` chooses one of the last two.

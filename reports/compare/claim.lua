@@ -5,20 +5,16 @@ local list = require "reports.list"
 local parts = require "reports.parts"
 local text = require "reports.text"
 
-local UNEXPLAINED = 0.5 -- the share of a difference by which the sum of its parts may miss it
 local SECOND_CAUSE_SHARE = 0.25 -- of a difference; a smaller second part is not named
 
 local claim = {}
 
 local function band_of(row) return row.operation or row.metric == "latency_p99" and "p99" or "p50" end
 
--- Says where one target spends its extra time, if the parts of both latencies add up to about their figures.
+-- Says where one target spends its extra time.
 local function explain_latency(row, slow, fast)
   local more, less = figure.parts(slow, band_of(row)), figure.parts(fast, band_of(row))
   if not (more and less) then return nil end
-  local slow_ms, fast_ms = figure.median(slow, row), figure.median(fast, row)
-  local missed = math.abs(slow_ms - parts.sum(more)) + math.abs(fast_ms - parts.sum(less))
-  if missed > UNEXPLAINED * (slow_ms - fast_ms) then return nil end
 
   local function excess(part) return more[part.key] - less[part.key] end
   local sorted = list.sorted(parts.ALL, function(part) return -excess(part) end)
@@ -39,34 +35,44 @@ local function explain_region(operation, region, r, next_best)
       :format(region, operation or "all operation", figure.standings({ own, other }, row))
 end
 
--- The parts and the regions cover all operations, so they say nothing about those that met no fault.
+-- The leader's region can change a latency more than the protocol does.
+local function explain_leader(t, row)
+  local runs = list.filter(figure.by_run(t, row), function(one) return one.run.leader_region end)
+  local regions = list.groups(list.sorted(runs, function(one) return one.value end), function(one)
+    return one.run.leader_region
+  end)
+  if not regions[2] then
+    return regions[1] and ("This holds with the leader of %s in %s."):format(t.name, regions[1].key)
+  end
+  local values = list.map(regions, function(same)
+    return ("%s ms in %s"):format(text.figure(select(2, list.spread(list.pluck(same, "value")))), same.key)
+  end)
+  return ("The leader's region varies by seed, and gives %s %s."):format(t.name, text.list(values))
+end
+
 local function add_latency(row, r, next, worst, cause, caveat)
-  if row.metric == "calm_latency_p50" and list.flat(list.pluck(r.first.runs, "faults"))[1] then return end
   cause(explain_latency(row, next.first, r.first))
   cause(worst[1] and explain_latency(row, figure.rank(worst, row).first, r.first))
-  for _, regional in ipairs(row.metric ~= "latency_p99" and figure.region_rows(r.best) or {}) do
-    caveat(explain_region(row.operation, regional.region, r, next.best))
+  for _, region in ipairs(row.metric ~= "latency_p99" and figure.regions(r.best) or {}) do
+    caveat(explain_region(row.operation, region, r, next.best))
   end
+  caveat(explain_leader(r.first, row))
+  caveat(explain_leader(next.first, row))
+  caveat(r.mixed and method.kinds(r.mixed))
+  caveat(row.operation == "read" and method.difference(r.measured, "reads"))
 end
 
--- A failover ends with the first answer, but a cluster may stall after that.
-local function explain_stalls(winners)
-  local stalling = list.filter(winners, function(t)
-    local failover = figure.median(t, "failover_max")
-    return figure.median(t, "longest_outage") > failover + figure.margin({ metric = "longest_outage" }, failover, t)
-  end)
-  return stalling[1] and ("But for %s, the median of each run's longest outage is %s.")
-    :format(figure.names(stalling), figure.medians(stalling, "longest_outage"))
-end
-
-local function add_failover(r, cause, caveat)
-  local electing = figure.measured(r.measured, "new_leader_median")
+local function add_failover(row, r, caveat)
   local leaderless = list.without(r.best, figure.measured(r.best, "leaders"))
-  cause(electing[1] and ("The time until there is a new leader is %s.")
-    :format(figure.standings(electing, "new_leader_median")))
-  caveat(leaderless[1] and ("No node of %s reports that it leads, so this is only the time until some node answers a "
-    .. "write."):format(figure.names(leaderless)))
-  caveat(explain_stalls(r.best))
+  caveat(row.metric == "failover_median" and leaderless[1] and ("No node of %s reports that it leads, so this is only "
+    .. "the time until some node answers a write."):format(figure.names(leaderless)))
+  caveat(method.difference(r.measured, "election_timeout")
+    and "With different election timeouts, this compares settings rather than systems.")
+end
+
+local function explain_surge(r)
+  return ("This holds for the scenario's clients (%s): fewer would shield a system from the surge, and their retries "
+    .. "add to it."):format((method.setting(r.measured, "clients")))
 end
 
 local function compare_medians(row, r, next_best, worst, rest)
@@ -77,17 +83,19 @@ local function compare_medians(row, r, next_best, worst, rest)
     :format(medians, #worst == #rest and "" or "at worst ", figure.medians(worst, row), figure.names(worst))
 end
 
--- `r` is a ranking in which some target is worse, and `best` is a phrase such as "the lowest p99". Returns the row, the
--- ranking, the `verdict` ("raft has the lowest p99"), the same with figures as `headline`, the `causes` and
--- `caveats`, and the whole `text`.
+function claim.verdict(r, best) return figure.names(r.best) .. (r.best[2] and " have " or " has ") .. best end
+
+-- `r` is a result of doubt.rank in which some target is worse, and `best` is a phrase such as "the lowest p99". Returns
+-- the row, the ranking, the `verdict` ("raft has the lowest p99"), the same with figures as `headline`, the `causes`,
+-- the `caveats`, which could reverse the verdict and must stand beside it, and the whole `text`.
 function claim.make(row, r, best)
   local next = figure.rank(r.worse, row)
   local rest = list.without(r.worse, next.best)
   local worst, unclear = figure.worst(rest, row), list.without(list.without(r.measured, r.best), r.worse)
   local made = { row = row, ranking = r, causes = {}, caveats = {} }
-  made.verdict = ("%s %s %s"):format(figure.names(r.best), r.best[2] and "have" or "has", best)
-  made.headline = figure.text(figure.of(r.first, row)):find "[+^]" and made.verdict
-    or ("%s: %s against %s"):format(made.verdict, figure.medians(r.best, row), figure.in_words(next.first, row))
+  made.verdict = claim.verdict(r, best)
+  made.headline = ("%s: %s against %s")
+    :format(made.verdict, figure.medians(r.best, row), figure.in_words(next.first, row))
   made.text = ("%s: %s."):format(made.verdict, compare_medians(row, r, next.best, worst, rest))
 
   local function adder(sentences)
@@ -101,15 +109,21 @@ function claim.make(row, r, best)
 
   caveat(unclear[1] and ("The difference from %s (%s) may be noise.")
     :format(figure.names(unclear), figure.medians(unclear, row)))
-  caveat(figure.text(figure.of(r.first, row)):find "%+"
-    and ("But the value of %s is only a lower bound, since some operations got no answer."):format(r.first.name))
-  if row.metric:find "latency" then add_latency(row, r, next, worst, cause, caveat) end
-  if row.metric == "failover_median" then add_failover(r, cause, caveat) end
-  if row.metric == "failover_median" or row.metric == "availability" then
-    local _, differs = method.setting(r.measured, "election_timeout")
-    caveat(differs and "With different election timeouts, this compares settings rather than systems.")
+  for _, same in ipairs(r.unranked) do
+    caveat(("This leaves out %s, because %s."):format(figure.names(same), same.key.because))
+  end
+
+  local is_latency = row.metric == "latency_p50" or row.metric == "latency_p99"
+  if is_latency then add_latency(row, r, next, worst, cause, caveat) end
+  if row.fault or row.metric == "failover_median" then add_failover(row, r, caveat) end
+  caveat(list.has(figure.OF_SURGES, row.metric) and explain_surge(r))
+  if is_latency or row.metric == "throughput" or row.unit == "1/op" then
+    for _, remark in ipairs(method.remarks(list.flat { r.best, next.best })) do caveat(remark) end
   end
   return made
 end
+
+-- Returns the caveats of a claim that the reader has not just seen beside the previous one.
+function claim.new_caveats(made, previous) return list.without(made.caveats, previous and previous.caveats or {}) end
 
 return claim

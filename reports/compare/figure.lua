@@ -1,8 +1,8 @@
 -- Looks up the figures of targets, and ranks targets by them. harness/search/compare/comparison.h describes the data.
 --
--- A row says which figure is meant: it has a metric, and may have an operation and a region. Any figure is also a row.
--- A target is worse than another at a figure if three things hold: the scenario can tell targets apart by the figure,
--- the difference is large enough to matter, and it is significant and greater than the spread of the runs.
+-- A row says which figure is meant: it has a metric, and may have an operation, a region or a kind of fault. Any figure
+-- is also a row. A target is worse than another at a figure if the difference is large enough to matter, significant,
+-- and greater than the spread of the runs. doubt.lua decides which figures may be ranked at all.
 local native = require "native"
 local list = require "reports.list"
 local parts = require "reports.parts"
@@ -12,7 +12,8 @@ local SIGNIFICANT = 2.3 -- standard deviations; four runs of each target can rea
 local SHORTEST_OUTAGE_MS = 50 -- a shorter difference may be just the wait for the next operation
 local FEWEST_MESSAGES = 0.5 -- for each operation; a smaller difference shows only the size of batches
 local SATURATED_PERCENT = 80
-local P99_OPERATIONS_MIN = 200
+local BAND_TOLERANCE = 0.25 -- of a percentile; operations that are further from it on average do not explain it
+local WAITS = { "failover_median", "longest_outage", "fault_outage", "surge_recovery" }
 local MISSING = { runs = 0, median = 0 / 0 } -- so every comparison with it is false
 
 --| @term comparison-thresholds [checks/metric-definitions]
@@ -22,18 +23,22 @@ local MISSING = { runs = 0, median = 0 / 0 } -- so every comparison with it is f
 --|
 --| - percentages, except `busiest_node`: one percentage point.
 --| - message counts: both 5 % and half a message per operation.
---| - `failover_median`, `longest_outage`: all of 5 %, 50 ms, and twice the worse target's `calm_latency_p50`.
+--| - failovers, outages and `surge_recovery`: all of 5 %, 50 ms, `late_after`, and twice the mean time between the
+--|   worse target's answers.
 --| - all others: 5 %.
 --|
---| The median of a percentile over several runs is [marked](comparisons.md#latency) `~` or `^` if half of the runs have
---| that mark, and `+` or `*` if any run does. Quartiles follow definition 7 of Hyndman and Fan (1996).
+--| The median of several runs is [marked](comparisons.md#marks) `~` or `^` if half of the runs have that mark, and `+`
+--| or `*` if any run does. Quartiles follow definition 7 of Hyndman and Fan (1996).
 local figure = {
   NEGLIGIBLE = 0.05, -- of the better median
   ALIKE = 0.25, -- a median further than this from the best is not called best, even if it may be noise
   RUNS_MIN = 4, -- of each target; fewer cannot tell a difference from noise
+  OF_SURGES = { "surge_goodput", "surge_recovery" },
 }
 
-function figure.key(row) return table.concat({ row.metric, row.operation or "", row.region or "" }, "\0") end
+function figure.key(row)
+  return table.concat({ row.metric, row.operation or "", row.region or "", row.fault or "" }, "\0")
+end
 
 -- A metric may stand for its row.
 function figure.of(target, row)
@@ -62,15 +67,40 @@ function figure.by_kind(targets)
     and figure.row(targets, { metric = "latency_p50", operation = "read" })
 end
 
--- Returns the row of the availability of each region that has clients.
-function figure.region_rows(targets)
-  return list.filter(targets[1].figures, function(row) return row.metric == "region_availability" end)
+function figure.rows(targets, metric)
+  return list.filter(targets[1].figures, function(row) return row.metric == metric end)
 end
 
--- Returns where the time of the operations in a band went: "p50", "p99", "write" or "read". It is nil if unknown.
-function figure.parts(target, band) return parts.mean(list.pluck(list.pluck(target.runs, "parts_ms"), band)) end
+-- Returns the names of the regions that have clients.
+function figure.regions(targets) return list.pluck(figure.rows(targets, "region_availability"), "region") end
 
-function figure.text(f) return text.figure(f.median) .. (f.marks or "") end
+-- Returns a list of { run, value }. It is empty unless all runs that ended have the figure.
+function figure.by_run(target, row)
+  local f, runs = figure.of(target, row), list.filter(target.runs, function(run) return run.committed end)
+  return list.map(#runs == f.runs and runs, function(run, i) return { run = run, value = f.values[i] } end)
+end
+
+-- Divides a percentile into parts that add up to it, or returns nil. The band is "p50", "p99", "write" or "read". The
+-- proportions are those of the one or two runs that give the median, since other runs may have had another leader.
+function figure.parts(target, band)
+  local row = (band == "p50" or band == "p99") and "latency_" .. band or { metric = "latency_p50", operation = band }
+  local sorted = list.sorted(figure.by_run(target, row), function(one) return one.value end)
+  local middle = list.slice(sorted, (#sorted + 1) // 2, #sorted // 2 + 1)
+  local ms = parts.mean(list.map(middle, function(one) return one.run.parts_ms[band] end))
+  local ratio = ms and parts.sum(ms) / figure.median(target, row)
+  if not (ms and math.abs(ratio - 1) <= BAND_TOLERANCE) then return nil end
+
+  for key, value in pairs(ms) do ms[key] = value / ratio end
+  return ms, figure.of(target, row)
+end
+
+function figure.has_mark(f, mark) return (f.marks or ""):find(mark, 1, true) ~= nil end
+
+function figure.mark(f) return text.mark(function(_, mark) return figure.has_mark(f, mark) end) end
+
+function figure.number(value, row) return (row.unit == "%" and text.percent or text.figure)(value) end
+
+function figure.text(f) return figure.number(f.median, f) .. figure.mark(f) end
 
 -- Returns the figures of all targets in a row.
 function figure.all(targets, row)
@@ -79,7 +109,7 @@ end
 
 -- Returns a note for each mark in some lists of figures.
 function figure.explain_marks(lists)
-  return text.explain_marks(table.concat(list.pluck(list.flat(lists), "marks")))
+  return text.explain_marks(table.concat(list.map(list.flat(lists), figure.mark)))
 end
 
 function figure.names(targets) return text.list(list.pluck(targets, "name")) end
@@ -89,22 +119,22 @@ function figure.with_unit(number, row) return row.unit == "1/op" and number or n
 -- "2.41 ms", or "2.41 to 2.50 ms" if the medians of the targets differ.
 function figure.medians(targets, row)
   local least, _, most = list.spread(list.map(targets, function(t) return figure.median(t, row) end))
-  least, most = text.figure(least), text.figure(most)
-  return figure.with_unit(least == most and least or least .. " to " .. most, figure.of(targets[1], row))
+  row = figure.of(targets[1], row)
+  least, most = figure.number(least, row), figure.number(most, row)
+  return figure.with_unit(least == most and least or least .. " to " .. most, row)
 end
 
--- "2.41 ms", or "at least 1003 ms (set by the clients' timeout)".
+-- "2.41 ms", or "1003 ms (set by the clients' timeout)".
 function figure.in_words(target, row)
-  local marks = (figure.of(target, row).marks or ""):gsub("%*", "")
-  return table.concat({ text.with_caveats(figure.medians({ target }, row), marks) }, " ")
+  local mark = figure.mark(figure.of(target, row)):gsub("%*", "")
+  return table.concat({ text.with_caveats(figure.medians({ target }, row), mark) }, " ")
 end
 
-function figure.has_mark(f, mark) return (f.marks or ""):find(mark, 1, true) ~= nil end
-
--- Returns the targets of which some percentile is too high because requests waited for a client.
+-- Returns the targets that had too few clients for some figure, although they were not saturated.
 function figure.lacking_clients(targets)
   return list.filter(targets, function(t)
-    return list.find(t.figures, function(f) return figure.has_mark(f, "~") end)
+    return list.pluck(t.runs, "clients_needed")[1]
+      and list.find(t.figures, function(f) return figure.has_mark(f, "~") end)
   end)
 end
 
@@ -130,34 +160,19 @@ function figure.failed_runs(comparisons)
   return failed, slow, count - left, left
 end
 
+function figure.is_saturated(t)
+  return figure.median(t, "busiest_node") >= SATURATED_PERCENT or figure.median(t, "busiest_link") >= SATURATED_PERCENT
+end
+
 -- The conditions of a comparison decide which figures can tell its targets apart.
 function figure.conditions(c)
   local runs = list.filter(list.flat(list.pluck(c.targets, "runs")), function(run) return run.committed end)
-  local busy = list.find(c.targets, function(t)
-    return figure.median(t, "busiest_node") >= SATURATED_PERCENT
-      or figure.median(t, "busiest_link") >= SATURATED_PERCENT
-  end)
   return {
-    faults = list.find(runs, function(run) return run.faults[1] end) ~= nil,
+    faults = figure.rows(c.targets, "fault_outage")[1] ~= nil,
+    surges = figure.row(c.targets, "surge_goodput") ~= nil,
     closed_loop = list.find(runs, function(run) return run.closed_loop end) ~= nil,
-    too_few_clients = figure.lacking_clients(c.targets)[1] ~= nil,
-    saturated = busy ~= nil or not c.simulated_time,
-    few_operations = list.find(runs, function(run) return run.committed < P99_OPERATIONS_MIN end) ~= nil,
     mixed = c.simulated_time and #list.groups(runs, function(run) return run.third_party end) > 1,
   }
-end
-
-function figure.is_apt(conditions, row)
-  local apt = {
-    throughput = conditions.saturated,
-    availability = conditions.faults,
-    longest_outage = conditions.faults,
-    failover_median = conditions.faults,
-    messages_per_op = not conditions.mixed,
-    bytes_per_op = not conditions.mixed,
-    latency_p99 = not conditions.few_operations,
-  }
-  return apt[row.metric] ~= false
 end
 
 -- Returns the greatest difference from the median `better` that does not matter.
@@ -165,8 +180,8 @@ function figure.margin(row, better, worse)
   local margin = figure.NEGLIGIBLE * better
   if row.unit == "%" and row.metric ~= "busiest_node" then return 1 end
   if row.metric:find "messages" then return math.max(margin, FEWEST_MESSAGES) end
-  if row.metric ~= "failover_median" and row.metric ~= "longest_outage" then return margin end
-  return math.max(margin, SHORTEST_OUTAGE_MS, 2 * figure.median(worse, "calm_latency_p50"))
+  if not list.has(WAITS, row.metric) then return margin end
+  return math.max(margin, SHORTEST_OUTAGE_MS, worse.late_after_ms, 2 * 1000 / figure.median(worse, "throughput"))
 end
 
 local function sign(row) return row.more_is_better and -1 or 1 end
@@ -178,9 +193,14 @@ local function is_worse(row, target, than)
     and (a.low > b.high or b.low > a.high)
 end
 
--- Returns the targets that have the figure, with the best first.
+-- Returns the targets that have the figure, with the best first. Medians such as 100 % are often equal. The worst run
+-- and then the name decide such a tie, so that the order of --targets changes no conclusion.
 function figure.sorted(targets, row)
-  return list.sorted(figure.measured(targets, row), function(t) return sign(row) * figure.median(t, row) end)
+  local sorted = list.sorted(figure.measured(targets, row), function(t) return t.name end)
+  for _, key in ipairs { row.more_is_better and "min" or "max", "median" } do
+    sorted = list.sorted(sorted, function(t) return sign(row) * figure.of(t, row)[key] end)
+  end
+  return sorted
 end
 
 -- "2.41 ms for raft and 3.10 ms for epaxos", the best first.

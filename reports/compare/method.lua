@@ -13,7 +13,7 @@ local SETTINGS = {
   { name = "sync", phrase = "syncs of %s" },
   { name = "election_timeout", phrase = "election timeout %s" },
   { name = "heartbeat", phrase = "heartbeat %s" },
-  { name = "client_timeout", phrase = "client timeout %s" },
+  { name = "client_timeout", phrase = "clients that wait %s for a node" },
   { name = "reads", phrase = "read mode %s" },
 }
 
@@ -27,6 +27,30 @@ function method.setting(targets, name)
   local groups = list.groups(having, function(t) return setting_of(t, name) end)
   if #groups < 2 then return setting_of(targets[1], name), false end
   return table.concat(list.map(groups, function(g) return g.key .. " for " .. figure.names(g) end), ", "), true
+end
+
+-- The time for which a client waits for a node has one name for the bundled protocols, and another for the rest.
+local function name_for(target, name)
+  if name ~= "client_timeout" then return name end
+  return target.runs[1].third_party and "timeout" or "try_timeout"
+end
+
+-- Says how the targets differ in a setting, by the name that --set takes. Returns nil if they do not differ.
+function method.difference(targets, name)
+  if not select(2, method.setting(targets, name)) then return nil end
+  return table.concat(list.map(list.groups(targets, function(t) return name_for(t, name) end), function(same)
+    local value, differs = method.setting(same, name)
+    return ("The setting %s is %s."):format(same.key, differs and value or value .. " for " .. figure.names(same))
+  end), " ")
+end
+
+-- States the threshold of some comparisons, such as the points of a sweep.
+function method.threshold(comparisons)
+  local least, _, most = list.spread(list.pluck(comparisons, "late_after_ms"))
+  local is_guess = list.has(list.pluck(comparisons, "late_after_source"), "guessed")
+  return most > 0 and ("An answer is late, and a wait is an outage, after %s ms (--set late_after).%s"):format(
+    (least == most and "%g" or "%g to %g"):format(least, most),
+    is_guess and " That is a guess, because too few answers preceded the first fault or surge." or "")
 end
 
 -- Says where targets differ from their papers.
@@ -68,11 +92,12 @@ local function describe_faults(c)
   return { sentence .. (leader and " The leader is " .. leader .. "." or ""), is_caveat = unequal > 0 }
 end
 
-local function describe_kinds(c)
-  local programs = list.filter(c.targets, function(t) return t.runs[1].third_party end)
+-- For a comparison in simulated time of bundled protocols with other targets.
+function method.kinds(targets)
+  local programs = list.filter(targets, function(t) return t.runs[1].third_party end)
   return ("The simulator runs %s as whole programs over TCP, and %s without a kernel or TCP. That may explain a part "
     .. "of the latency; messages, bytes and CPU time are not comparable.")
-    :format(figure.names(programs), figure.names(list.without(c.targets, programs)))
+    :format(figure.names(programs), figure.names(list.without(targets, programs)))
 end
 
 -- Returns paragraphs. Each is { text }, with `is_caveat` if a reader of the figures must know it.
@@ -81,7 +106,7 @@ function method.describe(c, conditions)
   for _, setting in ipairs(SETTINGS) do
     local value, differs = method.setting(c.targets, setting.name)
     if differs then
-      table.insert(differing, ("The setting %s is %s."):format(setting.name, value))
+      table.insert(differing, method.difference(c.targets, setting.name))
     elseif not list.find(c.targets, function(t) return not setting_of(t, setting.name) end) then
       table.insert(shared, setting.phrase:format(value))
     end
@@ -90,9 +115,9 @@ function method.describe(c, conditions)
     .. "times."
   return list.present(list.flat {
     { #shared > 0 and { "Method: " .. table.concat(shared, ", ") .. "." } },
-    { #differing > 0 and { table.concat(differing, " "), is_caveat = true } },
+    list.map(differing, function(sentence) return { sentence, is_caveat = true } end),
     list.map(method.remarks(c.targets), function(remark) return { remark } end),
-    { conditions.mixed and { describe_kinds(c), is_caveat = true } },
+    { conditions.mixed and { method.kinds(c.targets), is_caveat = true } },
     { conditions.faults and describe_faults(c) },
     { count_unequal_seeds(c, has_same_load) > 0 and { load, is_caveat = true } },
     { conditions.closed_loop and { text.CLOSED_LOOP_NOTE, is_caveat = true } },

@@ -3,6 +3,7 @@ local axis = require "reports.axis"
 local chart = require "reports.chart"
 local answer = require "reports.compare.answer"
 local breakdown = require "reports.compare.breakdown"
+local claim = require "reports.compare.claim"
 local figure = require "reports.compare.figure"
 local terminal = require "reports.compare.terminal"
 local gnuplot = require "reports.gnuplot"
@@ -69,19 +70,19 @@ local function greatest(targets, row)
   return select(3, list.spread(list.pluck(figure.all(targets, row), "max"))) or 0
 end
 
-local function card(c, topic, a)
+local function card(c, topic, previous, a)
   local row, made = topic.row, topic.claim
-  local bars = list.map(figure.sorted(c.targets, row), function(t)
+  local bars = list.map(figure.measured(c.targets, row), function(t)
     local f = figure.of(t, row)
     local marked = made and list.has(made.ranking.best, t)
     return { name = t.name, value = f.median, low = f.min, high = f.max, text = figure.text(f), marked = marked }
   end)
-  local said = made and list.flat { list.slice(made.causes, made == a.main and 2 or 1), made.caveats }
+  local causes = made and list.slice(made.causes, made == a.main and 2 or 1)
   return html.div {
-    html.h3(text.capital(row.label)),
+    html.h3(row.fault and row.label or text.capital(row.label)),
     chart.bars(bars, greatest(c.targets, row)),
-    made and page.notes(list.slice(said, 1, 1)),
-    made and (said[2] or made.price) and page.more(page.notes(list.flat { list.slice(said, 2), { made.price } })),
+    made and made ~= a.main and page.notes(claim.new_caveats(made, previous and previous.claim)),
+    made and causes[1] and page.more(page.notes(causes)),
   }
 end
 
@@ -151,7 +152,8 @@ function compare.other_figures(c, shown)
   for _, row in ipairs(c.targets[1].figures) do
     local cells = list.map(c.targets, function(t)
       local f = figure.of(t, row)
-      local range = f.min ~= f.max and { html.br {}, html.small { text.figure(f.min), "–", text.figure(f.max) } }
+      local range = f.min ~= f.max
+        and { html.br {}, html.small { figure.number(f.min, f), "–", figure.number(f.max, f) } }
       return { figure.text(f), range }
     end)
     if greatest(c.targets, row) == 0 then
@@ -189,29 +191,35 @@ end
 -- Also saves the charts in c.folder.
 function compare.write(c)
   local a = answer.of(c)
-  local topics = c.agreement and {} or answer.shown_topics(c, a)
+  local function is_regional_latency(topic) return topic.row.region and topic.row.metric == "latency_p50" end
+  local topics = list.filter(not c.agreement and a.topics, function(topic) return not is_regional_latency(topic) end)
+  local begins_with_regions = not c.agreement and a.topics[1] and is_regional_latency(a.topics[1])
   local latency, throughput, recovery = latency_chart(c), throughput_charts(c), recovery_chart(c)
   local shown = list.map(topics, function(topic) return figure.all(c.targets, topic.row) end)
-  local notes = list.flat { a.notes, answer.caveats(a), figure.explain_marks(shown), c.warnings }
-  if not a.main then notes = list.without(notes, { a.summary }) end
+  local notes = list.flat { figure.explain_marks(shown), answer.caveats(a), a.notes, c.warnings }
   local time_went, around, saved = breakdown.parts(c.targets), breakdown.faults(c)
   saved = latency and list.flat { list.present { latency, recovery }, throughput, saved } or {}
-  local headline = table.concat(list.present { a.main and a.main.headline .. "." or a.summary, a.region }, " ")
+  local lead = a.main
+    and list.flat { { a.main.row.fault and a.threshold or a.main.causes[1] }, a.main.caveats } or {}
+  local remedies = list.map(a.remedies, function(r)
+    return { page.notes { r.purpose }, page.command("Run", r.command) }
+  end)
   return compare.render({ c }, {
     kind = "comparison",
     about = { c.scenario, c.world:gsub(",", " and ") .. (c.agreement and " worlds" or " world") },
-    headline = headline:gsub("%.$", ""),
-    lead = a.main and a.main.causes[1],
+    headline = a.main and a.main.headline or a.summary:gsub("%.$", ""),
+    lead = lead[1] and table.concat(lead, " "),
     command = c.again,
+    begins_with_regions and breakdown.regions(c),
     page.section {
       id = "glance", title = "At a glance",
-      note = c.agreement and "medians" or "medians, the best first; thin lines span all runs",
+      note = c.agreement and "medians" or "medians, with winners in bold; thin lines span all runs",
       c.agreement and worlds(c),
-      html.div { class = "cards", list.map(topics, function(topic) return card(c, topic, a) end) },
-      #notes > 0 and html.aside(page.notes(notes)),
+      html.div { class = "cards", list.map(topics, function(topic, i) return card(c, topic, topics[i - 1], a) end) },
+      #notes + #remedies > 0 and html.aside { page.notes(list.without(notes, lead)), remedies },
     },
     around,
-    breakdown.regions(c),
+    not begins_with_regions and breakdown.regions(c),
     time_went and page.section { id = "parts", title = "Where the time went", note = "ms", time_went },
     latency and page.section {
       title = "Latency", note = "the fraction of the operations that took at most this time", chart.grid { latency },

@@ -1,4 +1,6 @@
 -- What a sweep shows: the knees of a sweep of the load, or else the figures that change most. Also its text and CSV.
+local claim = require "reports.compare.claim"
+local doubt = require "reports.compare.doubt"
 local figure = require "reports.compare.figure"
 local method = require "reports.compare.method"
 local terminal = require "reports.compare.terminal"
@@ -12,6 +14,7 @@ local NAMES = { -- of the figures that may lead
   failover_median = "failover", latency_p50 = "the median latency", latency_p99 = "the p99", throughput = "throughput",
   availability = "availability", fast_path = "the fraction on the fast path",
   unanswered = "the fraction without an answer",
+  surge_goodput = "the goodput during a surge", surge_recovery = "the recovery after a surge",
   messages_per_op = "the number of messages", syncs_per_op = "the number of disk syncs",
 }
 local LIMITS = { -- each has the figure that shows it
@@ -42,7 +45,7 @@ function sweep.rows(s)
 end
 
 local function overall_rows(s)
-  return list.filter(sweep.rows(s), function(row) return not row.operation and not row.region end)
+  return list.filter(sweep.rows(s), function(row) return not (row.operation or row.region or row.fault) end)
 end
 
 function sweep.key_rows(s)
@@ -86,12 +89,11 @@ function sweep.leading(s)
   return list.slice(list.sorted(figures, function(f) return -f.sum end), 1, LEADING_MAX)
 end
 
--- Names the targets that are clearly best at a point, if any are.
-local function winners(point, row)
-  local r, conditions = figure.rank(point.targets, row), figure.conditions(point)
-  local is_clear = r.worse[1] and point.seeds_count >= figure.RUNS_MIN and figure.is_apt(conditions, row)
-    and not conditions.too_few_clients
-  return is_clear and figure.names(r.best) .. (r.best[2] and " have" or " has")
+-- Returns the claim of a point, if it has a winner among all targets.
+local function claim_at(point, row, best)
+  local r = point.all_valid and point.seeds_count >= figure.RUNS_MIN
+    and doubt.rank(figure.conditions(point), point.targets, row)
+  return r and r.worse[1] and not r.unranked[1] and claim.make(row, r, best)
 end
 
 -- Gives the figure of each target at a point, the best first.
@@ -110,12 +112,14 @@ local function answer_by_change(s)
   local easy, hard = change.low_point, change.high_point
   if row.more_is_better then easy, hard = hard, easy end
   local lead = table.concat({ standings(s, hard, row), standings(s, easy, row) }, " ")
-  local best = winners(hard, row)
-  if not best or list.find(change.panel, function(point) return winners(point, row) ~= best end) then
+
+  local best = ("the %s %s"):format(row.more_is_better and "highest" or "lowest", name:gsub("^the ", ""))
+  local claims = list.map(change.panel, function(point) return claim_at(point, row, best) end)
+  if #claims < #change.panel or list.groups(claims, function(made) return made.verdict end)[2] then
     return changes, lead
   end
-  return ("%s the %s %s with every %s%s"):format(best, row.more_is_better and "highest" or "lowest",
-    name:gsub("^the ", ""), s.sweep[1], panel), changes .. ". " .. lead
+  return ("%s with every %s%s"):format(claims[1].verdict, s.sweep[1], panel),
+    table.concat({ changes .. ".", lead, table.unpack(claim_at(easy, row, best).caveats) }, " ")
 end
 
 local function rate_text(per_second)
@@ -182,7 +186,7 @@ local function describe_too_few_clients(s)
     lacking = list.flat { lacking, here }
     return here[1] and table.concat(point.values, "/")
   end)
-  return values[1] and ("With %s=%s, there are too few clients to compare latencies. %s"):format(
+  return values[1] and ("With %s=%s, there are too few clients for some metrics. %s"):format(
     table.concat(s.sweep, "/"), table.concat(values, ","), list.has(s.sweep, "clients")
       and ("About %d would do, unless the system is saturated."):format(figure.clients_needed(lacking))
       or method.advise_clients(lacking))
@@ -191,26 +195,36 @@ end
 -- Returns the headline, and sentences about its cause or nil.
 function sweep.answer(s)
   local headline, cause = (s.curves[1] and answer_by_peak or answer_by_change)(s)
-  local doubt = s.points[1].seeds_count < figure.RUNS_MIN
+  local noise = s.points[1].seeds_count < figure.RUNS_MIN
     and ("With fewer than %d seeds, a difference may be noise."):format(figure.RUNS_MIN)
   local closed = list.find(s.points, function(point) return figure.conditions(point).closed_loop end)
-  local said = list.present { cause, doubt, describe_too_few_clients(s), closed and text.CLOSED_LOOP_NOTE }
+  local said = list.present { cause, noise, describe_too_few_clients(s), closed and text.CLOSED_LOOP_NOTE }
   local lead = table.concat(said, " ")
   return headline, lead ~= "" and lead or nil
+end
+
+local function mark_of(t, row)
+  local of_target = { not_valid = t.not_valid > 0, overloaded = t.overloaded }
+  return text.mark(function(key, mark) return of_target[key] or figure.has_mark(figure.of(t, row), mark) end)
 end
 
 -- Returns a row for each value of the first parameter. Each cell ends with its mark or a space.
 function sweep.cells(panel, row)
   return list.map(panel, function(point)
     return { point.values[1], table.unpack(list.map(point.targets, function(t)
-      local mark = t.not_valid > 0 and "!" or t.overloaded and "*" or " "
-      return figure.text(figure.of(t, row)):gsub("%*", "") .. mark
+      return figure.number(figure.median(t, row), row) .. text.pad_right(mark_of(t, row), 1)
     end)) }
   end)
 end
 
-sweep.MARKS = "each metric: median of all runs; + a lower bound; ^ set by a client timeout; ~ too few clients;\n"
-  .. "* overloaded; ! a run is not valid"
+-- Returns the notes below the tables of these rows.
+function sweep.notes(s, rows)
+  local marks = list.map(list.flat(list.pluck(s.points, "targets")), function(t)
+    return table.concat(list.map(rows, function(row) return mark_of(t, row) end))
+  end)
+  return list.present(list.flat { { "Each value is the median of its runs." }, text.explain_marks(table.concat(marks)),
+    { method.threshold(s.points) } })
+end
 
 local function as_text(s, rows, last_line)
   local headline, cause = sweep.answer(s)
@@ -223,7 +237,7 @@ local function as_text(s, rows, last_line)
       table.insert(parts, text.table({ heads, table.unpack(sweep.cells(panel, row)) }, text.pad_left, text.pad_left))
     end
   end
-  table.insert(parts, { "", sweep.MARKS, last_line })
+  table.insert(parts, list.flat { { "" }, list.map(sweep.notes(s, rows), text.wrap), { last_line } })
   return text.lines(list.flat(parts))
 end
 
@@ -237,7 +251,7 @@ end
 -- A line for each point, target and figure.
 function sweep.csv(s)
   local lines = { "scenario,world," .. terminal.csv_line(s.sweep)
-    .. ",target,metric,operation,region,unit,median,low,high,runs,not_valid,overloaded" }
+    .. ",target,metric,operation,region,unit,median,low,high,runs,not_valid,overloaded,fault" }
   local rows = sweep.rows(s)
   for _, point in ipairs(s.points) do
     local values = list.map(s.sweep, function(name, i)
@@ -249,7 +263,7 @@ function sweep.csv(s)
         local f = figure.of(t, row)
         lines[#lines + 1] = f.runs > 0 and start .. terminal.csv_line {
           t.name, f.metric, f.operation or "", f.region or "", f.unit, f.median, f.low, f.high, f.runs, t.not_valid,
-          t.overloaded and 1 or 0,
+          t.overloaded and 1 or 0, f.fault or "",
         }
       end
     end

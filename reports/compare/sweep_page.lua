@@ -54,7 +54,7 @@ end
 -- Returns a chart for each panel. They have the same axes, so that they can be compared by eye.
 local function charts_of(s, row, against_throughput)
   local name = "sweep_" .. row.metric .. (against_throughput and "_throughput" or "")
-  if row.operation or row.region then name = name .. "_row" .. row.number end
+  if row.operation or row.region or row.fault then name = name .. "_row" .. row.number end
   local panels = sweep.panels(s)
   local charts = list.map(panels, function(panel, number)
     return {
@@ -105,12 +105,14 @@ local function tables(s)
   local cited = list.flat { list.pluck(sweep.leading(s), "row"), list.filter(sweep.rows(s), function(row)
     return s.curves[1] and list.has({ "busiest_node", "busiest_link", "busiest_disk", "fast_path" }, row.metric)
   end) }
-  return list.map(list.pluck(list.groups(list.flat { sweep.key_rows(s), cited }, figure.key), 1), function(row)
+  local rows = list.pluck(list.groups(list.flat { sweep.key_rows(s), cited }, figure.key), 1)
+  local all = list.map(rows, function(row)
     return list.map(sweep.panels(s), function(panel)
       local columns = compare.columns(s.sweep[1], panel[1].targets)
       return { html.h3 { row.label, html.small(panel.key) }, page.table(columns, sweep.cells(panel, row)) }
     end)
   end)
+  return { all, page.notes(sweep.notes(s, rows)) }
 end
 
 -- Also saves the charts in s.folder.
@@ -139,7 +141,7 @@ function sweep_page.write(s)
       id = "curves", title = "Other metrics", note = "against " .. s.sweep[1], chart.grid(others, "cards small"),
       page.notes { constants[1] and "The same in all runs that have them: " .. table.concat(constants, "; ") .. "." },
     },
-    page.folded { id = "figures", title = "Tables", note = sweep.MARKS, tables(s) },
+    page.folded { id = "figures", title = "Tables", tables(s) },
     compare.runs_section(s.points),
     #slow > 0 and page.folded {
       id = "slow", title = text.plural(#slow, "run") .. " missed the scenario's limits on speed",

@@ -18,15 +18,16 @@ local terminal = {}
 
 -- "19 valid, 1 invalid"
 function terminal.verdicts(target)
-  local counts = list.map({ "valid", "invalid", "unknown", "none" }, function(verdict)
-    local count = target.verdicts[verdict]
-    return count > 0 and ("%d %s"):format(count, verdict == "none" and "broken" or verdict)
-  end)
+  local v, left = target.verdicts, #list.pluck(target.runs, "interrupted")
+  local kinds = { { v.valid, "valid" }, { v.invalid, "invalid" }, { v.unknown, "unknown" }, { v.none - left, "broken" },
+    { left, "not run" } }
+  local counts = list.map(kinds, function(kind) return kind[1] > 0 and table.concat(kind, " ") end)
   return counts[1] and table.concat(counts, ", ") or "no run"
 end
 
 local function with_range(f)
-  return figure.text(f) .. (f.min == f.max and "" or ("  %s..%s"):format(text.figure(f.min), text.figure(f.max)))
+  return figure.text(f)
+    .. (f.min == f.max and "" or ("  %s..%s"):format(figure.number(f.min, f), figure.number(f.max, f)))
 end
 
 local function figures_table(c, rows, cell, pad)
@@ -35,7 +36,7 @@ local function figures_table(c, rows, cell, pad)
   table.insert(lines, { "runs", table.unpack(list.map(c.targets, terminal.verdicts)) })
   for _, row in ipairs(rows) do
     local figures = figure.all(c.targets, row)
-    table.insert(lines, { row.label, table.unpack(list.map(figures, cell)) })
+    table.insert(lines, { text.one_line(row.label), table.unpack(list.map(figures, cell)) })
     table.insert(shown, figures)
   end
   return list.flat { text.table(lines, text.pad_right, pad), figure.explain_marks(shown) }
@@ -59,40 +60,40 @@ end
 function terminal.opening_command(run) return run.open or run.replay end
 
 local function opening_lines(c)
-  return { "", c.simulated_time and "To open a run with its report (any seed works):" or "To open the first runs:",
+  return { c.simulated_time and "To open a run with its report (any seed works):" or "To open the first runs:",
     table.unpack(list.map(c.targets, function(t) return "  " .. terminal.opening_command(t.runs[1]) end)) }
 end
 
+-- A command is never wrapped, so that it can be copied.
+local function remedy_lines(a)
+  return list.flat(list.map(a.remedies, function(r) return { r.purpose, "  " .. r.command } end))
+end
+
 function terminal.whole(c)
+  local a = answer.of(c)
   return text.lines(list.flat {
-    list.map(c.conclusions, text.wrap),
+    list.map(answer.paragraphs(a), text.wrap),
+    remedy_lines(a),
     { "" },
     c.agreement and list.flat { agreement_table(c), { "" } } or {},
     { "each metric: median  minimum..maximum of all runs" },
     figures_table(c, c.targets[1].figures, with_range, text.pad_right),
     breakdown.parts_text(c.targets),
+    { "" },
     opening_lines(c),
   })
 end
 
 function terminal.brief(c)
   local a = answer.of(c)
-  local claims = list.map(list.without(a.claims, { a.main }), function(made) return made.verdict .. "." end)
-  if a.main then
-    table.insert(claims, 1, table.concat(list.flat { { a.main.verdict .. "." }, list.slice(a.main.causes, 1, 1),
-      a.main.caveats }, " "))
-  elseif a.conditions.faults and a.summary == a.notes[1] and not c.agreement then
-    table.insert(claims, 1, table.remove(a.notes, 1))
-  end
-  if a.region then table.insert(claims, math.min(2, #claims + 1), a.region) end
-  local rows = list.pluck(answer.shown_topics(c, a), "row")
   return text.lines(list.flat {
-    list.map(claims, text.wrap),
-    { claims[1] and "" or false },
-    c.agreement and agreement_table(c) or figures_table(c, rows, figure.text, text.pad_left),
+    list.map(list.flat { { a.summary }, answer.verdicts(a) }, text.wrap),
     { "" },
-    list.map(list.flat { a.notes, answer.caveats(a) }, text.wrap),
-    { "These are medians. --verbose prints the method, all causes and caveats, and all metrics." },
+    c.agreement and agreement_table(c) or figures_table(c, list.pluck(a.topics, "row"), figure.text, text.pad_left),
+    { "" },
+    list.map(list.flat { answer.caveats(a), a.notes }, text.wrap),
+    remedy_lines(a),
+    { "These are medians. --verbose prints the method, all causes, and all metrics." },
     opening_lines(c),
   })
 end
@@ -132,13 +133,13 @@ end
 
 -- A line for each target, seed and figure.
 function terminal.csv(c)
-  local lines = { "scenario,world,target,seed,verdict,metric,operation,region,unit,value" }
+  local lines = { "scenario,world,target,seed,verdict,metric,operation,region,unit,value,fault" }
   for _, t in ipairs(c.targets) do
     for _, run in ipairs(t.runs) do
       for _, f in ipairs(run.figures or {}) do
         table.insert(lines, terminal.csv_line {
           c.scenario, t.world, t.name, run.seed, run.verdict, f.metric, f.operation or "", f.region or "", f.unit,
-          f.value,
+          f.value, f.fault or "",
         })
       end
     end

@@ -2,6 +2,7 @@
 local chart = require "reports.chart"
 local breakdown = require "reports.compare.breakdown"
 local claim = require "reports.compare.claim"
+local doubt = require "reports.compare.doubt"
 local figure = require "reports.compare.figure"
 local method = require "reports.compare.method"
 local compare = require "reports.compare.page"
@@ -10,7 +11,6 @@ local list = require "reports.list"
 local page = require "reports.page"
 local text = require "reports.text"
 
-local NEEDS_MAX = 2 -- in each half of a protocol's advice
 local LIMITS = {
   { "Simplicity", "No run can measure how hard a protocol is to understand or to implement." },
   { "Community and tools", "They belong to products such as etcd and ZooKeeper, and are not measured." },
@@ -24,40 +24,38 @@ local LIMITS = {
 local tradeoffs = {}
 
 local function superlative(row)
-  if row.more_is_better then return "the highest " .. row.metric end
+  if row.more_is_better then return row.unit == "%" and "the highest fraction" or "the highest throughput" end
   return row.unit == "ms" and "the shortest time" or "the fewest"
 end
 
 -- Adds to a piece of evidence what it shows: its `claim`, or else `why` it has none.
-local function judge(study, question, e)
+local function judge(study, e)
   local c = study.comparisons[e.comparison + 1]
-  e.c, e.topic, e.protocols = c, question.topic, list.slice(c.targets, 1, study.protocols)
+  e.c, e.protocols = c, list.slice(c.targets, 1, study.protocols)
   e.row = figure.row(e.protocols, e.metric)
   e.mark = ("[%d]"):format(e.comparison + 1)
   e.title = ("%s%s %s"):format(e.label, e.row and e.row.unit ~= "1/op" and ", " .. e.row.unit or "", e.mark)
-  local r = e.row and figure.is_apt(figure.conditions(c), e.row) and figure.rank(e.protocols, e.row)
+  local r, why_not = doubt.rank(figure.conditions(c), e.protocols, e.row or { metric = e.metric })
   if not c.all_valid then
     e.why = "some runs are not valid, so the metrics are not comparable."
-  elseif figure.conditions(c).too_few_clients then
-    e.why = "there are too few clients to name a winner."
-  elseif not e.need then
+  elseif not e.is_ranked then
     e.why = nil -- the figure is only shown
-  elseif not r then
-    e.why = "these runs cannot tell the protocols apart by this metric."
   elseif c.seeds_count < figure.RUNS_MIN then
     e.why = ("it takes at least %d seeds to tell a difference from noise."):format(figure.RUNS_MIN)
+  elseif not r then
+    e.why = ("not ranked, because %s."):format(why_not.because)
   elseif not r.worse[1] then
     e.why = ("no clear winner, at %s."):format(figure.medians(r.measured, e.row))
   else
     e.claim = claim.make(e.row, r, superlative(e.row))
-    e.best, e.worst = list.pluck(r.best, "name"), list.pluck(figure.worst(r.worse, e.row), "name")
+    e.best = list.pluck(r.best, "name")
   end
   return e
 end
 
 local function all_evidence(study)
   return list.flat(list.map(study.questions, function(q)
-    return list.map(q.evidence, function(e) return judge(study, q, e) end)
+    return list.map(q.evidence, function(e) return judge(study, e) end)
   end))
 end
 
@@ -88,41 +86,18 @@ function tradeoffs.answers(study)
   return list.map(study.questions, function(q) return text.lines(sentences(q, function(made) return made.text end)) end)
 end
 
--- Returns the evidence in which a protocol is in the `group`, beginning with that which it shares with the fewest
--- others. The figures of one question are much alike, so each gives only one.
-local function telling_evidence(evidence, name, group)
-  local found = list.filter(evidence, function(e) return list.has(e[group], name) end)
-  local by_topic = list.groups(list.sorted(found, function(e) return #e[group] end), function(e) return e.topic end)
-  return list.slice(list.pluck(by_topic, 1), 1, NEEDS_MAX)
-end
-
--- Returns the `names` of the protocols that get the same advice, their `wins`, and when to `choose` or `avoid` them.
-local function advice(evidence)
-  if not list.find(evidence, function(e) return e.claim end) then return {} end
-  local all = list.map(evidence[1].protocols, function(t)
-    local wins, losses = telling_evidence(evidence, t.name, "best"), telling_evidence(evidence, t.name, "worst")
-    local function needs(some)
-      return table.concat(list.map(some, function(e) return e.need .. " " .. e.mark end), ", or ")
-    end
-    return { name = t.name, wins = wins, choose = needs(wins), avoid = needs(losses) }
-  end)
-  return list.map(list.groups(all, function(a) return a.choose .. "\n" .. a.avoid end), function(same)
-    same[1].names = list.pluck(same, "name")
-    return same[1]
-  end)
-end
-
--- Returns the headline, and a sentence about its cause or nil.
 local function headline_of(evidence)
-  local decided = list.filter(evidence, function(e) return e.claim end)
-  if not decided[1] then return "No protocol is ranked: " .. evidence[1].why:gsub("%.$", "") end
-  local wins = list.groups(list.flat(list.pluck(decided, "best")), function(name) return name end)
-  wins = list.sorted(wins, function(group) return -#group end)
-  local leaders = list.pluck(list.filter(wins, function(group) return #group == #wins[1] end), "key")
-  local count = ("%s %s among the best at %d of the %s that tell the protocols apart.")
-    :format(text.list(leaders), leaders[2] and "are" or "is", #wins[1], text.plural(#decided, "metric"))
-  if #wins[1] == #decided then return text.list(leaders) .. " cannot be beaten in these runs", count end
-  return "No protocol is best at everything", count
+  local decided = #list.pluck(evidence, "claim")
+  if decided == 0 then return "No protocol is ranked: " .. evidence[1].why:gsub("%.$", "") end
+  return ("The protocols clearly differ in %d of %d ranked metrics"):format(decided, #list.pluck(evidence, "is_ranked"))
+end
+
+-- Returns how the protocols differ from their papers, which can change any row of the matrix.
+local function remarks(evidence) return evidence[1].c.all_valid and method.remarks(evidence[1].protocols) or {} end
+
+-- Returns the caveats of one row of the matrix, or why it has no winner.
+local function caveats_of(e, evidence)
+  return e.claim and list.without(e.claim.caveats, remarks(evidence)) or { e.why }
 end
 
 local function explain_marks(evidence)
@@ -147,14 +122,13 @@ end
 
 function tradeoffs.brief(study)
   local evidence = all_evidence(study)
-  local lines = list.map(advice(evidence), function(a)
-    local sentence = a.wins[1] and "Choose %s if you need %s." or "No metric favours %s."
-    local choose = sentence:format(text.list(a.names), a.choose)
-    return text.wrap(choose .. (a.avoid ~= "" and (" Not if you need %s."):format(a.avoid) or ""))
+  local lines = list.map(list.pluck(evidence, "claim")[1] and evidence, function(e)
+    local said = list.flat { { e.claim and e.claim.verdict .. "." }, caveats_of(e, evidence) }
+    return said[1] and text.wrap(text.capital(e.label) .. ": " .. table.concat(said, " "))
   end)
   return text.lines(list.flat {
-    { headline_of(evidence) .. "." }, lines, { "" }, matrix_text(evidence),
-    { "", "The simulator is a model. --verbose and the page give the methods, the causes and the caveats." },
+    { headline_of(evidence) .. "." }, lines, list.map(remarks(evidence), text.wrap), { "" }, matrix_text(evidence),
+    { "", "The simulator is a model. --verbose and the page give the methods and the causes." },
   })
 end
 
@@ -165,7 +139,7 @@ function tradeoffs.whole(study)
     table.insert(lines, q.question .. "\n" .. paragraphs)
   end
   return text.lines(list.flat {
-    lines, list.map(method.remarks(evidence[1].protocols), text.wrap), { "" }, matrix_text(evidence),
+    lines, list.map(remarks(evidence), text.wrap), { "" }, matrix_text(evidence),
     { "", "The simulator is a model; the page says what these metrics leave out." },
   })
 end
@@ -178,13 +152,14 @@ local function matrix(evidence)
       return html.div { class = list.has(e.best, t.name) and "marked", data_name = t.name, figure.text(f),
         f.runs > 0 and chart.bar({ value = f.median }, most) }
     end)
-    return { { e.title, not e.c.all_valid and { " ", page.chip("invalid", "not valid") } }, table.unpack(cells) }
+    local chip = not e.c.all_valid and { " ", page.chip("invalid", "not valid") }
+    return { { e.title, chip, page.notes { table.concat(caveats_of(e, evidence), " ") } }, table.unpack(cells) }
   end))
 end
 
 -- The matrix has the numbers, so this has only what explains them, and the targets that it lacks.
 local function question_section(q)
-  local said = sentences(q, function(made) return table.concat(list.flat { made.causes, made.caveats }, " ") end)
+  local said = sentences(q, function(made) return table.concat(made.causes, " ") end)
   local unranked = list.flat(list.map(q.evidence, function(e)
     return list.map(list.without(e.c.targets, e.protocols), function(t)
       return ("%s, %s: %s."):format(t.name, e.title, figure.text(figure.of(t, e.metric)))
@@ -197,40 +172,29 @@ local function question_section(q)
     list.map(commands, function(command)
       local e = command[1]
       return { page.command("Replay " .. e.mark, command.key),
-        page.more { breakdown.parts(e.c.targets), compare.other_figures(e.c, {}) } }
+        page.more { breakdown.parts(e.c.targets), compare.other_figures(e.c, {}),
+          page.notes { method.threshold { e.c } } } }
     end),
   }
 end
 
 function tradeoffs.write(study)
   local evidence = all_evidence(study)
-  local headline, lead = headline_of(evidence)
-  local choices = list.map(advice(evidence), function(a)
-    -- The section of the question does not repeat this cause.
-    local explained = list.find(a.wins, function(e)
-      return list.has(a.names, e.claim.ranking.first.name) and e.claim.causes[1]
-    end)
-    local cause = explained and { text.capital(explained.label), ": ", table.remove(explained.claim.causes, 1) }
-    return { text.list(a.names), { a.choose, cause and html.p { class = "note", cause } }, a.avoid }
-  end)
-  local columns = { { "", class = "k" }, "Choose it if you need", "Avoid it if you need" }
   return compare.render(study.comparisons, {
     kind = "tradeoffs",
     about = { text.plural(study.protocols, "protocol"), "sim world" },
-    headline = headline,
-    lead = lead,
+    headline = headline_of(evidence),
     command = study.again,
-    #choices > 0 and page.section { id = "advice", class = "advice stacked", page.table(columns, choices) },
     page.section {
       id = "glance", class = "matrix", title = "The evidence",
       note = "medians of the runs" .. (list.flat(list.pluck(evidence, "best"))[1] and "; the best are marked" or ""),
-      matrix(evidence), page.notes(explain_marks(evidence)), html.aside(page.notes(workloads(evidence))),
+      matrix(evidence), page.notes(explain_marks(evidence)), page.notes(remarks(evidence)),
+      html.aside(page.notes(workloads(evidence))),
     },
     list.map(study.questions, question_section),
     page.folded {
       id = "limits", title = "What these metrics do not say",
       list.map(LIMITS, function(limit) return html.p { html.b { limit[1], ". " }, limit[2] } end),
-      page.notes(evidence[1].c.all_valid and method.remarks(evidence[1].protocols) or {}),
     },
   })
 end

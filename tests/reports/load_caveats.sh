@@ -28,12 +28,12 @@ return {
 LUA
 reports far.lua
 # A third of 40 requests a second are due in c, and those of 35 s run out of time.
-expect_says "the median of a dead region is a timeout" "$out" '^all in c +[0-9]+ +(4[0-9]|5[0-3])[0-9] +5[0-9]{3}\+\^'
+expect_says "the median of a dead region is a timeout" "$out" '^all in c +[0-9]+ +(4[0-9]|5[0-3])[0-9] +5[0-9]{3}\^ '
 expect_says "the report says how many clients would do" "$out" 'too few clients. About [23][0-9]{2} would do'
 for place in out shown run_page latency_page; do
     expect_says "$place explains the timeout" "${!place}" 'with \^ is set by the clients'
 done
-expect_says "so does a headline" "$latency_page" 'the p99 is at least [0-9.]+ s \(set by the clients'
+expect_says "a headline has the gravest mark" "$latency_page" 'the p99 is [0-9.]+ s \(with too few clients\)'
 expect_same "show has the percentiles of the report" "$(awk '$1 == "write" {print $6, $7, $8}' <<<"$shown")" \
     "$(awk '$1 == "write" && $2 != "in" {print $4, $5, $6}' <<<"$out")"
 expect "the plotted p99 counts requests without an answer" \
@@ -62,11 +62,11 @@ expect_same "so does a comparison" "$(count 'hide stalls' "$out")" 1
 
 lost=(compare region-loss --targets "raft,epaxos" --seeds 1..4 --time 30 --set region=va --set loss=cut)
 run "${lost[@]}" --set clients=12
-expect_says "a comparison says that the clients are too few" "$out" '^There are too few clients to name a winner'
-expect_same "and names none" "$(count 'has the' "$out")" 0
-enough=$(tr -s ' \n' ' ' <out.txt | sed 's/.*Use --set clients=\([0-9]*\).*/\1/')
+expect_says "a comparison says that the clients are too few" "$out" '^No target is ranked .* too few clients'
+expect_same "and names no winner under the faults" "$(count 'has the .* under' "$out")" 0
+enough=$(sed -n 's/^  harrow compare .* --set clients=\([0-9]*\).*/\1/p' out.txt)
 run "${lost[@]}" --set "clients=$enough" --out enough
-expect_says "the number that it advises is enough" "$out" '^epaxos has the highest availability'
+expect_says "the number that it advises is enough" "$out" '^epaxos has the shortest outage'
 run "${lost[@]}" --set clients=4096 --out plenty
 # A percentile with * rests on so few operations that any other trace moves it. A few operations also decide the
 # mean time in queues, which differs twofold between seeds, so it only has to stay within their range.

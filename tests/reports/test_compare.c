@@ -609,9 +609,9 @@ static void the_csv_is_a_line_per_target_seed_and_figure(void **state) {
     const char *text = render_text("compare.terminal.csv", root);
     json_decref(root);
     assert_int_equal(lines_of(text), 1 + 4 * rows);
-    assert_non_null(strstr(text, "\nx.lua,sim,raft,2,valid,messages_per_op,,,1/op,1\n"));
-    assert_non_null(strstr(text, ",\"<script>alert(1)</script>,\"\"quoted\"\"\",1,valid,throughput,,,ops/s,10\n"));
-    assert_non_null(strstr(text, "\nx.lua,sim,raft,1,valid,latency_p99,read,,ms,10\n"));
+    assert_non_null(strstr(text, "\nx.lua,sim,raft,2,valid,messages_per_op,,,1/op,1,\n"));
+    assert_non_null(strstr(text, ",\"<script>alert(1)</script>,\"\"quoted\"\"\",1,valid,throughput,,,ops/s,10,\n"));
+    assert_non_null(strstr(text, "\nx.lua,sim,raft,1,valid,latency_p99,read,,ms,10,\n"));
     history_free(p.h);
 }
 

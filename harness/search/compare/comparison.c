@@ -80,34 +80,6 @@ static int parse_worlds(struct compare *k, const char *worlds[2], struct error *
     return error_set(e, "--worlds takes two different worlds, as in --worlds sim,local");
 }
 
-static bool tolerates_byzantine(const struct target_runs *s) {
-    return protocol_find(s->target) && protocol_find(s->target)->tolerates_byzantine;
-}
-
-static uint32_t cluster_size(const struct run_options *o) { /* 0 if the scenario refuses these options */
-    struct script *s;
-    if (scenario_check(o, &s, &(struct error){""})) return 0;
-    uint32_t nodes = script_scenario(s)->world.nodes - script_scenario(s)->world.spares;
-    script_free(s);
-    return nodes;
-}
-
-/* Where the other targets tolerate f crashes with 2f + 1 nodes, a protocol for Byzantine faults gets 3f + 1. A size
- * that the user has set stays, and so does one that the scenario depends on. */
-static void set_fair_size(const struct compare *k, struct target_runs *s) {
-    const struct target_runs *other = k->sides, *end = k->sides + k->sides_count;
-    while (other < end && tolerates_byzantine(other)) other++;
-    if (other == end || s->options.sets_count == 2 * SETS_MAX) return;
-    for (size_t i = 0; i < s->options.sets_count; i++)
-        if (strcmp(s->sets[i].key, "nodes") == 0) return;
-
-    uint32_t nodes = cluster_size(&other->options), fair = (nodes - 1) / 2 * 3 + 1;
-    if (fair <= nodes || cluster_size(&s->options) != nodes) return;
-    snprintf(s->fair_size, sizeof s->fair_size, "%u", fair);
-    s->sets[s->options.sets_count++] = (struct script_set){"nodes", s->fair_size};
-    if (cluster_size(&s->options) != fair) s->options.sets_count--;
-}
-
 static int add_sides(struct compare *k, struct error *e) {
     struct target_list list;
     const char *worlds[2] = {k->request.options.world};
@@ -117,8 +89,6 @@ static int add_sides(struct compare *k, struct error *e) {
         if (add_side(k, list.names[i], worlds[0], e)) return -1;
         if (worlds[1] && add_side(k, list.names[i], worlds[1], e)) return -1;
     }
-    for (struct target_runs *s = k->sides; s < k->sides + k->sides_count; s++)
-        if (tolerates_byzantine(s)) set_fair_size(k, s);
     if (k->sides_count < 2 && !k->sweep)
         return error_set(e, "--targets needs at least two targets to compare, such as --targets raft,%s",
                          strcmp(k->sides[0].name, "epaxos") == 0 ? "multipaxos" : "epaxos");
@@ -160,7 +130,7 @@ static int check_thresholds(const struct compare *k, struct error *e) {
 
 int compare_prepare(struct compare *k, struct error *e) {
     k->seeds = k->batch->has_seeds ? k->batch->seeds : (struct seed_range){1, 5};
-    if (add_sides(k, e) || read_scenario(k, e) || check_thresholds(k, e)) return -1;
+    if (add_sides(k, e) || compare_make_fair(k, e) || read_scenario(k, e) || check_thresholds(k, e)) return -1;
     uint64_t count = k->seeds.last - k->seeds.first;
     if (count >= RUNS_MAX / k->sides_count)
         return error_set(e, "too many --seeds: at most %u runs are allowed, which is %u seeds for %u targets", RUNS_MAX,
@@ -272,7 +242,8 @@ static char *point_command(const struct compare *k) {
         bool is_swept = false, has_moved = false;
         for (uint32_t a = 0; a < k->sweep->axes_count; a++) is_swept |= strcmp(k->sweep->axes[a].name, set->key) == 0;
         for (const struct target_runs *t = k->sides; t < k->sides + k->sides_count; t++)
-            has_moved |= !sets_find(t->sets, t->options.sets_count, set->key);
+            has_moved |= !sets_find(t->sets, t->options.sets_count, set->key) &&
+                         target_spec_sets(target_of(t->target), set->key);
         if (is_swept && has_moved)
             buffer_printf(&own, ":%s=%s", set->key, set->value);
         else
@@ -289,15 +260,18 @@ static char *point_command(const struct compare *k) {
     return command;
 }
 
-static char *repeating_command(const struct compare *k) {
-    struct run_options o = k->common;
-    /* Only a sweep accepts a single target. */
-    if (k->sweep) return k->sides_count > 1 ? point_command(k) : xstrdup(k->sweep->command);
+char *compare_command_with(const struct compare *k, struct run_options o) {
     if (!k->worlds) return compare_command(o, k->names, k->seeds.last);
     o.world = world_kinds[0].name; /* the default, which the command leaves out */
     char *plain = compare_command(o, k->names, k->seeds.last), *command = xformat("%s --worlds %s", plain, k->worlds);
     free(plain);
     return command;
+}
+
+static char *repeating_command(const struct compare *k) {
+    /* Only a sweep accepts a single target. */
+    if (k->sweep) return k->sides_count > 1 ? point_command(k) : xstrdup(k->sweep->command);
+    return compare_command_with(k, k->common);
 }
 
 /* A run that did not end has no threshold, and no metrics to switch. */
@@ -392,6 +366,20 @@ static json_t *numbers_json(const double *numbers, size_t count) {
     return array;
 }
 
+/* Returns the median over the runs of a p50 of the requests that met a fault, or of those that met none; or NULL. */
+static json_t *partial_p50_json(const struct compare_row *row, const struct compared_target *t, bool with_faults) {
+    double *values_ms = xmalloc(t->runs_count * sizeof *values_ms);
+    uint32_t count = 0;
+    for (const struct compared_run *run = t->runs; row->permille == 500 && run < t->runs + t->runs_count; run++) {
+        const struct latency *l = run->done ? compare_latency(row, run->measured) : NULL;
+        uint64_t ns = !l ? 0 : with_faults ? l->faulty_p50_ns : l->calm_p50_ns;
+        if (ns) values_ms[count++] = (double)ns / 1e6;
+    }
+    json_t *median = count ? json_real(spread_of(values_ms, count).median) : NULL;
+    free(values_ms);
+    return median;
+}
+
 static json_t *spread_json(const struct compare_row *row, const struct compared_target *t) {
     struct spread s = compare_spread(row, t);
     json_t *o = figure_json(row);
@@ -404,9 +392,10 @@ static json_t *spread_json(const struct compare_row *row, const struct compared_
     const char *marks = compare_marks(row, t);
     if (*marks) json_object_set_new(o, "marks", json_string(marks));
     double *values = compare_values(row, t, &s.count);
-    json_t *more = json_pack("{s:o, s:b, s:o, s:o*, s:o*}", "label", result_text(compare_row_label(row)),
+    json_t *more = json_pack("{s:o, s:b, s:o, s:o*, s:o*, s:o*, s:o*}", "label", result_text(compare_row_label(row)),
                              "more_is_better", row->more_is_better, "values", numbers_json(values, s.count), "low",
-                             json_real(s.low), "high", json_real(s.high));
+                             json_real(s.low), "high", json_real(s.high), "calm", partial_p50_json(row, t, false),
+                             "faulty", partial_p50_json(row, t, true));
     free(values);
     return with_unprinted(o, more);
 }
@@ -477,7 +466,8 @@ static json_t *run_json(const struct compared_run *run, const struct pool_report
     if (!run->done) return with_unprinted(o, json_pack("{s:b}", "interrupted", run->interrupted));
     json_object_set_new(o, "overloaded", json_boolean(m->overloaded));
     json_object_set_new(o, "closed_loop", json_boolean(m->closed_loop));
-    if (m->too_few_clients) json_object_set_new(o, "clients_needed", json_integer(m->clients_needed));
+    if (m->clients_to_compare) json_object_set_new(o, "clients_needed", json_integer(m->clients_to_compare));
+    if (*m->leader_region) json_object_set_new(o, "leader_region", json_text(m->leader_region));
     if (run->slow) json_object_set_new(o, "slow", json_true());
     json_t *figures = json_array(), *settings = json_object();
     for (uint32_t i = 0; rows && i < count; i++) {
@@ -549,8 +539,11 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
                           "world", t->world, "target", json_text(s->target), "mutant", json_text_or_null(s->mutant),
                           "verdicts", "valid", t->valid, "invalid", t->invalid, "unknown", t->unknown, "none",
                           t->broken, "slow", t->slow ? json_integer(t->slow) : NULL, "figures", figures, "runs", runs);
-    return with_unprinted(o, json_pack("{s:i, s:b, s:o*}", "not_valid", compare_not_valid(t), "overloaded",
-                                       target_is_overloaded(t), "latencies", k->sweep ? NULL : latencies_json(t)));
+    return with_unprinted(o, json_pack("{s:i, s:b, s:b, s:f, s:o*}", "not_valid", compare_not_valid(t), "overloaded",
+                                       target_is_overloaded(t), "has_full_load",
+                                       t->runs->measured->clients >= FULL_LOAD_CLIENTS, "late_after_ms",
+                                       (double)k->comparison.threshold.ns / 1e6, "latencies",
+                                       k->sweep ? NULL : latencies_json(t)));
 }
 
 /*| @term compare-json [json/results]
@@ -571,7 +564,7 @@ static json_t *target_json(const struct compare *k, uint32_t number, const struc
  *| @option targets object[] -- each target's verdicts, its `figures` (the metrics, with quartiles and `marks`), and its
  *|   `runs`. Each run has `figures`, `settings`, `faults`, `closed_loop`, and the command `replay` that runs its seed
  *|   again. A run with too few clients also has `clients_needed`. If no run of a target has a metric, its `median`,
- *|   `min`, `q1`, `q3` and `max` are `null`
+ *|   `min`, `q1`, `q3` and `max` are `null`. With regions, a run's `leader_region` is the one that led longest
  *| @option warnings string[] = absent -- the notes of all runs, without duplicates
  *| @option shards object = absent -- the [problems that a merge found](hunts.md#shards)
  *| @option version string -- the release of harrow */
@@ -591,8 +584,9 @@ json_t *compare_json(const struct compare *k, bool with_details) {
                           k->worlds ? agreement_json(c) : NULL, "targets", targets);
     json_object_set_new(o, "late_after_ms", json_real((double)c->threshold.ns / 1e6));
     json_object_set_new(o, "late_after_source", json_string(threshold_source_names[c->threshold.source]));
-    with_unprinted(o, json_pack("{s:o, s:b, s:i}", "doc", result_text(c->doc), "simulated_time", !k->batch->real_time,
-                                "seeds_count", c->targets->runs_count));
+    with_unprinted(o,
+                   json_pack("{s:o, s:b, s:i, s:o}", "doc", result_text(c->doc), "simulated_time", !k->batch->real_time,
+                             "seeds_count", c->targets->runs_count, "remedies", remedies_json(k)));
     json_object_set_new(o, "conclusions", render_list("compare.answer.conclusions", o));
     texts_free();
     return o;

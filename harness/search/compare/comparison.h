@@ -2,31 +2,34 @@
  * target is there twice. Each file here prepares its runs, and sums them up as JSON.
  *
  *   comparison.c  turns the list of targets into the options of their runs, runs them, and collects the results
+ *   fairness.c    adjusts the size, the timeout and the leader of single targets
+ *   remedies.c    the commands that remove a doubt about the result
  *   agreement.c   how well two worlds agree
  *   grid.c        a sweep: parses its values, and makes a comparison with a fitted scenario for each point
  *   curves.c      the knee of each target in a sweep of the load, and what limits it
  *   questions.c   the comparisons that `harrow tradeoffs` runs
  *
  * For the modules in reports/compare/, these objects of the JSON have an unprinted part:
- *   a figure      label, more_is_better, values (of the runs), and the confidence interval of its median: low, high
+ *   a figure      label, more_is_better, values (of the runs), and the confidence interval of its median: low, high.
+ *                 A p50 may also have its medians without and with faults: calm, faulty
  *   a run         remark, third_party, schedule_hash, and with details its rates (ops/s in each bin), bin_seconds, and
  *                 around (for each name of a fault: triples of the time since its start, ops/s and the mean latency)
- *   a target      not_valid, overloaded, latencies (pairs of ms and the percentage of operations up to there)
- *   a comparison  doc, simulated_time, seeds_count
+ *   a target      not_valid, overloaded, has_full_load, late_after_ms, latencies (pairs of ms and the percentage of
+ *                 operations up to there)
+ *   a comparison  doc, simulated_time, seeds_count, remedies (the commands clients, capacity and leader)
  *   a cell        label (a cell of the agreement of two worlds); a reversal has the name of its figure
  *   a point       values (as they were typed, one for each parameter)
  *   a sweep       figures, confidence
  *   a curve       all_valid, and the indices of its knee and of its limit: point, limit_point
- *   evidence      workload, need, change (see struct evidence in questions.c)
+ *   evidence      workload, is_ranked, change (see struct evidence in questions.c)
  *   a study       protocols (their number; they are the first targets of each comparison) */
 #pragma once
 
 #include "harness/search/run_batch.h"
 
 #define RUNS_MAX 10000u
-/* The most clients that a sweep chooses. `harrow tradeoffs` uses as many, since more give larger batches.
- * The bundled store has 1,024 sessions, and a client that times out takes a new one. */
-#define FULL_LOAD_CLIENTS 800
+/* harrow chooses no shorter timeout for a third-party system, where it ends the whole operation, and also a probe. */
+#define CHOSEN_TIMEOUT_MIN_S 0.2
 static_assert(REGIONS_MAX <= MEASURE_REGIONS_MAX, "every region has its figures");
 
 struct target_runs {               /* one side of the comparison: a target and its runs */
@@ -74,6 +77,11 @@ int compares_run(struct compare *all, size_t count, struct error *e);
 uint32_t compares_not_valid(const struct compare *all, size_t count); /* counts the runs */
 int compares_status(const struct compare *all, size_t count);
 
+char *compare_command_with(const struct compare *k, struct run_options o); /* for the targets and seeds of k */
+int compare_make_fair(struct compare *k, struct error *e);
+bool side_sets_itself(const struct target_runs *s, const char *key); /* as in raft:clients=3 */
+void sets_remove(struct script_set *sets, size_t *count, const char *key);
+
 /* A sweep is a grid of comparisons: the same scenario, targets and seeds for each value of one or two parameters. The
  * first parameter is the x axis of the plots. Each value of the second has its own plots, called a panel. */
 #define SWEEP_AXES_MAX 2u
@@ -101,6 +109,7 @@ struct choices { /* what harrow chose for the points of a sweep */
     struct chosen {
         double low, high; /* 0 if harrow chose nothing */
     } clients, start, measured;
+    struct chosen too_short; /* the time that a run would need for a late start */
     bool preset, free_steps; /* harrow added the preset of costs; a simulated step costs nothing */
     bool closed_loop;        /* harrow set the rate to 0 */
     double operations;       /* that become due in one run of each point, in total */
@@ -127,6 +136,7 @@ json_t *compare_json(const struct compare *k, bool with_details);
 json_t *grid_json(const struct grid *s, bool with_details);
 json_t *grid_parameters_json(const struct grid *s, uint32_t point);
 json_t *curve_json(const struct grid *s, uint32_t first_point, uint32_t target);
+json_t *remedies_json(const struct compare *k);
 json_t *agreement_json(const struct comparison *c);
 json_t *figure_json(const struct compare_row *row);        /* says which figure it is */
 json_t *with_unprinted(json_t *object, json_t *unprinted); /* returns `object` */

@@ -17,6 +17,7 @@
 #define OPS_WARMING 6         /* of each client */
 #define PATIENCE_MIN_S 0.02   /* see patience_s */
 #define PROCESS_SECONDS_MIN 5 /* measured of nodes that are processes, whose speed varies more */
+#define START_SHARE_MAX 0.65  /* of a run; the warm-up takes up to a fifth, and the rest is measured */
 #define FITTED_SETS_MAX 4u    /* that fit_point adds */
 
 static bool parse_decimal(const char *text, double *out) {
@@ -223,7 +224,10 @@ static void fit_time(struct fitting *f, double rate, double clients, double pati
     if (!shorten) warmup = fmin(warmup, time / 5);
     if (s->workload_config && start == 0 && !is_set(f, "start") && !is_declared(f, "start")) {
         start = election;
-        if (!shorten && start + warmup > time / 2) return;
+        if (!shorten && start > START_SHARE_MAX * time) {
+            record(&f->choices->too_short, ceil(start / START_SHARE_MAX));
+            return;
+        }
         set_number(f, "start", start);
         record(&f->choices->start, start);
     }
@@ -295,6 +299,11 @@ static char *choices_text(const struct choices *c) {
     print_chosen(&out, "To keep up with the rate, the sweep uses more clients than the scenario: ", c->clients,
                  ". --set clients=N fixes their number.");
     print_chosen(&out, "The clients start after ", c->start, " s, so that the first election is over (--set start).");
+    if (c->too_short.high > 0)
+        buffer_printf(&out,
+                      "The runs are too short to start the clients after the first election, so its backlog can raise "
+                      "the latencies. Use --time %g or more.\n",
+                      c->too_short.high);
     print_chosen(&out, "After a warm-up, each run measures ", c->measured, " s (--time, --warmup).");
     buffer_append(&out, "", 1);
     return (char *)out.data;
@@ -401,7 +410,7 @@ static char *repeating_command(struct grid *s) {
  *| In the plots, a line is the median over the seeds, and the band around it is a confidence interval for that median.
  *| To vary two parameters, give `--sweep` twice. The second parameter can have up to 12 values, each of which gets its
  *| own plots. `compare.csv` has the columns `scenario, world`, then the parameters, and then `target, metric,
- *| operation, region, unit, median, low, high, runs, not_valid, overloaded`.
+ *| operation, region, unit, median, low, high, runs, not_valid, overloaded, fault`.
  *|
  *| A sweep adjusts the settings below. It never changes a value that you give with `--set`, or a generator that you
  *| wrote yourself.
@@ -469,6 +478,7 @@ static json_t *figures_json(const struct grid *s) {
     for (uint32_t i = 0; i < count; i++) {
         json_t *figure = figure_json(&rows[i]);
         json_object_set_new(figure, "label", result_text(compare_row_label(&rows[i])));
+        json_object_set_new(figure, "more_is_better", json_boolean(rows[i].more_is_better));
         json_array_append_new(figures, figure);
     }
     free(rows);

@@ -10,13 +10,13 @@
 #define DEFAULT_SEEDS 4u /* fewer seeds cannot tell a difference from noise */
 #define COMPARISONS_MAX 32u
 
-enum { EVIDENCE_MAX = 4, EVIDENCE_SETS_MAX = 5, CAVEATS_MAX = 3 };
+enum { EVIDENCE_MAX = 5, EVIDENCE_SETS_MAX = 5, CAVEATS_MAX = 3 };
 
 struct evidence {               /* one figure of one comparison */
     const char *label, *metric; /* `metric` is as in struct compare_row; a latency is that of all operations */
     const char *scenario;       /* a shipped one */
     const char *sets[EVIDENCE_SETS_MAX][2]; /* as for --set: name and value */
-    const char *need;   /* completes "Choose it if you need"; without it, the protocols are not ranked */
+    enum { SHOWN, RANKED } use;
     const char *change; /* if set, the answer also gives the ratio to the evidence before, after these words */
     uint32_t warmup_s;  /* 0: leave out only the start */
 };
@@ -62,7 +62,8 @@ static bool has_leases(const struct protocol *p) {
 #define SEVEN_NODES {tolerates_byzantine, "it takes seven nodes to tolerate two faults, so the cluster has seven"}
 #define WRITES {"read_share", "0"}
 #define MOSTLY_READS {"read_share", "0.95"}
-#define STEADY_WRITES {"time", "27"}, {"clients", "64"}, WRITES
+#define STEADY_WRITES {"time", "27"}, {"clients", "400"}, WRITES
+#define SLOW(who) STEADY_WRITES, {"who", who}, {"late_after", "0.02"}
 #define LOST_LEADERS {"time", "30"}, {"clients", "400"}
 #define ONE_CLIENT {"clients", "1"}, {"time", "6"}, {"heartbeat", "0.2"}, {"election_timeout", "0.6"}
 
@@ -73,11 +74,9 @@ static const struct question questions[] = {
      "ranking can change. A node's messages include those of clients.",
      {{is_leaderless, "the CPU time that orders conflicting commands is not simulated"}, SEVEN_NODES},
      .evidence = {
-         {"writes at full load", "throughput", "saturation", {FULL_LOAD}, "the most writes to separate keys"},
-         {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD, {"conflict", "1"}},
-          "the most writes to one key"},
-         {"busiest node, messages for a write", "busiest_node_messages", "saturation", {FULL_LOAD},
-          "little load on any one node"}}},
+         {"writes at full load", "throughput", "saturation", {FULL_LOAD}, RANKED},
+         {"writes to one key at full load", "throughput", "saturation", {FULL_LOAD, {"conflict", "1"}}, RANKED},
+         {"busiest node, messages for a write", "busiest_node_messages", "saturation", {FULL_LOAD}, RANKED}}},
     {"Scaling of reads", "Do more nodes serve more reads?",
      "The same clients, but 95 % of their operations are linearizable reads, without leases. Only a protocol "
      "that answers reads on every node can gain. That depends on the implementation, so the protocols are not ranked.",
@@ -94,10 +93,9 @@ static const struct question questions[] = {
      {{waits_for_all, "a write passes all nodes, which are not ordered by distance, so the seed matters"},
       {tolerates_byzantine, "five nodes tolerate only one fault"}},
      .evidence = {
-         {"five regions, median", "latency_p50", "geo-5", {WRITES}, "fast writes across regions"},
-         {"five regions, p99", "latency_p99", "geo-5", {WRITES}, "a low p99 across regions"},
-         {"five regions and one key, median", "latency_p50", "geo-5", {WRITES, {"conflict", "1"}},
-          "fast writes to one key across regions"}}},
+         {"five regions, median", "latency_p50", "geo-5", {WRITES}, RANKED},
+         {"five regions, p99", "latency_p99", "geo-5", {WRITES}},
+         {"five regions and one key, median", "latency_p50", "geo-5", {WRITES, {"conflict", "1"}}, RANKED}}},
     {"Failover", "How long does service stop when the most important node dies?",
      "The leader's process is killed every few seconds. Failover is the time until some write is answered again. The "
      "election timeout is 0.3 s for all. For the outage, all clients write one key.",
@@ -105,28 +103,29 @@ static const struct question questions[] = {
                       "left unfinished, and a timer of the implementation decides how long"},
       SEVEN_NODES},
      .evidence = {
-         {"failover", "failover_median", "leader-kill", {LOST_LEADERS}, "a short failover"},
+         {"failover", "failover_median", "leader-kill", {LOST_LEADERS}, RANKED},
          {"longest outage of writes to one key", "longest_outage", "leader-kill",
-          {LOST_LEADERS, {"keys", "1"}, WRITES}, "short outages on a hot key"}}},
+          {LOST_LEADERS, {"keys", "1"}, WRITES}, RANKED}}},
     {"A slow replica", "Do writing clients notice one slow node?",
-     "One of five nodes has a slow CPU, then a slow disk, then slow links, for 6 s each.",
+     "One of five nodes has a slow CPU, then a slow disk, then slow links, for 6 s each. A p99 shows how slow the "
+     "worst writes are, but not how many are slow, so it is not ranked then.",
      {{waits_for_all, "a write waits for every node"},
       {is_leaderless, "there is no leader, so a random node is slow in both cases"}, SEVEN_NODES},
      .evidence = {
-         {"no slow node, p99", "latency_p99", "calm", {STEADY_WRITES, {"rate", "150"}}, "a low p99 in one data centre",
+         {"no slow node, p99", "latency_p99", "calm", {STEADY_WRITES, {"rate", "150"}}, RANKED,
           .warmup_s = 3},
-         {"slow follower, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "follower"}},
-          "a low p99 with a slow follower", .warmup_s = 3},
-         {"slow leader, p99", "latency_p99", "slow-replica", {STEADY_WRITES, {"who", "leader"}},
-          "a low p99 with a slow leader", .warmup_s = 3}}},
+         {"slow follower, p99", "latency_p99", "slow-replica", {SLOW("follower")}, .warmup_s = 3},
+         {"slow leader, p99", "latency_p99", "slow-replica", {SLOW("leader")}, .warmup_s = 3},
+         {"slow follower, served in 20 ms", "served_in_time", "slow-replica", {SLOW("follower")}, RANKED,
+          .warmup_s = 3},
+         {"slow leader, served in 20 ms", "served_in_time", "slow-replica", {SLOW("leader")}, RANKED, .warmup_s = 3}}},
     {"Messages for each operation", "How much do the nodes say to each other?",
      "Five nodes, one client and rare heartbeats, so that each message serves one operation. Reads use no lease. At "
      "full load, the metric shows only the size of the batches.",
      {{has_leases, "a read could use a lease, and would then need no message"}, SEVEN_NODES},
      .evidence = {
-         {"messages for a write", "messages_per_op", "saturation", {ONE_CLIENT}, "few messages for a write"},
-         {"messages for a read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}},
-          "few messages for a read"},
+         {"messages for a write", "messages_per_op", "saturation", {ONE_CLIENT}, RANKED},
+         {"messages for a read", "messages_per_op", "saturation", {ONE_CLIENT, {"read_share", "1"}}, RANKED},
          {"messages for a write at full load", "messages_per_op", "saturation", {FULL_LOAD}}}},
 };
 /* clang-format on */
@@ -210,8 +209,9 @@ static int add_question(struct study *s, const struct question *q, struct error 
         if (!k) return -1;
         json_t *o =
             json_pack("{s:s, s:s, s:i}", "label", v->label, "metric", v->metric, "comparison", (int)(k - s->compares));
-        json_array_append_new(evidence, with_unprinted(o, json_pack("{s:s, s:s*, s:s*}", "workload", workload_text(v),
-                                                                    "need", v->need, "change", v->change)));
+        json_array_append_new(evidence,
+                              with_unprinted(o, json_pack("{s:s, s:b, s:s*}", "workload", workload_text(v), "is_ranked",
+                                                          v->use == RANKED, "change", v->change)));
     }
     return 0;
 }

@@ -29,7 +29,7 @@ expect "a comparison of valid runs ends with 0" [ "$status" -eq 0 ]
 expect "its table has a column per target" says "$out" '^ +raft +epaxos$'
 expect "its table counts the runs" says "$out" '^runs +2 valid +2 valid$'
 expect "its table has figures" says "$out" '^committed, ops/s +[0-9.]+'
-expect "no line is wider than 100 columns" [ -z "$(grep -E '^.{101}' out.txt)" ]
+expect "only commands are wider than 100 columns" [ -z "$(grep -v '^  harrow ' out.txt | grep -E '^.{101}')" ]
 expect "it says where the page is" says "$out" '^page +one/compare.html$'
 first=$(grep -v '^CPU time\|^page' out.txt)
 run compare "${two[@]}" -j 2 --out two --verbose
@@ -71,7 +71,8 @@ for target in root["targets"]:
     for f in target["figures"]:
         values = [float(r["value"]) for r in rows
                   if r["target"] == target["name"] and r["metric"] == f["metric"]
-                  and r["operation"] == (f["operation"] or "") and r["region"] == (f["region"] or "")]
+                  and r["operation"] == (f["operation"] or "") and r["region"] == (f["region"] or "")
+                  and r["fault"] == f.get("fault", "")]
         assert len(values) == f["runs"]
         if not values:
             continue
@@ -130,11 +131,11 @@ expect_refused "a bad scenario is refused" 'no-such' compare no-such --targets r
 expect_refused "a bad setting is refused" 'nothing' compare cut.lua --targets raft,epaxos --set nothing=1
 run compare leader-kill --targets raft,raft:reads=lease,epaxos --seeds 1..4 --time 12 --set clients=100
 expect "settings are compared like targets" says "$out" '^raft:reads=lease has the lowest median latency of reads'
-expect "the answer comes in sentences" says "$out" '^epaxos has the shortest failover'
+expect "the answer comes in sentences" says "$out" '^epaxos has the shortest outage under kill'
 expect "the client's timeout does not dominate failover" says "$out" '^failover, median, ms +[345][0-9][0-9] '
 expect "the result fits one screen" [ "$(wc -l <out.txt)" -le 30 ]
 run compare cut.lua --targets raft,raft:message_bytes=16000 --seeds 1..4
-expect "noise is called noise" says "$out" '^These runs show no clear winner in median latency of writes, '
+expect "noise is called noise" says "$(tr -s ' \n' ' ' <out.txt)" 'No clear winner: [^.]*median latency of writes; '
 expect_refused "too many runs are refused" 'at most' compare cut.lua --targets raft,epaxos --seeds 1..1000000
 expect_refused "JSON and CSV at once are refused" 'one of them' compare "${two[@]}" --json --csv
 touch file

@@ -17,26 +17,22 @@ compare geo-5 --targets raft,epaxos,paxos --time 24 --set min_ops=100
 expect_silent "without faults, no target is most available" 'availab|failover'
 expect "the first election is no outage" all raft availability "\$1 == 100"
 expect "and is not in the tail of the latency" all raft latency_p999 "\$1 < 600"
-expect_says "a p99 far above the others is named" "$said" 'lowest p99: .*, and ([6-9]|1.)[0-9]{2} ms for paxos'
-expect_says "the fastest target has a price" "$said" '^epaxos has .* The price is more messages per operation \(1'
+expect_says "the p99 of a closed loop is not ranked" "$said" '^Not ranked, because a closed loop .*: p99'
 expect_says "a region that gains nothing is named" "$said" 'in va, the median of writes is [0-9.]+ ms for raft'
 expect_silent "a closed loop without saturation has no highest throughput" 'highest throughput'
-expect "no line is wider than 100 columns" [ -z "$(grep -E '^.{101}' out.txt)" ]
+expect "only commands are wider than 100 columns" [ -z "$(grep -v '^  harrow ' out.txt | grep -E '^.{101}')" ]
 
-compare leader-kill --targets raft,epaxos --time 12 --set clients=100
+compare leader-kill --targets raft,epaxos --time 12 --set clients=200
 expect "availability sees the failover, but not the clients' timeout" all raft availability "\$1 > 90 && \$1 < 98.5"
 expect "the longest outage is the failover" [ "$(paste <(values raft longest_outage) <(values raft failover_max) |
     awk '$1 < 900 && $1 - $2 < 50' | wc -l)" -eq 4 ]
-failover() { values "$1" failover_median | sort -g | awk 'NR == 2 { a = $1 } NR == 3 { printf "%.3g", (a + $1) / 2 }'; }
+served() { values "$1" fault_served_in_time | sort -g | awk 'NR == 3 { printf "%.3g", (a + $1) / 2 } { a = $1 }'; }
 expect_says "the page's headline has the medians of the runs" "$(grep -o '<h1>.*</h1>' page/compare.html)" \
-    ">epaxos has the shortest failover: $(failover epaxos) ms against $(failover raft) ms<"
-expect_says "the p99 is the price of the lowest median" "$said" '^raft has the lowest median .* price is a higher p99'
+    ">epaxos has the highest fraction served in time under kill: $(served epaxos) % against $(served raft) %<"
 expect_says "reads have their own median" "$said" '^raft has the lowest median latency of reads: 2\.0'
 expect_says "and their own cause" "$said" 'epaxos spends more time than raft waiting for disks \([0-9.]+ ms against 0\)'
-expect_says "the wait for the next write is not passed off as a failover" "$said" 'No node of epaxos reports'
-expect_says "the cause of a higher p99 is named" "$said" 'raft spends more time than epaxos waiting for a leader'
-expect_says "an election is named as one" "$said" 'until there is a new leader is [0-9]+ ms for raft'
-expect_silent "a killed leader refuses connections, so the clients need no timeout" "p99 of raft depends on the clients"
+expect_silent "the wait for the next write is not passed off as a failover" 'shortest failover'
+expect_silent "a killed leader refuses connections, so the clients need no timeout" "timeout sets the value"
 
 cat >silent.lua <<'EOF'
 return {
@@ -45,16 +41,15 @@ return {
 }
 EOF
 compare silent.lua --targets raft,epaxos --time 12
-expect_says "a silent leader makes the timeout the cause of the p99" "$said" \
-    "^The p99 of raft and epaxos depends on the clients' timeout \(1 s\)"
+expect_says "a silent leader makes the timeout the cause of the p99" "$out" '^latency p99, ms( +[0-9]+\^){2}$'
 
 compare saturation --targets raft,chain --time 0.4
 expect "a closed loop can leave nodes idle" all chain busiest_node "\$1 < 80"
-expect_silent "sizes of batches are no price" 'more messages per operation'
+expect_silent "so its throughput and latency are not ranked" ' has the '
 
 echo 'return { workload = register { clients = 10, rate = 270 }, checks = { linearizable() } }' >few.lua
 compare few.lua --targets raft,raft:latency=0.01 --time 6
-expect_says "a wait for harrow's own clients is named" "$said" "^Requests to raft:latency=0.01 waited for a free"
+expect_says "a wait for harrow's own clients is named" "$said" "^Not ranked, because there are too few clients"
 
 compare calm --targets raft,epaxos --time 2 --set rate=0
 expect "requests before the first boot cause no outage" all epaxos availability "\$1 == 100"
@@ -62,8 +57,8 @@ expect_says "a difference from the paper is named" "$said" '^Unlike its paper, e
 
 sed 's/disk.power_loss("leader")/process.kill("follower")/' silent.lua >follower.lua
 compare follower.lua --targets raft,chain --time 20
-expect_says "a chain waits for its followers" "$said" '^raft has the lowest p99'
-expect_silent "that is blamed neither on the clients nor on a new leader" 'a free client|a new leader'
+expect_says "a chain waits for its followers" "$said" '^raft has the shortest outage under kill'
+expect_silent "that is blamed neither on the clients nor on a new leader" 'too few clients|a new leader'
 
 both=(compare calm --targets "raft,epaxos" --time 7 --seeds 1..4)
 run "${both[@]}" --out whole
@@ -77,9 +72,9 @@ compare hot-key --targets raft,paxos --time 12
 expect_silent "a fixed rate has no highest throughput" 'highest throughput'
 expect "a cas that does not match is answered" all paxos unanswered "\$1 == 0"
 
-compare leader-kill --targets raft,raft:election_timeout=1 --time 12 --set rate=50
+compare leader-kill --targets raft,raft:election_timeout=1 --time 12 --set rate=50 --set clients=200
 expect_says "settings that differ are named" "$said" 'election_timeout is 0.3 s for raft, 1 s for raft:'
-expect_says "also where they decide the failover" "$said" 'shortest failover.*compares settings rather than systems'
+expect_says "also where they decide the failover" "$said" 'shortest outage.*compares settings rather than systems'
 
 # Clients with a short timeout notice the new leader at once, so they show whether the failover from tries is right.
 for protocol in $(protocols); do

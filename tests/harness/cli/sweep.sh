@@ -45,13 +45,15 @@ expect "overload is no unfair comparison" [ "$status" -eq 0 ]
 expect "the runs that missed the limit are counted" says "$out" '^note +4 runs missed'
 expect "the knee is the last point below the capacity" says "$out" '^raft: knee at (4[5-9]|5[0-4])[0-9] ops/s.* ops/s\.'
 expect "the CPU is named as the limit" says "$(unwrapped)" 'limited by a CPU, which is 100 % busy'
-expect "the table marks overload" says "$out" '^ *4000 +[0-9]+\*$'
+expect "the table marks overload" says "$out" '^ *4000 +[0-9]+#$'
 expect "and nothing else" says "$out" '^ +500 +[0-9]+$'
 expect "the throughput under overload is the capacity" between "$(median queue/compare.csv 4000 throughput)" 950 1010
 # The clients send for 2.8 s, and only get to the operations that were due in the first quarter of that time.
 expect "the latency includes operations that were never sent" \
     between "$(median queue/compare.csv 4000 latency_p99)" 1900 2200
-expect "and is marked as a lower bound" says "$out" '^ *4000 +[0-9]+\+\*$'
+expect "JSON marks it as a lower bound" [ "$(jq '.points[3].targets[0].figures[]
+    | select(.metric == "latency_p99" and .operation == null).marks' queue/compare.json)" = '"+"' ]
+expect_none "no value has two marks" "$(grep -E '[0-9][+^~*#!]{2}' out.txt || true)"
 expect "the scenario's own costs stay" [ -z "$(grep -F costs=measured out.txt)" ]
 expect "the page repeats the command" grep -q -- "--set clients=50 --sweep '\?rate=100,500,2000,4000" queue/compare.html
 expect "JSON has the knee" grep -q '"highest_throughput"' queue/compare.json
@@ -81,7 +83,7 @@ sweep tiny.lua --targets raft --seeds 1 --set nodes=3 --set sync=0.2 --set clien
 expect_same "and so is a slow disk" "$(jq -r '.curves[0].limit' out.txt)" disk
 sweep calm --targets raft --seeds 1 --set nodes=3 --sweep rate=2000,100000
 expect "a sweep of the rate adds the preset, and says so" says "$out" 'the preset costs=measured'
-expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+\*$'
+expect "with it, the highest rate is too much" says "$out" '^ *100000 +[0-9]+#$'
 
 sweep calm --targets raft --seeds 1 --set nodes=1 --time 3 --sweep clients=1,4 --csv
 expect "a sweep of the clients closes the loop" between "$(median out.txt 4 throughput)" 1000 10000
@@ -118,6 +120,7 @@ await pgrep -P $! >/dev/null
 kill -TERM $!
 wait $! || true
 expect "an interrupted comparison says so" grep -q 'Interrupted after [0-9]* of 1,400 runs' stopped/compare.html
+expect_says "its missing runs are not called broken" "$(cat out.txt)" '^runs +(([0-9]+ valid, )?[0-9]+ not run *){2}$'
 
 cat >wrong.lua <<'LUA'
 return {

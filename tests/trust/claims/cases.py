@@ -38,7 +38,7 @@ class Case:
         self.keys = f"keys = {draw.choice([2, 8, 40])}, mix = {{ {draw.choice(MIXES)} }}"
         self.load = draw.choices(["clients = 120, rate = 40", "clients = 6, think = 0.1", "clients = 3, rate = 40"],
                                  [7, 3, 1])[0]
-        self.timeout, self.try_timeout = draw.choice([(5, 1), (5, 0.5), (1.2, 0.5)])
+        self.client = "timeout = %g, try_timeout = %g" % draw.choice([(5, 1), (5, 0.5), (1.2, 0.5)])
         self.min_ops = 10000 if seed % 31 == 0 else 10  # too many make the runs unknown
 
         kinds = draw.sample(FAULTS + [f'partition.region("{name}")' for name in self.regions], 2)
@@ -57,6 +57,17 @@ class Case:
         if "conflict" in (self.sweep or ""):
             self.targets = [t for t in self.targets if t != "epaxos"][:2] + ["epaxos"]
 
+        self.extra = ""
+        if seed % 8 == 3 and not self.sweep:
+            self.draw_surge()
+
+    def draw_surge(self):
+        """The CPUs serve 100 to 250 writes per second."""
+        self.faults, self.time, self.keys = [], 12, "keys = 100, mix = { write = 1 }"
+        self.load = f"clients = {self.draw.choice([30, 300, 900])}, rate = 25"
+        self.extra = ("cluster = { write_cost = 0.008, apply_cost = 0.004 }, "
+                      f"surge = {{ from = 3, to = 4.5, factor = {self.draw.choice([3, 10, 20])} }},")
+
     def draw_regions(self):
         rtt = [[0.001] * 3 for _ in range(3)]
         for a, b in itertools.combinations(range(3), 2):
@@ -71,8 +82,8 @@ class Case:
         return f"""return {{
   doc = "A drawn scenario.", nodes = {self.nodes}, time = {self.time}, min_ops = {self.min_ops},
   workload = register {{ {self.keys}, {self.load} }},
-  client = {{ timeout = {self.timeout}, try_timeout = {self.try_timeout} }},
-  network = {{ {self.network} }},
+  client = {{ {self.client} }},
+  network = {{ {self.network} }}, {self.extra}
 {nemesis}  checks = {{ {", ".join(checks or ["linearizable()"])} }},
 }}
 """
@@ -83,3 +94,14 @@ class Case:
   workload = register {{ {self.keys}, clients = 10, rate = 40 }},
 }}
 """
+
+
+class EtcdCase(Case):
+    """etcd costs much more CPU time, so it gets three nodes and a light load. Its faults outlast its elections."""
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.targets, self.nodes, self.client, self.extra = [self.targets[0], "etcd"], 3, "", ""
+        self.network = self.draw_regions() if self.regions else self.network
+        self.load = f"clients = {self.draw.choice([6, 60])}, rate = 15"
+        self.faults, self.time = [(1.5, kind, 3) for _, kind, _ in self.faults[:1]], 7

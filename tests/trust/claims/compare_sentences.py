@@ -1,32 +1,28 @@
 """Every sentence of a comparison, with its predicate. reading.py explains the patterns."""
 import re
+import statistics
 
 from comparison import (BANDS, Comparison, cards, check_bars, check_cells, check_fault_charts, check_metrics, key_of,
-                        labelled, read_json, shows_parts, sign, with_clients)
+                        labelled, read_json, shows_parts, sign)
 from history import MS, harrow
-from reading import NAME, PLACEHOLDERS, VALUE, Reader, constant, constants, marks_in, shows, split, terminal, undrawn
+from reading import (NAME, PLACEHOLDERS, VALUE, Reader, constant, constants, gravest, marks_in, shows, split, terminal,
+                     undrawn)
 
 WRITES, READS = ("latency_p50", "write", None), ("latency_p50", "read", None)
 TOPICS = {
-    "median latency": "latency_p50", "median latency without faults": "calm_latency_p50", "p99": "latency_p99",
-    "median latency of writes": WRITES, "median latency of reads": READS, "failover": "failover_median",
-    "availability": "availability", "throughput": "throughput", "unanswered operations": "unanswered",
+    "median latency": "latency_p50", "median latency of writes": WRITES, "median latency of reads": READS,
+    "p99": "latency_p99", "throughput": "throughput", "goodput during a surge": "surge_goodput",
+    "recovery after a surge": "surge_recovery",
 }
-PRICES = {
-    "a higher median latency": "calm_latency_p50", "slower writes": WRITES, "slower reads": READS,
-    "a higher p99 of all operations under these faults": "latency_p99", "a higher p99 of all operations": "latency_p99",
-    "a longer failover": "failover_median", "a lower availability": "availability", "a lower throughput": "throughput",
-    "more unanswered operations": "unanswered", "a longer worst outage": "longest_outage",
-    "more load on the busiest node": "busiest_node", "more messages per operation": "messages_per_op",
-    "more disk syncs per operation": "syncs_per_op",
-}
+FAULT_TOPICS = {"fraction served in time": "fault_served_in_time", "outage": "fault_outage"}
+TOPIC = f"{'|'.join(TOPICS)}|(?:{'|'.join(FAULT_TOPICS)}) under [^.:;]+"
 PLACES = {"on the network": "network", "waiting for disks": "disk", "working or waiting for a CPU": "cpu",
           "queued behind other requests": "queue", "waiting for a leader or a retry": "retry",
           "waiting for a free client": "client"}
 SETTINGS = {"nodes": "{} nodes", "clients": "{} clients", "latency": "one-way delays of {} for nodes and clients",
             "sync": "syncs of {}", "election_timeout": "election timeout {}", "heartbeat": "heartbeat {}",
-            "client_timeout": "client timeout {}", "reads": "read mode {}"}
-BEST = f"<names> ha(?:s|ve) the (lowest|highest|shortest|fewest)(?: ({'|'.join(TOPICS)})| time)?"
+            "client_timeout": "clients that wait {} for a node", "reads": "read mode {}"}
+BEST = f"<names> ha(?:s|ve) the (lowest|highest|shortest|fewest)(?: ({TOPIC})| time| fraction)?"
 PLACE = rf"({'|'.join(PLACES)}) \(<N> ms against <N>\)"
 
 
@@ -38,12 +34,20 @@ def standings(c, text, key, is_complete=True):
     """For example, "2.41 ms for raft and at least 3.10 ms for epaxos"."""
     said = re.findall(f"({VALUE}) for ({NAME})", text)
     return (not is_complete or {name for _, name in said} == set(c.ranked(key))) and all(
-        medians(c, value, name, key) and marks_in(value) == c.marks_of(name, key) - {"*"} for value, name in said)
+        medians(c, value, name, key) and marks_in(value) == gravest(c.marks_of(name, key)) - {"*"}
+        for value, name in said)
+
+
+def keys_of(topics):
+    """For example, "outage under kill and pause; p99"."""
+    for topic, _, faults in (one.partition(" under ") for one in topics.split("; ")):
+        yield from [(FAULT_TOPICS[topic], None, fault) for fault in split(faults)] or [key_of(TOPICS[topic])]
 
 
 def best(c, names, superlative, topic):
-    c.key, c.winners = key_of(TOPICS[topic]) if topic else c.key, split(names)
-    return c.are_best(c.winners, c.key) and (superlative == "highest") == (sign(c.key) < 0)
+    keys = list(keys_of(topic)) if topic else [c.key]
+    c.key, c.winners = keys[0], split(names)
+    return all(c.are_best(c.winners, key) and (superlative == "highest") == (sign(key) < 0) for key in keys)
 
 
 def best_against_next(c, names, superlative, topic, own, other):
@@ -73,23 +77,24 @@ def region_gains_nothing(c, region, kind, text):
             and c.median(names[0], key) <= 1.05 * c.median(names[1], key))
 
 
-def price(c, text):
-    item = re.compile(rf"({'|'.join(PRICES)})(?: \(({VALUE}), against ({VALUE}) for ({NAME})\))?(?:, | and |$)")
-    return not item.sub("", text) and all(
-        set(c.winners) <= set(c.losers(key := PRICES[what]))
-        and (not own or medians(c, own, ", ".join(c.winners), key) and medians(c, other, name, key))
-        for what, own, other, name in item.findall(text))
+def by_leader(c, name, text):
+    runs = list(zip(c.leader_regions(name), c.values(name, c.key)))
+    said = {region: value for value, region in (item.split(" in ") for item in split(text))}
+    return said.keys() == dict(runs).keys() and all(
+        shows(value, statistics.median(ms for own, ms in runs if own == region)) for region, value in said.items())
 
 
-def worst_region(c, region, value, name):
-    lowest = min(c.median(t, key) for t, key in c.samples if key[0] == "region_availability")
-    return c.median(name, ("region_availability", None, region)) == lowest < 100 and shows(value, lowest)
+def asked(c, when):
+    """Returns the metrics that answer the scenario's question."""
+    keys = [key for key in c.marks[c.names[0]] if key[0].startswith(("surge_", "fault_"))]
+    assert bool(keys) == bool(when)
+    return keys or [*([WRITES, READS] if c.ranked(READS) else ["latency_p50"]), "latency_p99", "throughput"]
 
 
-def depends_on_timeout(c, names, timeout, delayed):
-    return medians(c, delayed, names, "delayed_by_timeout") and all(
-        "^" in c.marks_of(name, "latency_p99") and c.setting(name, "client_timeout") == timeout
-        for name in split(names))
+def threshold(c, text):
+    """Each comparison has the highest threshold of its runs."""
+    return shows(text, *(max((run.own_threshold / MS for runs in point.runs.values() for run in runs),
+                             default=point.json["late_after_ms"]) for point in getattr(c, "points", [c])))
 
 
 def shared_settings(c, text):
@@ -134,10 +139,10 @@ EVERYWHERE = {
     r"Written by harrow \S+ This page needs no network": constant,
     r"(?:page|report) \S+html": constant,
     r"note the plots in \S+ are missing: gnuplot failed .*": constant,  # drawn.sh replaces gnuplot
-    **constants("A metric with + is a lower bound: it counts operations that got no answer",
-                "A percentile with ^ is set by the clients' timeout or try_timeout, not by the system",
-                "A percentile with ~ is more than 10 % too high, because requests waited for a free client",
-                "A percentile with * rests on fewer than 20 operations"),
+    **constants("A value with + is a lower bound: harrow did not see the end of some waits",
+                "A value with ^ is set by the clients' timeout or try_timeout, not by the system",
+                "A value with ~ depends on the number of clients: too few were free",
+                "A value with * rests on fewer than 20 operations"),
 }
 
 # Sweeps have these, too.
@@ -160,72 +165,67 @@ ABOUT_RUNS = {
     **EVERYWHERE,
 }
 
-# `tradeoffs` has these, too. After the first three, each sentence is about the metric and the winners named before.
+# Sweeps and `tradeoffs` have these, too. After the first three, each is about the metric and the winners named before.
 CLAIMS = {
     BEST: best,
     BEST + ": <VALUE> against <VALUE>": best_against_next,
     BEST + ": <VALUE>, against <VALUE> for <names>(?:, and (?:at worst )?<VALUE> for <names>)?": best_against_all,
     r"The difference from <names> \(<VALUE>\) may be noise": lambda c, names, value:
         medians(c, value, names, c.key) and not set(split(names)) & set(c.losers(c.key)),
-    "But the value of <name> is only a lower bound, since some operations got no answer": lambda c, name:
-        "+" in c.marks_of(name, c.key) and any(c.values(name, "unanswered")),
+    "This leaves out <names>, because ([^.]+)": lambda c, names, reason:
+        all(reason in c.doubts(name, c.key) for name in split(names)),
+    r"This holds with the leader of <name> in (\w+)": lambda c, name, region: set(c.leader_regions(name)) == {region},
+    "The leader's region varies by seed, and gives <name> <list>": by_leader,
+    r"This holds for the scenario's clients \(<n>\): fewer would shield a system from the surge, and their retries add "
+    "to it": lambda c, clients: setting_is(c, "clients", clients),
+    r"The setting (\w+) is <list>": setting_is,
     f"<name> spends more time than <name> {PLACE}(?: and {PLACE})?": spends_more,
     r"But in (\w+), the median of (?:all operation|(\w+))s is <STANDINGS>": region_gains_nothing,
-    "The time until there is a new leader is <STANDINGS>": lambda c, text: standings(c, text, "new_leader_median"),
     "No node of <names> reports that it leads, so this is only the time until some node answers a write":
         lambda c, names: not any(c.values(t, "leaders") or any(r.leaders for r in c.runs[t]) for t in split(names)),
-    "But for <names>, the median of each run's longest outage is <VALUE>": lambda c, names, value:
-        medians(c, value, names, "longest_outage")
-        and all(c.median(t, "longest_outage") > c.median(t, "failover_max") for t in split(names)),
     "With different election timeouts, this compares settings rather than systems":
         lambda c: len({c.setting(t, "election_timeout") for t in c.names} - {None}) > 1,
     "Always 0: <list>": lambda c, labels:
         not any(any(c.values(t, labelled(label))) for t in c.names for label in labels.split("; ")),
     f"Unlike its paper, {NAME} .*": constant,
-    **constants("Each bar is the mean of the answered operations from the p45 to the p55, or from the p98.5 to the "
-                "p99.5"),
+    **constants("Each bar divides a percentile like the answered operations near it, in the run with the median value",
+                "A bar is missing if their mean latency is more than 25 % away from the percentile"),
+}
+
+THRESHOLD = {
+    r"An answer is late, and a wait is an outage, after <value> \(--set late_after\)": threshold,
+    "That is a guess, because too few answers preceded the first fault or surge":
+        lambda c: any(point.json["late_after_source"] == "guessed" for point in getattr(c, "points", [c])),
 }
 
 SENTENCES = {
-    **ABOUT_RUNS, **CLAIMS,
-    "The price is <LIST>": price,
-    "Under these faults, the median of each run's longest outage is <STANDINGS>": lambda c, text:
-        c.has_faults and standings(c, text, "longest_outage"),
-    "Under these faults, the median of each run's longest outage is <VALUE>": lambda c, value:
-        c.has_faults and medians(c, value, ", ".join(c.names), "longest_outage"),
-    r"The worst region is (\w+), with an availability of <N> % for <name>": worst_region,
+    **ABOUT_RUNS, **CLAIMS, **THRESHOLD,
     "Only <n> of the <n> runs of <name> had a failover": lambda c, count, seeds, name:
         int(count) == len(c.values(name, "failover_median")) < int(seeds) == c.seeds,
-    "harrow saw no fault move the service of <names> to another node, so there is no failover":
-        lambda c, names: set(split(names)) == set(c.names) - set(c.ranked("failover_median")),
-    r"The p99 of <names> depends on the clients' timeout \(<value>\), which delays <VALUE> of the operations":
-        depends_on_timeout,
-    "These runs show no clear winner in <list>": lambda c, topics: not any(c.losers(TOPICS[t]) for t in split(topics)),
-    "These runs show no clear winner": lambda c: not any(c.ranked(key) and c.losers(key) for key in TOPICS.values()),
-    "Throughput is not compared, because no CPU or link is saturated": lambda c: not c.is_saturated(),
+    "No clear winner: ([^.]+)": lambda c, topics: not any(c.losers(key) for key in keys_of(topics)),
+    "Not ranked, because ([^:]+): ([^.]+)": lambda c, reason, topics:
+        all(reason in c.reasons_not_to_rank(key) for key in keys_of(topics)),
+    "These runs show no clear winner( under [^.]+)?": lambda c, when: not any(map(c.losers, asked(c, when))),
+    "No target is ranked( under [^,]+)?, because ([^.]+)": lambda c, when, reason:
+        all(reasons := list(map(c.reasons_not_to_rank, asked(c, when)))) and reason in set().union(*reasons),
     "It takes at least 4 seeds to tell a difference from noise": lambda c: c.seeds < 4,
     "Some runs are not valid, so their metrics are not comparable": not_valid,
-    "There are too few clients to name a winner": Comparison.lacking_clients,
-    "Requests to <names> waited for a free client": lambda c, names: split(names) == c.lacking_clients(),
-    "For example, that raised the <list> of <name> by more than 10 %": lambda c, label, name:
-        "~" in c.marks_of(name, labelled(label + ", ms")),
-    r"Use --set clients=(\d+), or a lower rate if the system is saturated": lambda c, clients:
-        not with_clients(c.json["again"], clients).lacking_clients(),
+    "To compare (?:with clients that do not decide the result|the highest throughputs|with the leader in one region):"
+    "(?: harrow compare .*)?": constant,  # laws.py runs these commands
 
     "Method: <list>": shared_settings,
-    r"The setting (\w+) is <list>": setting_is,
     "The (leader) is <list>": setting_is,
     "All targets get the same faults at the same times": lambda c: c.has_faults and not unequal_seeds(c, same_faults),
     "The faults differ between the targets in <n> of <n> seeds?, since they depend on the state of the cluster":
         lambda c, count, seeds: (int(count), int(seeds)) == (unequal_seeds(c, same_faults), c.seeds),
     "The load differs between the targets: a closed loop or their settings make operations due at different times":
         lambda c: unequal_seeds(c, same_load),
-    f"({'|'.join(BANDS)}), mean ms": begin_band,
+    f"({'|'.join(BANDS)}), ms": begin_band,
     "<name>: <N> = <LIST>": lambda c, name, total, text:
         shows(total, sum(c.parts(name, c.band).values())) and shows_parts(text, c.parts(name, c.band)),
 
     "The comparison was interrupted, so its metrics are incomplete": undrawn,
-    "The worlds agree within <n> % in <n> of <n> cells": undrawn,
+    "The worlds agree within <n> % in <n> of <n> cells|There are too few clients for <names>": undrawn,
     "Where two targets differ by more than <n> %, the worlds rank them alike in <n> of <n> cases?": undrawn,
     "No two targets differ by more than <n> % in either world|They disagree about <list>": undrawn,
     "The simulator runs .* as whole programs over TCP, and <names> without a kernel or TCP. .*": undrawn,
@@ -235,9 +235,9 @@ SENTENCES = {
     "ms(?:: the bar is the median, and the line leads to the p99)?": constant,
     **constants(
         "excluding the start of each run, until its first answers", "The metrics leave out the start of each run",
-        "Failover, outage and availability leave that wait out", "each metric: median minimum..maximum of all runs",
-        "These are medians. --verbose prints the method, all causes and caveats, and all metrics",
-        "To open a run with its report (any seed works):", "medians, the best first; thin lines span all runs",
+        "each metric: median minimum..maximum of all runs",
+        "These are medians. --verbose prints the method, all causes, and all metrics",
+        "To open a run with its report (any seed works):", "medians, with winners in bold; thin lines span all runs",
         "the median and the range of the seeds", "the median of the runs, and their range", "● failover, ○ recovery",
         "the fraction of the operations that took at most this time",
         "ops/s: the median and the range of the runs; the darker the shade, the more runs had a fault",
@@ -269,9 +269,9 @@ def check(*arguments):
             c.key, c.winners = labelled(title), [bar.children[0].text() for bar in card.all(".marked")]
         if element.text() not in c.json.get("warnings", []):
             reader.read(c, element.text(".chip"))
-    if c.has_faults and c.seeds >= 4 and not not_valid(c) and not c.lacking_clients():
+    if c.has_faults and c.seeds >= 4 and not not_valid(c):
         headline = next(reader.page.all("h1")).text()
-        reader.expect(re.search("failover|highest availability|outage", headline), f"not about faults: {headline}")
+        reader.expect(" under " in headline, f"not about faults: {headline}")
 
     for label, *cells in rows[2:] + next(reader.page.all("#figures")).rows()[1:]:
         check_cells(reader, c, labelled(label), zip(c.names, cells))

@@ -5,6 +5,7 @@ A metric comes from the stored runs if history.py can compute it, and from harro
 import collections
 import functools
 import json
+import math
 import pathlib
 import re
 import shlex
@@ -12,7 +13,7 @@ import statistics
 
 import history
 from history import MS, PERCENTILES, S
-from reading import curves, is_close, shows
+from reading import curves, gravest, is_close, marks_in, shows
 
 LABELS = {
     "committed, ops/s": "throughput", "p50 without faults, ms": "calm_latency_p50", "availability, %": "availability",
@@ -27,8 +28,12 @@ LABELS = {
     "on the fast path, %": "fast_path", "delayed by a timeout, %": "delayed_by_timeout",
     "busiest node, messages, 1/op": "busiest_node_messages", "first answer after, ms": "first_answer",
     "busiest node, busy, %": "busiest_node", "busiest disk, busy, %": "busiest_disk",
-    "busiest link, busy, %": "busiest_link",
+    "busiest link, busy, %": "busiest_link", "served in time, %": "served_in_time",
+    "goodput during a surge, ops/s": "surge_goodput", "recovery after a surge, ms": "surge_recovery",
 }
+PERCENTAGES = ("availability", "unanswered", "fast_path", "served_in_time", "fault_served_in_time")
+WAITS = ("failover_median", "longest_outage", "fault_outage", "surge_recovery")
+MIXTURE = "the value depends on how much of a run has faults or surges"
 BANDS = {"All operations at the median": "p50", "All operations at the p99": "p99", "Writes at their median": "write",
          "Reads at their median": "read"}
 CHART_RESOLUTION = 0.0015  # the latencies are whole microseconds, and the files have six digits
@@ -36,7 +41,7 @@ PART_NAMES = {"CPU": "cpu", "no free client": "client"}
 
 
 def key_of(metric):
-    """A key is (metric, kind of operation, region). The name of a metric stands for all kinds and regions."""
+    """A key is (metric, kind of operation, region or kind of fault). The name of a metric stands for all of them."""
     return (metric, None, None) if isinstance(metric, str) else metric
 
 
@@ -44,17 +49,19 @@ def labelled(label):
     label = label.lower()
     if m := re.fullmatch(r"(?:latency|(\w+))(?: in (\w+))? (p[\d.]+), ms", label):
         return "latency_" + m[3].replace(".", ""), m[1], m[2]
-    if m := re.fullmatch(r"(availability|nearest majority) in (\w+), .*", label):
-        return "region_availability" if m[1] == "availability" else "quorum_round_trip", None, m[2]
+    if m := re.fullmatch(r"(availability|served in time|nearest majority) in (\w+), .*", label):
+        return "quorum_round_trip" if m[1] == "nearest majority" else "region_" + LABELS[m[1] + ", %"], None, m[2]
+    if m := re.fullmatch(r"(.+): (served in time, %|longest outage, ms)", label):
+        return "fault_" + LABELS[m[2]].removeprefix("longest_"), None, m[1]
     return key_of(LABELS[label])
 
 
 def by_key(figures, field):
-    return {(f["metric"], f["operation"], f["region"]): f.get(field) for f in figures}
+    return {(f["metric"], f["operation"], f.get("fault", f["region"])): f.get(field) for f in figures}
 
 
 def sign(key):
-    return -1 if key_of(key)[0] in ("throughput", "availability", "region_availability", "fast_path") else 1
+    return -1 if re.search("throughput|goodput|availability|served|fast_path", key_of(key)[0]) else 1
 
 
 def shows_parts(text, parts):
@@ -75,6 +82,14 @@ def settle_percentiles(run, said):
     groups[key_of("calm_latency_p50")] = list(filter(run.is_calm, run.counted)), 50
     for key in groups.keys() & said.keys():
         run.metrics[key] = history.nearest_possible_ms(*groups[key], said[key])
+
+
+def leader_region(run):
+    led = collections.Counter()
+    for sample, until in zip(run.leaders, [s.time_ns for s in run.leaders[1:]] + [run.end]):
+        region = next(r["name"] for r in run.regions if sample.node + 1 in r["nodes"])
+        led[region] += max(0, min(until, run.end) - max(sample.time_ns, run.start))
+    return max(led, key=led.get)
 
 
 class Comparison:
@@ -110,7 +125,8 @@ class Comparison:
 
     def ranked(self, key):
         """Returns the targets that have the metric, the best first."""
-        return sorted((t for t in self.names if self.values(t, key)), key=lambda t: sign(key) * self.median(t, key))
+        return sorted((t for t in self.names if self.values(t, key)), key=lambda t: (
+            sign(key) * self.median(t, key), max(sign(key) * x for x in self.values(t, key)), t))
 
     def marks_of(self, name, key):
         return set(self.marks[name].get(key_of(key)) or "")
@@ -119,39 +135,79 @@ class Comparison:
         return [t for t in self.names if any("~" in self.marks_of(t, key) for key in self.marks[t])]
 
     def parts(self, name, band):
-        runs = [run["parts_ms"][band] for run in self.reported[name] if band in run["parts_ms"]]
-        return {part: statistics.fmean(run[part] for run in runs) for part in runs[0]}
+        """Divides the median in the proportions of the runs that give it."""
+        key = key_of("latency_" + band) if band[0] == "p" else ("latency_p50", band, None)
+        runs = sorted(self.reported[name], key=lambda run: by_key(run["figures"], "value")[key])
+        sums = collections.Counter()
+        for run in runs[(len(runs) - 1) // 2], runs[len(runs) // 2]:
+            sums.update(run["parts_ms"][band])
+        return {part: ms / sums.total() * self.median(name, key) for part, ms in sums.items()}
+
+    def leader_regions(self, name):
+        return [leader_region(run) for run in self.runs[name]] or [run["leader_region"] for run in self.reported[name]]
 
     def setting(self, name, setting):
         return self.reported[name][0]["settings"].get(setting)
 
-    def is_saturated(self):
-        return any((self.median(t, m) or 0) >= 80 for t in self.names for m in ("busiest_node", "busiest_link"))
+    def is_saturated(self, *names):
+        return any((self.median(t, "busiest_" + m) or 0) >= 80 for t in names or self.names for m in ("node", "link"))
 
-    def suits(self, key):
-        return {"throughput": self.is_saturated(), "availability": self.has_faults, "failover_median": self.has_faults,
-                "latency_p99": all(run["committed"] >= 200 for run in self.all_runs)}.get(key_of(key)[0], True)
+    def doubts(self, name, key):
+        """Returns the reasons not to rank a value, by "Values that are not ranked" in the manual."""
+        metric, marks, is_first = key_of(key)[0], self.marks_of(name, key), name == self.ranked(key)[0]
+        is_tail, has_surge = metric in ("latency_p99", "unanswered"), self.ranked("surge_goodput")
+        is_at_limit = int(self.setting(name, "clients")) >= 800 and (is_first or self.is_saturated(name))
+        reasons = {
+            "there are too few clients": "~" in marks,
+            "the clients' timeout sets the value": "^" in marks,
+            "the best value is only a lower bound": "+" in marks and is_first,
+            "a closed loop has no fixed load": self.all_runs[0]["closed_loop"] and (
+                re.search("p99|served|outage|availab|failover", metric)
+                or metric == "latency_p50" and is_first and (self.median(name, "fast_path") or 100) < 97),
+            "the clients' rate or number sets the value": not is_at_limit if metric == "throughput"
+                else self.is_saturated(name) and not re.search("surge|messages|syncs", metric),
+            MIXTURE: is_tail and self.has_faults or (is_tail or metric == "latency_p50") and has_surge,
+            "a run has fewer than 200 answers":
+                metric == "latency_p99" and any(run["committed"] < 200 for run in self.all_runs),
+            "these runs do not measure it alike for all targets": len(self.ranked(key)) < 2,
+        }
+        return {reason for reason, applies in reasons.items() if applies}
+
+    def depends_on_faults(self, key):
+        """Whether a loser at a median latency is no slower among the requests with a fault, or those without one."""
+        def median(name, is_calm):
+            groups = ([r for r in history.select(run.counted, key[1]) if run.is_calm(r) == is_calm]
+                      for run in self.runs[name])
+            return statistics.median([history.latency_ms(group, 50) for group in groups if group] or [math.nan])
+
+        key = key_of(key)
+        return key[0] == "latency_p50" and any(median(t, is_calm) <= median(self.ranked(key)[0], is_calm)
+                                               for t in self.losers(key) for is_calm in (False, True))
+
+    def reasons_not_to_rank(self, key):
+        return {MIXTURE} if self.depends_on_faults(key) else set().union(*(self.doubts(t, key) for t in self.names))
 
     def threshold(self, key, better, worse_target):
         metric = key_of(key)[0]
-        if metric in ("availability", "unanswered", "fast_path"):
+        if metric in PERCENTAGES:
             return 1
-        if metric in ("failover_median", "longest_outage"):
-            return max(0.05 * better, 50, 2 * self.median(worse_target, "calm_latency_p50"))
+        if metric in WAITS:
+            return max(0.05 * better, 50, self.json["late_after_ms"], 2000 / self.median(worse_target, "throughput"))
         return max(0.05 * better, 0.5 if "messages" in metric else 0)
 
     def losers(self, key):
         """Returns the targets that are worse than the best one, by "Conclusions" in the manual, for up to 8 seeds."""
         best, *others = self.ranked(key)
         own, median = self.values(best, key), self.median(best, key)
-        return [t for t in others if self.suits(key) and not self.lacking_clients()
+        return [t for t in others if not self.doubts(best, key) and not self.doubts(t, key)
                 and min(len(own), len(self.values(t, key))) >= 4
                 and all(sign(key) * (x - y) > 0 for x in self.values(t, key) for y in own)
                 and abs(self.median(t, key) - median) > self.threshold(key, median, t)]
 
     def are_best(self, names, key):
-        losers = self.losers(key)
-        return losers and set(names) == set(self.ranked(key)[:len(names)]) and not set(names) & set(losers)
+        losers, certain = self.losers(key), [t for t in self.ranked(key) if not self.doubts(t, key)]
+        return (losers and set(names) == set(certain[:len(names)]) and not set(names) & set(losers)
+                and not self.depends_on_faults(key))
 
 
 def check_run(reader, run, reported):
@@ -188,6 +244,8 @@ def check_cells(reader, c, key, cells):
         median, _, spread = cell.partition(" ")
         reader.expect(shows(median, c.median(name, key)) and (not spread or shows(spread, *c.values(name, key))),
                       f"the cell {key} of {name} is {cell}, not {c.median(name, key)}")
+        reader.expect(marks_in(median) == (set() if median[-1] in "#!" else gravest(c.marks_of(name, key))),
+                      f"the mark of the cell {key} of {name}: {cell}")
 
 
 def cards(page, section):

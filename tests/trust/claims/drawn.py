@@ -52,7 +52,7 @@ def main(first, last=None):
         table = tradeoffs_sentences.SENTENCES
         results = [passes("tradeoffs", {}, tradeoffs_sentences.check)]
     else:
-        table = compare_sentences.SENTENCES | sweep_sentences.SENTENCES | latency_sentences.SENTENCES
+        table = sweep_sentences.SENTENCES | compare_sentences.SENTENCES | latency_sentences.SENTENCES
         results = [result for seed in range(int(first), int(last) + 1) for result in check_case(seed)]
 
     can_fail = set(reading.falsified) == {"rejected"}

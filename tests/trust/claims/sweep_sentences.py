@@ -1,12 +1,13 @@
 """Every sentence of a sweep of one parameter, with its predicate. reading.py explains the patterns."""
 import re
 
-from compare_sentences import ABOUT_RUNS, TOPICS, not_valid, standings
+from compare_sentences import ABOUT_RUNS, CLAIMS, THRESHOLD, TOPICS, not_valid, standings
 from comparison import Comparison, check_cells, check_metrics, key_of, labelled, read_json, sign, with_clients
 from history import S, harrow
 from reading import Reader, constants, shows, split, terminal, undrawn
 
-METRICS = {name: key for name, key in TOPICS.items() if key != "calm_latency_p50"} | {
+METRICS = TOPICS | {
+    "failover": "failover_median", "availability": "availability",
     "fraction on the fast path": "fast_path", "fraction without an answer": "unanswered",
     "number of messages": "messages_per_op", "number of disk syncs": "syncs_per_op"}
 METRIC = f"((?i:{'|'.join(METRICS)}))"
@@ -23,7 +24,7 @@ class Sweep:
         self.reported = {name: [run for c in self.points for run in c.reported[name]] for name in self.names}
         self.all_runs = sum(self.reported.values(), [])
         self.stored = [run for c in self.points for name in self.names for run in c.runs[name]]
-        self.key = self.name = None  # the metric and the target that the last sentence was about
+        self.key = self.name = self.point = self.winners = None  # what the sentences so far were about
 
     def peak(self, name):
         return max(c.median(name, "throughput") for c in self.points)
@@ -89,8 +90,18 @@ def changes_most(s, metric, parameter):
 
 
 def always_best(s, names, superlative, metric):
-    key = METRICS[metric]
+    key, s.winners = METRICS[metric], split(names)
     return (superlative == "highest") == (sign(key) < 0) and all(c.are_best(split(names), key) for c in s.points)
+
+
+def standings_at(s, value, text):
+    s.point = s.at[value]
+    s.point.key, s.point.winners = key_of(s.key), s.winners
+    return standings(s.point, text, s.key)
+
+
+def at_last_point(predicate):
+    return lambda s, *groups: predicate(s.point, *groups)
 
 
 def may_reach_more(s, name):
@@ -143,11 +154,11 @@ def raised_clients(s, text):
 
 
 SENTENCES = {
-    **ABOUT_RUNS,
+    **ABOUT_RUNS, **THRESHOLD, **{pattern: at_last_point(predicate) for pattern, predicate in CLAIMS.items()},
     rf"(?:The )?{METRIC} changes most with (\w+)": changes_most,
     r"No main metric changes clearly with \w+": lambda s: s.greatest_change() == 0,
     rf"<names> ha(?:s|ve) the (highest|lowest) {METRIC} with every \w+": always_best,
-    r"With \w+=([\w.]+), it is <STANDINGS>": lambda s, value, text: standings(s.at[value], text, s.key),
+    r"With \w+=([\w.]+), it is <STANDINGS>": standings_at,
 
     "<names> reach(?:es| about) <N> ops/s(, the highest throughput with this workload)?": reaches,
     "Beyond this sweep, <names> may reach more": lambda s, names: all(may_reach_more(s, t) for t in split(names)),
@@ -167,7 +178,7 @@ SENTENCES = {
     LIMITED + "something that harrow has not measured": limited_by("unknown"),
 
     "With fewer than 4 seeds, a difference may be noise": lambda s: s.seeds < 4,
-    r"With \w+=(\S+), there are too few clients to compare latencies. (?:About (\d+) would do, unless|"
+    r"With \w+=(\S+), there are too few clients for some metrics. (?:About (\d+) would do, unless|"
     r"Use --set clients=(\d+), or a lower rate if) the system is saturated": too_few_clients,
     "Each point is one run, so there are no confidence bands": lambda s: s.seeds == 1,
     # With few runs, the band is their range. It misses the median only if all runs lie on one side.
@@ -190,6 +201,8 @@ SENTENCES = {
     r"The clients start after <n> s, so that the first election is over \(--set start\)": lambda s, time: all(
         all(first.time_ns < float(time) * S for first in run.leaders[:1]) and float(time) * S <= run.requests[0].due
         for run in s.stored),
+    r"The runs are too short to start the clients after the first election, so its backlog can raise the latencies. "
+    r"Use --time \d+ or more": lambda s: not any("start" in run.options["sets"] for run in s.stored),
     r"After a warm-up, each run measures <value> s \(--time, --warmup\)": lambda s, seconds:
         shows(seconds, *((run.end - run.start) / S for run in s.stored)),
     **constants(
@@ -198,8 +211,8 @@ SENTENCES = {
         "Its latency then includes the wait for a client, which grows until it reaches the clients' timeout",
         "A ring marks the knee: the measured point with the highest ratio of throughput to median latency",
         "Finer steps can move the knee and the peak", "--verbose prints the tables of more metrics",
-        "each metric: median of all runs; + a lower bound; ^ set by a client timeout; ~ too few clients; "
-        "* overloaded; ! a run is not valid",
+        "Each value is the median of its runs", "A value with ! comes from runs that are not all valid",
+        "A value with # was measured while the target fell behind the rate",
         "This page's directory has all metrics in compare.csv and compare.json, and each chart as sweep_*.svg with "
         "its data and its gnuplot script"),
 }
@@ -223,6 +236,6 @@ def check(*arguments):
         for value, *cells in table.rows()[1:]:
             check_cells(reader, s.at[value], labelled(title), zip(s.names, cells))
             for name, cell in zip(s.names, cells):
-                reader.expect("!" in cell or ("*" in cell) == is_overloaded(s.at[value], name),
+                reader.expect("!" in cell or ("#" in cell) == is_overloaded(s.at[value], name),
                               f"the mark of overload of {name} at {value}")
     return reader.wrong

@@ -5,21 +5,13 @@ The JSON has the answers that --verbose prints.
 """
 import re
 
-from compare_sentences import CLAIMS, EVERYWHERE, medians
+from compare_sentences import CLAIMS, EVERYWHERE, THRESHOLD, medians
 from comparison import Comparison, check_cells, key_of, read_json
 from history import harrow
 from reading import NAME, Reader, constants, shows, split, terminal, undrawn
 
-NEEDS = {  # what a reader may need, and the label of the evidence for it
-    "the most writes to separate keys": "writes at full load", "a short failover": "failover",
-    "the most writes to one key": "writes to one key at full load", "a low p99 across regions": "five regions, p99",
-    "little load on any one node": "busiest node, messages for a write",
-    "fast writes across regions": "five regions, median", "a low p99 in one data centre": "no slow node, p99",
-    "fast writes to one key across regions": "five regions and one key, median",
-    "short outages on a hot key": "longest outage of writes to one key",
-    "a low p99 with a slow follower": "slow follower, p99", "a low p99 with a slow leader": "slow leader, p99",
-    "few messages for a write": "messages for a write", "few messages for a read": "messages for a read",
-}
+ONLY_SHOWN = {"mostly reads, 3 nodes", "mostly reads, 7 nodes", "slow follower, p99", "slow leader, p99",
+              "five regions, p99", "messages for a write at full load"}
 
 
 class Study:
@@ -38,19 +30,14 @@ class Study:
         self.current, self.key = self.evidence[label]
         self.winners = self.ranked(self.key)[:1]
 
-    def wins(self):
-        """Returns the winner of each piece of evidence that has one."""
-        return [c.ranked(key)[0] for label, (c, key) in self.evidence.items() if label in NEEDS.values()
-                and c.losers(key)]
+
+def count_winners(study, count, total):
+    losers = [c.losers(key) for label, (c, key) in study.evidence.items() if label not in ONLY_SHOWN]
+    return (int(count), int(total)) == (sum(map(bool, losers)), len(losers))
 
 
-def advice(study, name, needs, place):
-    """Each need must name its own workload, in which the protocol has this place."""
-    for need, number in re.findall(r"(.+?) \[(\d+)\](?:, or |$)", needs or ""):
-        c, key = study.evidence[NEEDS[need]]
-        if study.comparisons.index(c) + 1 != int(number) or not c.losers(key) or c.ranked(key)[place] != name:
-            return False
-    return True
+def label_of(title):
+    return re.sub(r"(, ms|, ops/s|, %)? \[\d+\]", "", title)
 
 
 def scaling(study, text):
@@ -65,19 +52,10 @@ def workload(study, number, scenario, settings):
 
 
 SENTENCES = {
-    **EVERYWHERE, **CLAIMS,
-    "No protocol is best at everything": lambda s: len(set(s.wins())) > 1,
-    "<name> cannot be beaten in these runs": lambda s, name: set(s.wins()) == {name},
-    "<names> (?:is|are) among the best at <n> of the <n> metrics? that tell the protocols apart":
-        lambda s, names, count, total: int(total) == len(s.wins())
-        and all(s.wins().count(name) == int(count) for name in split(names)),
-    r"Choose <name> if you need <list>(?:\. Not if you need <list>)?": lambda s, name, wins, losses:
-        advice(s, name, wins, 0) and advice(s, name, losses, -1),
-    r"No metric favours <name>(?:\. Not if you need <list>)?": lambda s, name, losses:
-        name not in s.wins() and advice(s, name, losses, -1),
+    **EVERYWHERE, **CLAIMS, **THRESHOLD,
+    "The protocols clearly differ in <n> of <n> ranked metrics": count_winners,
     "no clear winner, at <VALUE>": lambda s, text: not s.losers(s.key) and medians(s, text, ", ".join(s.names), s.key),
-    "these runs cannot tell the protocols apart by this metric": lambda s: not s.suits(s.key),
-    "there are too few clients to name a winner": lambda s: s.lacking_clients(),
+    "not ranked, because ([^.]+)": lambda s, reason: reason in s.reasons_not_to_rank(s.key),
     "From 3 to 7 nodes, throughput changes by a factor of <list>": scaling,
     r"\[(\d+)\] (\S+) (.*)": workload,
 
@@ -86,7 +64,7 @@ SENTENCES = {
     rf"{NAME} is not ranked: its reads are sequential, not linearizable|{NAME}, .* \[\d+\]: <n>": undrawn,  # of Zab
     **constants(
         "Each answer holds for its workload, and other workloads can rank the protocols differently:",
-        "The simulator is a model", "--verbose and the page give the methods, the causes and the caveats",
+        "The simulator is a model", "--verbose and the page give the methods and the causes",
         "The simulator is a model; the page says what these metrics leave out",
         "medians of the runs; the best are marked", "Community and tools", "These are harrow's implementations",
         "Simplicity. No run can measure how hard a protocol is to understand or to implement",
@@ -117,13 +95,13 @@ def check():
     prose = set(reader.page.prose())
     for element in reader.page.all("h1", "p", "small", "footer", ".replay"):
         if element in prose:
+            if "td" in element.parent.names:
+                study.turn_to(label_of(element.parent.text(".note")))
             read(element.text())
         elif number := re.match(r"Replay \[(\d+)\]", element.text()):
             study.current = study.comparisons[int(number[1]) - 1]
 
-    for name, wins, losses in next(reader.page.all("#advice")).rows(".note")[1:]:
-        reader.expect(advice(study, name, wins, 0) and advice(study, name, losses, -1), f"the advice for {name}")
-    for title, *cells in rows[1:] + next(reader.page.all("#glance")).rows()[1:]:
-        c, key = study.evidence[re.sub(r"(, ms|, ops/s)? \[\d+\]", "", title)]
+    for title, *cells in rows[1:] + next(reader.page.all("#glance")).rows(".note")[1:]:
+        c, key = study.evidence[label_of(title)]
         check_cells(reader, c, key, zip(c.names, cells))
     return reader.wrong
