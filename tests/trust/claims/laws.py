@@ -1,0 +1,156 @@
+"""laws.py HARROW bundled|etcd FIRST LAST checks these laws on a drawn comparison for each seed:
+
+- The order of the targets changes no winner.
+- A part never exceeds its whole, and one name has one value on the page and in the terminal.
+- A command that harrow advises runs, and removes the doubt.
+- A target has no winner against itself.
+- No winner is reversed by other seeds, ten times the clients or twice the time.
+
+Chance can break the last two, so they may fail in as many cases as the significance of a conclusion allows.
+"""
+import collections
+import itertools
+import json
+import math
+import pathlib
+import re
+import shlex
+import sys
+
+import cases
+from comparison import cards, read_json
+from history import harrow
+from reading import NAME, Page, split, terminal
+
+CLIENTS_MAX = 4096
+FALSE_ALARMS = 1e-4  # of this whole test
+ADVICE_STEPS_MAX = 3  # opening a loop or adding clients can reveal that a timeout matters, too
+CLAIM = re.compile(r"(.+?) ha(?:s|ve) the \w+ (.+?): .*?, against (.*?)\.(?: |$)")
+DOUBTS = "because (?:there are too few clients|a closed loop|the clients' timeout sets the value: .* under )"
+SAME_NAMES = {"writes at their median": "write p50, ms", "reads at their median": "read p50, ms",
+              "all operations at the median": "latency p50, ms", "all operations at the p99": "latency p99, ms"}
+WHOLES = {"fault_outage": "longest_outage", "failover_median": "failover_max", "time_cpu": "time_queue",
+          "time_client": "time_queue", "region_availability": "availability"}
+
+counts = collections.Counter()
+
+
+def compare(targets, first, seeds, *options):
+    return ["compare", "case.lua", "--targets", ",".join(targets), "--seeds", f"{first}..{first + seeds - 1}", "-j1",
+            *options]
+
+
+def result_of(arguments):
+    return json.loads(harrow(*arguments, "--json"))
+
+
+def wins(result):
+    """Returns (topic, winner, loser) for each pair that a conclusion names."""
+    claims = map(CLAIM.match, result["conclusions"])
+    return {(m[2], *pair) for m in claims if m for pair in itertools.product(split(m[1]), re.findall(NAME, m[3]))}
+
+
+def named_values(page, output):
+    """Yields (name, target, number) for each table and bar."""
+    (heads, _, *rows), (_, *folded) = terminal(output)[1], next(page.all("#figures")).rows("small")
+    for name, *cells in rows + folded:
+        yield from ((name, target, cell) for target, cell in zip(heads, cells))
+    for _, title, bars in [*cards(page, "#glance"), *cards(page, "#parts")]:
+        yield from ((title, target, text) for target, _, text in bars)
+    for _, title, bars in cards(page, "#regions"):
+        kind, region = title.replace("Operations", "latencys").split("s from ")
+        for target, _, text in bars:
+            yield from ((f"{kind} in {region} {p}, ms", target, x) for p, x in zip(["p50", "p99"], text.split(" / ")))
+
+
+def check_page(result, page, output):
+    values = {}
+    for name, target, text in named_values(page, output):
+        number, marks = re.fullmatch(r"([-\d.]+)(.*)", text).groups()
+        if values.setdefault((SAME_NAMES.get(name.lower(), name.lower()), target), number) != number or len(marks) > 1:
+            yield f"{name} of {target} has two values or two marks: {text}"
+
+    for _, title, bars in cards(page, "#parts"):
+        for target, text, _ in bars:
+            if max(map(float, re.findall(r"[\d.]+", text))) > float(values[SAME_NAMES[title.lower()], target]):
+                yield f"{title}: a part of {target} exceeds its whole: {text}"
+    for run in (run for target in result["targets"] for run in target["runs"]):
+        wholes = {f["metric"]: f["value"] for f in run["figures"]}
+        for f in run["figures"]:
+            if f["value"] > wholes.get(WHOLES.get(f["metric"]), math.inf) + 1e-6:
+                yield f"{run['replay']}: {f} exceeds its whole"
+
+
+def check_advice(result):
+    """The sweep that harrow advises for throughput takes too long here; tests/harness/cli/winners.sh runs it."""
+    for _ in range(ADVICE_STEPS_MAX):
+        command = next((p.partition(": ")[2] for p in result["conclusions"] if p.startswith("To compare with ")), None)
+        if not command:
+            break
+        counts["advised commands"] += 1
+        result = result_of([*shlex.split(command)[1:], "-j1"])
+        for run in (run for target in result["targets"] for run in target["runs"] if run["verdict"] != "valid"):
+            if "without any measurable effect" not in run["why"]:  # by chance, a short loss of packets may hit none
+                yield f"{command}: {run['why']}"
+    yield from (f"{result['again']}: {p}" for p in result["conclusions"] if re.search(f"{DOUBTS}|^To compare with ", p))
+
+
+def check_case(case, first, seeds):
+    """Returns what breaks an exact law, the reversals, and the wins of a target against itself."""
+    pathlib.Path("case.lua").write_text(case.scenario())
+    base = compare(case.targets, first, seeds)
+    output = harrow(*base, "--out", "page")
+    result = read_json("page/compare.json")
+    won = wins(result)
+    counts.update({"comparisons": 1, "with a winner": bool(won), "winners": len({topic for topic, *_ in won}),
+                   "not valid": not result["all_valid"]})
+
+    wrong = [*check_page(result, Page("page/compare.html").root, output), *check_advice(result)]
+    if changed := won ^ wins(result_of(compare(case.targets[::-1], first, seeds))):
+        wrong.append(f"the order of the targets changes {changed}")
+
+    clients = min(10 * int(result["targets"][0]["runs"][0]["settings"]["clients"]), CLIENTS_MAX)
+    reversals = []
+    for arguments in (compare(case.targets, first + seeds, seeds), [*base, "--set", f"clients={clients}"],
+                      [*base, "--time", str(2 * case.time)]):
+        again = wins(result_of(arguments)) if won else set()
+        counts.update({"pairs tried again": len(won), "named again": len(won & again)})
+        reversals += [f"{' '.join(arguments)} reverses {topic, a, b}" for topic, a, b in won if (topic, b, a) in again]
+
+    # Equal settings would give equal runs, which tests nothing.
+    twins = [f"{case.targets[-1].partition(':')[0]}:jitter={jitter}" for jitter in (0.0005, 0.00051)]
+    return wrong, reversals, list(map(str, wins(result_of(compare(twins, first, seeds)))))
+
+
+def allowed_by_chance(trials, probability):
+    tail = 1
+    for failures in itertools.count():
+        tail -= math.comb(trials, failures) * probability**failures * (1 - probability)**(trials - failures)
+        if tail < FALSE_ALARMS:
+            return failures
+
+
+def main(kind, first, last):
+    seeds, failed = 4 if kind == "etcd" else 5, [0, 0, 0]
+    for seed in range(int(first), int(last) + 1):
+        case = cases.EtcdCase(seed) if kind == "etcd" else cases.Case(seed)
+        case.min_ops = 10
+        findings = check_case(case, seed, seeds)
+        failed = [count + bool(found) for count, found in zip(failed, findings)]
+        if any(findings):
+            print(f"    case {seed}:", *sum(findings, []), *case.scenario().splitlines(), sep="\n    ")
+
+    chance = 2 / math.comb(2 * seeds, seeds)  # that all runs of one of two equal targets beat all of the other
+    most = allowed_by_chance(counts["comparisons"], chance)
+    laws = {f"pages, advice and the order of targets fail in {failed[0]} cases": failed[0] == 0,
+            f"a winner is reversed in {failed[1]} cases, and chance allows {most}": failed[1] <= most,
+            f"a target beats itself in {failed[2]} cases, and chance allows {most}": failed[2] <= most,
+            "clear differences are named": counts["with a winner"] >= counts["comparisons"] // 2 - 5}
+    for law, holds in laws.items():
+        print("ok" if holds else "not ok", law)
+    print("   ", ", ".join(f"{what}: {count}" for what, count in counts.items()))
+    return all(laws.values())
+
+
+if __name__ == "__main__":
+    sys.exit(not main(*sys.argv[2:]))
