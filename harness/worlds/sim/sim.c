@@ -89,10 +89,15 @@ static int wake_at_moment(struct world *w, const char *moment, uint32_t nodes, u
                      s->protocol->name);
 }
 
-static void record_moment_counts(struct world *w) {
-    const struct sim *s = (const struct sim *)w;
+static void finish_run(struct world *w) {
+    struct sim *s = (struct sim *)w;
     for (size_t i = 0; i < MOMENTS_MAX; i++)
         if (s->moments[i]) history_moment(w->caller.history, s->moments[i], s->moment_counts[i]);
+
+    /* The checks that follow need the most memory. Only a batch of measured runs uses the paths again. */
+    if (w->caller.history->keeps_parts == PARTS_OF_ALL) return;
+    free(s->paths.waits);
+    s->paths = (struct critical_paths){0};
 }
 
 static void run_frame_event(struct sim *s, const struct heap_item *item, uint8_t to) {
@@ -262,7 +267,7 @@ static const struct world_ops sim_ops = {
     .node_status = node_status,
     .counters = read_counters,
     .violation = first_violation,
-    .add_final_samples = record_moment_counts,
+    .add_final_samples = finish_run,
     .wake_at_moment = wake_at_moment,
     .reseed = reseed_world,
 };
