@@ -8,6 +8,7 @@
 
 #define TAG_ISSUE_NOW 1u
 #define TAG_TIMER 2u
+#define TAG_PROBE 3u
 #define RECIPE_TAG (UINT64_C(1) << 62) /* wakes a client that pauses between two steps of a recipe */
 /* The loop checks the real clock after each slice of the world's time. Slicing does not change the schedule. */
 #define WORLD_SLICE_NS (50 * NS_PER_MS)
@@ -426,6 +427,7 @@ static bool detect_endless_loop(struct runner *r) {
 
 static void on_wake(void *ctx, uint64_t tag) {
     struct runner *r = ctx;
+    if (tag == TAG_PROBE) return;
     if (tag == TAG_ISSUE_NOW) r->loop.issue_pending = false;
     if (r->halt != HALT_NONE || detect_endless_loop(r)) return;
     if (tag == MEMBERS_TAG) {
@@ -656,5 +658,7 @@ void loop_probe(struct runner *r, struct world_op op) {
     r->loop.busy[0] = 1;
     r->loop.clients_free--;
     r->world->ops->submit(r->world, 0, &op);
+    /* A simulated host starts HTTP requests only after an event. The next may come after the probe's timeout. */
+    if (!r->target->runs_in_process) r->world->ops->wake_at(r->world, now_ns(r), TAG_PROBE);
     loop_run(r, NULL, UINT64_MAX, true);
 }

@@ -28,8 +28,6 @@
 #include "harness/search/run_batch.h"
 
 #define RUNS_MAX 10000u
-/* harrow chooses no shorter timeout for a third-party system, where it ends the whole operation, and also a probe. */
-#define CHOSEN_TIMEOUT_MIN_S 0.2
 static_assert(REGIONS_MAX <= MEASURE_REGIONS_MAX, "every region has its figures");
 
 struct target_runs {               /* one side of the comparison: a target and its runs */

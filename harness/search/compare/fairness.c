@@ -63,7 +63,6 @@ static void set_fair_timeout(struct compare *k, struct target_runs *s, const str
 
     bool has_own = is_asked ? sets_find(s->sets, *count, "timeout") != NULL : scenario->settings[SETTING_TIMEOUT] != 0;
     if (has_own || scenario->world.op_timeout_ns == scenario->world.try_timeout_ns || *count == 2 * SETS_MAX) return;
-    if (!is_asked && ns_to_seconds(scenario->world.try_timeout_ns) < CHOSEN_TIMEOUT_MIN_S) return;
 
     const char *seconds = keep_text(&k->memory, xformat("%.9g", ns_to_seconds(scenario->world.try_timeout_ns)));
     s->sets[(*count)++] = (struct script_set){"timeout", seconds};

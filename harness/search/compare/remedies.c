@@ -123,8 +123,7 @@ static json_t *with_neutral_clients(const struct compare *k, const struct scenar
     }
 
     if (v.timeouts) {
-        double seconds =
-            fmax(v.all_retry ? TRY_TIMEOUT_MIN_S : CHOSEN_TIMEOUT_MIN_S, ns_to_seconds(k->comparison.threshold.ns));
+        double seconds = fmax(TRY_TIMEOUT_MIN_S, ns_to_seconds(k->comparison.threshold.ns));
         if (!v.all_retry) unset(&r, "timeout");
         set_number(&r, v.some_retry ? "try_timeout" : "timeout", seconds);
         set_number(&r, "late_after", seconds);
