@@ -1,6 +1,7 @@
 /* harrow run: runs a scenario once, checks and stores the run, and writes its report. */
 #include "harness/cli/cli.h"
 
+#include <malloc.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -77,7 +78,16 @@ static int run_and_print(struct cli *c, struct run_options *o) {
     return status;
 }
 
+/* The run, its checks and its report each free large arrays. After the first, glibc would keep such memory in its heap,
+ * which raises the peak of a long run by a tenth. A batch of short runs gains from that, so this is only for one. */
+static void return_large_blocks(void) {
+#ifdef M_MMAP_THRESHOLD
+    mallopt(M_MMAP_THRESHOLD, 1 << 20);
+#endif
+}
+
 int command_run(struct cli *c) {
+    return_large_blocks();
     struct error e = {{0}};
     struct source source;
     if (cli_source_load(&source, c->arguments[0], &e)) return cli_fail(EXIT_USAGE, c, &e);
