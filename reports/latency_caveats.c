@@ -51,7 +51,9 @@ static bool clients_set_the_median(const struct history *h, uint64_t main_ns) {
  *| - Most operations were sent over 0.1 s late, some were never sent, and the median is marked `~`. */
 const char *latency_worthless(const struct history *h, uint64_t main_ns) {
     struct late_share share = late_share_of(h, main_ns);
-    size_t sent = operations_sent(h, main_ns), sent_late = operations_sent_late(h, sent);
+    size_t end = operations_sent(h, main_ns), sent = 0, sent_late = operations_sent_late(h, end);
+    for (uint32_t op = 0; op < end; op++) sent += history_is_load(h, op);
+
     if (100 * share.late > LATE_PERCENT_MAX * share.all)
         return text_printf("%s; %s", late_text(share),
                            share.is_simulated ? "try --set processors=4, or use --world local"

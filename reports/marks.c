@@ -67,6 +67,8 @@ static struct marks marks_of_run(const struct compare_row *row, const struct mea
                               .timeout = !m->levels[m->level].never_recovered &&
                                          m->values[MEASURE_UNANSWERED] > GIVEN_UP_PERCENT_MAX,
                               .too_few = limits_surge};
+    case MEASURE_ELECTIONS:
+    case MEASURE_LEADERS: return (struct marks){.at_least = m->third_party}; /* polls can miss some */
     default: return (struct marks){0};
     }
 }

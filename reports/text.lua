@@ -16,7 +16,7 @@ local MARKS = {
     note = "A value with ~ depends on the number of clients: too few were free." },
   { key = "timeout", mark = "^", words = "set by the clients' timeout",
     note = "A value with ^ is set by the clients' timeout or try_timeout, not by the system." },
-  { key = "at_least", mark = "+", note = "A value with + is a lower bound: harrow did not see the end of some waits." },
+  { key = "at_least", mark = "+", note = "A value with + is a lower bound: harrow did not see all of it." },
   { key = "unsupported", mark = "*", words = "from few operations",
     note = "A value with * rests on fewer than 20 operations." },
 }

@@ -57,10 +57,11 @@ void mark_diverted(struct due_operations *d, const struct measure_input *in) {
     uint64_t *free_ns = xcalloc(in->clients, sizeof *free_ns);
     for (struct due_operation *r = d->ops; r < d->ops + d->count; r++) {
         struct region_pools *region = &all[r->region];
-        if (region->count < 2) continue;
         uint32_t client = h->process[r->op] % in->clients;
         free_ns[client] = MAX(r->sent_ns, h->status[r->op] == OP_PENDING ? in->main_ns : h->complete_ns[r->op]);
         uint64_t took_ns = free_ns[client] - r->sent_ns;
+        if (free_ns[client] > in->warmup_ns) d->stuck_ns = MAX(d->stuck_ns, took_ns);
+        if (region->count < 2) continue;
 
         const struct pool *meant = &region->pools[region->turn++ % region->count];
         r->diverted = meant->full_until_ns > r->sent_ns && meant->latest_ns > STUCK_FACTOR * took_ns + QUEUED_MIN_NS;
@@ -68,7 +69,6 @@ void mark_diverted(struct due_operations *d, const struct measure_input *in) {
         struct pool *own = &region->pools[(client - region->first_client) % region->count];
         own->latest_ns = took_ns;
         own->full_until_ns = first_free_ns(region, own, free_ns, r->sent_ns);
-        if (free_ns[client] > in->warmup_ns) d->stuck_ns = MAX(d->stuck_ns, took_ns);
     }
     free(free_ns);
     free(all);

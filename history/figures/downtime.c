@@ -165,7 +165,8 @@ static bool is_part_of_total_outage(const struct long_waits *all, const struct l
                                     uint64_t late_after_ns) {
     BISECT(size_t, after, 0, all->total_count, all->items[after].when.start_ns <= wait->when.start_ns);
     const struct long_wait *total = after ? &all->items[after - 1] : NULL;
-    return total && span_length_ns(total->when) > late_after_ns && wait->down_until_ns <= total->when.end_ns;
+    return total && span_length_ns(total->when) > late_after_ns && wait->when.start_ns < total->when.end_ns &&
+           wait->down_until_ns <= total->when.end_ns;
 }
 
 /*| @term outage [checks/metric-definitions]

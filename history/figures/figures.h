@@ -246,7 +246,7 @@ struct due_operations {        /* of the main phase */
     struct due_operation *ops; /* in the order in which they were due */
     size_t count, capacity;
     uint32_t origins;
-    uint64_t stuck_ns;   /* the longest operation, if requests can be diverted; else 0 */
+    uint64_t stuck_ns;   /* the longest operation of an open loop without pinned clients; else 0 */
     struct arena sorted; /* the memory of the last struct latencies */
 };
 void due_operations_init(struct due_operations *d, const struct measure_input *in);

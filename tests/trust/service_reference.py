@@ -55,7 +55,7 @@ class Service:
         total = [w for w in self.waits(self.requests) if w.end - w.begin > threshold]
         partial = [w for where in {None, region} for w in self.waits_of_classes(where) if w.end - w.begin > threshold
                    and any(r.answered and r.sent >= w.begin and r.ended + self.normal < w.answer for r in self.requests)
-                   and not any(t.begin <= w.begin and w.evidence <= t.end for t in total)]
+                   and not any(t.begin <= w.begin < t.end and w.evidence <= t.end for t in total)]
         merged = []
         for w in sorted(total + partial):
             if merged and w.begin < merged[-1].end:

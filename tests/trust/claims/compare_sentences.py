@@ -139,7 +139,7 @@ EVERYWHERE = {
     r"Written by harrow \S+ This page needs no network": constant,
     r"(?:page|report) \S+html": constant,
     r"note the plots in \S+ are missing: gnuplot failed .*": constant,  # drawn.sh replaces gnuplot
-    **constants("A value with + is a lower bound: harrow did not see the end of some waits",
+    **constants("A value with + is a lower bound: harrow did not see all of it",
                 "A value with ^ is set by the clients' timeout or try_timeout, not by the system",
                 "A value with ~ depends on the number of clients: too few were free",
                 "A value with * rests on fewer than 20 operations"),

@@ -4,6 +4,8 @@
 # `drawn.sh FIRST LAST` runs the cases of these seeds, and `drawn.sh tradeoffs` checks that command.
 # Tier: ci
 # Tier: ci regression 243356265 243356265
+# Tier: ci regression 45 45
+# Tier: ci regression 304 304
 # Tier: weekly tradeoffs
 # shellcheck source=tests/program.bash
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

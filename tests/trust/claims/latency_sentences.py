@@ -221,7 +221,7 @@ def check_tables(reader, run):
     for f, row in zip(run.faults, next((t[1:] for t in tables if "during" in t[0]), []), strict=True):
         length = max(S, f.end_ns - f.start_ns)
         edges = f.start_ns - length, f.start_ns, f.end_ns, f.end_ns + length
-        reader.expect(all(shows_percentile(text, due_in(run.counted, *edges[i:i + 2]), p) for i in range(3)
+        reader.expect(all(shows_percentile(text, due_in(run.requests, *edges[i:i + 2]), p) for i in range(3)
                           for text, p in zip(row[2 + i].split(" / "), (50, 99))), f"around a fault: {row}")
 
 
