@@ -14,7 +14,7 @@
 
 #define MB UINT64_C(1000000)
 #define MEASURE_WALL_NS (100 * NS_PER_MS)
-#define MEASURE_OFTEN_NS (10 * NS_PER_MS)        /* once a few steps could use up the memory */
+#define MEASURE_OFTEN_NS (10 * NS_PER_MS)        /* once a few steps could use up a supply */
 #define FORECAST_FROM_BYTES MB                   /* of history; with less, what any history holds distorts the rate */
 #define CHECK_MEMORY_DEFAULT (UINT64_C(2) << 30) /* see check_options */
 
@@ -35,6 +35,7 @@ enum {
 #define MEMORY_STEP_MAX (64 * MB) /* by how much arrays and simulated disks may grow between two measurements */
 #define SMALL_RUN_BYTES (32 * MB) /* for a run that needs less, the estimates are too rough */
 #define SMALL_RUN_MEMORY (6 * MB) /* what such a run keeps free instead; it can get a verdict on a full disk */
+#define DISK_STEP_MAX (100 * MB)  /* by how much the need for disk space may grow between two measurements */
 #define REPORT_DISK_MIN (2 * MB)
 #define DATABASE_LOG_MAX (70 * MB) /* rows that are in the log of the run database, and have yet to be copied */
 
@@ -199,6 +200,8 @@ void headroom_watch(struct runner *r) {
     if (read_file_system(r, &fs)) {
         struct supply disk = disk_supply(r, &fs);
         watch_supply(r, &disk, &x->disk);
+        if (disk.left < (uint64_t)need_after(&disk, 1) + DISK_STEP_MAX)
+            x->wall_next_ns = MIN(x->wall_next_ns, wall_ns + MEASURE_OFTEN_NS);
         if (fs.f_type == TMPFS_MAGIC && memory.counts_files) memory.needs[NEEDS_MAX - 1] = disk.needs[0];
     }
     if (r->halt == HALT_NONE) watch_supply(r, &memory, &x->memory);
