@@ -159,4 +159,4 @@ done
 loss=0
 print_table || loss=1
 print_memory || loss=1
-exit $loss
+[ $loss -eq 0 ]

@@ -15,14 +15,18 @@
 #include "history/figures/figures.h"
 #include "history/reads.h"
 
+#define CHANCE_TRIES_MAX 30u /* in a row; if a third of the load goes to sound routes, more are no accident */
+
 enum wanted { ANY_REQUEST, READS, WRITES };
 
 struct event { /* the start of a try, or an answer */
     uint64_t at_ns;
     uint32_t op;
-    uint8_t region;
-    uint8_t class; /* ANY_REQUEST if it is neither a read nor a write */
-    bool answered; /* the operation, at any time */
+    uint8_t region, node; /* its route */
+    uint8_t class;        /* ANY_REQUEST if it is neither a read nor a write */
+    bool answered : 1;    /* the operation, at any time */
+    bool queued : 1;      /* it waited for a client */
+    bool is_doomed : 1;   /* see mark_doomed */
 };
 
 struct work {
@@ -44,17 +48,25 @@ static void list_events(struct work *w, const struct due_operations *due) {
     for (const struct due_operation *r = due->ops; r < due->ops + due->count; r++) {
         if (r->op == UNSENT) continue;
         enum wanted class = r->f >= OP_CUSTOM ? ANY_REQUEST : operation_is_read(h, r->op) ? READS : WRITES;
-        struct event e = of_op[r->op] = (struct event){r->sent_ns, r->op, (uint8_t)r->region, class, r->answered};
-        /* An operation that took no time begins no wait, which only the next answer could end. */
-        if (!r->answered || h->complete_ns[r->op] > r->sent_ns) w->tries[w->tries_count++] = e;
+        struct event e = of_op[r->op] =
+            (struct event){r->sent_ns, r->op, (uint8_t)r->region, h->node[r->op], class, r->answered, r->queued};
         e.at_ns = h->complete_ns[r->op];
         if (r->answered) w->answers[w->answers_count++] = e;
     }
     for (const struct try_record *t = h->tries; t && t < h->tries + h->tries_count; t++) {
-        if (!history_is_load(h, t->op) || t->start_ns <= of_op[t->op].at_ns) continue;
-        w->tries[w->tries_count] = of_op[t->op];
-        w->tries[w->tries_count++].at_ns = t->start_ns;
+        if (!history_is_load(h, t->op)) continue;
+        struct event *e = &of_op[t->op];
+        if (t->start_ns > e->at_ns) {
+            e = &w->tries[w->tries_count++];
+            *e = of_op[t->op];
+            e->at_ns = t->start_ns;
+        }
+        e->node = t->node;
     }
+    /* An operation that took no time begins no wait, which only the next answer could end. */
+    for (uint32_t op = 0; op < h->count; op++)
+        if (history_is_load(h, op) && (!of_op[op].answered || h->complete_ns[op] > of_op[op].at_ns))
+            w->tries[w->tries_count++] = of_op[op];
     free(of_op);
 
     qsort(w->tries, w->tries_count, sizeof *w->tries, order_u64);
@@ -120,8 +132,42 @@ static bool was_overtaken(const struct work *w, struct span wait) {
     return false;
 }
 
+/* Marks the selected tries whose route is known to be broken: an earlier try on it was in vain, and since then only
+ * other routes have served. */
+static void mark_doomed(const struct work *w, size_t tries_count, uint32_t region, enum wanted class) {
+    uint64_t failing_since_ns[MEASURE_REGIONS_MAX][UINT8_MAX + 1], served_sent_ns = 0;
+    memset(failing_since_ns, 0xff, sizeof failing_since_ns);
+    const struct event *answer = w->answers;
+    for (struct event *try = w->selected_tries; try < w->selected_tries + tries_count; try++) {
+        for (; answer < w->answers + w->answers_count && answer->at_ns <= try->at_ns; answer++) {
+            if (!is_selected(answer, region, class)) continue;
+            failing_since_ns[answer->region][answer->node] = UINT64_MAX;
+            served_sent_ns = MAX(served_sent_ns, w->in->history->invoke_ns[answer->op]);
+        }
+
+        uint64_t *since_ns = &failing_since_ns[try->region][try->node];
+        try->is_doomed = *since_ns < served_sent_ns;
+        if (is_vain(w, try)) *since_ns = MIN(*since_ns, try->at_ns);
+    }
+}
+
+/* Returns whether the wait is only a pause in the schedule of the sound routes. For example, one region is down, and a
+ * request of it fails. The next request of the others happens to be due 80 ms later, and is answered at once.
+ *
+ * That request must have had a client. Otherwise all clients were stuck, and the pause was no accident. */
+static bool is_pause_of_sound_routes(const struct work *w, const struct wait_cursor *c) {
+    bool ends_promptly = false;
+    if (w->in->history->loops != LOOP_OPEN || c->end_try - c->first_try > CHANCE_TRIES_MAX) return false;
+    for (const struct event *try = w->selected_tries + c->first_try; try < w->selected_tries + c->end_try; try++) {
+        if (is_vain(w, try) ? !try->is_doomed : try->queued) return false;
+        ends_promptly |= !is_vain(w, try);
+    }
+    return ends_promptly && is_vain(w, &w->selected_tries[c->first_try]);
+}
+
 static void add_waits(const struct work *w, uint32_t region, enum wanted class) {
     struct wait_cursor c = select_events(w, region, class);
+    mark_doomed(w, c.tries_count, region, class);
     bool is_total = region == LATENCY_ALL && class == ANY_REQUEST;
     struct span *tested = &w->out->tested;
     while (wait_next(&c, w->in->main_ns)) {
@@ -130,8 +176,8 @@ static void add_waits(const struct work *w, uint32_t region, enum wanted class) 
         if (region != LATENCY_ALL) w->out->regions |= 1u << region;
         if (!tested->end_ns) *tested = when;
         *tested = (struct span){MIN(tested->start_ns, when.start_ns), MAX(tested->end_ns, when.end_ns)};
-        if (span_length_ns(when) > w->shortest_ns && (is_total || was_overtaken(w, when)))
-            add_wait(w, &c, when, region);
+        if (span_length_ns(when) <= w->shortest_ns || is_pause_of_sound_routes(w, &c)) continue;
+        if (is_total || was_overtaken(w, when)) add_wait(w, &c, when, region);
     }
 }
 
@@ -186,6 +232,11 @@ static bool is_part_of_total_outage(const struct long_waits *all, const struct l
  *| A wait of only some requests counts if it shows that they were worse off than the others. Another request must have
  *| been sent during it, and answered more than one normal duration before its end. And the wait's start and the end of
  *| its evidence must not lie within one outage of all requests.
+ *|
+ *| A *route* is a region of clients and a node. It is *broken* if a try on it was in vain, a request that was sent
+ *| later has been answered, and none on this route has. In an open loop, a wait of up to 30 tries is ignored if only
+ *| broken routes failed: it begins with a vain try, all its vain tries took such routes, and it has other tries, none
+ *| of which waited for a client.
  *|
  *| The *resolution* says how far the start and the length of an outage can be from the truth. It is the normal duration
  *| plus the longer of two times: from the previous answer to the start, and from the end of the evidence to the next

@@ -7,10 +7,12 @@
 
 #include "history/figures/figures.h"
 
-#define FAULT_MIN_NS NS_PER_S /* some faults take no time, such as a step of a clock */
+#define INSTANT_NS (10 * NS_PER_MS) /* some faults take almost no time, such as a restart */
+#define AFTER_INSTANT_NS NS_PER_S
 #define RECOVERY_WINDOW_NS NS_PER_S
 #define RECOVERY_REQUESTS_MIN 10u /* in a window; fewer may be lucky */
 #define RECOVERED_PERCENT 90u
+#define RELAPSE_PERCENT 50u /* well below that, so that a few unlucky requests undo no recovery */
 
 struct work {
     const struct measure_input *in;
@@ -96,7 +98,8 @@ static void measure_regions(const struct work *w, uint32_t regions_count, struct
 }
 
 struct span measured_span_of_fault(const struct fault_record *f, uint64_t main_ns) {
-    return (struct span){f->start_ns, MIN(MAX(f->end_ns, f->start_ns + FAULT_MIN_NS), main_ns)};
+    bool is_instant = f->end_ns < f->start_ns + INSTANT_NS;
+    return (struct span){f->start_ns, MIN(is_instant ? f->start_ns + AFTER_INSTANT_NS : f->end_ns, main_ns)};
 }
 
 static void list_fault_kinds(struct work *w, struct measured *out) {
@@ -115,8 +118,8 @@ static void list_fault_kinds(struct work *w, struct measured *out) {
 }
 
 /*| @term fault_served_in_time [checks/metrics]
- *| `served_in_time` for the requests that were due during the faults of one kind. A fault counts for at least 1 s. A
- *| run has this metric for its first 32 kinds of fault. */
+ *| `served_in_time` for the requests that were due during the faults of one kind. A fault of under 10 ms counts for
+ *| 1 s. A run has this metric for its first 32 kinds of fault. */
 
 static void measure_served_in_faults(const struct work *w, uint32_t kind, struct service_level *level) {
     struct served served = {0};
@@ -158,13 +161,15 @@ static void measure_outages_in_faults(const struct work *w, struct service_level
  *| longest.
  *|
  *| It ends when the first request is due that is served in time, like 90 % of the requests in the second from then.
- *| That second is extended to at least ten requests. If this does not happen before the next surge or the end of the
- *| main phase, the value is the time until then, and is marked `+`. */
+ *| That second is extended to at least ten requests. The recovery must last: no later second may fall below 50 %.
+ *| harrow looks until the next fault or surge begins, or the main phase ends. Without a recovery by then,
+ *| the value is the time until then, and is marked `+`. */
 
 static uint64_t recovered_ns(const struct due_operations *d, struct span calm, uint64_t late_after_ns) {
     const struct due_operation *first = d->ops + first_due_from(d, calm.start_ns), *next = first,
                                *end = d->ops + first_due_from(d, calm.end_ns);
     struct served window = {0}; /* from `first` to `next` */
+    uint64_t at_ns = MEASURE_NEVER;
     for (; first < end; first++) {
         for (; next < end && (window.due < RECOVERY_REQUESTS_MIN || next->due_ns < first->due_ns + RECOVERY_WINDOW_NS);
              next++) {
@@ -173,19 +178,24 @@ static uint64_t recovered_ns(const struct due_operations *d, struct span calm, u
         }
         if (window.due < RECOVERY_REQUESTS_MIN) break;
         if (is_in_time(first, late_after_ns) && 100 * window.in_time >= RECOVERED_PERCENT * window.due)
-            return first->due_ns;
+            at_ns = MIN(at_ns, first->due_ns);
+        bool is_whole = next < end; /* the last requests may meet the next fault */
+        if (is_whole && 100 * window.in_time < RELAPSE_PERCENT * window.due) at_ns = MEASURE_NEVER;
         window.due -= first->count;
         window.in_time -= is_in_time(first, late_after_ns);
     }
-    return MEASURE_NEVER;
+    return at_ns;
 }
 
 static void measure_surge_recovery(const struct work *w, struct service_level *level) {
     const struct measure_input *in = w->in;
+    const struct history *h = in->history;
     level->surge_recovery_ms = NAN;
     for (uint32_t i = 0; i < in->surges_count; i++) {
         uint64_t next_ns = i + 1 < in->surges_count ? in->surges[i + 1].start_ns : UINT64_MAX;
         struct span calm = {in->surges[i].end_ns, MIN(next_ns, in->main_ns)};
+        BISECT(uint32_t, fault, 0, h->faults_count, h->faults[fault].start_ns <= calm.start_ns);
+        if (fault < h->faults_count) calm.end_ns = MIN(calm.end_ns, h->faults[fault].start_ns);
         if (calm.start_ns >= calm.end_ns) continue;
         uint64_t at_ns = recovered_ns(w->due, calm, level->late_after_ns);
         level->never_recovered |= at_ns == MEASURE_NEVER;

@@ -56,6 +56,7 @@ end
 
 local function topics_of(c, conditions)
   local is_steady = not conditions.faults and not conditions.surges
+  local has_late_answers = list.find(c.targets, function(t) return figure.median(t, "served_in_time") < 100 end)
   local asks_throughput = is_steady and (not figure.regions(c.targets)[1] or list.find(c.targets, figure.is_saturated))
   return list.flat {
     { topic(c, "surge_goodput", "goodput during a surge", "highest", true) },
@@ -63,6 +64,7 @@ local function topics_of(c, conditions)
     conditions.faults and fault_topics(c) or {},
     latency_topics(c, is_steady),
     asks_throughput and { topic(c, "throughput", "throughput", "highest", true) } or {},
+    { has_late_answers and not conditions.faults and topic(c, "served_in_time") or nil },
     other_topics(c, conditions, is_steady),
   }
 end
@@ -83,6 +85,9 @@ end
 local function rank_topics(c, a)
   for _, t in ipairs(a.topics) do
     if t.best then t.ranking, t.doubt = doubt.rank(a.conditions, c.targets, t.row) end
+    if t.ranking and a.main and a.main.row.metric == "fault_served_in_time" then
+      t.ranking.serving_best = a.main.ranking.best
+    end
     t.claim = t.ranking and t.ranking.worse[1] and claim.make(t.row, t.ranking, superlative { t })
     a.main = a.main or t.asked and t.claim
   end

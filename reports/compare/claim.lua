@@ -5,6 +5,7 @@ local list = require "reports.list"
 local parts = require "reports.parts"
 local text = require "reports.text"
 
+local SLOW_START_MS = 2000 -- a first election usually takes less
 local SECOND_CAUSE_SHARE = 0.25 -- of a difference; a smaller second part is not named
 
 local claim = {}
@@ -83,6 +84,26 @@ local function compare_medians(row, r, next_best, worst, rest)
     :format(medians, #worst == #rest and "" or "at worst ", figure.medians(worst, row), figure.names(worst))
 end
 
+-- A low median or a quick recovery can hide that many other requests fare badly. `r.serving_best` may list the
+-- targets that the reader already knows to serve more.
+local function explain_late(r)
+  local row = figure.row(r.measured, "served_in_time")
+  local served = row and figure.rank(r.measured, row)
+  local late = served and list.filter(r.best, function(t) return list.has(served.worse, t) end) or {}
+  return late[1] and not list.has(r.serving_best or {}, served.first)
+    and ("But over the whole run, %s serves more requests in time than %s.")
+      :format(served.first.name, figure.names(late))
+end
+
+local function explain_slow_start(r)
+  local quickest = figure.sorted(r.measured, { metric = "first_answer" })[1]
+  local slow = list.filter(quickest and r.best, function(t)
+    return figure.median(t, "first_answer") > figure.median(quickest, "first_answer") + SLOW_START_MS
+  end)
+  return slow[1] and ("This leaves out the start, in which %s answers over %d s earlier than %s.")
+    :format(quickest.name, SLOW_START_MS // 1000, figure.names(slow))
+end
+
 function claim.verdict(r, best) return figure.names(r.best) .. (r.best[2] and " have " or " has ") .. best end
 
 -- `r` is a result of doubt.rank in which some target is worse, and `best` is a phrase such as "the lowest p99". Returns
@@ -120,6 +141,8 @@ function claim.make(row, r, best)
   if is_latency or row.metric == "throughput" or row.unit == "1/op" then
     for _, remark in ipairs(method.remarks(list.flat { r.best, next.best })) do caveat(remark) end
   end
+  caveat(row.unit ~= "1/op" and row.metric ~= "throughput" and explain_late(r))
+  caveat(explain_slow_start(r))
   return made
 end
 

@@ -253,6 +253,38 @@ static void the_warm_up_includes_what_met_its_backlog(void **state) {
     assert_int_equal(history_start_ns(h, MAIN_MS * MS), 1300 * MS);
 }
 
+static void a_dead_node_makes_no_outages_of_the_pauses_of_the_others(void **state) {
+    for (uint64_t due = 0; due < MAIN_MS; due += 100) {
+        uint32_t op = answer(due, due, due + 2, 0, OP_READ);
+        h->node[op] = 1;
+        if (due >= 2000) h->status[op] = OP_FAIL;
+        uint64_t next = due + (due == 2000 ? 10 : 90);
+        op = answer(next, next, next + 2, 1, OP_READ);
+        if (due >= 10000 && due < 11000) h->status[op] = OP_FAIL;
+    }
+    measure(2);
+    assert_true(m.values[MEASURE_OUTAGE] == 1092);
+    assert_int_equal(lround(m.values[MEASURE_AVAILABILITY]), 95);
+}
+
+static void a_recovery_from_a_surge_must_last(void **state) {
+    struct measure_input in = {h, .main_ns = MAIN_MS * MS, .surges = &(struct span){2000 * MS, 3000 * MS},
+                               .surges_count = 1};
+    run((struct load){CLIENTS_MAX, 10, 2, 5000, 6000, 9000});
+    measure_run(&in, &m);
+    assert_true(m.values[MEASURE_SURGE_RECOVERY] == 5960);
+    fault("pause", 6000, 9000);
+    measure_run(&in, &m);
+    assert_true(m.values[MEASURE_SURGE_RECOVERY] == 0);
+}
+
+static void a_short_fault_counts_only_its_own_time(void **state) {
+    run((struct load){CLIENTS_MAX, 10, 2, 5000, 6000, 6200});
+    fault("pause", 6000, 6200);
+    measure(CLIENTS_MAX);
+    assert_true(m.levels[m.level].faults[0].served_in_time == 20);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void) {
@@ -274,6 +306,9 @@ int main(void) {
         TEST(an_outage_belongs_to_the_fault_before_it),
         TEST(a_region_has_its_own_outages_and_those_of_all),
         TEST(the_warm_up_includes_what_met_its_backlog),
+        TEST(a_dead_node_makes_no_outages_of_the_pauses_of_the_others),
+        TEST(a_recovery_from_a_surge_must_last),
+        TEST(a_short_fault_counts_only_its_own_time),
         TEST(any_percentile_has_the_nearest_rank),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -117,7 +117,8 @@ check_baseline() { # sample, its median of latency_p50, pattern of its row in a 
     if [ "${4:-0}" -lt 5 ]; then
         expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
     else
-        expect_says "$1: only its availability has been corrected since" "$out" 'not compared.*: availability;'
+        expect_says "$1: only its availability has been corrected since" "$out" \
+            'not compared.*: availability, served_in_time;'
     fi
     run test speed --baseline speed/baseline.json --set latency_ms=10
     expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"

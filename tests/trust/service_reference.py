@@ -1,14 +1,14 @@
 """The threshold and the outages of requests, as `harrow help normal-duration` and `harrow help outage` define them.
 
-The references of load/ and claims/ share this. A request has `due`, `sent`, `ended`, `answered`, `kind`, `region`, and
-the `starts` of its tries. Change this file from the descriptions, not from the code.
+The references of load/ and claims/ share this. A request has `due`, `sent`, `ended`, `answered`, `kind`, `region`,
+`queued`, and `starts`, the node of its try at each time. Change this file from the descriptions, not from the code.
 """
 import bisect
 import collections
 import math
 
 STEPS_MS = [50, 70, 100, 150, 200, 300, 500, 700, 1000, 1500, 2000, 3000, 5000, 10000, 20000, 60000]
-Wait = collections.namedtuple("Wait", "begin end answer evidence resolution")
+Wait = collections.namedtuple("Wait", "begin end answer evidence resolution counts")
 
 
 def normal_durations(requests, calm_until):
@@ -26,12 +26,30 @@ def default_threshold_ms(normal_ms):
 
 
 class Service:
-    def __init__(self, requests, start, end, normal, added):
+    def __init__(self, requests, start, end, normal, added, is_open=True):
         """`added` gives the part of a wait that only the clients' timeouts added to a failover."""
         self.requests, self.start, self.end, self.normal, self.added = requests, start, end, normal, added
+        self.is_open = is_open
+
+    def is_vain(self, time, r):
+        return not r.answered or r.ended - time > 2 * self.normal
+
+    def is_broken(self, requests, region, node, now):
+        served = [r for r in requests if r.answered and r.ended <= now]
+        since = max((r.ended for r in served if (r.region, r.starts[max(r.starts)]) == (region, node)), default=0)
+        latest = max((r.sent for r in served), default=0)
+        return any(since <= time < latest and own == node and self.is_vain(time, r)
+                   for r in requests if r.region == region for time, own in r.starts.items())
+
+    def only_broken_routes_failed(self, requests, tries):
+        others = [r for time, r in tries if not self.is_vain(time, r)]
+        return (self.is_open and len(tries) <= 30 and self.is_vain(*tries[0]) and others
+                and not any(r.queued for r in others)
+                and all(self.is_broken(requests, r.region, r.starts[time], time) for time, r in tries
+                        if self.is_vain(time, r)))
 
     def evidence(self, tries, answer):
-        vain = [time for time, r in tries if not r.answered or r.ended - time > 2 * self.normal]
+        vain = [time for time, r in tries if self.is_vain(time, r)]
         is_prompt = any(r.answered and r.ended == answer <= time + 2 * self.normal for time, r in tries)
         return max(vain, default=0) if is_prompt or answer == math.inf else answer - self.normal
 
@@ -44,7 +62,8 @@ class Service:
                 end = answer - self.added(begin, answer)
                 evidence = min(max(begin, self.evidence(own, following)), end)
                 uncertain = max(begin - max(last, self.start), answer - evidence)
-                yield Wait(begin, end, answer, evidence, self.normal + uncertain)
+                yield Wait(begin, end, answer, evidence, self.normal + uncertain,
+                           not self.only_broken_routes_failed(requests, own))
 
     def waits_of_classes(self, region):
         requests = [r for r in self.requests if region in (None, r.region)]
@@ -52,8 +71,9 @@ class Service:
             yield from self.waits(group)
 
     def outages(self, threshold, region=None):
-        total = [w for w in self.waits(self.requests) if w.end - w.begin > threshold]
+        total = [w for w in self.waits(self.requests) if w.counts and w.end - w.begin > threshold]
         partial = [w for where in {None, region} for w in self.waits_of_classes(where) if w.end - w.begin > threshold
+                   and w.counts
                    and any(r.answered and r.sent >= w.begin and r.ended + self.normal < w.answer for r in self.requests)
                    and not any(t.begin <= w.begin < t.end and w.evidence <= t.end for t in total)]
         merged = []

@@ -30,7 +30,7 @@ struct run_metrics { /* of one run */
     struct threshold threshold;
     struct {
         uint64_t late_after_ns;
-        double availability;
+        struct service_received all;
     } levels[THRESHOLD_STEPS];
 };
 
@@ -172,7 +172,7 @@ void baseline_share_run(const struct test *t, uint32_t run, const struct measure
     shared->threshold = m->threshold;
     for (uint32_t i = 0; i < THRESHOLD_STEPS; i++) {
         shared->levels[i].late_after_ns = m->levels[i].late_after_ns;
-        shared->levels[i].availability = m->levels[i].all.availability;
+        shared->levels[i].all = m->levels[i].all;
     }
 }
 
@@ -209,7 +209,7 @@ static uint64_t recorded_threshold_ns(const json_t *known) {
     return (uint64_t)json_integer_at(known, "late_after_ns");
 }
 
-/* Replaces the availabilities of the runs, each with its own threshold, by those for one threshold, and returns that.
+/* Sets the availability and the fraction served in time of all runs for one threshold, and returns that.
  * By default it is the baseline's. Otherwise a slower system would get a higher one, and so fewer outages. */
 static uint64_t use_one_threshold(struct test *t, const json_t *known) {
     size_t runs = MIN(t->results_count, FIGURE_VALUES_MAX);
@@ -223,9 +223,10 @@ static uint64_t use_one_threshold(struct test *t, const json_t *known) {
     json_array_clear(json_object_get(t->figures, name));
     for (size_t run = 0; run < runs; run++) {
         for (uint32_t i = 0; t->results[run].outcome == OUTCOME_VALID && i < THRESHOLD_STEPS; i++) {
-            double availability = t->metrics[run].levels[i].availability;
-            if (t->metrics[run].levels[i].late_after_ns == shared.ns && !isnan(availability))
-                add_value(t, name, availability);
+            struct service_received all = t->metrics[run].levels[i].all;
+            if (t->metrics[run].levels[i].late_after_ns != shared.ns) continue;
+            if (!isnan(all.availability)) add_value(t, name, all.availability);
+            if (!isnan(all.served_in_time)) add_value(t, compare_row_of(MEASURE_SERVED).metric, all.served_in_time);
         }
     }
     return shared.ns;
@@ -294,9 +295,9 @@ static bool was_redefined(struct compare_row row, const json_t *known) {
     return row.permille != 500 || json_object_get(known, compare_row_of(MEASURE_FAILOVER_MEDIAN).metric);
 }
 
-/* For availability, this compares the downtime. Returns INFINITY if a figure was 0. */
+/* For a percentage, this compares what is missing to 100. Returns INFINITY if a figure was 0. */
 static double percent_worse(struct compare_row row, double before, double now) {
-    if (row.measure != MEASURE_AVAILABILITY) return 100 * (now - before) / before;
+    if (!row.more_is_better) return 100 * (now - before) / before;
     return before - now < DOWNTIME_RISE_MIN ? 0 : 100 * (before - now) / (100 - before);
 }
 
@@ -305,7 +306,10 @@ static void print_change(struct buffer *out, struct compare_row row, double befo
     buffer_printf(out, before < 1000 ? "%s went from %.4g" : "%s went from %.0f", row.metric, before);
     buffer_printf(out, now < 1000 ? " to %.4g %s" : " to %.0f %s", now, row.unit);
     if (isfinite(percent))
-        buffer_printf(out, ", %.1f %% %s", percent, row.measure == MEASURE_AVAILABILITY ? "more downtime" : "worse");
+        buffer_printf(out, ", %.1f %% %s", percent,
+                      row.measure == MEASURE_AVAILABILITY ? "more downtime"
+                      : row.measure == MEASURE_SERVED     ? "more late requests"
+                                                          : "worse");
     buffer_printf(out, ": ");
 }
 
@@ -342,12 +346,12 @@ static enum verdict compare_figure(struct compare_row row, const json_t *known, 
 
 static enum verdict compare_key(struct compare_row row, const json_t *known, struct test *t, uint64_t tolerance) {
     uint64_t recorded_ns = recorded_threshold_ns(known);
-    if (row.measure != MEASURE_AVAILABILITY || !recorded_ns || recorded_ns == t->late_after_ns)
+    if (!row.more_is_better || !recorded_ns || recorded_ns == t->late_after_ns)
         return compare_figure(row, known, t, tolerance);
     buffer_printf(&t->compared,
-                  "availability was not compared: the baseline has another threshold; use --set late_after=%.9g, or "
+                  "%s was not compared: the baseline has another threshold; use --set late_after=%.9g, or "
                   "--update-baseline\n",
-                  (double)recorded_ns / 1e9);
+                  row.metric, (double)recorded_ns / 1e9);
     return VERDICT_UNKNOWN;
 }
 
@@ -372,6 +376,8 @@ static void name_uncompared(const json_t *known, struct test *t) {
         bool exists = json_object_get(known, row.metric) || json_object_get(t->figures, row.metric);
         if (exists && was_redefined(row, known)) buffer_printf(&names, "%s%s", names.size ? ", " : "", row.metric);
     }
+    if (json_integer_at(known, "model") < MODEL_OF_THRESHOLD)
+        buffer_printf(&names, "%s%s", names.size ? ", " : "", compare_row_of(MEASURE_SERVED).metric);
     if (json_integer_at(known, "model") < MODEL_OF_SCHEDULE)
         buffer_printf(&names, "%sthe latencies of each kind of operation", names.size ? ", and " : "");
 
@@ -452,6 +458,8 @@ static void compare_test(struct suite *s, struct test *t, const json_t *known) {
         t->baseline = verdict_merge(t->baseline, verdict);
         worse |= (uint32_t)(verdict != VERDICT_VALID) << i;
     }
+    if (json_integer_at(known, "model") >= MODEL_OF_THRESHOLD)
+        t->baseline = verdict_merge(t->baseline, compare_key(compare_row_of(MEASURE_SERVED), known, t, tolerance));
     t->baseline = verdict_merge(t->baseline, compare_kinds(known, t, tolerance));
     if (!worse && t->baseline != VERDICT_VALID) worse = ALL_FIGURES;
     if (!t->compared.size) buffer_printf(&t->compared, "no metric is more than %lu %% worse\n", tolerance);
@@ -537,7 +545,7 @@ static bool may_record(const struct suite *s, const char *folder) {
  *| By default, harrow records 30 runs per test in simulated time, or 10 in real time. The maximum is 200. It keeps
  *| these [metrics](comparisons.md#metrics):
  *|
- *| - `latency_p50`, `latency_p99`, `availability` and `failover_median`;
+ *| - `latency_p50`, `latency_p99`, `availability`, `served_in_time` and `failover_median`;
  *| - for each kind of operation, the p50 and p99 of the requests that overlapped no fault
  *|   (`calm_latency_p50 of write`), and of the requests that did (`fault_latency_p50 of write`).
  *|
@@ -547,6 +555,7 @@ static bool may_record(const struct suite *s, const char *folder) {
  *|
  *| - Its median is more than 5 % worse. `--tolerance` changes this threshold. For availability, harrow compares the
  *|   downtime, so a drop from 99 % to 98 % is 100 % worse. It ignores a drop of less than 0.1 percentage points.
+ *|   It treats `served_in_time` likewise.
  *| - The difference is significant: p is below about 0.001 in the Mann-Whitney U test. This needs at least 8 recorded
  *|   and 8 new runs. With fewer runs, a worse metric makes the suite unknown. Use more seeds if a metric varies widely,
  *|   as p99 does under faults.

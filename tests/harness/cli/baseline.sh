@@ -120,7 +120,8 @@ expect_run "slow writes cannot hide among reads and failovers" 1 'calm_latency_p
 jq 'walk(if type == "object" and has("model") then .model = 5 | .failover_median |= map(. / 3) else . end)' \
     reads.json >model5.json
 suite reads.lua --baseline model5.json
-expect_run "a corrected metric proves no regression" 0 'not compared, [^:]*: availability, failover_median;'
+expect_run "a corrected metric proves no regression" 0 \
+    'not compared, [^:]*: availability, failover_median, served_in_time;'
 suite reads.lua --baseline model5.json --set sync=0.01
 expect_run "and hides none in another metric" 1 'calm_latency_p50 of write went[^:]*: a regression'
 sed -i 's/"model": [0-9]*/"model": 4/' reads.json
@@ -141,6 +142,13 @@ expect_says "slow links do not raise the threshold of a baseline" "$out" 'availa
 outage down.lua 10 0.5
 suite down.lua --baseline down.json --set late_after=10
 expect_run "a higher threshold is no improvement" 2 'availability was not compared: .*--set late_after=0.05,'
+
+echo 'local seconds = param("slow", 1)
+return { nodes = 3, time = 10, workload = register { rate = 200, clients = 100 }, client = { late_after = 0.1 },
+  nemesis = function(c) sleep(2) c:during(network.delay { by = 0.06 }, seconds) end }' >slow.lua
+suite slow.lua --baseline slow.json
+suite slow.lua --baseline slow.json --set slow=3
+expect_run "a longer slow phase is a regression" 1 'served_in_time went from (89|90)[.0-9]* to (68|69|70)[^:]*: a regr'
 
 run test down.lua --baseline three.json --seeds 1..3
 expect_run "recording says that there are too few seeds" 0 'too few to tell a regression from noise'

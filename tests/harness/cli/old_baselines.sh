@@ -21,9 +21,10 @@ check_release() { # how many tests can be compared, what is left out, a scenario
     expect_said "$release: a regression fails" 1 '^ *latency_p50 went[^:]*: a regression'
 }
 
-release=9b8cdcd1 check_release 3 availability leader
-release=5de8f0e5 check_release 3 'availability, failover_median' leader
-everything='latency_p50, latency_p99, availability, failover_median, and the latencies of each kind of operation'
+release=9b8cdcd1 check_release 3 'availability, served_in_time' leader
+release=5de8f0e5 check_release 3 'availability, failover_median, served_in_time' leader
+everything='latency_p50, latency_p99, availability, failover_median, served_in_time'
+everything+=', and the latencies of each kind of operation'
 for release in c98ebd1 537e766 8bd299f9; do
     check_release 1 "$everything" calm
     suite faults/follower.lua --junit junit.xml

@@ -33,6 +33,7 @@ expect_says "a p99 that stuck clients have lowered is marked" "$out" '^latency p
 expect_says "few clients give no winner under faults" "$out" '^No target is ranked under these faults.* few clients'
 expect_says "a difference from the paper stands beside the winner" "$(said)" \
     'raft has the lowest median latency of writes\. Unlike its paper, epaxos syncs twice'
+expect_says "so do its late requests" "$(said)" 'But over the whole run, epaxos serves more requests in time than raft'
 follow "with clients"
 expect_says "and gives an answer" "$out" '^epaxos has the highest fraction served in time under isolate and kill'
 compare failover.lua --set clients=300
@@ -65,6 +66,8 @@ expect_status "a leader that is asked of one target is not dropped" 1
 cat >steady.lua <<'LUA'
 return { nodes = 3, time = 3, min_ops = 1, workload = register { rate = 100, keys = 1000, mix = { write = 1 } } }
 LUA
+compare steady.lua --targets raft:election_timeout=2.2,epaxos --time 30 --set clients=600
+expect_says "a slow start stands beside the winner" "$(said)" 'epaxos answers over 2 s earlier than raft'
 run compare steady.lua --targets raft --seeds 1 --sweep rate=100,200 --time 1
 expect_says "a sweep says when it has no time for a late start" "$out" '^The runs are too short.* Use --time 2 or more'
 run compare steady.lua --targets raft --seeds 1 --sweep rate=10000,30000 --time 2 --json

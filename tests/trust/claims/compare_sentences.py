@@ -174,6 +174,10 @@ CLAIMS = {
         medians(c, value, names, c.key) and not set(split(names)) & set(c.losers(c.key)),
     "This leaves out <names>, because ([^.]+)": lambda c, names, reason:
         all(reason in c.doubts(name, c.key) for name in split(names)),
+    "But over the whole run, <name> serves more requests in time than <names>": lambda c, name, names: all(
+        t in c.winners and c.median(name, "served_in_time") > c.median(t, "served_in_time") + 1 for t in split(names)),
+    "This leaves out the start, in which <name> answers over 2 s earlier than <names>": lambda c, name, names: all(
+        t in c.winners and c.median(t, "first_answer") > c.median(name, "first_answer") + 2000 for t in split(names)),
     r"This holds with the leader of <name> in (\w+)": lambda c, name, region: set(c.leader_regions(name)) == {region},
     "The leader's region varies by seed, and gives <name> <list>": by_leader,
     r"This holds for the scenario's clients \(<n>\): fewer would shield a system from the surge, and their retries add "

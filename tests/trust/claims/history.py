@@ -93,9 +93,13 @@ class Request:
     met_full_pool: bool = False  # when it was sent, the last client of some node of its region was busy
     blur: int = 0  # the error of `due`: a row of the table unsent has only the first and the last of its times
 
-    @property
+    @functools.cached_property
     def starts(self):
-        return {self.sent, *(t.start_ns for t in self.tries)} - {NEVER}
+        return {self.sent: self.row.node} | {t.start_ns: t.node for t in self.tries} if self.row else {}
+
+    @property
+    def queued(self):
+        return self.sent > self.due + 10 * MS
 
 
 @functools.cache
@@ -261,7 +265,7 @@ class Run:
             return max([0] + [min(end, real) - max(begin, possible) for _, possible, real, _ in self.failovers])
 
         normal = max(self.normal_durations.values(), default=0)
-        return service_reference.Service(self.requests, self.start, self.end, normal, added)
+        return service_reference.Service(self.requests, self.start, self.end, normal, added, not self.closed_loop)
 
     def use_threshold(self, ns):
         """Runs that are shown together share the highest of their own thresholds."""

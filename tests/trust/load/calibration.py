@@ -136,8 +136,13 @@ def check_surge(script, report):
 
     backlog = (4 * script.rate - script.capacity) * length
     tolerable = script.capacity * (report["late_after_ms"] / 1000 - slowest)
-    yield from differs("surge_recovery", figures["surge_recovery"] / 1000, max(0, backlog - tolerable) / spare,
-                       0.1 + slowest)
+    truth, tolerance = max(0, backlog - tolerable) / spare, 0.1 + slowest
+
+    # An outage that precedes all faults is a relapse.
+    fault = min([TIME] + [o.begin for o in script.outages if o.kind == "pause"] + [a for a, _ in script.harmless])
+    if relapses := [o.end for o in script.outages if o.begin < fault]:
+        truth, tolerance = relapses[-1] - SURGE[1], tolerance + report["late_after_ms"] / 1000
+    yield from differs("surge_recovery", figures["surge_recovery"] / 1000, truth, tolerance)
 
 
 def check_laws(script, report):

@@ -32,7 +32,11 @@ class Request:
 
     @property
     def starts(self):
-        return [] if self.sent is None else [self.sent]
+        return {} if self.sent is None else {self.sent: 0}
+
+    @property
+    def queued(self):
+        return self.sent > self.due + 0.01
 
 
 @dataclasses.dataclass
