@@ -35,7 +35,7 @@ function gnuplot.colour(name) return native.embedded("reports/page.css"):match("
 
 -- Only ASCII characters mean anything to gnuplot. Of the others, native.escape replaces those that an SVG cannot have.
 function gnuplot.label(text)
-  local safe = native.escape((text:gsub("[^%w_%-. /:=+,@%%()\x80-\xff]", "?")))
+  local safe = native.escape((text:gsub("[^%w_%-. /:=+,@%%\x80-\xff]", "?")))
   return safe:sub(1, (utf8.offset(safe, LABEL_CHARACTERS_MAX + 1) or 0) - 1)
 end
 

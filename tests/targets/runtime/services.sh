@@ -53,7 +53,7 @@ expect_run "without one, that is an error" 254 'did not start: app exited'
 [ "$world" = sim ] || finish
 
 try 'a = { command = sh "sleep 2; exit 0", restart = "always" }, b = { command = sh "sleep 2; exit 7" },' --time 4
-expect_run "one service's restart policy does not excuse another" 1 'no fault explains 3 exits; b at '
+expect_run "one service's restart policy does not excuse another" 1 'no fault explains 2 exits; b at '
 try 'seed = { command = { "sleep", "2" }, restart = "no" },' --time 4
 expect_run "a service without a health check may complete" 0 'a job that has completed'
 

@@ -112,7 +112,7 @@ static void expect_world_survives(const struct plan *p) {
 static uint64_t example_value(const struct setting_row *row) {
     uint64_t standard = setting_get(row, script_default_world());
     switch (row->form) {
-    case FORM_SECONDS:
+    case FORM_SECONDS: return (standard ? standard : (uint64_t)(row->low * 1e9)) + 1;
     case FORM_SYNC:
     case FORM_COST: return standard + 1;
     case FORM_WRITEBACK: return 1234 * NS_PER_MS;
