@@ -218,6 +218,17 @@ static uint32_t gaining_nodes(const struct recovery_facts *v, const struct healt
     return gaining & *behind;
 }
 
+/* A follower of Zab names its leader only once it has the leader's history. So a bundled node that names none, but is
+ * gaining, is just behind. Returns the problem that remains then. */
+static struct health_problem without_joining_nodes(const struct recovery_facts *v, const struct health_facts *h,
+                                                   struct health_problem p, uint32_t gaining) {
+    if (p.kind != HEALTH_NOT_FOLLOWING || h == &v->replicas) return p;
+    struct health_facts joined = *h;
+    EACH_PLACE(node, gaining)
+        if (joined.nodes[node].leader == NODE_NONE) joined.nodes[node].leader = p.other;
+    return health_problem(v, &joined);
+}
+
 /* Without a declaration, nodes that lead side by side without any fault may each have their own shard. */
 static bool may_lead_shards(const struct facts *f, const struct health_facts *h, struct health_problem p) {
     if (p.kind != HEALTH_SEVERAL_LEADERS || f->history->faults_count) return false;
@@ -230,7 +241,8 @@ static bool may_lead_shards(const struct facts *f, const struct health_facts *h,
  *
  * - Replicas advanced and then caught up, or harrow was waiting for the replicas before the final reads.
  * - The only problem is that some nodes are behind, and each of them advanced in the last quarter of `settle`. If
- *   the problem is a missing leader, it is enough that one such node advanced.
+ *   the problem is a missing leader, or a bundled leader that has not applied its own log, it is enough that one such
+ *   node advanced. A bundled node that advances need not name its leader yet.
  * - A third-party node is running but not working, and it has had a failed disk write since it started. Some systems
  *   wait for a restart in that state. Other running nodes may depend on this node, so the case also covers any group
  *   in which no node works. It does not apply if yet another node is not ready, is silent, or is behind without
@@ -255,10 +267,13 @@ static void judge_health(struct judgement *j, const struct health_facts *h) {
 
     uint32_t excused = nodes_awaiting_restart(j->f, h), behind, gaining = gaining_nodes(v, h, &behind);
     struct health_problem other = node_problem(v, h, h->members & ~excused);
-    if (excused && other.kind) p = other;
-    /* In some protocols, a node must fetch the latest state before it can lead. */
-    bool catches_up =
-        gaining && (p.kind == HEALTH_NO_LEADER || (p.kind == HEALTH_BEHIND && !(behind & ~excused & ~gaining)));
+    p = excused && other.kind ? other : without_joining_nodes(v, h, p, gaining);
+    assert(p.kind);
+    /* In some protocols, a node must fetch the latest state before it can lead, or before the leader can commit. */
+    bool leader_waits = false;
+    EACH_PLACE(node, behind) leader_waits |= h->nodes[node].role == ROLE_LEADER && !h->nodes[node].third_party;
+    bool is_explained = leader_waits || !(behind & ~excused & ~gaining);
+    bool catches_up = gaining && (p.kind == HEALTH_NO_LEADER || (p.kind == HEALTH_BEHIND && is_explained));
     struct check_result out = blank_result();
     health_describe(v, h, p, &out);
     if (p.kind == HEALTH_NO_INDEX || may_lead_shards(j->f, h, p)) {

@@ -11,6 +11,10 @@ echo 'return { nodes = 3, time = 20, settle = 3, network = { latency = 0.02 },
   nemesis = function(c) sleep(1) c:start(process.kill "follower") end }' >behind.lua
 run run behind.lua --seed 1 --no-report
 expect_said "a node that is still receiving a snapshot is not stuck" 2 '^why +recovers: .*still catching up'
+run run figure-eight --target zab --seed 840572437 --time 600 --no-report
+expect_said "nor is one that names no leader until it has that snapshot" 2 '^why +recovers: .*still catching up'
+run run figure-eight --target chain --seed 840572437 --time 600 --no-report
+expect_said "nor is a chain that waits for such a node" 2 '^why +recovers: .*still catching up'
 
 scenario() { # fields, options
     echo "return { nodes = 3, time = 2, min_ops = 1, $1 }" >s.lua

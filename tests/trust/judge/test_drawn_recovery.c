@@ -148,6 +148,8 @@ static bool may_not_be_stuck(const struct health_facts *h, struct survey s) {
 
     if (s.differ) return false;
     if (!s.in_order && !waiting) return !s.absent && gaining && s.lacks_leader;
+    EACH_PLACE(n, leaders_among(h, s.behind))
+        if (!h->nodes[n].third_party && !s.absent && gaining) return true;
     return (failing || s.lacks_index) && !(failing & ~waiting & ~gaining);
 }
 
@@ -164,6 +166,13 @@ static bool may_lead_shards(const struct facts *f, const struct health_facts *h)
 static struct range wait_for_nodes(const struct facts *f, const struct health_facts *h) {
     if (!h->wait.began) return NO_WAIT;
     struct survey s = survey_of(f, h);
+    uint32_t leaders = leaders_among(h, h->members);
+    if (h != &f->recovery.replicas && mask_count(leaders) == 1) {
+        struct health_facts joined = *h;
+        EACH_PLACE(n, s.behind & s.gaining)
+            if (h->nodes[n].leader == NODE_NONE) joined.nodes[n].leader = (uint8_t)__builtin_ctz(leaders);
+        s = survey_of(f, &joined);
+    }
     struct range length = wait_length(f, h->wait, !s.is_healthy);
     if (may_not_be_stuck(h, s) || (!s.absent && may_lead_shards(f, h))) length.least = 0;
     EACH_PLACE(n, h->members)
