@@ -25,8 +25,7 @@ local wireshark = { "DissectorTable", "Field", "Pref", "Proto", "ProtoExpert", "
 for _, folder in ipairs { "docs", "harness", "nemesis", "scenarios", "tests" } do
   files[folder] = { read_globals = scenario }
 end
-files["targets/*.lua"] = { read_globals = target }
-files["targets/lib"] = { read_globals = target }
+files["targets/shipped"] = { read_globals = target }
 files["targets/compose"] = { read_globals = { "json" } }
 files["targets/runtime"] = { read_globals = target }
 files["tests/harness/worlds/hosts/servers"] = { read_globals = target }

@@ -51,13 +51,12 @@ has_http_parser = $(if $(LLHTTP),true,$(CC) $(CPPFLAGS) $(CFLAGS) -E -include ht
 # The library of checkers reads files, but not the run database or samples, and does not link jansson.
 sources := $(sort $(shell find base history checkers nemesis targets reports harness -name '*.c'))
 check_library_sources := $(filter-out history/rundb/% history/figures/% history/member_samples.c history/logs.c \
-	base/file.c base/memory_left.c base/embedded% base/program% base/json.c base/lua_% base/node_state.c \
-	base/host_names.c,\
+	base/file.c base/memory_left.c base/embedded% base/program% base/json.c base/lua/% \
+	base/cluster/node_state.c base/cluster/host_names.c,\
 	$(filter base/% history/% checkers/%,$(sources)))
 # Text files that become part of the program.
 embedded_files := $(sort $(shell find harness reports -name '*.lua' -o -name '*.sh' -o -name '*.css' -o -name '*.js') \
-	$(wildcard nemesis/*.lua targets/*.lua targets/lib/*.lua targets/runtime/*.lua targets/compose/*.lua \
-	scenarios/*.lua))
+	$(shell find nemesis scenarios targets/shipped targets/runtime targets/compose -name '*.lua'))
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)
@@ -173,10 +172,10 @@ $(BUILD)/obj/hot/%.o: %.c $(BUILD)/flags
 $(BUILD)/obj/gen/%.o: $(BUILD)/gen/%.c $(BUILD)/flags
 	$(compile_one)
 
-$(dissector): targets/node/dissector.lua $(wildcard targets/protocols/*/wireshark.lua) base/operations.def \
+$(dissector): targets/node/dissector.lua $(wildcard targets/protocols/*/wireshark.lua) base/cluster/operations.def \
 		targets/kv/primitives.def $(wildcard targets/protocols/*/messages.def)
 	$(call say,GEN)
-	$(Q)mkdir -p $(@D) && printf '%s\n' 'local operations = {' '#include "base/operations.def"' \
+	$(Q)mkdir -p $(@D) && printf '%s\n' 'local operations = {' '#include "base/cluster/operations.def"' \
 		'#include "targets/kv/primitives.def"' '}' | \
 		$(CC) -E -P -x c -I. -DCODE_NONE=255 -DNULL=nil \
 		'-DOPERATION(constant,recorded,name,alias,command,code,argument,effect)=[code]={command,#argument},' \
@@ -309,8 +308,8 @@ install: all ## install everything under PREFIX=/usr/local, the library in LIBDI
 	install -D -m 644 $(dissector) $(root)/share/harrow/wireshark/harrow.lua
 	install -D -m 644 -t $(root)/share/harrow/lua $(definitions)
 	install -D -m 644 -t $(root)/share/harrow/scenarios scenarios/*.lua
-	install -D -m 644 -t $(root)/share/harrow/targets targets/*.lua
-	install -D -m 644 -t $(root)/share/harrow/targets/lib targets/lib/*.lua
+	install -D -m 644 -t $(root)/share/harrow/targets targets/shipped/*.lua
+	install -D -m 644 -t $(root)/share/harrow/targets/lib targets/shipped/lib/*.lua
 	cp -R docs/examples $(root)/share/harrow && chmod -R u=rwX,go=rX $(root)/share/harrow/examples
 	rm -rf $(documentation)/docs $(documentation)/html
 	find README.md CONTRIBUTING.md LICENSE docs -type f -exec install -D -m 644 {} $(documentation)/{} ';'

@@ -52,10 +52,10 @@ library_flags := -fPIC -fvisibility=hidden
 ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
 hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% \
 	$(addprefix targets/node/,replica.c requests.c admission.c proposals.c) \
-	targets/kv/% targets/wal/% targets/protocols/% base/operations.c base/members.c \
+	targets/kv/% targets/wal/% targets/protocols/% base/cluster/operations.c base/cluster/members.c \
 	harness/worlds/regions.c harness/run/drive/loop.c harness/script/workloads/workload.c \
 	harness/script/workloads/arrivals.c \
-	$(addprefix history/,events.c history.c jsonl.c jsonl_fast_path.c line.c) \
+	history/history.c $(addprefix history/formats/,events.c jsonl.c jsonl_fast_path.c line.c) \
 	nemesis/disk.c nemesis/disk_faults.c nemesis/active.c \
 	base/bytes.c base/hash.c base/heap.c base/prng.c,$(sources))
 hot_object := $(BUILD)/obj/hot.o

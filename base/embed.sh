@@ -2,7 +2,7 @@
 # Writes the C source that holds the given text files (base/embedded.h) to standard output: one string literal per
 # line of text. A question mark is escaped because two of them can start a trigraph.
 # The descriptions of the Lua API become empty lines, so that no run has to read them. A file that the build generated
-# is named gen/NAME in every variant.
+# is named gen/NAME in every variant. A shipped target is named targets/NAME.lua, as it is installed and stored in runs.
 set -euo pipefail
 export LC_ALL=C
 
@@ -14,7 +14,8 @@ for i in $(seq "$#"); do
 done
 printf '\nconst struct embedded_file embedded_files[] = {\n'
 for i in $(seq "$#"); do
-    printf '    {"%s", text_%d, sizeof text_%d - 1},\n' "${!i/*\/gen\//gen/}" "$i" "$i"
+    name=${!i/*\/gen\//gen/}
+    printf '    {"%s", text_%d, sizeof text_%d - 1},\n' "${name/#targets\/shipped/targets}" "$i" "$i"
 done
 printf '    {0}, /* keeps the array from being empty; not counted */\n};\n'
 printf 'const size_t embedded_files_count = %d;\n' "$#"

@@ -335,7 +335,7 @@ uint64_t library_now_ns(void);                                          /* on th
 uint64_t library_time_left_ms(uint64_t deadline_ms, uint64_t start_ns); /* at least 1 */
 struct remedies;
 const struct remedies *library_remedies(const struct harrow_result *r);
-/* The following imports keep the text of each record (history/origin.h). */
+/* The following imports keep the text of each record (history/formats/origin.h). */
 void library_keep_records(struct harrow_history *h);
 struct history_file *library_file(const struct harrow_history *h); /* of the last import, even a failed one; or NULL */
 /* Like harrow_history_import_file. It takes over the file. */

@@ -6,8 +6,8 @@
 #include "checkers/internal.h"
 #include "checkers/readings/readings.h"
 #include "checkers/transactions/transactions.h"
-#include "history/import.h"
-#include "history/origin.h"
+#include "history/formats/import.h"
+#include "history/formats/origin.h"
 
 struct harrow_history {
     struct history *columns;

@@ -3,8 +3,8 @@
 
 #include <ctype.h>
 
-#include "history/adapt.h"
-#include "history/origin.h"
+#include "history/formats/adapt.h"
+#include "history/formats/origin.h"
 
 /*| @term synonyms [checks/history-files]
  *| Other names for the operations in a history file.

@@ -7,7 +7,7 @@
 
 #include <ctype.h>
 
-#include "history/origin.h"
+#include "history/formats/origin.h"
 #include "history/syntax_internal.h"
 
 #define CAPACITY_FIRST 1024u

@@ -8,9 +8,9 @@
  * A history also holds the faults, role changes and log lines. All times are nanoseconds since the start of the run. */
 #pragma once
 
-#include "base/cluster.h"
-#include "base/error_kind.h"
-#include "base/operations.h"
+#include "base/cluster/cluster.h"
+#include "base/cluster/error_kind.h"
+#include "base/cluster/operations.h"
 
 enum op_status { OP_PENDING, OP_OK, OP_FAIL, OP_INFO }; /* pending is checked like info */
 

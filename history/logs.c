@@ -4,8 +4,8 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/cluster.h"
-#include "base/node_names.h"
+#include "base/cluster/cluster.h"
+#include "base/cluster/node_names.h"
 
 #define OVERTAKEN_LINES_MAX 4096 /* keeps the time for sorting linear */
 #define LOADED_BYTES_MAX (256u << 20)

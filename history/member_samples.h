@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 #include "history/history.h"
 
 /* A SAMPLE_MEMBERS has the masks of a configuration, but not its ids. */

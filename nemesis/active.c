@@ -2,7 +2,7 @@
  * each change, so that an ended fault leaves no stale effect, in whatever order faults begin and end. */
 #include "nemesis/active.h"
 
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
 
 /*| @term fault-requirements [faults/nemeses]
  *| When harrow refuses a scenario, starts it again, or leaves it out.

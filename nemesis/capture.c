@@ -8,7 +8,7 @@
 #include <pcap/pcap.h>
 #include <stdlib.h>
 
-#include "base/node_names.h"
+#include "base/cluster/node_names.h"
 #include "nemesis/fault.h"
 
 /*| @term captures [scenarios/real-time]

@@ -8,8 +8,8 @@
  */
 #pragma once
 
-#include "base/cluster.h"
-#include "base/node_names.h"
+#include "base/cluster/cluster.h"
+#include "base/cluster/node_names.h"
 
 #define FAULT_FILTER_MAX 256
 #define WALL_OFFSET_S_MAX 1000000000 /* 31 years, like any time of a scenario; also for several faults together */
@@ -50,7 +50,7 @@ enum fault_kind {
 /* A kill can take a node's names away, or give it a new address. */
 #define FAULT_DROPS_NAMES (UINT32_C(256) << FAULT_KINDS)
 #define FAULT_MOVES (UINT32_C(512) << FAULT_KINDS)
-/* The capabilities for which a run needs dynamic names; see base/host_names.h. */
+/* The capabilities for which a run needs dynamic names; see base/cluster/host_names.h. */
 #define FAULT_DYNAMIC_NAMES (UINT32_C(1) << FAULT_DNS | FAULT_DROPS_NAMES | FAULT_MOVES)
 
 /* The C type of a field, for each unit in faults.def. */

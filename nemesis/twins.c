@@ -5,7 +5,7 @@
 #include <netinet/tcp.h>
 #include <netinet/udp.h>
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 
 #define GOLDEN_RATIO_PPM 618034u
 

@@ -8,8 +8,8 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/cluster/node_names.h"
 #include "base/json.h"
-#include "base/node_names.h"
 #include "reports/internal.h"
 #include "reports/render.h"
 

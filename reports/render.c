@@ -6,8 +6,8 @@
 #include <lualib.h>
 #include <stdlib.h>
 
+#include "base/cluster/node_names.h"
 #include "base/embedded.h"
-#include "base/node_names.h"
 #include "reports/internal.h"
 
 static void push_json(lua_State *L, json_t *value);

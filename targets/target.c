@@ -9,11 +9,11 @@
 
 #include "base/embedded.h"
 #include "base/file.h"
-#include "base/lua_bundle.h"
+#include "base/lua/bundle.h"
 #include "base/program.h"
 #include "targets/compose/compose.h"
 #include "targets/image/image.h"
-#include "targets/runtime/install.h"
+#include "targets/runtime/schema/install.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 #define PROGRAM_COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */

@@ -1,7 +1,7 @@
 /* Counters that are only eventually consistent, by the rules of Maelstrom's workloads g_counter and pn_counter
  * (jepsen-io/maelstrom, src/maelstrom/workload). A read may be behind. A final read, made after everything has
  * recovered, is the sum of the acknowledged adds and of any of those whose outcome is unknown. */
-#include "base/node_names.h"
+#include "base/cluster/node_names.h"
 #include "checkers/collections/internal.h"
 
 struct span { /* of sums, both ends included */

@@ -8,7 +8,7 @@
  * g-set and broadcast are Maelstrom's: a read may be behind, but a final one must have all that was acknowledged before
  * it began. The stable latency of an element is the time from its acknowledgement to the start of the last read that
  * lacks it, or 0 if no later read does. */
-#include "base/node_names.h"
+#include "base/cluster/node_names.h"
 #include "checkers/collections/internal.h"
 
 /* An element. Only the first add that takes effect matters. It does so after the first invocation of an add, and before

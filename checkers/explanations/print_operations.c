@@ -6,9 +6,9 @@
  *
  * The columns of a timeline show the order of events, not durations; an operation without an end may take effect
  * at any time. */
-#include "base/node_names.h"
+#include "base/cluster/node_names.h"
 #include "checkers/explanations/explanations.h"
-#include "history/origin.h"
+#include "history/formats/origin.h"
 
 struct phrase show(const char *format, ...) {
     struct phrase p;

@@ -52,9 +52,9 @@ static bool only_adds_up(const struct partition *p) {
     return true;
 }
 
-/* Classifies the key by the properties that all its calls have in common (base/operations.def). A shortcut for one
- * class of keys is never applied to another. A growing key must have only numbers or only lists, so that no order of
- * its calls causes a type error. */
+/* Classifies the key by the properties that all its calls have in common (base/cluster/operations.def). A shortcut for
+ * one class of keys is never applied to another. A growing key must have only numbers or only lists, so that no order
+ * of its calls causes a type error. */
 static void partition_classify(struct partition *p, uint32_t common) {
     p->sets_only = common & EFFECT_SET;
     p->appends = common & EFFECT_AT_END;

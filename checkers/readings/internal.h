@@ -4,7 +4,7 @@
 #include "checkers/explanations/phrase.h"
 #include "checkers/internal.h"
 #include "checkers/readings/readings.h"
-#include "history/origin.h"
+#include "history/formats/origin.h"
 
 struct reading {
     char *condition, *rules; /* as in struct remedy */

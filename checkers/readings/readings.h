@@ -8,7 +8,7 @@
 #pragma once
 
 #include "checkers/checkers.h"
-#include "history/field_map.h"
+#include "history/formats/field_map.h"
 
 /* Imports and checks the file in the same way as the first time. */
 struct file_judge {

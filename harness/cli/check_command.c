@@ -20,7 +20,7 @@
 #include "harness/cli/check_sources.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/recheck.h"
-#include "history/origin.h"
+#include "history/formats/origin.h"
 
 #define SEARCH_DEPTH_MAX 3 /* deep enough for Jepsen's layout, store/TEST/RUN */
 

@@ -2,7 +2,7 @@
  * with blanks (check_sources.h). harrow does not guess the answers. A blank that stays in the command has no effect. */
 #include "harness/cli/check_sources.h"
 
-#include "history/survey.h"
+#include "history/formats/survey.h"
 
 #define SAMPLES_OF_MANY 3u /* for a field with too many values to list */
 

@@ -2,8 +2,8 @@
 #include "harness/cli/check_sources.h"
 
 #include "checkers/readings/readings.h"
-#include "history/import.h"
-#include "history/origin.h"
+#include "history/formats/import.h"
+#include "history/formats/origin.h"
 
 #define QUOTED_LINES_BRIEF 8u
 #define QUOTED_LINES_MAX 200u

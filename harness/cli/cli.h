@@ -7,8 +7,8 @@
 #include <stdio.h>
 
 #include "harness/search/run_batch.h"
-#include "history/adapt.h"
-#include "history/import.h"
+#include "history/formats/adapt.h"
+#include "history/formats/import.h"
 #include "reports/progress.h"
 #include "reports/reports.h"
 

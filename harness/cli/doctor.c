@@ -25,7 +25,7 @@
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
 #include "nemesis/switch/switch.h"
-#include "targets/runtime/install.h"
+#include "targets/runtime/schema/install.h"
 
 #define LOW_DISK_SPACE_BYTES (UINT64_C(100) << 20)
 #define PROBE_PORT 7400

@@ -33,7 +33,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "base/node_names.h"
+#include "base/cluster/node_names.h"
 #include "harness/kernel/kernel.h"
 #include "harness/kernel/spin.h"
 #include "nemesis/filesystem/filesystem.h"

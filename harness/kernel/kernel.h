@@ -29,7 +29,7 @@
 #include <signal.h>
 #include <sys/types.h>
 
-#include "base/host_names.h"
+#include "base/cluster/host_names.h"
 #include "history/history.h"
 #include "nemesis/capture.h"
 #include "nemesis/fault.h"

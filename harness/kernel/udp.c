@@ -16,7 +16,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 #include "harness/kernel/network.h"
 #include "nemesis/switch/dns.h"
 #include "nemesis/twins.h"

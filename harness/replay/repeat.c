@@ -8,7 +8,7 @@
 
 #include "base/file.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
-#include "history/import.h"
+#include "history/formats/import.h"
 
 #define TRACE_SAMPLE_BYTES 2e6 /* the final size is estimated once the trace is this large */
 #define LINES_BEFORE 4u

@@ -117,7 +117,7 @@ struct script_loading {                    /* what loading takes and collects */
     bool uses_anything;                    /* the scenario has called anything {} or drawn_faults {} */
     struct needs needs;                    /* collects scenario.needs while the text is compiled and run */
     bool may_expect;                       /* see source_may_expect */
-    bool wants_lines;                      /* an error is about a field, whose line only base/lua_lines.h can find */
+    bool wants_lines;                      /* an error is about a field, whose line only base/lua/lines.h can find */
     bool finds_lines;                      /* this load repeats one that wanted lines */
     struct prng prng, between_prng;
     struct between *betweens; /* the results of between() */

@@ -6,8 +6,8 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "base/lua_bundle.h"
-#include "base/lua_lines.h"
+#include "base/lua/bundle.h"
+#include "base/lua/lines.h"
 #include "harness/script/experiments/experiments.h"
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"

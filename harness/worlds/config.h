@@ -1,8 +1,8 @@
 /* What a world is made from: the scenario's settings, and the files that the run wants. */
 #pragma once
 
+#include "base/cluster/node_metrics.h"
 #include "base/json.h"
-#include "base/node_metrics.h"
 #include "harness/worlds/test_events.h"
 #include "nemesis/capture.h"
 #include "nemesis/fault.h"

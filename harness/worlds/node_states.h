@@ -2,7 +2,7 @@
  * the node had them. */
 #pragma once
 
-#include "base/node_state.h"
+#include "base/cluster/node_state.h"
 
 struct node_states {
     struct node_state *list;

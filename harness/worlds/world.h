@@ -8,8 +8,8 @@
 
 #include <signal.h>
 
-#include "base/error_kind.h"
-#include "base/members.h"
+#include "base/cluster/error_kind.h"
+#include "base/cluster/members.h"
 #include "harness/worlds/config.h"
 #include "harness/worlds/node_events.h"
 #include "harness/worlds/node_states.h"

@@ -5,7 +5,7 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
-#include "base/node_names.h"
+#include "base/cluster/node_names.h"
 #include "history/figures/figures.h"
 
 #define ROLE_LAG_NS NS_PER_S /* harrow polls the roles of third-party nodes, so it sees an election late */

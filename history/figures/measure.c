@@ -5,8 +5,8 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
+#include "base/cluster/node_names.h"
 #include "base/json.h"
-#include "base/node_names.h"
 #include "history/figures/figures.h"
 
 #define KEEPING_UP 0.9                /* the share of the due operations that must end in the measured time */

@@ -3,7 +3,7 @@
 
 #include <jansson.h>
 
-#include "base/node_metrics.h"
+#include "base/cluster/node_metrics.h"
 #include "history/rundb/rundb.h"
 
 /* Adds points to a run that is not finished yet, in one transaction. */

@@ -1,6 +1,6 @@
 /* Restores the names of a stored run's nodes, from the key "services" of its options. */
+#include "base/cluster/node_names.h"
 #include "base/json.h"
-#include "base/node_names.h"
 #include "history/rundb/rundb.h"
 
 /* Names become parts of paths and of scripts for gnuplot, and a stored run may come from anywhere. */

@@ -68,7 +68,7 @@ int rundb_list(struct rundb *s, struct run_info **out, size_t *count, struct err
 int rundb_remove(struct rundb *s, const char *run, struct error *e); /* takes a full id; also removes the folder */
 int rundb_remove_folder(const char *dir, const char *run, struct error *e);
 int rundb_compact(struct rundb *s, struct error *e); /* frees the space of removed runs; writers have to wait */
-/* Gives the nodes the names that they had in this run; see base/node_names.h. */
+/* Gives the nodes the names that they had in this run; see base/cluster/node_names.h. */
 void run_info_name_nodes(const struct run_info *r);
 void run_info_free(struct run_info *r);
 void run_infos_free(struct run_info *runs, size_t count); /* frees the result of rundb_list */

@@ -2,7 +2,7 @@
  * has no upstream server. Its socket is in the network namespace of one endpoint, so no fault of a link reaches it. */
 #pragma once
 
-#include "base/host_names.h"
+#include "base/cluster/host_names.h"
 
 struct dns_server {
     const struct host_names *names;

@@ -25,7 +25,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/members.h"
+#include "base/cluster/members.h"
 
 #define ENDPOINT_INTERFACE "eth0"
 #define BRIDGE_INTERFACE "bridge0"

@@ -11,7 +11,7 @@
 
 #include <netinet/in.h>
 
-#include "base/host_names.h"
+#include "base/cluster/host_names.h"
 #include "nemesis/process/confinement.h"
 #include "nemesis/switch/switch.h"
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <sys/timerfd.h>
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 
 #define DUE_FRAMES_PER_CALL_MAX 256u /* limits each batch of due frames, so that the thread also reads the ports */
 #define DRAIN_FRAMES_MAX 8192

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 
 static const char *hostname_of(const struct host_names *names, uint32_t node, struct node_label *label) {
     snprintf(label->text, sizeof label->text, "n%u", node + 1);

@@ -1,7 +1,7 @@
 /* Decides what a name means to the endpoint that asks, given the moves of nodes and the active faults. */
 #pragma once
 
-#include "base/host_names.h"
+#include "base/cluster/host_names.h"
 #include "nemesis/active.h"
 
 struct lookup {

@@ -9,7 +9,7 @@ local reference = require "reports.api.reference"
 local site = {}
 
 -- The files that `make install` installs with the manual. A link to any other file becomes plain text.
-local INSTALLED = { "^docs/", "^LICENSE$", "^scenarios/[^/]*%.lua$", "^targets/[^/]*%.lua$", "^targets/lib/" }
+local INSTALLED = { "^docs/", "^LICENSE$", "^scenarios/[^/]*%.lua$" }
 -- Stands for "<" during the conversion, so that text such as <node> is not taken for a tag.
 local LESS_THAN = "\u{2E02}"
 

@@ -6,8 +6,8 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "base/cluster/node_names.h"
 #include "base/json.h"
-#include "base/node_names.h"
 #include "base/program_output.h"
 #include "history/failures.h"
 #include "history/member_samples.h"

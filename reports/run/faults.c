@@ -1,6 +1,6 @@
 /* Names faults as a person would: "n4 cut off", "n2 killed", "packet loss between n1 and n2 n3". */
-#include "base/members.h"
-#include "base/node_names.h"
+#include "base/cluster/members.h"
+#include "base/cluster/node_names.h"
 #include "reports/run/run.h"
 
 #define GROUPS_NAMED_MAX 2u /* of a fault that cuts nothing; beyond that, its own description is shorter */

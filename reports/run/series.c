@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "base/cluster/node_names.h"
 #include "base/json.h"
-#include "base/node_names.h"
 #include "history/member_samples.h"
 #include "reports/run/run.h"
 

@@ -10,8 +10,8 @@
 
 #include "base/embedded.h"
 #include "base/file.h"
-#include "base/lua_order.h"
-#include "base/lua_schema.h"
+#include "base/lua/order.h"
+#include "base/lua/schema.h"
 #include "base/program_output.h"
 #include "targets/image/image.h"
 #include "targets/runtime/target_file.h"

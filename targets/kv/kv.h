@@ -13,7 +13,7 @@
  * Until then, its snapshots and hashes do not include them. */
 #pragma once
 
-#include "base/operations.h"
+#include "base/cluster/operations.h"
 #include "targets/protocols/protocol.h"
 
 #define KV_KEY_BYTES_MAX 255

@@ -19,8 +19,8 @@ local types = { "HELLO", "MESSAGE", "REQUEST", "REPLY", "STATUS", "ASK", "TRANSF
 local entry_kinds = { [0] = "command", "noop", "configuration" }
 local statuses = { [0] = "ok", "not leader", "busy", "unknown", "refused", "given up" }
 local roles = { [0] = "follower", "candidate", "leader", "peer" }
--- The build writes the table `operations` above this file, from base/operations.def and targets/kv/primitives.def: by
--- code, { name, argument }.
+-- The build writes the table `operations` above this file, from base/cluster/operations.def and
+-- targets/kv/primitives.def: by code, { name, argument }.
 local op_kinds = {}
 for code, operation in pairs(operations) do op_kinds[code] = operation[1] end
 local value_kinds = { [0] = "absent", "bytes", "counter", "list", "rows" }

@@ -21,7 +21,7 @@
  * slots.h and slots_invariants.h a redo log. */
 #pragma once
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 #include "targets/protocols/moments.h"
 
 #define PROTOCOL_META_MAX 64

@@ -2,10 +2,10 @@
  * calls it. A state belongs to one thread. Other threads only set `cancelled` and write to cancel_fd. */
 #pragma once
 
-#include "base/lua_schema.h"
+#include "base/lua/schema.h"
 #include "targets/own_code.h"
+#include "targets/runtime/schema/tests_field.h"
 #include "targets/runtime/target_file.h"
-#include "targets/runtime/tests_field.h"
 
 #include <lauxlib.h>
 #include <lua.h>

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/lua_value.h"
+#include "base/lua/value.h"
 
 #define LIST_SIZE_MAX 1000000
 #define DEPTH_MAX 16

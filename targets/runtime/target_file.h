@@ -6,12 +6,12 @@
  * out, the worker closes its connections, and its next call opens new ones. */
 #pragma once
 
-#include "base/cluster.h"
-#include "base/error_kind.h"
-#include "base/host_names.h"
-#include "base/known_causes.h"
-#include "base/node_state.h"
-#include "base/services.h"
+#include "base/cluster/cluster.h"
+#include "base/cluster/error_kind.h"
+#include "base/cluster/host_names.h"
+#include "base/cluster/known_causes.h"
+#include "base/cluster/node_state.h"
+#include "base/cluster/services.h"
 #include "targets/digest.h"
 #include "targets/image/container.h"
 

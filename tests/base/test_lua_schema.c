@@ -1,6 +1,6 @@
 /* The reader of Lua tables: what it stores for each type, and its messages. */
 /* Tier: check */
-#include "base/lua_schema.h"
+#include "base/lua/schema.h"
 
 #include <lauxlib.h>
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* Properties of configurations and their changes, on random clusters, against definitions by brute force. */
 /* Tier: check */
-#include "base/members.h"
+#include "base/cluster/members.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* Each row of base/operations.def: its effect has the properties that the row claims, and the search for a
+/* Each row of base/cluster/operations.def: its effect has the properties that the row claims, and the search for a
  * linearization, whose pruning rules rely on them, agrees with the brute-force oracle. A new row is tried without
  * further ado, once the oracle knows what it does. */
 /* Tier: check */

@@ -11,7 +11,7 @@
 
 #include "checkers/work_clock.h"
 #include "harness/cli/bench/histories.h"
-#include "history/import.h"
+#include "history/formats/import.h"
 #include "tests/checkers/check_histories.h"
 #include "tests/checkers/check_results.h"
 #include "tests/checkers/named_checks.h"

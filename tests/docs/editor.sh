@@ -12,7 +12,7 @@ sed -n "/^{/,/^}/{s|/usr/local/share/harrow/lua|$PWD/library|; p}" "$tree/docs/g
 
 cd work
 cp "$tree"/scenarios/*.lua scenarios
-cp -r "$tree"/targets/{*.lua,lib,runtime/template.lua} target-files
+cp -r "$tree"/targets/{shipped/*,runtime/schema/template.lua} target-files
 (cd "$tree" && base/descriptions.sh | lua5.4 tests/docs/api/main.lua write_examples "$temporary/work/examples")
 plant() { echo "return { workload = register {}, $2 }" >"planted/scenarios/$1.lua"; }
 plant fault 'nemesis = partition.isolat("leader")'

@@ -1,7 +1,7 @@
 /* Support for the tests of formats: texts to histories and back, where failing ends the test. */
 #pragma once
 
-#include "history/import.h"
+#include "history/formats/import.h"
 
 struct bytes format_exported(const struct history *h, enum history_format format); /* for free_format_text */
 void free_format_text(struct bytes text);

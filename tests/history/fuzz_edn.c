@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "history/import.h"
+#include "history/formats/import.h"
 #include "tests/history/histories.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

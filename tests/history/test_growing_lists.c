@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "history/import.h"
+#include "history/formats/import.h"
 #include "history/rundb/rundb.h"
 #include "tests/history/histories.h"
 #include "tests/support.h"

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "history/import.h"
+#include "history/formats/import.h"
 #include "tests/history/histories.h"
 #include "tests/support.h"
 

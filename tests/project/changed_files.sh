@@ -10,7 +10,7 @@ done <<'END'
 checkers/linearizability/search.c tests/checkers
 harness/kernel/tcp/new.c tests/harness/kernel/tcp
 harness/run/judge/judge.c tests/trust/judge tests/harness/run
-targets/etcd.lua tests/targets/runtime
+targets/shipped/etcd.lua tests/targets/runtime
 targets/compose/keys.lua tests/targets/compose
 README.md tests/docs
 tests/history/layouts.py tests/history

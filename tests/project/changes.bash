@@ -38,7 +38,7 @@ tests_of_file() {
     tests/toy/*) directory=tests/targets/protocols ;;
     harness/run/judge/*) echo tests/trust/judge ;; # besides the tests of harness/run
     targets/compose/* | targets/protocols/* | targets/node/*) ;;
-    targets/*.lua) directory=tests/targets/runtime ;;
+    targets/shipped/*) directory=tests/targets/runtime ;;
     tests/samples/* | .* | packaging/* | Makefile | compiler.mk | action.yml | LICENSE) directory=tests/project ;;
     *.md) directory=tests/docs ;;
     esac

@@ -30,12 +30,12 @@ expect_none "install: the installed program lists all $scenarios scenarios from 
     "$top/bin/harrow" targets >listed 2>&1
 ) || true
 expect_none "install: the installed program knows every target, and its file can be read" "$(
-    for target in targets/*.lua; do
+    for target in targets/shipped/*.lua; do
         name=$(basename "$target" .lua)
         grep -q "^$name " "$temporary/listed" || echo "$name is not listed"
         cmp -s "$target" "$top/share/harrow/targets/$name.lua" || echo "$name.lua is not installed"
     done
-    diff -r targets/lib "$top/share/harrow/targets/lib" 2>&1 || true
+    diff -r targets/shipped/lib "$top/share/harrow/targets/lib" 2>&1 || true
 )"
 expect_found "install: the definitions for editors are installed" '^function partition.isolate' \
     "$(cat "$top/share/harrow/lua/harrow.lua")"

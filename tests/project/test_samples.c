@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "history/import.h"
+#include "history/formats/import.h"
 #include "history/rundb/rundb.h"
 #include "targets/node/catalogue.h"
 #include "targets/node/record.h"

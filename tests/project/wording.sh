@@ -45,7 +45,7 @@ external_terms='^(checkers/transactions/[^:]*|targets/compose/keys[.]lua):[0-9]+
         local statement_start='^ *((if|for|while) \(.*\) |else |(case .*|default): )?(\(void\) ?)?'
         grep -EnH "$statement_start"'(fwrite|ptrace)\(.*(\);|,)( */\*.*)?$' "$@"
     }
-    # Code asks what a world can do (base/cluster.h), so that a new world is one row of a table.
+    # Code asks what a world can do (base/cluster/cluster.h), so that a new world is one row of a table.
     world_names() {
         grep -EnH '(cmp|equal)\((.*[^-])?world|world[a-z_]*(\(\))? *[=~]= *"|world[a-z_]*\[0\] *[=!]= *'\' "$@" |
             grep -v '^base/cluster\.c:'
@@ -74,10 +74,10 @@ check tell_names "functions describe, report or print; they do not tell" .
 check file_names "no replaced words in the names of files" .
 check banners "no banners" '\.([ch]|def|lua|sh|bash|awk|css|js|yml)$|^\.ci/|^Makefile$'
 check ignored_results "no result of fwrite or ptrace is ignored" '\.[ch]$'
-check world_names "only base/cluster.c compares the name of a world" \
+check world_names "only base/cluster/cluster.c compares the name of a world" \
     '^(base|checkers|harness|history|nemesis|reports|targets)/.*\.([ch]|lua)$'
 check target_kinds "nothing outside targets/ asks for the kind of a target" '^(harness|nemesis|reports)/.*\.[ch]$'
-check small_arrays "an array by node holds NODES_MAX (base/cluster.h)" '\.[ch]$'
+check small_arrays "an array by node holds NODES_MAX (base/cluster/cluster.h)" '\.[ch]$'
 
 cd "$temporary"
 try() { # rule, file, line
@@ -101,7 +101,7 @@ rejects tell_names a.lua 'local told_ns'
 accepts tell_names a.c 'ftell(f); /* tells the caller */'
 rejects file_names history/retold.c ''
 rejects file_names targets/foreign/http.c ''
-accepts file_names history/jsonl_fast_path.c ''
+accepts file_names history/formats/jsonl_fast_path.c ''
 rejects banners a.c '/* --- waiting --- */'
 rejects banners a.c '/* waiting ---------------- */'
 rejects banners a.lua '-- --- waiting ---'
@@ -120,6 +120,6 @@ accepts small_arrays a.c 'uint32_t cut[NODES_MAX];'
 rejects world_names a.c 'if (strcmp(o->world, "sim") == 0)'
 rejects world_names a.c 'if (strcmp(world, "sim") == 0)'
 rejects world_names a.lua 'if run.world ~= "local" then'
-accepts world_names base/cluster.c 'if (strcmp(world, "sim") == 0)'
+accepts world_names base/cluster/cluster.c 'if (strcmp(world, "sim") == 0)'
 accepts world_names a.c 'if (strcmp(flag, "--world") == 0)'
 finish

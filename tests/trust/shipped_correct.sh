@@ -39,7 +39,7 @@ run_case() { # TARGET ROUND
 }
 
 first=${1:-$(first_seed)} last=${2:-$(last_seed 8)} targets=("${@:3}")
-[ $# -gt 2 ] || mapfile -t targets < <(basename -s .lua "$tree"/targets/*.lua)
+[ $# -gt 2 ] || mapfile -t targets < <(basename -s .lua "$tree"/targets/shipped/*.lua)
 for name in "${targets[@]}"; do
     [ "$name" != hashicorp-raft ] || build_raft_service
     can "$name" "local|programs|$name" || continue

@@ -1,7 +1,7 @@
 /* The text of the step `rules` of harrow target check. */
 #include "harness/cli/target/rule_advice.h"
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 
 #define DURABLE_FIELDS (STATE_BIT(DURABLE_TERM) | STATE_BIT(DURABLE_VOTE) | STATE_BIT(DURABLE_LAST))
 #define DURABLE_RULES (1u << RULE_MONOTONIC_TERM | 1u << RULE_ONE_VOTE | 1u << RULE_COMMITTED_SURVIVE)

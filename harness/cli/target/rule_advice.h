@@ -1,7 +1,7 @@
 /* Tells the author of a target file which rules of a replicated log harrow checks, and what would add more. */
 #pragma once
 
-#include "base/node_state.h"
+#include "base/cluster/node_state.h"
 
 /* `named` is a mask of enum log_rule, and `given` one of enum state_field. Returns those of the rules that the fields
  * allow. */

@@ -1,4 +1,4 @@
-/* Fills in targets/runtime/template.lua with the system's name, and with what its container image says. */
+/* Fills in targets/runtime/schema/template.lua with the system's name, and with what its container image says. */
 #include "harness/cli/target/template.h"
 
 #include <errno.h>
@@ -78,7 +78,7 @@ int template_write(const char *path, const char *name, const char *image_name, s
     FILE *out = fopen(path, "wx");
     if (!out && errno == EEXIST) return error_set(e, "%s exists already; remove it or choose another name", path);
     if (!out) return error_set(e, "cannot write %s: %s", path, strerror(errno));
-    const char *line = embedded_find("targets/runtime/template.lua")->text;
+    const char *line = embedded_find("targets/runtime/schema/template.lua")->text;
     for (const char *end; (end = strchr(line, '\n')); line = end + 1)
         if (!image || !print_for_image(out, line, image, path)) print_line(out, line, end, name);
     if (file_close(out) == 0) return 0;

@@ -2,7 +2,7 @@
  * observe. The other directories of harness/run build on this one, and keep their own state behind pointers. */
 #pragma once
 
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
 #include "harness/run/drive/last_calls.h"
 #include "harness/run/drive/polled_roles.h"
 #include "harness/run/judge/service/service.h"
@@ -10,7 +10,7 @@
 #include "harness/run/run.h"
 #include "harness/worlds/members/membership.h"
 #include "history/reads.h"
-#include "targets/runtime/shape_field.h"
+#include "targets/runtime/schema/shape_field.h"
 
 enum halt {
     HALT_NONE,

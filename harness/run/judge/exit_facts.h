@@ -1,7 +1,7 @@
 /* Facts: how nodes ended, which failures they reported, and what faults delivered to them. */
 #pragma once
 
-#include "base/services.h"
+#include "base/cluster/services.h"
 #include "harness/worlds/node_events.h"
 #include "history/history.h"
 

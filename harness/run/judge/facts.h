@@ -8,7 +8,7 @@
  * final reads follow it. */
 #pragma once
 
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
 #include "harness/run/judge/exit_facts.h"
 #include "harness/run/judge/load_facts.h"
 #include "harness/run/judge/nemesis_facts.h"

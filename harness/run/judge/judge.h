@@ -29,7 +29,7 @@
 
 #include "harness/run/judge/facts.h"
 #include "harness/run/judge/results.h"
-#include "history/origin.h"
+#include "history/formats/origin.h"
 
 /* A final read may be stale by at most this time. Without a limit, a lost write could never be detected. */
 #define FINAL_READ_AGE_NS NS_PER_S

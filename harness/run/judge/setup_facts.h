@@ -1,7 +1,7 @@
 /* Facts: the scenario's checks, the target, the settings and the machine. Texts appear only in messages. */
 #pragma once
 
-#include "base/known_causes.h"
+#include "base/cluster/known_causes.h"
 #include "harness/script/script.h"
 
 struct target_facts {

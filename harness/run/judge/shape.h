@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/base.h"
-#include "base/shape.h"
+#include "base/cluster/shape.h"
 
 struct service_pattern {  /* how one class of requests was served, until a fault began after the first answer */
     uint32_t serving;     /* mask of nodes */

@@ -4,7 +4,7 @@
 
 #include <sys/param.h>
 
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/judge/recovery.h"
 

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
+#include "base/cluster/services.h"
 #include "base/json.h"
-#include "base/services.h"
 #include "harness/run/judge/test_failures.h"
 #include "harness/script/script.h"
 

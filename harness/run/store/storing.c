@@ -10,12 +10,12 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/lua_bundle.h"
+#include "base/lua/bundle.h"
 #include "harness/run/facts/store.h"
 #include "harness/run/judge/judge.h"
 #include "harness/run/result/services.h"
 #include "harness/run/result/verdict.h"
-#include "history/import.h"
+#include "history/formats/import.h"
 #include "history/rundb/metrics.h"
 #include "reports/reports.h"
 

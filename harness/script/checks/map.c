@@ -2,9 +2,9 @@
  * returns the operation, which it may have changed, or false to drop it. */
 #include "harness/script/checks/checks.h"
 
-#include "base/lua_value.h"
-#include "history/adapt.h"
-#include "history/origin.h"
+#include "base/lua/value.h"
+#include "history/formats/adapt.h"
+#include "history/formats/origin.h"
 
 struct map_call {
     struct script *script;

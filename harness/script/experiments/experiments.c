@@ -2,7 +2,7 @@
 #include "harness/script/experiments/experiments.h"
 
 #include "base/file.h"
-#include "base/lua_bundle.h"
+#include "base/lua/bundle.h"
 #include "harness/script/loader/loader.h"
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"

@@ -8,7 +8,7 @@
  *   source.lua               writes Lua text
  *   experiment.lua           joins the documents of a file into a call of steps {}, or into a whole scenario
  *
- * The YAML is a comment in the scenario's text (base/lua_bundle.h), so a stored run does not need the file. */
+ * The YAML is a comment in the scenario's text (base/lua/bundle.h), so a stored run does not need the file. */
 #pragma once
 
 #include "harness/script/sandbox/sandbox.h"

@@ -5,8 +5,8 @@
 #include <math.h>
 
 #include "base/json.h"
-#include "base/lua_bundle.h"
-#include "base/lua_text.h"
+#include "base/lua/bundle.h"
+#include "base/lua/text.h"
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
 

@@ -2,7 +2,7 @@
  * service, such as new_leader { within = 2 }. */
 #include "harness/script/loader/loader.h"
 
-#include "base/lua_inherit.h"
+#include "base/lua/inherit.h"
 #include "checkers/transactions/transactions.h"
 #include "harness/script/checks/checks.h"
 

@@ -1,5 +1,5 @@
 /* Reads the table that a scenario returns into struct scenario: its simple fields, nemeses and expected failures. */
-#include "base/lua_schema.h"
+#include "base/lua/schema.h"
 #include "harness/script/loader/loader.h"
 #include "harness/script/runtime/runtime.h"
 #include "targets/target.h"

@@ -2,10 +2,10 @@
  * which settings, upkeep, moments and messages the target offers. */
 #include "harness/script/loader/loader.h"
 
-#include "base/lua_inherit.h"
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
+#include "base/lua/inherit.h"
+#include "targets/runtime/schema/tests_field.h"
 #include "targets/runtime/target_file.h"
-#include "targets/runtime/tests_field.h"
 #include "targets/target.h"
 
 /* Reads the table of settings on top of the stack. `f` is for errors. */

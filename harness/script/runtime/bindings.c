@@ -6,8 +6,8 @@
  * region. */
 #include "harness/script/runtime/runtime.h"
 
-#include "base/lua_inherit.h"
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
+#include "base/lua/inherit.h"
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
 

@@ -2,7 +2,7 @@
  * operations. Clients are numbered from 1 in Lua and from 0 in C. */
 #include "harness/script/runtime/runtime.h"
 
-#include "base/lua_inherit.h"
+#include "base/lua/inherit.h"
 #include "history/reads.h"
 
 struct generator_call { /* arguments and results of one protected call */

@@ -2,7 +2,7 @@
  * fields. Messages name the line of the field. */
 #include "harness/script/sandbox/sandbox.h"
 
-#include "base/lua_inherit.h"
+#include "base/lua/inherit.h"
 
 #define CHOICES_MAX 32
 #define LIST_SECONDS_MAX 3600.0

@@ -5,7 +5,7 @@
 #include <lualib.h>
 
 #include "base/clock.h"
-#include "base/lua_lines.h"
+#include "base/lua/lines.h"
 
 #define INSTRUCTIONS_MAX_DEFAULT UINT64_C(50000000)
 #define MEMORY_MAX_DEFAULT ((size_t)256 << 20)

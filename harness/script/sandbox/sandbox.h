@@ -5,8 +5,8 @@
  * stack, and `at` is a stack index. */
 #pragma once
 
-#include "base/lua_order.h"
-#include "base/lua_schema.h"
+#include "base/lua/order.h"
+#include "base/lua/schema.h"
 #include "harness/script/internal.h"
 
 #define SCRIPT_STRING_BYTES_MAX ((size_t)256 << 10) /* longer strings make single operations slow */

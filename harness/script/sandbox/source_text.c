@@ -1,7 +1,7 @@
 /* Searches the text of a scenario for forbidden features, and for the word `expect`. */
 #include "harness/script/sandbox/sandbox.h"
 
-#include "base/lua_text.h"
+#include "base/lua/text.h"
 
 int source_check(const char *name, struct bytes text, struct error *e) {
     static const struct {

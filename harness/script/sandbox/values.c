@@ -4,7 +4,7 @@
 
 #include <math.h>
 
-#include "base/lua_value.h"
+#include "base/lua/value.h"
 
 #define LIST_ELEMENTS_MAX 10000
 

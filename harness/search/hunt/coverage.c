@@ -3,8 +3,8 @@
 #include "harness/search/hunt/hunt.h"
 
 #include "harness/search/tally.h"
+#include "targets/runtime/schema/tests_field.h"
 #include "targets/runtime/target_file.h"
-#include "targets/runtime/tests_field.h"
 
 /* A scenario may name other moments in each run. A table holds some 16,000, which a page can still show. */
 enum { TABLE_BYTES = 1 << 20, TEXT_BYTES_MAX = 200, STEP_KINDS_MAX = 32 };

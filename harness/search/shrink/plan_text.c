@@ -4,7 +4,7 @@
 
 #include <unistd.h>
 
-#include "base/lua_bundle.h"
+#include "base/lua/bundle.h"
 #include "base/paths.h"
 
 #define ORIGINAL_BEGIN "local scenario = (function()\n"

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/embedded.h"
 #include "base/file.h"
-#include "base/lua_bundle.h"
+#include "base/lua/bundle.h"
 #include "reports/progress.h"
 #include "targets/node/catalogue.h"
 

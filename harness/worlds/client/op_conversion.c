@@ -137,7 +137,7 @@ static bool convert_step(const struct history *h, struct value element, size_t *
 static const char *similar_step_name(const char *name) {
     static const char *const names[] = {
 #define OPERATION(constant, recorded, name, ...) name,
-#include "base/operations.def"
+#include "base/cluster/operations.def"
 #undef OPERATION
 #define PRIMITIVE(constant, name, ...) name,
 #include "targets/kv/primitives.def"

@@ -1,5 +1,5 @@
-/* Moves nodes to new addresses, and lets their names follow. The host's address table (base/host_names.h) is the only
- * record of that: the network, the DNS servers and the target file all read it. */
+/* Moves nodes to new addresses, and lets their names follow. The host's address table (base/cluster/host_names.h) is
+ * the only record of that: the network, the DNS servers and the target file all read it. */
 #include "harness/worlds/cluster/internal.h"
 
 #include <arpa/inet.h>

@@ -1,5 +1,5 @@
 /* Gives the exits and the logged failures of third-party nodes their places: collects the parts of the log and the
- * stack that belong to each, for targets/runtime/crash_names.h. */
+ * stack that belong to each, for targets/runtime/observation/crash_names.h. */
 #include "harness/worlds/cluster/internal.h"
 
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "history/logs.h"
-#include "targets/runtime/crash_names.h"
+#include "targets/runtime/observation/crash_names.h"
 
 #define REPORT_BYTES (32u << 10)      /* from the first line of a report to the end of its first stack */
 #define LAST_WORDS_BYTES (256u << 10) /* a program may print a long dump after its reason */

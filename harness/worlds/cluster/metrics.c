@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "targets/runtime/scrapers.h"
+#include "targets/runtime/observation/scrapers.h"
 
 /*| @term missing-metrics [target-files/target-details]
  *| Why a run can lack values of [the nodes' Prometheus metrics](node-metrics.md).

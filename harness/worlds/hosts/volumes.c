@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
 
 #define COPY_BYTES_MAX (UINT64_C(1) << 30) /* each run makes the copy, and a simulated disk is in memory */
 #define RECORDED_FILES_MAX 500u            /* of a bound folder; each stored run hashes them */

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 #include "tests/harness/script/script_support.h"
 
 enum { FOUNDERS = 5, PLACES = 9, FOUNDER_MASK = 0x1f, SPARE_MASK = 0x1e0, PLACE_MASK = 0x1ff, SEEDS = 10 };

@@ -50,7 +50,7 @@ return { nodes = 3, time = 1, settle = 2, min_ops = 1, workload = register { cli
 END
 # Writes etcd's target file, in which the answers of the second member have a text replaced.
 altered_etcd() { # FROM TO
-    cat - "$tree/targets/etcd.lua" >altered.lua <<END
+    cat - "$tree/targets/shipped/etcd.lua" >altered.lua <<END
 local connect = http.connect
 function http.connect(address)
   local real = connect(address)
@@ -91,7 +91,7 @@ local function get()
   return 200, json.encode { type = "ERROR", object = { code = 410, message = table.remove(messages, 1) } }
 end
 local kubernetes = (function()
-$(cat "$tree/targets/kubernetes.lua")
+$(cat "$tree/targets/shipped/kubernetes.lua")
 end)()
 return { doc = "a test", node = function() return { argv = { "sleep", "1000" } } end,
   ready = function() return true end,

@@ -91,7 +91,7 @@ check_etcd() {
 expect_consul_versions() {
     cat >versions.lua <<END
 local consul = (function()
-$(cat "$tree/targets/consul.lua")
+$(cat "$tree/targets/shipped/consul.lua")
 end)()
 local list_members, lists = consul.list_members, {}
 function consul.list_members(...)

@@ -34,7 +34,7 @@ end
 return scenario
 END
 
-[ $# -gt 0 ] || set -- "$tree"/targets/*.lua
+[ $# -gt 0 ] || set -- "$tree"/targets/shipped/*.lua
 for target in "$@"; do
     target=$(basename "$target" .lua)
     [ "$target" != hashicorp-raft ] || build_raft_service

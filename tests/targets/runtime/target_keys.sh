@@ -3,7 +3,7 @@
 # Tier: check
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
-targets=$tree/targets
+targets=$tree/targets/shipped
 
 can "target files" 'local|programs' || finish
 

@@ -23,7 +23,7 @@
 
 #include "base/clock.h"
 #include "base/embedded.h"
-#include "targets/runtime/install.h"
+#include "targets/runtime/schema/install.h"
 #include "targets/target.h"
 #include "tests/support.h"
 

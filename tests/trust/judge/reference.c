@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 
 /* harrow looks at the reads, at the writes, at all requests, and at the writes without mismatches. */
 enum { ALL_REQUESTS = REQUEST_OTHER, WITHOUT_MISMATCHES, VIEWS };

@@ -1,7 +1,7 @@
 /* When a system owes service, as harness/run/judge/service/periods.c defines it, for each tick of a table. */
 #include <sys/param.h>
 
-#include "base/members.h"
+#include "base/cluster/members.h"
 #include "tests/trust/judge/reference.h"
 
 static bool starts_after(const struct services *all, const struct service *later, const struct service *earlier) {

@@ -3,7 +3,7 @@
  *
  * The Raft is a small model, whose messages are snapshots of their senders and may arrive at any later time. Its nodes
  * sync late, crash, and either log their states or answer an observer. The model runs on between any two fields of an
- * answer. The reference compares all pairs of reports, as the descriptions in base/node_state.c say. */
+ * answer. The reference compares all pairs of reports, as the descriptions in base/cluster/node_state.c say. */
 /* Tier: ci */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Checks the states that third-party nodes reported against the rules of a replicated log, and shows such states with
- * a failure. The descriptions in base/node_state.c define the rules, and these files define their exceptions.
+ * a failure. The descriptions in base/cluster/node_state.c define the rules, and these files define their exceptions.
  *
  *   log_rules.c    turns what was found into the results of the checks `terms` and `log_rules`
  *   series.c       finds the reports that follow each other, and those whose term and role are certain

@@ -5,7 +5,7 @@
 #include <sys/param.h>
 
 #include "base/clock.h"
-#include "base/members.h"
+#include "base/cluster/members.h"
 #include "harness/run/judge/results.h"
 #include "harness/run/judge/service/service.h"
 #include "history/figures/figures.h"

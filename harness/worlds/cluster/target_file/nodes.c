@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
 
 _Static_assert(THIRD_PARTY_PROGRAMS_MAX < PROGRAMS_MAX && THIRD_PARTY_NAME_MAX <= PROGRAM_NAME_MAX,
                "programs must fit");

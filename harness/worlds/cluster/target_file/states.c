@@ -1,7 +1,7 @@
 /* Collects the states that the nodes report, from the answers of status() and from their logs. */
 #include "harness/worlds/cluster/target_file/internal.h"
 
-#include "base/service_sets.h"
+#include "base/cluster/service_sets.h"
 #include "base/text.h"
 
 #define STATES_MAX 2000000u /* about 300 MB */

@@ -10,7 +10,7 @@
 
 #include "base/file.h"
 #include "base/program.h"
-#include "targets/runtime/install.h"
+#include "targets/runtime/schema/install.h"
 
 /*| @term host-files [scenarios/remote-hosts]
  *| Which files harrow copies, and where commands run.

@@ -55,7 +55,7 @@ expect_says "--set fixes what a seed would draw" "$(tr -d '\n' <out.txt)" 'nodes
 expect_refused "a misspelt kind of fault" 'faults=klog: .* clog' hunt --for 1 --set faults=klog
 expect_refused "a workload with a step that the target lacks" 'workload=lock: .* long_fork, log$' \
     draw --target postgres --seed 1 --set workload=lock
-sed 's/"failover"/"leases"/' "$tree/targets/postgres.lua" >lacking.lua
+sed 's/"failover"/"leases"/' "$tree/targets/shipped/postgres.lua" >lacking.lua
 expect_refused "an unknown word in lacks" "lacking.lua:[0-9]+: 'lacks' can list .* not 'leases'" \
     draw --target ./lacking.lua --seed 1
 scenario nil 'clients = between(4, 6)'

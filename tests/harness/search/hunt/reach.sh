@@ -43,8 +43,8 @@ never_drawn() {
 
 sed 's/^  doc = .*/&\n  survives_damage = true, survives_restore = true,/;
     s/survives_damage/survives_truncation = true, survives_wipe = true, repaired_files = "*.aof", &/' \
-    "$tree/targets/redis-sentinel.lua" >sturdy.lua
-cp -r "$tree/targets/lib" .
+    "$tree/targets/shipped/redis-sentinel.lua" >sturdy.lua
+cp -r "$tree/targets/shipped/lib" .
 echo 'return { doc = "a test", uses_names = true, tests = { "true" },
   services = { web = { command = { "sleep", "9" }, count = 2 } } }' >named.lua
 printf '#!/bin/sh\n' >node.sh && chmod +x node.sh

@@ -35,7 +35,7 @@ static bool draw(const char *target, const char *workload, struct buffer *out, s
 
 /* The files look a step up in a table of Lua or Python, or compare its name. */
 static bool defines_step(const char *path, const char *step) {
-    char *command = xformat("cat %s $(grep -q lib.etcd_txn %s && echo targets/lib/etcd_*.lua) | "
+    char *command = xformat("cat %s $(grep -q lib.etcd_txn %s && echo targets/shipped/lib/etcd_*.lua) | "
                             "grep -cE '(^  |[{,] |\\.|\\[\")%s(\"\\])?( =|,) |\"%s\": |== \"%s\"' >/dev/null",
                             path, path, step, step, step);
     bool found = system(command) == 0;
@@ -86,9 +86,9 @@ static void expect_all_runnable(const char *path, const char *target) {
 static void shipped_targets_can_run_what_they_are_offered(void **state) {
     skip_if_brief();
     glob_t files;
-    assert_int_equal(glob("targets/*.lua", 0, NULL, &files), 0);
+    assert_int_equal(glob("targets/shipped/*.lua", 0, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
-        const char *name = files.gl_pathv[i] + strlen("targets/");
+        const char *name = files.gl_pathv[i] + strlen("targets/shipped/");
         char *target = xformat("%.*s", (int)strcspn(name, "."), name);
         expect_all_runnable(files.gl_pathv[i], target);
         free(target);

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "harness/worlds/cluster/target_file/internal.h"
-#include "targets/runtime/tests_field.h"
+#include "targets/runtime/schema/tests_field.h"
 #include "targets/runtime/tool.h"
 
 #define TEST_COMMANDS_MAX 200u           /* each name is a function of the history, which has room for 256 */

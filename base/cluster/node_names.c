@@ -1,0 +1,34 @@
+/* Keeps the services of the current run, which give its nodes their names. */
+#include "base/cluster/node_names.h"
+
+static struct services current;
+
+void node_names_use(const struct services *all) {
+    current = *all;
+}
+
+struct node_label node_name(uint32_t node) {
+    return services_node_name(&current, node);
+}
+
+uint8_t node_named(struct bytes name) {
+    for (uint8_t node = 0; service_of_node(&current, node); node++)
+        if (bytes_equal(name, bytes_str(node_name(node).text))) return node;
+
+    uint32_t number = 0;
+    for (size_t i = 1; i < name.size; i++) {
+        if (name.data[0] != 'n' || name.data[i] < '0' || name.data[i] > '9' || number > NODES_MAX) return NODE_NONE;
+        number = 10 * number + (uint32_t)(name.data[i] - '0');
+    }
+    return number >= 1 && number <= NODES_MAX ? (uint8_t)(number - 1) : NODE_NONE;
+}
+
+const char *node_service_name(uint32_t node) {
+    const struct service *s = service_of_node(&current, node);
+    return s ? s->name : "";
+}
+
+uint32_t node_siblings(uint32_t node) {
+    const struct service *s = service_of_node(&current, node);
+    return s ? s->nodes : UINT32_MAX;
+}
