@@ -3,6 +3,8 @@
 set -euo pipefail
 export LC_ALL=C
 
-grep -rEn --include='*.[ch]' --include='*.def' --include='*.lua' '^ *(--|/?\*)\|' \
-    base checkers harness history nemesis reports targets | sort -s -t : -k 1,1 |
-    sed -E 's/: *(--|\/?\*)\| ?/:/; s/ *\*\/$//'
+directories=(base checkers harness history nemesis reports targets)
+{
+    grep -rEn --include='*.[ch]' --include='*.def' --include='*.lua' '^ *(--|/?\*)\|' "${directories[@]}"
+    grep -rn --include=topics.help '' "${directories[@]}"
+} | sort -s -t : -k 1,1 | sed -E 's/: *(--|\/?\*)\| ?/:/; s/ *\*\/$//'

@@ -4,32 +4,6 @@
 
 #include "base/cluster/service_sets.h"
 
-/*| @term fault-requirements [faults/nemeses]
- *| When harrow refuses a scenario, starts it again, or leaves it out.
- *|
- *| If a fault needs a feature that is missing, harrow refuses the run. With a built-in nemesis such as `every` or
- *| `churn`, you get this error before the run starts. With a nemesis function of your own, you get it when the
- *| function starts the unsupported fault.
- *|
- *| Merely creating a fault, as in `local f = disk.full()`, does not cause this error. If a scenario creates a kind
- *| of fault but never starts or schedules it, the `faults` check reports it as "left out".
- *|
- *| Four features must exist from the start of a run. Built-in nemeses ask for them. For a function of your own, add a
- *| field to the scenario:
- *|
- *| - If the function changes the membership, it needs [spare slots](faults.md#slots): write `spares = 4`.
- *| - If the function starts a disk fault on processes in simulated time, it needs disks with FUSE: write
- *|   `disk_faults = true`.
- *| - If the function moves a node or disturbs lookups, the names must be only in DNS: write `name_faults = true`.
- *| - If the function starts a twin, it needs a slot for that: write `twins = 1`.
- *|
- *| Without the field, harrow starts the run again when the function gets to that line, and says so. The result is
- *| the same, but the time of the first attempt is lost. Reading `cluster:members().vacant` counts as a need for
- *| spare slots. With `spares = 0`, a simulated run also starts again at a function's first membership change.
- *|
- *| When `harrow test` runs a directory, it leaves out the scenarios whose faults the target does not support. If
- *| only a run shows that, harrow leaves the scenario out afterwards, unless one of its seeds has found a failure. */
-
 void faults_reset(struct faults *all, const struct fault_ops *ops, void *world) {
     while (all->slots) all->list[--all->slots].id = 0;
     all->ops = ops;

@@ -4,36 +4,6 @@
 #include "checkers/explanations/explanations.h"
 #include "checkers/readings/internal.h"
 
-/*| @term ignored-fields [checks/history-files]
- *| When a field of a history file that harrow does not know can change the verdict.
- *|
- *| harrow normally ignores fields whose names it does not know. But before it calls a history invalid, it tests whether
- *| one of these fields could be the operation's key or outcome. For example, a write that seems lost may have
- *| `"success": false`. If the history is valid once that field is taken into account, harrow usually reports unknown
- *| and suggests a `--field` option.
- *|
- *| Apart from the cases in `harrow help readings`, an ignored field matters only if reading it as the key or the
- *| outcome makes an invalid history valid. The verdict is then unknown. However, it stays invalid if:
- *|
- *| - the field would be the key, but the file already has keys;
- *| - the field would be the outcome, but the file already records failures of that kind of operation;
- *| - or the file comes from a known tool such as Jepsen.
- *|
- *| In these three cases, harrow mentions the field in a remark if the file has at most 20,000 operations.
- *|
- *| harrow does not search for a key that `--field` names. If `outcome=`, `fail=` or `info=` names the outcome, it
- *| searches for a second one only in a file of at most that size.
- *|
- *| harrow suspects that a field is an outcome in these cases:
- *|
- *| - The field is mostly `true` and sometimes `false`.
- *| - It is mostly `OK`, `success` or `200`, and sometimes something else.
- *| - Only `cas` operations have it.
- *| - It is mostly empty, as `timed_out` or `retried` would be. If the event's type is literally `ok`, harrow trusts the
- *|   type and only adds a remark.
- *|
- *| A read that returned a value always counts as successful. */
-
 #define OUTCOME_WORDS_MAX 4u
 
 /* What a field says in the completions that are ok. */

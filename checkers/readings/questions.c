@@ -7,44 +7,6 @@
 #include "checkers/explanations/explanations.h"
 #include "checkers/readings/internal.h"
 
-/*| @term readings [checks/history-files]
- *| The interpretations that harrow tries on an [ambiguous history file](histories.md#what-a-file-leaves-open).
- *|
- *| A verdict must not rest on a guess about an operation's start, key, argument, result or order. So harrow checks the
- *| file again under each of the following interpretations, or *readings*. An *ignored field* is a field whose name
- *| harrow does not know.
- *|
- *| - If the file has no `value` in any operation of a kind that needs one, or only `null` in all reads, then an ignored
- *|   field may be the value. If an operation that changes data still has no argument, the verdict is unknown.
- *| - If the file has no invocations and no `start`, then the operations may never have overlapped. Or ignored fields
- *|   may give the start, and the end or duration.
- *| - If the file has a `duration` and only a `time`, then the time may be the start, if that makes an invalid history
- *|   valid.
- *| - If the file has no `time`, or times that decrease in EDN or beside an `index`, then the order may come from the
- *|   times, or from an ignored field that looks like a time. Jepsen's EDN with more than 20,000 operations keeps its
- *|   order, with a remark.
- *| - If the file has no read of `null`, and either deletes or another ambiguity, then a flag, or the only value that
- *|   was read but never written, may mean "no such key".
- *| - If the file has an `ok` whose value differs from its invocation's, then that value may be the argument, as in
- *|   Jepsen, or the system's reply. If only one reading explains the values that were read, harrow takes that one.
- *| - If the file has a `cas` that ends `ok` with an answer such as `0`, then the answer may mean that the `cas` did not
- *|   swap, or may be the value that it found.
- *| - If the file has failed `cas` operations that all have the same `result`, then the result may not be the value that
- *|   they found.
- *| - If the file has increments with results, then the results may be totals, or something else such as revisions.
- *|   Results that all repeat the amount are not totals.
- *| - If the file has writes whose values appear only in their completions, then a value that was read but that no
- *|   completed write explains may come from a write that never completed.
- *| - If the file has single values in writes, but lists or objects in reads, or the reverse, then the value may be
- *|   inside the list or object.
- *|
- *| harrow considers the first 24 ignored fields, and at most 12 readings for each ambiguity. When a file is ambiguous,
- *| harrow tries at most 400 interpretations of it. The check's time limit (`--deadline`) covers all of them together,
- *| and the verdict is unknown if the time runs out.
- *|
- *| With `--json`, the key `readings` has one `{ "if", "verdict", "command" }` for each reading. `harrow convert` does
- *| not compare readings: it uses its first guess, and prints a warning. */
-
 struct question *question_ask(struct inquiry *q, enum doubt doubt, char *text) {
     assert(q->count < QUESTIONS_MAX);
     q->questions[q->count] = (struct question){.text = text, .doubt = doubt};

@@ -14,27 +14,6 @@
 
 #include "harness/kernel/internal.h"
 
-/*| @term simulated-time [scenarios/simulated-kernel]
- *| Clocks, CPU times, and the values that do not come from the seed.
- *|
- *| Each reading of a node's clock is 40 ns later than the last, and
- *| [system calls take time](worlds.md#threads-that-do-not-wait).
- *|
- *| A program that runs as root may set the clock (`clock_settime`, `settimeofday`) or change its speed (`adjtimex`).
- *| That changes only its own node, and adds to the clock faults. `adjtimex` reports a synchronized clock, and
- *| refuses gradual corrections with `ADJ_OFFSET`. A node has no alarm clocks, such as `CLOCK_BOOTTIME_ALARM`.
- *|
- *| A thread's CPU time is the cost of its calls, and the time that it skips in a busy loop. The CPU clocks and their
- *| timers, `getrusage`, `times` and `wait4` all report that time.
- *|
- *| These values do not come from the seed:
- *|
- *| - The instructions `RDRAND` and `RDSEED` outside `std::random_device`, or in a stripped program with a static
- *|   libstdc++. harrow cannot notice them, so switch them off in the program or its library.
- *| - `rdtsc` on a virtual machine that does not always let it fault. Go programs are not affected. For other
- *|   programs, use another machine.
- *| - The CPU time of a child in a `SIGCHLD` that is read from a signalfd. Instead, use `wait4`. */
-
 #define AHEAD_MAX_NS (100 * NS_PER_US)
 #define PROCESSOR_READ_STEP_NS NS_PER_US /* larger, because each reading of processor time stops the thread */
 #define POLLING_SHARE 32                 /* a loop that polls the clock skips this fraction of its time so far */

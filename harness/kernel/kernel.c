@@ -6,57 +6,6 @@
 #include "base/clock.h"
 #include "harness/kernel/internal.h"
 
-/*| @term simulated-machine [scenarios/simulated-kernel]
- *| What the simulated kernel replaces, and what it needs.
- *|
- *| - Clocks advance by about 1 µs for each system call, and to the next event when every thread waits. They start on
- *|   2026-01-01.
- *| - Sleeps, timeouts and timers end at their simulated time, without waiting for it. They follow the drift of the
- *|   node's clock, and absolute ones follow its jumps.
- *| - One thread of all nodes runs at a time, in a fixed order, until it waits or is [preempted](faults.md#races). A
- *|   slow node runs for a part of every 0.1 s and is stopped for the rest.
- *| - A node sees as many CPUs as `cluster.processors` says, by default one. Its threads always have the normal
- *|   scheduling policy, but inherit harrow's nice value.
- *| - Random numbers come from the seed: `getrandom`, `/dev/random`, `/dev/urandom`, `AT_RANDOM`, and
- *|   `std::random_device` of libstdc++.
- *| - TCP and UDP cross the simulated network, with the latencies and faults of the scenario.
- *| - Files are in memory. Every kind of sync takes as long as the scenario says. A power loss keeps, drops or tears
- *|   what was not synced. See [disks](faults.md#disks).
- *| - A file that the run creates or changes has the time of that change on the node's clock, or the time that a
- *|   program has set. Files of the machine keep theirs. Inode and device numbers repeat; each file system has 64
- *|   GiB, half of it free.
- *| - `/proc` and `/sys` describe an idle machine with 8 GiB of memory and no control groups, on which each process
- *|   uses 40 MB. Uptime, CPU times and UUIDs are simulated. Reading a file that varies and is not simulated, such as
- *|   `/proc/interrupts`, marks the run as not repeatable.
- *| - Process ids, directories (`/run/harrow/n1`), environment, umask and
- *|   [limits](worlds.md#what-a-node-finds-and-can-reach) are always the same. Each node is
- *|   [a small machine](worlds.md#what-a-node-finds-and-can-reach).
- *|
- *| Clients are inside the simulation: the functions of the target file run unchanged, and their calls take simulated
- *| time. So do the programs that they start with `process.run`. The clients' libraries run in harrow's own process.
- *| harrow defines `clock_gettime`, `gettimeofday` and `time` itself, so that libcurl and OpenSSL read the simulated
- *| time during a call. The random numbers of TLS and of `math.random` come from the seed.
- *|
- *| A simulation uses one real CPU, to which harrow pins itself and all programs. It moves them if they have to share
- *| that CPU while another is idle.
- *|
- *| Disk faults other than stalls need FUSE. Without FUSE, a scenario that mentions such a fault but does not inject
- *| it runs on plain disks. harrow then warns that the seed may run differently elsewhere. */
-
-/*| @term kernel-trace
- *| What a trace contains, and how harrow compares two runs.
- *|
- *| `harrow replay RUN` writes every packet, sync, process start and log line to `trace.txt`. A packet has a line
- *| when it is sent (`sends`, `LOST` or `again`) and one when it arrives (`gets`), each with its first 80 bytes.
- *|
- *| `harrow run --repeat` keeps both traces in the run directory if they differ. Lines from before all nodes were
- *| ready begin with `start`. The exit status is 255 if the trace hashes differ. What nodes print is not part of the
- *| hash, so a difference in that alone is shown but does not fail. The JSON has the result under `repeats`.
- *|
- *| `replay`, `hunt` and `shrink` also compare traces when they notice that a seed does not repeat; a hunt then does
- *| not shrink its failure. If the stored run has no trace, `replay` also compares its history and the logs of its
- *| nodes. */
-
 #define EVENT_KIND_SHIFT 56
 #define WALL_CLOCK_SKEW_MAX_NS (20 * NS_PER_MS) /* clocks differ, so that seeds taken from the time differ too */
 

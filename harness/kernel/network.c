@@ -16,52 +16,6 @@
 #include "nemesis/active.h"
 #include "nemesis/capture.h"
 
-/*| @term simulated-tcp [scenarios/simulated-kernel]
- *| How TCP and UDP behave, and which socket options work.
- *|
- *| Nodes reach each other over IPv4. IPv6 sockets work with `::`, `::1` and mapped addresses. `ss`, `netstat` and
- *| `/proc/net/tcp` list a node's TCP sockets.
- *|
- *| Packets are lost, duplicated and reordered as the faults say. TCP has segments, acknowledgements, a send buffer,
- *| a receive window and a congestion window, all with Linux's defaults. Programs therefore see the same behaviour as
- *| on Linux:
- *|
- *| - During a partition, a socket accepts about 74 KB, and then blocks. A one-way partition stalls both directions.
- *| - A loss is repaired within a few round trips if later segments arrive, and otherwise after a timeout. The
- *|   timeout starts at 0.2 s and doubles. After a partition heals, a connection may therefore stay silent for as
- *|   long as the partition lasted.
- *| - A reset is sent once. If it is lost, the connection stays half open. A node without power is silent until it
- *|   starts again, and then resets its old connections.
- *| - On a link with a fault or a bandwidth, a message arrives in segments of 1,448 bytes. On other links, segments
- *|   that leave together arrive together, as with a network card that coalesces them.
- *| - Nagle's algorithm and delayed acknowledgements can hold a second small write for 40 ms.
- *|
- *| `SO_SNDBUF`, `SO_RCVBUF`, `SO_RCVLOWAT`, `SO_LINGER`, keepalive, `TCP_NODELAY`, `TCP_CORK`, `TCP_QUICKACK`,
- *| `TCP_USER_TIMEOUT`, `TCP_NOTSENT_LOWAT`, `TCP_MAXSEG`, `TCP_DEFER_ACCEPT`, `TCP_INFO`, `SIOCOUTQ` and `TIME_WAIT`
- *| work.
- *|
- *| Other families and protocols are [unsupported](worlds.md#what-a-run-reports), except UNIX sockets and route
- *| netlink. So are urgent data, Fast Open, timestamps of packets, rare options of TCP, and multicast or broadcast
- *| between nodes.
- *|
- *| These things differ from Linux:
- *|
- *| - The congestion window grows as in Reno, whatever `TCP_CONGESTION` says, and nothing is paced. As a result,
- *|   after a loss on a fast and long link, a transfer regains its speed later than with CUBIC or BBR.
- *| - A TCP socket that has neither connected nor listened has no `POLLHUP`. A `poll` on it makes the run unknown; an
- *|   epoll does not notice.
- *| - Data that comes after `SHUT_RD` cannot be read. An attempt makes the run unknown.
- *| - `sendmsg` with an address on a TCP socket fails with `EISCONN`.
- *| - A blocking `recvmmsg` returns the datagrams that have arrived, as with `MSG_WAITFORONE`.
- *| - If UDP sockets share a port with `SO_REUSEPORT`, the first gets all datagrams.
- *| - harrow does not intercept a Go program's reads and writes. So in large writes, its socket may accept 200 KB
- *|   more, unless it sets `SO_SNDBUF`. A connection that was reset before it was accepted just ends.
- *| - A port in `TIME_WAIT` can connect again, as with `tcp_tw_reuse`.
- *| - If a Go program connects to itself, those bytes are not in the trace. The connection holds about 200 KB, and
- *|   after 278 writes that nobody has read, the next one can wait for 50 ms.
- *| - With `SO_RCVLOWAT`, `FIONREAD` is 0 below the mark, and a socket is also readable when a quarter of its buffer
- *|   is full. */
-
 #define SOURCE_BITS 2
 #define SOURCE_MASK ((1u << SOURCE_BITS) - 1)
 

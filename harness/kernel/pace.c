@@ -8,46 +8,6 @@
  */
 #include "harness/kernel/internal.h"
 
-/*| @term busy-loops [scenarios/simulated-kernel]
- *| How time passes for threads that poll, spin or compute.
- *|
- *| Each system call that harrow handles advances the node's clock by 0.5 to 1.5 µs, depending on the seed. When the
- *| clock is 0.1 ms ahead of simulated time, the thread waits for simulated time to catch up, and other threads run.
- *| This is the only cost of work. Programs set up every signal when they start, so up to 1,000 calls of
- *| `rt_sigaction` in a row are free.
- *|
- *| Go's runtime often wakes up to find nothing to do, so harrow lets two of its waits last longer, as Linux may. A
- *| timeout of `epoll_pwait` above 1 ms gets another millisecond. The monitor thread asks to sleep for 20 µs to 10
- *| ms, and sleeps for 100 ms while no goroutine is blocked in a system call or polls the clock. With one CPU, a
- *| goroutine that polls still delays the others by 10 ms at a time, as on Linux. `--set processors=4` avoids that.
- *|
- *| A thread that never waits would need a million calls for each simulated second. So harrow takes shortcuts:
- *|
- *| - If a thread has found nothing to do 10,000 times since it last waited, as in `poll` with a timeout of 0, harrow
- *|   lets it skip to the next event on its node, which wakes it at once. A skip lasts at most an eighth of the time
- *|   since the last event, and at most 5 ms.
- *| - If a thread does nothing but read the clock, harrow lets it skip up to 10 ms at a time.
- *| - If a thread is on a node that has made 500,000 calls without a break, harrow charges 50 µs for each further
- *|   call.
- *| - If a thread waits for another one in a loop without system calls, harrow holds it until the memory that the
- *|   loop reads changes. It stops at the same point in every run.
- *| - If a thread spins in a loop that counts its iterations, and the loop either never tests the count or contains
- *|   `PAUSE`, harrow holds it after 0.25 s of CPU time, and reports that the run may not repeat.
- *| - If a thread of a program named `java` wakes a compiler thread, harrow lets the compiler finish first.
- *| - If a thread computes, harrow lets it run, in no simulated time, until `compute_limit`.
- *|
- *| A shortcut can delay a thread that was doing real work. harrow suspects this if the thread skips 1 ms or more,
- *| and either makes progress without an event or uses blocking polls at other times. The run then has the
- *| [finding](worlds.md#what-a-run-reports) "delayed", with the total and the longest delay. A timing check that
- *| fails only because of those delays is unknown. If a program exits during a delay, harrow treats that like the
- *| finding "wrong answer".
- *|
- *| `compute_limit` in the target file is the CPU time that each node may use within one simulated millisecond, by
- *| default 30 s. At that limit, harrow preempts a thread up to 8 times if its program has other threads, and reports
- *| that the run may not repeat. If the thread still computes, or sleeps in Linux for that long, the run ends as
- *| unknown. The message names node, program, thread, call and, where there are symbols, the function. `--repeat`
- *| does not run such a seed again. After Ctrl-C or SIGTERM, the nodes get two more seconds of real time. */
-
 #define CALL_MIN_NS 500
 #define CALL_MAX_NS 1500
 #define FREE_SIGACTIONS 1000u /* in a row; programs set up every signal when they start */

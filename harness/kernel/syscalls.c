@@ -23,30 +23,6 @@
 #include "harness/kernel/internal.h"
 #include "nemesis/process/users.h"
 
-/*| @term kernel-limits [scenarios/simulated-kernel]
- *| Unsupported system calls, and other differences from Linux.
- *|
- *| An unsupported call fails as on a Linux without that feature, and the run lists it. This applies to io_uring,
- *| `bpf`, `perf_event_open`, `ptrace`, `userfaultfd`, `futex_waitv`, key rings, fanotify, and others.
- *|
- *| - A read does not change a file's access time, nor does a write through `mmap` or to a `memfd` change its
- *|   modification time. File times use inotify, so changes beyond `fs.inotify.max_queued_events` in one instant get
- *|   no new time, and the run says so.
- *| - A simulated file of `/proc` keeps its text until the program opens it again. Listings of `/proc` and `/sys` are
- *|   the real ones, with their inode numbers and one directory for each real CPU.
- *| - In a container image, inode numbers and the order of directory entries come from the file system that holds
- *|   harrow's cache, so they can differ between machines. When memory is short, Linux may also give a directory of
- *|   the image a new inode number. The access, change and creation times of a file in the image equal its
- *|   modification time.
- *| - Builds with [sanitizers](target-file.md#sanitizers) run, but without leak detection.
- *| - Linux moves the data of a pseudo-terminal in real time, so a run that opens one says that it may not repeat.
- *| - A thread that outlives the main thread of its process needs Linux 6.9, or else the run is unknown.
- *| - When harrow single-steps a thread that blocks `SIGTRAP`, Linux unblocks that signal.
- *| - A timerfd looks like a pipe to `fstat`, and a signalfd reports no overruns of a POSIX timer; `timer_getoverrun`
- *|   does.
- *|
- *| See also `simulated-tcp`, `simulated-time` and `busy-loops`. */
-
 #define REASON_MEMORY "changes or reads only memory"
 #define REASON_PROCESS "changes or reads only the settings of a process"
 #define REASON_TRACED "ptrace reports it, and the new or ending thread waits for its turn"

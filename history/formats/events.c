@@ -6,32 +6,6 @@
  * found again without hashing a string. */
 #include "history/formats/import_internal.h"
 
-/*| @term history-operations [checks/history-files]
- *| How harrow turns the events of a history file into operations and faults.
- *|
- *| A process must complete one operation before it invokes the next. If a process continues after an `info`, harrow
- *| treats it as a new process, because the old operation may still be running. Results call it `client 3 (session 2)`.
- *| If events have no `process` field, a completion belongs to the invocation before it, and results say `client of line
- *| 7`.
- *|
- *| If an invocation has no value, the completion's value is the argument. This applies to `write`, `cas`, `append`,
- *| `add`, `enqueue`, `push`, `insert`, `broadcast` and `transfer`. If a write is invoked with a number and completes
- *| with something else, such as `"OK"`, harrow treats `"OK"` as the system's reply. If a write is invoked with 1 and
- *| completes with 2, either number could be the value written, so the file is
- *| [ambiguous](histories.md#what-a-file-leaves-open).
- *|
- *| A `cas` that ends `ok` with `false` counts as failed. But it still counts as successful if it expected `false`,
- *| because the answer may be the value that it found.
- *|
- *| A read of a key that fails with Maelstrom's error `[:key-does-not-exist ...]` counts as a read of `null`, as in a
- *| run.
- *|
- *| harrow recognizes the beginning and end of a fault by these pairs of nemesis events: `start-X` and `stop-X`, `start`
- *| and `stop`, `kill` and `start`, or `pause` and `resume`.
- *|
- *| An `info` event that completes no operation becomes a note, which the models ignore. So does a nemesis event that
- *| neither begins nor ends a fault. */
-
 #define PROCESSES_DENSE_MAX (UINT32_C(1) << 20) /* 16 MiB of states */
 #define PROCESSES_DENSE_FIRST 256u
 

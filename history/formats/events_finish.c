@@ -242,37 +242,6 @@ static void finish_origin(struct events *ev) {
     report_unmatched_words(ev->h);
 }
 
-/*| @term history-values [checks/history-files]
- *| How harrow interprets the values in a history file.
- *|
- *| Values are converted to integers, strings, lists and `null`, so they can look different in harrow's output:
- *|
- *| - Keywords, symbols, characters, booleans and fractional numbers become strings. For example, `:x` becomes `"x"`,
- *|   and `1.50` becomes `"1.5"`. A whole number such as `1.0` becomes an integer.
- *| - Sets become sorted lists, and maps become sorted lists of `[key value]`. EDN tags such as `#inst` are dropped.
- *|
- *| If a read returns `"7"` from a counter, or from a register to which only numbers were written, harrow treats it as
- *| the number 7.
- *|
- *| Jepsen's `independent` tests record each value as `[key value]`. harrow recognizes these files, for example by a
- *| read that is invoked with `[key nil]`, and splits the pairs. Pairs `[key value]` are split into key and value if
- *| three conditions hold:
- *|
- *| - All values are pairs.
- *| - Every list that a read returned is a pair with the requested key.
- *| - Some operation clearly shows a key. Examples are a read of `[key nil]`, a read of a collection that returns `[key
- *|   [...]]`, and a `cas` of `[key [old new]]` or `[key old new]`.
- *|
- *| Jepsen's etcd test records each value as `[version value]`. harrow checks the versions as well as the values,
- *| provided that the file gives the version of every write.
- *|
- *| As in porcupine's key-value model, `append` extends a string, and a missing key reads as `""`. harrow must be able
- *| to split each string that was read into the pieces that were written. So make sure that no piece is a prefix of
- *| another piece on the same key: append `"1,"` and `"12,"` rather than `"1"` and `"12"`.
- *|
- *| A history of strings with `append` or `delete` follows porcupine's key-value model. In any history with `delete` but
- *| no `append`, even a history of numbers, `""` means a missing key unless some read returned `null`. */
-
 bool events_finish(struct events *ev, bool keyed) {
     struct history *h = ev->h;
     h->untimed |= ev->marked_untimed;

@@ -5,48 +5,6 @@
 
 #include "history/syntax_internal.h"
 
-/*| @term field [checks/history-files]
- *| The forms of the option `--field NAME=FIELD`, which [names the fields](histories.md#naming-the-fields) of a history
- *| file.
- *|
- *| `NAME` can be `process`, `type`, `f`, `key`, `value`, `result`, `time`, `start`, `end`, `node`, `error` or `final`.
- *| `--field` also has these forms:
- *|
- *| - `value=input.data`, `key=args.0`, `key=op.*.id`: read a nested field, or an element of a list. `*` matches any
- *|   name.
- *| - `events=operations`, `events=clients.*.log`: the records are in these lists, inside an object.
- *| - `time=end,start`: read the first of these fields that the event has.
- *| - `cas.value=old+new`, `key=table+id`: combine several fields into a list, or into a compound key or process.
- *| - `start=t.secs+t.nanos`: a time or a duration is in two fields, for seconds and nanoseconds.
- *| - `get.value=got`: read the value from `got`, but only in the operations that the file calls `get`.
- *| - `type=result`: if the field holds an object with one key, as in `{"result":{"Ok":82}}`, use that key, `Ok`. This
- *|   works for `type`, `outcome` and `f`.
- *| - `key=none`: the file has no key field, so harrow should not look for one.
- *|
- *| You can also use `--field` to tell harrow what the values in your file mean:
- *|
- *| - `duration=took`, `duration=ms*1000`: the file gives a duration in place of the start or the end. Without either,
- *|   `time` is the end. A factor such as `*1000` converts it to the unit of the file's times, or to nanoseconds if they
- *|   are dates.
- *| - `outcome=swapped`: an operation that ended `ok` really failed if its field `swapped` is `false`. The field may
- *|   also hold a word that you gave with `fail=` or `info=`. You can name several such fields.
- *| - `found=previous`: this field holds the value that a `cas` found. The `cas` succeeded only if that is the value it
- *|   expected.
- *| - `total=result`: this field holds the counter's value after an increment. It may instead hold the value before the
- *|   increment, if it does so throughout the file.
- *| - `completion=reply`: if a completion's `value` differs from the invocation's, it is the system's reply.
- *| - `completion=argument`: if a completion's `value` differs from the invocation's, it replaces the argument.
- *| - `order=time`, `order=line`: sort the events by their times, or keep the order of the lines.
- *| - `start=end`: each operation was instantaneous.
- *| - `unfinished=info`: a client may invoke its next operation without completing the last one, whose outcome is then
- *|   unknown.
- *|
- *| The option also gives [meanings to the file's words](histories.md#words-and-their-meanings). The result names each
- *| field and word that matches nothing in the file.
- *|
- *| The list of fields that harrow prints with a refusal or an open question covers the first 100,000 records and 60
- *| fields. After a refusal, it covers only the part of a pipe that harrow had read. */
-
 const char *const field_role_names[FIELD_ROLES] = {
     [RULE_PROCESS] = "process",
     [RULE_TYPE] = "type",

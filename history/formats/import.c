@@ -3,34 +3,6 @@
 
 #include "history/formats/import_internal.h"
 
-/*| @term history-file [checks/history-files]
- *| The encodings, truncated files and directories that `harrow check` accepts, and the files that it refuses.
- *|
- *| A file may be compressed with gzip, and may be in UTF-8, UTF-16 or UTF-32. Strings in another encoding, such as
- *| Latin-1, are treated as plain bytes. harrow skips empty lines, Markdown fences, a title line, and comments that
- *| begin with `;`, `//` or `# `.
- *|
- *| harrow drops the last event if it may be incomplete. For example, if the file ends in `:write 1` without a newline,
- *| the whole event could have been `:write 12`.
- *|
- *| In a directory, harrow reads `history.edn`, `history.jsonl` or `history.txt`. If the directory holds several runs of
- *| a Jepsen test, harrow checks the one that `latest` points to, or else the last one. If Jepsen was aborted before it
- *| wrote that run's history, harrow reads the operations from `jepsen.log`.
- *|
- *| Maelstrom's `history.edn` can lack the results of polls, so harrow tries `history.txt` if the `log` model reaches no
- *| verdict. If the latest run of a Jepsen test was aborted, harrow never falls back to an older run.
- *|
- *| harrow cannot read Jepsen's binary file `test.jepsen`. To get a `history.edn` from it, run
- *| `(jepsen.store/write-history! (jepsen.store/test "DIRECTORY"))` in the test's REPL.
- *|
- *| harrow refuses a file that has any of the following:
- *|
- *| - events that contradict each other;
- *| - the logs of several runs;
- *| - a value that Clojure has shortened with `...`;
- *| - two different EDN values that the import would make equal, such as `:x` and `"x"`;
- *| - both the keys `1` and `"1"`. */
-
 static const char *const names[FORMATS] = {
     [FORMAT_GUESS] = "guess",
     [FORMAT_JSONL] = "jsonl",

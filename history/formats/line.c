@@ -1,33 +1,6 @@
 /* What the fields of an event mean, in JSON and in EDN (import_internal.h). */
 #include "history/formats/import_internal.h"
 
-/*| @term history-events [checks/history-files]
- *| The rarer keys of an event in a history file, and the order of the events. Besides [the usual
- *| keys](histories.md#json), an event can have these optional ones:
- *|
- *| - `node`: the node that answered, or else the node that the client asked. The first node is `"n1"`.
- *| - `intended`: when the operation was due.
- *| - `extra_read`, in an invocation: `true` for an [extra read](checks.md#extra-reads), which no metric counts.
- *| - `untimed`, in any invocation: `true` if the file's times give only the order of the events.
- *| - `after`: avoids repeating a long list. `"after": 20, "value": [7]` means that the read returned the first 20
- *|   elements of the previous long list, and then 7. The previous long list is the key's latest read result with 16 or
- *|   more elements.
- *|
- *| A nemesis event such as `{"process":"nemesis","type":"info","f":"model","name":"g-counter"}` names a model that
- *| `harrow check` applies [instead of choosing one](histories.md#which-model). Its `value` is the consistency, if any.
- *|
- *| harrow [ignores other keys](histories.md#what-a-file-leaves-open). It is lenient about spelling: `"READ"` and
- *| `":read"` both mean `"read"`, and in a numeric field such as `time`, `1.0` and `"1"` both mean 1.
- *|
- *| harrow orders the events as follows:
- *|
- *| - Events are ordered by their times, and events with equal times are concurrent.
- *| - If the events have no times, or have an `index` as in Jepsen, they keep their order in the file. If their times
- *|   contradict that order, the file is [ambiguous](histories.md#what-a-file-leaves-open).
- *| - Records with `start` and `end` need not be sorted. If two records of one process have the same times, the one that
- *|   comes first in the file happened first. A record without an `end` has an unknown outcome.
- *| - If the file records only when operations ended, harrow assumes that each may have begun at any earlier time. */
-
 const struct bytes line_field_names[FIELD_COUNT + 1] = {
 #define NAMED(text)                                                                                                    \
     { (const uint8_t *)(text), sizeof(text) - 1 }

@@ -6,25 +6,6 @@
 
 #include "nemesis/filesystem/internal.h"
 
-/*| @term damaged-files [faults/disk-model]
- *| Which file a fault damages, and when harrow skips such a fault.
- *|
- *| This applies to `disk.damage`, `disk.truncate`, `disk.wipe` and `disk.restore`. A hunt generates these four
- *| faults only if [the target file](target-file.md#settings-and-maintenance-for-hunts) says that the system survives
- *| them.
- *|
- *| The option `file` is a shell pattern for the name of a file, or for its path in the node's directory. Unlike in a
- *| shell, `*` also matches `/`. harrow picks one matching file at random, and files with more nonzero bytes are more
- *| likely to be picked. If no file matches, the node only restarts, and the fault counts as having had no effect.
- *|
- *| No system survives the loss of all copies of a write, so harrow skips a `disk.wipe` or `disk.truncate` unless a
- *| majority of the voters would keep their data. For example, after one of three nodes is wiped, harrow does not
- *| wipe, truncate or destroy a second node until the first has caught up. A skipped fault counts as having had no
- *| effect. `disk.damage` and `disk.restore` have no such limit.
- *|
- *| A node has caught up once it has applied a log entry that was created after the fault. If the target file's
- *| `status` function reports no log index, harrow assumes that the node never catches up. */
-
 struct chosen_byte { /* the byte chosen so far */
     struct prng *prng;
     const char *pattern;

@@ -22,38 +22,6 @@
 #include "base/thread.h"
 #include "nemesis/filesystem/internal.h"
 
-/*| @term disk-limits [faults/disk-model]
- *| What harrow's file system lacks, and how it differs from ext4.
- *|
- *| - Calls that use extended attributes or ACLs fail with `ENOTSUP`.
- *| - `fallocate` does not support `FALLOC_FL_COLLAPSE_RANGE` and `FALLOC_FL_INSERT_RANGE`.
- *| - `O_TMPFILE` needs Linux 6.1 or later.
- *| - `O_DIRECT` needs offsets and sizes that are multiples of 512.
- *| - If a simulated scenario has no disk faults, the nodes' files are on tmpfs, where `O_DIRECT` needs Linux 6.6 or
- *|   later.
- *| - `disk.restore` turns hard links into separate files.
- *| - In real time, the system calls `sync` and `syncfs` save a node's data only if harrow can intercept them. The
- *|   `syncs` line of `harrow doctor` shows whether your machine allows this.
- *| - In real time on a machine without FUSE, harrow cannot delay or fail writes to a file that was opened with
- *|   `O_SYNC`.
- *|
- *| There are also smaller differences from ext4:
- *|
- *| - On ext4, syncing a file whose length has changed also saves the names of all other files. harrow does not
- *|   imitate this side effect.
- *| - If a program renames a file and then calls `fdatasync` on it, harrow always saves the new name. ext4 does not
- *|   if the call has only data to store.
- *| - `fallocate` reserves space from the start of the file, whatever the offset. The reservation is durable at once,
- *|   and punching a hole does not free it.
- *| - `O_DIRECT` often accepts a misaligned buffer. harrow checks the buffer only for writes in simulated time, and
- *|   not for libaio or Go programs.
- *| - `epoll_ctl` accepts a regular file instead of failing, and the file is always reported as ready.
- *| - In simulated time, `io_submit` executes its requests before it returns.
- *| - In simulated time, a read fault can miss a page that was read in the last 10 ms, because the page is still
- *|   cached.
- *| - A simulated scenario without disk faults uses tmpfs instead of FUSE. There, `st_blocks` omits `fallocate`
- *|   reservations above 4 MiB. */
-
 #define OPCODE_TMPFILE 51 /* FUSE_TMPFILE of Linux 6.1 */
 
 bool filesystem_fault_occurs(struct filesystem *f, uint32_t ppm, uint64_t *counter) {

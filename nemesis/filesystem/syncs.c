@@ -9,44 +9,6 @@
 #include "base/clock.h"
 #include "nemesis/filesystem/internal.h"
 
-/*| @term durability [faults/disk-model]
- *| What `fsync` and similar calls save, and the settings `writeback` and `folder_sync`.
- *|
- *| A sync takes time, which you can set with `cluster.sync`. It saves only what was written before it began.
- *|
- *| - `fsync` or `fdatasync` of a file, also through libaio, saves the file's data and length, and the creation,
- *|   renaming or removal of its names.
- *| - `fsync` of a directory saves the names that were created, renamed or removed in that directory.
- *| - A write with `O_SYNC`, `O_DSYNC`, `RWF_SYNC` or `RWF_DSYNC` saves the same as `fsync`, but only the pages of
- *|   that write.
- *| - `msync` with `MS_SYNC` saves the same as `fsync`, but only the pages in the range. In real time, it also saves
- *|   all earlier `write` calls to the file.
- *| - `sync` or `syncfs` saves the node's whole disk, and nothing else on the machine. `sync` cannot report a
- *|   failure.
- *| - `sync_file_range`, `O_DIRECT`, `close` and `MS_ASYNC` save nothing.
- *|
- *| Changes to a file's permissions, owner and timestamps are durable without a sync.
- *|
- *| When a sync fails, some of the writes that it should have saved may never reach the disk. As on Linux, the
- *| program can still read this data from the cache, so the loss shows only after the next power loss. Retrying the
- *| sync is not enough to save the data: the program must write it again.
- *|
- *| Two settings in the scenario's `cluster` table change what is durable. Both are off by default.
- *|
- *| `writeback = SECONDS` imitates the kernel's background writeback: a change becomes durable after about SECONDS,
- *| even without a sync. `writeback = true` means 30 seconds, as in Linux. The setting is useful if a system creates
- *| a file at its first start and never syncs it. Without `writeback`, every power loss can destroy that file, and
- *| these failures hide other bugs. A change becomes durable up to SECONDS/30 late: after 30 to 31 seconds, for
- *| example.
- *|
- *| `folder_sync = true` makes a file name durable only after a sync of its directory, which is all that fsync(2)
- *| promises. Without this setting, the disk behaves like ext4 and XFS: syncing a file also saves its name, and the
- *| names of all files that were created earlier. Many systems rely on this behaviour. For example, etcd 3.4 loses
- *| all its data with `folder_sync`, because it does not sync the parent of its `member` directory.
- *|
- *| When a hunt cuts the power of a third-party system, it turns these settings on for some seeds. To keep
- *| `folder_sync` off in a hunt, pass `--set known_bugs=avoid`. */
-
 /* Call it after the sync has stored its mapped pages. Their write errors show as an error of the sync. */
 static void begin_sync(struct filesystem *f, struct disk_sync *s, size_t pages) {
     pthread_mutex_lock(&f->state);

@@ -22,57 +22,6 @@
 #include "base/program.h"
 #include "nemesis/process/internal.h"
 
-/*| @term node-environment [scenarios/node-confinement]
- *| The host names, network, processes and environment variables of a node.
- *|
- *| To pass environment variables to your server, return `env` from the target file's function `node`.
- *|
- *| - The nodes are called `n1`, `n2` and so on, and `/etc/hosts` lists them all. Services have
- *|   [their own names and addresses](applications.md#names-and-addresses).
- *| - A node has `lo`, and `eth0` with the address 10.77.0.N and a route to 10.77.0.0/24. There is no gateway, and
- *|   only [services](applications.md#names-and-addresses) have a DNS server. The only IPv6 address is `::1`.
- *| - A node sees only its own processes. When its first process exits, harrow kills the others, so start a server in
- *|   the foreground.
- *| - A node finds the programs in your `PATH`.
- *| - The umask is 022, and the resource limits are fixed (see `node-limits`).
- *| - In real time, a node has your environment, with the sbin directories added to `PATH`. In simulated time, it has
- *|   `PATH`, `HOME=/`, `LANG=C.UTF-8`, `PYTHONHASHSEED=0` and `TZ=UTC`.
- *|
- *| In simulated time, a node's `PATH` is fixed, so that runs are the same on every machine. It includes
- *| `/run/harrow/bin`, where harrow makes the programs of your own `PATH` available.
- *|
- *| Programs that a target file runs for its clients share one extra host, called `client`, on the nodes' network. In
- *| real time, programs that are run to [poll the nodes' status](target-file.md#the-observer) get an IP address of
- *| their own. */
-
-/*| @term node-privileges
- *| What a node can and cannot do to the machine.
- *|
- *| - A node cannot set the clock or host name, load modules, mount, reboot, configure networks, or raise its limits,
- *|   because it lacks the capabilities, and cannot get them back.
- *| - A node cannot change kernel settings or control groups, because `/sys` is read-only, and so is `/proc` apart
- *|   from the process directories.
- *| - A node cannot open or create devices, because `/dev` has only `null`, `zero`, `full`, `random`, `urandom` and
- *|   its own terminals.
- *| - A node cannot see other processes, or reach the machine's network, because it has its own namespaces.
- *| - A node cannot have systemd, D-Bus, udev or chrony change the machine, because their sockets are in the
- *|   machine's `/run`, which the node cannot see.
- *| - With `user = true`, a node cannot switch users or change a file's owner: `setuid`, `chown` and the like fail
- *|   with `EPERM`.
- *| - A node cannot outlive the run, because the kernel kills all its processes, even if harrow is killed.
- *|
- *| A node can still do the following:
- *|
- *| - Access every file that your user can. This includes UNIX sockets in `/run/user` or outside `/run`, and copies
- *|   of `/proc` or `/sys` that the machine has mounted at other paths.
- *| - Switch to another user, if you started harrow as root.
- *| - Use your kernel keyrings, and make any system call that an ordinary user may make.
- *| - Use up memory, CPU time and disk space. To limit that, run harrow in a control group.
- *| - Use the capabilities `CHOWN`, `DAC_OVERRIDE`, `FOWNER`, `FSETID`, `LEASE`, `SETUID`, `SETGID`, `SETPCAP`,
- *|   `SETFCAP`, `SYS_CHROOT`, `KILL`, `IPC_LOCK`, `NET_BIND_SERVICE` and `NET_RAW`.
- *|
- *| `harrow node` and `harrow kv lock` are not confined when you start them yourself. */
-
 #define NAMESPACE_FLAGS (CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS | CLONE_NEWIPC)
 #define CHANNEL_FD 0 /* in the guard */
 

@@ -15,28 +15,6 @@
 
 #include "nemesis/process/internal.h"
 
-/*| @term node-files [scenarios/node-confinement]
- *| A node's working directory, `/tmp`, `/run` and other files.
- *|
- *| - The working directory is the node's own directory. Unless the target is a node program, harrow creates an empty
- *|   subdirectory `data` with mode 700.
- *| - `/tmp`, `/dev/shm` and System V IPC are private and start empty. A power loss empties them again, but a kill
- *|   does not.
- *| - `/run` is private, and a power loss resets it. It has the same subdirectories as the machine's `/run`, but only
- *|   `/run/user` and `/run/media` keep their contents.
- *| - All other files are the machine's files, or those of [a container image](applications.md#container-images). The
- *|   `/tmp` of an image survives a power loss.
- *|
- *| A node sees the machine's files in `/tmp` and `/dev/shm` only if harrow knows that the node needs them. For
- *| example, if a node's `argv`, `env` or settings mention `/tmp/work/app.conf`, the node sees all of `/tmp/work`.
- *| The node also sees `/tmp/work` if that directory contains the target file, the run directory or a program in your
- *| `PATH`. harrow does not look inside scripts, so if only a script mentions a path, add the path to `env`.
- *|
- *| If a node's `argv`, `env` or settings name a file such as `/run/secrets/key`, directly or through a symbolic
- *| link, the node gets a copy at the same path. harrow copies the file again after a power loss. You must name each
- *| file separately, because harrow does not copy the contents of a directory. It never copies sockets, pid files and
- *| lock files, because they belong to the machine's own servers. */
-
 #define MOUNT_LIST_BYTES_MAX (4u << 20)        /* enough for about 30,000 mounts */
 #define STAGE "/dev/shm"                       /* the guard builds mounts here, before a private folder hides them */
 #define OWN_DESCRIPTORS "/proc/thread-self/fd" /* in an image, the guard's /proc/self/fd is covered */

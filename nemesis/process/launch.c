@@ -16,31 +16,6 @@
 #include "base/program.h"
 #include "base/resources.h"
 
-/*| @term node-limits [scenarios/node-confinement]
- *| The resource limits (`ulimit`) of a node, such as 16,384 open files.
- *|
- *| Nodes, client programs and commands get the same resource limits on every machine, regardless of your shell's
- *| soft limits:
- *|
- *| - Open files (`-n`): 16,384. The safe minimum is 4,096.
- *| - Processes, pending signals (`-u`, `-i`): 8,192. The safe minimum is 1,024.
- *| - Stack (`-s`): 8 MiB. The safe minimum is 1 MiB.
- *| - Locked memory (`-l`): 64 KiB.
- *| - Message queues (`-q`): 800 KiB.
- *| - Memory, size of files, CPU time (`-v`, `-d`, `-f`, `-t`): unlimited. Any limit is below the safe minimum.
- *| - Resident memory, file locks (`-m`, `-x`): unlimited.
- *| - Core files, raised priorities (`-c`, `-e`, `-r`): 0.
- *|
- *| If a hard limit of your shell is lower than the value in this list, the node gets the lower limit, and harrow
- *| says so. The same seed may then give a different run on another machine. If your limit is below the safe minimum
- *| and a node exits with an error, the verdict is unknown, because the limit may be to blame.
- *|
- *| In simulated time, a node sees a limit of 8,192 processes and pending signals, but only your shell's hard limit
- *| is enforced. Otherwise, parallel runs could make each other fail, because Linux counts their processes together.
- *|
- *| harrow itself needs about 150 MB of address space, and [more in a long run](runs.md#memory-and-disk-space). In
- *| simulated time, it also needs file descriptors for the nodes' connections: about 1,300 for etcd with 200 clients. */
-
 enum step { STEP_PARENT, STEP_NETWORK, STEP_CONFINE, STEP_DIRECTORY, STEP_OUTPUT, STEP_SYNCS, STEP_EXEC };
 
 struct launch_failure { /* what the child sends when a step fails */

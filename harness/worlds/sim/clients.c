@@ -3,32 +3,6 @@
 
 #include "harness/worlds/sim/sim_internal.h"
 
-/*| @term bundled-clients [scenarios/protocol-simulator]
- *| How clients retry, back off and time out.
- *|
- *| A client runs one operation at a time. It asks a node and follows redirects to the leader. If a node refuses
- *| without a redirect, the client waits for 10 to 30 ms and tries the next node. It also tries the next node if it
- *| gets no answer within `try_timeout` (1 s). The clients of third-party systems have
- *| [other rules](target-file.md#the-four-outcomes). An operation fails if a node refused it without putting it into
- *| a log, or if the store refused it. Its outcome is unknown if `timeout` (5 s) has passed or the session has
- *| expired; the client then opens a new session. Clients send writes in a session. All attempts of one write have
- *| the same sequence number, and the store applies only one write for each number (Ongaro's thesis, section 6.3).
- *|
- *| If an overloaded node asks the client to wait, the client stays with that node. Its pause doubles with each
- *| refusal, from 20 ms up to 1 s or a quarter of `timeout`, and halves with each answer. After an answer, the pause
- *| also precedes its next operation, so that all clients get their turn. If every try was refused until the timeout,
- *| the operation fails with "the store is busy", and the client keeps its session.
- *|
- *| No node can refuse a request that waits in a queue on its way. Such a queue shows in answers that take longer
- *| than `try_timeout`. Once the clients together get 64 of those in each of two such periods in a row, they keep
- *| waiting for their current try, since another would only lengthen the queue. `timeout` still ends the operation,
- *| and the result has a note.
- *|
- *| When a node's process ends, its machine closes the connections. A client that was waiting for the node then tries
- *| the next one, and does not know whether its request took effect. The machine refuses later requests, and the
- *| client learns this after one round trip. It also refuses them before the first boot. A pause or a cut is silent,
- *| and so is a node from a power loss until it boots. */
-
 void clients_send(struct sim *s, uint32_t client, uint8_t node, uint64_t token, struct bytes request) {
     uint32_t id = frame_new(s, request);
     struct frame *f = &s->frames[id];

@@ -13,32 +13,6 @@
 
 #include "harness/worlds/sim/sim_internal.h"
 
-/*| @term latency-parts [scenarios/protocol-simulator]
- *| What counts as each part of a latency.
- *|
- *| The simulator splits the latency of each answered operation into parts that add up to it. It follows the
- *| *critical path* back from the answer: to the message or sync that made the node answer, then to the one that
- *| caused that, and so on until the request. Work beside this path does not count, such as the leader's sync while
- *| the followers are slower. [Comparisons](comparisons.md#comparisons) average the parts, and a stored run keeps those
- *| of its slowest operations. The split changes no trace, and hunts skip it.
- *|
- *| The parts are these times on the critical path:
- *|
- *| - "network": messages on their links, including the request and the answer.
- *| - "disk": syncs, including the rest of an earlier sync that must end first.
- *| - "CPU": the work of [CPUs](worlds.md#processors-and-bandwidth) and the wait for them, also while a node is
- *|   paused or slowed.
- *| - "queue": the wait for other requests: an earlier round of messages, a conflicting command, or the leader's next
- *|   heartbeat.
- *| - "retry": all time outside the answered tries: redirects, back-off, timeouts, the opening of a session, and
- *|   pauses between the steps of an operation. Also the wait for the timer of a node that does not lead, as before
- *|   an election.
- *| - "no free client": the time from when the operation was due until a client took it.
- *|
- *| If an operation waits for another one, its path begins where that wait ends. Its own messages during the wait
- *| then do not count. The simulator remembers the last 262,144 messages, syncs and timers; an older piece of a path
- *| counts as "queue", and the run then has a note. */
-
 enum { WAITS_KEPT = 1 << 18 };   /* about a second of a saturated cluster */
 enum { SEARCHED_MAX = 1 << 10 }; /* for one request; after that, each batch counts as caused by its trigger */
 

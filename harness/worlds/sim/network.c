@@ -5,40 +5,6 @@
 
 #include "harness/worlds/sim/sim_internal.h"
 
-/*| @term simulator-network [scenarios/protocol-simulator]
- *| Links, and what each fault does to their messages.
- *|
- *| A directed link leads from each node to each other node. Each node also has a link to the clients and one back.
- *| With regions, it has these two links for each region. A link has a latency of 0.5 ms with a jitter of 0.2 ms by
- *| default, or takes its latency from a table of regions.
- *|
- *| - Messages arrive in the order in which they were sent, unless a fault changes the order. A *reorder* fault
- *|   changes it. So does a *late* fault (`network.late`), which holds some messages back while the others overtake
- *|   them.
- *| - A *cut* drops new messages and those that are already on their way.
- *| - A *duplicated* message arrives twice, and the copy may arrive out of order. Between clients and nodes, the
- *|   receiver drops the copy, as a TCP connection does. Otherwise a late copy of a request could take effect after
- *|   the client had learned that the operation failed.
- *| - A *corrupted* message has one changed bit. Messages have a checksum, so the receiver discards it, and the
- *|   effect is a loss.
- *| - A connection *reset* loses the messages that are on their way, and those sent during the next round trip.
- *| - A *rate* limit makes messages wait for each other. For this limit, 64 bytes are added to the size of each
- *|   message.
- *|
- *| Clients can reach every node unless a fault includes their links. So after a partition between nodes, a deposed
- *| leader is still connected to its clients. This is what makes stale reads possible.
- *|
- *| The simulator models the time of a TCP handshake only after a reset. */
-
-/*| @term link-capacity
- *| How bandwidth is shared, and when a link drops messages.
- *|
- *| `bandwidth` is in bytes per second, from 10,000 up; 0 means no limit. Each direction of each link has all of it,
- *| and the clients of a region share one link to each node. A fault that limits the rate can only lower it. If the
- *| link's queue is full, messages of the bundled protocols are lost, with a warning.
- *|
- *| In every world, a link with a rate queues what it can send in a second, but at least 32 KiB, and drops the rest. */
-
 enum { NO_FRAME = UINT32_MAX };
 
 static struct sim_link *link_of(struct sim *s, uint32_t from, uint32_t to) {

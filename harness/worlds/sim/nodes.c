@@ -5,47 +5,6 @@
 #include "harness/worlds/sim/sim_internal.h"
 #include "targets/protocols/invariants.h"
 
-/*| @term simulator-disks [scenarios/protocol-simulator]
- *| What a disk keeps after a kill, a power loss or a failed sync.
- *|
- *| Each node has a directory of files in two versions: the version that its process sees, and the durable version.
- *| They differ by the writes, creations and removals of files that are not yet synced.
- *|
- *| - **The process is killed** (`kill`): the operating system keeps running, and so does its page cache. Nothing is
- *|   lost.
- *| - **The power fails**: the simulator keeps, tears or drops each unsynced write at random. So a later write may
- *|   survive when an earlier one does not, except within one sector. Of a torn write, only some of the 512-byte
- *|   sectors remain. A file may have its new length but lack its new data, so that this part reads as zeros. The
- *|   directory is affected as well: a new file may be missing, and a removed one may be back.
- *| - **A sync fails**: the data may or may not be durable. Reads still return the data from the page cache, and
- *|   later syncs do not write it again. Only the next power loss shows what was lost.
- *| - **A sync stalls**: it takes longer.
- *| - **A write fails**, or **the disk is full**: the call returns an error.
- *|
- *| Real disks with page caches behave this way (Pillai et al., *All File Systems Are Not Created Equal*, OSDI 2014;
- *| Rebello et al., *Can Applications Recover from fsync Failures?*, ATC 2020). If its disk returns an error, a
- *| replica stops, like a process that exits. The simulator restarts it after a second. If the log cannot be opened,
- *| the simulator tries again every second.
- *|
- *| Five faults can destroy data that a successful sync has confirmed. With `disk.lie`, the sync does not make the
- *| data durable. `disk.damage` flips a bit of the stored data, `disk.truncate` cuts the end off a file, `disk.wipe`
- *| empties the disk, and `disk.restore` replaces the disk with an older image.
- *|
- *| Real processes get [another model](faults.md#disks), in which undoing a change of a directory undoes all later
- *| ones. */
-
-/*| @term simulator-clocks
- *| Clocks, pauses and slow nodes.
- *|
- *| Each node has a monotonic clock, which starts at a random value and drives the node's timers. During a *drift*
- *| fault it runs faster or slower than true time. The wall clock can have an offset or jump. The bundled protocols
- *| use only the monotonic clock, so a fault of the wall clock cannot affect them. To keep the `faults` check from
- *| being unknown, harrow itself reads the wall clock when such a fault ends, and counts this reading as an effect.
- *|
- *| *Pause* acts like SIGSTOP: the process keeps its memory. When it resumes, it handles everything that was sent to
- *| it in the meantime. *Slow* lets the process run for only a part of every 100 ms. Neither fault closes
- *| connections, so late answers still arrive. */
-
 enum { DUTY_PERIOD_NS = 100000000 };
 #define SHUTDOWN_LIMIT_NS (300 * NS_PER_MS) /* the time that a real node allows for a leadership transfer */
 enum { BACKLOG_MAX = 100000 };              /* a generous estimate of a paused process's socket buffers */

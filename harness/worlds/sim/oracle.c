@@ -4,25 +4,6 @@
 #include "harness/worlds/sim/sim_internal.h"
 #include "targets/protocols/invariants.h"
 
-/*| @term simulator-invariants [scenarios/protocol-simulator]
- *| What the invariants can see and check.
- *|
- *| After every event of a node, the simulator checks invariants of the protocol. The check takes constant time. It
- *| sees all disks and messages, and remembers what it saw before a node crashed. It also reads the state that each
- *| replica reports, such as its role, term and commit index, and checks this state against the disks, the messages
- *| and earlier reports. Only `assertion` relies on a replica's own judgement. Logs are compared by chained hashes. A
- *| broken invariant ends the run. Each protocol also has invariants of its own.
- *|
- *| Many invariants look at causes, so they need no crash at an unlucky time. When a node sends a message, what it
- *| promises must be on the node's disk, by content and not only by position. The simulator also checks these causes:
- *|
- *| - What a leader has recorded about a follower is on that follower's disk.
- *| - A committed entry is on the disks of a quorum. A client gets an answer only for a committed entry.
- *| - A read or a lease rests on a quorum.
- *| - A restart finds what was durable.
- *| - A new snapshot restores the state at its index. To save time, only the snapshots that are ahead of all earlier
- *|   ones are checked. A damaged one among the others shows when a node uses it, as *equal states*. */
-
 struct repeats { /* the unanswered copies of one snapshot chunk */
     uint64_t hash, first_ns;
     uint32_t count;

@@ -6,42 +6,6 @@
 
 #include "harness/worlds/sim/sim_internal.h"
 
-/*| @term simulator-cpu [scenarios/protocol-simulator]
- *| How a node queues its work, and the values of `costs = "measured"`.
- *|
- *| A node has one CPU and one queue, in which messages, timers and finished syncs wait in the order of their
- *| arrival. A step reads the clock and changes the replica when it begins. Each of its messages leaves when the work
- *| before that message is done, and the next step waits for all the work.
- *|
- *| Like `harrow node`, a simulated node works in *turns*. It takes all inputs that are waiting, and only then sends
- *| its new entries and starts a sync. So batches grow with the load, in the same way for every protocol. Without
- *| costs no input waits for the CPU, and there are no turns.
- *|
- *| - A kill loses the queue and the messages that have not left. A pause interrupts the work, and a slow node works
- *|   only during its share of the time.
- *| - Heartbeats wait in the queue too. If it holds more work than an election timeout, the cluster elects new
- *|   leaders.
- *| - The queue holds 8 MiB of messages. Further ones are lost, and the run warns of it.
- *| - The `load` check names the busiest CPU. If a cluster does not recover while a CPU is still mostly busy, the
- *|   verdict is unknown.
- *| - A protocol's own computation, such as taking a snapshot or ordering the commands of EPaxos, costs nothing.
- *|
- *| The preset has these CPU times. A field of `cluster` with the same name replaces the value.
- *|
- *| - `message_cost` is 7.2e-6 s, to send or receive a message, including those of clients.
- *| - `byte_cost` is 2.1e-9 s, to send or receive a byte of a message.
- *| - `sync_cost` is 190e-6 s, to start a sync; the disk then takes the time of `sync`.
- *| - `read_cost` is 2.9e-6 s, to execute a command that only reads; a read through the log is executed by every
- *|   node.
- *| - `write_cost` is 6.3e-6 s, to execute any other command, on the node that got it from the client: a leader, a
- *|   head or a coordinator.
- *| - `apply_cost` is 3.4e-6 s, to execute that command on each other node, or again after a restart.
- *|
- *| `harrow bench costs` runs eight loads on three `harrow node` processes, and fits the costs to their CPU times by
- *| non-negative least squares. It prints them as fields for a scenario, so you can simulate your own machine. The
- *| preset is [only roughly accurate](../results.md), so use it to compare protocols, not to predict the throughput
- *| of a machine. */
-
 enum { PS_PER_NS = 1000 };
 #define SLICE_NS NS_PER_MS /* longer work is done in slices, so that a fault can interrupt it */
 

@@ -8,22 +8,6 @@
 #include "nemesis/capture.h"
 #include "targets/node/catalogue.h"
 
-/*| @term determinism [scenarios/protocol-simulator]
- *| The random streams, and what the trace hash covers.
- *|
- *| harrow derives independent random streams from the seed. The network, the clients and the boot times each have
- *| one stream. Each node has streams for its election timeouts, its disk and the duration of its syncs. A workload
- *| has streams for arrivals, keys and values. Each nemesis coroutine, Lua generator and Lua check has its own
- *| stream, too. Draws from one stream do not affect the others. For example, adding a nemesis does not change what
- *| the clients do. The generator is xoshiro256\*\* (Blackman and Vigna 2018), seeded with SplitMix64. Draws use only
- *| integers and fixed-point numbers, because the last digit of libm's results differs between CPUs.
- *| [Lua is restricted](scenarios.md#lua-in-scenarios) for the same reason.
- *|
- *| All future events are in one heap, ordered by time, and then in the order in which they were scheduled. The
- *| *trace hash* has 64 bits. It covers the time and identity of each event, each fault that begins, and the bytes,
- *| sender and receiver of each message that arrives. A test requires the same hash from gcc and clang, with and
- *| without optimization and sanitizers, and in another directory, time zone and environment. */
-
 void sim_hash_word(struct sim *s, uint64_t word) {
     s->world.activity.trace_hash = hash_mix(s->world.activity.trace_hash, word);
 }

@@ -6,22 +6,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-/*| @term name-resolution [applications/service-details]
- *| How the [names of services and nodes](applications.md#names-and-addresses) resolve.
- *|
- *| harrow writes the names to each node's `/etc/hosts`, where a service's addresses always come in the same order.
- *| As under Docker, a DNS server at 127.0.0.11 answers the programs that bypass this file, such as nginx with
- *| `resolver`. It returns the addresses in an order that the seed chooses, and answers only queries for names, over
- *| UDP. In a container image, `/etc/resolv.conf` names this server. A name resolves even while its node is down.
- *| Nodes cannot resolve or reach hosts outside the cluster.
- *|
- *| In a run with [faults of names or addresses](faults.md#names-and-addresses), the nodes' names are only in DNS, and
- *| every `/etc/resolv.conf` names that server. It then also answers reverse queries, and its answers are valid for 1 s
- *| instead of 600 s.
- *|
- *| Given a service's name, `http.connect`, `tcp.connect` and `redis.connect` connect to the service's first node.
- *| The [TLS certificate](target-file.md#tls) that harrow generates is valid for the names of all services and nodes. */
-
 /* A name goes into /etc/hosts and into a certificate, where other characters have a meaning. */
 static void check_name(const struct schema_reader *r, const char *field, const char *name) {
     size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.");

@@ -9,43 +9,6 @@
 #include "base/embedded.h"
 #include "base/lua/inherit.h"
 
-/*| @term service-selectors [applications/service-details]
- *| How a fault [selects the nodes of services](applications.md#selecting-services-in-faults).
- *|
- *| `"random"`, `"some"`, `"all"`, `"next"`, `"others"`, `"peer"` and `"peers"` select nodes of any service.
- *| `"leader"`, `"leaders"`, `"follower"`, `"followers"`, `"minority"` and `"majority"` select nodes of the main
- *| service, if you name no other. The fault `partition.majority_minority` also applies to the main service.
- *|
- *| The main service is normally the one with several nodes. If that does not single out one service, harrow prefers
- *| a service with `status`, `leader` or `leaders`, and then the last service in dependency order. For example, with
- *| three etcd nodes, one database and two web servers, the main service is etcd.
- *|
- *| If each member of a cluster is a service of its own, let each say whether it leads:
- *|
- *|     ["db-1"] = { image = "mydb", leader = { command = { "mydb", "is-primary" } } },
- *|
- *| In a Compose file, write `x-harrow: { leader: { command: [mydb, is-primary] } }`. The command exits with 0 on the
- *| leader. A function `status` that returns a `role` works, too. All such services with one node then count as one
- *| service, unless they are shipped targets. To choose the members yourself, write
- *| `{ service = { "db-1", "db-2", "db-3" }, who = "leader" }`.
- *|
- *| To select leaders or followers, the main service must name a leader, or be the only possible cluster: it has
- *| several nodes, and at most one other node exists. For `"leader"` and `"leaders"`, that node must not name a leader
- *| either. Otherwise harrow refuses these roles without a service. If a shipped scenario or a running nemesis uses one,
- *| the `faults` check is unknown.
- *|
- *| In a nemesis of your own, `cluster:leader("etcd")` returns the leader of a service, and `cluster:pick("app")`
- *| returns the numbers of its nodes. `cluster:name(node)` converts a node's number to its name, such as `"app-2"`.
- *| `cluster:status` accepts either a number or a name.
- *|
- *| - If a service reports no leader, `"leader"` selects a random node of that service, and the `faults` check
- *|   names that node.
- *| - `process.destroy` always spares a majority of each service's nodes.
- *| - Faults cannot select services with `once = true` or `suite`, and a scenario's `cluster.nodes` does not list
- *|   them.
- *| - If you have named a service `leader`, select it with `{ service = "leader" }`, because `"leader"` alone means
- *|   the leader of the main service. */
-
 #define LIST_KEY "harrow.services" /* in the registry: the result of services.lua */
 #define FIELDS_MAX 128
 #define COUNT_OF(array) (sizeof array / sizeof *array)

@@ -22,26 +22,6 @@
 #include "base/version.h"
 #include "nemesis/process/process.h"
 
-/*| @term host-setup [scenarios/remote-hosts]
- *| What a host needs, how harrow connects, and the format of a file of hosts.
- *|
- *| A host needs `sh`, the basic Unix commands, the shared libraries that harrow uses, and the server under test.
- *| harrow copies its own executable to the host, unless the same build is already in the host's `PATH`. If the host
- *| has a different architecture or distribution release, the copied executable is unlikely to run. In that case,
- *| build harrow from the same commit on the host, and put it in `PATH`.
- *|
- *| Before it starts a node, harrow tells you if a shared library on the host, such as glibc, is missing or too old.
- *| It does not check programs that have their own library path, through `LD_LIBRARY_PATH` or `$ORIGIN` for example.
- *|
- *| harrow connects with `ssh` and your SSH configuration. It cannot answer prompts, so you need key-based login, and
- *| each host must be in your `known_hosts`. To connect in another way, give a command with `--connect`. For example,
- *| with `--connect 'kubectl exec -i {} --'`, harrow reaches the host `pod-0` by running
- *| `kubectl exec -i pod-0 -- sh`.
- *|
- *| `--hosts` also takes a file, with one line `NAME [DIRECTORY [COMMAND]]` for each host. COMMAND is the `--connect`
- *| command for that host. In DIRECTORY, harrow keeps the nodes' disks, container images and a copy of itself; you
- *| may empty it between runs. Write `-` as the DIRECTORY to get the default, `~/.cache/harrow`. */
-
 #define GRACE_MS 2000                 /* for the command to end by itself */
 #define MAKE_SOCKET HOSTS_MAX         /* in place of a host */
 #define PATIENCE_S 60                 /* for each step of the start, such as a login or the next part of the copy */

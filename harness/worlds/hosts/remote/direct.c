@@ -21,26 +21,6 @@
 #include "base/thread.h"
 #include "nemesis/switch/switch.h"
 
-/*| @term host-links [scenarios/remote-hosts]
- *| How packets travel between hosts, as `--links` selects.
- *|
- *| - With `controller`, they travel through the controller, over the agents' standard input and output. This opens
- *|   no port, and works in pods.
- *| - With `direct`, they travel in UDP datagrams over IPv4, to a random port of each host and of the controller. It
- *|   is an error if two machines cannot reach each other.
- *| - With `auto` (default), they travel directly where that works, and otherwise through the controller.
- *|
- *| If nothing arrives over a direct link for a second, harrow sends that link's packets through the controller (your
- *| machine) instead. Direct links are encrypted and authenticated with a new secret for each run. A host accepts
- *| commands only over the `ssh` or `--connect` connection.
- *|
- *| The sending host applies the network faults, so a packet sent just before a partition still arrives.
- *|
- *| The `hosts` check reports which links the run used, and how far each host's clock was off. With `--json`, this
- *| information is under `links` and `hosts`.
- *|
- *| [Results](../results.md) has the latency that each kind of link adds. */
-
 #define BODY_BYTES_MAX 1200u /* with all headers, it fits an MTU of 1280 */
 #define PROBE_INTERVAL_NS (100 * NS_PER_MS)
 #define UNANSWERED_LATE 3u    /* after this many probes without an answer, the time counts as late */

@@ -12,21 +12,6 @@
 #include "base/program.h"
 #include "targets/runtime/schema/install.h"
 
-/*| @term host-files [scenarios/remote-hosts]
- *| Which files harrow copies, and where commands run.
- *|
- *| harrow copies container images to the hosts. If a node uses a file or directory next to the target file, such as
- *| `cluster.here .. "/server.py"`, harrow copies that too. Each file or directory may be up to 256 MiB in size. All
- *| other paths must already exist on the host.
- *|
- *| The nodes' logs arrive on your machine during the run, with their timestamps converted to your machine's clock.
- *| Packet captures and recordings arrive after the run. So do the nodes' disks if [the run keeps them](runs.md), but
- *| their files lose the original owners and timestamps.
- *|
- *| The nodes' programs and the target file's `prepare` commands run on the hosts. In contrast, a program that the
- *| target file starts with `process.run` or `process.start` runs on your machine. If such a call has the `node`
- *| option or a path in a node's directory, the call fails and the verdict is unknown. */
-
 #define PIECES_PER_WAIT 64            /* bounds the queue while a whole disk is sent */
 #define SUPPLY_BYTES_MAX (256u << 20) /* it is queued all at once */
 #define FETCH_SILENCE_NS (60 * NS_PER_S)

@@ -12,19 +12,6 @@
 #include "base/clock.h"
 #include "targets/node/channel.h"
 
-/*| @term lost-hosts [scenarios/remote-hosts]
- *| What happens when a host is late or lost.
- *|
- *| - If a host cannot be reached at the start, harrow exits with status 254.
- *| - If a host runs more than 20 ms behind schedule, the delay counts as a
- *|   [late window](worlds.md#when-harrow-or-the-machine-is-slow).
- *| - If a host runs more than a second behind schedule, the verdict is unknown, never invalid.
- *| - If a host loses its connection, or is silent for 4 s, the run ends, and the verdict is unknown. The agent
- *|   removes its nodes and their directory.
- *|
- *| A host that crashes cannot delete the nodes' files. The next run on that host deletes them, provided that the
- *| host still has the same name. */
-
 #define TICK_MS 100
 #define HOST_LATE_NS NS_PER_S          /* a longer delay makes the run unknown; a shorter one marks late windows */
 #define AGENT_STUCK_NS (60 * NS_PER_S) /* an agent reports many times a second, unless its event loop is blocked */

@@ -9,31 +9,6 @@
 #include "base/program.h"
 #include "nemesis/process/process.h"
 
-/*| @term test-executions [applications/test-commands]
- *| How executions of test commands appear in the history and the checks.
- *|
- *| The history and the timeline show each execution of a command as one operation, but omit executions before the
- *| main phase. harrow does not see the requests that a command sends, which affects the checks:
- *|
- *| - `min_ops`, the number of operations that must succeed for a valid verdict, counts executions of commands and
- *|   defaults to 1.
- *| - harrow sends no requests of its own, so `recovers` judges only the health of the nodes.
- *| - For `success` and `available`, an execution is a request, which is served when the command has passed.
- *| - The `latency` check measures whole executions, with a resolution of 10 ms.
- *|
- *| When harrow shrinks a failing run, it removes faults and shortens the run, but cannot remove individual
- *| executions of commands.
- *|
- *| harrow starts no command on a node that is down or paused. If a command starts a background process, the process
- *| keeps running after the command exits. harrow then discards the process's output, but still checks its
- *| assertions.
- *|
- *| In `harrow test`, a scenario is unknown if it has a command that none of its seeds started.
- *|
- *| A hunt's summary lists under "never happened" the commands that no run started, and the assertions that no run
- *| reached. An unreached assertion is listed only if the program has declared it in advance, through the *assertion
- *| catalog* of an Antithesis SDK. */
-
 void test_count_moment(struct cluster *c, const struct test_command *command, uint64_t count) {
     history_moment(c->world.caller.history, tests_text(c, "the test command %s runs", command->name), count);
 }

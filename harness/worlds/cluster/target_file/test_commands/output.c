@@ -11,48 +11,6 @@
 
 #include "harness/worlds/cluster/target_file/test_commands/reports/reports.h"
 
-/*| @term test-output [applications/test-commands]
- *| What harrow keeps of a test command's output, and how it reads the reports of test runners.
- *|
- *| The run's report opens at the time since which the test has failed, and has the last 8 KiB of the command's
- *| output. `tests.log` in the run directory has the last MiB of each execution's output. Once that file has 32 MiB,
- *| it gets only the last 8 KiB of failed executions. The result has a note if harrow has cut any output.
- *|
- *| harrow takes the names and messages of failed tests from all of these sources:
- *|
- *| - The JUnit files that `reports` matches, as in
- *|   `tests = { { "mvn", "test" }, reports = "target/surefire-reports/TEST-*.xml" }`.
- *| - A JUnit file that the command line names, in a word that ends in `.xml`, such as `--junitxml=report.xml`.
- *| - JUnit files in `$ANTITHESIS_OUTPUT_DIR`. pytest writes one there, because harrow sets `PYTEST_ADDOPTS`.
- *| - TAP in the command's output, as from `node --test --test-reporter=tap`, `bats --tap` or Perl's Test::More.
- *| - The output of `go test`, also with `-v` or `-json`, and of gotestsum.
- *|
- *| A message is the reason of the failure, up to 1,000 bytes, without colours, quoted source code or the stack
- *| trace. Each failed attempt of a test counts, even if a JUnit file shows that a later one passed. A test with
- *| subtests counts if it has an error of its own. If a suite ends early, for example with `Bail out!`, a test named
- *| `the rest of the suite` fails. If harrow kills a suite that hangs, the failures that it has reported count.
- *|
- *| If no source has a failure, the message is the exit status, with the exception in the output or else its last
- *| line. The test is then named after the command, and a message begins like `exit status 22:`. This shows only one
- *| failure of each execution, so an allowed one can hide another. Prefer a report if the suite has several tests.
- *|
- *| `allowed_failures` never allows a failed command whose report harrow cannot read. The check is then unknown, and
- *| names the file and the cause. This applies to a JUnit file that is cut off, malformed or larger than 32 MiB, to a
- *| missing file of `reports`, and to more than 1 MiB of output without a JUnit file.
- *|
- *| Some runners hide what harrow needs:
- *|
- *| - Go prints `t.Log` like `t.Error`, so each entry in the log of a failed test counts as a failure. If only some
- *|   are allowed, the check is unknown; list the harmless entries, too. A test that logged something counts as failed
- *|   whenever one of its subtests fails.
- *| - Bats gives no reason for a comparison that fails, so the message is all that the test and its `teardown` printed.
- *|   The result has a note if such a message was allowed.
- *| - A skipped test counts as passed. So a test must fail, and not skip itself, if it cannot reach the system.
- *| - The JUnit file of Node.js 20 lacks the error of a test that has subtests, so prefer its TAP. Neither shows a
- *|   call of `process.exit` after a failed test.
- *|
- *| Results group the failures by test and message. In JSON, the groups are `test_failures`. */
-
 #define LAST_LINES_BYTES 8192u       /* in the facts, and in a log that is full */
 #define LOG_BYTES_MAX (32u << 20)    /* of tests.log; afterwards, it gets only the last lines of failures */
 #define REPORT_BYTES_MAX (32u << 20) /* of a JUnit file */

@@ -13,54 +13,6 @@
 
 #include "base/clock.h"
 
-/*| @term setup-signal [applications/test-commands]
- *| How a node tells harrow that the system is ready for tests.
- *|
- *| To send this signal, call `setup_complete` in an Antithesis SDK, or run this command:
- *|
- *|     echo '{"antithesis_setup": {"status": "complete"}}' >>"$ANTITHESIS_OUTPUT_DIR/sdk.jsonl"
- *|
- *| Once all nodes are ready, harrow can wait up to `start_limit` for the signal. The option `setup_complete` of
- *| `tests` controls this:
- *|
- *| - If it is true, harrow always waits. If no signal comes, the run ends with an error.
- *| - If it is not set, harrow waits only if it discovered the commands in `/opt/antithesis/test/v1`. If no signal
- *|   comes, the commands start, and the result has a warning.
- *| - If it is false, harrow never waits.
- *|
- *| If harrow has not waited, and the signal comes after a fault has begun, the result has a warning.
- *|
- *| @term final-tests
- *| What happens to the test commands at the end of a run.
- *|
- *| - First, once the nodes have recovered from the faults, harrow waits `timeout` seconds for the commands that are
- *|   still running, and then kills them.
- *| - Next, it runs the commands of the kinds `finally`, `eventually` and `suite`, in this order.
- *| - Last, it checks that the drivers and `anytime` commands still work. It reruns each one that it has killed, or
- *|   that has not passed since the last fault began
- *|   ([details](checks.md#automatic-checks)).
- *|
- *| If you set `tests` in a service with three nodes, the last two steps run each command three times, once on each
- *| node. To run a command only once, put it in the `tests` at the top level of the file.
- *|
- *| @term test-retries
- *| When harrow retries a failed test command.
- *|
- *| A correct system may need `start_limit` seconds to start, and `settle` seconds to recover. harrow therefore
- *| retries a command that fails before these limits expire:
- *|
- *| - Before the main phase, it retries `first` or a suite at growing intervals, until `start_limit`. The command
- *|   must pass once.
- *| - After the recovery, it retries a suite after pauses of 1, 4 and 16 s, and a last time after `settle`. The suite
- *|   must pass once. On a node where it failed during or after the faults, it must pass 5 times in a row, so that a
- *|   lucky pass does not hide a lasting problem. With `sparse`, only failures after the faults count for this.
- *| - It retries `finally` and `eventually` once, after `settle`. If the command fails again, the run is invalid.
- *|   Even after a pass, the verdict is unknown.
- *|
- *| If a `finally` or `eventually` command fails and then passes, harrow cannot tell why. The system may have been
- *| slow to recover, or the first attempt may have seen real damage. To get a verdict, let the command itself wait
- *| until the system answers. */
-
 #define POLL_NS (10 * NS_PER_MS)
 #define DEFAULT_TIMEOUT_NS (60 * NS_PER_S)
 #define RETRY_NS (NS_PER_S / 4) /* it grows with each failure: a try costs CPU time, and may pass by chance */
