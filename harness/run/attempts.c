@@ -28,29 +28,67 @@ static void drop_result(const struct run_options *o, struct run_result *out) {
     *out = (struct run_result){0};
 }
 
-static int run_until_prepared(struct runner *r, struct run_options o, bool judges, struct run_result *out,
-                              struct error *e) {
-    struct error size_error = {""};
-    int status;
-    o.revealed.is_known = true;
-    while (status = runner_attempt(r, &o, judges, out, e), r->unprepared.needs) {
-        assert(!(o.revealed.needs & r->unprepared.needs) && r->restart_notes_count < RESTARTS_MAX);
-        o.revealed.needs |= r->unprepared.needs;
-        r->restart_notes[r->restart_notes_count++] = r->unprepared.note;
-        if (r->unprepared.is_guess) size_error = *e;
-        if (o.journal) o.journal->count = 0;
-    }
+static bool is_any_fault(const void *ctx, uint32_t index) {
+    return true;
+}
 
-    /* Before its first change, a nemesis may name a vacant slot, or start a fault for which the cluster is still too
-     * small. If no change follows, that was an error after all. */
-    if (*size_error.text && !(out->asked_needs >> FAULT_MEMBERS & 1)) {
-        drop_result(&o, out);
-        r->restart_notes_count = 0;
-        error_set(e, "%s; if nodes are to join later, add `spares` to the scenario", size_error.text);
-        return EXIT_USAGE;
-    }
-    out->revealed = o.revealed;
+/* Returns the mask of the operations that the system answers if the run has no faults. */
+static uint32_t served_without_faults(const struct run_options *o) {
+    struct attempt calm = {without_observers(*o), GOAL_HISTORY};
+    struct runner *r = runner_new();
+    struct run_result unused;
+    uint32_t served = 0;
+    calm.options.rundb = NULL;
+    calm.options.leave_out = (struct fault_choice){.has = is_any_fault};
+    if (runner_attempt(r, &calm, &unused, &(struct error){""}).status == 0)
+        for (uint32_t op = 0; op < r->history->count; op++)
+            if (r->history->f[op] < OP_CUSTOM && history_answered(r->history, op)) served |= 1u << r->history->f[op];
+    runner_free(r);
+    return served;
+}
+
+static int try_plain_start(const struct run_options *o, struct run_result *out, struct error *e) {
+    struct run_result start;
+    struct runner *r = runner_new();
+    int status = runner_attempt(r, &(struct attempt){without_observers(*o), GOAL_START}, &start, e).status;
+    runner_free(r);
+    if (status == 0) return 0;
+
+    drop_result(o, out);
+    *out = start;
     return status;
+}
+
+/* Changes `a` from each attempt to the next. */
+static int run_attempts(struct runner *r, struct attempt *a, struct run_result *out, struct error *e) {
+    struct run_options *o = &a->options;
+    struct error size_error = {""};
+    bool may_probe = !o->revealed.is_known;
+    o->revealed.is_known = true;
+    for (;;) {
+        struct outcome x = runner_attempt(r, a, out, e);
+        out->revealed = o->revealed;
+
+        if (x.unprepared.needs) {
+            assert(!(o->revealed.needs & x.unprepared.needs) && a->notes_count < RESTARTS_MAX);
+            o->revealed.needs |= x.unprepared.needs;
+            a->notes[a->notes_count++] = x.unprepared.note;
+            if (x.unprepared.is_guess) size_error = *e;
+        } else if (*size_error.text && !(out->asked_needs >> FAULT_MEMBERS & 1)) {
+            /* Before its first change, a nemesis may name a vacant slot, or start a fault for which the cluster is
+             * still too small. If no change follows, that was an error after all. */
+            drop_result(o, out);
+            error_set(e, "%s; if nodes are to join later, add `spares` to the scenario", size_error.text);
+            return EXIT_USAGE;
+        } else if (x.may_be_wedged && may_probe && (o->revealed.served = served_without_faults(o))) {
+            may_probe = false;
+            drop_result(o, out);
+            o->observers = without_observers(*o).observers; /* they have seen this run already, up to its probes */
+        } else {
+            return x.doubts_start ? try_plain_start(o, out, e) : x.status;
+        }
+        if (o->journal) o->journal->count = 0;
+    }
 }
 
 /* A trace or a debugger must not see an abandoned attempt. Coverage may. */
@@ -63,74 +101,29 @@ static bool needs_unobserved_run(const struct run_options *o) {
     return may_reveal;
 }
 
-static int run_prepared(struct runner *r, struct run_options o, bool judges, struct run_result *out, struct error *e) {
-    r->restart_notes_count = 0;
-    if (needs_unobserved_run(&o)) {
-        struct run_options unobserved = without_observers(o);
-        unobserved.rundb = NULL;
-        run_until_prepared(r, unobserved, false, out, e); /* the observed run will have the same error */
-        o.revealed = out->revealed;
+static int run_until(struct runner *r, const struct run_options *o, enum goal goal, struct run_result *out,
+                     struct error *e) {
+    struct attempt a = {*o, goal};
+    if (needs_unobserved_run(o)) {
+        struct attempt unobserved = {without_observers(*o), GOAL_HISTORY};
+        unobserved.options.rundb = NULL;
+        run_attempts(r, &unobserved, out, e); /* the observed run will have the same error */
+        a.options.revealed.needs = out->revealed.needs;
+        a.notes_count = out->revealed.needs ? unobserved.notes_count : 0;
+        memcpy(a.notes, unobserved.notes, sizeof a.notes);
     }
-    return run_until_prepared(r, o, judges, out, e);
-}
-
-static int try_plain_start(const struct run_options *o, struct run_result *out, struct error *e) {
-    struct run_options plain = without_observers(*o);
-    struct run_result start;
-    struct runner *r = runner_new();
-    plain.revealed = out->revealed;
-    r->only_starts = true;
-    int status = runner_attempt(r, &plain, false, &start, e);
-    runner_free(r);
-    if (status == 0) return 0;
-
-    drop_result(o, out);
-    *out = start;
-    return status;
-}
-
-static bool is_any_fault(const void *ctx, uint32_t index) {
-    return true;
-}
-
-/* Returns the mask of the operations that the system answers if the run has no faults. */
-static uint32_t served_without_faults(struct run_options o) {
-    struct runner *r = runner_new();
-    struct run_result unused;
-    uint32_t served = 0;
-    o = without_observers(o);
-    o.rundb = NULL;
-    o.leave_out = (struct fault_choice){.has = is_any_fault};
-    if (runner_attempt(r, &o, false, &unused, &(struct error){""}) == 0)
-        for (uint32_t op = 0; op < r->history->count; op++)
-            if (r->history->f[op] < OP_CUSTOM && history_answered(r->history, op)) served |= 1u << r->history->f[op];
-    runner_free(r);
-    return served;
-}
-
-static int probe_if_wedged(struct runner *r, struct run_options o, struct run_result *out, struct error *e) {
-    o.revealed = out->revealed;
-    o.revealed.served = served_without_faults(o);
-    if (!o.revealed.served) return 0;
-
-    drop_result(&o, out);
-    o.observers = without_observers(o).observers; /* they have seen this run already, up to its probes */
-    if (o.journal) o.journal->count = 0;
-    return run_until_prepared(r, o, true, out, e);
+    return run_attempts(r, &a, out, e);
 }
 
 int runner_run(struct runner *r, const struct run_options *o, struct run_result *out, struct error *e) {
-    int status = run_prepared(r, *o, true, out, e);
-    if (status == 0 && r->may_be_wedged && !o->revealed.is_known) status = probe_if_wedged(r, *o, out, e);
-    return status == 0 && r->doubts_start ? try_plain_start(o, out, e) : status;
+    return run_until(r, o, GOAL_VERDICT, out, e);
 }
 
 int run_once(const struct run_options *o, struct run_result *out, struct error *e) {
     struct runner *r = runner_new();
     struct run_result unused = {0};
     struct error ignored;
-    int status = out || o->rundb ? runner_run(r, o, out ? out : &unused, e ? e : &ignored)
-                                 : run_prepared(r, *o, false, &unused, e ? e : &ignored);
+    int status = run_until(r, o, out || o->rundb ? GOAL_VERDICT : GOAL_HISTORY, out ? out : &unused, e ? e : &ignored);
     run_result_free(&unused);
     runner_free(r);
     return status;

@@ -23,9 +23,41 @@ struct headroom {          /* see headroom.c */
     uint64_t last_memory_left;
 };
 
+#define RESTARTS_MAX 4u /* one each for spare slots, twins, disks and dynamic names */
+
+struct attempt { /* one start of the cluster; attempts.c says why a run may need several */
+    struct run_options options;
+    enum goal {
+        GOAL_VERDICT,
+        GOAL_HISTORY, /* no check runs */
+        GOAL_START,   /* it ends once the nodes are ready */
+    } goal;
+    struct error notes[RESTARTS_MAX]; /* why the earlier attempts were abandoned */
+    size_t notes_count;
+};
+
+struct outcome {                       /* of an attempt */
+    int status;                        /* as runner_run returns */
+    struct unprepared_need unprepared; /* for which it was abandoned */
+    bool may_be_wedged;                /* it had faults in simulated time, and no operation was answered */
+    bool doubts_start;                 /* its faults began at once, and a node never became ready */
+};
+
 struct runner *runner_new_with_maker(const struct world_maker *maker);
-/* Starts the cluster once, and is otherwise like runner_run. It fails with r->unprepared set if it must be repeated. */
-int runner_attempt(struct runner *r, const struct run_options *o, bool judges, struct run_result *out, struct error *e);
+struct outcome runner_attempt(struct runner *r, const struct attempt *a, struct run_result *out, struct error *e);
+
+/* Leaves a world whose nodes have started. On failure, `out` says whether the nodes or the needs were the cause. */
+int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct error *e);
+const struct world_maker *runner_maker(const struct runner *r);
+void runner_free_world(struct runner *r);
+
+uint32_t certain_needs(const struct runner *r);
+int refuse_scenario(const struct runner *r, struct error *e);
+int refuse_workload(const struct runner *r, struct error *e);
+
+/* The first warnings are stored with the run, and a batch of runs passes them on. It finds the others by itself. */
+void run_collect_warnings(const struct runner *r, const struct attempt *a, struct run_result *out);
+void run_add_own_warnings(const struct runner *r, struct run_result *out);
 
 /* Runs the main phase and the recovery. The outcome is in r->halt, the observations and the history. */
 void phases_run(struct runner *r);

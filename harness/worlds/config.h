@@ -66,7 +66,19 @@ struct hosts_options { /* --hosts, --connect and --links as they were given, or 
     const char *names, *connect, *links;
 };
 
+enum backend {                    /* what runs the nodes */
+               BACKEND_SIMULATOR, /* the simulator of the bundled protocols */
+               BACKEND_KERNEL,    /* processes on the simulated kernel */
+               BACKEND_LOCAL,     /* processes in real time */
+               BACKEND_HOSTS,     /* the same on several machines */
+               BACKENDS,
+};
+static inline bool backend_is_real_time(enum backend b) {
+    return b == BACKEND_LOCAL || b == BACKEND_HOSTS;
+}
+
 struct target;
+enum backend backend_of(const struct target *t, const char *world, const struct hosts_options *hosts);
 uint32_t name_capabilities(const struct target *t, const struct hosts_options *hosts); /* of FAULT_DYNAMIC_NAMES */
 bool can_have_twins(const struct target *t, const struct hosts_options *hosts);
 

@@ -203,11 +203,9 @@ struct injector {
     size_t transfers_count, transfers_capacity;
 };
 
-#define RESTARTS_MAX 4u /* one each for spare slots, twins, disks and dynamic names */
-
 struct runner {
-    const struct world_maker *maker;
-    bool maker_is_fixed; /* a test has set `maker` */
+    const struct world_maker *test_maker; /* replaces that of every backend; NULL outside of tests */
+    enum backend backend;                 /* of `world` */
     struct world *world;
     struct history *history;
     void (*on_slice)(struct runner *r); /* after each slice of the world's time */
@@ -240,13 +238,6 @@ struct runner {
     struct shape last_shape; /* of a third-party system, at the end of the last run */
     struct injector injector;
     struct observed seen;
-    bool failed_start;                        /* the world could not be made */
-    bool only_starts;                         /* the run ends once its nodes are ready; see try_plain_start */
-    bool may_be_wedged;                       /* it had faults in simulated time, and no operation was answered */
-    bool doubts_start;                        /* its faults began at once, and a node never became ready */
-    struct unprepared_need unprepared;        /* for which the attempt was abandoned */
-    struct error restart_notes[RESTARTS_MAX]; /* of the earlier attempts */
-    size_t restart_notes_count;
 
     struct recovery *recovery;
     struct recording *record;

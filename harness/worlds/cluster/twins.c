@@ -6,6 +6,11 @@
 
 #define RESET_BYTES 54u /* of the frame with which Linux refuses a TCP segment */
 
+enum backend backend_of(const struct target *t, const char *world, const struct hosts_options *hosts) {
+    if (world_is_real_time(world)) return hosts->names ? BACKEND_HOSTS : BACKEND_LOCAL;
+    return t->runs_in_process ? BACKEND_SIMULATOR : BACKEND_KERNEL;
+}
+
 bool can_have_twins(const struct target *t, const struct hosts_options *hosts) {
     return !hosts->names && !t->services.count;
 }
