@@ -124,9 +124,6 @@ static int validate_twin(const struct twins *t, const struct fault_spec *spec, s
 
 static int validate_spec(const struct faults *all, const struct fault_spec *spec, struct error *e) {
     if (spec->kind >= FAULT_KINDS || spec->kind == FAULT_MEMBERS) return error_set(e, "no such kind of fault");
-    uint32_t missing = fault_needs(spec) & ~all->capabilities;
-    if (missing)
-        return error_set(e, "this world has no %s; see `harrow doctor` for details", fault_capability(missing));
     bool hits_clients = spec->kind == FAULT_DNS && spec->of_clients;
     if (spec->kind != FAULT_LINK && ((spec->nodes == 0 && !hits_clients) || spec->nodes >> all->nodes))
         return error_set(e, "the fault must name at least one node, and only nodes from n1 to n%u", all->nodes);
@@ -148,8 +145,6 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
     if (spec->file[0] && !disk_crash_damages(&spec->crash)) return error_set(e, "file needs flip or truncate");
     if (fault_needs(spec) & FAULT_STREAMS && validate_stream_fault(spec, e)) return -1;
     if (spec->kind == FAULT_TWIN && validate_twin(all->twins, spec, e)) return -1;
-    if (spec->kind == FAULT_TWIN && spec->twin.lies && !all->ops->can_lie)
-        return error_set(e, "lies works only for a bundled protocol in the simulator; leave it out");
     if (spec->nth && !spec->message[0])
         return error_set(e, "nth needs the name of a message, as in message = \"vote\"");
     if (spec->message[0] && (spec->link.hold || spec->link.reset_ns || spec->link.rate_bytes_per_s))

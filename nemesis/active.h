@@ -55,7 +55,6 @@ struct fault_ops {
     /* Starts a twin in its vacant slot. If that fails, the slot stays vacant. */
     int (*start_twin)(void *world, uint8_t slot, bool is_empty, struct error *e);
     void (*stop_twin)(void *world, uint8_t slot); /* kills it, and vacates its slot */
-    bool can_lie;                                 /* it can falsify the results that a node sends to clients */
 };
 
 struct faults {
@@ -63,7 +62,6 @@ struct faults {
     void *world;
     uint32_t nodes, endpoints;
     const struct services *services; /* of the target; may be NULL */
-    uint32_t capabilities;           /* the world's capability mask */
     uint32_t dead;                   /* mask of nodes that never start again */
     const uint32_t *vacant; /* the world's mask of the places without a node, which count as down; may be NULL */
     struct twins *twins;    /* the world's; only with the capability for twins */
@@ -77,7 +75,7 @@ struct faults {
 
 /* Forgets all faults; the caller sets the other members. */
 void faults_reset(struct faults *all, const struct fault_ops *ops, void *world);
-/* Validates and begins a fault. Returns its id (> 0), or 0 with e set. */
+/* Validates and begins a fault, whose capabilities the world must have. Returns its id (> 0), or 0 with e set. */
 uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct error *e);
 struct fault_evidence faults_end(struct faults *all, uint32_t id);
 

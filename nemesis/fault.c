@@ -69,36 +69,10 @@ int fault_kind_find(const char *name) {
 }
 
 uint32_t fault_needs(const struct fault_spec *spec) {
-    uint32_t needs = 1u << spec->kind;
+    uint32_t needs = 1u << spec->kind | (spec->link.corrupt_ppm || spec->link.damage_ppm ? FAULT_CORRUPTION : 0);
     EACH_FAULT_FIELD(row)
         if (row->needs && fault_field_get(row, spec)) needs |= row->needs;
     return needs;
-}
-
-const char *fault_capability(uint32_t needs) {
-    static const char *const names[] = {
-#define FAULT_KIND(constant, name, colour) name " faults",
-#include "nemesis/faults.def"
-        "link filters (these need a target file, process=true or --world local)",
-        "disks in FUSE (for disk.full, disk.rot, disk.read_error and disk.slow)",
-        "faults aimed at messages (these need a bundled protocol without processes, or a node program)",
-        "faults aimed at moments (these need a bundled protocol without processes, or logs.moments in the target file)",
-        "restarts with another build or other settings (for a bundled target, these need --world local or "
-        "process=true)",
-        "restores into a new cluster (these need one machine, and `restore` or a bundled protocol with a leader "
-        "and a log on disk)",
-        "corrupted messages",
-        "faults of HTTP and TCP streams (these need real processes that use TCP, on one machine)"};
-    if (__builtin_ctz(needs) == FAULT_PREEMPT)
-        return "preempt faults (these need simulated time, and a third-party system or process=true)";
-    if (__builtin_ctz(needs) == FAULT_UPKEEP) return "upkeep (this needs a target file with the field `upkeep`)";
-    if (__builtin_ctz(needs) == FAULT_TWIN) return "twins (these need one machine, and a target without services)";
-    if (__builtin_ctz(needs) == FAULT_DNS || (needs & -needs) == FAULT_DROPS_NAMES)
-        return "faults of name lookups (these need a target file or a Compose file, on one machine)";
-    if ((needs & -needs) == FAULT_MOVES)
-        return "new addresses (these need one machine, nodes without fixed addresses, and a Compose file or a target "
-               "file with `uses_names`)";
-    return names[__builtin_ctz(needs)];
 }
 
 static bool only_delays(const struct link_condition *c) {

@@ -29,7 +29,10 @@ enum fault_kind {
 #include "nemesis/faults.def"
     FAULT_KINDS,
 };
-/* A capability mask has a bit for each kind of fault, and some more. With this bit, link faults can use filters. */
+/* The capabilities that a fault can need: one for each kind, and the following ones for some of its fields.
+ * harness/worlds/capabilities.c says what provides them. Stored runs contain these numbers. */
+
+/* Link faults can use filters. */
 #define FAULT_LINK_FILTERS (UINT32_C(1) << FAULT_KINDS)
 /* The world supports the disk faults that need harrow's own file system, for which intercepting syncs is not enough. */
 #define FAULT_WHOLE_DISKS (UINT32_C(2) << FAULT_KINDS)
@@ -41,7 +44,7 @@ enum fault_kind {
 #define FAULT_SETTINGS (UINT32_C(16) << FAULT_KINDS)
 /* The target can form a new cluster from the backup image of one node. */
 #define FAULT_NEW_CLUSTER (UINT32_C(32) << FAULT_KINDS)
-/* No capability of a world, but a need of a scenario: it corrupts messages, which a node program cannot notice. */
+/* Messages can be corrupted, which a node program could not notice. */
 #define FAULT_CORRUPTION (UINT32_C(64) << FAULT_KINDS)
 /* All TCP segments pass one place, where nemesis/streams can act on them. */
 #define FAULT_STREAMS (UINT32_C(128) << FAULT_KINDS)
@@ -50,6 +53,9 @@ enum fault_kind {
 /* A kill can take a node's names away, or give it a new address. */
 #define FAULT_DROPS_NAMES (UINT32_C(256) << FAULT_KINDS)
 #define FAULT_MOVES (UINT32_C(512) << FAULT_KINDS)
+/* A twin can falsify the results that it sends to clients. */
+#define FAULT_LIES (UINT32_C(1024) << FAULT_KINDS)
+#define FAULT_CAPABILITIES_END (UINT32_C(2048) << FAULT_KINDS)
 /* The capabilities for which a run needs dynamic names; see base/cluster/host_names.h. */
 #define FAULT_DYNAMIC_NAMES (UINT32_C(1) << FAULT_DNS | FAULT_DROPS_NAMES | FAULT_MOVES)
 
@@ -170,7 +176,6 @@ void fault_parameters_print(const struct fault_spec *spec, struct buffer *out);
 int fault_kind_find(const char *name); /* returns the kind with this name, or -1 */
 /* Returns the capability mask that a world needs for this fault. */
 uint32_t fault_needs(const struct fault_spec *spec);
-const char *fault_capability(uint32_t needs); /* returns the name of the lowest capability in the mask */
 
 enum fault_severity {                      /* what a fault means for the liveness of a correct system */
                       SEVERITY_HINDERS,    /* its nodes or links work badly */

@@ -567,15 +567,11 @@ static bool is_ordered_feature(const char *feature) {
 
 bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "transfer") == 0) return t->transfers;
-    if (strcmp(feature, "restore") == 0) return t->restores;
-    if (strcmp(feature, "membership") == 0) return t->changes_members;
-    if (strcmp(feature, "upkeep") == 0) return target_task(t, 0) != NULL;
     if (strcmp(feature, "dns_faults") == 0) return t->uses_names;
     if (strcmp(feature, "new_address") == 0) return t->movable != 0;
     if (strcmp(feature, "forgets") == 0) return t->forgets;
     if (strcmp(feature, "session_reads") == 0) return t->promises.session_order;
     if (strcmp(feature, "stale_reads") == 0) return t->promises.stale_reads || *t->promises.transactions;
-    if (strcmp(feature, "maelstrom") == 0) return t->maelstrom_workloads;
     if (t->driver == DRIVER_NODE_PROGRAM)
         return program_has_operation(feature) || third_party_is_assumed(feature) || strcmp(feature, "disorder") == 0;
     if (t->file) return third_party_supports(t->file, feature);

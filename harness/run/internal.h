@@ -46,14 +46,12 @@ struct outcome {                       /* of an attempt */
 struct runner *runner_new_with_maker(const struct world_maker *maker);
 struct outcome runner_attempt(struct runner *r, const struct attempt *a, struct run_result *out, struct error *e);
 
-/* Leaves a world whose nodes have started. On failure, `out` says whether the nodes or the needs were the cause. */
+/* Leaves a world whose nodes have started. On failure, `out` says whether the nodes were the cause. */
 int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct error *e);
 const struct world_maker *runner_maker(const struct runner *r);
 void runner_free_world(struct runner *r);
 
-uint32_t certain_needs(const struct runner *r);
-int refuse_scenario(const struct runner *r, struct error *e);
-int refuse_workload(const struct runner *r, struct error *e);
+int run_refuse(const struct run_options *o, const struct scenario *s, struct error *e);
 
 /* The first warnings are stored with the run, and a batch of runs passes them on. It finds the others by itself. */
 void run_collect_warnings(const struct runner *r, const struct attempt *a, struct run_result *out);

@@ -68,11 +68,10 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     }
     if (!r->world) r->world = runner_maker(r)->make(&c, caller, e);
     if (!r->world) return -1;
-    uint32_t missing = certain_needs(r) & ~r->world->capabilities & ~(1u << FAULT_MEMBERS | FAULT_CORRUPTION);
-    if (!missing) return 0;
-    return error_set(e, "%s needs %s, which the %s world does not support here; %s", o->scenario_name,
-                     fault_capability(missing), o->world,
-                     missing & FAULT_FUSE && r->world->no_fuse ? r->world->no_fuse : "see `harrow doctor`");
+
+    uint32_t missing =
+        run_certain_needs(o, r->scenario) & ~r->world->capabilities; /* for which the machine is to blame */
+    return missing ? capability_refuse(o->scenario_name, missing, r->target, r->backend, e) : 0;
 }
 
 static int choose_target(struct runner *r, const char *spec, struct error *e) {
@@ -148,8 +147,6 @@ static int prepare_records(struct runner *r, struct error *e) {
 
 static int start_nemeses(struct runner *r, struct error *e) {
     injector_start(&r->injector, r->options, r->scenario, r->world, r->history);
-    r->injector.forgets = r->target->forgets;
-    r->injector.services = r->target->services;
     if (script_start(r->script, &r->injector.base, e) == 0) return 0;
     injector_heal(&r->injector);
     return -1;
@@ -158,23 +155,20 @@ static int start_nemeses(struct runner *r, struct error *e) {
 int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct error *e) {
     if (load_scenario(r, e)) return -1;
     const struct world_config *w = &r->scenario->world;
-    out->refused_needs = certain_needs(r) | needs_of_slots(w);
-    if (refuse_scenario(r, e) || declared_shape_open(&r->declared, r->target->file, r->target->spec,
-                                                     w->nodes - w->twins, w->spares - w->twins, e))
+    if (run_refuse(r->options, r->scenario, e) || declared_shape_open(&r->declared, r->target->file, r->target->spec,
+                                                                      w->nodes - w->twins, w->spares - w->twins, e))
         return -1;
 
     loop_reset(r, w->clients);
     r->time_ns = r->options->time_ns ? r->options->time_ns : r->scenario->time_ns;
     if (prepare_records(r, e)) return -1;
     out->failed_start = start_world(r, goal, e);
-    if (out->failed_start || refuse_workload(r, e)) return -1;
+    if (out->failed_start) return -1;
 
     loop_locate_clients(r);
     recovery_reset(r->recovery);
     r->main_end_ns = r->interrupted_ns = r->failed_fast_ns = r->stopped_ns = 0;
     r->shortage[0] = 0;
     *r->headroom = (struct headroom){0};
-    if (start_nemeses(r, e)) return -1;
-    out->refused_needs = 0;
-    return 0;
+    return start_nemeses(r, e);
 }

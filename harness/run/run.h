@@ -179,6 +179,10 @@ bool run_has_violation(const struct run_result *r, const char *cause); /* in any
 struct script *run_load_script(const struct run_options *o, struct error *e);
 bool run_script_loads(const struct run_options *o, const char **unknown_key); /* see script_options.unknown_key */
 bool run_is_observed(const struct run_options *o);                            /* by a trace or a debugger */
+/* Returns the capabilities without which the scenario cannot start. A function of it may ask for more later. */
+uint32_t run_certain_needs(const struct run_options *o, const struct scenario *s);
+uint32_t run_unmet_needs(const struct run_options *o, const struct scenario *s); /* by its target or its backend */
+const char *run_unmet_operation(const struct scenario *s); /* one of its workload that its target lacks, or NULL */
 /* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
 const char *run_size_warning(const struct target *target, uint32_t nodes);
 void run_result_warn(struct run_result *r, const char *text); /* does nothing for NULL and "" */
@@ -224,6 +228,3 @@ void run_checks_free(struct check_result *checks, size_t count);
 int run_write_report(struct rundb *s, const struct run_info *info, const struct history *h,
                      const struct check_result *checks, size_t checks_count, char *path, size_t path_size,
                      struct error *warning, struct error *e);
-
-/* Whether the nodes talk over TCP, and on one machine. */
-bool run_has_stream_faults(const struct run_options *o, const struct target *t);

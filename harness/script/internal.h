@@ -75,12 +75,13 @@ struct lua_generator {
     uint64_t due_ns;
 };
 
-/* A mask of needs has the capabilities of nemesis/fault.h, and these bits. */
-#define NEEDS_OWN_CODE (UINT32_C(1) << 31)    /* it runs a function of the scenario, which may need anything */
-#define NEEDS_SOME_FAULT (UINT32_C(1) << 30)  /* it is meant to start faults, even if their kinds are unknown */
-#define NEEDS_NO_EVIDENCE (UINT32_C(1) << 29) /* it only reacts to the cluster, and may rightly do nothing */
-#define NEEDS_TIMELINE (UINT32_C(1) << 28)    /* it starts faults at fixed times */
-#define NEEDS_CAPABILITIES (NEEDS_TIMELINE - 1)
+struct declaration {   /* what a fault or a nemesis says about itself when it is built */
+    uint32_t needs;    /* mask of capabilities */
+    bool has_own_code; /* it runs a function of the scenario, which may need anything */
+    bool has_parts;    /* it is meant to start faults, even if their kinds are unknown */
+    bool only_reacts;  /* it reacts to the cluster, and may rightly do nothing */
+    bool has_timeline; /* it starts faults at fixed times */
+};
 
 #define SPARES_DEFAULT 4u
 static inline uint32_t spares_by_default(uint32_t nodes) {
@@ -89,8 +90,8 @@ static inline uint32_t spares_by_default(uint32_t nodes) {
 }
 
 struct needs {
-    uint32_t built;  /* of all faults and nemeses that were built during loading, even if they are never used */
-    uint32_t listed; /* of those in the field `nemesis` */
+    uint32_t built; /* of all faults and nemeses that were built during loading, even if they are never used */
+    struct declaration listed; /* of those in the field `nemesis` */
 };
 
 struct script_limits { /* what the sandbox enforces */
@@ -152,8 +153,8 @@ struct script_nemeses {
 
 struct script_log {
     struct nemesis_log all;
-    uint32_t *needs;     /* for each listed nemesis, what it has declared */
-    struct map64 waits;  /* by coroutine and place: `repetitions` and `decided` at its first wait there */
+    struct declaration *declared; /* for each listed nemesis */
+    struct map64 waits;           /* by coroutine and place: `repetitions` and `decided` at its first wait there */
     struct map64 starts; /* by nemesis.start: whether a part that is not slight has begun; no entry before any part */
     json_t *kinds;       /* for the name of each fault that the scenario has built: whether it has used such a fault */
     size_t faults_capacity, steps_capacity, expectations_capacity, failures_capacity, fallbacks_capacity;

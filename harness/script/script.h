@@ -212,6 +212,8 @@ struct script_cluster {
     bool (*end)(struct script_cluster *c, uint32_t fault, uint64_t *affected);
     /* Asks for node `to` to become leader, and returns whether the request was made. */
     bool (*transfer)(struct script_cluster *c, uint8_t to, bool is_fault, struct awaited_moment moment);
+    /* Returns -1 unless the run has these capabilities. The error begins with `subject`. NULL: it has them all. */
+    int (*require)(struct script_cluster *c, uint32_t needs, const char *subject, struct error *e);
 };
 
 /* Starts the nemeses. The wake-ups that they request from the world have SCRIPT_TAG set in their tag. The caller passes

@@ -77,11 +77,6 @@ static inline bool backend_is_real_time(enum backend b) {
     return b == BACKEND_LOCAL || b == BACKEND_HOSTS;
 }
 
-struct target;
-enum backend backend_of(const struct target *t, const char *world, const struct hosts_options *hosts);
-uint32_t name_capabilities(const struct target *t, const struct hosts_options *hosts); /* of FAULT_DYNAMIC_NAMES */
-bool can_have_twins(const struct target *t, const struct hosts_options *hosts);
-
 struct world_output {         /* what a world keeps of a run; the caller owns the strings */
     const char *folder;       /* for the run's files, or NULL */
     const char *disks_folder; /* the simulated disks are copied here at the end; may be NULL */
@@ -151,10 +146,6 @@ struct world_config {
     struct metrics_request metrics;
     struct world_output output;
 };
-
-static inline uint32_t needs_of_slots(const struct world_config *c) { /* the kind of fault that its spares are for */
-    return c->twins ? 1u << FAULT_TWIN : c->spares ? 1u << FAULT_MEMBERS : 0;
-}
 
 static inline bool world_has_costs(const struct world_config *c) {
     uint64_t any = 0;

@@ -10,7 +10,7 @@
 
 #include "base/cluster/error_kind.h"
 #include "base/cluster/members.h"
-#include "harness/worlds/config.h"
+#include "harness/worlds/capabilities.h"
 #include "harness/worlds/node_events.h"
 #include "harness/worlds/node_states.h"
 #include "harness/worlds/stops.h"
@@ -315,7 +315,7 @@ struct world_caveats {        /* what limits the evidence of a run; the run only
 struct world {
     const struct world_ops *ops;
     const struct membership_ops *membership; /* NULL if the target's membership is fixed */
-    uint32_t capabilities;                   /* mask of enum fault_kind, and FAULT_LINK_FILTERS */
+    uint32_t capabilities;                   /* of this run; see capabilities.h */
     const char *no_fuse;                     /* why this machine lacks FAULT_FUSE, with the cure; or NULL */
     bool real_time;
     bool partial_order;   /* the target orders only conflicting commands: no ranges, revisions or leases */

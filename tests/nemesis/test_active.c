@@ -62,7 +62,6 @@ static struct noting_world *world_new(void) {
     faults_reset(&w->faults, &ops, w);
     w->faults.nodes = 3;
     w->faults.endpoints = 4;
-    w->faults.capabilities = (1u << FAULT_KINDS) - 1;
     return w;
 }
 
@@ -128,13 +127,10 @@ static void evidence_is_what_the_world_counted_while_the_fault_lasted(void **sta
 static void a_fault_that_cannot_begin_leaves_nothing_active(void **state) {
     struct noting_world *w = world_new();
     struct error e = {""};
-    struct fault_spec power = {.kind = FAULT_POWER, .nodes = 1}, full = {.kind = FAULT_DISK, .nodes = 1};
+    struct fault_spec power = {.kind = FAULT_POWER, .nodes = 1};
     assert_int_equal(faults_begin(&w->faults, &power, &e), 0);
     assert_string_equal(e.text, "no power switch");
     assert_false(faults_on_node(&w->faults, 0).down);
-    full.disk.capacity_bytes = 1;
-    assert_int_equal(faults_begin(&w->faults, &full, &e), 0);
-    assert_non_null(strstr(e.text, "this world has no disks in FUSE"));
     free(w);
 }
 

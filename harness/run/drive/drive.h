@@ -179,8 +179,7 @@ struct injector {
     struct script_cluster base; /* must be first */
     const struct run_options *options;
     const struct world_config *config;
-    bool forgets;             /* as in struct target */
-    struct services services; /* likewise */
+    const struct target *target;
     bool healed;
     bool has_cuts; /* a partition is active */
     struct injected_fault *active;
@@ -294,8 +293,8 @@ void loop_abandon_operations(struct runner *r, uint64_t until_ns);
 /* Whether a final read of this key must stay with the node of its client: each node program has its own copy of a set
  * or counter, and all copies must converge. */
 bool is_for_one_node(const struct runner *r, uint32_t key);
-/* Returns -1 with e set if the target does not support the operation. */
-int loop_check_function(const struct runner *r, uint16_t f, struct error *e);
+/* Sets e to say that the target lacks this operation, and returns -1. */
+int refuse_operation(const struct run_options *o, const struct target *t, const char *function, struct error *e);
 
 #define MEMBERS_TAG (SCRIPT_TAG | UINT64_C(1) << 61) /* a wake-up for membership_step */
 void injector_start(struct injector *in, const struct run_options *o, const struct scenario *k, struct world *w,

@@ -97,14 +97,14 @@ static void update_partition_sides(struct injector *in) {
     if (in->base.membership) membership_set_cuts(in->base.membership, cut);
     if (in->base.membership) membership_set_faulty(in->base.membership, in->active_count > 0);
 
-    EACH_PLACE(node, w->roster.non_members | services_one_shot_nodes(&in->services))
+    EACH_PLACE(node, w->roster.non_members | services_one_shot_nodes(&in->target->services))
         cut[node] = UINT32_MAX; /* they do not connect two sides */
     sides_of(nodes, cut, sides);
     uint32_t voters = first_nodes(nodes) & ~w->roster.non_voters;
     w->roster.minority = 0;
     EACH_PLACE(node, first_nodes(nodes) & ~w->roster.non_members)
         if (2 * mask_count(sides[node] & voters) <= mask_count(voters)) w->roster.minority |= 1u << node;
-    if (in->services.count) w->roster.minority = cut_off_from_a_service(&in->services, w->roster.cuts);
+    if (in->target->services.count) w->roster.minority = cut_off_from_a_service(&in->target->services, w->roster.cuts);
     for (uint32_t node = 0; node < nodes && in->config->clients_stay_on_side; node++)
         w->roster.other_sides[node] = w->roster.non_members >> node & 1 ? 0 : ~sides[node] & ~w->roster.non_members;
 }
@@ -175,7 +175,8 @@ static uint64_t highest_index(const struct injector *in, uint32_t nodes) {
 
 static void note_lost_data(struct injector *in, uint32_t nodes) {
     in->lost_data |= nodes;
-    EACH_PLACE(node, nodes) in->lost_until_index[node] = highest_index(in, services_siblings(&in->services, node));
+    EACH_PLACE(node, nodes)
+        in->lost_until_index[node] = highest_index(in, services_siblings(&in->target->services, node));
 }
 
 /* An acknowledged write may be on only a majority of the voters, so fewer than half may be without their data. A node
@@ -191,17 +192,18 @@ static bool would_lose_data(struct injector *in, const struct fault_spec *spec, 
 
     uint32_t voters = first_nodes(in->config->nodes) & ~w->roster.non_voters;
     uint32_t lost = (in->lost_data | w->roster.dead | spec->nodes) & voters;
-    if (2 * mask_count(lost) < mask_count(voters) && !service_without_majority(&in->services, lost)) return false;
+    if (2 * mask_count(lost) < mask_count(voters) && !service_without_majority(&in->target->services, lost))
+        return false;
     world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name,
-                    in->services.count ? "only a minority of each service can be without its data"
-                                       : "only a minority of the voters can be without their data");
+                    in->target->services.count ? "only a minority of each service can be without its data"
+                                               : "only a minority of the voters can be without their data");
     return true;
 }
 
 /* Nodes that forget their state in a crash tolerate only a minority that is down or recovering. Takes the nodes beyond
  * that out of a crash, and returns whether there were any. */
 static bool spare_majority(struct injector *in, struct fault_spec *spec) {
-    if (!in->forgets || !may_crash(spec)) return false;
+    if (!in->target->forgets || !may_crash(spec)) return false;
     uint32_t nodes = in->config->nodes, tolerated = (nodes - 1) / 2, failed = 0, wanted = spec->nodes;
     for (uint8_t node = 0; node < nodes; node++) {
         struct node_status status = in->base.world->ops->node_status(in->base.world, node);
@@ -342,6 +344,14 @@ static void track_effects(struct injector *in, const struct fault_request *r, ui
     if (spec->crash.restore_from) w->roster.restores++;
 }
 
+static int require_capabilities(struct script_cluster *c, uint32_t needs, const char *subject, struct error *e) {
+    const struct injector *in = (struct injector *)c;
+    uint32_t missing = needs & ~c->world->capabilities;
+    if (!missing) return 0;
+    enum backend backend = backend_of(in->target, in->options->world, &in->options->hosts);
+    return capability_refuse(subject, missing, in->target, backend, e);
+}
+
 static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_t *record, struct error *e) {
     struct injector *in = (struct injector *)c;
     assert(!r.takes_over || r.predecessor < c->history->faults_count);
@@ -351,6 +361,7 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     bool left_out = skipped || ((spared || r.takes_over) && !r.spec.nodes) ||
                     lacks_twin_slot(c->world, &r.spec, r.name) || would_destroy_quorum(c, &r.spec, r.name) ||
                     (!r.takes_over && would_lose_data(in, &r.spec, r.name));
+    if (!left_out && require_capabilities(c, fault_needs(&r.spec), "this fault", e)) return -1;
     if (r.spec.kind == FAULT_MEMBERS && !left_out) return begin_change(in, r, record, e);
     struct injected_fault fault = {0};
     uint8_t leader = in->options->journal ? c->world->ops->leader(c->world) : NODE_NONE; /* the fault may kill it */
@@ -405,9 +416,11 @@ void injector_watch_transfer(struct injector *in) {
 
 void injector_start(struct injector *in, const struct run_options *o, const struct scenario *k, struct world *w,
                     struct history *h) {
-    *in = (struct injector){.base = {w, h, .begin = begin_fault, .end = end_fault, .transfer = transfer_leadership},
+    *in = (struct injector){.base = {w, h, .begin = begin_fault, .end = end_fault, .transfer = transfer_leadership,
+                                     .require = require_capabilities},
                             .options = o,
-                            .config = &k->world};
+                            .config = &k->world,
+                            .target = k->target};
     in->base.skips_changes = o->leave_out.has || o->without >> FAULT_MEMBERS & 1;
     if (k->world.twins) /* their slots never have a vote */
         history_add_members(h, 0, &(struct members){.voters = mask_of_first(w->activity.twins.first)});

@@ -69,12 +69,10 @@ static char *base_name_of(const char *path) {
     return xformat("%.*s", (int)strcspn(path, ".:"), path);
 }
 
-int loop_check_function(const struct runner *r, uint16_t f, struct error *e) {
-    const char *function = history_function_name(r->history, f);
-    if (r->target->known_store ? f < OP_CUSTOM : target_has_operation(r->target, function)) return 0;
-    char *target = base_name_of(r->options->target), *scenario = base_name_of(r->options->scenario_name);
+int refuse_operation(const struct run_options *o, const struct target *t, const char *function, struct error *e) {
+    char *target = base_name_of(o->target), *scenario = base_name_of(o->scenario_name);
     struct buffer others = {0};
-    for (uint16_t i = 0; i < OP_CUSTOM && r->target->known_store; i++)
+    for (uint16_t i = 0; i < OP_CUSTOM && t->known_store; i++)
         buffer_printf(&others, "%s%s",
                       i == 0              ? "; it supports "
                       : i + 1 < OP_CUSTOM ? ", "
@@ -86,6 +84,12 @@ int loop_check_function(const struct runner *r, uint16_t f, struct error *e) {
     free(target);
     free(scenario);
     return -1;
+}
+
+static int check_function(const struct runner *r, uint16_t f, struct error *e) {
+    const char *function = history_function_name(r->history, f);
+    if (r->target->known_store ? f < OP_CUSTOM : target_has_operation(r->target, function)) return 0;
+    return refuse_operation(r->options, r->target, function, e);
 }
 
 bool is_for_one_node(const struct runner *r, uint32_t key) {
@@ -186,7 +190,7 @@ static uint64_t latency_start_ns(const struct runner *r, const struct gen_op *g,
 /* Decides whether the operation needs its recipe, and halts the run if the target cannot execute it. */
 static bool fit_to_target(struct runner *r, struct gen_op *g) {
     if (g->recipe && target_implements(r, g->f)) g->recipe = NULL;
-    return !loop_check_function(r, g->recipe ? OP_TXN : g->f, &r->failure) || halt_loop(r, HALT_SCRIPT);
+    return !check_function(r, g->recipe ? OP_TXN : g->f, &r->failure) || halt_loop(r, HALT_SCRIPT);
 }
 
 static uint16_t recorded_function(uint16_t f) {

@@ -131,7 +131,7 @@ void observed_free(struct observed *o) {
 }
 
 void runner_free_for_report(struct runner *r) {
-    if (r->maker->reset && !r->maker_is_fixed) { /* the simulator; the other worlds have processes, and keep little */
+    if (r->backend == BACKEND_SIMULATOR && !r->test_maker) { /* the other worlds have processes, and keep little */
         r->world->ops->free(r->world);
         r->world = NULL;
     }

@@ -8,19 +8,13 @@ struct asked_target { /* what a scenario asks about while it loads */
     const struct target **target; /* with the settings that the scenario has named so far */
 };
 
-bool run_has_stream_faults(const struct run_options *o, const struct target *t) {
-    return !t->routed && !o->hosts.names && (!t->runs_in_process || world_is_real_time(o->world));
-}
-
 static bool supports_feature(const void *asked, const char *feature) {
     const struct asked_target *a = asked;
-    bool on_simulated_kernel = !(*a->target)->runs_in_process && !world_is_real_time(a->options->world);
-    bool in_simulator = (*a->target)->runs_in_process && !world_is_real_time(a->options->world);
-    if (strcmp(feature, "stream_faults") == 0) return run_has_stream_faults(a->options, *a->target);
-    if (strcmp(feature, "lies") == 0) return in_simulator;
-    if (strcmp(feature, "twins") == 0) return can_have_twins(*a->target, &a->options->hosts);
-    if (a->options->hosts.names && (!strcmp(feature, "dns_faults") || !strcmp(feature, "new_address"))) return false;
-    return strcmp(feature, "preempt") == 0 ? on_simulated_kernel : target_supports(*a->target, feature);
+    const struct target *t = *a->target;
+    const struct capability *row = capability_of_feature(feature);
+    if (!row) return target_supports(t, feature);
+    if (row->bit == 1u << FAULT_DNS && !t->uses_names) return false; /* such faults would find no lookups */
+    return capabilities_offered(t, backend_of(t, a->options->world, &a->options->hosts)) & row->bit;
 }
 
 static bool outline_nodes(const void *asked, uint32_t size, struct third_party_outline *out) {
@@ -56,6 +50,7 @@ static struct script *load_script(const struct run_options *o, const char **unkn
     size_t moments_count = target_all_moments(target_of(o->target), !world_is_real_time(o->world), moments);
     const struct target *target = target_of(target_for_mutant(o->target, o->mutant));
     const char *const *messages = world_is_real_time(o->world) ? NULL : target_message_names(target);
+    enum backend backend = backend_of(target, o->world, &o->hosts);
     struct script_options so = {.seed = o->seed,
                                 .sets = o->sets,
                                 .sets_count = o->sets_count,
@@ -70,11 +65,10 @@ static struct script *load_script(const struct run_options *o, const char **unkn
                                 .given_target = target,
                                 .moments = moments,
                                 .moments_count = moments_count,
-                                .prepares_disks = !target->runs_in_process && !world_is_real_time(o->world),
-                                .saves_without_disks =
-                                    target->runs_in_process && !world_is_real_time(o->world) && !run_is_observed(o),
+                                .prepares_disks = backend == BACKEND_KERNEL,
+                                .saves_without_disks = backend == BACKEND_SIMULATOR && !run_is_observed(o),
                                 .time_ns = o->time_ns,
-                                .name_capabilities = name_capabilities(target, &o->hosts),
+                                .name_capabilities = capabilities_offered(target, backend) & FAULT_DYNAMIC_NAMES,
                                 .messages = messages,
                                 .messages_count = messages ? MESSAGE_KINDS_MAX : 0};
     return script_load(o->scenario_name, o->scenario_text, &so, e);

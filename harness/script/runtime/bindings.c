@@ -435,7 +435,7 @@ static int core_begin_fault(lua_State *L) {
     if (unread) fields_end(&f);
     struct error e;
     uint32_t fault;
-    uint32_t needs = fault_needs(&r.spec) | (r.spec.link.corrupt_ppm || r.spec.link.damage_ppm ? FAULT_CORRUPTION : 0);
+    uint32_t needs = fault_needs(&r.spec);
     needs_ask(L, needs);
     r.continues = r.takes_over || nemesis_log_part(s, &r.spec);
     if (s->cluster->begin(s->cluster, r, &fault, &e)) {

@@ -80,7 +80,7 @@ static bool transfer(struct script_cluster *c, uint8_t to, bool is_fault, struct
 }
 
 static bool runs_own_code(const struct script *s, const struct nemesis *n) {
-    return n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses && s->log.needs[n->listed] & NEEDS_OWN_CODE;
+    return n->co_ref != LUA_NOREF && n->listed < s->scenario.nemeses && s->log.declared[n->listed].has_own_code;
 }
 
 /* Whether a further round could show an expectation, or the first fault of a nemesis. */
@@ -141,8 +141,7 @@ static void run_on_mock_cluster(struct script *s) {
                                          .wake_at_moment = wake_at_moment,
                                          .leader = leader,
                                          .node_status = node_status};
-    struct lookahead a = {
-        {.ops = &ops, .membership = &changeable, .capabilities = UINT32_MAX}, s, .now_ns = world_now_ns(s->world)};
+    struct lookahead a = {{.ops = &ops, .membership = &changeable}, s, .now_ns = world_now_ns(s->world)};
     struct script_cluster cluster = {&a.world,         history_new(),       .skips_changes = true, .begin = begin_fault,
                                      .end = end_fault, .transfer = transfer};
     a.world.activity.twins = s->world->activity.twins;
@@ -170,7 +169,7 @@ void lookahead_run(struct script *s) {
     struct nemesis_record nemeses[NEMESES_MAX];
     *saved = *s;
     memcpy(nemeses, s->log.all.nemeses, s->scenario.nemeses * sizeof *nemeses);
-    s->log = (struct script_log){.all.nemeses = nemeses, .needs = saved->log.needs, .waits = saved->log.waits};
+    s->log = (struct script_log){.all.nemeses = nemeses, .declared = saved->log.declared, .waits = saved->log.waits};
     saved->log.waits = (struct map64){0};
 
     run_on_mock_cluster(s);

@@ -12,24 +12,37 @@
 /* Maps faults and nemeses to their needs. It is filled only during loading, so that it keeps no garbage alive. */
 static const char declarations[] = "harrow.needs";
 
-uint32_t needs_declared(lua_State *L, int at) {
+struct declaration declaration_join(struct declaration a, struct declaration b) {
+    return (struct declaration){a.needs | b.needs, a.has_own_code || b.has_own_code, a.has_parts || b.has_parts,
+                                a.only_reacts || b.only_reacts, a.has_timeline || b.has_timeline};
+}
+
+/* Returns the declaration of the value at this index, or NULL. Lua owns it. */
+static struct declaration *find_declaration(lua_State *L, int at) {
     at = lua_absindex(L, at);
     luaL_getsubtable(L, LUA_REGISTRYINDEX, declarations);
     lua_pushvalue(L, at);
-    uint32_t needs = lua_rawget(L, -2) == LUA_TNIL ? NEEDS_OWN_CODE : (uint32_t)lua_tointeger(L, -1);
+    lua_rawget(L, -2);
+    struct declaration *d = lua_touserdata(L, -1);
     lua_pop(L, 2);
-    return needs;
+    return d;
 }
 
-/* Adds to the needs of the first argument, and returns that argument. */
-static int add_needs(lua_State *L, uint32_t needs) {
-    script_of(L)->load.needs.built |= needs;
+struct declaration needs_declared(lua_State *L, int at) {
+    const struct declaration *d = find_declaration(L, at);
+    return d ? *d : (struct declaration){.has_own_code = true};
+}
+
+/* Adds to the declaration of the first argument, and returns that argument. */
+static int add_declaration(lua_State *L, struct declaration more) {
+    const struct declaration *before = find_declaration(L, 1);
+    script_of(L)->load.needs.built |= more.needs;
+    if (before) more = declaration_join(*before, more);
+
     lua_settop(L, 1);
     luaL_getsubtable(L, LUA_REGISTRYINDEX, declarations);
     lua_pushvalue(L, 1);
-    lua_rawget(L, 2);
-    lua_pushvalue(L, 1);
-    lua_pushinteger(L, lua_tointeger(L, 3) | needs);
+    *(struct declaration *)lua_newuserdatauv(L, sizeof more, 0) = more;
     lua_rawset(L, 2);
     lua_settop(L, 1);
     return 1;
@@ -37,8 +50,6 @@ static int add_needs(lua_State *L, uint32_t needs) {
 
 static uint32_t needs_of_field(const char *name) {
     if (strcmp(name, "when") == 0) return FAULT_MOMENTS;
-    if (strcmp(name, "at") == 0) return NEEDS_TIMELINE;
-    if (strcmp(name, "reacts") == 0) return NEEDS_NO_EVIDENCE;
     if (strcmp(name, "corrupt") == 0 || strcmp(name, "damage") == 0) return FAULT_CORRUPTION;
     EACH_FAULT_FIELD(row)
         if (row->needs && strcmp(row->name, name) == 0) return row->needs;
@@ -53,24 +64,29 @@ static int core_declare(lua_State *L) {
     lua_settop(L, script_of(L)->loaded ? 1 : 3);
     if (script_of(L)->loaded) return 1;
     int kind = fault_kind_find(luaL_optstring(L, 2, ""));
-    uint32_t needs = kind < 0 ? 0 : UINT32_C(1) << kind;
+    struct declaration d = {kind < 0 ? 0 : UINT32_C(1) << kind};
     for (lua_pushnil(L); lua_istable(L, 3) && lua_next(L, 3); lua_pop(L, 1)) {
         bool is_set = lua_type(L, -1) == LUA_TNUMBER ? lua_tonumber(L, -1) != 0 : lua_toboolean(L, -1);
-        if (is_set && lua_type(L, -2) == LUA_TSTRING) needs |= needs_of_field(lua_tostring(L, -2));
+        if (!is_set || lua_type(L, -2) != LUA_TSTRING) continue;
+        const char *name = lua_tostring(L, -2);
+        d.needs |= needs_of_field(name);
+        d.has_timeline |= strcmp(name, "at") == 0;
+        d.only_reacts |= strcmp(name, "reacts") == 0;
     }
-    return add_needs(L, needs);
+    return add_declaration(L, d);
 }
 
 /* inherit(owner, parts): says that a fault or nemesis runs those of this list. Returns the owner. */
 static int core_inherit(lua_State *L) {
-    uint32_t needs = 0;
+    struct declaration d = {0};
     nemesis_log_built(L, 1);
     origin_record(L, 1);
     for (lua_Integer i = 1; lua_rawgeti(L, 2, i) != LUA_TNIL; i++, lua_pop(L, 1)) {
         nemesis_log_used(L, -1);
-        needs |= NEEDS_SOME_FAULT | needs_declared(L, -1);
+        d = declaration_join(d, needs_declared(L, -1));
+        d.has_parts = true;
     }
-    if (!script_of(L)->loaded) return add_needs(L, needs);
+    if (!script_of(L)->loaded) return add_declaration(L, d);
     lua_settop(L, 1);
     return 1;
 }
@@ -124,6 +140,14 @@ void needs_ask(lua_State *L, uint32_t needs) {
     script_fail(L, "the run must start again with %s", describe_need(first));
 }
 
+void needs_require(lua_State *L, uint32_t needs, const char *subject) {
+    struct script *s = script_of(L);
+    struct error e;
+    if (!s->cluster->require || s->cluster->require(s->cluster, needs, subject, &e) == 0) return;
+    s->nemeses.refused = needs;
+    script_fail(L, "%s", e.text);
+}
+
 static void suspect_missing_spares(lua_State *L) {
     const struct script *s = script_of(L);
     if (s->nemeses.running && would_get_spares(&s->scenario) && script_may_reveal_needs(s))
@@ -144,12 +168,8 @@ static int core_too_few_nodes(lua_State *L) {
 /* changes_members(): announces a membership change, before it chooses its slots. */
 static int core_changes_members(lua_State *L) {
     struct script *s = script_of(L);
-    const struct target *t = s->scenario.target;
     needs_ask(L, NEEDS_MEMBERS);
-    if (t && !t->changes_members && s->cluster && !s->cluster->skips_changes) {
-        s->nemeses.refused = NEEDS_MEMBERS;
-        script_fail(L, "this nemesis changes the membership, but %s has a fixed membership: %s", t->name, t->why_fixed);
-    }
+    if (s->cluster && !s->cluster->skips_changes) needs_require(L, NEEDS_MEMBERS, "this nemesis");
     return 0;
 }
 
@@ -170,15 +190,14 @@ const luaL_Reg needs_core[] = {{"declare", core_declare},
  * of earlier releases do not say what the replaced nemeses needed, but they still build them. */
 static bool may_be_shrunk(const struct script *s) {
     const struct scenario *k = &s->scenario;
-    return k->min_ops == 1 &&
-           (k->nemeses ? k->nemeses == 1 && s->load.needs.listed & NEEDS_TIMELINE : k->lists_operations);
+    return k->min_ops == 1 && (k->nemeses ? k->nemeses == 1 && s->load.needs.listed.has_timeline : k->lists_operations);
 }
 
 void needs_read(struct fields *f) {
     struct script *s = script_of(f->L);
     const struct needs *n = &s->load.needs;
-    s->scenario.has_own_nemesis = n->listed & NEEDS_OWN_CODE;
-    uint32_t prepared = n->listed | s->load.options->revealed;
+    s->scenario.has_own_nemesis = n->listed.has_own_code;
+    uint32_t prepared = n->listed.needs | s->load.options->revealed;
     if (may_be_shrunk(s)) prepared |= n->built & (NEEDS_MEMBERS | NEEDS_DISKS);
 
     /* Only the simulated kernel runs differently if it is ready for disk faults. The simulator then only
@@ -194,8 +213,8 @@ void needs_read(struct fields *f) {
     fields_boolean(f, "name_faults", &name_faults);
     if (name_faults || prepared & FAULT_DYNAMIC_NAMES) prepared |= NEEDS_NAMES;
 
-    s->scenario.needs = prepared & NEEDS_CAPABILITIES;
-    s->scenario.certain_needs = n->listed & NEEDS_CAPABILITIES;
+    s->scenario.needs = prepared;
+    s->scenario.certain_needs = n->listed.needs;
     s->scenario.open_needs = has_effect && !(prepared & NEEDS_DISKS) ? NEEDS_DISKS : 0;
     if (!(prepared & NEEDS_NAMES)) s->scenario.open_needs |= s->load.options->name_capabilities;
 }

@@ -332,8 +332,7 @@ static int core_await(lua_State *L) {
     struct error e;
     if (!fields_string(&f, "moment", &n->moment.name))
         script_fail(L, "await: name a moment; `harrow moments` lists them");
-    if (!(s->world->capabilities & FAULT_MOMENTS))
-        script_fail(L, "this world has no %s", fault_capability(FAULT_MOMENTS));
+    needs_require(L, FAULT_MOMENTS, "await");
     if (s->world->ops->wake_at_moment(s->world, n->moment.name, core_nodes_field(&f),
                                       SCRIPT_TAG | (uint64_t)(n - s->nemeses.slots), &e))
         script_fail(L, "%s", e.text);

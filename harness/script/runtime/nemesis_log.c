@@ -10,12 +10,12 @@ void nemesis_log_start(lua_State *L) {
     struct nemesis_log *all = &s->log.all;
     all->nemeses_count = s->scenario.nemeses;
     all->nemeses = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *all->nemeses);
-    s->log.needs = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *s->log.needs);
+    s->log.declared = arena_alloc(&s->arena, (all->nemeses_count + 1) * sizeof *s->log.declared);
     for (uint32_t i = 0; i < all->nemeses_count; i++, lua_pop(L, 1)) {
         lua_rawgeti(L, -1, i + 1);
-        s->log.needs[i] = needs_declared(L, -1);
-        s->load.needs.listed |= s->log.needs[i];
-        bool has_faults = s->log.needs[i] & ~NEEDS_OWN_CODE && !(s->log.needs[i] & NEEDS_NO_EVIDENCE);
+        struct declaration d = s->log.declared[i] = needs_declared(L, -1);
+        s->load.needs.listed = declaration_join(s->load.needs.listed, d);
+        bool has_faults = (d.needs || d.has_parts || d.has_timeline) && !d.only_reacts;
         all->nemeses[i] = (struct nemesis_record){.has_faults = has_faults};
     }
 }

@@ -18,10 +18,13 @@ void operations_read(struct fields *scenario); /* reads the field `operations`; 
 
 /* needs.c */
 extern const luaL_Reg needs_core[];
-uint32_t needs_declared(lua_State *L, int at); /* of a fault or a nemesis */
-void needs_read(struct fields *scenario);      /* sets the scenario's needs; call it after nemesis_log_start */
+struct declaration needs_declared(lua_State *L, int at); /* of a fault or a nemesis */
+struct declaration declaration_join(struct declaration a, struct declaration b);
+void needs_read(struct fields *scenario); /* sets the scenario's needs; call it after nemesis_log_start */
 /* A nemesis is about to use these capabilities. Raises an error if the run must start again to have them. */
 void needs_ask(lua_State *L, uint32_t needs);
+/* Raises an error about `subject` unless the run has them. */
+void needs_require(lua_State *L, uint32_t needs, const char *subject);
 bool would_get_spares(const struct scenario *k);              /* if its run started again for a membership change */
 void needs_note_unknown_node(lua_State *L, lua_Integer node); /* before that error, since it may mean a spare slot */
 

@@ -108,21 +108,11 @@ static void test_free(struct test *t) {
     for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
 }
 
+/* Returns the name of one of these capabilities that the test's target or backend lacks, or NULL. */
 static const char *missing_capability(const struct test *t, uint32_t needs) {
     const struct target *target = target_of(t->options.target);
-    if (needs & FAULT_CORRUPTION && target->routed) return "messages that can be corrupted";
-    if (needs & FAULT_STREAMS && !run_has_stream_faults(&t->options, target)) return fault_capability(FAULT_STREAMS);
-    if (needs & FAULT_SETTINGS && target->runs_in_process && !world_is_real_time(t->options.world))
-        return fault_capability(FAULT_SETTINGS);
-    if (needs & FAULT_NEW_CLUSTER && !target->restores) return fault_capability(FAULT_NEW_CLUSTER);
-    if (needs & FAULT_NEW_CLUSTER && t->options.hosts.names) return "all nodes on one machine";
-    if (needs >> FAULT_MEMBERS & 1 && !target->changes_members) return "a target whose members can change";
-    if (needs >> FAULT_UPKEEP & 1 && !target_task(target, 0)) return fault_capability(1u << FAULT_UPKEEP);
-    if (needs & NEEDS_TWINS && !can_have_twins(target, &t->options.hosts)) return fault_capability(NEEDS_TWINS);
-    uint32_t of_names = needs & FAULT_DYNAMIC_NAMES & ~name_capabilities(target, &t->options.hosts);
-    if (of_names) return fault_capability(of_names);
-    bool can_preempt = !target->runs_in_process && !world_is_real_time(t->options.world);
-    return needs >> FAULT_PREEMPT & 1 && !can_preempt ? fault_capability(1u << FAULT_PREEMPT) : NULL;
+    uint32_t missing = needs & ~capabilities_offered(target, backend_of(target, t->options.world, &t->options.hosts));
+    return missing ? capability_first(missing)->name : NULL;
 }
 
 static bool skips_all_faults(const struct test *t, uint32_t needs) {
@@ -133,17 +123,19 @@ static bool skips_all_faults(const struct test *t, uint32_t needs) {
 /* Returns a declared need of the scenario that the test's target or world lacks, or NULL. The caller frees it. */
 static char *unmet_need(const struct test *t, struct script *script) {
     const struct scenario *scenario = script_scenario(script);
-    uint32_t needs = scenario->certain_needs;
-    const struct target *target = target_of(t->options.target);
-    if (scenario_needs_program(scenario) && !target->maelstrom_workloads) return xstrdup("a node program");
-    bool needs_tolerance = scenario->operation && strcmp(scenario->operation, "byzantine") == 0;
-    if (needs_tolerance && !target_byzantine_max(target, scenario->world.nodes - scenario->world.spares))
-        return xstrdup("a target that tolerates Byzantine nodes");
-    if (scenario->operation && !needs_tolerance && !target_has_operation(target, scenario->operation))
-        return xformat("a target file with the operation `%s`", scenario->operation);
-    if (!scenario->has_own_nemesis && skips_all_faults(t, needs)) return xstrdup(SKIPPED_FAULTS);
-    const char *lacks = missing_capability(t, needs | needs_of_slots(&scenario->world));
-    return lacks ? xstrdup(lacks) : NULL;
+    uint32_t unmet = run_unmet_needs(&t->options, scenario);
+    if (unmet) return xstrdup(capability_first(unmet)->name);
+
+    const struct target *target = scenario->target;
+    const char *declared = scenario->operation;
+    if (declared && strcmp(declared, "byzantine") == 0) {
+        if (!target_byzantine_max(target, scenario->world.nodes - scenario->world.spares))
+            return xstrdup("a target that tolerates Byzantine nodes");
+    } else if (declared && !target_has_operation(target, declared)) {
+        return xformat("a target file with the operation `%s`", declared);
+    }
+    if (!scenario->has_own_nemesis && skips_all_faults(t, scenario->certain_needs)) return xstrdup(SKIPPED_FAULTS);
+    return run_unmet_operation(scenario) ? xformat("the operation `%s`", run_unmet_operation(scenario)) : NULL;
 }
 
 /* A scenario may draw its faults, so the first seed does not speak for the others. */

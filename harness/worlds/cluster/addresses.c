@@ -4,10 +4,6 @@
 
 #include <arpa/inet.h>
 
-uint32_t name_capabilities(const struct target *t, const struct hosts_options *hosts) {
-    return !t->file || hosts->names ? 0 : FAULT_DYNAMIC_NAMES & ~(t->movable ? 0 : FAULT_MOVES);
-}
-
 static int check_lookup_fault(const struct fault_spec *spec, struct error *e) {
     const struct dns_condition *d = &spec->dns;
     if (d->nxdomain + d->hang + d->stale + d->wrong > 1)

@@ -124,17 +124,10 @@ static uint8_t submit_operation(struct world *w, uint32_t client, const struct w
     return cluster_of(w)->driver->submit(cluster_of(w), client, op);
 }
 
-static int refuse_fault(const struct cluster *c, const struct fault_spec *spec, struct error *e) {
-    if (c->world.no_fuse && fault_needs(spec) & FAULT_FUSE)
-        return error_set(e, "this fault needs FUSE: %s", c->world.no_fuse);
-    if (c->target->routed && spec->kind == FAULT_LINK && (spec->link.corrupt_ppm || spec->link.damage_ppm))
-        return error_set(e, "the messages of a node program have no checksums, so they cannot be corrupted");
-    return c->host->ops->refuse ? c->host->ops->refuse(c->host, spec, e) : 0;
-}
-
 static uint32_t fault_begin(struct world *w, const struct fault_spec *spec, struct error *e) {
     struct cluster *c = cluster_of(w);
-    if (refuse_fault(c, spec, e) || addresses_check_fault(c, spec, e)) return 0;
+    if (c->host->ops->refuse && c->host->ops->refuse(c->host, spec, e)) return 0;
+    if (addresses_check_fault(c, spec, e)) return 0;
     inside_read_before_fault(c);
     uint32_t fault = faults_begin(&c->faults, spec, e);
     twins_update_routes(c);
@@ -307,13 +300,8 @@ int cluster_open_host(struct cluster *c, host_maker *make_host, struct error *e)
 static int start_cluster(struct cluster *c, struct error *e) {
     struct host *h = c->host;
     c->world.real_time = h->real_time;
-    c->world.capabilities =
-        (h->capabilities & ~(1u << FAULT_UPKEEP | 1u << FAULT_TWIN | FAULT_DYNAMIC_NAMES)) | FAULT_SETTINGS;
-    if (c->target->restores && h->files->copy_backup) c->world.capabilities |= FAULT_NEW_CLUSTER;
-    if (target_task(c->target, 0)) c->world.capabilities |= 1u << FAULT_UPKEEP;
-    if (can_have_twins(c->target, &c->config.hosts)) c->world.capabilities |= 1u << FAULT_TWIN;
-    if (h->dynamic_names) c->world.capabilities |= name_capabilities(c->target, &c->config.hosts);
-    c->faults.capabilities = c->world.capabilities;
+    c->world.capabilities = capabilities_offered(c->target, h->backend) & ~h->lacks;
+    if (!h->dynamic_names) c->world.capabilities &= ~FAULT_DYNAMIC_NAMES;
     configure_disks(c);
     if (log_times_open(c, e) || inside_open(c, e) || c->driver->open(c, e) || supervisor_start_all(c, e)) {
         h->ops->check_machine(h);

@@ -29,7 +29,6 @@ static int nodes_change_settings(struct cluster *c, uint32_t nodes, const char *
 /* Gives each node the backup of `source`, which the power loss then restores. */
 static int nodes_copy_backup(struct cluster *c, uint8_t source, struct error *e) {
     struct host *h = c->host;
-    if (!h->files->copy_backup) return error_set(e, "harrow cannot restore a backup across hosts; remove --hosts");
     for (uint8_t node = 0; node < c->config.nodes; node++) {
         if (c->node[node].programs != 1) return error_set(e, "harrow cannot restore nodes with named programs");
         if (h->files->copy_backup(h, source, node, e)) return -1;

@@ -92,7 +92,6 @@ int inside_open(struct cluster *c, struct error *e) {
     in->patterns = third_party_log_patterns(c->target->file);
     size_t count = target_moments(c->target, names);
     for (size_t i = 0; i < count; i++) history_moment(c->world.caller.history, names[i], 0);
-    if (count) c->world.capabilities |= FAULT_MOMENTS;
     return (in->matcher = log_matcher_new(c->target->file, e)) ? 0 : -1;
 }
 

@@ -6,15 +6,6 @@
 
 #define RESET_BYTES 54u /* of the frame with which Linux refuses a TCP segment */
 
-enum backend backend_of(const struct target *t, const char *world, const struct hosts_options *hosts) {
-    if (world_is_real_time(world)) return hosts->names ? BACKEND_HOSTS : BACKEND_LOCAL;
-    return t->runs_in_process ? BACKEND_SIMULATOR : BACKEND_KERNEL;
-}
-
-bool can_have_twins(const struct target *t, const struct hosts_options *hosts) {
-    return !hosts->names && !t->services.count;
-}
-
 /* In real time, the original is stopped meanwhile. Otherwise its files would be copied at different moments, and could
  * be in a state that no crash leaves behind. */
 static int copy_disk(struct cluster *c, uint8_t original, uint8_t slot, struct error *e) {

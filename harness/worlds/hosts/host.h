@@ -165,7 +165,8 @@ struct host {
     const struct host_ops *ops;
     const struct host_files *files;
     struct host_user user;
-    uint32_t capabilities; /* the faults that the host supports; see struct world */
+    enum backend backend;
+    uint32_t lacks; /* the capabilities that its machines lack */
     bool real_time;
     bool has_disks;                    /* the nodes' disks may be harrow's file system, and not plain folders */
     uint64_t poll_ns;                  /* how often to ask a node for its status */

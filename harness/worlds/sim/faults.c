@@ -102,8 +102,7 @@ static const struct fault_ops ops = {.link = update_links,
                                      .apply = apply_condition,
                                      .count = collect_evidence,
                                      .start_twin = sim_start_twin,
-                                     .stop_twin = sim_stop_twin,
-                                     .can_lie = true};
+                                     .stop_twin = sim_stop_twin};
 
 void sim_faults_reset(struct sim *s) {
     faults_reset(&s->faults, &ops, s);
@@ -111,10 +110,6 @@ void sim_faults_reset(struct sim *s) {
     s->faults.vacant = &s->world.activity.vacant;
     s->faults.twins = &s->world.activity.twins;
     s->faults.endpoints = s->endpoints;
-    s->world.capabilities &= ~FAULT_NEW_CLUSTER;
-    if (!s->protocol->leaderless && !s->protocol->lacks_restore && !s->variant.forgets)
-        s->world.capabilities |= FAULT_NEW_CLUSTER;
-    s->faults.capabilities = s->world.capabilities;
 }
 
 uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct error *e) {

@@ -5,8 +5,10 @@
 #include <time.h>
 
 #include "harness/worlds/sim/sim_internal.h"
+
 #include "nemesis/capture.h"
 #include "targets/node/catalogue.h"
+#include "targets/target.h"
 
 void sim_hash_word(struct sim *s, uint64_t word) {
     s->world.activity.trace_hash = hash_mix(s->world.activity.trace_hash, word);
@@ -331,6 +333,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     if (c->output.pcap && !s->capture) return -1;
     if (s->capture) capture_begin(s->capture, 0);
     s->world.partial_order = !s->protocol->orders_all;
+    s->world.capabilities = capabilities_offered(target_of(c->target), BACKEND_SIMULATOR);
     prng_seed(&s->network_prng, c->seed, STREAM_NETWORK);
     prng_seed(&s->clients_prng, c->seed, STREAM_CLIENTS);
     prng_seed(&s->boot_prng, c->seed, STREAM_BOOT);
@@ -350,11 +353,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
 
 struct world *sim_new(const struct world_config *c, struct world_caller caller, struct error *e) {
     struct sim *s = xcalloc(1, sizeof *s);
-    s->world = (struct world){
-        .ops = &sim_ops,
-        .caller = caller,
-        .capabilities = (((1u << FAULT_KINDS) - 1) & ~(1u << FAULT_PREEMPT | 1u << FAULT_UPKEEP | 1u << FAULT_DNS)) |
-                        FAULT_WHOLE_DISKS | FAULT_AIMED | FAULT_MOMENTS};
+    s->world = (struct world){.ops = &sim_ops, .caller = caller};
     s->oracle = oracle_new();
     if (sim_reset(&s->world, c, e) != 0) {
         sim_free(&s->world);

@@ -175,7 +175,7 @@ int fake_reset(struct world *w, const struct world_config *c, struct error *e) {
     clear(f);
     *f = (struct fake){.ops = fake_ops, .config = *c, .heap = f->heap, .base = {.caller = w->caller}};
     f->base.ops = &f->ops;
-    f->base.capabilities = ((1u << FAULT_KINDS) - 1) | FAULT_WHOLE_DISKS;
+    f->base.capabilities = UINT32_MAX;
     for (uint32_t i = 0; i < c->nodes; i++)
         f->nodes[i] = (struct node_status){
             .up = true, .role = i == 0 ? ROLE_LEADER : ROLE_FOLLOWER, .term = 1, .applied_index = 9, .last_index = 9};

@@ -111,6 +111,8 @@ int quiet_world_start(struct quiet_world *w, struct script *s, struct history *h
     w->base.caller.history = h;
     static const struct run_options plain;
     injector_start(&w->injector, &plain, script_scenario(s), &w->base, h);
+    w->injector.target = target_of("raft");
+    w->base.capabilities = UINT32_MAX;
     return script_start(s, &w->injector.base, e);
 }
 

@@ -119,8 +119,6 @@ static int open_nodes(struct cluster *c, struct error *e) {
     np->router = router_new();
     rpc_clients_open(np);
     if ((np->epoll = epoll_create1(EPOLL_CLOEXEC)) < 0) return error_set(e, "epoll_create1: %s", strerror(errno));
-    c->world.capabilities = c->faults.capabilities =
-        (c->world.capabilities & ~(FAULT_LINK_FILTERS | FAULT_STREAMS)) | FAULT_AIMED;
     /* They start together, because a message to a node that has not started would be lost. */
     for (uint8_t node = 0; node < c->config.nodes; node++) h->node[node].start_ns = 0;
     if (h->ops->watch_calls && h->ops->watch_calls(h, np->epoll, e)) return -1;

@@ -398,12 +398,8 @@ static void find_capabilities(struct local *l) {
     l->has_filesystem = !l->world->no_fuse;
     l->has_syncs = process_syncs_unavailable() == NULL;
     l->has_clock = process_clock_unavailable() == NULL;
-    uint32_t can =
-        1u << FAULT_LINK | 1u << FAULT_KILL | 1u << FAULT_PAUSE | 1u << FAULT_SLOW | FAULT_LINK_FILTERS | FAULT_STREAMS;
-    if (l->has_clock) can |= 1u << FAULT_CLOCK;
-    if (l->has_filesystem) can |= FAULT_FUSE;
-    if (l->has_filesystem || l->has_syncs) can |= 1u << FAULT_DISK;
-    l->host.capabilities = can;
+    l->host.backend = BACKEND_LOCAL;
+    l->host.lacks = capabilities_machine_lacks(BACKEND_LOCAL, UINT32_MAX);
 }
 
 static int make_confinements(struct local *l, struct error *e) {

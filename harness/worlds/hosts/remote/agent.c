@@ -564,7 +564,7 @@ static int start_host(struct agent *a, const char *folder, int udp, struct error
     o.link[0] = a->link;
     a->tunnel = tunnel_new(&o);
     agent_send(a, FROM_AGENT_READY,
-               json_pack("{s:I, s:s}", "capabilities", (json_int_t)a->host->capabilities, "shortage", shortage.text),
+               json_pack("{s:I, s:s}", "lacks", (json_int_t)a->host->lacks, "shortage", shortage.text),
                bytes_str(folder));
     return 0;
 }

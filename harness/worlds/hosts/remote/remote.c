@@ -107,8 +107,8 @@ static void on_ready(struct peer *p, const struct link_message *m) {
     struct host *h = p->remote->host;
     free(p->folder);
     p->folder = message_text(m);
-    h->capabilities &= (uint32_t)message_number(m, "capabilities");
-    if (~h->capabilities & FAULT_FUSE)
+    h->lacks |= (uint32_t)message_number(m, "lacks");
+    if (h->lacks & FAULT_FUSE)
         h->user.world->no_fuse = "a host lacks it; `harrow doctor --hosts` names the host and the fix";
     const char *shortage = json_string_at(m->json, "shortage");
     if (shortage && *shortage) fprintf(stderr, "harrow: host %s: %s\n", p->name, shortage);
@@ -535,8 +535,8 @@ struct host *remote_host_new(const struct host_user *user, struct error *e) {
     r->ops.count = count_evidence;
     r->ops.count_disk = NULL;
     h->ops = &r->ops;
-    h->capabilities = ~FAULT_STREAMS; /* what all agents can do; a switch sees only one direction of a connection */
-    user->world->no_fuse = NULL;      /* the controller has no disks */
+    h->backend = BACKEND_HOSTS;
+    user->world->no_fuse = NULL; /* the controller has no disks */
     uv_timer_init(h->loop, &r->tick);
     r->tick.data = r;
     if (start_agents(r, e) == 0 && files_open(r, e) == 0) return h;

@@ -166,7 +166,7 @@ int nodes_make(struct simulated *s, struct error *e) {
     bool has_disks = s->config->needs & (1u << FAULT_POWER | 1u << FAULT_DISK);
     if (has_disks && (s->world->no_fuse = filesystem_unavailable())) {
         has_disks = false;
-        h->capabilities &= ~FAULT_FUSE;
+        h->lacks = capabilities_machine_lacks(BACKEND_KERNEL, UINT32_MAX);
     }
     if (mount_tmpfs(s, e)) return -1;
     for (uint8_t i = 0; i < s->nodes; i++) {

@@ -298,7 +298,7 @@ struct host *simulated_host_new(const struct host_user *user, struct error *e) {
     struct host *h = &s->host;
     host_init(h, &simulated_ops, user);
     programs_init(&s->written);
-    h->capabilities = ((1u << FAULT_KINDS) - 1) | FAULT_WHOLE_DISKS | FAULT_LINK_FILTERS | FAULT_STREAMS;
+    h->backend = BACKEND_KERNEL;
     h->poll_ns = STATUS_POLL_NS;
     h->layout.io = &s->io;
     h->reads_below = user->target->folder; /* its scripts and modules are part of the system */

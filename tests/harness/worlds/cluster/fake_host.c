@@ -92,7 +92,7 @@ static struct host *make_host(const struct host_user *user, struct error *e) {
                                         .check_machine = check_machine};
     struct fake_host *t = xcalloc(1, sizeof *t);
     host_init(&t->host, &ops, user);
-    t->host.capabilities = 1u << FAULT_KILL | 1u << FAULT_PAUSE;
+    t->host.backend = BACKEND_LOCAL;
     int failed = !mkdtemp(strcpy(folder, "/tmp/harrow-host-XXXXXX"));
     for (uint8_t node = 0; node < user->config->nodes && !failed; node++)
         failed = host_open_log(&t->host, node, folder, e);

@@ -1,0 +1,179 @@
+/* The table of capabilities; see the header. */
+#include "harness/worlds/capabilities.h"
+
+#include "nemesis/filesystem/filesystem.h"
+#include "nemesis/process/process.h"
+#include "targets/target.h"
+
+#define SIMULATOR (1u << BACKEND_SIMULATOR)
+#define KERNEL (1u << BACKEND_KERNEL)
+#define LOCAL (1u << BACKEND_LOCAL)
+#define HOSTS (1u << BACKEND_HOSTS)
+#define ONE_MACHINE (SIMULATOR | KERNEL | LOCAL)
+#define PROCESSES (KERNEL | LOCAL | HOSTS)
+#define ANYWHERE (ONE_MACHINE | HOSTS)
+
+static const char *lacks_membership(const struct target *t, enum backend b) {
+    return t->changes_members ? NULL : t->why_fixed;
+}
+
+static const char *lacks_upkeep(const struct target *t, enum backend b) {
+    return target_task(t, 0) ? NULL : "use a target file with the field `upkeep`";
+}
+
+static const char *lacks_file(const struct target *t, enum backend b) {
+    return t->file ? NULL : "name a target file or a Compose file with --target";
+}
+
+static const char *lacks_movable_nodes(const struct target *t, enum backend b) {
+    return t->movable ? NULL
+                      : "use nodes without fixed addresses in a Compose file, or a target file with `uses_names`";
+}
+
+static const char *lacks_twins(const struct target *t, enum backend b) {
+    return t->services.count ? "use a target without services" : NULL;
+}
+
+static const char *lacks_lies(const struct target *t, enum backend b) {
+    return t->protocol ? NULL : "use a bundled protocol, or leave out `lies`";
+}
+
+static const char *lacks_packets(const struct target *t, enum backend b) {
+    return t->routed ? "the messages of a node program are not packets; aim a fault with `message`" : NULL;
+}
+
+static const char *lacks_checksums(const struct target *t, enum backend b) {
+    return t->routed ? "the messages of a node program have no checksums; remove network.corrupt and network.storm"
+                     : NULL;
+}
+
+static const char *lacks_message_names(const struct target *t, enum backend b) {
+    return b == BACKEND_SIMULATOR || t->routed ? NULL : "use a bundled protocol in the simulator, or a node program";
+}
+
+static const char *lacks_moments(const struct target *t, enum backend b) {
+    if (b == BACKEND_SIMULATOR || target_moments(t, (const char *[LOG_PATTERNS_MAX]){NULL})) return NULL;
+    return "use a bundled protocol in the simulator, or logs.moments in the target file";
+}
+
+static const char *lacks_restore(const struct target *t, enum backend b) {
+    return t->restores ? NULL : "use a target file with `restore`, or a protocol with a leader and a log on disk";
+}
+
+static const char *lacks_order(const struct target *t, enum backend b) {
+    return t->partial_order ? "it orders only changes that conflict; use another target, such as raft" : NULL;
+}
+
+static const char *lacks_maelstrom(const struct target *t, enum backend b) {
+    return t->maelstrom_workloads ? NULL : "give one, as in --target ./node.py";
+}
+
+static const char *lacks_early_faults(const struct target *t, enum backend b) {
+    if (t->routed) return "a node program must first answer `init`; remove wait_for_ready = false";
+    bool has_setup = t->file && third_party_has(t->file, "setup");
+    return has_setup ? "its `setup` must run undisturbed; remove wait_for_ready = false" : NULL;
+}
+
+static const char *lacks_fuse(enum backend b) {
+    return b == BACKEND_SIMULATOR ? NULL : filesystem_unavailable();
+}
+
+static const char *lacks_clock_patch(enum backend b) {
+    return backend_is_real_time(b) ? process_clock_unavailable() : NULL;
+}
+
+/* Either FUSE or the interception of system calls can delay a sync. */
+static const char *lacks_syncs(enum backend b) {
+    return backend_is_real_time(b) && filesystem_unavailable() ? process_syncs_unavailable() : NULL;
+}
+
+const struct capability capabilities[] = {
+    {CAPABILITY_MAELSTROM, "a node program", "maelstrom", ANYWHERE, lacks_maelstrom},
+    {CAPABILITY_ORDER, "ranges, revisions or leases", NULL, ANYWHERE, lacks_order},
+    {CAPABILITY_TEST_COMMANDS, "test commands", NULL, KERNEL | LOCAL, lacks_file},
+    {CAPABILITY_EARLY_FAULTS, "faults before the nodes are ready", NULL, ANYWHERE, lacks_early_faults},
+    {1u << FAULT_LINK, "link faults", NULL, ANYWHERE},
+    {1u << FAULT_KILL, "kills", NULL, ANYWHERE},
+    {1u << FAULT_PAUSE, "pauses", NULL, ANYWHERE},
+    {1u << FAULT_SLOW, "slow nodes", NULL, ANYWHERE},
+    {1u << FAULT_CLOCK, "clock faults", NULL, ANYWHERE, .machine_lacks = lacks_clock_patch},
+    {1u << FAULT_POWER, "power losses", NULL, ANYWHERE, .machine_lacks = lacks_fuse},
+    {FAULT_WHOLE_DISKS, "full, slow or failing disks", NULL, ANYWHERE, .machine_lacks = lacks_fuse},
+    {1u << FAULT_DISK, "disk faults", NULL, ANYWHERE, .machine_lacks = lacks_syncs},
+    {1u << FAULT_PREEMPT, "preemption of threads", "preempt", KERNEL},
+    {1u << FAULT_MEMBERS, "membership changes", "membership", ANYWHERE, lacks_membership},
+    {1u << FAULT_UPKEEP, "upkeep", "upkeep", PROCESSES, lacks_upkeep},
+    {1u << FAULT_DNS, "faults of name lookups", "dns_faults", KERNEL | LOCAL, lacks_file},
+    {FAULT_DROPS_NAMES, "names that vanish with their node", NULL, KERNEL | LOCAL, lacks_file},
+    {FAULT_MOVES, "new addresses", "new_address", KERNEL | LOCAL, lacks_movable_nodes},
+    {1u << FAULT_TWIN, "twins", "twins", ONE_MACHINE, lacks_twins},
+    {FAULT_LIES, "twins that lie", "lies", SIMULATOR, lacks_lies},
+    {FAULT_LINK_FILTERS, "link filters", NULL, PROCESSES, lacks_packets},
+    /* Across hosts, a switch sees only one direction of a connection. */
+    {FAULT_STREAMS, "faults of HTTP and TCP streams", "stream_faults", KERNEL | LOCAL, lacks_packets},
+    {FAULT_CORRUPTION, "corrupted messages", NULL, ANYWHERE, lacks_checksums},
+    {FAULT_AIMED, "faults aimed at messages", NULL, ANYWHERE, lacks_message_names},
+    {FAULT_MOMENTS, "faults aimed at moments", NULL, ANYWHERE, lacks_moments},
+    {FAULT_SETTINGS, "restarts with another build or other settings", NULL, PROCESSES},
+    {FAULT_NEW_CLUSTER, "restores into a new cluster", "restore", ONE_MACHINE, lacks_restore},
+    {0},
+};
+
+enum backend backend_of(const struct target *t, const char *world, const struct hosts_options *hosts) {
+    if (world_is_real_time(world)) return hosts->names ? BACKEND_HOSTS : BACKEND_LOCAL;
+    return t->runs_in_process ? BACKEND_SIMULATOR : BACKEND_KERNEL;
+}
+
+uint32_t capabilities_offered(const struct target *t, enum backend b) {
+    uint32_t offered = 0;
+    EACH_CAPABILITY(row)
+    if (row->backends >> b & 1 && !(row->target_lacks && row->target_lacks(t, b))) offered |= row->bit;
+    return offered;
+}
+
+uint32_t capabilities_machine_lacks(enum backend b, uint32_t among) {
+    uint32_t lacking = 0;
+    EACH_CAPABILITY(row)
+    if (row->bit & among && row->machine_lacks && row->machine_lacks(b)) lacking |= row->bit;
+    return lacking;
+}
+
+const struct capability *capability_first(uint32_t mask) {
+    EACH_CAPABILITY(row)
+    if (row->bit & mask) return row;
+    return NULL;
+}
+
+const struct capability *capability_of_feature(const char *feature) {
+    EACH_CAPABILITY(row)
+    if (row->feature && strcmp(row->feature, feature) == 0) return row;
+    return NULL;
+}
+
+/* Returns how to get from this backend to one of the others. */
+static const char *way_to_backends(uint32_t others, enum backend b, const struct target *t) {
+    if (b == BACKEND_HOSTS && others & LOCAL) return "remove --hosts";
+    if (others == SIMULATOR) return "use --world sim, without process=true";
+    if (others == KERNEL && !t->runs_in_process) return "use --world sim";
+    if (others == KERNEL) return "add :process=true to the target, in simulated time";
+    return "add :process=true to the target, or use --world local";
+}
+
+int capability_refuse(const char *subject, uint32_t missing, const struct target *t, enum backend b, struct error *e) {
+    static const char *const backend_names[BACKENDS] = {"the simulator", "the simulated kernel", "the local world",
+                                                        "a run across hosts"};
+    const struct capability *row = capability_first(missing);
+    const char *lacker = t->name, *advice = row->target_lacks ? row->target_lacks(t, b) : NULL;
+    if (!advice && !(row->backends >> b & 1)) {
+        lacker = backend_names[b];
+        advice = way_to_backends(row->backends, b, t);
+    } else if (!advice && b == BACKEND_HOSTS) {
+        lacker = "a host";
+        advice = "`harrow doctor --hosts` names the host and the fix";
+    } else if (!advice) {
+        lacker = "this machine";
+        advice = row->machine_lacks ? row->machine_lacks(b) : NULL;
+    }
+    return error_set(e, "%s needs %s, which %s lacks: %s", subject, row->name, lacker,
+                     advice ? advice : "see `harrow doctor`");
+}
