@@ -2,7 +2,7 @@
  * each change, so that an ended fault leaves no stale effect, in whatever order faults begin and end. */
 #include "nemesis/active.h"
 
-#include "base/cluster/service_sets.h"
+#include "base/cluster/members.h"
 
 void faults_reset(struct faults *all, const struct fault_ops *ops, void *world) {
     while (all->slots) all->list[--all->slots].id = 0;
@@ -11,7 +11,6 @@ void faults_reset(struct faults *all, const struct fault_ops *ops, void *world) 
     all->begun = all->dead = 0;
     all->vacant = NULL;
     all->twins = NULL;
-    all->services = NULL;
     all->aims = false;
 }
 
@@ -91,16 +90,6 @@ static struct fault_evidence sum_node_evidence(const struct faults *all, const s
     return sum;
 }
 
-static int check_survivors(const struct faults *all, uint32_t dead, struct error *e) {
-    const struct service *lost = all->services ? service_without_majority(all->services, dead) : NULL;
-    if (lost)
-        return error_set(e, "only a minority of each service can be killed permanently, and %s has %u node%s",
-                         lost->name, mask_count(lost->nodes), plural(mask_count(lost->nodes)));
-    uint32_t nodes = all->twins && all->twins->end ? all->twins->first : all->nodes;
-    if (2 * mask_count(dead) < nodes) return 0;
-    return error_set(e, "only a minority of the %u nodes can be killed permanently", nodes);
-}
-
 static int validate_stream_fault(const struct fault_spec *spec, struct error *e) {
     const struct stream_condition *c = &spec->stream;
     if (spec->filter[0] || spec->message[0]) return error_set(e, "this fault cannot have a filter or a message");
@@ -137,7 +126,6 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
         return error_set(e, "a restore hits all nodes, starts from one of them, and cannot be combined with spares");
     if (spec->kill.grace_ns && spec->kill.failed_starts)
         return error_set(e, "grace and failed_starts cannot be combined in one fault");
-    if (spec->kill.forever && check_survivors(all, all->dead | spec->nodes, e)) return -1;
     if (spec->kill.wipe && (spec->program[0] || spec->kill.grace_ns || spec->kill.forever))
         return error_set(e, "wipe cannot be combined with program, grace or forever in one fault");
     if (spec->crash.flip && spec->crash.truncate_bytes)

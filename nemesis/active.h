@@ -61,8 +61,7 @@ struct faults {
     const struct fault_ops *ops;
     void *world;
     uint32_t nodes, endpoints;
-    const struct services *services; /* of the target; may be NULL */
-    uint32_t dead;                   /* mask of nodes that never start again */
+    uint32_t dead;          /* mask of nodes that never start again */
     const uint32_t *vacant; /* the world's mask of the places without a node, which count as down; may be NULL */
     struct twins *twins;    /* the world's; only with the capability for twins */
     bool aims;              /* whether any fault in this run has named a message type */

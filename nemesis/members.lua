@@ -27,8 +27,8 @@ end
 local function field(_, key)
   if key == "nodes" then return core.member_nodes() end
   if key == "size" then return #core.member_nodes() end
-  if key == "majority" then return #core.members().voters // 2 + 1 end
-  if key == "minority" then return (#core.members().voters - 1) // 2 end
+  if key == "majority" then return (core.majority(#core.members().voters)) end
+  if key == "minority" then return select(2, core.majority(#core.members().voters)) end
 end
 
 -- Returns those of `nodes` that no pending change names.

@@ -29,23 +29,11 @@ function process.kill(who, options)
   return on_program("kill", "kill", who, options)
 end
 
--- Whether the dead would still be a minority of the node's service, or of the cluster, with it and those in `doomed`.
-local function can_spare(cluster, node, doomed)
-  local service = services.of_node(node)
-  local left = service and (#service.nodes - 1) // 2 or cluster.minority
-  local byzantine, outside_quorum = core.byzantine_max(cluster.size)
-  if byzantine > 0 and not service then left = outside_quorum end -- its quorum is larger than a majority
-  for _, other in ipairs((service or cluster).nodes) do
-    if cluster:status(other).dead or core.contains(doomed, other) then left = left - 1 end
-  end
-  return left > 0
-end
-
 --| @function process.destroy(who?) -> Fault
 --| Kills nodes permanently. The `recovers` check and the final reads ignore them.
 --|
---| A majority always stays alive: harrow spares any further nodes, with a warning. The cluster needs at least three
---| nodes.
+--| A majority always stays alive, and so does [a quorum](target-file.md#the-shape-of-a-system): harrow spares any
+--| further nodes, with a warning. The cluster needs at least three nodes.
 --|
 --| In a run with membership changes, harrow skips a `process.destroy` that might leave no majority alive. The fault
 --| counts as having had no effect.
@@ -61,10 +49,10 @@ function process.destroy(who)
       if cluster.minority == 0 then return lib.misfit("process.destroy: the cluster needs at least three nodes") end
       for _, node in ipairs(cluster:pick(who)) do
         if not cluster:status(node).dead then
-          if can_spare(cluster, node, nodes) then
-            nodes[#nodes + 1] = node
-          else
-            core.warn("process.destroy spared a node, because a majority must stay alive", "use more nodes")
+          nodes[#nodes + 1] = node
+          if not core.survives { nodes = nodes } then
+            nodes[#nodes] = nil
+            core.warn("process.destroy spared a node, because a quorum must stay alive", "use more nodes")
           end
         end
       end

@@ -57,7 +57,7 @@ local function add_spares(count)
 end
 
 local function set_nodes(cluster, nodes)
-  cluster.nodes, cluster.size, cluster.majority, cluster.minority = nodes, #nodes, #nodes // 2 + 1, (#nodes - 1) // 2
+  cluster.nodes, cluster.size, cluster.majority, cluster.minority = nodes, #nodes, core.majority(#nodes)
   return cluster
 end
 

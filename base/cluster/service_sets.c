@@ -32,9 +32,3 @@ uint32_t services_siblings(const struct services *all, uint32_t node) {
     const struct service *s = service_of_node(all, node);
     return s ? s->nodes : UINT32_MAX;
 }
-
-const struct service *service_without_majority(const struct services *all, uint32_t lost) {
-    EACH_SERVICE(s, all)
-        if (!s->once && 2 * mask_count(s->nodes & lost) >= mask_count(s->nodes)) return s;
-    return NULL;
-}

@@ -1,4 +1,4 @@
-/* Sets of nodes in a target with services, where each service has its own majority. `all` may have no services. */
+/* Sets of nodes in a target with services. `all` may have no services. */
 #pragma once
 
 #include "base/cluster/members.h"
@@ -14,5 +14,3 @@ uint32_t services_serving_nodes(const struct services *all);
 uint32_t services_separate_members(const struct services *all);
 /* Returns the nodes of the node's service. Without services, all bits are set. */
 uint32_t services_siblings(const struct services *all, uint32_t node);
-/* Returns the first service that has no majority without these nodes, or NULL. */
-const struct service *service_without_majority(const struct services *all, uint32_t lost);

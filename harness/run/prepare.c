@@ -69,6 +69,9 @@ static int start_world(struct runner *r, enum goal goal, struct error *e) {
     if (!r->world) r->world = runner_maker(r)->make(&c, caller, e);
     if (!r->world) return -1;
 
+    uint32_t founders = c.nodes - c.spares;
+    r->world->quorums = quorums_of_target(&r->declared.shape, &r->target->services, founders,
+                                          target_byzantine_max(r->target, founders));
     uint32_t missing =
         run_certain_needs(o, r->scenario) & ~r->world->capabilities; /* for which the machine is to blame */
     return missing ? capability_refuse(o->scenario_name, missing, r->target, r->backend, e) : 0;

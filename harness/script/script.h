@@ -214,6 +214,8 @@ struct script_cluster {
     bool (*transfer)(struct script_cluster *c, uint8_t to, bool is_fault, struct awaited_moment moment);
     /* Returns -1 unless the run has these capabilities. The error begins with `subject`. NULL: it has them all. */
     int (*require)(struct script_cluster *c, uint32_t needs, const char *subject, struct error *e);
+    /* Whether the system survives if these nodes are destroyed, too. NULL: it always does. */
+    bool (*survives)(struct script_cluster *c, uint32_t lost);
 };
 
 /* Starts the nemeses. The wake-ups that they request from the world have SCRIPT_TAG set in their tag. The caller passes

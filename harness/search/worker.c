@@ -262,7 +262,7 @@ static double quorum_round_trip_ms(const struct regions *all, uint32_t from, uin
     for (uint32_t i = 0; i < nodes; i++)
         round_trips_ns[i] = all->one_way_ns[from][all->of_node[i]] + all->one_way_ns[all->of_node[i]][from];
     qsort(round_trips_ns, nodes, sizeof *round_trips_ns, order_u64);
-    uint64_t majority_ns = round_trips_ns[nodes / 2];
+    uint64_t majority_ns = round_trips_ns[quorum_size(nodes, 0) - 1];
     return (double)majority_ns / 1e6;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/cluster/error_kind.h"
 #include "base/cluster/members.h"
+#include "base/cluster/shape.h"
 #include "harness/worlds/capabilities.h"
 #include "harness/worlds/node_events.h"
 #include "harness/worlds/node_states.h"
@@ -316,6 +317,7 @@ struct world {
     const struct world_ops *ops;
     const struct membership_ops *membership; /* NULL if the target's membership is fixed */
     uint32_t capabilities;                   /* of this run; see capabilities.h */
+    struct quorums quorums;                  /* of the target; the run sets them */
     const char *no_fuse;                     /* why this machine lacks FAULT_FUSE, with the cure; or NULL */
     bool real_time;
     bool partial_order;   /* the target orders only conflicting commands: no ranges, revisions or leases */

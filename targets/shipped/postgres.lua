@@ -151,7 +151,9 @@ return {
 
   shape = function(cluster)
     local standbys_read = cluster.settings.reads == "any" and cluster.settings.isolation ~= "serializable"
-    return { leaders = "one", serves = "any", serves_reads = standbys_read and "all" or "any" }
+    -- Nothing replaces the primary. With synchronous standbys, a commit also waits for a majority.
+    return { required = { 1 }, voters = cluster.settings.standbys == "asynchronous" and { 1 } or nil,
+      leaders = "one", serves = "any", serves_reads = standbys_read and "all" or "any" }
   end,
 
   node = function(cluster, node)

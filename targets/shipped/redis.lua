@@ -160,7 +160,8 @@ return {
   promises = function(settings) return { reads = settings.reads == "any" and "stale" or "linearizable" } end,
 
   shape = function(cluster)
-    return { leaders = "one", serves = "any", serves_reads = cluster.settings.reads == "any" and "all" or "any" }
+    local readers = cluster.settings.reads == "any" and "all" or "any"
+    return { voters = { 1 }, leaders = "one", serves = "any", serves_reads = readers } -- nothing replaces the primary
   end,
 
   node = function(cluster, node)

@@ -26,7 +26,7 @@ if [ "$world" = sim ]; then
     expect_none "so nothing is left out" "$(grep 'faults.*left out' out.txt || true)"
     for faults in 'disk.wipe { 1, 2 }' 'disk.truncate "all"' 'all_of(process.destroy(3), disk.wipe(1))'; do
         bundled "c:during($faults, 0.2)"
-        expect_run "no system survives $faults" '[02]' 'only a minority of the voters can be without their data'
+        expect_run "no system survives $faults" '[02]' 'only a minority of the voters can be wiped or truncated'
     done
     for mistake in 'disk.damage(1, { file = 7 })|file must be a name' 'disk.truncate(1, { bytes = 0 })|truncate' \
         'c:inject { kind = "power", nodes = { 1 }, file = "a" }|file needs flip or truncate' \

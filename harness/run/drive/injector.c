@@ -72,15 +72,20 @@ static uint32_t add_to_history(struct injector *in, const struct fault_request *
     return record;
 }
 
-/* Returns the nodes that cannot talk to a majority of some service. Other services forward no messages. */
-static uint32_t cut_off_from_a_service(const struct services *all, const uint32_t *cuts) {
-    uint32_t nodes = first_nodes(services_size(all)), cut_off = 0;
-    EACH_PLACE(node, nodes) {
-        uint32_t lost = cuts[node];
-        EACH_PLACE(other, nodes) lost |= (cuts[other] >> node & 1) << other;
-        if (service_without_majority(all, lost & ~(1u << node))) cut_off |= 1u << node;
-    }
-    return cut_off;
+static uint32_t current_voters(const struct injector *in) {
+    return first_nodes(in->config->nodes - in->config->twins) & ~in->base.world->roster.non_voters &
+           ~services_one_shot_nodes(&in->target->services);
+}
+
+static bool survives_loss(const struct injector *in, uint32_t lost) {
+    return quorums_survive(&in->base.world->quorums, current_voters(in), lost);
+}
+
+/* Returns the nodes to or from which this one has no link. */
+static uint32_t unlinked_nodes(uint32_t nodes, const uint32_t *cuts, uint32_t node) {
+    uint32_t lost = cuts[node];
+    EACH_PLACE(other, first_nodes(nodes)) lost |= (cuts[other] >> node & 1) << other;
+    return lost & ~(1u << node);
 }
 
 static void update_partition_sides(struct injector *in) {
@@ -100,11 +105,12 @@ static void update_partition_sides(struct injector *in) {
     EACH_PLACE(node, w->roster.non_members | services_one_shot_nodes(&in->target->services))
         cut[node] = UINT32_MAX; /* they do not connect two sides */
     sides_of(nodes, cut, sides);
-    uint32_t voters = first_nodes(nodes) & ~w->roster.non_voters;
     w->roster.minority = 0;
-    EACH_PLACE(node, first_nodes(nodes) & ~w->roster.non_members)
-        if (2 * mask_count(sides[node] & voters) <= mask_count(voters)) w->roster.minority |= 1u << node;
-    if (in->target->services.count) w->roster.minority = cut_off_from_a_service(&in->target->services, w->roster.cuts);
+    EACH_PLACE(node, first_nodes(nodes) & ~w->roster.non_members) {
+        /* One service forwards no messages for another. */
+        uint32_t lost = in->target->services.count ? unlinked_nodes(nodes, w->roster.cuts, node) : ~sides[node];
+        if (!survives_loss(in, lost)) w->roster.minority |= 1u << node;
+    }
     for (uint32_t node = 0; node < nodes && in->config->clients_stay_on_side; node++)
         w->roster.other_sides[node] = w->roster.non_members >> node & 1 ? 0 : ~sides[node] & ~w->roster.non_members;
 }
@@ -148,6 +154,25 @@ static bool would_destroy_quorum(const struct script_cluster *c, const struct fa
     return true;
 }
 
+/* Returns -1 unless the system survives without these nodes. `how` says what would happen to them. */
+static int check_loss(const struct injector *in, uint32_t lost, const char *how, struct error *e) {
+    if (survives_loss(in, lost)) return 0;
+    struct quorum q = quorums_first_unmet(&in->base.world->quorums, current_voters(in), ~lost);
+    if (!q.size || (q.nodes == current_voters(in) && !quorum_is_met(majority_quorum(q.nodes), ~lost)))
+        return error_set(e, "only a minority of the voters can be %s", how);
+    if (q.required & lost)
+        return error_set(e, "%s cannot be %s, because every quorum needs it", node_names_of(q.required & lost).text,
+                         how);
+    return error_set(e, "%s cannot be %s, because a quorum is %u of %s", node_names_of(q.nodes & lost).text, how,
+                     q.size, node_names_of(q.nodes).text);
+}
+
+/* With fixed members, a scenario knows which nodes it may destroy. */
+static int check_destruction(const struct injector *in, const struct fault_spec *spec, struct error *e) {
+    if (spec->kind != FAULT_KILL || !spec->kill.forever || in->base.membership) return 0;
+    return check_loss(in, in->base.world->roster.dead | spec->nodes, "killed permanently", e);
+}
+
 /* A scenario cannot know how many different nodes a selector such as "leader" will name. So this is not an error. */
 static bool lacks_twin_slot(struct world *w, const struct fault_spec *spec, const char *name) {
     static const char why[] = "a twin was left out, because more nodes would have had one than the scenario's `twins` "
@@ -179,7 +204,7 @@ static void note_lost_data(struct injector *in, uint32_t nodes) {
         in->lost_until_index[node] = highest_index(in, services_siblings(&in->target->services, node));
 }
 
-/* An acknowledged write may be on only a majority of the voters, so fewer than half may be without their data. A node
+/* An acknowledged write may be on only a quorum, so the nodes that are without their data count as lost. A node
  * has it back once it reports an index beyond all that existed when it lost it; an equal one may be an old report. */
 static bool would_lose_data(struct injector *in, const struct fault_spec *spec, const char *name) {
     struct world *w = in->base.world;
@@ -190,13 +215,9 @@ static bool would_lose_data(struct injector *in, const struct fault_spec *spec, 
             in->lost_data &= ~(1u << node);
     }
 
-    uint32_t voters = first_nodes(in->config->nodes) & ~w->roster.non_voters;
-    uint32_t lost = (in->lost_data | w->roster.dead | spec->nodes) & voters;
-    if (2 * mask_count(lost) < mask_count(voters) && !service_without_majority(&in->target->services, lost))
-        return false;
-    world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name,
-                    in->target->services.count ? "only a minority of each service can be without its data"
-                                               : "only a minority of the voters can be without their data");
+    struct error why;
+    if (check_loss(in, in->lost_data | w->roster.dead | spec->nodes, "wiped or truncated", &why) == 0) return false;
+    world_no_effect(w, (uint8_t)__builtin_ctz(spec->nodes), name, why.text);
     return true;
 }
 
@@ -204,7 +225,7 @@ static bool would_lose_data(struct injector *in, const struct fault_spec *spec, 
  * that out of a crash, and returns whether there were any. */
 static bool spare_majority(struct injector *in, struct fault_spec *spec) {
     if (!in->target->forgets || !may_crash(spec)) return false;
-    uint32_t nodes = in->config->nodes, tolerated = (nodes - 1) / 2, failed = 0, wanted = spec->nodes;
+    uint32_t nodes = in->config->nodes, failed = 0, wanted = spec->nodes;
     for (uint8_t node = 0; node < nodes; node++) {
         struct node_status status = in->base.world->ops->node_status(in->base.world, node);
         if (!status.up || status.recovering) failed |= 1u << node;
@@ -213,13 +234,13 @@ static bool spare_majority(struct injector *in, struct fault_spec *spec) {
     for (uint32_t i = 0; i < nodes; i++) {
         uint32_t node = (i + in->spared.faults) % nodes; /* not always the same nodes */
         if (!(wanted >> node & 1)) continue;
-        if (mask_count(failed | 1u << node) <= tolerated)
+        if (survives_loss(in, failed | 1u << node))
             failed |= 1u << node;
         else
             spec->nodes &= ~(1u << node);
     }
     in->spared.faults += spec->nodes != wanted;
-    in->spared.too_wide |= mask_count(wanted) > tolerated;
+    in->spared.too_wide |= !survives_loss(in, wanted);
     return spec->nodes != wanted;
 }
 
@@ -352,6 +373,10 @@ static int require_capabilities(struct script_cluster *c, uint32_t needs, const 
     return capability_refuse(subject, missing, in->target, backend, e);
 }
 
+static bool survives_for_script(struct script_cluster *c, uint32_t lost) {
+    return survives_loss((struct injector *)c, c->world->roster.dead | lost);
+}
+
 static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_t *record, struct error *e) {
     struct injector *in = (struct injector *)c;
     assert(!r.takes_over || r.predecessor < c->history->faults_count);
@@ -361,7 +386,9 @@ static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_
     bool left_out = skipped || ((spared || r.takes_over) && !r.spec.nodes) ||
                     lacks_twin_slot(c->world, &r.spec, r.name) || would_destroy_quorum(c, &r.spec, r.name) ||
                     (!r.takes_over && would_lose_data(in, &r.spec, r.name));
-    if (!left_out && require_capabilities(c, fault_needs(&r.spec), "this fault", e)) return -1;
+    if (!left_out &&
+        (require_capabilities(c, fault_needs(&r.spec), "this fault", e) || check_destruction(in, &r.spec, e)))
+        return -1;
     if (r.spec.kind == FAULT_MEMBERS && !left_out) return begin_change(in, r, record, e);
     struct injected_fault fault = {0};
     uint8_t leader = in->options->journal ? c->world->ops->leader(c->world) : NODE_NONE; /* the fault may kill it */
@@ -417,7 +444,7 @@ void injector_watch_transfer(struct injector *in) {
 void injector_start(struct injector *in, const struct run_options *o, const struct scenario *k, struct world *w,
                     struct history *h) {
     *in = (struct injector){.base = {w, h, .begin = begin_fault, .end = end_fault, .transfer = transfer_leadership,
-                                     .require = require_capabilities},
+                                     .require = require_capabilities, .survives = survives_for_script},
                             .options = o,
                             .config = &k->world,
                             .target = k->target};

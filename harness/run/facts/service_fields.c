@@ -66,6 +66,7 @@ static const struct field group_fields[] = {
     {FIELD(shape_group, nodes, AS_NODES)},
     {FIELD(shape_group, voters, AS_NODES)},
     {FIELD(shape_group, quorum, AS_INTEGER)},
+    {FIELD(shape_group, required, AS_NODES)},
     {FIELD(shape_group, leaders, AS_INTEGER), .below = LEADERS_ANY + 1},
     {FIELD_ARRAY(shape_group, duties, AS_OBJECT), duty_fields},
     {0},

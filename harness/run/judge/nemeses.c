@@ -423,11 +423,11 @@ struct check_result crashes_check(const struct facts *f) {
     const struct nemesis_facts *n = &f->nemeses;
     if (!n->crashes_spared) return NOTHING_TO_REPORT;
     bool untested = n->crash_too_wide && !n->drawn && !n->optional;
-    struct check_result out =
-        check_note("crashes",
-                   "%s loses a node's state in a crash, so at most %u of %u nodes may be down or recovering; %u "
-                   "fault%s spared nodes",
-                   n->target, (f->nodes - 1) / 2, f->nodes, n->crashes_spared, plural(n->crashes_spared));
+    struct check_result out = check_note(
+        "crashes",
+        "%s loses a node's state in a crash, so at most %u of %u nodes may be down or recovering; %u "
+        "fault%s spared nodes",
+        n->target, f->nodes - quorum_size(f->nodes, 0), f->nodes, n->crashes_spared, plural(n->crashes_spared));
     if (!untested) return as_weakened(out);
     out.verdict = VERDICT_UNKNOWN;
     out.reason = "the scenario crashes more nodes than the target tolerates";

@@ -28,7 +28,7 @@ static uint32_t refusing_nodes(const struct service_pattern *all, size_t class) 
 static struct duty guess_duty(const struct shape_evidence *e, size_t class) {
     const struct service_pattern *p = &e->patterns[class];
     bool overlapped = p->returns > 0 || mask_count(e->asked) == 1;
-    bool all_serve = 2 * mask_count(p->serving) > mask_count(e->asked) &&
+    bool all_serve = mask_count(p->serving) >= majority_quorum(e->asked).size &&
                      (p->turned_away ? p->took_turns && p->returns >= TURNS_MIN : overlapped);
     return (struct duty){.nodes = all_serve ? e->slots : 0,
                          .may_refuse = mask_count(refusing_nodes(e->patterns, class))};
@@ -88,7 +88,7 @@ static struct compared_nodes declared_compared(const struct shape *s, const stru
 /* Divides the nodes by their kind and `group`. A node that is alone may be a witness of the others, so then they all
  * remain one group. */
 static void divide_nodes(struct shape *s, struct shape_group defaults, const struct shape_evidence *e) {
-    bool is_divided = !e->is_one_cluster && !defaults.voters && !defaults.quorum;
+    bool is_divided = !e->is_one_cluster && !defaults.voters && !defaults.quorum && !defaults.required;
     EACH_PLACE(node, e->slots) is_divided &= mask_count(e->named[node] & e->slots) > 1;
     s->count = 0;
     for (uint32_t rest = e->slots; rest && s->count < SHAPE_GROUPS_MAX; rest &= ~defaults.nodes) {
@@ -154,8 +154,9 @@ void shape_describe(const struct shape *s, struct buffer *out) {
                                           "any number of leaders"};
     for (const struct shape_group *g = s->groups; g < s->groups + s->count; g++) {
         if (s->count > 1) buffer_printf(out, "%sgroup %s: ", g > s->groups ? "\n" : "", g->name);
-        buffer_printf(out, "a quorum is %u of %s%s; %s", group_quorum(g), node_names_of(group_voters(g)).text,
-                      s->guesses_groups ? " (guessed)" : "",
+        buffer_printf(out, "a quorum is %u of %s", group_quorum(g).size, node_names_of(group_voters(g)).text);
+        if (g->required) buffer_printf(out, ", with %s", node_names_of(g->required).text);
+        buffer_printf(out, "%s; %s", s->guesses_groups ? " (guessed)" : "",
                       s->guesses_shards ? "independent shards (guessed)" : leaders[g->leaders]);
         describe_duty("writes", g->duties[REQUEST_WRITE], out);
         describe_duty("reads", g->duties[REQUEST_READ], out);

@@ -626,8 +626,24 @@ static int core_byzantine_max(lua_State *L) {
     lua_Integer size = lua_tointeger(L, 1);
     uint32_t tolerated = t && size >= 1 && size <= NODES_MAX ? target_byzantine_max(t, (uint32_t)size) : 0;
     lua_pushinteger(L, tolerated);
-    lua_pushinteger(L, size - byzantine_quorum((uint32_t)size, tolerated));
+    lua_pushinteger(L, size - quorum_size((uint32_t)size, tolerated));
     return 2;
+}
+
+/* majority(voters): returns the size of a majority of so many voters, and that of the largest minority. */
+static int core_majority(lua_State *L) {
+    lua_Integer voters = luaL_checkinteger(L, 1), majority = quorum_size((uint32_t)voters, 0);
+    lua_pushinteger(L, majority);
+    lua_pushinteger(L, voters - majority);
+    return 2;
+}
+
+/* survives { nodes = ... }: whether the system survives if these nodes are destroyed, besides the dead ones. */
+static int core_survives(lua_State *L) {
+    struct script_cluster *c = script_of(L)->cluster;
+    struct fields f = fields_of(L, 1, "survives");
+    lua_pushboolean(L, !c->survives || c->survives(c, core_nodes_field(&f)));
+    return 1;
 }
 
 void core_open(lua_State *L) {
@@ -645,6 +661,8 @@ void core_open(lua_State *L) {
                                          {"member_nodes", core_member_nodes},
                                          {"fixed", core_fixed},
                                          {"byzantine_max", core_byzantine_max},
+                                         {"majority", core_majority},
+                                         {"survives", core_survives},
                                          {"contains", core_list_contains},
                                          {"without", core_list_without},
                                          {"words", core_words},

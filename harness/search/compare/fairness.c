@@ -47,7 +47,7 @@ static void set_fair_size(const struct compare *k, struct target_runs *s) {
     for (size_t i = 0; i < s->options.sets_count; i++)
         if (strcmp(s->sets[i].key, "nodes") == 0) return;
 
-    uint32_t nodes = cluster_size(&other->options), fair = (nodes - 1) / 2 * 3 + 1;
+    uint32_t nodes = cluster_size(&other->options), fair = 3 * (nodes - quorum_size(nodes, 0)) + 1;
     if (fair <= nodes || cluster_size(&s->options) != nodes) return;
     snprintf(s->fair_size, sizeof s->fair_size, "%u", fair);
     s->sets[s->options.sets_count++] = (struct script_set){"nodes", s->fair_size};

@@ -336,7 +336,6 @@ struct world *cluster_new_with(const struct world_config *config, struct world_c
     c->faults.vacant = &c->world.activity.vacant;
     c->faults.twins = &c->world.activity.twins;
     c->faults.nodes = config->nodes;
-    c->faults.services = &c->target->services;
     c->faults.endpoints = regions_endpoints(&config->regions, config->nodes);
     machine_begin(&c->machine, &c->world);
     int failed = driver->open_host ? driver->open_host(c, make_host, e) : cluster_open_host(c, make_host, e);

@@ -16,19 +16,19 @@ static struct prospect open_changes(const struct membership *m, const struct cha
     return p;
 }
 
-static bool keeps_majority(uint32_t voters, struct prospect p, uint32_t healthy) {
+static bool keeps_quorum_of(const struct membership *m, uint32_t voters, struct prospect p, uint32_t healthy) {
     uint32_t worst = (voters | (p.gain & ~healthy)) & ~(p.lose & healthy);
-    return 2 * mask_count(worst & healthy) > mask_count(worst);
+    return quorums_can_serve(&m->world->quorums, worst, healthy);
 }
 
-static bool keeps_quorum(const struct members *members, struct prospect p, uint32_t healthy) {
-    return keeps_majority(members->voters, p, healthy) &&
-           (!members->outgoing || keeps_majority(members->outgoing, (struct prospect){0}, healthy));
+static bool keeps_quorum(const struct membership *m, struct prospect p, uint32_t healthy) {
+    return keeps_quorum_of(m, m->current.voters, p, healthy) &&
+           (!m->current.outgoing || keeps_quorum_of(m, m->current.outgoing, (struct prospect){0}, healthy));
 }
 
 static bool is_safe_with(const struct membership *m, const struct change *c, struct prospect p, uint32_t healthy) {
     uint32_t after = (m->current.voters | c->wanted.add) & ~(c->wanted.learners | c->wanted.remove);
-    return keeps_quorum(&m->current, p, healthy) && keeps_majority(after, p, healthy);
+    return keeps_quorum(m, p, healthy) && keeps_quorum_of(m, after, p, healthy);
 }
 
 /* Returns the nodes that have a link to and from this one, which includes itself. */
@@ -51,13 +51,13 @@ enum safety guard_change(const struct membership *m, const struct change *c) {
 
 bool membership_may_destroy(const struct membership *m, uint32_t nodes) {
     uint32_t dead = views_dead(m) | (nodes & ~m->world->activity.vacant);
-    /* A world also limits the dead nodes to a minority of all places. */
-    return 2 * mask_count(m->world->roster.dead | nodes) < m->places &&
-           keeps_quorum(&m->current, open_changes(m, NULL), ~dead);
+    /* A change may give any slot a vote later. */
+    return quorums_survive(&m->world->quorums, first_nodes(m->places), m->world->roster.dead | nodes) &&
+           keeps_quorum(m, open_changes(m, NULL), ~dead);
 }
 
 bool guard_quorum_lost(const struct membership *m) {
     bool forced = false;
     for (size_t i = 0; i < m->count; i++) forced |= m->changes[i].wanted.force && m->changes[i].asked;
-    return forced && views_dead(m) && !keeps_quorum(&m->current, open_changes(m, NULL), ~views_dead(m));
+    return forced && views_dead(m) && !keeps_quorum(m, open_changes(m, NULL), ~views_dead(m));
 }

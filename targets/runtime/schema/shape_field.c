@@ -17,7 +17,7 @@ struct shape_reader {
 
 struct written_group { /* or the defaults of all groups */
     const char *name;
-    uint32_t nodes, voters, quorum;
+    uint32_t nodes, voters, quorum, required;
     uint8_t leaders;
     struct duty serves, serves_reads;
 };
@@ -79,6 +79,7 @@ static void read_leaders(const struct schema_reader *r, void *choice) {
  *| @option name string|integer = its position in the list -- what `group_of` and the results call it
  *| @option voters (integer|Node)[] = as in the shape -- those of its nodes that count towards a quorum
  *| @option quorum integer = as in the shape -- how many voters it needs to serve
+ *| @option required (integer|Node)[] = as in the shape -- those of its nodes without which it cannot serve
  *| @option leaders "none"|"one"|"any" = as in the shape -- how many of its nodes lead
  *| @option serves "all"|"any"|(integer|Node)[] = as in the shape -- the nodes that must serve its keys
  *| @option serves_reads "all"|"any"|(integer|Node)[] = as for serves -- the same for reads */
@@ -87,6 +88,7 @@ static const struct schema_field group_fields[] = {
     {"name", SCHEMA_TEXT, AT(name)},
     {"voters", SCHEMA_TABLE, AT(voters), .read = read_nodes},
     {"quorum", SCHEMA_INTEGER, AT(quorum), .low = 1, .high = MEMBERS_MAX},
+    {"required", SCHEMA_TABLE, AT(required), .read = read_nodes},
     {"leaders", SCHEMA_CHOICE, AT(leaders), .choices = leader_counts, .read = read_leaders},
     {"serves", SCHEMA_ANY, AT(serves), .read = read_duty},
     {"serves_reads", SCHEMA_ANY, AT(serves_reads), .read = read_duty},
@@ -95,9 +97,10 @@ static const struct schema_field group_fields[] = {
 static const struct schema_field group_item = {.type = SCHEMA_TABLE, .fields = group_fields};
 
 /*| @type Shape [target-files/target-shapes]
- *| What the nodes of a system owe. With `groups`, the first five fields are the defaults of each group.
+ *| What the nodes of a system owe. With `groups`, the first six fields are the defaults of each group.
  *| @option voters (integer|Node)[] = all nodes -- the nodes that count towards a quorum
  *| @option quorum integer = a majority -- how many voters the system needs to serve
+ *| @option required (integer|Node)[] = none -- the nodes that every quorum must include
  *| @option leaders "none"|"one"|"any" = guessed -- how many nodes lead once the system has recovered
  *| @option serves "all"|"any"|(integer|Node)[] = guessed -- the nodes that must serve requests: all that clients
  *|   connect to, any one of them, or those in the list
@@ -107,6 +110,7 @@ static const struct schema_field group_item = {.type = SCHEMA_TABLE, .fields = g
 static const struct schema_field shape_fields[] = {
     {"voters", SCHEMA_TABLE, AT(voters), .read = read_nodes},
     {"quorum", SCHEMA_INTEGER, AT(quorum), .low = 1, .high = MEMBERS_MAX},
+    {"required", SCHEMA_TABLE, AT(required), .read = read_nodes},
     {"leaders", SCHEMA_CHOICE, AT(leaders), .choices = leader_counts, .read = read_leaders},
     {"serves", SCHEMA_ANY, AT(serves), .read = read_duty},
     {"serves_reads", SCHEMA_ANY, AT(serves_reads), .read = read_duty},
@@ -135,6 +139,7 @@ static void add_group(const struct schema_reader *r, const struct written_group 
     struct shape_group g = {.nodes = own->nodes,
                             .voters = own->voters ? own->voters : all->voters & nodes,
                             .quorum = own->quorum ? own->quorum : all->quorum,
+                            .required = own->required ? own->required : all->required & nodes,
                             .leaders = own->leaders ? own->leaders : all->leaders,
                             .duties = {reads, serves, serves}};
     const char *name = own->name ? own->name : lua_pushfstring(r->L, "%d", (int)s->count + 1);
@@ -146,12 +151,14 @@ static void add_group(const struct schema_reader *r, const struct written_group 
     uint32_t voters = mask_count(g.voters ? g.voters : nodes);
     if (g.voters & ~nodes || (all->voters && !g.voters))
         schema_fail(r, "groups", "the voters of group %s must be some of its nodes", g.name);
+    if (g.required & ~nodes)
+        schema_fail(r, "groups", "the required nodes of group %s must be some of its nodes", g.name);
     if (g.quorum > voters)
         schema_fail(r, own->nodes ? "groups" : "quorum", "a quorum of %u is impossible with %u voter%s", g.quorum,
                     voters, plural(voters));
-    if (state_of(r->L)->cluster->spares && (g.nodes || g.voters || g.quorum))
+    if (state_of(r->L)->cluster->spares && group_is_fixed(&g))
         schema_fail(r, NULL,
-                    "`groups`, `voters` and `quorum` are fixed, but this scenario changes the membership; "
+                    "`groups`, `voters`, `quorum` and `required` are fixed, but this scenario changes the membership; "
                     "remove them, so that harrow uses `list_members`");
     s->groups[s->count++] = g;
 }

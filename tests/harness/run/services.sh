@@ -122,9 +122,9 @@ expect_run "but one on a service that is" 0 'verdict +valid'
 
 target
 go '' 'nemesis = timeline { { "kill", at = 1, nodes = 1, forever = true } },'
-expect_run "the only database cannot be destroyed" 254 'a minority of each service .* db has 1 node'
+expect_run "the only database cannot be destroyed" 254 'db cannot be killed permanently, .* is 1 of db'
 go '' "$(during 'disk.wipe(1)')"
-expect_run "nor wiped" 2 'only a minority of each service can be without its data'
+expect_run "nor wiped" 2 'db cannot be wiped or truncated, because a quorum is 1 of db'
 
 go 'minority_refuses {}'
 expect_run "a check that cannot judge is refused" 254 'minority_refuses: each service has its own majority'

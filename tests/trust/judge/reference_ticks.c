@@ -88,6 +88,7 @@ static bool has_quorums(const struct table *t, uint32_t set) {
     EACH_PLACE(i, t->quorums.groups) {
         const struct shape_group *g = &t->shape.groups[i];
         uint32_t votes = mask_count(set & voters_of(g));
+        if ((set & g->required) != g->required) continue;
         if (g->quorum ? votes >= g->quorum : 2 * votes > mask_count(voters_of(g))) reached |= 1u << i;
     }
     if (t->quorums.needs_asked_node && !(set & t->asked)) return false;
@@ -104,7 +105,7 @@ static struct active_faults faults_at(const struct ticks *ticks, int tick) {
     }
     if (t->byzantine_quorum) a.voters = t->correct_nodes;
     if (t->quorums.groups) a.voters = t->quorums.needs_asked_node ? t->asked : 0;
-    EACH_PLACE(g, t->quorums.groups) a.voters |= voters_of(&t->shape.groups[g]);
+    EACH_PLACE(g, t->quorums.groups) a.voters |= voters_of(&t->shape.groups[g]) | t->shape.groups[g].required;
     EACH_ROW(m, t->members)
         if (m->from <= tick) a.voters = m->voters, a.members = m->voters | m->learners;
     EACH_ROW(f, t->faults)

@@ -182,8 +182,9 @@ void table_print(const struct table *t) {
         printf("  service %s%s%s, of which %u are needed\n", node_names_of(s->nodes).text, s->serves ? ", serves" : "",
                s->nodes & t->not_judged ? "" : ", judged", t->needed[s - t->services.list]);
     for (const struct shape_group *g = t->shape.groups; g < t->shape.groups + t->shape.count; g++)
-        printf("  group %s, voters %s, quorum %u, leaders %d, clients ask %s\n", node_names_of(g->nodes).text,
-               node_names_of(g->voters).text, g->quorum, g->leaders, node_names_of(g->nodes & t->asked).text);
+        printf("  group %s, voters %s, required %s, quorum %u, leaders %d, clients ask %s\n",
+               node_names_of(g->nodes).text, node_names_of(g->voters).text, node_names_of(g->required).text, g->quorum,
+               g->leaders, node_names_of(g->nodes & t->asked).text);
     EACH_ROW(f, t->faults) print_fault(t, f);
     EACH_ROW(m, t->members)
         printf("  %d voters %s, learners %s\n", m->from, node_names_of(m->voters).text,

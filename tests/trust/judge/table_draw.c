@@ -357,6 +357,7 @@ static void add_group(struct table *t, struct prng *r, uint32_t nodes) {
     struct shape_group g = {{(char)('a' + t->shape.count)}, nodes, .leaders = LEADERS_ONE};
     if (one_in(r, 2)) g.voters = nodes & (uint32_t)prng_next(r);
     if (one_in(r, 2)) g.quorum = (uint32_t)draw_between(r, 1, (int)mask_count(group_voters(&g)));
+    if (one_in(r, 4)) g.required = nodes & (uint32_t)prng_next(r) & (uint32_t)prng_next(r);
     if (t->shape.count) g.leaders = (uint8_t)draw_between(r, LEADERS_NONE, LEADERS_ANY);
     EACH_PLACE(n, nodes) t->groups[n] = nodes;
     t->shape.groups[t->shape.count++] = g;

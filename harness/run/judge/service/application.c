@@ -95,7 +95,7 @@ struct subject subject_of(const struct facts *f, const struct service_check *k, 
     EACH_SERVICE(s, all) {
         if (s->once || s->is_suite || s->nodes & unused) continue;
         uint64_t failover_ns = f->service.failover_of_node_ns[__builtin_ctz(s->nodes)];
-        uint32_t size = mask_count(s->nodes) / 2 + 1;
+        uint32_t size = majority_quorum(s->nodes).size;
         if (s->nodes & out.nodes) {
             size = k->quorum ? k->quorum : k->during ? 1 : size;
             out.failover_ns = MAX(out.failover_ns, failover_ns);
@@ -104,7 +104,7 @@ struct subject subject_of(const struct facts *f, const struct service_check *k, 
             if (!failover_ns) size = mask_count(s->nodes); /* nothing would replace a lost primary */
             others_ns = MAX(others_ns, failover_ns);
         }
-        out.quorums[out.quorums_count++] = (struct quorum){s->nodes, size};
+        out.quorums.list[out.quorums.count++] = (struct quorum){s->nodes, size};
     }
     out.failover_ns = promises ? out.failover_ns + others_ns : 0;
     return out;

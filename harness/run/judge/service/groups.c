@@ -33,7 +33,7 @@ static uint32_t groups_with_requests(const struct service_facts *s) {
 struct subject subject_of_group(const struct facts *f, const struct service_check *k, uint8_t group) {
     struct subject out = {UINT32_MAX, .failover_ns = f->service.failover_ns};
     if (f->service.byzantine_quorum && k->kind != SERVICE_MINORITY_REFUSES) /* a faulty node may help, but need not */
-        out.quorums[out.quorums_count++] =
+        out.quorums.list[out.quorums.count++] =
             (struct quorum){f->service.correct_nodes & first_nodes(f->nodes), f->service.byzantine_quorum};
     if (!f->service.evidence.slots) return out;
     struct shape shape = shape_complete(&f->service.declared, &f->service.evidence);
@@ -42,21 +42,19 @@ struct subject subject_of_group(const struct facts *f, const struct service_chec
 
     /* If all nodes are alike, a majority is one of the current voters. */
     const struct shape_evidence *e = &f->service.evidence;
-    if (shape.count == 1 && own->nodes == e->slots && !own->voters && !own->quorum &&
+    if (shape.count == 1 && own->nodes == e->slots && !own->voters && !own->quorum && !own->required &&
         (e->is_one_cluster || e->asked == e->slots))
         return out;
 
     /* A group without keys may be a tier that all requests use. */
     uint32_t needed = group ? 1u << (group - 1) : first_nodes(shape.count);
     if (group && is_of_outages(k)) needed |= first_nodes(shape.count) & ~groups_with_requests(&f->service);
-    EACH_PLACE(i, needed)
-        out.quorums[out.quorums_count++] =
-            (struct quorum){group_voters(&shape.groups[i]), group_quorum(&shape.groups[i])};
+    EACH_PLACE(i, needed) out.quorums.list[out.quorums.count++] = group_quorum(&shape.groups[i]);
     out.one_suffices = k->kind == SERVICE_MINORITY_REFUSES;
     out.group = shape.has_keys ? group : 0;
 
     if (judges_replicas(k)) out.nodes = own->nodes;
-    if (is_of_outages(k)) out.quorums[out.quorums_count++] = (struct quorum){e->asked, 1};
+    if (is_of_outages(k)) out.quorums.list[out.quorums.count++] = (struct quorum){e->asked, 1};
     return out;
 }
 

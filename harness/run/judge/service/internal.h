@@ -18,15 +18,12 @@ struct damage {                /* what some faults do; sets of nodes are masks *
 /* What a check judges: a service, a group or all nodes. Without quorums, it needs a majority of the current voters. */
 struct subject {
     uint32_t nodes;
-    struct quorum { /* a majority must have so many of these nodes */
-        uint32_t nodes, size;
-    } quorums[NODES_MAX + 1];
-    uint32_t quorums_count;
-    uint32_t unneeded;    /* it says that it can serve without these nodes, so their faults excuse nothing */
-    bool one_suffices;    /* a set with any of these quorums is not a minority */
-    uint8_t group;        /* it judges only the requests with this `group`; 0: all */
-    uint8_t leaders;      /* enum leader_count */
-    uint64_t failover_ns; /* the time that it promises, with that of the services that it uses; 0: no promise */
+    struct quorums quorums; /* a "majority" meets them all */
+    uint32_t unneeded;      /* it says that it can serve without these nodes, so their faults excuse nothing */
+    bool one_suffices;      /* a set with any of these quorums is not a minority */
+    uint8_t group;          /* it judges only the requests with this `group`; 0: all */
+    uint8_t leaders;        /* enum leader_count */
+    uint64_t failover_ns;   /* the time that it promises, with that of the services that it uses; 0: no promise */
 };
 /* `service` is NULL for the view of the clients. */
 struct subject subject_of(const struct facts *f, const struct service_check *k, const struct service *service);
@@ -103,13 +100,6 @@ struct roles {                                 /* what is known of the nodes at 
 };
 void roles_advance(struct roles *r, const struct facts *f, uint64_t time_ns); /* the time must not go back */
 
-static inline uint32_t count_quorums(const struct subject *s, uint32_t set) {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < s->quorums_count; i++)
-        count += mask_count(set & s->quorums[i].nodes) >= s->quorums[i].size;
-    return count;
-}
-
 /* While a membership change is in progress, each node that it names may or may not have a vote. A set of nodes is a
  * "majority" if it has most of the votes in all these cases. It is a "minority" if it has most of them in none.
  *
@@ -119,16 +109,16 @@ static inline uint32_t count_quorums(const struct subject *s, uint32_t set) {
  *
  * With a shape or with services, the subject's quorums replace this rule; see subject_of_group and subject_of. */
 static inline bool is_majority(const struct period *p, uint32_t set) {
-    if (p->subject->quorums_count) return count_quorums(p->subject, set) == p->subject->quorums_count;
-    uint32_t certain = set & p->voters & ~p->changing;
-    return 2 * mask_count(certain) > mask_count(certain | ((p->voters | p->changing) & ~set));
+    uint32_t voters = (p->voters & ~p->changing) | (p->changing & ~set);
+    return quorums_can_serve(&p->subject->quorums, voters, set);
 }
 
 /* Tests the best case for the set, in which only the changing nodes inside it have a vote. */
 static inline bool is_minority(const struct period *p, uint32_t set) {
-    const struct subject *s = p->subject;
-    if (s->quorums_count) return count_quorums(s, set) < (s->one_suffices ? 1 : s->quorums_count);
-    return mask_count(set & (p->voters | p->changing)) <= mask_count(p->voters & ~p->changing & ~set);
+    const struct quorums *q = &p->subject->quorums;
+    for (uint32_t i = 0; i < q->count && p->subject->one_suffices; i++)
+        if (quorum_is_met(q->list[i], set)) return false;
+    return !quorums_can_serve(q, (p->voters & ~p->changing) | (p->changing & set), set);
 }
 
 static inline bool has_node(uint32_t set, uint8_t node) {

@@ -149,11 +149,12 @@ static void find_members(struct sweep *s, struct period *p) {
     }
     p->members = s->members.voters ? members_all(&s->members) : first_nodes(s->facts->nodes);
     p->voters = s->members.voters ? members_voting(&s->members) : first_nodes(s->facts->nodes);
-    if (!p->subject->quorums_count) return;
+    if (!p->subject->quorums.count) return;
 
     p->members &= ~services_one_shot_nodes(&s->facts->application);
     p->voters = 0;
-    for (uint32_t i = 0; i < p->subject->quorums_count; i++) p->voters |= p->subject->quorums[i].nodes;
+    for (uint32_t i = 0; i < p->subject->quorums.count; i++)
+        p->voters |= p->subject->quorums.list[i].nodes | p->subject->quorums.list[i].required;
 }
 
 static void find_active_faults(struct sweep *s, uint64_t time_ns) {
@@ -208,7 +209,7 @@ static void apply_faults(const struct sweep *s, struct period *p) {
     p->members |= p->changing;
     EACH_PLACE(node, all & ~p->members) cut[node] = all; /* it does not connect two sides */
     sides_of(f->nodes, cut, p->sides);
-    bool may_hold_lease = p->subject->quorums_count > 1; /* from another service; it then needs no link to its own */
+    bool may_hold_lease = p->subject->quorums.count > 1; /* from another service; it then needs no link to its own */
     EACH_PLACE(node, p->members & p->subject->nodes & ~p->blocked.nodes)
         if (may_hold_lease || !is_minority(p, all & ~p->blocked.links[node])) p->can_lead |= 1u << node;
 
