@@ -11,6 +11,7 @@
  * A third-party system that served no operation may be set up wrongly, or the faults may have wedged it before its
  * first answer. In simulated time, harrow finds out by running the seed without faults. What is served there is owed
  * after the faults, too, so a last attempt probes it. */
+#include "base/lua/text.h"
 #include "harness/run/command.h"
 #include "harness/run/internal.h"
 
@@ -59,6 +60,17 @@ static int try_plain_start(const struct run_options *o, struct run_result *out, 
     return status;
 }
 
+/* Before its first membership change, a nemesis may name a vacant slot, or start a fault for which the cluster is still
+ * too small. In a scenario that never changes the membership, that is an error. One run cannot show this, since another
+ * seed may make a change. So it is an error only if the text has none of these words, and the run makes no change. */
+static bool names_membership_change(struct bytes text) {
+    static const char *const words[] = {"add",    "change", "replace", "resize",   "promote",
+                                        "remove", "vacant", "churn",   "operator", "members"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (lua_text_word(text, 0, words[i]) != NOT_FOUND) return true;
+    return false;
+}
+
 /* Changes `a` from each attempt to the next. */
 static int run_attempts(struct runner *r, struct attempt *a, struct run_result *out, struct error *e) {
     struct run_options *o = &a->options;
@@ -73,10 +85,8 @@ static int run_attempts(struct runner *r, struct attempt *a, struct run_result *
             assert(!(o->revealed.needs & x.unprepared.needs) && a->notes_count < RESTARTS_MAX);
             o->revealed.needs |= x.unprepared.needs;
             a->notes[a->notes_count++] = x.unprepared.note;
-            if (x.unprepared.is_guess) size_error = *e;
+            if (x.unprepared.is_guess && !names_membership_change(o->scenario_text)) size_error = *e;
         } else if (*size_error.text && !(out->asked_needs >> FAULT_MEMBERS & 1)) {
-            /* Before its first change, a nemesis may name a vacant slot, or start a fault for which the cluster is
-             * still too small. If no change follows, that was an error after all. */
             drop_result(o, out);
             error_set(e, "%s; if nodes are to join later, add `spares` to the scenario", size_error.text);
             return EXIT_USAGE;

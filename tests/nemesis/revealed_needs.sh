@@ -45,6 +45,10 @@ try '' 'local all = {} for name, list in pairs(c:members()) do all[name] = list 
 expect_status "pairs sees all lists of the members" 0
 try '' 'c:during(partition.isolate(4), 0.1)'
 expect_said "without a change, that number is wrong" 254 's.lua:2: there is no node 4; .* 1 to 3; .*spares'
+for seed in 1 2 3 4; do
+    try '' 'c:during(partition.isolate { 1, 4 }, 0.1) if chance(0.5) then c:add() end' --seed $seed
+    expect_same "seed $seed may name the slot, whether or not it adds a node" "0 4" "$status $(json .spares)"
+done
 try '' 'c:during(process.kill(c:members().voters[1]), 0.1) pcall(c.status, c, 4)'
 expect_same "a look at the voters needs no slots" "0 null" "$status $(json .spares)"
 try 'spares = 0,' 'c:remove(3)'

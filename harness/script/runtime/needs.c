@@ -193,12 +193,23 @@ static bool may_be_shrunk(const struct script *s) {
     return k->min_ops == 1 && (k->nemeses ? k->nemeses == 1 && s->load.needs.listed.has_timeline : k->lists_operations);
 }
 
+static void warn_of_guess(struct script *s, uint32_t guessed) {
+    if (!s->nemeses.warnings) s->nemeses.warnings = json_array();
+    json_array_append_new(
+        s->nemeses.warnings,
+        json_sprintf("this scenario looks like a shrunk file of an earlier release, so it got %s for a "
+                     "nemesis that it builds but does not use; remove that nemesis to avoid this",
+                     describe_need(guessed & NEEDS_MEMBERS ? NEEDS_MEMBERS : NEEDS_DISKS)));
+}
+
 void needs_read(struct fields *f) {
     struct script *s = script_of(f->L);
     const struct needs *n = &s->load.needs;
     s->scenario.has_own_nemesis = n->listed.has_own_code;
     uint32_t prepared = n->listed.needs | s->load.options->revealed;
-    if (may_be_shrunk(s)) prepared |= n->built & (NEEDS_MEMBERS | NEEDS_DISKS);
+    uint32_t guessed = may_be_shrunk(s) ? n->built & (NEEDS_MEMBERS | NEEDS_DISKS) & ~prepared : 0;
+    prepared |= guessed;
+    if (guessed & NEEDS_MEMBERS || (guessed && s->load.options->prepares_disks)) warn_of_guess(s, guessed);
 
     /* Only the simulated kernel runs differently if it is ready for disk faults. The simulator then only
      * keeps every removed file, which a power loss could bring back. In a long run, those take as much memory as all
