@@ -48,7 +48,7 @@ external_terms='^(checkers/transactions/[^:]*|targets/compose/keys[.]lua):[0-9]+
     # Code asks what a world can do (base/cluster/cluster.h), so that a new world is one row of a table.
     world_names() {
         grep -EnH '(cmp|equal)\((.*[^-])?world|world[a-z_]*(\(\))? *[=~]= *"|world[a-z_]*\[0\] *[=!]= *'\' "$@" |
-            grep -v '^base/cluster\.c:'
+            grep -v '^base/cluster/cluster\.c:'
     }
     # Code asks what a target can do (targets/target.h). Only the cluster picks a driver.
     target_kinds() {
