@@ -12,7 +12,7 @@
  *   (exec.c). For threads that never wait, see pace.c and spin.c.
  * - The network. A TCP socket is a UNIX socket whose other end is in the simulated TCP, so Linux still handles reading,
  *   polling and closing. A UDP socket is real, and harrow carries its packets from one node's interface to the other's
- *   (network.h).
+ *   (network/network.h).
  * - Random numbers come from the seed (random.c), and what a program can learn about its machine is fixed (start.c,
  *   proc.c, stat.c).
  *

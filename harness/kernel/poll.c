@@ -4,7 +4,7 @@
  */
 #include <stdlib.h>
 
-#include "harness/kernel/network.h"
+#include "harness/kernel/internal.h"
 
 #define DESCRIPTORS_MAX (1u << 20) /* more than a process can open */
 #define SELECT_SETS 3
@@ -129,7 +129,7 @@ static bool answers_select(struct thread *t) {
 static void poll_or_wait(struct thread *t, struct poll_call call) {
     bool depends_on_signals = call.has_mask || signalfd_may_be_ready(t) || signal_interrupts(t);
     bool is_plain = !call.unit_ns && !depends_on_signals; /* Linux writes no remaining time */
-    if (is_plain && t->wake == WAKE_EVENT && t->seen_runs == host_of(t)->runs) return;
+    if (is_plain && t->wake == WAKE_EVENT && t->schedule->seen_runs == host_of(t)->runs) return;
     if (is_plain && !t->wake && go_wait_for_network(t)) return;
     bool valid = add_descriptors(t, call.family);
     bool ready = valid && !depends_on_signals && descriptors_ready(t->descriptors, t->descriptors_count);
@@ -148,20 +148,13 @@ static void poll_or_wait(struct thread *t, struct poll_call call) {
         thread_wait(t, WAIT_DESCRIPTORS);
 }
 
-static bool is_new_socket(const struct socket *s, uint8_t host) {
-    return s && s->host == host && s->state == SOCKET_IDLE && s->our_fd >= 0;
-}
-
 /* On Linux, a TCP socket has hung up until it connects or listens. Hosts seldom have such a socket during a poll. */
 static void report_new_sockets(struct thread *t, enum family family) {
-    const struct net *net = t->k->net;
     uint8_t host = t->program->host;
-    size_t *first = &host_of(t)->first_new_socket;
-    while (*first < net->sockets_count && !is_new_socket(net->sockets[*first], host)) ++*first;
-    if (*first == net->sockets_count) return;
+    if (!host_has_new_socket(t->k, host)) return;
     add_descriptors(t, family);
     for (const struct pollfd *d = t->descriptors; d && d < t->descriptors + t->descriptors_count; d++)
-        if ((family == FAMILY_POLL || d->events == POLLIN) && is_new_socket(socket_of(t->k, d->fd), host))
+        if ((family == FAMILY_POLL || d->events == POLLIN) && descriptor_is_new_socket(t->k, host, d->fd))
             report_finding(t, FINDING_WRONG_ANSWER, "it polls an unconnected TCP socket, and harrow gives no POLLHUP");
     thread_close_copies(t);
 }
@@ -175,7 +168,7 @@ void handle_poll(struct thread *t) {
         return;
     }
     /* After a pause, descriptors may have become ready since the deadline. */
-    if (t->wake == WAKE_DEADLINE && t->woken_ns == t->k->now_ns)
+    if (t->wake == WAKE_DEADLINE && t->schedule->woken_ns == t->k->now_ns)
         return_nothing_ready(t, call.family);
     else
         poll_or_wait(t, call);

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "base/resources.h"
-#include "harness/kernel/network.h"
+#include "harness/kernel/internal.h"
 
 #define MEMORY_KB (8u << 20)
 #define FREE_MEMORY_KB (6u << 20)
@@ -189,24 +189,25 @@ static const struct thread *thread_of(const struct proc_file *f) {
 static const char *state_of(const struct proc_file *f, char real) {
     const struct thread *t = thread_of(f);
     if (!t) return real == 'Z' || real == 'X' ? "Z (zombie)" : "S (sleeping)";
-    if (t->program->stopped) return "T (stopped)";
-    if (t->state != THREAD_WAITING || is_paced(t->wait) || t->wait == WAIT_PREEMPTED || t->wait == WAIT_HELD)
+    if (t->program->schedule->stopped) return "T (stopped)";
+    if (t->state != THREAD_WAITING || is_paced(t->schedule->wait) || t->schedule->wait == WAIT_PREEMPTED ||
+        t->schedule->wait == WAIT_HELD)
         return "R (running)";
-    return t->wait == WAIT_DISK ? "D (disk sleep)" : "S (sleeping)";
+    return t->schedule->wait == WAIT_DISK ? "D (disk sleep)" : "S (sleeping)";
 }
 
 static uint64_t processor_ns_of(const struct proc_file *f) {
     const struct program *p = program_of(f);
     const struct thread *t = f->tid ? thread_of(f) : NULL;
-    return t ? t->processor_ns : p && !f->tid ? p->processor_ns : 0;
+    return t ? t->schedule->processor_ns : p && !f->tid ? p->schedule->processor_ns : 0;
 }
 
 /* Replaces the value of a field of /proc/PID/stat, which is numbered as in proc(5), or returns false to keep it. */
 static bool replace_stat_field(const struct proc_file *f, const struct program *p, int field, uint64_t *value) {
     switch (field) {
     case 14: *value = processor_ns_of(f) / PROC_TICK_NS; return true;
-    case 16: *value = p ? p->children_processor_ns / PROC_TICK_NS : 0; return true;
-    case 22: *value = (p ? p->started_ns : 0) / PROC_TICK_NS; return true;
+    case 16: *value = p ? p->schedule->children_processor_ns / PROC_TICK_NS : 0; return true;
+    case 22: *value = (p ? p->schedule->started_ns : 0) / PROC_TICK_NS; return true;
     case 23: *value = (uint64_t)PROCESS_PAGES * PAGE_BYTES; return true;
     case 24: *value = PROCESS_PAGES; return true;
     default: *value = 0;
@@ -242,7 +243,7 @@ static void proc_status(struct proc_file *f) {
     static const char *const unused[] = {"RssFile", "RssShmem", "VmStk", "VmExe", "VmLib", "VmPTE", "VmSwap"};
     const struct thread *t = thread_of(f);
     const char *state = find_line(f->real, "State:");
-    uint64_t allowed = all_processors(f->reader->k) & ~(t ? t->avoided_processors : 0);
+    uint64_t allowed = all_processors(f->reader->k) & ~(t ? t->schedule->avoided_processors : 0);
     struct buffer lines = {0};
     for (size_t i = 0; i < sizeof used / sizeof *used; i++) buffer_printf(&lines, "%s:\t%8u kB\n", used[i], PROCESS_KB);
     for (size_t i = 0; i < sizeof unused / sizeof *unused; i++) buffer_printf(&lines, "%s:\t%8u kB\n", unused[i], 0u);
@@ -261,7 +262,7 @@ static void proc_status(struct proc_file *f) {
 
 static void proc_schedstat(struct proc_file *f) {
     const struct thread *t = thread_of(f);
-    buffer_printf(&f->text, "%" PRIu64 " 0 0\n", t ? t->processor_ns : 0);
+    buffer_printf(&f->text, "%" PRIu64 " 0 0\n", t ? t->schedule->processor_ns : 0);
 }
 
 /* Keeps the mappings and their sizes. Hides which pages are in memory, and the numbers of files that are on no disk. */
@@ -330,32 +331,11 @@ static void proc_limits(struct proc_file *f) {
     }
 }
 
-static void write_address(struct buffer *text, struct address a, int family) {
-    for (int i = family == AF_INET ? 3 : 0; i < 4; i++) buffer_printf(text, "%08X", a.ip.s6_addr32[i]);
-    buffer_printf(text, ":%04X ", a.port);
-}
-
-static bool is_listed(const struct socket *s) {
-    if (s->state != SOCKET_LISTENING) return s->tcp.state != TCP_CLOSE;
-    return !descriptors_ready(&(struct pollfd){.fd = s->our_fd}, 1);
-}
-
 /* Lists the TCP sockets of the reader's host; the argument is "6" for tcp6. ss, netstat and lsof read the list, and
  * find each socket's process by its inode number. */
 static void proc_tcp(struct proc_file *f) {
-    const struct net *net = f->reader->k->net;
-    int family = f->argument[0] ? AF_INET6 : AF_INET;
     buffer_printf(&f->text, "%.*s\n", (int)strcspn(f->real, "\n"), f->real);
-    for (size_t id = 0, row = 0; id < net->sockets_count; id++) {
-        const struct socket *s = net->sockets[id];
-        if (s->host != f->reader->program->host || s->family != family || !is_listed(s)) continue;
-        buffer_printf(&f->text, "%4zu: ", row++);
-        write_address(&f->text, s->local, family);
-        write_address(&f->text, s->state == SOCKET_LISTENING ? (struct address){0} : s->remote, family);
-        buffer_printf(&f->text, "%02X 00000000:%08X 00:00000000 00000000 %5u        0 %llu 1 %016d 100 0 0 10 0\n",
-                      socket_tcp_state(s), s->unaccepted, getuid(),
-                      s->is_unaccepted || s->our_fd < 0 ? 0 : (unsigned long long)s->number, 0);
-    }
+    sockets_list(f->reader->k->net, f->reader->program->host, f->argument[0] ? AF_INET6 : AF_INET, &f->text);
 }
 
 static void absent(struct proc_file *f) {

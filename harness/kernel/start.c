@@ -1,9 +1,6 @@
 /*
  * Starts a program so that it sees the same surroundings in each run: environment, limits, process ids, host name and
  * memory addresses.
- *
- * Each host has a network namespace, whose interfaces are there only to be listed: no frame leaves them. Each has its
- * own confinement, too, except that the caller's hosts share one.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,34 +20,6 @@
 #define CONFINE_STEP "confinement"
 
 #define PROBE_SLEEP_S 3600
-
-int namespaces_prepare(struct kernel *k, struct error *e) {
-    if (filters_prepare(e)) return -1;
-    struct network_options o = {.endpoints = k->options.hosts, .names = k->options.names};
-    o.without_arp = host_names_are_dynamic(o.names); /* ARP gives up on a dead address in real time */
-    if (network_make(&k->network, &o, e) || network_enter(k->network.fabric, e)) return -1;
-    uint32_t nodes = k->options.hosts - k->options.callers;
-    for (uint32_t i = 0; i < k->options.hosts && i <= nodes; i++)
-        if (!(k->confinements[i] = network_confine(&k->network, nodes, i, e))) return -1;
-    return 0;
-}
-
-void namespaces_free(struct kernel *k) {
-    for (uint32_t i = 0; i < k->options.hosts; i++) confinement_free(k->confinements[i]);
-    network_free(&k->network);
-}
-
-struct confinement *kernel_confinement(const struct kernel *k, uint8_t host) {
-    return k->confinements[is_caller_host(k, host) ? k->options.hosts - k->options.callers : host];
-}
-
-int host_socket(const struct kernel *k, uint8_t host, int domain, int type, int protocol) {
-    if (setns(k->network.endpoint[host], CLONE_NEWNET)) return -1;
-    int fd = socket(domain, type, protocol), error = errno;
-    setns(k->network.fabric, CLONE_NEWNET);
-    errno = error;
-    return fd;
-}
 
 static const char *exec_program(const struct kernel *k, uint8_t host, const struct kernel_program *p) {
     sigset_t none;
@@ -139,11 +108,11 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
 }
 
 int kernel_start(struct kernel *k, uint8_t host, const struct kernel_program *p, struct error *e) {
-    assert(!k->hosts[host].main[p->number] && !is_caller_host(k, host));
+    assert(!k->tracer->main[host][p->number] && !is_caller_host(k, host));
     watchdog_on_start(k);
-    k->hosts[host].disk = p->disk;
+    inodes_set_disk(k->inodes, host, p->disk);
     const struct program *started = start_program(k, host, p, e);
-    if (started) k->hosts[host].main[p->number] = started->pid;
+    if (started) k->tracer->main[host][p->number] = started->pid;
     return started ? 0 : -1;
 }
 
@@ -161,7 +130,7 @@ int kernel_start_tool(struct kernel *k, uint8_t host, const struct kernel_progra
     started->is_observer = host == KERNEL_OBSERVER;
     host = started->host;
     /* On a node, it ends with the first program that runs there. */
-    while (kernel_is_running(k, host) && !k->hosts[host].main[started->number]) started->number++;
+    while (kernel_is_running(k, host) && !k->tracer->main[host][started->number]) started->number++;
     *status = pair[0];
     started->status_fd = pair[1];
     return started->pid;

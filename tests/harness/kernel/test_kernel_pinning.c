@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "harness/kernel/internal.h"
+#include "harness/kernel/tracing/tracing.h"
 #include "tests/harness/kernel/probes.h"
 
 #ifdef __x86_64__
@@ -30,23 +30,23 @@ static bool is_pinned_to(pid_t tid, int cpu) {
 
 static bool are_all_pinned_to(const struct kernel *k, int cpu) {
     size_t pinned = 0;
-    for (size_t i = 0; i < k->threads_count; i++)
-        pinned += k->threads[i]->state != THREAD_DEAD && is_pinned_to(k->threads[i]->tid, cpu);
+    for (size_t i = 0; i < k->tracer->threads_count; i++)
+        pinned += k->tracer->threads[i]->state != THREAD_DEAD && is_pinned_to(k->tracer->threads[i]->tid, cpu);
     return pinned == PROBE_THREADS && is_pinned_to(0, cpu);
 }
 
 /* No test can count on an idle CPU, so this one forbids the current CPU. It kills the probe if a thread stays there.
  * The probe runs twice, and the second kernel has another CPU to move to only if the first one has unpinned harrow. */
 static void move(struct kernel *k) {
-    const struct pinning before = k->pinning;
+    const struct pinning before = k->tracer->pinning;
     bool good = are_all_pinned_to(k, before.cpu);
 
-    CPU_CLR((size_t)before.cpu, &k->pinning.allowed);
-    k->pinning.next_choice_ns = 0;
+    CPU_CLR((size_t)before.cpu, &k->tracer->pinning.allowed);
+    k->tracer->pinning.next_choice_ns = 0;
     pinning_update(k);
-    k->pinning.allowed = before.allowed;
+    k->tracer->pinning.allowed = before.allowed;
 
-    good &= k->pinning.cpu != before.cpu && are_all_pinned_to(k, k->pinning.cpu);
+    good &= k->tracer->pinning.cpu != before.cpu && are_all_pinned_to(k, k->tracer->pinning.cpu);
     if (!good) kernel_signal(k, 0, 0, SIGKILL);
 }
 
