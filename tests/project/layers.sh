@@ -16,10 +16,13 @@ reports   history checkers base
 harness   base history checkers nemesis targets reports
 tests     base history checkers nemesis targets reports harness
 '
-# The folders of harness/. Each may include only those after it.
-harness_folders='cli search replay run script worlds kernel coverage'
-# The same for harness/run/. Of the files at its top, they may include only run.h.
-run_folders='store facts recovery drive result judge'
+# Each directory whose folders have an order, and those folders. A folder may include only those after it, and of the
+# files at the top of the directory only the public header (run.h for harness/run) and tables (*.def).
+declare -A ordered=(
+    [harness]='cli search replay run script worlds kernel coverage'
+    [harness/run]='store facts recovery drive result judge'
+    [harness/kernel]='network files scheduling tracing core tcp'
+)
 protocol_libc='assert.h stdbool.h stddef.h stdint.h string.h'
 # Offered by base/ but not to protocols: whatever allocates.
 protocol_forbidden='x?(malloc|calloc|realloc)|free|xstrdup|xformat|arena_[a-z]+|buffer_[a-z]+|map64_put|heap_push'
@@ -67,28 +70,47 @@ upward_includes() {
         }'
 }
 
-upward_includes_in_harness() {
-    awk -v folders="$harness_folders" '
-        BEGIN {for (i = split(folders, folder, " "); i; i--) rank[folder[i]] = i}
-        $1 ~ /^harness\// {
-            split($1, from, "/")
-            split($3, to, "/")
-            if (!(from[2] in rank)) print $1 ": is in none of the folders of harness/"
-            else if (to[1] == "harness" && rank[to[2]] < rank[from[2]])
-                print $1 ":" $2 ": harness/" from[2] "/ may not include " $3
+# For awk: sets `rank`, and defines folder_of, which is "" for a file at the top of the directory or outside it.
+folder_ranks='
+    BEGIN {for (i = split(folders, folder, " "); i; i--) rank[folder[i]] = i}
+    function folder_of(path, part) {
+        return index(path, top "/") == 1 && split(substr(path, length(top) + 2), part, "/") > 1 ? part[1] : ""
+    }'
+
+upward_includes_in() { # an ordered directory
+    awk -v top="$1" -v folders="${ordered[$1]}" -v public="$1/${1##*/}.h" "$folder_ranks"'
+        (from = folder_of($1)) != "" || (top == "harness" && $1 ~ /^harness\//) {
+            is_shared = folder_of($3) == "" && ($3 == public || $3 ~ /\.def$/)
+            if (!rank[from]) print $1 ": is in none of the folders of " top "/"
+            else if (index($3, top "/") == 1 && !is_shared && rank[folder_of($3)] < rank[from])
+                print $1 ":" $2 ": " top "/" from "/ may not include " $3
         }'
 }
 
-upward_includes_in_run() {
-    awk -v folders="$run_folders" '
-        BEGIN {for (i = split(folders, folder, " "); i; i--) rank[folder[i]] = i}
-        $1 ~ /^harness\/run\/.*\// {
-            split($1, from, "/")
-            split($3, to, "/")
-            if (!rank[from[3]]) print $1 ": is in none of the folders of harness/run/"
-            else if ($3 ~ /^harness\/run\// && to[3] != "run.h" && rank[to[3]] < rank[from[3]])
-                print $1 ":" $2 ": harness/run/" from[3] "/ may not include " $3
-        }'
+# Every part of the kernel sees kernel.h, which declares functions of all parts. So this reads the sources in the tree
+# $1, and finds each function that is defined above a part which calls or declares it.
+# shellcheck disable=SC2016
+upward_calls_in_kernel() {
+    (cd "$1" && find harness/kernel -name '*.[ch]' | sort |
+        xargs awk -v top=harness/kernel -v folders="${ordered[harness/kernel]}" "$folder_ranks"'
+            {
+                defines = FILENAME ~ /\.c$/ && /^[a-z]/ && !/^static/ && !/;$/
+                for (rest = $0; match(rest, /[a-z_0-9]+\(/); rest = substr(rest, RSTART + RLENGTH)) {
+                    name = substr(rest, RSTART, RLENGTH - 1)
+                    if (defines) home[name] = FILENAME
+                    else if (/^static/) is_static[FILENAME, name] = 1
+                    else used[FILENAME, name] = FNR
+                    defines = 0
+                }
+            }
+            END {
+                for (use in used) {
+                    split(use, key, SUBSEP)
+                    if (!(key[2] in home) || use in is_static) continue
+                    if (rank[folder_of(home[key[2]])] + 0 < rank[folder_of(key[1])] + 0)
+                        print key[1] ":" used[use] ": may not call " key[2] " of " home[key[2]]
+                }
+            }')
 }
 
 # A header named internal.h or *_internal.h is private to its directory and those below; tests may include it, too.
@@ -156,8 +178,10 @@ judge_reach() {
 includes=$(quoted_includes .)
 expect_none "layers: quoted includes name files of the tree" "$(unknown_files <<<"$includes")"
 expect_none "layers: includes point to lower layers" "$(upward_includes <<<"$includes")"
-expect_none "layers: includes point down in harness/" "$(upward_includes_in_harness <<<"$includes")"
-expect_none "layers: includes point down in harness/run/" "$(upward_includes_in_run <<<"$includes")"
+for directory in "${!ordered[@]}"; do
+    expect_none "layers: includes point down in $directory/" "$(upward_includes_in "$directory" <<<"$includes")"
+done
+expect_none "layers: calls point down in harness/kernel/" "$(upward_calls_in_kernel .)"
 expect_none "layers: private headers stay in their directory" "$(private_includes <<<"$includes")"
 expect_none "layers: no includes in circles" "$(circles <<<"$includes")"
 expect_none "layers: protocols see base/ and what is common to all of them" "$(protocol_reach . <<<"$includes")"
@@ -187,6 +211,10 @@ plant nemesis/switch/wait.c '#include "base/clock.h"'
 plant harness/run/run.h '#include "harness/script/script.h"'
 plant harness/script/script.h '#include "base/base.h"'
 plant harness/kernel/tcp.c '#include "harness/run/run.h"'
+plant harness/kernel/internal.h ''
+plant harness/kernel/files/files.h '#include "harness/kernel/internal.h"'
+plant harness/kernel/files/io.c 'void file_read(void) {\n    thread_stop();\n}'
+plant harness/kernel/tracing/tracer.c '#include "harness/kernel/files/files.h"\nvoid thread_stop() {\n    file_read();'
 plant harness/attic/old.c '#include "base/base.h"'
 plant harness/run/judge/judge.h '#include "harness/run/run.h"'
 plant harness/run/internal.h ''
@@ -199,13 +227,19 @@ expect_found "layers finds an include that is not in the tree" '^checkers/search
     "$(unknown_files <<<"$includes")"
 expect_found "layers finds an include that points up" '^base/base.h:1: ' "$(upward_includes <<<"$includes")"
 expect_found "layers finds a file outside the layers" '^attic/old.c: ' "$(upward_includes <<<"$includes")"
-findings=$(upward_includes_in_harness <<<"$includes")
+findings=$(upward_includes_in harness <<<"$includes")
 expect_found "layers finds an include that points up in harness/" '^harness/kernel/tcp.c:1: ' "$findings"
 expect_found "layers finds a new folder in harness/" '^harness/attic/old.c: ' "$findings"
 expect_none "layers allows includes that point down in harness/" "$(grep '^harness/run' <<<"$findings" || true)"
-findings=$(upward_includes_in_run <<<"$includes")
+findings=$(upward_includes_in harness/run <<<"$includes")
 expect_found "layers finds an include that points up in harness/run/" '^harness/run/drive/loop.c:1: ' "$findings"
 expect_found "layers finds an include of the top of harness/run/" '^harness/run/recovery/recovery.h:1: ' "$findings"
+findings=$(upward_includes_in harness/kernel <<<"$includes")
+expect_found "layers finds an include that points up in the kernel" '^harness/kernel/tracing/tracer.c:1: ' "$findings"
+expect_found "layers finds an include of the top of the kernel" '^harness/kernel/files/files.h:1: ' "$findings"
+findings=$(upward_calls_in_kernel "$temporary")
+expect_found "layers finds a call that points up in the kernel" '^harness/kernel/tracing/tracer.c:3: ' "$findings"
+expect_none "layers allows calls that point down in the kernel" "$(grep thread_stop <<<"$findings" || true)"
 expect_found "layers finds an include of a private header" '^checkers/search.c:1: ' "$(private_includes <<<"$includes")"
 expect_found "layers finds a circle of files" 'circle: nemesis/[ab].h' "$(circles <<<"$includes")"
 expect_found "layers finds a circle of folders" 'circle: targets/(kv|wal)/' "$(circles <<<"$includes")"
