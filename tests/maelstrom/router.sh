@@ -91,7 +91,7 @@ expect_refused "--hosts is refused" "one machine" run fault.lua --target ./node 
 write_scenario 'network.corrupt {}'
 expect_refused "corruption is refused" 'no checksums' run fault.lua --target ./node
 echo 'return { workload = register {}, nemesis = churn {} }' >churn.lua
-expect_refused "changes of members are refused" 'fixed membership' run churn.lua --target ./node
+expect_refused "changes of members are refused" 'needs membership changes' run churn.lua --target ./node
 
 mkdir awkward
 echo 'PADDING = "x" * 3000000' >awkward/sibling.py

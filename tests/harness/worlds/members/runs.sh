@@ -52,7 +52,7 @@ expect_status "and the run is unknown" 2
 
 try 'cluster:add()' '' --target epaxos
 expect_status "a target with a fixed membership is refused" 254
-expect_says "with the reason" "$err" 'changes the membership, but epaxos has a fixed membership: .*use raft'
+expect_says "with the reason" "$err" 'needs membership changes, which epaxos lacks: .*use raft'
 try 'local function churn() cluster:kill(1) end churn()' '' --target epaxos
 expect_status "a scenario's own function called churn needs no changes" 0
 try 'cluster:add()' 'spares = 13'
