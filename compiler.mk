@@ -51,7 +51,7 @@ library_flags := -fPIC -fvisibility=hidden
 # includes every protocol, so that `harrow compare` measures them alike.
 ifeq ($(notdir $(CC)) $(OPT) $(SANITIZE)$(findstring clang,$(shell $(CC) --version 2>/dev/null)),gcc -O2 )
 hot_sources := $(filter harness/worlds/sim/% harness/worlds/client/% \
-	$(addprefix targets/node/,replica.c requests.c admission.c proposals.c) \
+	$(addprefix targets/node/,replica.c replica_byzantine.c requests.c admission.c proposals.c) \
 	targets/kv/% targets/wal/% targets/protocols/% base/cluster/operations.c base/cluster/members.c \
 	harness/worlds/regions.c harness/run/drive/loop.c harness/script/workloads/workload.c \
 	harness/script/workloads/arrivals.c \

@@ -4,66 +4,12 @@
 
 #include <stdlib.h>
 
-#include "targets/node/backlog_store.h"
 #include "targets/node/catalogue.h"
-#include "targets/node/replies.h"
-#include "targets/node/requests.h"
-#include "targets/node/snapshot.h"
+#include "targets/node/replica_internal.h"
 
 enum { WITHHELD_MAX = 4096 };
 /* Recordings and traces have this id. The protocol's timers from here on are passed to the env as one higher. */
 #define TIMER_OF_LEASES 3u
-
-struct withheld { /* a send that waits for the disk */
-    uint64_t barrier;
-    uint8_t to, message_kind;
-    size_t offset, size; /* in withheld_bytes */
-};
-struct log_mark { /* the log's end as of a write */
-    uint64_t written, last_index;
-};
-struct pending_snapshot {
-    uint64_t index, term, written; /* `written` is 0 if none is pending */
-    uint64_t state_hash;
-    bool keeps_offer;
-    struct snapshot content;
-};
-
-struct replica {
-    const struct protocol *protocol;
-    const struct mutant *mutant;
-    struct config config;
-    struct replica_env env;
-    void *state;
-    struct effects fx;
-    size_t state_bytes, effects_bytes, scratch_bytes; /* allocated for `state`, fx.items and fx.scratch */
-    struct kv *kv;
-    struct wal *wal;
-    bool running, session_reads;
-    uint64_t now_ns; /* of the present step */
-    const struct durable *recovered;
-    struct lease_clock leases;
-
-    struct withheld *withheld;
-    uint32_t withheld_count, withheld_capacity;
-    struct buffer withheld_bytes;
-    struct log_mark *marks; /* a queue */
-    uint32_t marks_first, marks_count, marks_capacity;
-    uint64_t last_index, durable_last_index, durable_written;
-    struct pending_snapshot taken, received;
-    struct buffer receiving; /* the chunks so far */
-    struct snapshot offered;
-    struct backlog backlog;
-    uint8_t *result;          /* KV_RESULT_BYTES_MAX */
-    uint64_t session_counter; /* for kv_next_opening */
-    struct requests requests;
-    struct reply_cache replies; /* only with tolerates_byzantine */
-};
-
-static const struct kv_rules *kv_rules_of(const struct replica *r) {
-    static const struct kv_rules correct = {0};
-    return r->mutant && r->mutant->kv_rules ? r->mutant->kv_rules : &correct;
-}
 
 /* Does not keep the contents. */
 static void *at_least(void *memory, size_t *allocated_bytes, size_t bytes) {
@@ -84,30 +30,13 @@ void replica_resize(struct replica *r, const struct config *c) {
     r->fx.scratch = at_least(r->fx.scratch, &r->scratch_bytes, r->fx.scratch_capacity);
 }
 
-static uint64_t hash_received(struct effects *fx, uint64_t offset, struct bytes chunk) {
-    struct replica *r = (void *)((char *)fx - offsetof(struct replica, fx));
-    assert(offset == 0 || offset == r->receiving.size);
-    r->receiving.size = offset;
-    buffer_append(&r->receiving, chunk.data, chunk.size);
-    struct kv *trial = kv_new(kv_rules_of(r));
-    uint64_t hash = kv_snapshot_hash(trial, snapshot_store(&(struct snapshot){.data = r->receiving}));
-    kv_free(trial);
-    r->receiving.size = offset;
-    return hash;
-}
-
-static bool ends_lease(struct bytes command) {
-    struct kv_command c;
-    return kv_command_decode(command, &c) && c.ops_count == 1 && c.ops[0].f == KV_EXPIRE;
-}
-
 struct replica *replica_new(const struct protocol *p, const struct mutant *m, const struct config *c) {
     struct replica *r = xcalloc(1, sizeof *r);
     r->protocol = p;
     r->mutant = m;
     replica_resize(r, c);
     r->fx.backlog = p->orders_all ? &r->backlog : NULL;
-    r->fx.hash_received = hash_received;
+    r->fx.hash_received = byzantine_hash_received;
     r->kv = kv_new(kv_rules_of(r));
     r->leases.expires_at_failover = kv_rules_of(r)->expire_at_failover;
     kv_set_partial_order(r->kv, !p->orders_all);
@@ -218,11 +147,6 @@ static void take_role(struct replica *r, const struct effect *e) {
     if (leads == r->leases.leads) return;
     lease_clock_lead(&r->leases, leads);
     if (kv_leases_stamp(r->kv)) follow_leases(r);
-}
-
-/* Answers with the first `size` bytes of `result`. */
-static void answer(struct replica *r, uint64_t token, size_t size, uint64_t index) {
-    r->env.respond(r->env.ctx, token, STATUS_OK, r->config.self, bytes_of(r->result, size), index);
 }
 
 static void apply(struct replica *r, const struct effect *e) {
@@ -391,7 +315,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->config = *c;
     r->config.rules = r->mutant ? r->mutant->rules : NULL;
     r->config.footprint = kv_footprint;
-    r->config.rests_on_clock = ends_lease;
+    r->config.rests_on_clock = byzantine_ends_lease;
     r->config.founders = config_founders(c);
     if (!(r->protocol->reads_known >> c->reads & 1)) r->config.reads = READ_LOG;
     r->session_reads = variant_properties(r->protocol, c->settings).session_reads;
@@ -494,7 +418,7 @@ static bool refuse_if_full(struct replica *r, uint64_t token, const struct kv_co
     return true;
 }
 
-static void take_proposal(struct replica *r, const struct request *request, bool opens_session) {
+void replica_take_proposal(struct replica *r, const struct request *request, bool opens_session) {
     struct event ev = {.kind = EVENT_PROPOSE, .now_ns = request->now_ns};
     ev.propose.token = requests_add_proposal(&r->requests, request);
     if (!ev.propose.token) return;
@@ -513,21 +437,6 @@ static void take_read(struct replica *r, const struct request *request) {
     ev.read.seen_index = r->session_reads ? request->sequence : 0;
     if (r->env.before_read) r->env.before_read(r->env.ctx, ev.read.token);
     step(r, &ev);
-}
-
-/* The client compares the answers of several replicas (replies.h), so even a watch is ordered. A client that sends no
- * nonce does not know that, and could get the result of another's request. */
-static void take_byzantine(struct replica *r, const struct request *request) {
-    const struct kept_reply *kept = reply_cache_find(&r->replies, request->command);
-    if (!request->session && !(request->sequence & KV_SEQUENCE_TAGGED)) {
-        struct kv_result refusal = {.status = KV_UNSUPPORTED};
-        answer(r, request->token, kv_result_encode(&refusal, r->result, KV_RESULT_BYTES_MAX), NO_INDEX);
-    } else if (kept) {
-        memcpy(r->result, kept->result.data, kept->result.size);
-        answer(r, request->token, kept->result.size, kept->index);
-    } else {
-        take_proposal(r, request, false);
-    }
 }
 
 void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct bytes command) {
@@ -555,11 +464,11 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
 
     struct request request = {token, now_ns, command, known ? c.session : 0, known ? c.sequence : 0, r->fx.more_events};
     if (r->protocol->tolerates_byzantine)
-        take_byzantine(r, &request);
+        byzantine_take_request(r, &request);
     else if (read && r->config.reads != READ_LOG)
         take_read(r, &request);
     else
-        take_proposal(r, &request, known && kv_command_opens_session(&c));
+        replica_take_proposal(r, &request, known && kv_command_opens_session(&c));
 }
 
 static void offer(struct replica *r, struct pending_snapshot *s) {
