@@ -2,74 +2,67 @@
 -- words and conditions.
 local core = ...
 local text = core.import("harness/script/draw/code.lua")
-local code, either, name_from = text.code, text.either, text.name_from
+local code, either, extend = text.code, text.either, text.extend
 
-local function add_words(d)
-  local words = d.words
-  words.one = name_from { "leader", "leader", "follower", "random" }
-  words.some = name_from { "leader", "leader", "follower", "random", "random", "some", "minority", "majority", "all" }
-  words.clientside = code('clients = "only"%s',
-    either("", ', from = "all"', ', from = "leader"', ', to = "all"', ', nodes = "leader"'))
-  words.links = either("", "", "", ', nodes = "leader"', ', nodes = "random"', ', to = "leader"', ', from = "leader"')
-  words.pair = either('"leader", "follower"', '"leader", "followers"', '"follower", "leader"', '"followers", "leader"')
+local function names_leader() return supports "leader" or supports "leaders" or supports "status" end
 
-  -- With these words instead, any fault hits the node "there" or some of its links.
-  d.focused = setmetatable({
-    one = '"there"',
-    some = '"there"',
+-- Returns the parts of the cluster: its kinds, the programs of nodes that have several, the last node of a kind with
+-- three or more, its moments, and the conditions that all these give to the rows.
+local function find(d, cluster)
+  local kinds, programs, holders, expendable, count = {}, {}, {}, nil, 0
+  for id, node in ipairs(nodes_of(cluster.nodes) or {}) do
+    if node.kind and node.kind ~= kinds[#kinds] then kinds[#kinds + 1], count = node.kind, 0 end
+    count = count + 1
+    if count >= 3 then expendable = id end
+    for _, name in ipairs(#node.programs > 1 and node.programs or {}) do
+      if not holders[name] then programs[#programs + 1], holders[name] = name, {} end
+      table.insert(holders[name], id)
+    end
+  end
+  -- Faults wait for the moments of a membership change only in runs that have changes.
+  local of_changes = supports "membership" and moments "change" or {}
+  local others = core.without(moments(), of_changes)
+
+  local conditions = {
+    links = cluster.nodes >= 3, durable = not d.forgets, kinds = #kinds > 1, leased = cluster.leased or false,
+    fuse = param("power", true), -- real processes need FUSE for most faults of disks
+    moments = #others > 0, messages = #message_names() > 0,
+    -- Without disks, a cluster of one or two nodes tolerates no crash, so only --set faults draws one.
+    tolerates_crash = not (d.forgets and d.any_fault and cluster.nodes < 3),
+    expendable = expendable ~= nil, -- only one node ever loses its data, and the rest of its kind must be a majority
+    replaceable = #kinds <= 1 or supports "failover" or not names_leader(), -- see the word `doomed`
+  }
+  return { kinds = kinds, programs = programs, holders = holders, expendable = expendable, moments = others,
+    change_moments = of_changes, conditions = conditions }
+end
+
+-- Returns three sets of words: the `usual` ones, `focused` ones with which any fault hits the node "there" or some of
+-- its links, and `nearby` ones for the nodes around it.
+local function words(cluster, parts, is_dense, is_pinned)
+  -- Each fault would wait 5 s for a leader that the target cannot name, which is most of a short run.
+  local leader = is_dense and not names_leader() and '"random"' or '"leader"'
+  local follower, any, only = '"follower"', '"random"', cluster.nodes == 1 and 1
+  local one, of_kind = only or either(leader, leader, follower, any), #parts.kinds > 1 and parts.expendable
+  local usual = { leader = leader, one = one, expendable = of_kind or 1,
+    some = only or either(leader, leader, follower, any, any, '"some"', '"minority"', '"majority"', '"all"'),
+    clientside = code('clients = "only"%s',
+      either("", ', from = "all"', ", from = " .. leader, ', to = "all"', ", nodes = " .. leader)),
+    links = either("", "", "", ", nodes = " .. leader, ", nodes = " .. any, ", to = " .. leader, ", from = " .. leader),
+    pair = either(leader .. ', "follower"', leader .. ', "followers"', '"follower", ' .. leader,
+      '"followers", ' .. leader),
+    -- process.destroy keeps a majority of all nodes, which may not include the only database. So with kinds, it gets
+    -- that one node, too, unless the node may be a leader that nobody replaces.
+    doomed = of_kind or supports "failover" and one or follower }
+
+  local focused = extend(usual, { one = '"there"', some = '"there"',
     links = either(', nodes = "there"', ', from = "there"', ', to = "there"', ', from = "there", to = "peers"',
       ', from = "peers", to = "there"'),
     pair = either('"there", "peers"', '"there", "peer"', '"peers", "there"', '"peer", "there"'),
-  }, { __index = words })
-  d.nearby = setmetatable({
-    one = name_from { "peer", "leader" },
-    some = name_from { "peer", "peers", "others", "leader" },
-  }, { __index = words })
-  if d.nodes == 1 then words.one, words.some, d.nearby.one, d.nearby.some = 1, 1, 1, 1 end
+    -- Clients that are not pinned avoid followers.
+    clientside = is_pinned and code('clients = "only", %s = "there"', either("nodes", "from", "to")) or nil })
+  local nearby = extend(usual, { one = only or either('"peer"', leader),
+    some = only or either('"peer"', '"peers"', '"others"', leader) })
+  return { usual = usual, focused = focused, nearby = nearby }
 end
 
--- Lists the kinds, and the programs of nodes that have several. Returns the last node of a kind with three or more.
-local function add_parts(d)
-  local of_large_kind, count = nil, 0
-  d.kinds, d.programs, d.holders = {}, {}, {}
-  for id, node in ipairs(nodes_of(d.nodes) or {}) do
-    if node.kind and node.kind ~= d.kinds[#d.kinds] then d.kinds[#d.kinds + 1], count = node.kind, 0 end
-    count = count + 1
-    if count >= 3 then of_large_kind = id end
-    for _, name in ipairs(#node.programs > 1 and node.programs or {}) do
-      if not d.holders[name] then d.programs[#d.programs + 1], d.holders[name] = name, {} end
-      table.insert(d.holders[name], id)
-    end
-  end
-  return of_large_kind
-end
-
--- Needs d.nodes.
-local function find(d)
-  add_words(d)
-  local of_large_kind = add_parts(d)
-  -- Faults wait for the moments of a membership change only in runs that have changes.
-  d.change_moments = supports "membership" and moments "change" or {}
-  d.moments = core.without(moments(), d.change_moments)
-  d.forgets = supports "forgets"
-
-  local conditions = d.conditions
-  conditions.links, conditions.durable, conditions.kinds = d.nodes >= 3, not d.forgets, #d.kinds > 1
-  conditions.fuse = param("power", true) -- real processes need FUSE for most faults of disks
-  conditions.moments, conditions.messages = #d.moments > 0, #message_names() > 0
-  conditions.leased = d.leased or false
-  -- Without disks, a cluster of one or two nodes tolerates no crash, so only --set faults draws one.
-  conditions.tolerates_crash = not (d.forgets and d.any_fault and d.nodes < 3)
-
-  -- Only one node ever loses its data, and the rest of its kind must be a majority.
-  conditions.expendable = of_large_kind ~= nil
-  d.words.expendable = conditions.kinds and of_large_kind or 1
-  -- process.destroy keeps a majority of all nodes, which may not include the only database. So with kinds, it gets
-  -- that one node, too, unless the node may be a leader that nobody replaces.
-  local replaces_leader = supports "failover"
-  d.words.doomed = conditions.kinds and of_large_kind or replaces_leader and d.words.one or '"follower"'
-  conditions.replaceable = not conditions.kinds or replaces_leader
-    or not (supports "leader" or supports "leaders" or supports "status")
-end
-
-return { find = find }
+return { find = find, words = words }

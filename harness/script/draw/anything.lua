@@ -94,48 +94,52 @@ end
 -- The loader reports a field with a wrong value later, so the draw only has to get past it.
 local function positive(value) return type(value) == "number" and value > 0 and value < 1e6 and value or nil end
 
-local function add_node_program_faults(d)
+-- These two return the nemeses and the length of the run. `fixed_time` is the scenario's own, if any.
+local function node_program_faults(nodes, fixed_time)
   local programs = core.import("harness/script/workloads/maelstrom_scenarios.lua")
-  local pace = math.min(choose(programs.paces), (d.time or math.huge) / 3)
-  d.time, d.nemeses = d.time or 8 + 3 * pace, programs.draw_nemeses(d.nodes, pace, options.faults or "any")
+  local pace = math.min(choose(programs.paces), (fixed_time or math.huge) / 3)
+  return programs.draw_nemeses(nodes, pace, options.faults or "any"), fixed_time or 8 + 3 * pace
 end
 
-local function add_cluster_faults(d)
-  d.time = d.time or math.ceil(math.max(10, 25 * math.min(d.timeout, 3)))
-  d.calm = math.min(3 * d.timeout + 2, d.time / 4)
-  d.conditions.membership, d.conditions.byzantine = false, false -- a scenario can list churn {} or twins itself
+local function cluster_faults(d, cluster, fixed_time)
+  local aims, schedules = core.import("harness/script/draw/aims.lua"), core.import("harness/script/draw/schedules.lua")
+  local time, parts = fixed_time or math.ceil(math.max(10, 25 * math.min(cluster.timeout, 3))), aims.find(d, cluster)
+  d = d:with(parts.conditions):with { membership = false, byzantine = false } -- a scenario can list these itself
+  local faults = d:offered(core.import("harness/script/draw/faults.lua").rows(d, cluster, parts), "faults", true)
+  local run = { size = {}, cluster = cluster, parts = parts, offer = { faults = faults, twins = 0 }, theme = {},
+    workload = {}, load = {}, times = { time = time, calm = math.min(3 * cluster.timeout + 2, time / 4) },
+    words = aims.words(cluster, parts) }
 
-  local schedules = core.import("harness/script/draw/schedules.lua")
-  core.import("harness/script/draw/aims.lua").find(d)
-  d.faults = d:offered(core.import("harness/script/draw/faults.lua").rows(d), "faults", true)
-  schedules.add_faults(d)
-  schedules.add_upkeep(d)
+  local pool, out = schedules.choose_pool(d, run), schedules.writer(run)
+  schedules.add_faults(d, run, pool, out)
+  schedules.add_upkeep(d, run, pool, out)
+  return out, time
 end
 
 -- Returns the source text of the faults and the seed's choices, or nothing if there is nothing to draw.
 local function draw(scenario, default_nodes, default_timeout)
   if result or not written_nemeses(scenario) then return end
   use_settings(type(scenario.settings) == "table" and scenario.settings or {})
-  local d = core.import("harness/script/draw/draw.lua").new(options)
-  d:read_fault_parameters()
-  d.stated, d.time = target_facts(), positive(scenario.time)
+  local d, fixed_time = core.import("harness/script/draw/draw.lua").new(options):with_target(), positive(scenario.time)
   local cluster = type(scenario.cluster) == "table" and scenario.cluster or {}
-  d.nodes = math.tointeger(positive(scenario.nodes) or default_nodes) or default_nodes
-  d.timeout = positive(cluster.election_timeout) or d.bundled and default_timeout or d.stated_timeout(d.stated)
+  local nodes = math.tointeger(positive(scenario.nodes) or default_nodes) or default_nodes
+  local timeout = positive(cluster.election_timeout) or d.bundled and default_timeout or d.stated_timeout(d.stated)
 
+  local nemeses, time, settle
   if d.stated.services then
-    d.sparse = core.is_sparse(scenario.workload)
-    core.import("harness/script/draw/services.lua").add_faults(d)
+    local services = core.import("harness/script/draw/services.lua")
+    nemeses, time, settle = services.choose_faults(d, fixed_time, core.is_sparse(scenario.workload))
   elseif options.services or options.outlast then
     core.fail("anything: `services` and `outlast` need a target with services", options.written,
       options.services and "services" or "outlast")
   elseif supports "maelstrom" and not d.bundled then
-    add_node_program_faults(d)
+    nemeses, time = node_program_faults(nodes, fixed_time)
   else
-    add_cluster_faults(d)
+    nemeses, time = cluster_faults(d, { nodes = nodes, timeout = timeout }, fixed_time)
   end
+  settle = positive(scenario.settle) or math.min(settle or d.settle_time(timeout, time, d.stated.recovery), 86400)
   return ("drawn_faults { -- what anything {} stands for\n  time = %g, settle = %g,\n  nemesis = {\n%s  },\n}\n")
-    :format(d.time, positive(scenario.settle) or math.min(d:settle_time(), 86400), table.concat(d.nemeses)), d.choices
+    :format(time, settle, table.concat(nemeses)), d.choices
 end
 
 -- Puts the drawn nemeses at the end of the scenario's list, and returns their number. A shrunk scenario has replaced

@@ -21,7 +21,7 @@ local function timeouts(...) return { factor = select("#", ...) > 1 and either(.
 -- A piece that depends on where it is used, such as the nodes that a fault hits. `write` looks it up.
 local function word(name) return { word = name } end
 
--- The same piece, but a draw that writes it gets this tag. Settings and workloads adapt to the tags of the faults.
+-- The same piece, but its writer gets this tag. Settings and workloads adapt to the tags of the faults.
 local function tagged(tag, piece) return { format = "%s", tag = tag, piece } end
 
 local function quoted(text) return ("%q"):format(text) end
@@ -45,19 +45,35 @@ local function decide(piece)
   return decided
 end
 
-local function text_of(piece, words, d)
+local function text_of(piece, words, out)
   if type(piece) ~= "table" then return piece end
-  if piece.word then return text_of(decide(words[piece.word]), words, d) end
-  if piece.factor then return ("%.4g"):format(piece.factor * d.timeout) end
-  if piece.tag then d.tags[piece.tag] = true end
-  for i = 1, #piece do piece[i] = text_of(piece[i], words, d) end
+  if piece.word then return text_of(decide(words[piece.word]), words, out) end
+  if piece.factor then return ("%.4g"):format(piece.factor * out.timeout) end
+  if piece.tag then out.tags[piece.tag] = true end
+  for i = 1, #piece do piece[i] = text_of(piece[i], words, out) end
   return piece.format:format(unpack(piece))
 end
 
--- Makes the choices of the piece, then those of its words, and returns the text. `d` is the draw.
-local function write(piece, words, d) return text_of(decide(piece), words, d) end
+-- Returns `fields`, which from now on takes the fields that it lacks from `base`.
+local function extend(base, fields) return setmetatable(fields, { __index = base }) end
+
+-- A writer turns pieces into text. It is also the list of the nemeses that were added to it, and has the set of the
+-- `tags` that it has written. A step that draws nemeses makes its own writer, and returns it.
+local Writer = {}
+local function writer(words, timeout) return extend(Writer, { words = words, timeout = timeout, tags = {} }) end
+
+-- Makes the choices of the piece, then those of its words, and returns the text. `words` replaces the writer's own.
+function Writer:write(piece, words) return text_of(decide(piece), words or self.words, self) end
+
+function Writer:add(nemesis, words) self[#self + 1] = "    " .. self:write(nemesis, words) .. ",\n" end
+
+-- Adds a nemesis that repeats a fault from the time `after` on. `schedule` and the optional `aim` are fields of every.
+function Writer:add_every(fault, after, schedule, aim, words)
+  self:add(code("every { %sfault = %s,\n      %s%s }", aim and code("%s, ", aim) or "", fault,
+    after > 0 and ("after = %.4g, "):format(after) or "", schedule), words)
+end
 
 local function pick(...) return choose { ... } end
 
 return { code = code, either = either, timeouts = timeouts, word = word, quoted = quoted, name_from = name_from,
-  tagged = tagged, joined = joined, present = present, write = write, pick = pick }
+  tagged = tagged, joined = joined, present = present, writer = writer, pick = pick, extend = extend }

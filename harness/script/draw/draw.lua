@@ -1,5 +1,6 @@
--- The state of one draw, which the other files of this directory pass around as `d`, and the rules by which it selects
--- rows from their tables. scenario.lua draws a whole scenario, and anything.lua only the faults for a written one.
+-- What a draw is given: the target and --set. The other files of this directory pass it around as `d`, and use it to
+-- select rows from their tables. scenario.lua draws a whole scenario, and anything.lua only the faults for a written
+-- one. No step keeps its results in `d`. Only d.choices grows, and no step reads that.
 --
 -- A row is a fault, a workload or a procedure:
 --   name       for --set
@@ -17,21 +18,28 @@ local core = ...
 local text = core.import("harness/script/draw/code.lua")
 
 local Draw = {}
-Draw.__index = Draw
 
 -- `defaults` replaces the defaults of some parameters. Its field `written` is the user's table, for error lines.
 function Draw.new(defaults)
-  local d = setmetatable({ defaults = defaults or {}, conditions = {}, words = {}, nemeses = {}, tags = {} }, Draw)
+  local d = text.extend(Draw, { defaults = defaults or {} })
   -- The names of the rows that this seed uses, by parameter. The hunt compares those of the seeds that fail alike.
   d.choices = { faults = {} }
   -- A scenario can set the timeouts of a bundled protocol. Runs of other targets also cost a thousand times as much.
   d.bundled = supports "cluster"
   -- With process=true. Cheaper runs test the protocol, so these aim at connections and files.
   d.bundled_process = d.bundled and supports "preempt"
-  d.conditions.bundled, d.conditions.third_party = d.bundled, not d.bundled
-  d.conditions.bundled_process = d.bundled_process
+  d.wanted_faults, d.excluded_faults = d:selection "faults"
+  d.any_fault, d.avoid = not d.wanted_faults, param("known_bugs", "find") == "avoid"
+  d.conditions = { bundled = d.bundled, third_party = not d.bundled, bundled_process = d.bundled_process,
+    known_bugs = not d.avoid }
   return d
 end
+
+-- Returns a `d` that also describes the target, as the last use_settings() has left it.
+function Draw:with_target() return text.extend(self, { stated = target_facts(), forgets = supports "forgets" }) end
+
+-- Returns a `d` that also knows these conditions.
+function Draw:with(conditions) return text.extend(self, { conditions = text.extend(self.conditions, conditions) }) end
 
 -- Reads a parameter such as faults=kill,cut or faults=-kill. Returns the set of the names that it asks for, or nil for
 -- all; the set of those that it excludes; and all names in their order.
@@ -46,12 +54,6 @@ function Draw:selection(parameter)
     names[#names + 1] = (excluded[name] or wanted[name]) and name or nil
   end
   return not any and next(wanted) and wanted or nil, excluded, names
-end
-
-function Draw:read_fault_parameters()
-  self.wanted_faults, self.excluded_faults = self:selection "faults"
-  self.any_fault, self.avoid = not self.wanted_faults, param("known_bugs", "find") == "avoid"
-  self.conditions.known_bugs = not self.avoid
 end
 
 function Draw:holds(needs)
@@ -123,26 +125,9 @@ end
 
 function Draw:form_of(row) return choose(self:use(row).forms) end
 
-function Draw:write(piece, words) return text.write(piece, words or self.words, self) end
-
-function Draw:add(nemesis)
-  local written = self:write(nemesis)
-  -- Each fault would wait 5 s for a leader that the target cannot name, which is most of a short run.
-  if self.dense and not (supports "leader" or supports "leaders" or supports "status") then
-    written = written:gsub('"leader"', '"random"')
-  end
-  self.nemeses[#self.nemeses + 1] = "    " .. written .. ",\n"
-end
-
--- Adds a nemesis that repeats a fault from the time `after` on. `schedule` and the optional `aim` are fields of every.
-function Draw:add_every(fault, after, schedule, aim)
-  self:add(text.code("every { %sfault = %s,\n      %s%s }", aim and text.code("%s, ", aim) or "", fault,
-    after > 0 and ("after = %.4g, "):format(after) or "", schedule))
-end
-
 -- `recovery` is a promise for short faults. A node that backs off may need as long again as they have lasted.
-function Draw:settle_time()
-  return math.ceil(math.max(30 + 40 * self.timeout, self.stated.recovery and self.stated.recovery + self.time or 0))
+function Draw.settle_time(timeout, time, recovery)
+  return math.ceil(math.max(30 + 40 * timeout, recovery and recovery + time or 0))
 end
 
 -- Returns the fewest and the most nodes that a cluster may have.

@@ -9,7 +9,7 @@
 local core = ...
 local text = core.import("harness/script/draw/code.lua")
 local code, either, T, name_from, present = text.code, text.either, text.timeouts, text.name_from, text.present
-local tagged = text.tagged
+local tagged, leader = text.tagged, text.word "leader"
 local power_loss, stall = tagged("power", "disk.power_loss"), tagged("writes", "disk.stall")
 local one, some, pair, links = text.word "one", text.word "some", text.word "pair", text.word "links"
 local clientside, expendable, doomed = text.word "clientside", text.word "expendable", text.word "doomed"
@@ -31,19 +31,19 @@ local function way_to_stop(d)
   return (kill or terminate or pause) and either(kill, kill, terminate, pause, pause)
 end
 
-local function on_programs(d, stop)
+local function on_programs(nodes, parts, stop)
   local forms = {}
-  for i, name in ipairs(stop and d.programs or {}) do
-    local ids = d.holders[name]
+  for i, name in ipairs(stop and parts.programs or {}) do
+    local ids = parts.holders[name]
     local holders = either(table.unpack(ids))
     holders[#ids + 1] = "{ " .. table.concat(ids, ", ") .. " }"
-    forms[i] = code("%s(%s, { program = %s })", stop, #ids == d.nodes and some or holders, name_from { name })
+    forms[i] = code("%s(%s, { program = %s })", stop, #ids == nodes and some or holders, name_from { name })
   end
   return forms
 end
 
-local function on_kinds(d, functions)
-  local forms, who = {}, code("{ kind = %s%s }", name_from(d.kinds), either("", ', count = "all"'))
+local function on_kinds(kinds, functions)
+  local forms, who = {}, code("{ kind = %s%s }", name_from(kinds), either("", ', count = "all"'))
   for i, name in ipairs(present(functions)) do forms[i] = code("%s(%s)", name, who) end
   return forms
 end
@@ -81,7 +81,7 @@ end
 --| - `byte_cost`, `sync_cost`, `read_cost`: a hunt uses `costs = "measured"`, which sets them all.
 --| - `fixed_arrivals`, `late_after`, `preconnect`, `traceparent`: they are meant for measuring and tracing.
 --| - `extra_reads`: it is on by default, and turning it off would only hide violations.
-local function rows(d)
+local function rows(d, cluster, parts)
   local kill, cut, power, stop = d:may_use "kill", d:may_use "cut", d:may_use "power", way_to_stop(d)
   local crash = power and power_loss or kill and "process.kill"
   local repaired = d.stated.repaired_files and code("file = %s", name_from { d.stated.repaired_files })
@@ -118,8 +118,8 @@ local function rows(d)
         cluster:during(partition.one("there"), uniform(%s, %s))
         sleep(uniform(0, %s))
         cluster:during(%s, uniform(%s, %s))
-      end]], T(2), T(6), T(0.2, 1.5), either('partition.one("leader")', 'partition.one_way("there", "others")',
-        kill and 'process.kill("there")', kill and 'process.kill("leader")'), T(0.1), T(2)) } },
+      end]], T(2), T(6), T(0.2, 1.5), either(code("partition.one(%s)", leader), 'partition.one_way("there", "others")',
+        kill and 'process.kill("there")', kill and code("process.kill(%s)", leader)), T(0.1), T(2)) } },
     -- TCP hides duplicates. But a node sends its messages again if their answers are lost with the connection.
     { name = "resend", weight = 4, needs = "third_party links", uses = "cut delay", focus = true, forms = {
       code('staggered({ %s, %s }, partition.one_way(%s), network.reset { nodes = "there" })', T(0.2), T(1),
@@ -148,11 +148,12 @@ local function rows(d)
     { name = "late", weight = 4, needs = "known_bugs links", mild = true, forms = {
       code("network.late { p = %s, by = { %s, %s }%s }", either(0.1, 0.2, 0.5), T(1), T(3, 10), links) } },
     { name = "delay", weight = 3, needs = "known_bugs links", mild = true, forms = {
-      code('network.delay { to = "leader", by = { %s, %s }, jitter = 0 }', T(0.4), T(0.95)),
+      code("network.delay { to = %s, by = { %s, %s }, jitter = 0 }", leader, T(0.4), T(0.95)),
       code("network.delay { by = %s, jitter = 0%s }", T(0.2, 1, 5), links) } },
     { name = "lag", weight = 2, weight_if = { third_party = 8 }, needs = "known_bugs links", mild = true, forms = {
-      code('all_of(network.lag { to = "leader", by = %s, step = %s }, %s)', T(1.4, 3.5), T(0.7), either(
-        'partition.one_way("leader", "followers")', code('network.delay { from = "leader", by = %s }', T(9)))) } },
+      code("all_of(network.lag { to = %s, by = %s, step = %s }, %s)", leader, T(1.4, 3.5), T(0.7), either(
+        code('partition.one_way(%s, "followers")', leader),
+        code("network.delay { from = %s, by = %s }", leader, T(9)))) } },
     -- A node keeps some peers, and hears the others late.
     { name = "distant", weight = 2, needs = "known_bugs links", focus = true, forms = {
       code('all_of(network.lag { from = "peers", to = "there", by = %s, step = %s }, '
@@ -161,7 +162,7 @@ local function rows(d)
       code("network.clog { nodes = %s, step = { %s, %s } }", some, T(0.1), T(2)) } },
     { name = "pause", weight = 2, needs = "known_bugs", forms = {
       code("process.pause(%s)", some),
-      'process.pause("leader")',
+      code("process.pause(%s)", leader),
       code("process.slow(%s)", some) } },
     { name = "clients", weight = 3, mild = true, forms = {
       code("network.loss { p = %s, %s }", either(0.2, 0.5, 1), clientside),
@@ -174,11 +175,11 @@ local function rows(d)
     { name = "preempt", weight = 6, weight_if = { bundled_process = 1 }, needs = "preempt", mild = true, forms = {
       tagged("preempt", d.bundled_process
         and code("process.preempt(%s, { up_to = %s, calls_only = true })", some, either(0.003, 0.02))
-        or code('process.preempt("%s", { up_to = %s%s })', either("all", "all", "leader"), either(0.001, 0.003, 0.02),
+        or code("process.preempt(%s, { up_to = %s%s })", either('"all"', '"all"', leader), either(0.001, 0.003, 0.02),
           either("", "", "", ", calls_only = true"))) } },
     { name = "stall", weight_if = { third_party = 5 }, needs = "known_bugs durable syncs", mild = true, forms = {
       code("%s(%s, { by = %s })", stall, one, T(0.2, 1, 8, 8)),
-      code('%s("leader", { by = %s })', stall, T(8)) } },
+      code("%s(%s, { by = %s })", stall, leader, T(8)) } },
     -- A node may stop at an error of its disk. One that then forgets its state would be a crash too many.
     { name = "disk", weight = 2, needs = "known_bugs durable restarts syncs fuse", mild = true, forms = {
       tagged("writes", code("disk.error(%s, { sync = %s, write = %s })", some, either(0.1, 0.5), either(0, 0, 0.1))),
@@ -219,9 +220,9 @@ local function rows(d)
       forms = { code("disk.wipe(%s)", expendable) } },
     { name = "members", needs = "membership" }, -- operators.lua adds them on top of the other faults
     { name = "twin", needs = "byzantine" }, -- and so does schedules.lua with these
-    { name = "program", weight = 8, crashes = true, forms = on_programs(d, stop) },
+    { name = "program", weight = 8, crashes = true, forms = on_programs(cluster.nodes, parts, stop) },
     { name = "kind", weight = 6, needs = "kinds", crashes = true,
-      forms = on_kinds(d, { stop, stop, crash, cut and "partition.one" }) },
+      forms = on_kinds(parts.kinds, { stop, stop, crash, cut and "partition.one" }) },
   }
 end
 

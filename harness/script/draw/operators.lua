@@ -3,7 +3,7 @@ local core = ...
 local text = core.import("harness/script/draw/code.lua")
 local schedules = core.import("harness/script/draw/schedules.lua")
 local code, either, T, word, pick = text.code, text.either, text.timeouts, text.word, text.pick
-local operators = {}
+local name_from, operators = text.name_from, {}
 
 -- Those that run `alone` have only their own fault: others could make every region look slow, or spoil the backup.
 local function procedures(nodes)
@@ -27,18 +27,18 @@ local function procedures(nodes)
   }
 end
 
--- Returns a row, or false.
-function operators.choose_procedure(d)
-  local conditions, asked = d.conditions, d:selection "procedure"
-  conditions.changes = supports "membership" and given "members" ~= "false" and d.nodes >= 3
-    and d.nodes + 3 <= select(2, d:size_limits())
-  conditions.settings = not d.bundled and #d.varied > 0
-  conditions.regions = given "regions" ~= "false" and not given "latency"
-  conditions.backup = asked ~= nil
-    or d:may_use "power" and d.any_fault and d.workload.name == "register" and param("workload", "any") == "any"
-
-  local rows = d:offered(procedures(d.nodes), "procedure", true)
-  local has_room = d.size == "small" and d.any_fault and not d.members_wanted and given "quorum" ~= "true"
+-- Returns a row, or false. `varied` lists the target's settings that may vary.
+function operators.choose_procedure(d, varied, size, nodes, offer, workload)
+  local asked = d:selection "procedure"
+  local rows = d:with({
+    changes = supports "membership" and given "members" ~= "false" and nodes >= 3
+      and nodes + 3 <= select(2, d:size_limits()),
+    settings = not d.bundled and #varied > 0,
+    regions = given "regions" ~= "false" and not given "latency",
+    backup = asked ~= nil
+      or d:may_use "power" and d.any_fault and workload.name == "register" and param("workload", "any") == "any",
+  }):offered(procedures(nodes), "procedure", true)
+  local has_room = size.name == "small" and d.any_fault and not offer.members and given "quorum" ~= "true"
     and given "elections" ~= "true"
   -- Only some workloads can give way to that of a restore, so it gets additional turns.
   local restore = d.where(rows, function(row) return row.name == "restore" end)[1]
@@ -46,52 +46,51 @@ function operators.choose_procedure(d)
   return #rows > 0 and (asked or has_room and chance(d.bundled and 0.07 or 0.2)) and choose(rows)
 end
 
-function operators.add_procedure(d)
-  local fault = #d.severe_faults > 0 and chance(0.7) and d:form_of(choose(d.severe_faults))
-  d.words.start = d:write(code("after = %.4g%s", d.calm + d.timeout,
+function operators.add_procedure(d, run, pool, out)
+  local fault = #pool.severe > 0 and chance(0.7) and d:form_of(choose(pool.severe))
+  local start = out:write(code("after = %.4g%s", run.times.calm + run.cluster.timeout,
     fault and code(",\n      during = %s, duration = { %s, %s }", fault, T(1), T(6)) or ""))
-  local changed = d.procedure.name == "upgrade" and choose(d.varied)
-  d.words.setting = changed and text.name_from { changed.name .. "=" .. choose(changed.values) }
-  d:add(d:form_of(d.procedure))
+  local changed = run.theme.procedure.name == "upgrade" and choose(run.varied)
+  local setting = changed and name_from { changed.name .. "=" .. choose(changed.values) }
+  out:add(d:form_of(run.theme.procedure), text.extend(run.words.usual, { start = start, setting = setting }))
 end
 
--- `sizes` and `how` are fields of churn {}.
-local function add_faults_of_changes(d, sizes, how)
-  local function is_drawn(name, p) return core.contains(d.faults, d.fault_row[name]) and chance(p) end
-  for _ = 1, #d.change_moments > 0 and #d.fault_row.moment.forms > 0 and 2 or 0 do
-    local fault, moment, schedule = d:form_of(d.fault_row.moment), choose(d.change_moments), schedules.any(d)
-    if is_drawn("moment", 0.4) then
-      d:add_every(fault, d.calm, schedule, code("when = %s", text.name_from { moment }))
-    end
+local function add_faults_of_changes(d, run, pool, tags, out, sizes, how) -- the last two are fields of churn {}
+  local named, moments, calm = run.offer.named, run.parts.change_moments, run.times.calm
+  local function is_drawn(name, p) return core.contains(pool.faults, named[name]) and chance(p) end
+  for _ = 1, #moments > 0 and #named.moment.forms > 0 and 2 or 0 do
+    local fault, moment, schedule = d:form_of(named.moment), choose(moments), schedules.any(run)
+    if is_drawn("moment", 0.4) then out:add_every(fault, calm, schedule, code("when = %s", name_from { moment })) end
   end
 
   -- A leader is asked although it is cut off. That could leave too few voters for a node to be destroyed.
-  if d.tags.destroy or not is_drawn("cut", 0.3) then return end
-  d.words.requests = d.bundled and 1 or either(1, 2, 4)
-  d:add_every(code([[function(cluster)
-        local leader = cluster:pick("leader")[1]
+  if tags.destroy or not is_drawn("cut", 0.3) then return end
+  out:add_every(code([[function(cluster)
+        local leader = cluster:pick(%s)[1]
         local cut = cluster:start(partition.isolate(leader))
         churn { times = %s, pause = 0, via = leader, force = true, timeout = %s,
           %s, %s }(cluster)
         sleep(%s)
         cluster:stop(cut)
-      end]], word "requests", T(1), either(sizes, 'changes = "remove", size = { 1, cluster.size }'), how, T(1, 3, 6)),
-    d.calm, schedules.timed(1, 8))
+      end]], word "leader", word "requests", T(1), either(sizes, 'changes = "remove", size = { 1, cluster.size }'), how,
+    T(1, 3, 6)), calm, schedules.timed(1, 8), nil,
+    text.extend(run.words.usual, { requests = d.bundled and 1 or either(1, 2, 4) }))
 end
 
--- Adds membership changes to some runs. Returns the number of spare slots that they need, or nil.
-function operators.add_changes(d)
+-- Some runs have membership changes. Returns their nemeses, and the number of spare slots that they need, or nil.
+-- `tags` are those of the other faults.
+function operators.changes(d, run, pool, tags)
+  local out, nodes, smallest, largest = schedules.writer(run), run.cluster.nodes, d:size_limits()
   local fits = d.any_fault and d:may_use "members" and supports "membership"
-    and not (d.faults_end or d.loses_data or d.single_fault or (d.twins or 0) > 0)
-  local smallest, largest = d:size_limits()
+    and not (run.times.faults_end or pool.loses_data or run.load.single_fault or run.offer.twins > 0)
   -- Changes double the cost of a short run. Their bugs are in the log, which the simple workloads test as well as any.
-  local fraction = d.bundled and 0.17 or not d.dense and 0.3 or d.workload.simple and 0.2 or 0.02
+  local fraction = d.bundled and 0.17 or not run.size.dense and 0.3 or run.workload.simple and 0.2 or 0.02
   local is_drawn = fits and smallest < largest and chance(fraction)
-  if not param("members", d.members_wanted or is_drawn) then return nil end
+  if not param("members", run.offer.members or is_drawn) then return out end
 
-  local spares = math.min(d.bundled and pick(1, 1, 2, 3, 4) or pick(1, 2, 2), largest - d.nodes) -- one is soon reused
-  local fewest = math.min(d.nodes, math.max(smallest, param("min_voters", pick(1, 2, 3, 3))))
-  local most = math.max(d.nodes, d.nodes + spares - random(0, 1))
+  local spares = math.min(d.bundled and pick(1, 1, 2, 3, 4) or pick(1, 2, 2), largest - nodes) -- one is soon reused
+  local fewest = math.min(nodes, math.max(smallest, param("min_voters", pick(1, 2, 3, 3))))
+  local most = math.max(nodes, nodes + spares - random(0, 1))
   -- Clusters of one or two voters have their own bugs.
   if fewest < 3 and chance(0.5) then most = math.min(fewest + 1, largest) end
   local sizes = ("size = { %d, %d }"):format(fewest, most)
@@ -101,11 +100,11 @@ function operators.add_changes(d)
   local pause = pick({ 0, 0.5 }, { 0.2, 2 }, { 1, 6 })
 
   -- It begins before the other faults, which might otherwise hold back every change.
-  d:add(code("churn { after = %.4g, pause = { %s, %s }, timeout = %s, concurrent = %s,\n      %s%s, %s }", d.calm / 2,
-    T(pause[1]), T(pause[2]), d.bundled and T(4, 15) or math.max(20, 20 * d.timeout), either(1, 1, 2, 3), changes,
-    sizes, how))
-  add_faults_of_changes(d, sizes, how)
-  return spares
+  out:add(code("churn { after = %.4g, pause = { %s, %s }, timeout = %s, concurrent = %s,\n      %s%s, %s }",
+    run.times.calm / 2, T(pause[1]), T(pause[2]), d.bundled and T(4, 15) or math.max(20, 20 * run.cluster.timeout),
+    either(1, 1, 2, 3), changes, sizes, how))
+  add_faults_of_changes(d, run, pool, tags, out, sizes, how)
+  return out, spares
 end
 
 return operators

@@ -120,7 +120,7 @@ end
 function overload.draw(d)
   local row = choose_row(d)
   if not row then return nil end
-  return d:write(code("return {\n  settle = 60, min_ops = 1, stable = true,\n%s}\n", d:use(row).write()))
+  return text.writer():write(code("return {\n  settle = 60, min_ops = 1, stable = true,\n%s}\n", d:use(row).write()))
 end
 
 return overload

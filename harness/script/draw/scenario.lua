@@ -1,4 +1,5 @@
--- drawn_scenario(): draws the whole scenario of a hunt. It decides what kind of run this is, and joins the parts.
+-- drawn_scenario(): draws the whole scenario of a hunt. for_cluster() lists the steps. Each takes the earlier choices
+-- that it needs, and returns its own. The late steps need most of the early choices, and get them together as `run`.
 local core = ...
 local Draw = core.import("harness/script/draw/draw.lua")
 local aims = core.import("harness/script/draw/aims.lua")
@@ -8,9 +9,11 @@ local overload = core.import("harness/script/draw/overload.lua")
 local schedules = core.import("harness/script/draw/schedules.lua")
 local settings = core.import("harness/script/draw/settings.lua")
 local workloads = core.import("harness/script/draw/workloads.lua")
-local pick = core.import("harness/script/draw/code.lua").pick
+local pick, concat = core.import("harness/script/draw/code.lua").pick, table.concat
 
 local NODES_MAX = 15
+
+local function refuse_if(is_wrong, message) if is_wrong then error("--set " .. message, 0) end end
 
 -- Returns the largest of the ascending sizes that does not exceed the wanted one. It has three nodes if any size has.
 local function nearest(sizes, wanted)
@@ -22,9 +25,9 @@ local function nearest(sizes, wanted)
 end
 
 -- A run costs about as much as it has nodes, so large clusters are rare.
-local function third_party_nodes(d)
+local function third_party_nodes(d, size)
   local usual, fewest = pick(3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 5, 5, 5, 7), 1
-  if d.dense and chance(0.88) then usual = 3 end
+  if size.dense and chance(0.88) then usual = 3 end
   if d.stated.sizes then return nearest(d.stated.sizes, usual) end
   local outline = nodes_of(usual)
   if outline and outline[1].kind == outline[usual].kind then return usual end
@@ -37,186 +40,199 @@ local function third_party_nodes(d)
 end
 
 -- Two seeds in 53 have one or two nodes, which rule out most faults.
-local function bundled_nodes(d)
+local function bundled_nodes(d, for_elections)
   local usual = d.stated.byzantine and pick(4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 7)
-    or d.bundled_process and pick(3, 3, 3, 3, 3, 5) or d.elections and pick(3, 5, 5, 7)
+    or d.bundled_process and pick(3, 3, 3, 3, 3, 5) or for_elections and pick(3, 5, 5, 7)
     or pick(3, 3, 3, 3, 5, 5, 5, 4, 7)
-  if not d.any_fault or given "quorum" or given "procedure" or given "members" or given "elections" then
-    return usual
-  end
-  local sizes = {}
-  for i = 1, 53 do sizes[i] = i > 51 and i - 51 or usual end
-  return in_turn(sizes)
+  local is_free = d.any_fault and not (given "quorum" or given "procedure" or given "members" or given "elections")
+  local turn = is_free and Draw.turn(53) or 0
+  return turn > 51 and turn - 51 or usual
 end
 
-local function choose_cluster(d)
-  d.timeout = param("election_timeout", d.bundled and Draw.at_least("heartbeat", 3, pick(0.15, 0.3, 0.3, 0.5))
+-- `timeout` is the election timeout. A cluster that is made `for_elections` may still get another theme.
+local function choose_cluster(d, size)
+  local timeout = param("election_timeout", d.bundled and Draw.at_least("heartbeat", 3, pick(0.15, 0.3, 0.3, 0.5))
     or Draw.stated_timeout(d.stated))
-  d.elections = param("elections", d.any_fault and d:holds "known_bugs failover" and d:may_use "delay late transfer"
+  local elections = param("elections", d.any_fault and d:holds "known_bugs failover" and d:may_use "delay late transfer"
     and not (given "quorum" or given "procedure") and chance(d.bundled_process and 0.05 or 0.2))
-  d.nodes = param("nodes", d.bundled and bundled_nodes(d) or third_party_nodes(d))
-  d.read_mode = d.bundled
+  local nodes = param("nodes", d.bundled and bundled_nodes(d, elections) or third_party_nodes(d, size))
+  local read_mode = d.bundled
     and param("reads", supports "session_reads" and "local" or pick("index", "index", "lease", "lease", "log"))
   -- A bad lease shows only if a deposed leader gets a read at the right time, so such runs have more of both.
-  d.leased = d.read_mode == "lease" and supports "transfer"
-  aims.find(d)
+  local leased = read_mode == "lease" and supports "transfer"
+  return { timeout = timeout, for_elections = elections, nodes = nodes, read_mode = read_mode, leased = leased }
 end
 
 -- A node with a twin stays faulty. So a run with twins has no theme that needs all nodes, and loses no other node.
-local function choose_twins(d, offered)
-  local is_free = not (d.members_wanted or given "quorum" == "true" or (given "procedure" or "none") ~= "none")
-  local is_drawn = is_free and core.contains(offered, d.fault_row.twin) and (not d.any_fault or chance(0.5))
-  local most = math.min(core.byzantine_max(d.nodes), NODES_MAX - d.nodes)
-  d.twins = (is_drawn or given "twins") and param("twins", is_drawn and most or 0) or 0
-  if d.twins > 0 and not is_free then error("--set twins needs members=false, quorum=false and procedure=none", 0) end
+local function choose_twins(d, nodes, is_offered, wants_members)
+  local is_free = not (wants_members or given "quorum" == "true" or (given "procedure" or "none") ~= "none")
+  local is_drawn = is_free and is_offered and (not d.any_fault or chance(0.5))
+  local most = math.min(core.byzantine_max(nodes), NODES_MAX - nodes)
+  local twins = (is_drawn or given "twins") and param("twins", is_drawn and most or 0) or 0
+  refuse_if(twins > 0 and not is_free, "twins needs members=false, quorum=false and procedure=none")
+  return twins
 end
 
-local function offer_faults(d)
-  d.conditions.byzantine = (given "twins" ~= nil or core.byzantine_max(d.nodes) > 0) and supports "twins"
-  if not d.conditions.byzantine and supports "twins" and (d:selection "faults" or {}).twin then
-    error("--set faults=twin: this target and cluster tolerate no twin; add --set twins=1 to have one anyway", 0)
-  end
-  local rows = faults.rows(d)
-  d.fault_row = {}
-  for _, row in ipairs(rows) do d.fault_row[row.name] = row end
-  local offered = d:offered(rows, "faults", true)
-  d.faults = core.without(offered, { d.fault_row.members, d.fault_row.twin })
+-- Returns the offer: the rows of the `faults` to choose from, all rows by name, whether --set asks for changes of the
+-- `members`, and the number of `twins`.
+local function offer_faults(d, cluster, parts)
+  local byzantine = (given "twins" ~= nil or core.byzantine_max(cluster.nodes) > 0) and supports "twins"
+  refuse_if(not byzantine and supports "twins" and (d:selection "faults" or {}).twin,
+    "faults=twin: this target and cluster tolerate no twin; add --set twins=1 to have one anyway")
+  local rows, named = faults.rows(d, cluster, parts), {}
+  for _, row in ipairs(rows) do named[row.name] = row end
+  local offered = d:with({ byzantine = byzantine }):offered(rows, "faults", true)
 
-  d.members_wanted = param("members", not d.any_fault and core.contains(offered, d.fault_row.members))
-  if param("faults", "any") == "members" and not d.members_wanted then
-    error("--set faults=members and --set members=false leave no fault", 0)
-  end
-  if d.members_wanted and not supports "membership" then
-    error("--set members=true: this target's membership is fixed", 0)
-  end
-  choose_twins(d, offered)
+  local members = param("members", not d.any_fault and core.contains(offered, named.members))
+  refuse_if(given "faults" == "members" and not members, "faults=members and --set members=false leave no fault")
+  refuse_if(members and not supports "membership", "members=true: this target's membership is fixed")
+  return { faults = core.without(offered, { named.members, named.twin }), named = named, members = members,
+    twins = choose_twins(d, cluster.nodes, core.contains(offered, named.twin), members) }
 end
+
+local function promises_failover(d) return d.stated.failover ~= nil and supports "failover" and supports "status" end
 
 -- Many cheap runs find most bugs. Only long and heavy ones fill logs, queues and tables.
 --
 -- For a third-party system, a small run costs several times as much as a short one, so its weight is low.
 -- Within short runs, too, what costs much is rare: large clusters, maintenance, membership changes and large values.
-local function choose_size(d)
-  local conditions, wants_procedure = d.conditions, given "procedure" and given "procedure" ~= "none"
-  conditions.long_runs = given "size" ~= nil or d.bundled and not d.bundled_process -- processes cost too much
-  local boots_twins = (d.twins or 0) > 0 and not given "size" -- a short run would end before they are ready
-  conditions.short_runs = not (d.bundled or wants_procedure or boots_twins or given "quorum" == "true")
-  conditions.promises = d.stated.failover ~= nil and supports "failover" and supports "status"
-  conditions.shared = conditions.short_runs and not given "size"
-  d.choices.size = {} -- twins may undo an earlier choice
-  d.size = d:use(choose(d:offered({
-    { name = "short", weight = 94, needs = "short_runs" },
-    { name = "small", weight = 95, weight_if = { shared = 3 } },
-    { name = "quiet", weight = 3, needs = "short_runs promises" },
+local function choose_size(d, twins)
+  local wants_procedure = given "procedure" and given "procedure" ~= "none"
+  local boots_twins = twins > 0 and not given "size" -- a short run would end before they are ready
+  local short_runs = not (d.bundled or wants_procedure or boots_twins or given "quorum" == "true")
+  local long_runs = given "size" ~= nil or d.bundled and not d.bundled_process -- processes cost too much
+  return choose(d:with({ short_runs = short_runs, long_runs = long_runs, promises = promises_failover(d),
+    shared = short_runs and not given "size" }):offered({
+    { name = "short", weight = 94, needs = "short_runs", small = true, dense = true },
+    { name = "small", weight = 95, weight_if = { shared = 3 }, small = true },
+    { name = "quiet", weight = 3, needs = "short_runs promises", small = true, dense = true }, -- begins like "short"
     { name = "long", weight = 4, needs = "long_runs" },
     { name = "heavy", needs = "long_runs bundled" },
-  }, "size"))).name
-  d.dense = d.size == "short" or d.size == "quiet" -- a quiet run begins like a short one
-  d.small = d.dense or d.size == "small"
+  }, "size"))
 end
 
--- A run has at most one theme: an operator's procedure, many elections, or a quorum that must keep serving.
-local function choose_theme(d)
-  d.procedure = operators.choose_procedure(d)
-  if d.twins > 0 then d.procedure, d.choices.procedure = nil, {} end
-  d.workload = d.procedure and d.procedure.workload or d.workload
+-- A run has at most one theme: an operator's `procedure`, many `elections`, or a quorum that must keep serving. The
+-- theme also has the `workload`, since a procedure may bring its own instead of `usual`.
+local function choose_theme(d, varied, size, cluster, parts, offer, usual)
+  local procedure = operators.choose_procedure(d, varied, size, cluster.nodes, offer, usual)
+  if offer.twins > 0 then procedure = false end
+  local workload = procedure and procedure.workload or usual
 
-  local fits = d.workload.simple == true and d.nodes >= 3
-  d.elections = param("elections", d.elections and fits and d.small and d.size ~= "quiet" and not d.procedure)
-  if d.elections and d.nodes < 3 then error("--set elections=true needs --set nodes=3 or more", 0) end
+  local fits = workload.simple == true and cluster.nodes >= 3
+  local elections = param("elections",
+    cluster.for_elections and fits and size.small == true and size.name ~= "quiet" and not procedure)
+  refuse_if(elections and cluster.nodes < 3, "elections=true needs --set nodes=3 or more")
 
   -- With shards or kinds of nodes, a majority of all nodes is no quorum.
-  local can_test_quorum = fits
-    and (d.bundled or d.stated.failover ~= nil and supports "failover" and not supports "leaders" and #d.kinds == 0)
-  d.quorum = param("quorum", can_test_quorum and d.size ~= "heavy" and not d.dense and d.any_fault and d:may_use "cut"
-    and not (d.members_wanted or d.procedure or d.elections or d.twins > 0) and chance(0.25))
+  local can_test_quorum = fits and (d.bundled
+    or d.stated.failover ~= nil and supports "failover" and not supports "leaders" and #parts.kinds == 0)
+  local quorum = param("quorum", can_test_quorum and size.name ~= "heavy" and not size.dense and d.any_fault
+    and d:may_use "cut" and not (offer.members or procedure or elections or offer.twins > 0) and chance(0.25))
 
-  if d.elections and (d.quorum or d.procedure) then
-    error("--set elections=true needs quorum=false and procedure=none", 0)
-  elseif d.procedure and (d.quorum or d.members_wanted) then
-    error("--set procedure needs quorum=false and members=false", 0)
-  elseif d.quorum and d.members_wanted then
-    error("--set quorum=true needs fixed members; use --set members=false", 0)
-  elseif d.quorum and not can_test_quorum then
-    error("--set quorum=true needs --set nodes=3 or more, --set workload=register,append, and a bundled protocol or a "
-      .. "target file with `failover` and without shards or kinds", 0)
-  end
+  refuse_if(elections and (quorum or procedure), "elections=true needs quorum=false and procedure=none")
+  refuse_if(procedure and (quorum or offer.members), "procedure needs quorum=false and members=false")
+  refuse_if(quorum and offer.members, "quorum=true needs fixed members; use --set members=false")
+  refuse_if(quorum and not can_test_quorum, "quorum=true needs --set nodes=3 or more, --set workload=register,append, "
+    .. "and a bundled protocol or a target file with `failover` and without shards or kinds")
+  return { procedure = procedure, elections = elections, wants_quorum = quorum, workload = workload }
 end
 
 -- The time for a quorum to serve again. A third-party system may first have to recover from the earlier faults, and a
 -- client may wait for a faulty node.
-local function quorum_limit(d)
-  if d.bundled then return 40 * d.timeout end
-  local client_timeout = tonumber(given "timeout") or math.max(8 * d.timeout, 2)
+local function quorum_limit(d, timeout)
+  if d.bundled then return 40 * timeout end
+  local client_timeout = tonumber(given "timeout") or math.max(8 * timeout, 2)
   return (d.stated.recovery or 10) + (d.stated.failover or 0) + client_timeout
 end
 
--- The time after a fault in which a system may still elect leaders and copy data. It may back off for as long as the
--- faults have lasted.
-local function recovery_limit(d)
-  if #d.nemeses == 0 and not d.is_early then return d.stated.failover end
-  return d.stated.failover + (d.stated.recovery or 10) + (d.faults_end or d.time)
+-- Returns the times: faults start between `calm` and `faults_end`, or else the run's `time`. In a dense run, they begin
+-- at once, and with `is_early` before the nodes are ready. A workload that is not simple first sets itself up.
+local function plan_dense_times(d, size, timeout, offer, workload, load)
+  local can_be_early = d:holds "early_faults" and workload.simple and #offer.faults > 0
+  local is_early = not param("wait_for_ready", not (can_be_early and chance(0.4)))
+  local calm = is_early and 0 or workload.simple and pick(0, 0.5 * timeout) or timeout + 0.5
+  if size.name ~= "quiet" then return { is_early = is_early, calm = calm, time = param("time", load.time) } end
+  local faulty = load.time / 2
+  local time = param("time", math.ceil(3 * faulty + d.stated.failover + (d.stated.recovery or 10) + 10 * timeout))
+  return { is_early = is_early, calm = calm, time = time, faults_end = math.min(faulty, time / 4) }
 end
 
--- Faults begin at once, in some runs before the nodes are ready. A workload that is not simple first sets itself up.
-local function plan_dense_time(d)
-  local can_be_early = d:holds "early_faults" and d.workload.simple and #d.faults > 0
-  d.is_early = not param("wait_for_ready", not (can_be_early and chance(0.4)))
-  d.calm = d.is_early and 0 or d.workload.simple and pick(0, 0.5 * d.timeout) or d.timeout + 0.5
-  if d.size ~= "quiet" then
-    d.time = param("time", d.time)
-    return
-  end
-  local faulty = d.time / 2
-  d.time = param("time", math.ceil(3 * faulty + d.stated.failover + (d.stated.recovery or 10) + 10 * d.timeout))
-  d.faults_end = math.min(faulty, d.time / 4)
-end
-
--- Faults start between d.calm and d.faults_end, or else d.time.
-local function plan_time(d)
-  if d.dense then return plan_dense_time(d) end
-  d.is_early = not d.bundled and not param("wait_for_ready", true)
+-- Returns the times of any other run. It `tests_quorum` if its theme wants that, and there is time for it.
+local function plan_times(d, size, cluster, theme, load)
+  local timeout, time, quorum = cluster.timeout, load.time, theme.wants_quorum
+  local is_early = not d.bundled and not param("wait_for_ready", true)
 
   -- The system first gets time to serve, or the faults might leave nothing to check. A few runs disturb its start, too.
-  local calm = (chance(0.03) or d.is_early) and 0 or 3 * d.timeout + (d.workload.simple and 0.5 or 2)
-  local ending = d.bundled and 2 * quorum_limit(d) or quorum_limit(d) + 6 * d.timeout -- without new faults
-  local time = d.time
-  if d.procedure then time = time + 4 * d.nodes * d.timeout + (d.bundled and 0 or 15) end
-  if d.quorum and d.small then time = (d.bundled and 20 or 10) * d.timeout end
-  d.time = param("time", d.quorum and math.ceil(calm + time + ending) or time + calm // 1)
+  local calm = (chance(0.03) or is_early) and 0 or 3 * timeout + (theme.workload.simple and 0.5 or 2)
+  local ending = d.bundled and 2 * quorum_limit(d, timeout) or quorum_limit(d, timeout) + 6 * timeout -- no new faults
+  if theme.procedure then time = time + 4 * cluster.nodes * timeout + (d.bundled and 0 or 15) end
+  if quorum and size.small then time = (d.bundled and 20 or 10) * timeout end
+  time = param("time", quorum and math.ceil(calm + time + ending) or time + calm // 1)
 
-  if d.quorum and d.time <= calm + ending then -- too short for the test to fail
-    d.quorum = param("quorum", false)
-    if d.quorum then error(("--set quorum=true needs a time of more than %g seconds"):format(calm + ending), 0) end
-  end
-  d.calm = math.min(calm, d.time / 4)
-  d.faults_end = d.quorum and d.time - ending or d.procedure and d.time / 2
+  local tests_quorum = quorum and time > calm + ending -- or the test could not fail
+  refuse_if(quorum and not tests_quorum and given "quorum",
+    ("quorum=true needs a time of more than %g seconds"):format(calm + ending))
+  return { is_early = is_early, calm = math.min(calm, time / 4), time = time, tests_quorum = tests_quorum,
+    faults_end = tests_quorum and time - ending or theme.procedure and time / 2 }
+end
+
+-- Returns the nemeses, and the patience of the clients, whose random number comes between theirs.
+local function choose_faults(d, run, pool)
+  local out = schedules.writer(run)
+  schedules.add_faults(d, run, pool, out)
+  if run.offer.twins > 0 then schedules.add_twins(d, run, out) end
+  if run.theme.elections then schedules.add_elections(d, run.times.calm, out) end
+  if d.bundled_process and d.any_fault and not run.theme.procedure then schedules.add_io_faults(d, run, out) end
+  schedules.add_upkeep(d, run, pool, out)
+  local patience = pick(2, 4, 20)
+  if run.times.tests_quorum then schedules.add_faulty_minority(d, run, out) end
+  if run.theme.procedure then operators.add_procedure(d, run, pool, out) end
+  return out, run.times.tests_quorum and 2 or patience
 end
 
 -- Only a run with a long time without faults can show that a follower stays behind, or that a leader is not stable.
-local function checks_of_quiet_time(d)
-  local is_quiet = d.size == "quiet" or #d.nemeses == 0
-  if d.bundled or not (is_quiet and d.conditions.promises and d.workload.simple and d.nodes > 1) then return end
-  local limit = recovery_limit(d)
-  if d.time <= limit + (d.faults_end or 0) then return end
+local function checks_of_quiet_time(d, run, time, has_faults)
+  local is_quiet, faults_end = not d.bundled and (run.size.name == "quiet" or not has_faults), run.times.faults_end
+  if not (is_quiet and promises_failover(d) and run.workload.simple and run.cluster.nodes > 1) then return end
+  -- After a fault, a system may still elect leaders and copy data. It may back off for as long as the faults lasted.
+  local limit = (has_faults or run.times.is_early)
+    and d.stated.failover + (d.stated.recovery or 10) + (faults_end or time) or d.stated.failover
+  if time <= limit + (faults_end or 0) then return end
   return ("%s {}, catches_up { within = %g, optional = true }, stable_leader { quiet = %g, optional = true }")
-    :format(d.workload.name, limit, limit)
+    :format(run.workload.name, limit, limit)
 end
 
-local function checks_of(d)
-  local checks = d.procedure and d.procedure.checks or checks_of_quiet_time(d)
-  if d.quorum then
-    checks = (d.bundled and "linearizable(), majority_serves { within = %g }, catches_up { within = %g }"
-      or "linearizable(), majority_serves { within = %g, optional = true }"):format(quorum_limit(d), quorum_limit(d))
-  end
+local function checks_of(d, run, time, has_faults)
+  local limit = run.times.tests_quorum and quorum_limit(d, run.cluster.timeout)
+  local checks = limit and (d.bundled and "linearizable(), majority_serves { within = %g }, catches_up { within = %g }"
+      or "linearizable(), majority_serves { within = %g, optional = true }"):format(limit, limit)
+    or run.theme.procedure and run.theme.procedure.checks or checks_of_quiet_time(d, run, time, has_faults)
   return checks and "  checks = { " .. checks .. " },\n" or ""
 end
 
--- Returns the fields that only processes have.
-local function start_and_stop(d)
-  if d.bundled then return d.bundled_process and d.tags.undeclared_disk and " disk_faults = true," or "" end
-  return (" early_stop = %s,%s"):format(Draw.field("early_stop", true), d.is_early and " wait_for_ready = false," or "")
+-- Returns the field for the nodes that the cluster gets later. `spares` is what membership changes need, if any.
+local function slots_of(run, spares)
+  if run.offer.twins > 0 then return " twins = " .. run.offer.twins .. "," end
+  spares = spares or run.theme.procedure and run.theme.procedure.spares or 0
+  return spares > 0 and " spares = " .. Draw.field("spares", spares) .. "," or ""
 end
+
+-- Returns the fields that only processes have.
+local function start_and_stop(d, is_early, tags)
+  if d.bundled then return d.bundled_process and tags.undeclared_disk and " disk_faults = true," or "" end
+  return (" early_stop = %s,%s"):format(Draw.field("early_stop", true), is_early and " wait_for_ready = false," or "")
+end
+
+local TEMPLATE = [[
+%sreturn {
+  nodes = %s,%s time = %g, settle = %g, min_ops = %s,%s
+  client = { %s },
+  network = { %s },
+  workload = %s,
+  nemesis = {
+%s  },
+%s}
+]]
 
 --| @term hunt-frequencies [commands/hunting]
 --| How often a hunt generates each workload, run size and feature.
@@ -267,53 +283,50 @@ end
 --| One run in 17 of a bundled protocol has many keys, to test snapshots that are too large for one message: 200 in a
 --| `small` run, and otherwise 2,000. More than half of these runs delete keys, and as many check that replicas catch
 --| up. One run in 6 of `process=true` moves the wall clock.
-local function for_cluster(d, own_settings)
-  if not d.bundled then choose_size(d) end -- the number of nodes depends on it
-  choose_cluster(d)
-  offer_faults(d)
-  if d.bundled or d.twins > 0 and not given "size" then choose_size(d) end
-  d.workload = workloads.choose(d)
-  choose_theme(d)
-  workloads.size(d)
-  plan_time(d)
+local function for_cluster(d, own_settings, varied, only_printed)
+  -- The size and the cluster. A third-party system's nodes depend on the size, but twins then need another size.
+  local first_size = not d.bundled and choose_size(d, 0)
+  local cluster = choose_cluster(d, first_size)
+  local parts = aims.find(d, cluster)
+  d = d:with(parts.conditions)
+  local offer = offer_faults(d, cluster, parts)
+  local size = d:use((d.bundled or offer.twins > 0 and not given "size") and choose_size(d, offer.twins) or first_size)
 
-  schedules.add_faults(d, d.workload.fears)
-  if d.twins > 0 then schedules.add_twins(d) end
-  if d.elections then schedules.add_elections(d) end
-  if d.bundled_process and d.any_fault and not d.procedure then schedules.add_io_faults(d) end
-  schedules.add_upkeep(d)
-  local patience = pick(2, 4, 20)
-  if d.quorum then schedules.add_faulty_minority(d) end
-  if d.procedure then operators.add_procedure(d) end
+  -- The workload, the theme, the load and the times.
+  local turn = workloads.choose(d, size.name, only_printed)
+  local theme = choose_theme(d, varied, size, cluster, parts, offer, turn.row)
+  local load = workloads.choose_load(d, size, cluster, theme)
+  local times = size.dense and plan_dense_times(d, size, cluster.timeout, offer, theme.workload, load)
+    or plan_times(d, size, cluster, theme, load)
+  local run = { varied = varied, size = size, cluster = cluster, parts = parts, offer = offer, turn = turn,
+    theme = theme, workload = theme.workload, load = load, times = times,
+    words = aims.words(cluster, parts, size.dense, load.pinned) }
 
-  local links = settings.network(d)
-  local client = settings.client(d, d.quorum and 2 or patience)
-  local cluster = settings.cluster(d)
-  local spares = operators.add_changes(d) or d.procedure and d.procedure.spares or 0
-  local slots = d.twins > 0 and " twins = " .. d.twins .. ","
-    or spares > 0 and " spares = " .. Draw.field("spares", spares) .. "," or ""
-  local workload, settle = workloads.write(d), param("settle", d:settle_time())
-  schedules.add_clock_faults(d)
-  return ([[
-return {
-  nodes = %s,%s time = %g, settle = %g, min_ops = %s,%s
-  client = { %s },
-  network = { %s },
-  workload = %s,
-  nemesis = {
-%s  },
-%s}
-]]):format(d.nodes, slots, d.time, settle,
-    Draw.field("min_ops", 1), start_and_stop(d) .. cluster .. own_settings, client, links,
-    workload, table.concat(d.nemeses), checks_of(d))
+  -- The faults, and what adapts to them.
+  local pool = schedules.choose_pool(d, run)
+  local nemeses, patience = choose_faults(d, run, pool)
+  local network, region_faults = settings.network(d, run)
+  local client = settings.client(d, run, patience)
+  local cluster_settings, extra_time = settings.cluster(d, run, nemeses.tags)
+  local changes, spares = operators.changes(d, run, pool, nemeses.tags)
+  local slots, time = slots_of(run, spares), times.time + extra_time
+  local workload = workloads.write(d, run, time, nemeses.tags)
+  local settle = param("settle", Draw.settle_time(cluster.timeout, time, d.stated.recovery))
+  local clock_faults = schedules.clock_faults(d, run)
+  local checks = checks_of(d, run, time, #nemeses + #region_faults + #changes + #clock_faults > 0)
+
+  return TEMPLATE:format(turn.comment, cluster.nodes, slots, time, settle, Draw.field("min_ops", 1),
+    start_and_stop(d, times.is_early, nemeses.tags) .. cluster_settings .. own_settings, client, network, workload,
+    concat(nemeses) .. concat(region_faults) .. concat(changes) .. concat(clock_faults), checks)
 end
 
 -- An application has its own nodes and timeouts, so only a light workload is drawn here. anything {} does the rest.
-local function for_services(d, own_settings)
-  d.workload, d.timeout, d.small = workloads.choose(d), 1, true
-  d.clients, d.rate, d.keys = pick(4, 8), pick(5, 10, 20), pick(1, 2, 5)
-  return ("return {%s\n  workload = %s,\n  nemesis = anything {},\n}\n")
-    :format(start_and_stop(d) .. own_settings, workloads.write(d))
+local function for_services(d, own_settings, only_printed)
+  local turn = workloads.choose(d, "small", only_printed)
+  local run = { size = { small = true }, cluster = { timeout = 1 }, turn = turn, workload = turn.row, times = {},
+    load = { clients = pick(4, 8), rate = pick(5, 10, 20), keys = pick(1, 2, 5) } }
+  return ("%sreturn {%s\n  workload = %s,\n  nemesis = anything {},\n}\n")
+    :format(turn.comment, start_and_stop(d, false, {}) .. own_settings, workloads.write(d, run, nil, {}))
 end
 
 --| @term node-program-hunts [commands/hunting]
@@ -330,16 +343,15 @@ end
 
 -- Returns the source text and the seed's choices.
 local function generate(only_printed)
+  if supports "maelstrom" and not supports "cluster" then return maelstrom.draw() end
   local d = Draw.new()
-  if not d.bundled and supports "maelstrom" then return maelstrom.draw() end
-  d.only_printed, d.comment = only_printed, ""
-  d:read_fault_parameters()
   local under_stress = overload.draw(d)
   if under_stress then return under_stress, d.choices end
 
-  local own_settings = settings.of_target(d)
-  local text = (d.stated.services and for_services or for_cluster)(d, own_settings)
-  return d.comment .. text, d.choices
+  local own_settings, varied = settings.of_target(d)
+  d = d:with_target()
+  if d.stated.services then return for_services(d, own_settings, only_printed), d.choices end
+  return for_cluster(d, own_settings, varied, only_printed), d.choices
 end
 
 --| @function drawn_scenario() -> Scenario [scenarios/generated-scenarios]

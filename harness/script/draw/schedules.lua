@@ -1,10 +1,10 @@
--- Draws the nemeses of one cluster from the rows d.faults: which faults exist, how often and how long. Each run uses
--- few of them (swarm testing: Groce et al., ISSTA 2012).
+-- Draws the nemeses of one cluster: which faults exist, how often and how long. Each run uses few of them (swarm
+-- testing: Groce et al., ISSTA 2012). scenario.lua explains `run`. The add_ functions add nemeses to the writer `out`.
 local core = ...
 local text = core.import("harness/script/draw/code.lua")
 local where = core.import("harness/script/draw/draw.lua").where
 local code, either, T, pick = text.code, text.either, text.timeouts, text.pick
-local tagged = text.tagged
+local tagged, leader, power_loss = text.tagged, text.word "leader", text.tagged("power", "disk.power_loss")
 local on_one = code("on = %s", text.word "one")
 local schedules = {}
 
@@ -17,41 +17,44 @@ local timed = schedules.timed
 
 schedules.to_the_end = code("max = %s, duration = 86400", T(1))
 
-local function until_faults_end(d, schedule)
-  return d.faults_end and code("before = %.4g, %s", d.faults_end, schedule) or schedule
+function schedules.writer(run) return text.writer(run.words.usual, run.cluster.timeout) end
+
+local function until_faults_end(run, schedule)
+  return run.times.faults_end and code("before = %.4g, %s", run.times.faults_end, schedule) or schedule
 end
 
 local rests = { { 0.2, 1 }, { 1, 4 }, { 3, 10 }, { 10, 30 } }
 local durations = { { 0.2, 1 }, { 1, 4 }, { 2, 8 }, { 5, 20 } }
 
 -- Other faults hide mild ones, so these come more often, and last longer.
-function schedules.any(d, is_mild)
-  if d.single_fault then -- it must outlast a lease, if there is one
-    return code("times = 1, %s", d.workload.timed and timed(0.5, 1.5, 3, 5) or timed(0.5, 1.5, 0.5, 3))
+function schedules.any(run, is_mild)
+  if run.load.single_fault then -- it must outlast a lease, if there is one
+    return code("times = 1, %s", run.workload.timed and timed(0.5, 1.5, 3, 5) or timed(0.5, 1.5, 0.5, 3))
   end
-  if d.dense then -- a few faults must outlast a lease or a stalled leader
-    return until_faults_end(d, chance(0.8) and timed(0, 1.5, 0.5, 3) or timed(0, 1.5, 2, 8))
+  if run.size.dense then -- a few faults must outlast a lease or a stalled leader
+    return until_faults_end(run, chance(0.8) and timed(0, 1.5, 0.5, 3) or timed(0, 1.5, 2, 8))
   end
-  local rest = d.size == "long" and random(2, 4) or random(1, (is_mild or d.size == "heavy") and 2 or 3)
+  local rest = run.size.name == "long" and random(2, 4) or random(1, (is_mild or run.size.name == "heavy") and 2 or 3)
   local duration = durations[random(is_mild and 2 or 1, rest == 1 and 3 or 4)]
-  return until_faults_end(d, timed(rests[rest][1], rests[rest][2], duration[1], duration[2]))
+  return until_faults_end(run, timed(rests[rest][1], rests[rest][2], duration[1], duration[2]))
 end
 
 local function severity(row) return row.mild and 1 or row.crashes and 3 or 2 end
 local function is_plain(row) return not (row.waits or row.focus or row.alone) end
+local function is_severe(row) return not row.mild end
 local function starts_at_once(row) return not row.waits end
 
 -- Returns several faults as one, which mostly hit the node "there": at once, or the less severe ones first. Of two
 -- severe faults of one degree, the second hits other nodes, where it can still have an effect. Also returns
 -- whether the first fault is mild.
-local function compose(d, row, others)
+local function compose(d, words, out, row, others)
   local chosen, parts, degrees = { row, choose(others), chance(0.33) and choose(others) or nil }, {}, {}
   for degree = 1, 3 do
     local before = #parts
     for _, part in ipairs(chosen) do
       if severity(part) == degree then
         local aimed = (degree == 1 or #parts == before) and (part == row or chance(0.7))
-        parts[#parts + 1] = d:write(d:form_of(part), aimed and d.focused or d.nearby)
+        parts[#parts + 1] = out:write(d:form_of(part), aimed and words.focused or words.nearby)
       end
     end
     degrees[#degrees + 1] = #parts > before and degree or nil
@@ -60,99 +63,96 @@ local function compose(d, row, others)
   return at_once and code("all_of(%s)", list) or code("staggered({ %s, %s }, %s)", T(1), T(2, 4), list), degrees[1] == 1
 end
 
--- Keeps those of d.faults that go together in this run.
-local function narrow(d)
-  local function keep(condition) d.faults = where(d.faults, condition) end
+-- Returns the pool: those of the offered `faults` that go together in this run, the `plain` ones among them, which can
+-- be parts of others, the `severe` ones among those, and whether any `loses_data`.
+function schedules.choose_pool(d, run)
+  local offer, faults = run.offer, run.offer.faults
+  local function keep(condition) faults = where(faults, condition) end
   -- A node that is lost and the faulty minority could be a majority.
-  if d.quorum or d.procedure or (d.twins or 0) > 0 then
-    keep(function(row) return not (row.lasting or row.loses_data) end)
-  end
+  local needs_all = run.times.tests_quorum or run.theme.procedure or offer.twins > 0
+  if needs_all then keep(function(row) return not (row.lasting or row.loses_data) end) end
   -- A node needs the others to get its data back. So such a run destroys no node, and changes no members.
-  d.loses_data = d.any_fault and #where(d.faults, function(row) return row.loses_data end) > 0
-    and not d.members_wanted and chance(0.5)
-  if d.loses_data then
-    keep(function(row) return row.name ~= "destroy" end)
-  elseif d.any_fault then
-    keep(function(row) return not row.loses_data end)
-  end
+  local loses_data = d.any_fault and #where(faults, function(row) return row.loses_data end) > 0
+    and not offer.members and chance(0.5)
+  if loses_data then keep(function(row) return row.name ~= "destroy" end) end
+  if d.any_fault and not loses_data then keep(function(row) return not row.loses_data end) end
 
-  local starters = where(d.faults, starts_at_once)
-  if #starters > 0 and not d.single_fault and chance(0.15) then d.faults = { choose(starters) } end
-  d.plain_faults = where(d.faults, is_plain)
-  d.severe_faults = where(d.plain_faults, function(row) return not row.mild end)
+  local starters = where(faults, starts_at_once)
+  if #starters > 0 and not run.load.single_fault and chance(0.15) then faults = { choose(starters) } end
+  local plain = where(faults, is_plain)
+  return { faults = faults, plain = plain, severe = where(plain, is_severe), loses_data = loses_data }
 end
 
-local function nemesis_count(d)
-  if #d.faults == 0 or d.procedure and d.procedure.alone then return 0 end
-  if d.elections then return pick(0, 0, 0, 1) end
-  if d.faults_end then return pick(0, 1, 2) end
-  if d.single_fault then return 1 end
+local function nemesis_count(d, run, faults)
+  if #faults == 0 or run.theme.procedure and run.theme.procedure.alone then return 0 end
+  if run.theme.elections then return pick(0, 0, 0, 1) end
+  if run.times.faults_end then return pick(0, 1, 2) end
+  if run.load.single_fault then return 1 end
   -- An operation of several steps needs some time between the faults, or none of its kind succeeds.
-  if d.dense then return d.workload.simple and pick(1, 2, 2, 3, 3) or pick(1, 1, 1, 2) end
+  if run.size.dense then return run.workload.simple and pick(1, 2, 2, 3, 3) or pick(1, 1, 1, 2) end
   return d.bundled_process and pick(1, 1, 2) or pick(1, 2, 2, 3, 3, 4)
 end
 
 -- The first row is often one that the workload fears, and at least one waits for nothing.
-local function choose_rows(d, fears)
-  local feared, starters = where(d.faults, function(row) return fears[row.name] end), where(d.faults, starts_at_once)
-  local rows, has_starter, count = {}, false, nemesis_count(d)
+local function choose_rows(d, run, faults)
+  local fears, rows, has_starter, count = run.workload.fears or {}, {}, false, nemesis_count(d, run, faults)
+  local feared, starters = where(faults, function(row) return fears[row.name] end), where(faults, starts_at_once)
   for i = 1, count do
-    rows[i] = choose(i == 1 and #feared > 0 and (d.single_fault or not d.dense and chance(0.5)) and feared
-      or i == count and not has_starter and #starters > 0 and starters or d.faults)
+    rows[i] = choose(i == 1 and #feared > 0 and (run.load.single_fault or not run.size.dense and chance(0.5)) and feared
+      or i == count and not has_starter and #starters > 0 and starters or faults)
     has_starter = has_starter or starts_at_once(rows[i])
   end
   return rows
 end
 
-function schedules.add_faults(d, fears)
-  narrow(d)
-  local rows = choose_rows(d, fears or {})
+function schedules.add_faults(d, run, pool, out)
+  local rows, moments = choose_rows(d, run, pool.faults), run.parts.moments
   for i, row in ipairs(rows) do
     local fault, at_moment = d:form_of(row), row.name == "moment"
     -- Most kinds of messages are sent only after another fault.
-    local provoked = row.name == "message" and #d.severe_faults > 0
-    local composed = provoked and chance(0.8) or is_plain(row) and not d.single_fault and chance(0.4)
+    local provoked = row.name == "message" and #pool.severe > 0
+    local composed = provoked and chance(0.8) or is_plain(row) and not run.load.single_fault and chance(0.4)
     local begins_mildly = row.mild
     if composed then
-      fault, begins_mildly = compose(d, row, provoked and d.severe_faults or d.plain_faults)
-      at_moment = i < #rows and #d.moments > 0 and chance(0.3)
+      fault, begins_mildly = compose(d, run.words, out, row, provoked and pool.severe or pool.plain)
+      at_moment = i < #rows and #moments > 0 and chance(0.3)
     end
-    local aim = at_moment and code("when = %s", text.name_from(d.moments)) or (composed or row.focus) and on_one
-    d:add_every(fault, d.calm + ((begins_mildly or d.dense) and 0 or math.min(3 * d.timeout, d.time / 8)),
-      schedules.any(d, begins_mildly), aim)
+    local aim = at_moment and code("when = %s", text.name_from(moments)) or (composed or row.focus) and on_one
+    local delay = (begins_mildly or run.size.dense) and 0 or math.min(3 * run.cluster.timeout, run.times.time / 8)
+    out:add_every(fault, run.times.calm + delay, schedules.any(run, begins_mildly), aim)
   end
 end
 
 -- The same nodes get twins again and again. A second nemesis changes who reaches them while they run.
-function schedules.add_twins(d)
+function schedules.add_twins(d, run, out)
   local nodes = {}
-  for node = 1, d.nodes do nodes[node] = node end
+  for node = 1, run.cluster.nodes do nodes[node] = node end
   if chance(0.4) then nodes = shuffle(nodes) end -- otherwise the first ones, which lead first if leaders take turns
-  local faulty = table.concat(nodes, ", ", 1, math.min(d.twins, d.nodes))
+  local faulty = table.concat(nodes, ", ", 1, math.min(run.offer.twins, run.cluster.nodes))
   local twin = code("process.twin({ %s }, { clients = %s%s%s%s })", faulty,
     either(0.5, 0.5, 0.5, 0, 1, '"both"'), either("", "", "", ', both = "random"', ', both = "all"'),
     d.stated.prepares and "" or either("", "", "", ", empty = true"),
     d.bundled and not d.bundled_process and either("", "", ", lies = true", ', ignores = "random"') or "")
-  d:use(d.fault_row.twin)
+  d:use(run.offer.named.twin)
   local schedule = d.bundled and pick(timed(0.2, 2, 4, 20), timed(0.2, 2, 1, 6))
     or timed(0.2, 2, 10, 20) -- a process must boot, and its peers must connect again
-  d:add_every(twin, d.calm, until_faults_end(d, schedule))
-  if chance(0.5) then d:add_every(twin, d.calm, schedules.any(d, true)) end
+  out:add_every(twin, run.times.calm, until_faults_end(run, schedule))
+  if chance(0.5) then out:add_every(twin, run.times.calm, schedules.any(run, true)) end
 end
 
 -- One election after another while messages are late, so that those of earlier terms keep arriving.
-function schedules.add_elections(d)
+function schedules.add_elections(d, calm, out)
   if d.bundled then
-    d:add_every(code("network.late { p = %s, by = { %s, %s } }", either(0.15, 0.3), T(0.2), T(3, 10)), d.calm,
+    out:add_every(code("network.late { p = %s, by = { %s, %s } }", either(0.15, 0.3), T(0.2), T(3, 10)), calm,
       schedules.to_the_end)
   else -- TCP would soon send a late packet again, so whole links are slow
-    d:add_every(code('network.delay { %s = "random", by = { %s, %s }, jitter = 0 }', either("from", "to"), T(0.3),
-      T(3)), d.calm, timed(0.1, 1, 0.5, 3))
+    out:add_every(code('network.delay { %s = "random", by = { %s, %s }, jitter = 0 }', either("from", "to"), T(0.3),
+      T(3)), calm, timed(0.1, 1, 0.5, 3))
   end
 
   local restarts = { fault = 'process.restart("random", { down = 0.01 })',
     schedule = code("%s, duration = %s", timed(0.3, 2), T(0.1)) }
-  local timeouts = { fault = code('network.delay { from = "leader", by = { %s, %s }, jitter = 0 }', T(1), T(2.5)),
+  local timeouts = { fault = code("network.delay { from = %s, by = { %s, %s }, jitter = 0 }", leader, T(1), T(2.5)),
     schedule = timed(0.3, 1, 1, 2.5) }
   -- The first successor is slow, so that two handovers overlap.
   local handovers = { schedule = timed(0.2, 1), fault = code([[function(cluster)
@@ -167,19 +167,18 @@ function schedules.add_elections(d)
   local cause = supports "transfer" and pick(restarts, timeouts, timeouts, handovers, handovers)
     or d.bundled and restarts or pick(restarts, timeouts, timeouts)
   if cause == restarts and not d:may_use "kill" then cause = timeouts end
-  d:add_every(cause.fault, d.calm, cause.schedule)
+  out:add_every(cause.fault, calm, cause.schedule)
 end
 
 -- A missing sync shows only if the other nodes lose their copies, too. A connection must end while it is in use.
-function schedules.add_io_faults(d)
+function schedules.add_io_faults(d, run, out)
   local function add_often(...)
-    d:add_every(pick(...), d.calm + 2 * d.timeout, until_faults_end(d, timed(3, 10, 0.2, 2)))
+    out:add_every(pick(...), run.times.calm + 2 * run.cluster.timeout, until_faults_end(run, timed(3, 10, 0.2, 2)))
   end
   if d:may_use "power stall" and not d.forgets and chance(0.4) then
-    add_often(code('disk.power_loss("all", { keep = %s, tear = %s })', either(0, 0, 0, 0.5), either(0, 0, 0.3)),
-      code('staggered({ %s, %s }, %s("all", { by = %s }), disk.power_loss("all", { keep = 0, tear = 0 }))',
-        T(0.1), T(0.5), tagged("writes", "disk.stall"), T(1)))
-    d.tags.power = true
+    add_often(code('%s("all", { keep = %s, tear = %s })', power_loss, either(0, 0, 0, 0.5), either(0, 0, 0.3)),
+      code('staggered({ %s, %s }, %s("all", { by = %s }), %s("all", { keep = 0, tear = 0 }))',
+        T(0.1), T(0.5), tagged("writes", "disk.stall"), T(1), power_loss))
   end
   if d:may_use "pause delay wire" and chance(0.4) then
     add_often(code("staggered({ %s, %s }, %s,\n        network.reset { clients = %s })", T(0.1), T(0.5),
@@ -187,46 +186,46 @@ function schedules.add_io_faults(d)
       "network.reset { clients = true }")
   end
   -- All disks fill up in the middle of a write.
-  if d:holds "fuse" and d:may_use "disk" and not (d.forgets or d.faults_end) and chance(0.15) then
-    d:add_every(tagged("writes", code('disk.full("all", { bytes = %s })', either(3000, 10000, 30000))), 0,
+  if d:holds "fuse" and d:may_use "disk" and not (d.forgets or run.times.faults_end) and chance(0.15) then
+    out:add_every(tagged("writes", code('disk.full("all", { bytes = %s })', either(3000, 10000, 30000))), 0,
       code("times = 1, %s, duration = %s", timed(1, 2), T(20)))
   end
 end
 
 -- A wrong clock is one mild fault among many, and matters only if the system looks at that clock. So the runs in which
 -- it could matter get it more often. Only real processes have a wall clock to misuse.
-function schedules.add_clock_faults(d)
-  if not (d.bundled and d.any_fault and d:may_use "clock") or d.procedure then return end
-  local fault = d.bundled_process and d.has_turn(d.workload.timed and 18 or d.leased and 9 or 3, 37)
+function schedules.clock_faults(d, run)
+  local out, leased = schedules.writer(run), run.cluster.leased
+  if not (d.bundled and d.any_fault and d:may_use "clock") or run.theme.procedure then return out end
+  local fault = d.bundled_process and d.has_turn(run.workload.timed and 18 or leased and 9 or 3, 37)
       and code("clock.%s(%s)", either("skew", "jump", "strobe"), text.word "some")
-    or d.leased and d.has_turn(5, 59) and code("clock.drift(%s)", text.word "some")
-  if not fault then return end
-  d:use(d.fault_row.clock)
-  d:add_every(fault, d.calm, schedules.any(d, true))
+    or leased and d.has_turn(5, 59) and code("clock.drift(%s)", text.word "some")
+  if not fault then return out end
+  d:use(run.offer.named.clock)
+  out:add_every(fault, run.times.calm, schedules.any(run, true))
+  return out
 end
 
 -- Maintenance comes on top of the faults, so that they interrupt it.
-function schedules.add_upkeep(d)
-  local tasks = param("upkeep", not d.avoid) and upkeep_tasks() or {}
-  if #tasks == 0 or d.size == "quiet" then return end
-  for _ = 1, d.dense and pick(0, 0, 0, 0, 1) or pick(0, 1, 1, 3) do
+function schedules.add_upkeep(d, run, pool, out)
+  local tasks, focused = param("upkeep", not d.avoid) and upkeep_tasks() or {}, run.words.focused
+  if #tasks == 0 or run.size.name == "quiet" then return end
+  for _ = 1, run.size.dense and pick(0, 0, 0, 0, 1) or pick(0, 1, 1, 3) do
     local task = code("upkeep(%s, %s)", text.name_from(tasks), text.word "some")
-    local interrupted = #d.plain_faults > 0 and chance(0.25)
-    if interrupted then
-      task = d:write(code("staggered({ 0, 0.05 }, %s, %s)", task, d:form_of(choose(d.plain_faults))), d.focused)
-    end
-    d:add_every(task, d.calm, code("%s, duration = 0.5", either("min = 0.5, max = 2", "min = 2, max = 6")),
-      interrupted and on_one)
+    local fault = #pool.plain > 0 and chance(0.25) and d:form_of(choose(pool.plain))
+    if fault then task = out:write(code("staggered({ 0, 0.05 }, %s, %s)", task, fault), focused) end
+    out:add_every(task, run.times.calm, code("%s, duration = 0.5", either("min = 0.5, max = 2", "min = 2, max = 6")),
+      fault and on_one)
   end
 end
 
 -- For a test of liveness: a minority stays faulty to the end.
-function schedules.add_faulty_minority(d)
-  local function add(fault, aim)
-    d:add_every(fault, math.max(d.calm, d.faults_end - 6 * d.timeout), code("%s, duration = 86400", timed(1, 6)), aim)
-  end
-  local byzantine, outside_quorum = core.byzantine_max(d.nodes) -- with any, a quorum is larger than a majority
-  d.words.few = text.name_from { "leader", "leader", "follower", byzantine > 0 and "random" or "minority" }
+function schedules.add_faulty_minority(d, run, out)
+  local byzantine, outside_quorum = core.byzantine_max(run.cluster.nodes) -- with any, a quorum exceeds a majority
+  local words = text.extend(run.words.usual,
+    { few = text.name_from { "leader", "leader", "follower", byzantine > 0 and "random" or "minority" } })
+  local after = math.max(run.times.calm, run.times.faults_end - 6 * run.cluster.timeout)
+  local function add(fault, aim) out:add_every(fault, after, code("%s, duration = 86400", timed(1, 6)), aim, words) end
   local few, kill, pause = text.word "few", d:may_use "kill" and "kill", d:may_use "pause" and "pause"
   local isolated = code("partition.isolate(%s)", few)
   local stopped = (kill or pause) and code("process.%s(%s)", either(kill, pause), few) or isolated
@@ -242,7 +241,7 @@ function schedules.add_faulty_minority(d)
   else -- some nodes lose some of their links, in either direction
     local cut = code("partition.one_way(%s)", text.word "pair")
     for _ = 1, random(outside_quorum) do
-      add(d:write(either(cut, code("all_of(%s, %s)", cut, cut)), d.focused), on_one)
+      add(out:write(either(cut, code("all_of(%s, %s)", cut, cut)), run.words.focused), on_one)
     end
   end
 end

@@ -146,7 +146,7 @@ local rows = {
 }
 
 -- The seconds of a lease or a timeout. harrow does not know them, so the seeds take these in turn. A seed with 0
--- has only short faults, but more of them. add_long_fault() derives the length of the run from the lease:
+-- has only short faults, but more of them. long_run_time() derives the length of the run from the lease:
 --
 --   assumed lease, in seconds            none   3   5  10  15  30
 --   seeds out of 13, with a standby         3   1   3   3   2   1
@@ -163,7 +163,7 @@ local CALM = 2 -- seconds before the first fault
 local USUAL_TIME, SHORT_LEASE = 20, 10 -- seconds
 local OWN_WEIGHT = 4 -- other services have 1
 local LINK_TURNS = 210 -- seeds; then the numbers of the links begin anew
--- With `d.sparse`, a suite runs when a fault begins. It may take seconds of CPU time, so there are few faults.
+-- With a sparse workload, a suite runs when a fault begins. It may take seconds of CPU time, so there are few faults.
 -- A run without a lease then has two rounds of a fault of links, and after them mostly one fault of a node.
 local SUITE_TIME, SUITE_CALM, SUITE_ROUNDS = 12, 0.2, 2
 
@@ -173,6 +173,7 @@ local SUITE_TIME, SUITE_CALM, SUITE_ROUNDS = 12, 0.2, 2
 local function has_standby(service) return #service.nodes > 1 and not service.shipped end
 
 local function is_of_links(row) return core.contains(core.words(row.of_service or ""), "linked") end
+local function is_of_nodes(row) return not is_of_links(row) end
 
 -- Whether other nodes seem to call the service. If the target states no dependencies, any service may be called.
 local function is_called(service, exposed)
@@ -207,42 +208,34 @@ end
 
 -- Returns the services that faults may hit, as rows.
 local function exposed_services(d)
-  local is_keyword = core.import("nemesis/cluster.lua").is_keyword
+  local is_keyword, found = core.import("nemesis/cluster.lua").is_keyword, {}
   local exposed = where(d.stated.services, function(service) return not (service.once or service.spared) end)
   if #exposed == 0 then error("no fault can be generated: each service has `once = true` or `faults = false`", 0) end
-  for _, service in ipairs(d.stated.services) do
-    service.selector = (is_keyword(service.name) and "{ service = %q }" or "%q"):format(service.name)
-  end
-  d.conditions.standby = #where(exposed, has_standby) > 0
-  for _, service in ipairs(exposed) do
-    service.traits = traits_of(d, service, exposed)
+  for i, service in ipairs(exposed) do
     -- With a standby, each of the user's services is attacked four times as often as a shipped one, or eight times as
-    -- often if it has dependencies.
-    -- An image may be a stock database, too. A service with dependencies is more likely the user's own code.
-    service.weight_if = { standby = service.shipped and 1 or OWN_WEIGHT * (#service.after > 0 and 2 or 1) }
+    -- often if it has dependencies. It is then more likely the user's own code, and not a stock database in an image.
+    found[i] = text.extend(service, { traits = traits_of(d, service, exposed),
+      weight_if = { standby = service.shipped and 1 or OWN_WEIGHT * (#service.after > 0 and 2 or 1) },
+      selector = (is_keyword(service.name) and "{ service = %q }" or "%q"):format(service.name) })
   end
-  d.words.everyone = list_of(exposed)
-  d.may_lack_links = #where(exposed, function(service) return not service.may_complete end) < 2
-  return exposed
+  return found
 end
 
-local function offer_faults(d)
-  local services = d:offered(exposed_services(d), "services")
-  d.conditions.fuse = param("power", true)
-  d.conditions.restarts = true -- each service says that for itself
-  for _, row in ipairs(rows) do
-    row.services = where(services, function(service)
-      for _, trait in ipairs(core.words(row.of_service or "")) do
-        if not service.traits[trait] then return false end
-      end
-      return true
-    end)
-    if #row.services == 0 then row.forms = {} end
+-- Returns the offered rows, each with the `services` that it fits.
+local function offer_faults(d, exposed)
+  local services, fitted = d:offered(exposed, "services"), {}
+  local conditions = { fuse = param("power", true), restarts = true } -- each service says for itself if it restarts
+  for i, row in ipairs(rows) do
+    local fitting = services
+    for _, trait in ipairs(core.words(row.of_service or "")) do
+      fitting = where(fitting, function(service) return service.traits[trait] end)
+    end
+    fitted[i] = text.extend(row, { services = fitting, forms = #fitting > 0 and row.forms or {} })
     if (row.name == "move" or row.name == "dns") and not supports "dns_faults" and given "faults" == row.name then
       error("--set faults=" .. row.name .. " needs one machine, and `uses_names = true` in the target file", 0)
     end
   end
-  return d:offered(rows, "faults", true)
+  return d:with(conditions):offered(fitted, "faults", true)
 end
 
 -- Returns the selection of "there". If the service names no leader, any node may have a special role, so each round
@@ -253,50 +246,44 @@ local function aim_at(service)
   return ('{ service = %q, who = "next" }'):format(service.name)
 end
 
--- `rest` and `duration` are ranges of seconds. Without a service, the rounds take all links of the row's services.
-local function add_nemesis(d, row, service, rest, duration, rounds)
-  local words, aim = d.words, "on = " .. (service and aim_at(d:use(service)) or list_of(row.services))
-  if service and service.may_complete then -- if that was a job, clients must be using another service
-    aim = aim .. ", otherwise = " .. (row.of_service == "serves" and words.everyone or list_of(row.services))
-  end
-  if is_of_links(row) then
-    aim = aim .. ", link = " .. d.next_link
-    d.next_link = d.next_link + SUITE_ROUNDS
-  end
+-- Returns an empty list of nemeses, and a function that adds one. Its `rest` and `duration` are ranges of seconds.
+-- Without a service, the rounds take all links of the row's services. Without `after`, they begin after `calm`.
+local function new_nemeses(d, everyone, calm)
+  local out, next_link = text.writer(), 1 + SUITE_ROUNDS * (Draw.turn(LINK_TURNS) - 1)
+  return out, function(row, service, rest, duration, rounds, after)
+    local aim = "on = " .. (service and aim_at(d:use(service)) or list_of(row.services))
+    if service and service.may_complete then -- if that was a job, clients must be using another service
+      aim = aim .. ", otherwise = " .. (row.of_service == "serves" and everyone or list_of(row.services))
+    end
+    if is_of_links(row) then aim, next_link = aim .. ", link = " .. next_link, next_link + SUITE_ROUNDS end
 
-  words.some = service and #service.nodes > 1 and either('"there"', '"there"', service.selector) or '"there"'
-  words.expendable, words.longest = service and text.quoted(core.names { service.nodes[#service.nodes] }), duration[2]
-  local schedule = ("min = %g, max = %g, duration = { %g, %g }"):format(rest[1], rest[2], duration[1], duration[2])
-  d:add_every(d:form_of(row), d.later or math.min(d.sparse and SUITE_CALM or CALM, d.time / 4),
-    rounds and schedule .. ", times = " .. rounds or schedule, aim)
+    local schedule = ("min = %g, max = %g, duration = { %g, %g }"):format(rest[1], rest[2], duration[1], duration[2])
+    out:add_every(d:form_of(row), after or calm, rounds and schedule .. ", times = " .. rounds or schedule, aim, {
+      some = service and #service.nodes > 1 and either('"there"', '"there"', service.selector) or '"there"',
+      expendable = service and text.quoted(core.names { service.nodes[#service.nodes] }),
+      longest = duration[2], everyone = everyone })
+  end
 end
 
--- Adds a fault that lasts longer than a lease, mostly for a service in which another node can take over. Any node may
--- hold the lease, so a short one gets two rounds.
-local function add_long_fault(d, row, lease)
+-- Any node may hold the lease, so a short one gets two rounds.
+local function long_run_time(row, lease)
   local round = REST + lease + TAKEOVER + 1 + (row.extra_time or 0)
-  d.time = d.time or math.ceil(CALM + (lease <= SHORT_LEASE and 2 or 1) * round + REST / 2)
-  local with_standby = where(row.services, has_standby)
-  local service = choose(#with_standby > 0 and chance(0.6) and with_standby or row.services)
-  add_nemesis(d, row, service, { REST / 2, REST }, { lease + TAKEOVER, lease + TAKEOVER + 1 },
-    d.sparse and SUITE_ROUNDS)
+  return math.ceil(CALM + (lease <= SHORT_LEASE and 2 or 1) * round + REST / 2)
 end
 
--- The length of the lease that this seed tries to outlast, or 0. A run whose time is fixed gets one that fits.
-local function choose_lease(d, can_outlast)
+-- The length of the lease that this seed tries to outlast, or 0. A run whose `time` is fixed gets one that fits.
+local function choose_lease(d, time, can_outlast)
   local leases = d.conditions.standby and LEASES or LEASES_WITHOUT_STANDBY
-  local fitting = where(leases, function(lease) return not d.time or CALM + 2 * REST + lease + TAKEOVER <= d.time end)
+  local fitting = where(leases, function(lease) return not time or CALM + 2 * REST + lease + TAKEOVER <= time end)
   local guess = can_outlast and #fitting > 0 and in_turn(fitting) or 0
   local lease = param("outlast", d.defaults.outlast or guess)
   if lease < 0 or lease > 1800 then error("outlast: expected the seconds of a lease, from 0 to 1800", 0) end
   if lease > 0 and not can_outlast then error("outlast needs one of the faults pause, cut, delay and stale", 0) end
-  if lease > 0 and d.time and d.time < CALM + REST + lease + TAKEOVER then
+  if lease > 0 and time and time < CALM + REST + lease + TAKEOVER then
     error(("outlast=%g needs a time of at least %g seconds"):format(lease, CALM + REST + lease + TAKEOVER), 0)
   end
   return lease
 end
-
-local function is_of_nodes(row) return not is_of_links(row) end
 
 -- Consecutive seeds take the same fault, until they can have tried it on each link. Only a run knows the links, so the
 -- dependencies stand for their number.
@@ -309,53 +296,61 @@ end
 
 -- The first nemesis takes all links in turn, so that the first seeds reach each of them. The second hits a node, so
 -- that an application without links gets faults, too.
-local function add_short_faults(d, faults)
-  local of_links, of_nodes = where(faults, is_of_links), where(faults, is_of_nodes)
-  for i = 1, d.sparse and 2 or pick(2, 3, 4) do
+local function add_short_faults(d, faults, time, is_sparse, add)
+  local of_links, of_nodes, later = where(faults, is_of_links), where(faults, is_of_nodes), nil
+  for i = 1, is_sparse and 2 or pick(2, 3, 4) do
     local takes_all_links = i == 1 and #of_links > 0
     local row = takes_all_links and link_fault_in_turn(d, of_links)
       or choose(i == 2 and of_nodes[1] and of_nodes or faults)
     local service = not takes_all_links and choose(row.services) or nil
-    if not d.sparse and takes_all_links and row.is_brief then
+    if not is_sparse and takes_all_links and row.is_brief then
       -- A retry needs a system that works. So these rounds follow each other quickly, and other faults begin later.
-      add_nemesis(d, row, service, { 0.2, 1 }, { 0.2, 1 })
-      d.later = d.time / 2
-    elseif not d.sparse then
-      add_nemesis(d, row, service, pick({ 0.5, 2 }, { 1, 4 }, { 3, 8 }), pick({ 0.2, 1 }, { 1, 4 }))
+      add(row, service, { 0.2, 1 }, { 0.2, 1 })
+      later = time / 2
+    elseif not is_sparse then
+      add(row, service, pick({ 0.5, 2 }, { 1, 4 }, { 3, 8 }), pick({ 0.2, 1 }, { 1, 4 }), nil, later)
     elseif i == 1 then
-      add_nemesis(d, row, service, { 0.2, 1 }, row.is_brief and { 1, 3 } or { 2, 4 }, SUITE_ROUNDS)
+      add(row, service, { 0.2, 1 }, row.is_brief and { 1, 3 } or { 2, 4 }, SUITE_ROUNDS)
     else -- mostly after the first, because a node that is down would hide what a link's fault does
-      local rest = chance(0.25) and { 0.1, 0.8 * d.time } or { 0.8 * d.time, 0.85 * d.time }
-      add_nemesis(d, row, service, rest, pick({ 0.2, 1 }, { 1, 2 }), 1)
+      local rest = chance(0.25) and { 0.1, 0.8 * time } or { 0.8 * time, 0.85 * time }
+      add(row, service, rest, pick({ 0.2, 1 }, { 1, 2 }), 1)
     end
   end
 end
 
--- Sets d.time unless the scenario has one.
-local function add_faults(d)
-  d.timeout = 1
-  for _, service in ipairs(d.stated.services) do
-    d.stated.recovery = math.max(d.stated.recovery or 30, service.recovery or 0)
-  end
+-- Adds a fault that lasts longer than a lease, mostly for a service in which another node can take over. That needs
+-- the node and its dependencies to work, so further faults could prevent it. The run gets at most one other nemesis.
+local function add_long_fault(exposed, faults, row, lease, is_sparse, add)
+  local with_standby = where(row.services, has_standby)
+  local service = choose(#with_standby > 0 and chance(0.6) and with_standby or row.services)
+  add(row, service, { REST / 2, REST }, { lease + TAKEOVER, lease + TAKEOVER + 1 }, is_sparse and SUITE_ROUNDS)
 
-  d.next_link = 1 + SUITE_ROUNDS * (Draw.turn(LINK_TURNS) - 1)
-  local faults = offer_faults(d)
-  local long_faults = where(faults, function(row) return row.outlasts end)
-  local lease = choose_lease(d, #long_faults > 0)
-  local long_fault = lease > 0 and choose(long_faults)
-  if long_fault then add_long_fault(d, long_fault, lease) end
-
-  -- Another node can take a lease over only while it and its dependencies work, so further faults could prevent
-  -- the takeover. A run with a long fault therefore gets at most one other nemesis.
-  d.time = d.time or d.sparse and SUITE_TIME or USUAL_TIME
-  if #faults == 0 then return end
-  if lease == 0 then return add_short_faults(d, faults) end
   -- If all services but one turn out to be jobs, there is no link, and only a fault of a node can have an effect.
-  local fallbacks = d.may_lack_links and is_of_links(long_fault) and where(faults, is_of_nodes) or {}
-  if fallbacks[1] or not d.sparse and chance(2 / 3) then
-    local row = choose(fallbacks[1] and fallbacks or faults)
-    add_nemesis(d, row, choose(row.services), { 3, 10 }, pick({ 0.2, 1 }, { 1, 4 }), d.sparse and 1)
+  local may_lack_links = #where(exposed, function(other) return not other.may_complete end) < 2
+  local fallbacks = may_lack_links and is_of_links(row) and where(faults, is_of_nodes) or {}
+  if fallbacks[1] or not is_sparse and chance(2 / 3) then
+    local other = choose(fallbacks[1] and fallbacks or faults)
+    add(other, choose(other.services), { 3, 10 }, pick({ 0.2, 1 }, { 1, 4 }), is_sparse and 1)
   end
 end
 
-return { add_faults = add_faults }
+-- Returns the nemeses, the length of the run, and the time to settle. `fixed_time` is the scenario's own, if any.
+local function choose_faults(d, fixed_time, is_sparse)
+  local exposed = exposed_services(d)
+  d = d:with { standby = #where(exposed, has_standby) > 0 }
+  local faults = offer_faults(d, exposed)
+  local long_faults = where(faults, function(row) return row.outlasts end)
+  local lease = choose_lease(d, fixed_time, #long_faults > 0)
+  local long_fault = lease > 0 and choose(long_faults)
+  local time = fixed_time or long_fault and long_run_time(long_fault, lease) or is_sparse and SUITE_TIME or USUAL_TIME
+
+  local nemeses, add = new_nemeses(d, list_of(exposed), math.min(is_sparse and SUITE_CALM or CALM, time / 4))
+  if long_fault then add_long_fault(exposed, faults, long_fault, lease, is_sparse, add) end
+  if not long_fault and #faults > 0 then add_short_faults(d, faults, time, is_sparse, add) end
+
+  local recovery = d.stated.recovery or 30
+  for _, service in ipairs(d.stated.services) do recovery = math.max(recovery, service.recovery or 0) end
+  return nemeses, time, Draw.settle_time(1, time, recovery)
+end
+
+return { choose_faults = choose_faults }

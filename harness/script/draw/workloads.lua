@@ -60,143 +60,135 @@ local NO_WORKLOAD = [[
 harrow has no workload for this target: it needs `read` and one of `write`, `append`, `add` and `set-add`, or `txn`.
 Give the target `tests`, or hunt with a scenario that sends its operations (docs/guides/hunt.md):
   return { workload = generator { ... }, checks = { ... }, nemesis = anything {} }]]
+local NOTE = "-- The target does not support this workload. Replace it with a generator of the target's operations.\n"
 
+-- Returns the `row` whose turn it is, whether there are `only_tests` to choose from, and a `comment` for the scenario.
 -- No hunt can run without a workload. But a printed scenario is still a starting point for one that the user writes.
-local function allow_placeholder(d)
-  if not d.only_printed then error(NO_WORKLOAD, 0) end
-  d.comment = "-- The target does not support this workload. Replace it with a generator of the target's operations.\n"
-  for _, row in ipairs(rows) do
-    if row.name == "register" then row.needs = nil end
+function workloads.choose(d, size_name, only_printed)
+  local sequential, closed_loop, has_any, fitted = supports "session_reads", tonumber(given "rate") == 0, false, {}
+  for _, row in ipairs(rows) do has_any = has_any or d:allows(row) end
+  if not (has_any or only_printed) then error(NO_WORKLOAD, 0) end
+  for i, row in ipairs(rows) do
+    local is_unfit = sequential and not row.sequential or closed_loop and not row.closed_loop
+    fitted[i] = is_unfit and text.extend(row, { forms = {} })
+      or not has_any and row.name == "register" and text.extend(row, { needs = false }) or row
   end
+
+  local offered = d:offered(fitted, "workload")
+  local only_tests = #d.where(offered, function(row) return row.name ~= "tests" end) == 0
+  if only_tests and given "rate" then error("--set rate: test commands have no rate; try --set clients", 0) end
+  local simple = size_name == "quiet" and d.where(offered, function(row) return row.simple end) or {}
+  return { row = in_turn(simple[1] and simple or offered), only_tests = only_tests, comment = has_any and "" or NOTE }
 end
 
--- Returns the row whose turn it is.
-function workloads.choose(d)
-  local sequential, closed_loop, has_any = supports "session_reads", tonumber(given "rate") == 0, false
-  for _, row in ipairs(rows) do
-    has_any = has_any or d:allows(row)
-    if sequential and not row.sequential or closed_loop and not row.closed_loop then row.forms = {} end
-  end
-  if not has_any then allow_placeholder(d) end
-  local offered = d:offered(rows, "workload")
-  d.has_only_tests = #d.where(offered, function(row) return row.name ~= "tests" end) == 0
-  if d.has_only_tests and given "rate" then error("--set rate: test commands have no rate; try --set clients", 0) end
-  local simple = d.size == "quiet" and d.where(offered, function(row) return row.simple end) or {}
-  return in_turn(simple[1] and simple or offered)
+-- Returns whether the clients are `pinned` to their nodes, or `sided`. If they are `crowded`, many are pinned, so that
+-- some still ask a deposed leader. Not with client programs, since each is a process.
+local function place_clients(d, cluster, theme)
+  local simple, p = theme.workload.simple or false, d.bundled and not cluster.leased and 0.3 or 0.7
+  local pinned = given "pinned" ~= "side" -- "side" is left to the setting of that name
+    and param("pinned", simple and not theme.wants_quorum and given "sided" ~= "true" and chance(p))
+  local sided = param("sided", d.bundled and simple and not pinned and chance(0.3))
+  if pinned and sided then error("--set pinned=true and --set sided=true exclude each other", 0) end
+  local may_crowd = d.bundled and not d.bundled_process and supports "transfer" or not (d.bundled or supports "client")
+  return { pinned = pinned, sided = sided, crowded = pinned and may_crowd }
 end
 
--- Returns whether there are many clients that are pinned to their nodes, so that some still ask a deposed leader. Not
--- with client programs, since each is a process.
-local function place_clients(d)
-  local simple = d.workload.simple or false
-  d.pinned = given "pinned" ~= "side" and param("pinned", -- "side" is left to the setting of that name
-    simple and not d.quorum and given "sided" ~= "true" and chance(d.bundled and not d.leased and 0.3 or 0.7))
-  d.sided = param("sided", d.bundled and simple and not d.pinned and chance(0.3))
-  if d.pinned and d.sided then error("--set pinned=true and --set sided=true exclude each other", 0) end
-  if d.pinned then -- other clients avoid followers
-    d.focused.clientside = code('clients = "only", %s = "there"', either("nodes", "from", "to"))
-  end
-  if not d.pinned or d.bundled_process then return false end
-  if d.bundled then return supports "transfer" end
-  return not supports "client"
-end
-
+-- The next two functions return the clients, the rate, the keys and the time of a load.
 -- Operations are most of the cost of a real system's run, and most bugs need few of them.
---
--- Some promises can break only after a fault, when the cluster has moved on: a lease must have been renewed elsewhere,
--- or a node must have missed changes. Dense faults leave no time for that. So half of the runs of such a workload have
--- a single fault, one that it fears, and go on for long enough to show the consequences.
-local function size_dense_run(d, simple)
-  local unit, row = math.max(d.timeout, 0.25), d.workload
-  d.single_fault = row.fears ~= nil and chance(0.5)
-  local is_long = d.single_fault or row.contends
-  local per_unit = d.size == "quiet" and 2 or row.compacts and (is_long and 10 or pick(10, 20))
-    or pick(3, 5, 5, 10, simple and 30 or 3) -- some logs must grow until the nodes take snapshots
-  d.clients = row.compacts and 2 * d.nodes or is_long and 10 or simple and d.pinned and d.nodes + 2 or pick(3, 4)
-  d.rate, d.keys = math.ceil(per_unit / unit), pick(1, 1, 2)
-  d.time = math.ceil((is_long and 14 or 8) * math.max(unit, row.timed and 1 or 0))
+local function dense_load(size, cluster, row, pinned, single_fault)
+  local unit, is_long = math.max(cluster.timeout, 0.25), single_fault or row.contends
+  local per_unit = size.name == "quiet" and 2 or row.compacts and (is_long and 10 or pick(10, 20))
+    or pick(3, 5, 5, 10, row.simple and 30 or 3) -- some logs must grow until the nodes take snapshots
+  local count = row.compacts and 2 * cluster.nodes or is_long and 10 or row.simple and pinned and cluster.nodes + 2
+    or pick(3, 4)
+  local time = math.ceil((is_long and 14 or 8) * math.max(unit, row.timed and 1 or 0))
+  return count, math.ceil(per_unit / unit), pick(1, 1, 2), time
 end
 
-local function size_small_run(d, simple, crowded)
-  d.clients = crowded and pick(60, 200) or simple and pick((d.pinned or d.sided) and d.nodes + 2 or 3, 10, 20)
-    or pick(4, 8)
+local function small_load(d, cluster, theme, placed)
+  local simple, crowded = theme.workload.simple, placed.crowded
+  local count = crowded and pick(60, 200)
+    or simple and pick((placed.pinned or placed.sided) and cluster.nodes + 2 or 3, 10, 20) or pick(4, 8)
   if d.bundled then
-    d.rate = crowded and pick(30, 100) or simple and pick(10, 20, 60) or pick(15, 30)
-    d.keys, d.time = pick(1, 1, 2, 5), 10
-    return
+    return count, crowded and pick(30, 100) or simple and pick(10, 20, 60) or pick(15, 30), pick(1, 1, 2, 5), 10
   end
   -- The load follows the system's timeouts, and a run with much load is shorter.
-  local scale = math.min(math.max(d.timeout, 0.25), 3)
-  local rate = simple and pick(3, 10, 30, 30, 30, 100, d.nodes > 5 and 10 or 100) or pick(15, 30, 30, 60)
-  d.rate, d.keys, d.time = math.ceil(rate / scale), pick(1, 1, 2, 5), math.ceil((rate > 60 and 14 or 20) * scale)
-  if d.quorum then d.clients, d.rate = 10, math.ceil(10 / scale) end -- it is long, and some wait for faulty nodes
+  local scale = math.min(math.max(cluster.timeout, 0.25), 3)
+  local rate = simple and pick(3, 10, 30, 30, 30, 100, cluster.nodes > 5 and 10 or 100) or pick(15, 30, 30, 60)
+  local time = math.ceil((rate > 60 and 14 or 20) * scale)
+  if theme.wants_quorum then count, rate = 10, 10 end -- it is long, and some wait for faulty nodes
+  return count, math.ceil(rate / scale), pick(1, 1, 2, 5), time
 end
 
--- Sets d.clients, d.rate, d.keys, and the time for that load.
-function workloads.size(d)
-  local simple, is_register, crowded = d.workload.simple, d.workload.name == "register", place_clients(d)
-  if d.size == "heavy" then
-    d.clients, d.rate, d.keys, d.time = simple and pick(200, 600, 1200) or 40, simple and pick(1000, 2000) or 300, 16, 6
-  elseif d.size == "long" then
-    d.clients, d.rate = crowded and 60 or 10, simple and pick(150, 300) or 100
-    d.keys, d.time = pick(6, 16), pick(40, 60)
-  elseif d.dense then
-    size_dense_run(d, simple)
+-- Returns the load: the fields of place_clients, `clients`, `rate`, `keys`, the `time` for that, and the flags below.
+function workloads.choose_load(d, size, cluster, theme)
+  local row, quorum, new = theme.workload, theme.wants_quorum, place_clients(d, cluster, theme)
+  -- Some promises can break only after a fault, when the cluster has moved on: a lease must have been renewed
+  -- elsewhere, or a node must have missed changes. Dense faults leave no time for that. So half of the runs of such a
+  -- workload have a single fault, one that it fears, and go on for long enough to show the consequences.
+  new.single_fault = size.dense and row.fears ~= nil and chance(0.5)
+  if size.dense then
+    new.clients, new.rate, new.keys, new.time = dense_load(size, cluster, row, new.pinned, new.single_fault)
+  elseif size.small then
+    new.clients, new.rate, new.keys, new.time = small_load(d, cluster, theme, new)
+  elseif size.name == "long" then
+    new.clients, new.rate = new.crowded and 60 or 10, row.simple and pick(150, 300) or 100
+    new.keys, new.time = pick(6, 16), pick(40, 60)
   else
-    size_small_run(d, simple, crowded)
+    new.clients, new.rate = row.simple and pick(200, 600, 1200) or 40, row.simple and pick(1000, 2000) or 300
+    new.keys, new.time = 16, 6
   end
+  if row.name ~= "register" then return new end
 
-  if not d.small and is_register and chance(0.3) then d.keys = 2000 end -- snapshots of many chunks
+  if not size.small and chance(0.3) then new.keys = 2000 end -- snapshots of many chunks
   -- Long runs are too rare to combine many keys with deletes, or with a replica that must catch up.
-  local is_cheap = d.small and is_register and d.bundled and not d.bundled_process
-  d.many_keys = d.keys == 2000 or is_cheap and d.has_turn(d.quorum and 14 or 2, 43)
-  if is_cheap and d.many_keys then d.keys, d.rate = 200, math.max(d.rate, d.quorum and 30 or 60) end
-  d.congested = is_cheap and not (d.quorum or d.procedure) and d.has_turn(2, 61) -- large values on narrow links
+  local is_cheap = size.small and d.bundled and not d.bundled_process
+  new.many_keys = new.keys == 2000 or is_cheap and d.has_turn(quorum and 14 or 2, 43)
+  if is_cheap and new.many_keys then new.keys, new.rate = 200, math.max(new.rate, quorum and 30 or 60) end
+  new.congested = is_cheap and not (quorum or theme.procedure) and d.has_turn(2, 61) -- large values on narrow links
 
   -- Large values fill the buffers of sockets, so that frames are read and written in parts.
-  d.bulky = d.bundled_process and is_register and not d.quorum and chance(0.7)
-  if d.bulky and d.small then d.keys, d.rate = pick(2, 8, 40), pick(60, 120) end
+  new.bulky = d.bundled_process and not quorum and chance(0.7)
+  if new.bulky and size.small then new.keys, new.rate = pick(2, 8, 40), pick(60, 120) end
+  return new
 end
 
-local function draw_mix(d, needs_writes)
-  local reads = needs_writes and pick(1, 1, 3) or d.leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
-  if d.rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
-  if not d.bundled and d.rate * d.timeout < 5 then reads = 1 end
+local function draw_mix(d, run, rate, on_disk)
+  local needs_writes = run.times.tests_quorum or on_disk or d.bundled_process or run.load.many_keys or run.size.dense
+    or not run.size.small
+  local reads = needs_writes and pick(1, 1, 3) or run.cluster.leased and pick(3, 9, 60, 60) or pick(1, 3, 9, 60)
+  if rate < 30 then reads = math.min(reads, 9) end -- or the faults may begin before the first write
+  if not d.bundled and rate * run.cluster.timeout < 5 then reads = 1 end
   local cas = supports "cas" and reads < 60 and pick("", ", cas = 2") or ""
-  local delete = supports "delete" and reads < 9 and chance(d.many_keys and 0.6 or 0.25) and ", delete = 2" or ""
-  return ("read = %d, write = 3%s%s"):format(reads, cas, delete)
+  local deletes = supports "delete" and reads < 9 and chance(run.load.many_keys and 0.6 or 0.25)
+  return ("read = %d, write = 3%s%s"):format(reads, cas, deletes and ", delete = 2" or "")
 end
 
-local function draw_value_bytes(d)
-  if d.bulky then return 65000 end
-  local is_affordable = d.bundled or not d.stated.services and d.rate * d.time * d.nodes < 4000
-  if not (supports "strings" and is_affordable and (d.congested or chance(d.dense and 0.04 or 0.15))) then return 0 end
-  return d.bundled and pick(300, 2000, 20000) or 60000
+local function draw_value_bytes(d, run, rate, time)
+  if run.load.bulky then return 65000 end
+  local is_affordable = d.bundled or not d.stated.services and rate * time * run.cluster.nodes < 4000
+  local is_large = supports "strings" and is_affordable
+    and (run.load.congested or chance(run.size.dense and 0.04 or 0.15))
+  return is_large and (d.bundled and pick(300, 2000, 20000) or 60000) or 0
 end
 
--- Returns the source text of the workload, adapted to the nemeses.
-function workloads.write(d)
-  if d.has_only_tests then -- it reads --set clients itself
-    local form = d:form_of(d.workload)
-    return d.stated.only_suites and "tests { sparse = true, pause = 0 }" or form
-  end
+-- Returns the source text of the workload for a run of `time` seconds, adapted to the `tags` of the faults.
+function workloads.write(d, run, time, tags)
+  local tests = run.turn.only_tests and d:form_of(run.workload) -- it reads --set clients itself
+  if tests then return d.stated.only_suites and "tests { sparse = true, pause = 0 }" or tests end
 
   -- A fault of the disk needs writes to hit. A pinned client gets most requests refused, unless its node leads.
-  local words, on_disk = d.words, d.tags.writes
-  if d.bundled and (on_disk or d.pinned) then d.rate = math.max(d.rate, d.pinned and 100 or 60) end
-  d.clients = param("clients", d.clients)
-  d.rate = param("rate", d.small and d.rate or math.min(d.rate, math.ceil(20000 / d.time)))
-
-  words.clients, words.watchers = "clients = " .. d.clients, d.clients // 2
-  local is_crowded = d.small and not d.dense and not supports "client"
-  words.crowd = "clients = " .. param("clients", is_crowded and 4 * d.clients or d.clients)
-  words.renewals = d.single_fault and 40 or either(3, 40, 40)
-  words.load = words.clients .. ", rate = " .. d.rate
-  words.keys, words.jobs = param("keys", d.keys), param("rate", d.bundled and 10 or 5)
-  words.mix = draw_mix(d, d.quorum or on_disk or d.bundled_process or d.many_keys or d.dense or not d.small)
-  local value_bytes = param("value_bytes", draw_value_bytes(d))
+  local wanted = math.max(run.load.rate, d.bundled and (run.load.pinned and 100 or tags.writes and 60) or 0)
+  local count = param("clients", run.load.clients)
+  local rate = param("rate", run.size.small and wanted or math.min(wanted, math.ceil(20000 / time)))
+  local is_crowded = run.size.small and not run.size.dense and not supports "client"
+  local words = { clients = "clients = " .. count, load = "clients = " .. count .. ", rate = " .. rate,
+    crowd = "clients = " .. param("clients", is_crowded and 4 * count or count), watchers = count // 2,
+    renewals = run.load.single_fault and 40 or either(3, 40, 40), keys = param("keys", run.load.keys),
+    jobs = param("rate", d.bundled and 10 or 5), mix = draw_mix(d, run, rate, tags.writes) }
+  local value_bytes = param("value_bytes", draw_value_bytes(d, run, rate, time))
   words.values = value_bytes ~= 0 and ", value_bytes = " .. value_bytes or ""
-  return d:write(d:form_of(d.workload))
+  return text.writer(words, run.cluster.timeout):write(d:form_of(run.workload))
 end
 
 return workloads
