@@ -10,6 +10,11 @@ local function on(node, script)
   local status, out = process.run({ "sh", "-c", script }, { node = node, env = { WORD = "given" } })
   return status and out or "failed: " .. out
 end
+-- On a busy machine, a node may not have written its line yet.
+local function look(lines)
+  local wait = ("until [ $(cat /run/store.pid | wc -l) -ge %d ]; do sleep 0.05; done 2>/dev/null; "):format(lines)
+  return function(_, node) print(on(node, wait .. "echo $WORD $(cat /run/store.pid data/x)")) return ok(nil) end
+end
 return {
   doc = "a server with a pid file",
   node = function()
@@ -18,7 +23,8 @@ return {
   ready = function(_, node) return on(node, "cat /run/store.pid") ~= "" end,
   open = function(_, node) return node end,
   upkeep = {
-    look = function(_, node) print(on(node, "echo $WORD $(cat /run/store.pid data/x)")) return ok(nil) end,
+    look = look(1),
+    look_again = look(2),
     linger = function(_, node) return ok(on(node, "sleep 1000")) end,
     astray = function() return ok(on(9, "true")) end,
   },
@@ -35,7 +41,8 @@ try() { # nemesis
     run run s.lua --target ./store.lua --world "$world" --seed 1 --no-report
 }
 for world in sim local; do
-    try 'c:during(upkeep("look", 2), 0.3) c:during(process.kill(2), 0.3) sleep(0.3) c:during(upkeep("look", 2), 0.3)'
+    try 'c:during(upkeep("look", 2), 0.3) c:during(process.kill(2), 0.3)
+        sleep(0.3) c:during(upkeep("look_again", 2), 0.3)'
     expect_says "$world: a command sees its node's /run and folder, and its variables" "$err" ' given n2 up$'
     expect_says "$world: /run survives a kill" "$err" ' given n2 n2 up$'
     expect_says "$world: no command runs on a node that is down" "$err" ' down$'

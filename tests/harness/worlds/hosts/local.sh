@@ -134,7 +134,7 @@ LUA
     cat >"$temporary/dies.lua" <<'LUA'
 return { doc = "ends at once", ready = function() return false end, open = function() return {} end,
   node = function() return { argv = { "sh", "-c", "echo there is no such flag; exit 7" } } end,
-  operations = { read = function() return ok(1) end } }
+  operations = { read = function() return ok(1) end, write = function() return ok() end } }
 LUA
     run run "$scenarios/calm.lua" --world local --target "$temporary/dies.lua" --time 5 --seed 1 --out "$store" \
         --no-report
