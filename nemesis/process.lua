@@ -219,9 +219,6 @@ function process.twin(who, options)
   lib.check_who(options.both)
   lib.check_who(options.ignores)
   if not has_no_peers then lib.check_who(options.peers) end
-  if options.lies and select(2, pcall(supports, "lies")) == false then -- after the start, the world refuses it
-    error("process.twin: lies works only for a bundled protocol in the simulator; leave it out", 2)
-  end
 
   return core.declare(lib.primitive("twin", core.colours.twin, function(cluster)
     local twinned, candidates = twin_candidates(cluster)
@@ -234,7 +231,7 @@ function process.twin(who, options)
       ignores = options.ignores and cluster:pick(options.ignores) or {}, lies = options.lies,
       clients = args.draw("process.twin: clients", clients, cluster, nodes), clients_both = clients_both,
       detail = core.names(nodes) .. (#peers > 0 and " for " .. core.names(peers) or "") }
-  end), "twin")
+  end), "twin", { lies = options.lies })
 end
 
 --| @function process.pause(who?, options?) -> Fault

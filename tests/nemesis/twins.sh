@@ -59,7 +59,7 @@ expect_said "twins exclude membership changes" 254 'cannot change the membership
 try 'twins = 1, spares = 1,' ''
 expect_said "and spares" 254 'cannot have .spares'
 echo 'return { workload = register {}, nemesis = every { fault = process.twin(1, { lies = true }) } }' >s.lua
-expect_refused "real processes cannot lie" 's.lua:1: process.twin: lies works only' run s.lua --world local
+expect_refused "real processes cannot lie" 'needs twins that lie, which the local world lacks' run s.lua --world local
 expect_refused "--hosts refuses twins" 'needs twins.*--hosts' run twins --world local --hosts a,b --connect 'false {}'
 
 expect_refused "a hunt draws no twin for a target that tolerates none" 'set twins=1' draw --seed 1 --set faults=twin
