@@ -380,6 +380,28 @@ static int try_target(struct trial *t, struct source *source, const char *spec, 
     return t->cli->given[OPTION_WORLD] ? try_with_runner(t, try_all_steps, e) : try_both_worlds(t, e);
 }
 
+/* Names the capabilities that the target lacks only because its file lacks a field. */
+static void print_missing_fields(FILE *out, const struct target *target) {
+    static const struct {
+        uint32_t capability;
+        const char *field;
+        bool with_services; /* a file with services can have it, too */
+    } fields[] = {{1u << FAULT_MEMBERS, "list_members"},
+                  {FAULT_NEW_CLUSTER, "restore"},
+                  {1u << FAULT_UPKEEP, "upkeep", true},
+                  {FAULT_MOMENTS, "logs.moments", true},
+                  {FAULT_MOVES, "uses_names", true}};
+    uint32_t offered = capabilities_offered(target, BACKEND_KERNEL);
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        if (offered & fields[i].capability || (target->services.count && !fields[i].with_services)) continue;
+        if (fields[i].capability == FAULT_MOVES && target->uses_names) continue; /* its addresses are fixed */
+        fprintf(out, "%s%s (`%s`)", count++ ? ", " : "note     its file could add ",
+                capability_first(fields[i].capability)->name, fields[i].field);
+    }
+    if (count) fputc('\n', out);
+}
+
 /* The hunt itself knows best whether it has a workload for the target. */
 static void print_next_step(struct cli *c, const struct trial *t) {
     struct source source;
@@ -415,6 +437,7 @@ static int target_check(struct cli *c, const char *spec) {
     }
     int status = t.worst == FAILED ? EXIT_INVALID : t.worst == UNKNOWN || interrupt_count ? EXIT_UNKNOWN : EXIT_VALID;
     if (interrupt_count) fprintf(cli_out(c), "Interrupted; the remaining steps were not tried.\n");
+    if (status == EXIT_VALID) print_missing_fields(cli_out(c), t.target);
     if (status == EXIT_VALID) print_next_step(c, &t);
     cli_print_json(c, json_pack("{s:o, s:o}", "target", json_text(spec), "steps", t.steps));
     return status;

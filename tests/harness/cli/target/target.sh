@@ -38,6 +38,7 @@ run target check store.lua --set nodes=1 --world sim
 for step in loads starts serves write restart repeats leader; do
     expect_says "the edited template passes the step $step" "$out" "^ok +$step "
 done
+expect_says "the check names what the file could add" "$out" '^note +its file could add membership changes .*uses_names'
 expect_says "a missing operation is skipped aloud" "$out" '^skipped +cas '
 
 # A store inside the target file, which its only client keeps. `change` plants the mistake.
