@@ -75,7 +75,10 @@ static inline const char *cli_text(const struct cli *c, uint32_t option, const c
     return c->given[option] ? c->given[option] : otherwise;
 }
 bool cli_real_time(const struct cli *c); /* whether --world runs in real time */
-uint32_t cli_jobs(const struct cli *c);  /* returns --jobs; default: one per processor, or 1 in real time */
+/* Returns whether these targets, separated by commas, are node programs that this machine can run only in real time.
+ * If so, it prints a note. */
+bool cli_needs_real_time(const char *targets, FILE *out);
+uint32_t cli_jobs(const struct cli *c); /* returns --jobs; default: one per processor, or 1 in real time */
 uint64_t cli_random_seed(void);
 void cli_machine(char *text, size_t size); /* writes the processor's model and count into text */
 
@@ -95,6 +98,7 @@ int cli_print(const struct cli *c, const char *printer, json_t *result); /* as t
 const char *cli_rundb_path(const struct cli *c);
 struct rundb *cli_open_rundb(const struct cli *c, bool read_only, struct error *e);
 int cli_check_rundb(const struct cli *c, struct error *e); /* checks that it can be written */
+const char *cli_existing_output(const struct cli *c);      /* returns --out, or its nearest ancestor that exists */
 int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e);
 void cli_warn_if_rundb_large(const struct cli *c);
 /* Returns a row for each shipped target and scenario, and for each of their settings and parameters. */

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "harness/worlds/hosts/local/namespaces.h"
 #include "harness/worlds/hosts/platform.h"
 
 #define PRAGMA_WORDS_MAX 64 /* the limit on the words in all pragma lines of a scenario */
@@ -291,6 +292,18 @@ int options_parse(struct cli *c, int argc, char **argv, bool *help_asked, struct
 
 bool cli_real_time(const struct cli *c) {
     return world_is_real_time(c->given[OPTION_WORLD]) || c->given[OPTION_WORLDS];
+}
+
+bool cli_needs_real_time(const char *targets, FILE *out) {
+    bool are_programs = true;
+    for (char *rest = strdupa(targets), *name; are_programs && (name = strsep(&rest, ","));)
+        are_programs = strchr(name, '/') && target_of(name)->routed;
+    are_programs |= strchr(targets, '/') && target_of(targets)->routed; /* a setting may contain a comma */
+    if (!are_programs || !namespaces_unavailable()) return false;
+
+    fputs("note     simulated time needs namespaces, which this machine does not allow; harrow uses --world local\n",
+          out);
+    return true;
 }
 
 uint64_t cli_random_seed(void) {

@@ -281,6 +281,14 @@ static bool shows_progress(const struct cli *c) {
     return !c->given[OPTION_DEBUG] && !c->given[OPTION_SHELL];
 }
 
+/* This comes before all else, because the number of jobs, the scenario and the stored run depend on the world. */
+static void choose_default_world(struct cli *c) {
+    if (!word_is_among(c->command->name, "run test hunt compare") || c->given[OPTION_WORLD] || c->given[OPTION_WORLDS])
+        return;
+    const char *targets = cli_text(c, OPTION_TARGETS, c->given[OPTION_TARGET]);
+    if (targets && cli_needs_real_time(targets, cli_out(c))) c->given[OPTION_WORLD] = "local";
+}
+
 static int run_command(const char *name, int argc, char **argv) {
     struct error e = {{0}};
     struct cli c = {.command = command_find(name)};
@@ -288,6 +296,7 @@ static int run_command(const char *name, int argc, char **argv) {
     if (!c.command) return refuse_command(name);
     if (options_parse(&c, argc, argv, &help_asked, &e)) return cli_fail(EXIT_USAGE, &c, &e);
     if (help_asked) return cli_print(&(struct cli){0}, "help.command", command_json(c.command));
+    choose_default_world(&c);
     if (shows_progress(&c)) progress_start();
     progress_show("harrow %s", name);
     int status = c.command->run(&c);

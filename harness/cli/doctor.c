@@ -1,10 +1,9 @@
 /* harrow doctor: reports which features work on this machine, and how to enable the others. A child process tries each
- * mechanism once inside namespaces, as a run would. It returns its results in shared memory; if it dies, the remaining
+ * mechanism once under the conditions of a run. It returns its results in shared memory; if it dies, the remaining
  * mechanisms count as not tested. */
 #include "harness/cli/cli.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <lua.h>
 #include <poll.h>
 #include <sched.h>
@@ -22,7 +21,6 @@
 #include "harness/kernel/kernel.h"
 #include "harness/worlds/hosts/local/namespaces.h"
 #include "harness/worlds/hosts/remote/connect.h"
-#include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
 #include "nemesis/switch/switch.h"
 #include "targets/runtime/schema/install.h"
@@ -43,6 +41,7 @@ static const struct mechanism {
     const char *what, *use;
     const char *(*unavailable)(void); /* returns the reason; NULL for the two that run_all_probes tries itself */
     const char *fix;
+    uint32_t capability; /* if not 0, the table of capabilities tries the mechanism */
 } mechanisms[] = {
     {"confine", "nodes cannot change the clock, settings, devices or processes of this machine",
      confinement_unavailable},
@@ -50,10 +49,10 @@ static const struct mechanism {
      .fix = "use a kernel with veth (CONFIG_VETH)"},
     {"libpcap", "packet capture: the switch forwarded a test frame",
      .fix = "use a kernel with packet sockets (CONFIG_PACKET) and a seccomp profile that allows them"},
-    {"clocks", "clock faults: change the clock that a process sees", process_clock_unavailable},
-    {"syncs", "disk stalls and failed syncs: intercept the sync calls of a process (seccomp)",
-     process_syncs_unavailable},
-    {"fuse", "power loss, full disks and read errors: a FUSE file system for the nodes", filesystem_unavailable},
+    {"clocks", "clock faults: change the clock that a process sees", .capability = 1u << FAULT_CLOCK},
+    {"syncs", "disk stalls and failed syncs: FUSE, or seccomp to intercept the sync calls of a process",
+     .capability = 1u << FAULT_DISK},
+    {"fuse", "power loss, full disks and read errors: a FUSE file system for the nodes", .capability = FAULT_FUSE},
     {"programs", "third-party systems in simulated time: a program slept for an hour in no time", kernel_unavailable},
 };
 enum { MECHANISMS = sizeof mechanisms / sizeof *mechanisms };
@@ -95,11 +94,15 @@ static void run_all_probes(struct probe_result *results) {
     struct probe_result *network = &results[PROBE_NETWORK], *capture = &results[PROBE_CAPTURE];
     struct network n;
     for (size_t i = 0; i < MECHANISMS; i++) {
-        if (!mechanisms[i].unavailable) continue;
-        const char *why = mechanisms[i].unavailable();
+        const struct mechanism *m = &mechanisms[i];
+        if (!m->capability && (!m->unavailable || !namespaces_inside())) continue;
+        const char *why =
+            m->capability ? capability_first(m->capability)->machine_lacks(BACKEND_LOCAL) : m->unavailable();
         if (why) error_set(&results[i].why, "%s", why);
         results[i].tried = true;
     }
+    if (!namespaces_inside()) return;
+
     network->tried = true;
     if (network_make(&n, &(struct network_options){.endpoints = 2}, &network->why)) return;
     struct net_switch *s = network_switch(&n, &(struct switch_options){0}, &capture->why);
@@ -114,7 +117,7 @@ static void probe_in_child(struct probe_result *results) {
     pid_t pid = fork();
     if (pid == 0) {
         struct error e;
-        if (namespaces_enter(&e)) _exit(1);
+        if (namespaces_enter_or_skip(&e)) _exit(1);
         run_all_probes(results);
         _exit(0);
     }
@@ -178,14 +181,12 @@ static void check_limits(struct doctor *d) {
 /* Returns whether the features that every local run needs are available. */
 static bool check_local_world(struct doctor *d) {
     const char *why = namespaces_unavailable();
-    report_need(d, "local",
-                geteuid() == 0 ? "local world: real processes in namespaces, created as root"
-                               : "local world: real processes in namespaces, created as an ordinary user",
-                why);
+    report_need(d, "local", "local world: real processes in namespaces",
+                why ? text_printf("%s. Until then, node programs run unconfined and in real time", why) : NULL);
     check_user_namespaces(d);
     struct probe_result *results = shared_calloc(MECHANISMS * sizeof *results);
     bool enough = true;
-    if (!why) probe_in_child(results);
+    probe_in_child(results);
     for (size_t i = 0; i < MECHANISMS; i++)
         if (!report_probe(d, &mechanisms[i], &results[i]) && i < PROBES_NEEDED) enough = false;
     munmap(results, MECHANISMS * sizeof *results);
@@ -205,14 +206,20 @@ static void check_gnuplot(struct doctor *d) {
                 found ? NULL : "apt-get install gnuplot-nox");
 }
 
-/* Returns the path or its nearest ancestor that exists. The first run creates the missing folders. */
-static const char *existing_parent(char *path) {
-    while (access(path, F_OK) && errno == ENOENT && strcmp(path, ".") != 0) path = dirname(path);
-    return path;
+static void report_simulator(struct doctor *d) {
+    char text[256] = "simulated world; supports these faults:";
+    const char *separator = " ";
+    for (uint32_t kind = 0; kind < FAULT_KINDS; kind++) {
+        if (!(capability_first(1u << kind)->backends >> BACKEND_SIMULATOR & 1)) continue;
+        string_append(text, sizeof text, "%s%s", separator, fault_kinds[kind].name);
+        separator = ", ";
+    }
+    report_need(d, "sim", text, NULL);
 }
 
-static void check_output_folder(struct doctor *d, const char *path) {
-    const char *folder = existing_parent(strdupa(path));
+/* The first run creates the missing folders. */
+static void check_output_folder(struct doctor *d, const struct cli *c) {
+    const char *path = cli_rundb_path(c), *folder = cli_existing_output(c);
     struct statvfs fs;
     d->broken = access(folder, W_OK | X_OK);
     if (d->broken)
@@ -268,12 +275,12 @@ int command_doctor(struct cli *c) {
     report_need(&d, "lua", LUA_RELEASE, NULL);
     report_need(&d, "sqlite", sqlite3_libversion(), NULL);
     check_gnuplot(&d);
-    check_output_folder(&d, cli_rundb_path(c));
+    check_output_folder(&d, c);
     report_need(&d, "terminal",
                 isatty(STDOUT_FILENO) ? "output goes to a terminal: colours and progress are shown"
                                       : "output does not go to a terminal: plain text without colours",
                 NULL);
-    report_need(&d, "sim", "simulated world; supports these faults: link, kill, pause, slow, clock, power, disk", NULL);
+    report_simulator(&d);
     check_limits(&d);
     bool local = check_local_world(&d);
     for (uint32_t i = 0; hosts && i < hosts->count; i++) local &= check_host(&d, hosts, i);

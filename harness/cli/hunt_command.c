@@ -14,7 +14,6 @@
 #include "harness/run/result/services.h"
 #include "harness/search/hunt/hunt.h"
 #include "harness/worlds/test_events.h"
-#include "nemesis/filesystem/filesystem.h"
 
 /* A hunt with --keep-going uses up --for. Most failures of a bundled protocol still shrink a lot in this time. */
 #define SHRINK_NS_MIN (5 * NS_PER_S)
@@ -350,20 +349,39 @@ static bool draws_its_faults(const struct run_options *o) {
     return draws;
 }
 
-/* Turns off the drawn power losses if the nodes are processes and FUSE is missing. As a parameter, this is
- * part of each command that repeats a run, so a seed means the same scenario on other machines. */
-static void adapt_to_fuse(const struct cli *c, struct source *source, struct run_options *o) {
-    const struct target *t = target_of(o->target);
+/* Returns the kind of fault that the hunt may draw although the user has not named it, and that depends on the machine;
+ * or 0. A node program gets power losses only on request. */
+static uint32_t unrequested_fault(const struct cli *c, const struct run_options *o) {
     const char *faults = sets_find(o->sets, o->sets_count, "faults");
-    bool in_process = t->runs_in_process && !cli_real_time(c);
-    if (o->hosts.names || t->maelstrom_workloads || in_process) return;
-    const char *why =
-        sets_find(o->sets, o->sets_count, "power") || (faults && strstr(faults, "power") && !strstr(faults, "-power"))
-            ? NULL
-            : filesystem_unavailable();
-    if (!why || (c->arguments_count && !draws_its_faults(o))) return;
-    source->sets[o->sets_count++] = (struct script_set){"power", "false"};
-    fprintf(cli_out(c), "note     power losses are left out (--set power=false): %s\n", why);
+    if (target_of(o->target)->maelstrom_workloads) {
+        bool draws_any = !faults || *faults == '-' || strstr(faults, "any");
+        return !c->arguments_count && draws_any && !(faults && strstr(faults, "clock")) ? 1u << FAULT_CLOCK : 0;
+    }
+    bool is_named = faults && strstr(faults, "power") && !strstr(faults, "-power");
+    if (is_named || sets_find(o->sets, o->sets_count, "power")) return 0;
+    return !c->arguments_count || draws_its_faults(o) ? 1u << FAULT_POWER : 0;
+}
+
+/* Leaves out that kind if the machine lacks it. As a parameter, this is part of each command that repeats a run, so a
+ * seed means the same scenario on other machines. */
+static int adapt_to_machine(const struct cli *c, struct source *source, struct run_options *o, struct error *e) {
+    enum backend backend = backend_of(target_of(o->target), o->world, &o->hosts);
+    if (backend == BACKEND_SIMULATOR || backend == BACKEND_HOSTS) return 0;
+    const struct capability *row = capability_first(unrequested_fault(c, o));
+    if (row && prepare_process(o, e)) return -1; /* the table must try it under the conditions of a run */
+    const char *why = row ? row->machine_lacks(backend) : NULL;
+    if (!why) return 0;
+
+    struct script_set set = {"power", "false"}, *slot = source->sets;
+    const char *faults = sets_find(o->sets, o->sets_count, "faults");
+    static char without_clock[256];
+    snprintf(without_clock, sizeof without_clock, "-clock%s%s", faults ? "," : "", faults ? faults : "");
+    if (row->bit == 1u << FAULT_CLOCK) set = (struct script_set){"faults", without_clock};
+    while (slot < source->sets + o->sets_count && strcmp(slot->key, set.key) != 0) slot++;
+    o->sets_count += slot == source->sets + o->sets_count;
+    *slot = set;
+    fprintf(cli_out(c), "note     %s are left out (--set %s=%s): %s\n", row->name, set.key, set.value, why);
+    return 0;
 }
 
 /* A generated scenario has this field itself. As a parameter, it is part of each command that repeats a run. */
@@ -388,9 +406,8 @@ static int prepare_hunt(const struct cli *c, struct source *source, struct hunt 
     *o = source_routed_options(source, &h->batch.request);
     o->seed = h->batch.seeds.first;
     o->report = cli_real_time(c) && !c->given[OPTION_NO_REPORT];
-    adapt_to_fuse(c, source, o);
+    if (choose_node_workload(c, source, o, e) || adapt_to_machine(c, source, o, e)) return -1;
     add_early_stop(c, source, o);
-    if (choose_node_workload(c, source, o, e)) return -1;
     if (!c->quiet) {
         fprintf(cli_out(c), "first seed %lu\n", o->seed);
         print_header(cli_out(c), o);

@@ -139,9 +139,13 @@ static void add_latency(const struct cli *c, struct words *w) {
         printf("note     --latency-dist exponential is approximated by uniform, with the same mean\n");
 }
 
+static const char *program_of(const struct cli *c) {
+    return text_printf("%s%s", strchr(c->given[FLAG_BIN], '/') ? "" : "./", c->given[FLAG_BIN]);
+}
+
 static void add_target(const struct cli *c, struct words *w) {
     struct buffer spec = {0};
-    buffer_printf(&spec, "%s%s", strchr(c->given[FLAG_BIN], '/') ? "" : "./", c->given[FLAG_BIN]);
+    buffer_printf(&spec, "%s", program_of(c));
     if (c->given[FLAG_NODE_COUNT]) buffer_printf(&spec, ":first_id=0");
     if (c->number[FLAG_LATENCY]) buffer_printf(&spec, ":client_latency=0");
     if (c->given[FLAG_NEMESIS] && strstr(c->given[FLAG_NEMESIS], "partition")) buffer_printf(&spec, ":idle_links=ok");
@@ -215,6 +219,8 @@ int command_maelstrom(struct cli *c) {
     const char *workload = cli_text(c, FLAG_WORKLOAD, "lin-kv");
     uint64_t seed = cli_number(c, FLAG_SEED, cli_random_seed());
     int status = check_test(c, workload);
+    if (status == EXIT_VALID && !c->given[FLAG_WORLD] && cli_needs_real_time(program_of(c), stdout))
+        c->given[FLAG_WORLD] = "local";
     for (uint64_t i = 0; status == EXIT_VALID && i < cli_number(c, FLAG_TEST_COUNT, 1); i++) {
         if (i) putchar('\n');
         status = interrupt_count ? EXIT_UNKNOWN : run_test(c, workload, seed + i);

@@ -4,6 +4,7 @@
 #include "harness/cli/cli.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <math.h>
 #include <stdlib.h>
 #include <time.h>
@@ -25,6 +26,12 @@ int cli_check_rundb(const struct cli *c, struct error *e) {
     struct rundb *s = cli_open_rundb(c, false, e);
     rundb_close(s);
     return s ? 0 : -1;
+}
+
+const char *cli_existing_output(const struct cli *c) {
+    char *path = strdupa(cli_rundb_path(c));
+    while (access(path, F_OK) && errno == ENOENT && strcmp(path, ".") != 0) path = dirname(path);
+    return text_printf("%s", path);
 }
 
 json_t *cli_run_json(const struct run_info *r) {

@@ -17,6 +17,8 @@
 #include "harness/kernel/internal.h"
 #include "nemesis/process/users.h"
 
+#define SECCOMP_ADVICE "use --world local; in Docker, simulated time needs --security-opt seccomp=unconfined"
+#define PERSONALITY_STEP "personality"
 #define CONFINE_STEP "confinement"
 
 #define PROBE_SLEEP_S 3600
@@ -33,7 +35,7 @@ static const char *exec_program(const struct kernel *k, uint8_t host, const stru
     if (p->stdin_open && process_keep_stdin_open()) return "stdin";
     if (p->is_main) confinement_link_output(kernel_confinement(k, host));
     if (resources_set_for_node(true)) return "setrlimit";
-    if (personality(ADDR_NO_RANDOMIZE) < 0) return "personality";
+    if (personality(ADDR_NO_RANDOMIZE) < 0) return PERSONALITY_STEP;
     if (confinement_drop_capabilities()) return "dropping capabilities";
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) return "prctl";
     if (confinement_emulates_users(kernel_confinement(k, host)) && users_install_filter(true)) return "seccomp";
@@ -69,7 +71,8 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
     pid_t pid = confinement_fork(kernel_confinement(k, host));
     if (pid == 0) run_child(k, host, p, channel[1]);
     if (pid < 0 || ptrace(PTRACE_SEIZE, pid, NULL, TRACE_OPTIONS)) {
-        error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE)", p->path, strerror(errno));
+        error_set(e, "%s: cannot trace it: %s; allow ptrace (CAP_SYS_PTRACE), or " SECCOMP_ADVICE, p->path,
+                  strerror(errno));
         if (pid > 0) kill(pid, SIGKILL), waitpid(pid, NULL, __WALL);
         close(channel[0]);
         close(channel[1]);
@@ -95,9 +98,12 @@ static struct program *start_program(struct kernel *k, uint8_t host, const struc
             : strcmp(failure.step, "exec") == 0
                 ? confinement_exec_failure(kernel_confinement(k, host), p->directory, p->path, failure.error)
                 : strerror(failure.error);
-        bool has_cure = failed && strcmp(failure.step, CONFINE_STEP) == 0;
-        error_set(e, "cannot start %s: %s: %s%s%s", p->path, failed ? failure.step : "it died", why,
-                  has_cure ? "; " : "", has_cure ? confinement_advice(failure.error) : "");
+        const char *fix = !failed                                       ? ""
+                          : strcmp(failure.step, CONFINE_STEP) == 0     ? confinement_advice(failure.error)
+                          : strcmp(failure.step, PERSONALITY_STEP) == 0 ? SECCOMP_ADVICE
+                                                                        : "";
+        error_set(e, "cannot start %s: %s: %s%s%s", p->path, failed ? failure.step : "it died", why, *fix ? "; " : "",
+                  fix);
         errno = failed ? failure.error : ESRCH;
         return NULL;
     }

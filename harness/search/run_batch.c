@@ -112,10 +112,15 @@ const char *scenario_size_warning(const struct scenario *s, const char *target) 
     return run_size_warning(target_of(target), s->world.nodes - s->world.spares);
 }
 
-static int prepare_for_programs(struct error *e) {
+static int prepare_for_programs(const struct target *t, bool real_time, struct error *e) {
     struct error why;
-    if (!namespaces_inside() && resources_are_low(&why)) fprintf(stderr, "harrow: %s\n", why.text);
-    return namespaces_enter(e);
+    bool is_first = !namespaces_inside() && !namespaces_skipped();
+    if (is_first && resources_are_low(&why)) fprintf(stderr, "harrow: %s\n", why.text);
+    if (t->routed && real_time) return namespaces_enter_or_skip(e);
+    if (namespaces_enter(&why) == 0) return 0;
+    return error_set(e, "%s%s", why.text,
+                     t->routed ? ". Simulated time needs namespaces; --world local runs a node program without them"
+                               : "");
 }
 
 int prepare_process(const struct run_options *o, struct error *e) {
@@ -127,13 +132,13 @@ int prepare_process(const struct run_options *o, struct error *e) {
         return error_set(e, "--connect and --links need --hosts");
     if (targets_load_images(e)) return -1; /* while the machine's network is still there */
     if (o->hosts.names && remote_prepare(&o->hosts, e)) return -1;
-    if (world_is_real_time(o->world)) return prepare_for_programs(e);
+    if (world_is_real_time(o->world)) return prepare_for_programs(target, true, e);
     if (o->output.record) return error_set(e, "--record needs real processes in real time: add --world local");
     if (o->keep_disks)
         return error_set(
             e, "--keep-disks needs --world local; `harrow replay` saves the simulated disks of a third-party system");
     if (target->runs_in_process) return 0;
-    return kernel_check_cpu(e) ? -1 : prepare_for_programs(e);
+    return kernel_check_cpu(e) ? -1 : prepare_for_programs(target, false, e);
 }
 
 int target_list_parse(const char *text, struct arena *memory, struct target_list *out, struct error *e) {

@@ -1,6 +1,7 @@
 /* The table of capabilities; see the header. */
 #include "harness/worlds/capabilities.h"
 
+#include "harness/worlds/hosts/local/namespaces.h"
 #include "nemesis/filesystem/filesystem.h"
 #include "nemesis/process/process.h"
 #include "targets/target.h"
@@ -74,17 +75,21 @@ static const char *lacks_early_faults(const struct target *t, enum backend b) {
     return has_setup ? "its `setup` must run undisturbed; remove wait_for_ready = false" : NULL;
 }
 
+/* Without namespaces, a disk would be mounted on the machine itself. */
 static const char *lacks_fuse(enum backend b) {
-    return b == BACKEND_SIMULATOR ? NULL : filesystem_unavailable();
+    if (b == BACKEND_SIMULATOR) return NULL;
+    return namespaces_skipped() ? namespaces_skipped() : filesystem_unavailable();
 }
 
+/* Without namespaces, harrow cannot tell which processes belong to a node, and would miss the clocks of some. */
 static const char *lacks_clock_patch(enum backend b) {
+    if (namespaces_skipped()) return namespaces_skipped();
     return backend_is_real_time(b) ? process_clock_unavailable() : NULL;
 }
 
 /* Either FUSE or the interception of system calls can delay a sync. */
 static const char *lacks_syncs(enum backend b) {
-    return backend_is_real_time(b) && filesystem_unavailable() ? process_syncs_unavailable() : NULL;
+    return backend_is_real_time(b) && lacks_fuse(b) ? process_syncs_unavailable() : NULL;
 }
 
 const struct capability capabilities[] = {

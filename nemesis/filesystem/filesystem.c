@@ -310,8 +310,8 @@ enum probe { PROBE_WORKS, PROBE_NAMESPACE, PROBE_DEVICE, PROBE_MOUNT };
 static enum probe probe_mount(void) {
     uid_t uid = geteuid();
     gid_t gid = getegid();
-    if (unshare(CLONE_NEWNS | (uid ? CLONE_NEWUSER : 0))) return PROBE_NAMESPACE;
-    if (uid && user_namespace_map(uid, gid, 0)) return PROBE_NAMESPACE;
+    if (unshare(CLONE_NEWNS) && (unshare(CLONE_NEWNS | CLONE_NEWUSER) || user_namespace_map(uid, gid, 0)))
+        return PROBE_NAMESPACE;
     if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL)) return PROBE_NAMESPACE;
     int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (fd < 0) return PROBE_DEVICE;
@@ -324,7 +324,7 @@ const char *filesystem_unavailable(void) {
         [PROBE_NAMESPACE] = "cannot create a mount namespace; run harrow as root, or allow user namespaces (sysctl "
                             "kernel.unprivileged_userns_clone=1, kernel.apparmor_restrict_unprivileged_userns=0)",
         [PROBE_DEVICE] = "cannot open /dev/fuse; load the fuse module (modprobe fuse) and give this user access (chmod "
-                         "666 /dev/fuse)",
+                         "666 /dev/fuse); in Docker, add --device /dev/fuse",
         [PROBE_MOUNT] = "cannot mount FUSE in a namespace; run harrow as root, or use Linux 4.18 or later",
     };
     pid_t child = fork();

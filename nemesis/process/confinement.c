@@ -160,7 +160,9 @@ static void await_guard(const struct confinement *c) {
 
 const char *confinement_advice(int error) {
     return error == ENOSPC ? "increase the sysctls user.max_user_namespaces and the other user.max_*_namespaces"
-                           : "run harrow as root, and in a container with --privileged";
+                           : "in Docker, add --security-opt seccomp=unconfined --security-opt apparmor=unconfined "
+                             "--security-opt systempaths=unconfined; elsewhere, allow user namespaces (sysctl "
+                             "kernel.apparmor_restrict_unprivileged_userns=0 or kernel.unprivileged_userns_clone=1)";
 }
 
 static int boot(struct confinement *c, struct error *e) {

@@ -1,12 +1,15 @@
-/* Runs the seeds of a hunt, and groups the failed and the unknown runs. For a node program, a short simulated run of
+/* Runs the seeds of a hunt, and groups the failed and the unknown runs. For a node program, a short run of
  * each of Maelstrom's workloads first shows which one to hunt with. */
 #include "harness/search/hunt/hunt.h"
+
+#include <errno.h>
 
 #include "base/file.h"
 #include "harness/coverage/coverage.h"
 #include "harness/run/result/services.h"
 #include "harness/search/internal.h"
 #include "harness/search/tally.h"
+#include "harness/worlds/hosts/local/namespaces.h"
 #include "reports/progress.h"
 #include "targets/runtime/target_file.h"
 
@@ -530,6 +533,24 @@ struct furthest_try {
     struct error why;
 };
 
+/* Without namespaces, a try must run in real time. Its nodes then need a run directory, which is not kept. */
+static int run_try(struct run_options o, struct run_result *result, struct error *e) {
+    if (!namespaces_skipped()) return run_once(&o, result, e);
+
+    char *folder = xformat("%s/harrow-XXXXXX", temporary_folder());
+    int failed = mkdtemp(folder) ? 0 : error_set(e, "cannot create the directory %s: %s", folder, strerror(errno));
+    if (!failed) {
+        progress_show("trying the workload %s", o.scenario_name);
+        o.world = "local";
+        o.rundb = rundb_open(folder, false, e);
+        failed = !o.rundb || run_once(&o, result, e);
+        rundb_close(o.rundb);
+        folder_remove(folder);
+    }
+    free(folder);
+    return failed;
+}
+
 static bool serves(const struct run_options *hunt, const char *workload, struct furthest_try *furthest) {
     char *text = xformat("return maelstrom.trial \"%s\"", workload);
     struct run_options o = {.scenario_name = workload,
@@ -542,7 +563,7 @@ static bool serves(const struct run_options *hunt, const char *workload, struct 
                             .observers.interrupts = hunt->observers.interrupts};
     struct run_result result;
     bool served = false;
-    if (run_once(&o, &result, &furthest->why) == 0) {
+    if (run_try(o, &result, &furthest->why) == 0) {
         for (const struct check_result *c = result.checks; c < result.checks + result.checks_count; c++)
             served |= strcmp(c->name, "serves") == 0 && c->verdict == VERDICT_VALID;
         uint64_t progress = result.ops_ok + result.messages.servers;

@@ -29,7 +29,7 @@ int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e) {
         return error_set(e, "%s cannot start with an empty disk, because its target file has `prepare`; remove `empty`",
                          c->target->title);
 
-    confinement_rename(h->confinement[slot], confinement_host_name(h->confinement[original]));
+    if (h->confinement[slot]) confinement_rename(h->confinement[slot], confinement_host_name(h->confinement[original]));
     if (h->ops->share_address(h, slot, original, e) || host_disk(h, slot, (struct disk_request){DISK_ERASE}, e) ||
         (!is_empty && copy_disk(c, original, slot, e)))
         return -1;

@@ -1,6 +1,9 @@
 /* Runs the nodes on this machine in real time: their disks and processes, their network, and the event loop. The loop
  * handles replies, status reports and exits before timers, so that completions come before invocations, as in the
- * simulator. */
+ * simulator.
+ *
+ * On a machine that allows no namespaces, this host runs only node programs. It then has no network, no switch and no
+ * confinements, and a node is a process group. */
 #include "harness/worlds/hosts/local/local_internal.h"
 
 #include <errno.h>
@@ -86,7 +89,7 @@ static void enter_endpoint(struct host *h, uint8_t endpoint) {
     struct local *l = local_of(h);
     struct error e;
     if (endpoint == OBSERVER_ENDPOINT) endpoint = (uint8_t)(l->network.endpoints - 1);
-    if (endpoint == l->entered) return;
+    if (endpoint == l->entered || !h->net_switch) return;
     l->entered = endpoint;
     int failed = network_enter(l->network.endpoint[endpoint], &e);
     assert(!failed && "a namespace that is held can be entered");
@@ -136,7 +139,7 @@ static void set_link_latencies(struct local *l) {
 void local_begin_at(struct host *h, uint64_t start_ns) {
     struct local *l = local_of(h);
     host_sync_volumes(h);
-    set_link_latencies(l);
+    if (h->net_switch) set_link_latencies(l);
     starvation_measure(l); /* discards the waits for a processor before time 0 */
     l->start_ns = start_ns ? start_ns : monotonic_ns();
 }
@@ -236,8 +239,8 @@ static void on_process_exit(uv_poll_t *poll, int poll_status, int events) {
 static int complete_options(struct local *l, const struct host_container *c, struct process_options *o,
                             struct error *e) {
     const struct container_image *image = c ? c->image : NULL;
-    const char *const usual[] = {l->path, getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL};
-    host_show_command(&l->host, o->confinement, o->argv, o->env);
+    const char *const usual[] = {l->path, o->confinement && getenv("TMPDIR") ? "TMPDIR=/tmp" : NULL, NULL};
+    if (o->confinement) host_show_command(&l->host, o->confinement, o->argv, o->env);
     o->env = environment_join(image ? c->image_env : usual, o->env);
     o->emulates_users = l->has_syncs && confinement_emulates_users(o->confinement);
     if (l->has_syncs) o->groups = confinement_groups(o->confinement);
@@ -257,14 +260,14 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
     struct local *l = local_of(h);
     struct host_log *log = &h->node[node].log[p->program];
     int output = h->user.target->third_party ? host_log_pipe(log, e) : log->fd, streams[3];
-    if (output < 0 || host_use_container(h, node, p, e)) return -1;
+    if (output < 0 || (h->confinement[node] && host_use_container(h, node, p, e))) return -1;
     for (int i = 0; p->streams && i < 3; i++) streams[i] = p->streams[i] == log->fd ? output : p->streams[i];
     struct process_options o = {.argv = p->argv,
                                 .env = p->env,
                                 .directory = p->directory,
                                 .output = output,
                                 .streams = p->streams ? streams : NULL,
-                                .network = l->network.endpoint[node],
+                                .network = h->net_switch ? l->network.endpoint[node] : -1,
                                 .pass = p->control,
                                 .confinement = h->confinement[node],
                                 .is_main = p->program == 0,
@@ -292,11 +295,11 @@ static void local_signal(struct host *h, uint8_t node, uint8_t program, int sign
 
 static void add_final_samples(struct host *h) {
     report_all_crashes(local_of(h));
-    counters_record_links(h);
+    if (h->net_switch) counters_record_links(h);
 }
 
 static int share_address(struct host *h, uint8_t slot, uint8_t original, struct error *e) {
-    return network_share_address(&local_of(h)->network, slot, original, e);
+    return h->net_switch ? network_share_address(&local_of(h)->network, slot, original, e) : 0;
 }
 
 /* Sockets that Linux cannot destroy do no harm, because their address is gone. */
@@ -394,12 +397,26 @@ static int open_name_servers(struct local *l, struct error *e) {
 }
 
 static void find_capabilities(struct local *l) {
-    l->world->no_fuse = filesystem_unavailable();
-    l->has_filesystem = !l->world->no_fuse;
-    l->has_syncs = process_syncs_unavailable() == NULL;
-    l->has_clock = process_clock_unavailable() == NULL;
     l->host.backend = BACKEND_LOCAL;
     l->host.lacks = capabilities_machine_lacks(BACKEND_LOCAL, UINT32_MAX);
+    l->has_filesystem = !(l->host.lacks & FAULT_FUSE);
+    l->has_clock = !(l->host.lacks >> FAULT_CLOCK & 1);
+    l->has_syncs = process_syncs_unavailable() == NULL;
+    if (!l->has_filesystem) l->world->no_fuse = capability_first(FAULT_FUSE)->machine_lacks(BACKEND_LOCAL);
+}
+
+static void warn_of_no_namespaces(struct local *l) {
+    static char text[768]; /* the world keeps only a pointer */
+    const char *separator = ": ";
+    strcpy(text, "this machine allows no namespaces; `harrow doctor` names the fix. The nodes were not confined: they "
+                 "shared the machine's files and network, and faults reached only their process groups. The run was in "
+                 "real time, so it cannot be replayed or shrunk. harrow refuses these faults here");
+    EACH_CAPABILITY(row) {
+        if (!(row->bit & l->host.lacks)) continue;
+        string_append(text, sizeof text, "%s%s", separator, row->name);
+        separator = "; ";
+    }
+    world_warn(l->world, text);
 }
 
 static int make_confinements(struct local *l, struct error *e) {
@@ -411,6 +428,15 @@ static int make_confinements(struct local *l, struct error *e) {
     if (host_has(&l->host, l->nodes) && getcwd(folder, sizeof folder))
         confinement_show(l->host.confinement[l->nodes], folder); /* commands run there */
     return 0;
+}
+
+static int isolate_nodes(struct local *l, struct error *e) {
+    if (namespaces_skipped()) {
+        warn_of_no_namespaces(l);
+        return 0;
+    }
+    return namespaces_share_mounts(e) || make_network(l, e) || open_name_servers(l, e) || published_open(l, e) ||
+           make_confinements(l, e);
 }
 
 /* Creates the node's log and folders. nN/data (node.folder in a target file) is the node's disk, mounted from nN/disk;
@@ -454,7 +480,7 @@ static int local_spawn_command(void *local, const struct third_party_tool *tool,
 }
 
 struct host *local_host_new(const struct host_user *user, struct error *e) {
-    assert(namespaces_inside() && user->config->output.folder);
+    assert((namespaces_inside() || (namespaces_skipped() && user->target->routed)) && user->config->output.folder);
     struct local *l = xcalloc(1, sizeof *l);
     struct host *h = &l->host;
     host_init(h, &local_ops, user);
@@ -470,8 +496,7 @@ struct host *local_host_new(const struct host_user *user, struct error *e) {
     l->timer_fd = -1;
     l->path = xformat("PATH=%s:" SBIN_FOLDERS, program_path());
     find_capabilities(l);
-    int failed = namespaces_share_mounts(e) || make_event_loop(l, e) || make_network(l, e) || open_name_servers(l, e) ||
-                 published_open(l, e) || make_confinements(l, e);
+    int failed = make_event_loop(l, e) || isolate_nodes(l, e);
     for (uint8_t node = 0; node < l->nodes && !failed; node++) failed = local_prepare_node(l, node, e);
     if (!failed) return h;
     check_machine(h);

@@ -27,7 +27,7 @@ void counters_read(const struct host *h, struct world_counters *out) {
     *out = (struct world_counters){.syncs = l->has_filesystem || l->has_syncs ? 0 : COUNT_UNKNOWN};
     for (uint8_t i = 0; i < l->nodes; i++) {
         const struct local_node *n = &l->node[i];
-        for (uint8_t to = 0; to < l->nodes; to++) {
+        for (uint8_t to = 0; h->net_switch && to < l->nodes; to++) {
             struct link_counters c;
             switch_counters(l->host.net_switch, i, to, &c);
             out->messages += c.delivered;
@@ -45,7 +45,7 @@ void counters_read(const struct host *h, struct world_counters *out) {
 
 uint32_t counters_callees(const struct host *h, uint8_t node) {
     uint32_t callees = 0;
-    for (uint8_t to = 0; to < local_of(h)->nodes; to++) {
+    for (uint8_t to = 0; h->net_switch && to < local_of(h)->nodes; to++) {
         struct link_counters c;
         switch_counters(h->net_switch, node, to, &c);
         if (c.calls) callees |= 1u << to;
@@ -152,7 +152,7 @@ static void record_switch_lateness(struct local *l) {
 void lateness_poll(struct local *l, uint64_t now_ns) {
     if (now_ns < l->late_asked_ns + 2 * LATE_WINDOW_NS) return;
     record_starvation(l, l->late_asked_ns, now_ns);
-    record_switch_lateness(l);
+    if (l->host.net_switch) record_switch_lateness(l);
     local_poll_nodes(l);
     l->late_asked_ns = now_ns;
 }

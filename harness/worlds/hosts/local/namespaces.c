@@ -5,15 +5,20 @@
  *
  * A socket pair connects outer and init. init first reports whether the setup succeeded, and later inner's exit status
  * (process 1 cannot kill itself with a signal to pass that on). End of file tells each that the other has died.
+ *
+ * Without namespaces, a reaper takes the place of init. It adopts the orphans of the run, and kills them at the end.
  */
 #include "harness/worlds/hosts/local/namespaces.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <net/if.h>
+#include <netinet/in.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -22,14 +27,25 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "nemesis/process/confinement.h"
+#include "nemesis/process/process.h"
 
 #define NAMESPACE_FLAGS (CLONE_NEWNET | CLONE_NEWNS | CLONE_NEWPID)
 
+struct setup_report { /* of one attempt; init sends it to outer */
+    struct error error;
+    bool was_created;      /* the namespaces were, but their setup failed */
+    bool lacks_capability; /* a user namespace would give it */
+};
+
 static bool inside;
+static struct error why_skipped; /* empty unless the process runs without namespaces */
 
 bool namespaces_inside(void) {
     return inside;
+}
+
+const char *namespaces_skipped(void) {
+    return *why_skipped.text ? why_skipped.text : NULL;
 }
 
 static const int forwarded_signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
@@ -44,9 +60,11 @@ static void block_signals(sigset_t *old, sigset_t *awaited) {
 }
 
 /* Waits for `child` to exit and returns its status. Forwards the signals that other processes send. Signals from the
- * terminal already went to the whole foreground group, except SIGHUP, which only the session leader gets. */
-static int wait_forwarding_signals(pid_t child, const sigset_t *awaited) {
+ * terminal already went to the whole foreground group, except SIGHUP, which only the session leader gets. Unless
+ * `parent` is 0, kills the child when that process is no longer the caller's parent. */
+static int wait_forwarding_signals(pid_t child, const sigset_t *awaited, pid_t parent) {
     for (;;) {
+        if (parent && getppid() != parent) kill(child, SIGKILL);
         int status;
         pid_t ended;
         while ((ended = waitpid(-1, &status, WNOHANG)) > 0)
@@ -58,12 +76,6 @@ static int wait_forwarding_signals(pid_t child, const sigset_t *awaited) {
     }
 }
 
-/* Returns advice for a user who lacks privileges. Root lacks them only in a container. */
-static const char *privilege_advice(uid_t uid) {
-    return uid == 0 ? "root lacks the necessary privileges here; run the container with more (docker run --privileged)"
-                    : "run harrow as root";
-}
-
 int namespaces_share_mounts(struct error *e) {
     if (mount("none", "/", NULL, MS_REC | MS_SHARED, NULL))
         return error_set(e, "cannot share mounts with the nodes: %s", strerror(errno));
@@ -73,43 +85,53 @@ int namespaces_share_mounts(struct error *e) {
 static int set_up_namespaces(bool map, uid_t uid, gid_t gid, struct error *e) {
     if (map && user_namespace_map(uid, gid, 0))
         return error_set(e, "cannot map user %u to root in the user namespace: %s; %s", uid, strerror(errno),
-                         privilege_advice(uid));
+                         confinement_advice(EPERM));
     int failed = mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL);
     if (failed && errno == EINVAL)
         return error_set(e, "the root directory of this process is not a mount point; before the chroot, make it one "
                             "(mount --bind DIR DIR)");
     if (failed)
-        return error_set(
-            e,
-            "cannot make mounts private in the mount namespace: %s; if AppArmor restricts user namespaces, set the "
-            "sysctl kernel.apparmor_restrict_unprivileged_userns=0; otherwise run harrow as root",
-            strerror(errno));
+        return error_set(e, "cannot make mounts private in the mount namespace: %s; %s", strerror(errno),
+                         confinement_advice(EPERM));
     if (namespaces_share_mounts(e)) return -1;
     if (mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL))
         return error_set(e,
-                         "cannot mount /proc in the process namespace: %s; in a container, run harrow with an unmasked "
-                         "/proc (docker --security-opt systempaths=unconfined) or privileged",
+                         "cannot mount /proc in the process namespace: %s; in Docker, which hides parts of /proc, add "
+                         "--security-opt systempaths=unconfined",
                          strerror(errno));
     return 0;
 }
 
+/* CAP_SYS_ADMIN is enough to create a network namespace, but not to use it. The new one has only a loopback interface,
+ * which is down, so clearing its flags changes nothing. */
+static int try_network(struct error *e) {
+    int fd = socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
+    bool refused = (fd < 0 || ioctl(fd, SIOCSIFFLAGS, &(struct ifreq){.ifr_name = "lo"})) && errno == EPERM;
+    const char *missing = fd < 0 ? "NET_RAW" : "NET_ADMIN";
+    if (fd >= 0) close(fd);
+    if (!refused) return 0;
+    return error_set(e, "cannot set up a network without CAP_%s; in Docker, add --cap-add %s", missing, missing);
+}
+
 /* Runs init, which forks the inner process. Returns only in the inner process. */
 static void run_init(int channel, bool map, uid_t uid, gid_t gid, const sigset_t *old, const sigset_t *awaited) {
-    struct error e = {{0}};
+    struct setup_report r = {0};
     char byte;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     /* If outer died before the prctl, its end of the channel is closed by now. */
     if (recv(channel, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0) _exit(1);
     signal(SIGCHLD, SIG_DFL);
     pid_t child = -1;
-    if (set_up_namespaces(map, uid, gid, &e) == 0 && (child = fork()) < 0) error_set(&e, "fork: %s", strerror(errno));
+    int failed = set_up_namespaces(map, uid, gid, &r.error);
+    r.lacks_capability = !failed && !map && try_network(&r.error);
+    if (!failed && !r.lacks_capability && (child = fork()) < 0) error_set(&r.error, "fork: %s", strerror(errno));
     if (child == 0) { /* the child needs no PR_SET_PDEATHSIG: it dies with process 1 of its namespace */
         close(channel);
         sigprocmask(SIG_SETMASK, old, NULL);
         return;
     }
-    if (send(channel, &e, sizeof e, MSG_NOSIGNAL) < 0 || child < 0) _exit(1);
-    int status = wait_forwarding_signals(child, awaited);
+    if (send(channel, &r, sizeof r, MSG_NOSIGNAL) < 0 || child < 0) _exit(1);
+    int status = wait_forwarding_signals(child, awaited, 0);
     send(channel, &status, sizeof status, MSG_NOSIGNAL);
     _exit(0);
 }
@@ -126,58 +148,111 @@ static _Noreturn void exit_like_inner(int status, const sigset_t *old) {
     _exit(128 + WTERMSIG(status));
 }
 
-static int clone_init(bool *map) {
-    pid_t pid = (pid_t)syscall(SYS_clone, NAMESPACE_FLAGS | SIGCHLD, NULL, NULL, NULL, NULL);
-    if (pid >= 0 || errno != EPERM) return pid;
-    *map = true;
-    return (pid_t)syscall(SYS_clone, CLONE_NEWUSER | NAMESPACE_FLAGS | SIGCHLD, NULL, NULL, NULL, NULL);
-}
-
 static int describe_clone_error(int error, struct error *e) {
-    const char *advice = privilege_advice(geteuid());
-    if (error == EPERM && geteuid() != 0)
-        advice = "allow user namespaces (sysctl kernel.unprivileged_userns_clone=1; in a container: CAP_SYS_ADMIN, or "
-                 "a seccomp profile that allows unshare), or run harrow as root";
+    const char *advice = confinement_advice(error);
     if (error == ENOSPC)
         advice = "increase the sysctls user.max_user_namespaces, user.max_net_namespaces and user.max_pid_namespaces";
     return error_set(e, "cannot create namespaces: %s; %s", strerror(error), advice);
 }
 
-int namespaces_enter(struct error *e) {
-    if (inside) return 0;
+/* Like namespaces_enter. With `map`, it also creates a user namespace. */
+static int try_entering(bool map, struct setup_report *r) {
     int channel[2];
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel))
-        return error_set(e, "namespaces: socketpair: %s", strerror(errno));
+        return error_set(&r->error, "namespaces: socketpair: %s", strerror(errno));
     sigset_t old, awaited;
     block_signals(&old, &awaited);
     fflush(NULL); /* otherwise the child would write buffered output again */
     uid_t uid = geteuid();
     gid_t gid = getegid();
-    bool map = false;
-    pid_t init = clone_init(&map);
+    pid_t init =
+        (pid_t)syscall(SYS_clone, (map ? CLONE_NEWUSER : 0) | NAMESPACE_FLAGS | SIGCHLD, NULL, NULL, NULL, NULL);
     if (init == 0) {
         close(channel[0]);
         run_init(channel[1], map, uid, gid, &old, &awaited);
         inside = true;
         return 0;
     }
+
     int error = errno;
     close(channel[1]);
-    struct error report = {{0}};
     if (init < 0) {
-        describe_clone_error(error, &report);
-    } else if (TEMP_FAILURE_RETRY(recv(channel[0], &report, sizeof report, 0)) != (ssize_t)sizeof report) {
-        error_set(&report, "the first process of the new namespaces died; try again");
+        describe_clone_error(error, &r->error);
+        r->lacks_capability = error == EPERM;
+    } else if (TEMP_FAILURE_RETRY(recv(channel[0], r, sizeof *r, 0)) != (ssize_t)sizeof *r) {
+        error_set(&r->error, "the first process of the new namespaces died; try again");
     }
-    if (report.text[0]) {
+    if (r->error.text[0]) {
         if (init > 0) waitpid(init, NULL, 0);
         close(channel[0]);
         sigprocmask(SIG_SETMASK, &old, NULL);
-        return error_set(e, "%s", report.text);
+        r->was_created = init > 0;
+        return -1;
     }
-    int status = wait_forwarding_signals(init, &awaited), ended;
+
+    int status = wait_forwarding_signals(init, &awaited, 0), ended;
     if (recv(channel[0], &ended, sizeof ended, MSG_DONTWAIT) == (ssize_t)sizeof ended) status = ended;
     exit_like_inner(status, &old);
+}
+
+int namespaces_enter(struct error *e) {
+    struct setup_report plain = {0}, mapped = {0};
+    if (namespaces_skipped()) return error_set(e, "%s", namespaces_skipped());
+    if (inside || try_entering(false, &plain) == 0) return 0;
+    if (plain.lacks_capability && try_entering(true, &mapped) == 0) return 0;
+    /* If only a capability for the network was missing, adding that is the smaller fix. */
+    return error_set(e, "%s", plain.was_created || !plain.lacks_capability ? plain.error.text : mapped.error.text);
+}
+
+/* A child keeps its id until its parent has waited for it, so the signal cannot reach another process. */
+static void kill_if_child(void *found, int folder, pid_t id) {
+    char line[512];
+    pid_t parent = 0;
+    read_file_at(folder, "stat", line, sizeof line);
+    const char *name_end = strrchr(line, ')');
+    if (!name_end || sscanf(name_end, ") %*c %d", &parent) != 1 || parent != getpid()) return;
+    if (waitpid(id, NULL, WNOHANG) == 0 && kill(id, SIGKILL) == 0) waitpid(id, NULL, 0);
+    *(bool *)found = true;
+}
+
+/* Runs the reaper, which forks the inner process. Returns only in the inner process. */
+static void run_reaper(pid_t outer, const sigset_t *old, const sigset_t *awaited) {
+    pid_t reaper = getpid();
+    prctl(PR_SET_PDEATHSIG, SIGCHLD); /* only ends the wait for a signal */
+    prctl(PR_SET_CHILD_SUBREAPER, 1);
+    pid_t child = fork();
+    if (child == 0 && (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != reaper)) _exit(1);
+    if (child == 0) return;
+    if (child < 0) {
+        perror("harrow: fork");
+        _exit(255);
+    }
+
+    setpgid(0, 0); /* so that it outlives a SIGKILL to harrow's process group */
+    int status = wait_forwarding_signals(child, awaited, outer);
+    for (bool found = true; found;) { /* the children of each one become the reaper's */
+        found = false;
+        visit_numbered_folders(open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC), 1, kill_if_child, &found);
+    }
+    exit_like_inner(status, old);
+}
+
+int namespaces_enter_or_skip(struct error *e) {
+    struct error why;
+    if (namespaces_skipped() || namespaces_enter(&why) == 0) return 0;
+
+    sigset_t old, awaited;
+    block_signals(&old, &awaited);
+    fflush(NULL);
+    pid_t outer = getpid(), reaper = fork();
+    if (reaper > 0) exit_like_inner(wait_forwarding_signals(reaper, &awaited, 0), &old);
+    if (reaper == 0) run_reaper(outer, &old, &awaited);
+
+    int error = errno;
+    sigprocmask(SIG_SETMASK, &old, NULL);
+    if (reaper < 0) return error_set(e, "cannot start a process: %s; increase `ulimit -u`", strerror(error));
+    why_skipped = why;
+    return confinement_drop_capabilities() ? error_set(e, "cannot drop capabilities: %s", strerror(errno)) : 0;
 }
 
 const char *namespaces_unavailable(void) {

@@ -1,6 +1,6 @@
 /*
  * The namespaces of a local run. Mount, PID and network namespaces surround the whole run, so that it leaves nothing
- * behind. An ordinary user also gets a user namespace, so root is not needed.
+ * behind. A process that lacks a capability for them also gets a user namespace, so root is not needed.
  *
  * Killing any process of the chain outer -> init -> inner ends the run: Linux kills all processes of a PID namespace
  * with its init, and mounts and networks disappear with the last process.
@@ -17,6 +17,10 @@
  */
 int namespaces_enter(struct error *e);
 bool namespaces_inside(void);
+/* The same for node programs in real time, which need no network. If the machine allows no namespaces, the inner
+ * process runs without them. It has no capability that could change the machine, and its descendants end with it. */
+int namespaces_enter_or_skip(struct error *e);
+const char *namespaces_skipped(void); /* returns why the process runs without them, with the fix; or NULL */
 /* Lets the nodes' confinements see the disks that are mounted later. A run in simulated time makes the mounts of its
  * process private, so each run in real time calls this. */
 int namespaces_share_mounts(struct error *e);

@@ -93,9 +93,11 @@ check_without_fuse() { # WORLD
     run_node "$without_fuse" chosen.lua --world "$1"
     expect_run "$1: faults that are only named need neither FUSE nor a target that has them" 0
     run_node "$without_fuse" chosen.lua --world "$1" --set fault=power
-    expect_run "$1: a power loss without FUSE is refused when it starts" 254 'needs FUSE: .*chmod 666 /dev/fuse'
+    expect_run "$1: a power loss without FUSE is refused when it starts" 254 \
+        'this fault needs power losses, which this machine lacks: .*chmod 666 /dev/fuse'
     run_node "$without_fuse" certain.lua --world "$1"
-    expect_run "$1: one that is certain is refused at the start" 254 'needs power faults.*chmod 666 /dev/fuse'
+    expect_run "$1: one that is certain is refused at the start" 254 \
+        'certain.lua needs power losses, which this machine lacks: .*--device /dev/fuse'
 }
 
 check_local() {
@@ -146,7 +148,7 @@ check_namespaces() {
     run_node "$without_fuse" certain.lua --without power
     expect_run "--without makes FUSE unnecessary" 0
     run_node : chosen.lua --set fault=members
-    expect_run "a change of a fixed membership is refused when it starts" 254 'fixed membership'
+    expect_run "a change of a fixed membership is refused when it starts" 254 'needs membership changes'
 }
 
 draws() { for seed in {1..60}; do "$harrow" draw --seed "$seed" "$@"; done; }

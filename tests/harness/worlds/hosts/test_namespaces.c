@@ -222,7 +222,7 @@ static void lose_rights(void) {
 
 static void root_in_a_container_is_not_advised_to_become_root(void **state) {
     if (geteuid() != 0) skip_because("it needs root");
-    expect_refusal(lose_rights, "docker run --privileged");
+    expect_refusal(lose_rights, "seccomp=unconfined");
 }
 
 static volatile sig_atomic_t signals_seen;
