@@ -99,6 +99,7 @@ const char *cli_rundb_path(const struct cli *c);
 struct rundb *cli_open_rundb(const struct cli *c, bool read_only, struct error *e);
 int cli_check_rundb(const struct cli *c, struct error *e); /* checks that it can be written */
 const char *cli_existing_output(const struct cli *c);      /* returns --out, or its nearest ancestor that exists */
+bool cli_disk_is_full(const struct cli *c);                /* that of --out */
 int cli_check_write_option(const struct cli *c, const struct run_options *o, struct error *e);
 void cli_warn_if_rundb_large(const struct cli *c);
 /* Returns a row for each shipped target and scenario, and for each of their settings and parameters. */

@@ -289,6 +289,16 @@ static void choose_default_world(struct cli *c) {
     if (targets && cli_needs_real_time(targets, cli_out(c))) c->given[OPTION_WORLD] = "local";
 }
 
+/* A file that cannot be written counts as bad usage, unless the machine is to blame. A write can fail in many places,
+ * and also in a worker, so this looks at the disk instead. */
+static int blame_full_disk(const struct cli *c) {
+    bool has_output = options_of(c->command) != maelstrom_options && options_of(c->command) != node_options &&
+                      c->command->options & OPT(OUT);
+    if (!has_output || !cli_disk_is_full(c)) return EXIT_USAGE;
+    fprintf(stderr, "harrow %s: the disk of %s is full\n", c->command->name, cli_rundb_path(c));
+    return EXIT_INTERNAL;
+}
+
 static int run_command(const char *name, int argc, char **argv) {
     struct error e = {{0}};
     struct cli c = {.command = command_find(name)};
@@ -301,7 +311,7 @@ static int run_command(const char *name, int argc, char **argv) {
     progress_show("harrow %s", name);
     int status = c.command->run(&c);
     progress_hide();
-    return status;
+    return status == EXIT_USAGE ? blame_full_disk(&c) : status;
 }
 
 int cli_main(int argc, char **argv) {

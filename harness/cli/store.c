@@ -7,12 +7,16 @@
 #include <libgen.h>
 #include <math.h>
 #include <stdlib.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/file.h"
 
 #define RUNDB_LARGE_BYTES (UINT64_C(5) << 30)
+/* A disk with less room than this cannot take even a short run with its report. */
+#define ROOM_BYTES_MIN (UINT64_C(1) << 20)
+#define ROOM_FILES_MIN 16u
 
 const char *cli_rundb_path(const struct cli *c) {
     return cli_text(c, OPTION_OUT, "store");
@@ -32,6 +36,14 @@ const char *cli_existing_output(const struct cli *c) {
     char *path = strdupa(cli_rundb_path(c));
     while (access(path, F_OK) && errno == ENOENT && strcmp(path, ".") != 0) path = dirname(path);
     return text_printf("%s", path);
+}
+
+/* Some file systems report no size, or no number of files. */
+bool cli_disk_is_full(const struct cli *c) {
+    struct statvfs fs;
+    if (statvfs(cli_existing_output(c), &fs) || fs.f_flag & ST_RDONLY) return false;
+    return (fs.f_blocks && (uint64_t)fs.f_bavail * fs.f_frsize < ROOM_BYTES_MIN) ||
+           (fs.f_files && fs.f_favail < ROOM_FILES_MIN);
 }
 
 json_t *cli_run_json(const struct run_info *r) {

@@ -43,8 +43,15 @@ if "${in_namespace[@]}" mount -t tmpfs none small 2>/dev/null; then has_small_di
 
 if $has_small_disks; then
     on_small_disk 16k run calm
-    expect_status "a disk without room for a store: status 254" 254
+    expect_status "a disk without room for a store is a failure of the machine: status 255" 255
     expect_says "and what to do about it" "$err" 'no space left for store/harrow.db; free some space'
+    for command in 'test calm' 'hunt calm --seeds 1..1' 'compare calm --targets raft --world local'; do
+        read -ra words <<<"$command"
+        on_small_disk 16k "${words[@]}" --out results
+        expect_said "and also for harrow ${words[0]}" 255 'the disk of results is full'
+    done
+    on_small_disk 1g,nr_inodes=1 test calm --out results
+    expect_status "and so is a disk without room for a directory" 255
     on_small_disk 1m run ../short.lua --seed 7
     expect_status "a run whose last write finds the disk full is unknown: status 2" 2
     expect_says "and the reason names the store and what to do" "$out" '^why +stored: .*no space left for store'

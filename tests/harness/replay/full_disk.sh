@@ -31,7 +31,7 @@ trace=$(echo small/store/calm-*/trace.txt)
 cp "$trace" whole.txt
 fill 0
 run replay last --pcap --out small/store
-expect_said "a replay without room for its trace fails" 254 'cannot write .*trace.*No space left'
+expect_said "a replay without room for its trace fails" 255 'cannot write .*trace.*No space left'
 expect "and announces no files" announces_nothing
 expect "the earlier trace stays whole" cmp whole.txt "$trace"
 for option in --trace --otlp; do
@@ -55,10 +55,10 @@ for room in $(seq 100 40 900); do # until the run is stored, but its report is n
     run run short.lua --seed 1 --out small/store
     ! says "$out" '^verdict +valid' || break
 done
-expect_said "a valid run without room for its report fails" 254 'cannot write the report'
+expect_said "a valid run without room for its report fails" 255 'cannot write the report'
 
 run run short.lua --set passes=false --seed 1 --out failures
 fill 0
 run shrink failures/short-* --runs 2 --out small/new
-expect_said "so does shrinking without room for its run" 254 'cannot store the shrunk run'
+expect_said "so does shrinking without room for its run" 255 'cannot store the shrunk run'
 finish
