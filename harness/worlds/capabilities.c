@@ -132,26 +132,26 @@ enum backend backend_of(const struct target *t, const char *world, const struct 
 uint32_t capabilities_offered(const struct target *t, enum backend b) {
     uint32_t offered = 0;
     EACH_CAPABILITY(row)
-    if (row->backends >> b & 1 && !(row->target_lacks && row->target_lacks(t, b))) offered |= row->bit;
+        if (row->backends >> b & 1 && !(row->target_lacks && row->target_lacks(t, b))) offered |= row->bit;
     return offered;
 }
 
 uint32_t capabilities_machine_lacks(enum backend b, uint32_t among) {
     uint32_t lacking = 0;
     EACH_CAPABILITY(row)
-    if (row->bit & among && row->machine_lacks && row->machine_lacks(b)) lacking |= row->bit;
+        if (row->bit & among && row->machine_lacks && row->machine_lacks(b)) lacking |= row->bit;
     return lacking;
 }
 
 const struct capability *capability_first(uint32_t mask) {
     EACH_CAPABILITY(row)
-    if (row->bit & mask) return row;
+        if (row->bit & mask) return row;
     return NULL;
 }
 
 const struct capability *capability_of_feature(const char *feature) {
     EACH_CAPABILITY(row)
-    if (row->feature && strcmp(row->feature, feature) == 0) return row;
+        if (row->feature && strcmp(row->feature, feature) == 0) return row;
     return NULL;
 }
 

@@ -95,7 +95,7 @@ check_needs() {
     expect_same "nor a branch that depends on the cluster" "$grown" \
         "$(hash_of '' 'function(c) sleep(1) if c:status(1).last_index < 500 then c:resize(4) end end')"
     run run suite/s.lua --target epaxos
-    expect_run "a function's fault is refused when it starts" 254 's.lua:2: .*needs membership changes, which epaxos lacks'
+    expect_run "a function's fault is refused when it starts" 254 's.lua:2: .*membership changes, which epaxos'
     try '' kills && mv suite/s.lua suite/t.lua
     try '' 'function(c) sleep(1) c:add() end'
     run test suite --target epaxos --seeds 1

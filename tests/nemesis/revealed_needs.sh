@@ -50,7 +50,8 @@ for seed in 1 2 3 4; do
     expect_same "seed $seed may name the slot, whether or not it adds a node" "0 4" "$status $(json .spares)"
 done
 echo 'local unused = churn {}
-return { time = 2, min_ops = 1, workload = register {}, nemesis = timeline { { "kill", at = 1, duration = 0.2 } } }' >s.lua
+return { time = 2, min_ops = 1, workload = register {},
+  nemesis = timeline { { "kill", at = 1, duration = 0.2 } } }' >s.lua
 run run s.lua --seed 1 --no-report
 expect_said "a guess about an old shrunk file is reported" 0 'looks like a shrunk file .* spare slots'
 try '' 'c:during(process.kill(c:members().voters[1]), 0.1) pcall(c.status, c, 4)'

@@ -57,7 +57,8 @@ expect_says "a scenario that needs another target is left out aloud" "$status $e
     '^0 left out needy/gossip.lua: it needs a target file with the operation .members.'
 echo 'return { time = 2, min_ops = 1, workload = lock {} }' >needy/lock.lua
 run test needy --seeds 1 --target epaxos
-expect_says "so is one whose workload needs another" "$status ${err//$'\n'/ }" '^0 .*needy/lock.lua: it needs ranges, rev'
+expect_says "so is one whose workload needs another" "$status ${err//$'\n'/ }" \
+    '^0 .*needy/lock.lua: it needs ranges, revisions or leases'
 scenario late.lua 'nemesis = function(cluster) sleep(1) cluster:kil(1) end'
 run test late.lua
 expect_status "so is one that shows only while it runs" 254

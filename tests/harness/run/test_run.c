@@ -507,7 +507,7 @@ static void bad_scenarios_and_options_are_refused_with_254(void **state) {
     const char *filters = "return { nodes = 3, time = 5, workload = register {},\n nemesis = every {\n"
                           " fault = network.loss { filter = 'tcp port 7400' } } }";
     assert_int_equal(run_text(r, filters, (struct run_options){0}, &result, &e), 254);
-    assert_contains(e.text, "x.lua needs link filters (these need a target file, process=true or --world local)");
+    assert_contains(e.text, "x.lua needs link filters, which the simulator lacks: add :process=true");
     assert_int_equal(run_text(r, with_kills, (struct run_options){0}, &result, &e), 0); /* the runner still works */
     run_result_free(&result);
     runner_free(r);

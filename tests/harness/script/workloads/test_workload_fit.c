@@ -36,7 +36,7 @@ static int run(const char *text, uint32_t *submits, struct error *e) {
     struct run_result result;
     struct runner *r = runner_new_with_maker(&fakes);
     int status = runner_run(r, &o, &result, e);
-    *submits = fake_of(r->world)->submits;
+    *submits = r->world ? fake_of(r->world)->submits : 0;
     run_result_free(&result);
     runner_free(r);
     return status;

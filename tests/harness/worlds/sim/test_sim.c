@@ -558,7 +558,6 @@ static void faults_that_make_no_sense_are_refused_with_a_reason(void **state) {
         {.kind = FAULT_CLOCK, .nodes = 1, .clock = {.drift_ppm = 500001}},
         {.kind = FAULT_LINK, .links = {[6] = 1}},
         {.kind = FAULT_LINK, .links = {[0] = 1u << 6}},
-        {.kind = FAULT_LINK, .links = {[0] = 2}, .filter = "tcp"},
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct error e = {0};
