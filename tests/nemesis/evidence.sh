@@ -110,7 +110,7 @@ check_needs() {
     run test suite --target epaxos --seeds 1
     expect "and is neither refused nor left out" [ "$status $(grep -c 'left out suite' err.txt)" = "0 0" ]
     try 'local p = process' 'every { fault = all_of(p.kill(1), p.preempt(1)), after = 99 }'
-    expect_run "a declared fault is refused at the start" 254 's.lua needs preempt faults'
+    expect_run "a declared fault is refused at the start" 254 's.lua needs preemption of threads'
 }
 
 check_partitions() {

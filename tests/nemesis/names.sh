@@ -67,14 +67,19 @@ return { doc = "a test", uses_names = true, tests = app "test",
 END
 }
 reads='workload = register { rate = 10, mix = { read = 1 } }'
+# On a busy machine, each start of the probe can take seconds. So this workload ends with the nemesis.
+until_done='time = 100, checks = { linearizable() },
+    workload = gen.stagger(0.1, function() return not is_done and { f = "read", key = "k" } or nil end)'
 try() { # FIELDS, CODE OF A NEMESIS, OPTIONS...
     cat >s.lua <<END
+local is_done = false
 return { min_ops = 1, $1, nemesis = function(c)
   local function await(name) repeat sleep(0.1) until c:status(c:pick(name)[1]).up end
   local function look() c:during(process.kill("probe"), 0.01) await("probe") end
   local function under(fault) local handle = c:start(fault) look() c:stop(handle) end
   local function move(...) c:during(process.move("web-1", ...), 0.1) await("web-1") end
   $2
+  is_done = true
 end }
 END
     rm -rf store
@@ -85,8 +90,6 @@ expect_seen() { # WHAT, LINES...
     seen=$(sed -n 's/^sees //p' store/s-*/probe/log)
     if [ "$world" = local ] && [ "$status" -eq 2 ] && [ "$(wc -l <<<"$seen")" -lt $(($# - 1)) ]; then
         skip "$1: the machine stood still"
-    elif [ "$world" = local ] && [[ $out$err == *'was still waiting'* ]]; then
-        skip "$1: the probe started so slowly that the run ended before the nemesis"
     else
         expect_same "$world: $1" "$(printf '%s\n' "${@:2}")" "$seen"
     fi
@@ -96,7 +99,7 @@ expect_replay() { [ "$world" = local ] || { run replay last && expect_status "$1
 both='by_libc("web-1"), by_query("web-1")'
 write_target "$both" "$both, by_libc('web'), by_libc('probe')" "$both" "$both" "$both" "$both" "call('web-1')" \
     "$both, by_libc('web')" "$both"
-try "time = 9, $reads" 'under(dns.fail { nodes = "probe", names = { "WEB-*", "probe" } })
+try "$until_done" 'under(dns.fail { nodes = "probe", names = { "WEB-*", "probe" } })
     under(dns.fail { error = "nxdomain" }) under(dns.hang {}) under(dns.wrong {})
     under(dns.wrong { address = "192.0.2.1" }) under(dns.wrong { address = "web-2" })
     under(process.terminate("web-1", { drop_names = true })) under(dns.fail { nodes = "web", clients = true })'
@@ -108,7 +111,7 @@ expect_seen "libc and direct queries get the faults" '10.77.0.2 10.77.0.2' 'agai
 expect_replay "faults of lookups replay"
 
 write_target 0 "$both, call('web-1'), call('10.77.0.2')" "$both" "$both, call('web-1'), call('10.77.0.102')" "$both"
-try "time = 10, name_faults = true, $reads" 'move() look() under(dns.stale {})
+try "name_faults = true, $until_done" 'move() look() under(dns.stale {})
     move { names_after = 3000, old_address = "web-2" } look() move { names_after = 0.3 } sleep(0.3) look()'
 expect_valid "$world: the clients and the observer follow a node"
 expect_seen "names follow, and the old address is dead or another node's" 0 \
@@ -128,10 +131,10 @@ refuses() { # WHAT, PATTERN, FAULT, OPTIONS...
     expect_refused "$1" "$2" run s.lua --no-report "${@:4}"
 }
 sed 's/uses_names = true, //' app.lua >plain.lua
-refuses "the simulator has no lookups" 'needs faults of name lookups.* with raft' 'dns.hang {}'
-refuses "nor has a bundled process" 'needs faults of name' 'process.kill(1, { drop_names = true })' --world local
+refuses "the simulator has no lookups" 'needs faults of name lookups, which raft lacks' 'dns.hang {}'
+refuses "nor has a bundled process" 'needs names that' 'process.kill(1, { drop_names = true })' --world local
 refuses "a move needs uses_names" 'needs new addresses.*uses_names' 'process.move()' --target ./plain.lua
-refuses "and one machine" 'with --hosts' 'process.move()' --target ./app.lua --world local --hosts a,b --connect false
+refuses "and one machine" 'remove --hosts' 'process.move()' --target ./app.lua --world local --hosts a,b --connect false
 refuses "a fixed address stays" 'probe has fixed addresses' 'process.move("probe")' --target ./app.lua
 refuses "also among others" 'probe cannot move' 'process.move("all")' --target ./app.lua
 refuses "a wrong address is an address" 'not an IPv4' 'dns.wrong { address = "1.2.3" }' --target ./app.lua

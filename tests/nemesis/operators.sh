@@ -130,7 +130,7 @@ first=$(awk '/loses power/ { first = "" } /(gets|DISCARDS.*) from n/ && !first {
     store/*/trace.txt)
 expect "late messages of the old cluster do not reach the new one" test "$first" = DISCARDS
 
-expect_refused "the simulator refuses an upgrade" 'these need --world local' run rolling-upgrade
+expect_refused "the simulator refuses an upgrade" 'the simulator lacks: .*--world local' run rolling-upgrade
 expect_refused "and another build" 'cannot run inside the simulator' run calm --target raft:bin=/bin/true
 expect_refused "a wrong setting names the right ones" 'it has process=.*, and bin=' run calm --target raft:bim=x
 expect_refused "a protocol without a leader is not restored" 'restores into a new' run backup-restore --target epaxos

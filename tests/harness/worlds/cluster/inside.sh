@@ -85,7 +85,7 @@ check_moments() {
     expect_says "and aims faults at them" "$out" 'when = "(sends|never .+seen.+)", '
     sed -i 's/logs = .*//' store.lua
     go
-    expect_run "a function cannot await a moment of a target without any" 254 'has no faults aimed at moments'
+    expect_run "a function cannot await a moment of a target without any" 254 'await needs faults aimed at moments'
     prepare 'sleep 100' '' 'nemesis = every { when = "sends", fault = process.kill("there") },'
     go
     expect_run "a target without moments is refused" 254 'needs faults aimed at moments'

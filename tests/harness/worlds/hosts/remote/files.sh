@@ -95,6 +95,6 @@ PATH=$PWD/bin:$PATH try '' 'install = { command = "only-here" }'
 expect_run "a program that only the controller has is refused" 254 'host h1 .*n1 needs only-here'
 try '' 'ready = function(_, node) process.run { "touch", node.folder .. "/file" } return true end'
 expect_run "a command on the controller cannot name a node's folder" 2 'process.run .* on the controller'
-expect_refused "a restore on all nodes is refused" 'cannot do across hosts' run backup-restore --hosts "$hosts"
+expect_refused "a restore on all nodes is refused" 'a run across hosts lacks' run backup-restore --hosts "$hosts"
 expect_none "the hosts keep no folder of a run" "$(enter h1 find /tmp -name 'run-*')"
 finish
