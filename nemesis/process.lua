@@ -52,7 +52,8 @@ function process.destroy(who)
           nodes[#nodes + 1] = node
           if not core.survives { nodes = nodes } then
             nodes[#nodes] = nil
-            core.warn("process.destroy spared a node, because a quorum must stay alive", "use more nodes")
+            core.warn("process.destroy spared a node, because a majority and a quorum must stay alive",
+              "use more nodes, or destroy others")
           end
         end
       end

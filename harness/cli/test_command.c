@@ -219,7 +219,7 @@ static void add_test_cases(json_t *cases, const json_t *test) {
     add_case(cases, test, " baseline", 0, json_integer_at(more, "baseline"), compared, NULL);
 }
 
-/* With several targets, a reader would otherwise assume that each scenario ran on all of them. */
+/* A reader would otherwise assume that each scenario ran on each target. */
 static void add_left_out_case(json_t *cases, const json_t *left_out) {
     const char *file = json_text_at(left_out, "scenario");
     char *name = xformat("%s on %s", file, json_text_at(left_out, "target"));
@@ -233,8 +233,7 @@ static json_t *collect_cases(const struct suite *s) {
     json_t *cases = json_array(), *suite = suite_json(s, true);
     const char *problem = json_string_at(json_object_get(suite, UNPRINTED), "problem");
     for (size_t i = 0; i < s->count; i++) add_test_cases(cases, json_array_get(json_object_get(suite, "scenarios"), i));
-    for (size_t i = 0; s->targets && i < json_array_size(s->left_out); i++)
-        add_left_out_case(cases, json_array_get(s->left_out, i));
+    for (size_t i = 0; i < json_array_size(s->left_out); i++) add_left_out_case(cases, json_array_get(s->left_out, i));
     if (problem) json_array_append_new(cases, test_case_json("", "the suite", 0, CASE_ERROR, problem));
     json_decref(suite);
     return cases;
@@ -286,6 +285,10 @@ static int run_suite(const struct cli *c, struct suite *s) {
         cli_warn_if_rundb_large(c);
     }
     warnings_report(cli_out(c), suite);
+    size_t left_out = json_array_size(s->left_out);
+    if (left_out)
+        fprintf(cli_out(c), "note     %zu test%s could not run here, and %s left out\n", left_out, plural(left_out),
+                left_out == 1 ? "was" : "were");
     print_end(cli_out(c), suite);
     cli_print_json(c, suite);
     return write_failed ? cli_write_failed(status, c, &e) : status;

@@ -116,10 +116,11 @@ struct run_result {
     struct revealed_needs revealed;
     uint32_t asked_needs;   /* the capabilities that the nemeses declared or asked for */
     uint32_t refused_needs; /* if a refused fault ended the run without a result: the capabilities that it needed */
-    bool only_untested;     /* the run is unknown, but only because its operations or faults tested too little */
-    bool failed_start;      /* the nodes or the test commands did not come up, and their logs tell why */
-    bool is_over_budget;    /* `early_stop` has cut the run, because it took too many events */
-    bool is_idle;           /* nothing exercised the application, although its target does not say `tests = false` */
+    uint32_t refused_operations; /* if an operation that the target lacks did: its mask */
+    bool only_untested;          /* the run is unknown, but only because its operations or faults tested too little */
+    bool failed_start;           /* the nodes or the test commands did not come up, and their logs tell why */
+    bool is_over_budget;         /* `early_stop` has cut the run, because it took too many events */
+    bool is_idle; /* nothing exercised the application, although its target does not say `tests = false` */
     struct known_result known;
     struct check_result *checks;
     size_t checks_count;

@@ -25,6 +25,7 @@ static const struct field report_fields[] = {
     {FIELD(pool_report, refused, AS_FLAG)},
     {FIELD(pool_report, asked_needs, AS_INTEGER)},
     {FIELD(pool_report, refused_needs, AS_INTEGER)},
+    {FIELD(pool_report, refused_operations, AS_INTEGER)},
     {FIELD(pool_report, crashed, AS_FLAG)},
     {FIELD(pool_report, only_speed, AS_FLAG)},
     {FIELD(pool_report, only_untested, AS_FLAG)},

@@ -22,7 +22,7 @@ check_bundled() {
 
     try pbft 'nodes = 7, nemesis = function(c) sleep(1) c:start(process.destroy { 5, 6, 7 })
       expect("two are dead", c:status(6).dead and not c:status(7).dead) end'
-    expect_run "process.destroy spares the third" 0 'spared a node, because a quorum must stay alive'
+    expect_run "process.destroy spares the third" 0 'spared a node, because a majority and a quorum must stay alive'
     try pbft 'nodes = 7, nemesis = function(c) sleep(1) c:during(disk.wipe { 5, 6, 7 }, 0.2) end'
     expect_run "three disks are not wiped" 2 'n5 n6 n7 cannot be wiped or truncated'
     try pbft 'nodes = 7, nemesis = function(c) expect("it is four", #c:pick "majority" == 4 and c.minority == 3) end'

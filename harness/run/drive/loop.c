@@ -190,7 +190,10 @@ static uint64_t latency_start_ns(const struct runner *r, const struct gen_op *g,
 /* Decides whether the operation needs its recipe, and halts the run if the target cannot execute it. */
 static bool fit_to_target(struct runner *r, struct gen_op *g) {
     if (g->recipe && target_implements(r, g->f)) g->recipe = NULL;
-    return !check_function(r, g->recipe ? OP_TXN : g->f, &r->failure) || halt_loop(r, HALT_SCRIPT);
+    uint16_t f = g->recipe ? OP_TXN : g->f;
+    if (check_function(r, f, &r->failure) == 0) return true;
+    if (f < OP_CUSTOM) r->loop.refused_operations = 1u << f; /* any other name may be misspelt */
+    return halt_loop(r, HALT_SCRIPT);
 }
 
 static uint16_t recorded_function(uint16_t f) {

@@ -240,7 +240,8 @@ static int new_lua_check(lua_State *L) {
  *|
  *| A write violates this check only if the node was in the minority for the whole time from the request to the
  *| answer. If no client sends a write to the minority, the verdict is unknown, so [keep some clients on the minority
- *| side](checks.md#clients-on-one-side).
+ *| side](checks.md#clients-on-one-side). Killed nodes still count for their side, so to see whether a node
+ *| acknowledges writes without its replicas, cut it off from them.
  *| @option service string -- the service to check; required if the target has services
  *| @options CheckOptions
  *| @example minority_refuses {} */

@@ -6,6 +6,7 @@
 
 #define ANY_FAULT "faults: any fault"
 #define CALM_LOAD "load: operations without a fault"
+#define SKIPPED "skipped: " /* before the name of a check, in the seeds that skipped it */
 #define COUNTS_SHOWN_MAX 6u /* in the line of a test, unless all are asked for */
 
 static uint32_t group_of(const struct suite *s, const struct test *t) {
@@ -27,6 +28,13 @@ static bool was_exercised(const struct check_result *c) {
     uint32_t done = 0;
     for (uint32_t i = 0; i < c->exercises_count; i++) done += c->exercises[i].done;
     return c->verdict != VERDICT_UNKNOWN || (done > 0 && done < c->exercises_count);
+}
+
+/* An optional check that does not suit the target ends as a note. */
+static bool was_skipped(const struct check_result *c) {
+    for (uint32_t kind = 0; kind < SERVICE_KINDS && c->is_note && c->verdict == VERDICT_VALID; kind++)
+        if (strcmp(c->name, service_name(kind)) == 0) return true;
+    return false;
 }
 
 /* Returns whether the system served each kind of operation that it got without a fault: those that ended before the
@@ -69,6 +77,11 @@ void exercises_add_run(const struct suite *s, const struct test *t, const struct
         if (c->verdict == VERDICT_UNKNOWN && !c->not_exercised) continue; /* an undecided check shows nothing */
         char *label = label_of(r, c);
         tally_count(s->exercises, group_of(s, t), label, was_exercised(c), log);
+        if (was_skipped(c)) {
+            char *name = xformat(SKIPPED "%s", label);
+            tally_count(s->exercises, group_of(s, t), name, true, log);
+            free(name);
+        }
         for (uint32_t i = 0; i < c->exercises_count; i++) {
             char *name = xformat("%s: %s", label, c->exercises[i].name);
             tally_count(s->exercises, group_of(s, t), name, c->exercises[i].done, log);
@@ -133,10 +146,24 @@ json_t *exercises_json(const struct suite *s, const struct test *t) {
     return all;
 }
 
+static const char *skipped_check(const struct tally_row *row) { /* NULL if the row is about something else */
+    return strncmp(row->name, SKIPPED, strlen(SKIPPED)) == 0 ? row->name + strlen(SKIPPED) : NULL;
+}
+
+static void describe_skipped(const struct tally_row *rows, size_t count, struct buffer *out) {
+    size_t skipped = 0;
+    for (size_t i = 0; i < count; i++)
+        if (skipped_check(&rows[i]))
+            buffer_printf(out, "%s`%s`", skipped++ ? ", " : "skipped ", skipped_check(&rows[i]));
+    if (skipped) buffer_printf(out, "; `harrow run` says why\n");
+}
+
 void exercises_describe(const struct suite *s, const struct test *t, struct buffer *out) {
     if (t->expected || t->counts[OUTCOME_INVALID]) return; /* a failure may cut its run short */
     size_t count, at = 0, partial = 0;
     struct tally_row *rows = rarest_first(s, t, &count);
+    describe_skipped(rows, count, out);
+
     bool are_missing = exercises_are_missing(s, t);
     if (are_missing || (t->regression.cause && t->done == t->seeds)) {
         for (; at < count && !rows[at].happened; at++)
@@ -147,6 +174,7 @@ void exercises_describe(const struct suite *s, const struct test *t, struct buff
     }
 
     for (; at < count; at++) {
+        if (skipped_check(&rows[at])) continue;
         if ((rows[at].happened >= t->done || !is_required(t, rows[at].name)) && !s->verbose) continue;
         if (++partial == 1)
             buffer_printf(out, "exercised `%s` in %lu of %lu seed%s", rows[at].name, rows[at].happened, t->done,

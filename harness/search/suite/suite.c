@@ -104,15 +104,17 @@ static void test_free(struct test *t) {
     regression_free(t);
     json_decref(t->figures);
     json_decref(t->findings);
-    void *const owned[] = {t->file, t->name, t->error, t->expected, t->results, t->compared.data, t};
+    void *const owned[] = {t->file, t->name, t->error, t->expected, t->lacks, t->results, t->compared.data, t};
     for (size_t n = 0; n < sizeof owned / sizeof *owned; n++) free(owned[n]);
 }
 
-/* Returns the name of one of these capabilities that the test's target or backend lacks, or NULL. */
-static const char *missing_capability(const struct test *t, uint32_t needs) {
+/* Returns what a refused run needed, if the test's target or backend lacks that; or NULL. The caller frees it. */
+static char *need_of_refusal(const struct test *t, const struct pool_report *r) {
     const struct target *target = target_of(t->options.target);
-    uint32_t missing = needs & ~capabilities_offered(target, backend_of(target, t->options.world, &t->options.hosts));
-    return missing ? capability_first(missing)->name : NULL;
+    uint32_t offered = capabilities_offered(target, backend_of(target, t->options.world, &t->options.hosts));
+    if (r->refused_needs & ~offered) return xstrdup(capability_first(r->refused_needs & ~offered)->name);
+    if (!r->refused_operations) return NULL;
+    return xformat("the operation `%s`", known_operations[__builtin_ctz(r->refused_operations)].name);
 }
 
 static bool skips_all_faults(const struct test *t, uint32_t needs) {
@@ -468,7 +470,7 @@ static void on_report(void *ctx, const struct pool_report *r) {
     memcpy(t->results[(uint32_t)r->index].figures, r->figures, sizeof r->figures);
     if (!t->done++ || r->ops_ok < t->ops_ok_min) t->ops_ok_min = r->ops_ok;
     findings_collect(&t->findings, r, t->options.seed + (uint32_t)r->index);
-    if (t->optional && !t->lacks && r->refused) t->lacks = missing_capability(t, r->refused_needs);
+    if (t->optional && !t->lacks && r->refused) t->lacks = need_of_refusal(t, r);
     t->asked_needs |= r->asked_needs;
     t->counts[outcome]++;
     regression_add_run(t, r);

@@ -299,6 +299,7 @@ static void describe_unknown_share(const struct suite *s, struct buffer *out) {
  *|   [exercised](hunts.md#when-a-scenario-passes).
  *| - `target`: the target of this test; only with [several targets](hunts.md#several-targets).
  *| - `exercised`: the `name` of each check or part of a check, with the number of `seeds` that exercised it.
+ *|   The name `skipped: CHECK` counts the seeds that skipped an optional check.
  *| - `regression`: null, or the fields of a [regression test](hunts.md#regression-tests). `failed_now` counts the
  *|   seeds that had its cause, and `other_causes` has the `count` and the lowest `seed` of each other one.
  *| - `failures`: each has `replay`, the command that runs its seed again, and `replay_folder`, the command that replays

@@ -59,6 +59,20 @@ echo 'return { time = 2, min_ops = 1, workload = lock {} }' >needy/lock.lua
 run test needy --seeds 1 --target epaxos
 expect_says "so is one whose workload needs another" "$status ${err//$'\n'/ }" \
     '^0 .*needy/lock.lua: it needs ranges, revisions or leases'
+expect_says "the end of the output counts them" "$out" '^note +2 tests could not run here'
+scenario needy/optional.lua 'checks = { new_leader { optional = true } }'
+run test needy --seeds 1 --target epaxos --junit junit.xml
+expect_says "so does JUnit" "$(tr -d '\n' <junit.xml)" 'name="needy/lock.lua on epaxos"[^<]*<skipped'
+expect_says "a skipped check is named" "$out" 'skipped .new_leader.; .harrow run. says why'
+mkdir operations
+echo 'return { time = 1, min_ops = 1, workload = bank {} }' >operations/bank.lua
+if can "an operation that only a run shows" programs; then
+    echo 'return { doc = "a register", node = function() return { argv = { "sleep", "1000" } } end,
+      ready = function() return true end, open = function() return true end,
+      operations = { read = function() return ok(nil) end } }' >register.lua
+    run test operations --seeds 1 --target ./register.lua
+    expect_says "a missing operation leaves a workload in Lua out" "$err" 'bank.lua: it needs the operation .txn'
+fi
 scenario late.lua 'nemesis = function(cluster) sleep(1) cluster:kil(1) end'
 run test late.lua
 expect_status "so is one that shows only while it runs" 254

@@ -250,7 +250,9 @@ void judge_majority_serves(const struct timeline *t, const struct service_check 
     if (t->facts->history->faults_count == 0) service_not_exercised(out, "no fault happened");
     if (first_answer_ns(s) >= t->facts->end_ns) service_not_exercised(out, "no request was served in the main phase");
     if (e.intervals == 0)
-        service_not_exercised(out, "no fault left a healthy majority; use more nodes, or faults on fewer");
+        service_not_exercised(out, "no fault left a healthy majority; %s",
+                              t->subject->quorums.count ? "spare the nodes that the target's quorum needs"
+                                                        : "use more nodes, or faults on fewer");
     if (e.served == 0)
         service_not_exercised(
             out,
