@@ -26,7 +26,7 @@ scenario)
 hunt)
     run hunt --target billing.lua --seeds 1..30 -j 1 --no-shrink --no-report # the first seed fails
     expect_said "a hunt finds the missing fencing" 1 "$twice"
-    run shrink last --runs 16 -j 1 --no-report
+    run shrink last --runs 30 -j 1 --no-report
     expect_said "and it shrinks" 0 'The same failure with .* [12] faults? '
     ;;
 compose)

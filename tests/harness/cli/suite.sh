@@ -65,6 +65,7 @@ run test needy --seeds 1 --target epaxos --junit junit.xml
 expect_says "so does JUnit" "$(tr -d '\n' <junit.xml)" 'name="needy/lock.lua on epaxos"[^<]*<skipped'
 expect_says "a skipped check is named" "$out" 'skipped .new_leader.; .harrow run. says why'
 mkdir operations
+echo 'return { time = 1, min_ops = 1, workload = register { rate = 9, mix = { read = 1 } } }' >operations/reads.lua
 echo 'return { time = 1, min_ops = 1, workload = bank {} }' >operations/bank.lua
 if can "an operation that only a run shows" programs; then
     echo 'return { doc = "a register", node = function() return { argv = { "sleep", "1000" } } end,
