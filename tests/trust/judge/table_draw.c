@@ -420,6 +420,7 @@ void table_renumber(struct table *t, struct prng *r) {
     for (struct shape_group *g = t->shape.groups; g < t->shape.groups + t->shape.count; g++) {
         g->nodes = renumbered(g->nodes, number);
         g->voters = renumbered(g->voters, number);
+        g->required = renumbered(g->required, number);
     }
     EACH_ROW(f, t->faults) {
         f->nodes = renumbered(f->nodes, number);
