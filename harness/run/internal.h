@@ -46,7 +46,7 @@ struct outcome {                       /* of an attempt */
 struct runner *runner_new_with_maker(const struct world_maker *maker);
 struct outcome runner_attempt(struct runner *r, const struct attempt *a, struct run_result *out, struct error *e);
 
-/* Leaves a world whose nodes have started. On failure, `out` says whether the nodes were the cause. */
+/* Leaves a world whose nodes have started. On failure, `out` says whether the nodes or a need were the cause. */
 int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct error *e);
 const struct world_maker *runner_maker(const struct runner *r);
 void runner_free_world(struct runner *r);

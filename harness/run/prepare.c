@@ -158,8 +158,14 @@ static int start_nemeses(struct runner *r, struct error *e) {
 int run_prepare(struct runner *r, enum goal goal, struct run_result *out, struct error *e) {
     if (load_scenario(r, e)) return -1;
     const struct world_config *w = &r->scenario->world;
-    if (run_refuse(r->options, r->scenario, e) || declared_shape_open(&r->declared, r->target->file, r->target->spec,
-                                                                      w->nodes - w->twins, w->spares - w->twins, e))
+    if (run_refuse(r->options, r->scenario, e)) {
+        out->refused_needs = run_unmet_needs(r->options, r->scenario);
+        const char *operation = run_unmet_operation(r->scenario);
+        out->refused_operations = operation ? 1u << operation_named(operation) : 0;
+        return -1;
+    }
+    if (declared_shape_open(&r->declared, r->target->file, r->target->spec, w->nodes - w->twins, w->spares - w->twins,
+                            e))
         return -1;
 
     loop_reset(r, w->clients);

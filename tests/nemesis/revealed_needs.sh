@@ -51,7 +51,7 @@ for seed in 1 2 3 4; do
 done
 echo 'local unused = churn {}
 return { time = 2, min_ops = 1, workload = register {},
-  nemesis = timeline { { "kill", at = 1, duration = 0.2 } } }' >s.lua
+  nemesis = timeline { { "kill", at = 1 } } }' >s.lua
 run run s.lua --seed 1 --no-report
 expect_said "a guess about an old shrunk file is reported" 0 'looks like a shrunk file .* spare slots'
 try '' 'c:during(process.kill(c:members().voters[1]), 0.1) pcall(c.status, c, 4)'

@@ -8,7 +8,9 @@
 python3 - "$harrow" <<'END'
 import pathlib, sys
 program = pathlib.Path(sys.argv[1]).read_bytes()
-pathlib.Path("later").write_bytes(program.replace(b"3 * d.timeout + ", b"1 * d.timeout + "))
+for timeout in b"timeout + ", b"cluster.timeout + ":
+    program = program.replace(b"3 * " + timeout, b"1 * " + timeout)
+pathlib.Path("later").write_bytes(program)
 END
 chmod +x later
 

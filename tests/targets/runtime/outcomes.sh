@@ -106,13 +106,16 @@ expect_said "a wrong node is the program's mistake" 2 'toy.lua:3: the client pro
 client ', "value": 1.5'
 expect_said "and so is a wrong value" 2 'toy.lua:3: 1.5 cannot be a value: it is not a whole number'
 
+# The copy of the target does not declare that it needs n1, so harrow expects any majority to serve.
 check_sides() { # TARGET
+    sed -E 's/voters = \{ 1 \}, //; s/required = \{ 1 \}, voters = .* or nil,//' \
+        "$tree/targets/shipped/$1.lua" >"$1.lua"
     isolating 3
-    judge "$1"
+    judge "./$1.lua"
     expect_check "$1: a replica is not blamed for the primary's writes" minority_refuses unknown
     expect_says "$1: harrow sees that the primary answered" "$(nodes_of write)" '^n1$'
     isolating 1
-    judge "$1"
+    judge "./$1.lua"
     expect_check "$1: a primary that is cut off is no majority" majority_serves unknown 'turned to another node'
     expect_check "$1: and its writes are found" minority_refuses invalid 'n1 acknowledged'
 }
@@ -124,7 +127,7 @@ fi
 check_sides redis
 scenario "client = { timeout = 0.5 }, workload = register { rate = 20 }, checks = { majority_serves { within = 1 } },
       nemesis = function(cluster) sleep(0.5) cluster:during(process.kill(1), 3) end"
-judge redis
+judge ./redis.lua
 expect_check "clients that wait for a dead primary see an outage" majority_serves unknown \
     'served no request .* turned to another node'
 finish

@@ -50,9 +50,9 @@ check_settings_and_refusals() {
     target processors '' '"sh", "-c", "echo processors: $(nproc); sleep 1000"'
     run run short.lua --target ./processors.lua --set processors=5 --out five --no-report
     expect_says "a node sees as many processors as the run says" "$(cat five/*/n1/log)" '^processors: 5$'
-    expect_refused "a bundled protocol cannot be preempted" 'need simulated time, and a third-party system' run races
+    expect_refused "a bundled protocol cannot be preempted" 'the simulator lacks: add :process=true' run races
     sed 's/mix = mix/mix = { read = 1 }/' "$tree/scenarios/races.lua" >reads.lua # this target has no other operation
-    expect_refused "nor can a node in real time" 'need simulated time, and a third-party system' \
+    expect_refused "nor can a node in real time" 'the local world lacks: use --world sim' \
         run reads.lua --world local --target ./processors.lua --set nodes=1
     mkdir suite
     cp short.lua "$servers/../../../../../scenarios/races.lua" suite
