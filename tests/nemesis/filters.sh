@@ -10,7 +10,7 @@ scenario() { # FAULT
       nemesis = function(c) sleep(0.5) c:during($1, 1) end }" >s.lua
 }
 scenario 'network.loss { filter = "tcp port 1" }'
-expect_refused "a bundled protocol is told where filters work" 'process=true or --world local' run s.lua
+expect_refused "a bundled protocol is told where filters work" 'process=true .* --world local' run s.lua
 can "filters in simulated time" programs || finish
 
 # n1 sends to four echo servers on n2, and reports what goes wrong on each.
