@@ -6,8 +6,9 @@
 
 struct codec {
     bool reads;
-    struct reader in;  /* if it reads */
-    struct writer out; /* if it writes */
+    struct reader in;              /* if it reads */
+    struct writer out;             /* if it writes */
+    struct message_layout *layout; /* usually NULL; see targets/protocols/messages.h */
 };
 
 /* Functions that take a codec are inlined into the encoder and the decoder, where `reads` is a constant. */

@@ -197,7 +197,7 @@ uint32_t faults_begin(struct faults *all, const struct fault_spec *spec, struct 
     all->changing = ++all->begun;
     all->begins = true;
     *f = (struct active_fault){.id = all->begun, .spec = *spec, .before = sum_node_evidence(all, spec, false)};
-    all->aims |= spec->message[0] != 0;
+    all->aims |= spec->kind == FAULT_LINK && spec->message[0];
     int failed = 0;
     if (spec->kind == FAULT_LINK)
         failed = all->ops->link(all->world, f, true, e);

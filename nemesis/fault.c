@@ -115,7 +115,8 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     scope.severity = severity_of(spec);
     scope.changes_members = spec->kind == FAULT_MEMBERS;
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;
-    scope.destroys = (spec->kind == FAULT_KILL && spec->kill.forever) || spec->kind == FAULT_TWIN;
+    scope.destroys =
+        (spec->kind == FAULT_KILL && spec->kill.forever) || spec->kind == FAULT_TWIN || spec->kind == FAULT_LIE;
     if (spec->kind == FAULT_DISK)
         scope.disk_delay_ns = outlasts_ns(spec->disk.sync_stall_ns) + outlasts_ns(spec->disk.io_delay_ns);
     scope.lingers_ns = scope.disk_delay_ns; /* an upper bound, which the injector replaces if the world can tell */

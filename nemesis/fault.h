@@ -112,6 +112,10 @@ struct twin_condition {
 #define TWIN_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
 #include "nemesis/faults.def"
 };
+struct lie_condition {
+#define LIE_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
+#include "nemesis/faults.def"
+};
 struct disk_crash { /* the effect of a power loss; an unsynced write that is neither kept nor torn is dropped */
 #define CRASH_FIELD(member, name, unit, ...) FAULT_TYPE_##unit member;
 #include "nemesis/faults.def"
@@ -137,6 +141,7 @@ struct fault_spec {
     struct preempt_condition preempt;
     struct dns_condition dns;
     struct twin_condition twin;
+    struct lie_condition lie;
     struct change_condition change; /* MEMBERS: carried out by harness/worlds/members/, not by a world */
 };
 
@@ -222,6 +227,7 @@ struct node_names node_names_of(uint32_t mask);
  *   UPKEEP       tasks                        those that have not failed
  *   DNS          queries for its names        those that got another answer, or none
  *   TWIN         frames to the twin's peers   the same
+ *   LIE          messages that it is about    those that it changed, repeated or withheld
  * A kill also counts its moves, and the queries that missed a name because of it.
  */
 struct fault_evidence {

@@ -1,5 +1,5 @@
--- Process faults: kill, terminate, fail to start, move, twin, pause, slow down and preempt. Each function returns a
--- fault on the nodes that `who` selects when it starts. With the option `program`, it hits only that program of each.
+-- Process faults: kill, terminate, fail to start, move, twin, lie, pause, slow down and preempt. Each function returns
+-- a fault on the nodes that `who` selects when it starts. With the option `program`, it hits only that program of each.
 local core = ...
 local args = core.import("nemesis/arguments.lua")
 local lib = core.import("nemesis/cluster.lua")
@@ -233,6 +233,71 @@ function process.twin(who, options)
       clients = args.draw("process.twin: clients", clients, cluster, nodes), clients_both = clients_both,
       detail = core.names(nodes) .. (#peers > 0 and " for " .. core.names(peers) or "") }
   end), "twin", { lies = options.lies })
+end
+
+-- Returns a node that can lie without exceeding what the target tolerates, if there is one.
+local function random_liar(cluster)
+  local faulty = {}
+  for _, node in ipairs(cluster.nodes) do faulty[#faulty + 1] = core.status(node).byzantine and node or nil end
+  return { choose(#faulty >= math.max(1, (core.byzantine_max(#cluster.nodes))) and faulty or cluster.nodes) }
+end
+
+--| @function process.lie(who?, options?) -> Fault
+--| Changes the messages that nodes send, which makes them [Byzantine](../guides/byzantine.md). It needs a bundled
+--| protocol in the simulator.
+--|
+--| Without `how`, each start of the fault draws two to four rules, and the nodes keep to them until it ends. With
+--| `how`, the options are the only rule; combine several with `all_of`. `how` is one of these:
+--|
+--| - `"plus_one"`, `"minus_one"`, `"zero"`, `"huge"`: changes the number or flag that `field` names.
+--| - `"earlier"`: takes the `field`, or else the whole message, from an earlier message of the same kind.
+--| - `"changed"`, `"empty"`: changes the payload, whose field is called `"payload"`. Its checksum stays valid.
+--| - `"withheld"`, `"repeated"`: sends the message never, or several times.
+--|
+--| The messages and their fields are those of the protocol's `messages.def`, and an error for a wrong name lists them.
+--| An `"answer"` to a client has a `"status"` and a payload.
+--|
+--| A liar cannot speak for another node, or forge a client's request: it can only leave out, repeat or reorder those.
+--| A lie that would make a message malformed is not told. Copies are limited to 128 KiB a second, for each kind of
+--| message and receiver.
+--|
+--| The node counts as faulty for the rest of the run, like one with a twin. Its log in the report shows the first lie
+--| of each rule beside the true message, and `harrow replay` shows all of them.
+--| @arg who Who = a random node; once the target tolerates no more, one that is already faulty -- the nodes that lie
+--| @option how string = drawn -- what happens to a message
+--| @option message string = all kinds, or drawn -- the kind of message, such as `"prepare"`
+--| @option field string = none, or drawn -- the field that changes, such as `"view"`
+--| @option to Who = all nodes and clients, or drawn -- the only nodes that get the lie
+--| @option client integer = all -- with `"withheld"`: only this client, counted from 1, is affected. It gets no
+--|   answers, and its requests are taken out of PBFT's batches
+--| @option copies integer = 1, or 2 with `"repeated"` -- how often the message is sent, at most 1000. Each copy of a
+--|   changed payload differs
+--| @example(pbft) process.lie(1, { message = "prepare", field = "digest", how = "plus_one", to = { 2, 3 } })
+function process.lie(who, options)
+  options = args.options_of("process.lie", options, { how = args.none, message = args.none, field = args.none,
+    to = args.none, client = args.none, copies = args.none })
+  lib.check_who(who)
+  lib.check_who(options.to)
+  if options.client and not options.how then core.fail('process.lie: client needs how = "withheld"') end
+
+  local function start(cluster)
+    local nodes = (who or "random") == "random" and random_liar(cluster) or cluster:pick(who)
+    local given = { how = options.how, message = options.message, field = options.field, client = options.client,
+      copies = options.copies, receivers = options.to and cluster:pick(options.to) }
+    local rules = given.how and { given } or core.import("nemesis/lies.lua").draw(given, cluster:without(nodes))
+    local handles = {}
+    for i, rule in ipairs(rules) do
+      rule.kind, rule.name, rule.nodes, rule.detail = "lie", "lie", nodes, core.names(nodes)
+      handles[i] = cluster:inject(rule)
+    end
+    return handles
+  end
+  local function stop(cluster, handles)
+    local affected = 0
+    for _, handle in ipairs(handles) do affected = affected + (cluster:lift(handle) or 0) end
+    return affected
+  end
+  return core.declare({ name = "lie", colour = core.colours.lie, start = start, stop = stop }, "lie")
 end
 
 --| @function process.pause(who?, options?) -> Fault

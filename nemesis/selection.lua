@@ -335,6 +335,7 @@ end
 --| @option paused boolean = present -- whether the node is paused
 --| @option dead boolean = present -- whether the node was destroyed
 --| @option twin integer -- the slot of the node's twin, once it has had one
+--| @option byzantine boolean -- true once the node has lied or had a twin
 --| @option kind string -- the node's kind, if the target file defines kinds
 --| @option role string -- for example `"leader"` or `"follower"`. It is nil if the node is down or no longer answers
 --|   status requests

@@ -473,6 +473,10 @@ const char *const *target_message_names(const struct target *t) {
     return t->runs_in_process ? t->protocol->message_names : NULL;
 }
 
+const char *target_message_kind(const struct target *t, uint8_t kind, struct message_layout *out) {
+    return t->runs_in_process && t->protocol->lay_out ? protocol_message_kind(t->protocol, kind, out) : NULL;
+}
+
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out) {
     return !t->file || third_party_outline(t->file, t->spec, size, out);
 }

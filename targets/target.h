@@ -137,6 +137,9 @@ bool target_is_change_moment(const struct target *t, const char *name); /* it oc
 
 /* Returns the message_names of its protocol if it runs_in_process, or NULL. */
 const char *const *target_message_names(const struct target *t);
+/* As protocol_message_kind in targets/node/catalogue.h; NULL if the target's nodes cannot lie. */
+struct message_layout;
+const char *target_message_kind(const struct target *t, uint8_t kind, struct message_layout *out);
 
 /* See third_party_outline. It leaves `out` unchanged if the target has no kinds of nodes and no named programs. */
 bool target_outline(const struct target *t, uint32_t size, struct third_party_outline *out);

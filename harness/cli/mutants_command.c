@@ -49,7 +49,7 @@ static json_t *hunt_mutant(const struct cli *c, const struct mutant *m, bool wit
 }
 
 static json_t *mutant_json(const struct mutant *m) {
-    return json_pack("{s:s, s:s, s:s, s:s, s:b, s:s, s:s}", "id", m->id, "zoo", m->catalogue_id, "protocol",
+    return json_pack("{s:s, s:s, s:s, s:s?, s:b, s:s, s:s}", "id", m->id, "zoo", m->catalogue_id, "protocol",
                      protocol_of_mutant(m->id)->name, "scenario", m->scenario, "client_visible", m->client_visible,
                      "doc", m->doc, "source", m->source);
 }
@@ -111,9 +111,14 @@ static int list_mutants(const struct cli *c) {
     return cli_print(c, cli_is_brief(c) && !c->arguments_count ? "results.mutants_by_prefix" : "results.mutants", rows);
 }
 
-/* Returns true, and says why, if the bug is one of the node process and this machine cannot simulate that. */
+/* Returns true, and says why, if no scenario shows the bug, or it is one of the node process and this machine cannot
+ * simulate that. */
 static bool must_leave_out(const struct mutant *m) {
     struct error e;
+    if (!m->scenario) {
+        fprintf(stderr, "harrow mutants: %s is left out: no fault of harrow shows it\n", m->id);
+        return true;
+    }
     if (target_of(target_for_mutant(protocol_of_mutant(m->id)->name, m->id))->runs_in_process) return false;
     const char *why = kernel_check_cpu(&e) || namespaces_enter(&e) ? e.text : filesystem_unavailable();
     if (why) fprintf(stderr, "harrow mutants: %s is left out: %s\n", m->id, why);

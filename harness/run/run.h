@@ -146,7 +146,7 @@ struct run_result {
     struct node_counters busiest;      /* in that time, of whichever node was the busiest under each leader */
     struct message_counts messages;    /* counted from the start of the nodes to the end of the final reads */
     uint32_t nodes, spares, clients;   /* `nodes` is the size at the start */
-    uint32_t byzantine, byzantine_max; /* the mask of the nodes that had a twin; how many the target tolerates */
+    uint32_t byzantine, byzantine_max; /* the mask of the Byzantine nodes; how many the target tolerates */
     uint32_t state_fields;             /* mask of enum state_field: what third-party nodes have reported */
     char workload[32];                 /* a library workload's name, such as "bank"; "" for a custom workload */
     uint64_t time_ns;                  /* as the scenario and the options set it */

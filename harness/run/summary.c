@@ -93,7 +93,7 @@ void result_summarize(const struct runner *r, struct run_result *out) {
     out->messages = r->seen.final.messages;
     out->spares = r->scenario->world.spares;
     out->nodes = r->scenario->world.nodes - out->spares;
-    out->byzantine = twins_originals(&r->world->activity.twins);
+    out->byzantine = world_byzantine_nodes(r->world);
     out->byzantine_max = target_byzantine_max(r->target, out->nodes);
     out->regions = r->scenario->world.regions;
     out->surges = r->scenario->surges;

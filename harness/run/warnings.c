@@ -69,14 +69,16 @@ static void warn_of_images(const struct target *t, struct run_result *out) {
     for (uint32_t i = 0; i < t->services.count; i++) warn_of_images(&t->of_service[i], out);
 }
 
-static void warn_of_twins(const struct runner *r, struct run_result *out) {
+static void warn_of_byzantine_nodes(const struct runner *r, struct run_result *out) {
     uint32_t faulty = mask_count((out->byzantine | r->world->roster.dead) & first_nodes(out->nodes));
     if (!out->byzantine || faulty <= out->byzantine_max) return;
-    run_result_warn(out,
-                    text_printf("the scenario exceeds the fault model: %u of %u nodes had a twin%s, and %s "
-                                "tolerates %u. A violation need not be a bug",
-                                faulty, out->nodes, faulty > mask_count(out->byzantine) ? " or were destroyed" : "",
-                                r->target->name, out->byzantine_max));
+    const struct world_activity *a = &r->world->activity;
+    const char *how = !a->liars ? "had a twin" : a->twins.faulty ? "lied or had a twin" : "lied";
+    run_result_warn(out, text_printf("the scenario exceeds the fault model: %u of %u nodes %s%s, and %s "
+                                     "tolerates %u. A violation need not be a bug",
+                                     faulty, out->nodes, how,
+                                     faulty > mask_count(out->byzantine) ? " or were destroyed" : "", r->target->name,
+                                     out->byzantine_max));
     texts_free();
 }
 
@@ -93,7 +95,7 @@ void run_collect_warnings(const struct runner *r, const struct attempt *a, struc
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         run_result_warn(out, third_party_warning(r->target->file, i));
     warn_of_weak_test(r, out);
-    warn_of_twins(r, out);
+    warn_of_byzantine_nodes(r, out);
     warn_of_images(r->target, out);
     services_warn(r->target, out);
     if (r->scenario->world.metrics.count && r->backend == BACKEND_SIMULATOR)

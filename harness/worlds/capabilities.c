@@ -39,6 +39,10 @@ static const char *lacks_lies(const struct target *t, enum backend b) {
     return t->protocol ? NULL : "use a bundled protocol, or leave out `lies`";
 }
 
+static const char *lacks_layouts(const struct target *t, enum backend b) {
+    return t->protocol && t->protocol->lay_out ? NULL : "use a bundled protocol, or process.twin";
+}
+
 static const char *lacks_packets(const struct target *t, enum backend b) {
     return t->routed ? "the messages of a node program are not packets; aim a fault with `message`" : NULL;
 }
@@ -113,6 +117,7 @@ const struct capability capabilities[] = {
     {FAULT_MOVES, "new addresses", "new_address", KERNEL | LOCAL, lacks_movable_nodes},
     {1u << FAULT_TWIN, "twins", "twins", ONE_MACHINE, lacks_twins},
     {FAULT_LIES, "twins that lie", "lies", SIMULATOR, lacks_lies},
+    {1u << FAULT_LIE, "nodes that lie", "liars", SIMULATOR, lacks_layouts},
     {FAULT_LINK_FILTERS, "link filters", NULL, PROCESSES, lacks_packets},
     /* Across hosts, a switch sees only one direction of a connection. */
     {FAULT_STREAMS, "faults of HTTP and TCP streams", "stream_faults", KERNEL | LOCAL, lacks_packets},

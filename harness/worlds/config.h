@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/cluster/node_metrics.h"
+#include "base/cluster/store_limits.h"
 #include "base/json.h"
 #include "harness/worlds/test_events.h"
 #include "nemesis/capture.h"
@@ -130,6 +131,8 @@ struct world_config {
     bool message_bytes_given;     /* the scenario sets it; otherwise a node process allows larger messages */
     uint32_t log_entries;         /* capacity of a simulated node's log, a power of two; 0: the maximum */
     uint32_t segment_bytes;       /* a simulated node begins a new file of its log beyond this size; 0: 8 MiB */
+    struct store_limits store;    /* of a simulated node */
+    uint32_t quota_bytes;         /* of its store; 0: KV_QUOTA_BYTES */
     enum topology topology;
 
     /* Their links, disks and processors. */

@@ -281,6 +281,7 @@ struct world_activity {          /* what the nodes have done; the run only reads
     struct message_counts messages;
     struct twins twins;
     uint64_t twin_frames[NODES_MAX]; /* by original: what its twin has sent to those who reach it */
+    uint32_t liars;                  /* mask of the nodes that have had the fault `lie` */
     struct disk_effects disks;
     struct test_events tests;
     struct node_states states;     /* the world owns its lists */
@@ -351,9 +352,19 @@ static inline uint64_t world_now_ns(const struct world *w) {
     return w->ops->now_ns(w);
 }
 
-/* Whether the node has had a twin, or is one. Nothing that it does by itself is judged. */
+/* Returns the mask of the nodes that have lied or had a twin, and of those twins. Nothing that they do by themselves is
+ * judged. */
+static inline uint32_t world_byzantine_slots(const struct world *w) {
+    return w->activity.twins.faulty | w->activity.liars;
+}
+
+static inline uint32_t world_byzantine_nodes(const struct world *w) { /* the same without the twins */
+    const struct twins *t = &w->activity.twins;
+    return world_byzantine_slots(w) & ~(t->faulty & ~twins_originals(t));
+}
+
 static inline bool world_is_byzantine(const struct world *w, uint32_t node) {
-    return twins_is_faulty(&w->activity.twins, node);
+    return node < NODES_MAX && world_byzantine_slots(w) >> node & 1;
 }
 
 static inline uint8_t world_identity(const struct world *w, uint8_t endpoint) {

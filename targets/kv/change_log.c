@@ -74,6 +74,10 @@ bool kv_value_at(const struct kv_changes *c, struct bytes key, uint64_t revision
     return true;
 }
 
+uint64_t kv_changes_hash(const struct kv *kv) {
+    return hash_bytes(bytes_of(kv->changes.rows.data, kv->changes.rows.size), 0);
+}
+
 void kv_changes_clear(struct kv_changes *c) {
     c->first = c->count = 0;
     c->rows.size = 0;

@@ -60,6 +60,11 @@ bool kv_command_reads_only(const struct kv_command *c) {
     return c->ops_count > 0;
 }
 
+bool kv_command_ends_lease(struct bytes command) {
+    struct kv_command c;
+    return kv_command_decode(command, &c) && c.ops_count == 1 && c.ops[0].f == KV_EXPIRE;
+}
+
 bool kv_row_next(struct bytes *rows, struct kv_row *row) {
     struct codec c = codec_reader(*rows);
     *row = (struct kv_row){0};

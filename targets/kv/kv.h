@@ -148,6 +148,7 @@ bool kv_command_decode(struct bytes b, struct kv_command *c);
 size_t kv_result_encode(const struct kv_result *r, uint8_t *out, size_t capacity);
 bool kv_result_decode(struct bytes b, struct kv_result *r);
 bool kv_command_reads_only(const struct kv_command *c); /* all operations are reads */
+bool kv_command_ends_lease(struct bytes command);       /* an EXPIRE, which only replicas propose */
 
 int kv_key_order(struct bytes a, struct bytes b); /* bytewise */
 
@@ -251,8 +252,12 @@ uint64_t kv_hash(const struct kv *kv);                                 /* of key
 void kv_snapshot(const struct kv *kv, struct buffer *out);             /* appends; equal states give equal bytes */
 int kv_restore(struct kv *kv, struct bytes snapshot, struct error *e); /* -1 leaves kv empty */
 bool kv_can_restore(const struct kv *kv, struct bytes snapshot);
-/* Returns the kv_hash that `trial` would have after kv_restore, or 0 if that would fail. Leaves `trial` empty. */
-uint64_t kv_snapshot_hash(struct kv *trial, struct bytes snapshot);
+/* kv_hash covers all of a snapshot except the rows of the changes that watches read. It has their running hash, but a
+ * snapshot only states that, since compacted rows are part of it. This function hashes those rows. */
+uint64_t kv_changes_hash(const struct kv *kv);
+/* Returns the kv_hash that `trial` would have after kv_restore, or 0 if that would fail. Also sets its kv_changes_hash,
+ * unless that pointer is NULL. Leaves `trial` empty. */
+uint64_t kv_snapshot_hash(struct kv *trial, struct bytes snapshot, uint64_t *changes_hash);
 
 /* Saving to disk. A store with rows of up to this many bytes is saved whole, and a larger one in parts, each in
  * proportion to the changes since the last (snapshot_parts.c). With the default, 0, every store is saved whole. */

@@ -252,10 +252,11 @@ bool kv_can_restore(const struct kv *kv, struct bytes snapshot) {
 }
 
 /* kv_hash reads only the table's sums, so the tree need not be built. */
-uint64_t kv_snapshot_hash(struct kv *trial, struct bytes snapshot) {
+uint64_t kv_snapshot_hash(struct kv *trial, struct bytes snapshot, uint64_t *changes_hash) {
     struct codec c = codec_reader(snapshot);
     assert(trial->table.count == 0);
     uint64_t hash = kv_read_snapshot(trial, &c, KV_ROWS_TO_HASH, NULL) ? 0 : kv_hash(trial);
+    if (changes_hash) *changes_hash = kv_changes_hash(trial);
     kv_clear(trial);
     return hash;
 }

@@ -1,8 +1,11 @@
 /* An image gives the bytes of a snapshot on demand. It has a copy of the table's tree, and encodes only the rows that
- * are read. Rows differ in size, so each read marks where it ended, and a later one starts at the nearest mark. */
+ * are read. Rows differ in size, so a read leaves marks on its way, and a later one starts at the nearest mark. In
+ * whatever order a faulty replica asks for the chunks, only one read walks over the whole table. */
 #include "targets/kv/internal.h"
 
 #include <stdlib.h>
+
+enum { MARK_DISTANCE_BYTES = 4096 };
 
 struct mark {
     uint64_t offset; /* of the row with this key */
@@ -67,6 +70,8 @@ static void output(struct kv_image *image, const struct buffer *piece, uint64_t 
 static bool output_row(void *ctx, struct bytes key, struct bytes stored) {
     struct kv_image *image = ctx;
     image->at = (struct mark){image->at.offset + image->row.size, key};
+    if (image->at.offset >= image->marks[image->marks_count - 1].offset + MARK_DISTANCE_BYTES)
+        add_mark(image, image->at);
     image->row.size = 0;
     kv_put_snapshot_row(&(struct kv_row_writer){&image->row, image->detailed}, key, stored);
     output(image, &image->row, image->at.offset);
@@ -85,7 +90,5 @@ struct bytes kv_image_read(struct kv_image *image, uint64_t offset, size_t size)
     tree_walk(&image->entries, image->at.key, output_row, image);
     output(image, &image->tail, image->size - image->tail.size);
     assert(image->out.size == size);
-
-    if (image->at.offset > image->marks[image->marks_count - 1].offset) add_mark(image, image->at);
     return bytes_of(image->out.data, size);
 }

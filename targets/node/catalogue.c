@@ -156,3 +156,13 @@ struct protocol_value variant_properties(const struct protocol *p, const uint8_t
     }
     return all;
 }
+
+const char *protocol_message_kind(const struct protocol *p, uint8_t kind, struct message_layout *out) {
+    if (kind == 0) {
+        *out = (struct message_layout){2, {{"status", FIELD_NUMBER, 0, 1}, {"payload", FIELD_BYTES, 1, 0}}};
+        return ANSWER_NAME;
+    }
+    const uint8_t sample[64] = {kind}; /* longer than any header */
+    if (p->message_names[kind]) (void)p->lay_out(bytes_of(sample, sizeof sample), 1, out);
+    return p->message_names[kind];
+}

@@ -2,6 +2,7 @@
  * settings, written as NAME:SETTING=VALUE:SETTING=VALUE. */
 #pragma once
 
+#include "targets/protocols/layout.h"
 #include "targets/protocols/protocol.h"
 
 /* These return NULL past the end, or for an unknown name. */
@@ -33,3 +34,8 @@ const char *variant_text(const struct protocol *p, const uint8_t settings[PROTOC
                          char out[VARIANT_TEXT_MAX]);
 /* Returns the properties that any of the chosen values has. */
 struct protocol_value variant_properties(const struct protocol *p, const uint8_t settings[PROTOCOL_SETTINGS_MAX]);
+
+#define ANSWER_NAME "answer"
+/* Returns the name of a kind of message, and lists its fields; NULL if there is no such kind. The kind 0 stands for an
+ * answer to a client: a byte with its status, and its result as the payload. The protocol must have `lay_out`. */
+const char *protocol_message_kind(const struct protocol *p, uint8_t kind, struct message_layout *out);

@@ -300,9 +300,13 @@ local function field_of(protocol, type, name)
   return f[key] or shared_fields[name]
 end
 
+-- These types differ from their encoding only for a node that lies.
+local encodings = { CHECKSUM = "U64", REQUESTS = "BYTES", BATCH = "BYTES" }
+
 local function parse_fields(protocol, style, kind, text)
   local parts, names, read = {}, style.names or {}, style.read or {}
-  for type, member in text:gmatch("(%u[%u%d_]*)%(([%w_.]+)%)") do
+  for declared, member in text:gmatch("(%u[%u%d_]*)%(([%w_.]+)%)") do
+    local type = encodings[declared] or declared
     local name = names[kind .. " " .. member] or names[member] or member
     local field, reader = field_of(protocol, type, name), read[name] or read[type] or read_field[type]
     parts[#parts + 1] = { type = type, name = name, field = field, read = reader }

@@ -52,6 +52,7 @@ void replica_free(struct replica *r) {
     lease_clock_free(&r->leases);
     snapshot_free(&r->taken.content);
     snapshot_free(&r->received.content);
+    snapshot_free(&r->newest.content);
     buffer_free(&r->receiving);
     snapshot_free(&r->offered);
     backlog_free(&r->backlog);
@@ -183,6 +184,7 @@ static void take_snapshot(struct replica *r, const struct effect *e) {
     s->index = e->index;
     s->term = e->term;
     s->written = snapshot_take(&s->content, r->kv, r->wal, e);
+    s->seal = byzantine_seal(r, &s->content);
     assert(s->written == e->written);
 }
 
@@ -272,6 +274,28 @@ static void step(struct replica *r, const struct event *ev) {
     execute_all(r, r->fx.written != written);
 }
 
+static void drop_newest(struct replica *r) {
+    r->newest.index = 0;
+    snapshot_clear(&r->newest.content);
+}
+
+static void offer(struct replica *r, struct pending_snapshot *s) {
+    struct snapshot swap = r->offered;
+    r->offered = s->content;
+    s->content = swap;
+    r->fx.snapshot_index = s->index;
+    r->fx.snapshot_term = s->term;
+    r->fx.snapshot_hash = s->state_hash;
+    r->fx.snapshot_seal = s->seal;
+    snapshot_offer(&r->offered, &r->fx);
+    drop_newest(r);
+}
+
+static void offer_own(struct replica *r, struct pending_snapshot *s) {
+    backlog_compact(&r->backlog, s->index, s->term);
+    offer(r, s);
+}
+
 /* Passes the recovered state to the protocol. Write numbers restart at 1. */
 static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now_ns, struct error *e) {
     kv_clear(r->kv);
@@ -279,12 +303,14 @@ static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now
     kv_set_whole_bytes_max(r->kv, r->config.snapshot_bytes);
     snapshot_clear(&r->offered);
     snapshot_clear(&r->taken.content);
+    drop_newest(r);
     r->fx.snapshot_index = rec->snapshot_index;
     r->fx.snapshot_term = rec->snapshot_term;
     backlog_reset(&r->backlog, rec->snapshot_index, rec->snapshot_term);
     if (rec->snapshot_index && snapshot_load(&r->offered, r->kv, r->wal, rec, e)) return -1;
     snapshot_offer(&r->offered, &r->fx);
     r->fx.snapshot_hash = kv_hash(r->kv);
+    r->fx.snapshot_seal = byzantine_seal(r, &r->offered);
     struct durable d = {.meta = bytes_of(rec->meta, rec->meta_size),
                         .snapshot_index = rec->snapshot_index,
                         .snapshot_term = rec->snapshot_term,
@@ -315,7 +341,7 @@ int replica_start(struct replica *r, const struct config *c, const struct replic
     r->config = *c;
     r->config.rules = r->mutant ? r->mutant->rules : NULL;
     r->config.footprint = kv_footprint;
-    r->config.rests_on_clock = byzantine_ends_lease;
+    r->config.rests_on_clock = kv_command_ends_lease;
     r->config.founders = config_founders(c);
     if (!(r->protocol->reads_known >> c->reads & 1)) r->config.reads = READ_LOG;
     r->session_reads = variant_properties(r->protocol, c->settings).session_reads;
@@ -390,6 +416,8 @@ void replica_timer(struct replica *r, uint64_t now_ns, uint8_t id) {
         end_leases(r, now_ns);
     else if (r->running)
         step(r, &ev);
+    if (r->fx.renews_offer && r->newest.index) offer_own(r, &r->newest);
+    r->fx.renews_offer = false;
 }
 
 void replica_transfer(struct replica *r, uint64_t now_ns, uint8_t to) {
@@ -471,20 +499,10 @@ void replica_request(struct replica *r, uint64_t now_ns, uint64_t token, struct 
         replica_take_proposal(r, &request, known && kv_command_opens_session(&c));
 }
 
-static void offer(struct replica *r, struct pending_snapshot *s) {
-    struct snapshot swap = r->offered;
-    r->offered = s->content;
-    s->content = swap;
-    r->fx.snapshot_index = s->index;
-    r->fx.snapshot_term = s->term;
-    r->fx.snapshot_hash = s->state_hash;
-    snapshot_offer(&r->offered, &r->fx);
-}
-
 static struct event snapshot_event(struct pending_snapshot *s, enum event_kind kind, uint64_t now_ns) {
     s->written = 0;
     return (struct event){
-        .kind = kind, .now_ns = now_ns, .snapshot = {.index = s->index, .term = s->term, .state_hash = s->state_hash}};
+        .kind = kind, .now_ns = now_ns, .snapshot = {s->index, s->term, .state_hash = s->state_hash, .seal = s->seal}};
 }
 
 static void finish_snapshots(struct replica *r, uint64_t now_ns) {
@@ -492,8 +510,11 @@ static void finish_snapshots(struct replica *r, uint64_t now_ns) {
         struct event ev = snapshot_event(&r->taken, EVENT_SNAPSHOT_TAKEN, now_ns);
         bool keeps = r->taken.keeps_offer && !backlog_is_too_long(&r->backlog, r->fx.snapshot.size, &r->config.limits);
         if (r->taken.index > r->fx.snapshot_index && !keeps) {
-            offer(r, &r->taken);
-            backlog_compact(&r->backlog, r->taken.index, r->taken.term);
+            offer_own(r, &r->taken);
+        } else if (keeps && r->protocol->tolerates_byzantine) {
+            struct pending_snapshot older = r->newest;
+            r->newest = r->taken;
+            r->taken.content = older.content;
         }
         snapshot_clear(&r->taken.content);
         step(r, &ev);
@@ -501,7 +522,9 @@ static void finish_snapshots(struct replica *r, uint64_t now_ns) {
     if (r->running && r->received.written && r->received.written <= r->durable_written) {
         struct event ev = snapshot_event(&r->received, EVENT_SNAPSHOT_INSTALLED, now_ns);
         snapshot_clear(&r->offered); /* first, or its image would keep the old store in memory beside the new one */
+        drop_newest(r);
         snapshot_install(&r->received.content, r->kv);
+        ev.snapshot.seal = r->received.seal = byzantine_seal(r, &r->received.content);
         ev.snapshot.state_hash = r->received.state_hash = kv_hash(r->kv);
         offer(r, &r->received);
         backlog_reset(&r->backlog, r->received.index, r->received.term);
@@ -567,7 +590,7 @@ uint64_t replica_state_hash(const struct replica *r) {
 uint64_t replica_snapshot_hash(const struct replica *r, struct kv **trial) {
     if (!*trial) *trial = kv_new(kv_rules_of(r));
     kv_set_partial_order(*trial, !r->protocol->orders_all);
-    return kv_snapshot_hash(*trial, snapshot_store(&r->taken.content));
+    return kv_snapshot_hash(*trial, snapshot_store(&r->taken.content), NULL);
 }
 
 void replica_visit(const struct replica *r, const struct visitor *v) {

@@ -1,22 +1,24 @@
 /* What the driver of replica.h does only for a protocol that tolerates Byzantine replicas. It helps the protocol check
- * a snapshot or an expired lease that another replica reports, and answers requests that it has already executed. */
+ * another replica's snapshot, and answers requests that it has already executed. */
 #include "targets/node/replica_internal.h"
 
-uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct bytes chunk) {
+struct seal byzantine_seal(const struct replica *r, const struct snapshot *s) {
+    if (!r->protocol->tolerates_byzantine) return (struct seal){0};
+    return (struct seal){(uint32_t)snapshot_size(s), (uint32_t)kv_changes_hash(r->kv)};
+}
+
+uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal) {
     struct replica *r = (void *)((char *)fx - offsetof(struct replica, fx));
     assert(offset == 0 || offset == r->receiving.size);
     r->receiving.size = offset;
     buffer_append(&r->receiving, chunk.data, chunk.size);
     struct kv *trial = kv_new(kv_rules_of(r));
-    uint64_t hash = kv_snapshot_hash(trial, snapshot_store(&(struct snapshot){.data = r->receiving}));
+    uint64_t changes_hash;
+    uint64_t hash = kv_snapshot_hash(trial, snapshot_store(&(struct snapshot){.data = r->receiving}), &changes_hash);
+    *seal = (struct seal){(uint32_t)r->receiving.size, (uint32_t)changes_hash};
     kv_free(trial);
     r->receiving.size = offset;
     return hash;
-}
-
-bool byzantine_ends_lease(struct bytes command) {
-    struct kv_command c;
-    return kv_command_decode(command, &c) && c.ops_count == 1 && c.ops[0].f == KV_EXPIRE;
 }
 
 /* The client compares the answers of several replicas (replies.h), so even a watch is ordered. A client that sends no

@@ -18,6 +18,7 @@ struct log_mark { /* the log's end as of a write */
 struct pending_snapshot {
     uint64_t index, term, written; /* `written` is 0 if none is pending */
     uint64_t state_hash;
+    struct seal seal;
     bool keeps_offer;
     struct snapshot content;
 };
@@ -50,7 +51,10 @@ struct replica {
     uint8_t *result;          /* KV_RESULT_BYTES_MAX */
     uint64_t session_counter; /* for kv_next_opening */
     struct requests requests;
-    struct reply_cache replies; /* only with tolerates_byzantine */
+
+    /* Only with tolerates_byzantine. */
+    struct reply_cache replies;
+    struct pending_snapshot newest; /* a durable one that is not on offer; its index is 0 if there is none */
 };
 
 static inline const struct kv_rules *kv_rules_of(const struct replica *r) {
@@ -67,6 +71,8 @@ static inline void answer(struct replica *r, uint64_t token, size_t size, uint64
 void replica_take_proposal(struct replica *r, const struct request *request, bool opens_session);
 
 /* replica_byzantine.c */
-uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct bytes chunk); /* see struct effects */
-bool byzantine_ends_lease(struct bytes command); /* the rests_on_clock of struct config */
+/* Returns the seal of a snapshot of the store's present state. */
+struct seal byzantine_seal(const struct replica *r, const struct snapshot *s);
+/* The hash_received of struct effects. */
+uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal);
 void byzantine_take_request(struct replica *r, const struct request *request);

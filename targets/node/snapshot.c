@@ -12,6 +12,10 @@ static struct bytes after_header(struct bytes snapshot) {
     return r.failed ? (struct bytes){0} : bytes_of(r.data + r.offset, r.size - r.offset);
 }
 
+uint64_t snapshot_size(const struct snapshot *s) {
+    return s->image ? kv_image_size(s->image) : s->data.size;
+}
+
 struct bytes snapshot_header(const struct snapshot *s) {
     return read_bytes(&(struct reader){.data = s->data.data, .size = s->data.size});
 }
@@ -89,7 +93,7 @@ void snapshot_install(struct snapshot *s, struct kv *kv) {
 }
 
 void snapshot_offer(const struct snapshot *s, struct effects *fx) {
-    fx->snapshot = s->image ? bytes_of(NULL, kv_image_size(s->image)) : data_of(&s->data);
+    fx->snapshot = bytes_of(s->image ? NULL : s->data.data, snapshot_size(s));
     fx->snapshot_image = s->image;
     fx->read_image = kv_image_read;
 }

@@ -19,6 +19,7 @@ int snapshot_load(struct snapshot *s, struct kv *kv, struct wal *wal, const stru
 bool snapshot_is_valid(const struct snapshot *s, const struct kv *kv);
 void snapshot_install(struct snapshot *s, struct kv *kv); /* it must be valid */
 
+uint64_t snapshot_size(const struct snapshot *s); /* as other replicas get it */
 struct bytes snapshot_header(const struct snapshot *s);
 struct bytes snapshot_store(const struct snapshot *s);             /* encodes all of it, so only for checks */
 void snapshot_offer(const struct snapshot *s, struct effects *fx); /* lets the protocol send it */

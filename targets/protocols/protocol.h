@@ -22,6 +22,7 @@
 #pragma once
 
 #include "base/cluster/members.h"
+#include "base/cluster/store_limits.h"
 #include "targets/protocols/moments.h"
 
 #define PROTOCOL_META_MAX 64
@@ -95,6 +96,7 @@ struct config {
     bool old_recording, recording_of_0_4; /* see OLD_RECORDING and REPLAYS_0_4 */
     /* Whether a replica proposes this command because of its clock, so that others must confirm it. May be NULL. */
     bool (*rests_on_clock)(struct bytes command);
+    struct store_limits store; /* for the driver */
 };
 
 static inline struct members config_founders(const struct config *c) {
@@ -130,6 +132,13 @@ struct durable {
     struct bytes snapshot_header; /* the protocol's own part of the snapshot */
     const struct entry *entries;  /* contiguous and ascending; may begin at or below the snapshot */
     size_t entries_count;
+};
+
+/* What a replica must know beside the state hash, before it takes a snapshot from a source that it does not trust. The
+ * driver computes it only for a protocol that tolerates Byzantine replicas. */
+struct seal {
+    uint32_t size; /* of the snapshot; 0 if the seal is unknown */
+    uint32_t hash; /* of its contents that the state hash does not cover */
 };
 
 enum event_kind {
@@ -173,6 +182,7 @@ struct event {
             uint64_t index, term;
             struct bytes header; /* of an installed snapshot; valid during the step */
             uint64_t state_hash; /* equal on all replicas that have this state */
+            struct seal seal;
         } snapshot;
         struct {
             uint8_t to; /* NODE_NONE lets the leader choose */
@@ -260,8 +270,13 @@ struct effects {
     uint64_t timeout_random; /* if not 0, election timeouts come from this number instead of the replica's prng */
     bool more_events;        /* this step is part of a turn, so end_turn will follow */
     uint64_t snapshot_hash;  /* the state_hash of the snapshot on offer */
-    /* Returns the state_hash of the snapshot that this last chunk would complete; 0 if it is malformed. May be NULL. */
-    uint64_t (*hash_received)(struct effects *fx, uint64_t offset, struct bytes chunk);
+    struct seal snapshot_seal;
+    /* Returns the state_hash of the snapshot that this last chunk would complete, or 0 if it is malformed, and sets its
+     * seal. May be NULL. */
+    uint64_t (*hash_received)(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal);
+    /* With tolerates_byzantine, a step for a timer may set this. The driver then offers its newest snapshot, although
+     * that had keeps_offer. */
+    bool renews_offer;
 };
 
 static inline struct effect *effect_add(struct effects *fx, enum effect_kind kind) {
@@ -337,6 +352,7 @@ struct protocol_counter {
 };
 
 struct invariants;
+struct message_layout;
 
 #define MESSAGE_KINDS_MAX 32
 
@@ -387,6 +403,9 @@ struct protocol {
     /* It stays correct while up to byzantine_max() replicas do anything at all. A client sends each request to all
      * replicas, and needs the same answer from one more than that. */
     bool tolerates_byzantine;
+    /* Finds the fields of a message, and returns whether it is well-formed. The fault `lie` needs this, and
+     * message_names. May be NULL. */
+    bool (*lay_out)(struct bytes message, uint8_t nodes, struct message_layout *out);
 };
 
 static inline uint32_t byzantine_max(const struct protocol *p, uint32_t nodes) {

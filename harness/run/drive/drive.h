@@ -261,7 +261,7 @@ static inline uint64_t client_try_timeout_ns(const struct runner *r) {
 
 /* Returns the mask of the places that the checks leave out: dead nodes, finished jobs, and what is not a member. */
 static inline uint32_t absent_nodes(const struct runner *r) {
-    return r->world->roster.dead | r->world->roster.non_members | r->world->activity.twins.faulty |
+    return r->world->roster.dead | r->world->roster.non_members | world_byzantine_slots(r->world) |
            services_one_shot_nodes(&r->target->services);
 }
 

@@ -85,7 +85,7 @@ void collect_exits(const struct runner *r, struct facts *f) {
                              .bundled = r->target->transparent,
                              .has_oracle = r->target->runs_in_process && !w->real_time,
                              .restored = w->roster.restores > 0,
-                             .byzantine = twins_originals(&w->activity.twins),
+                             .byzantine = world_byzantine_nodes(w),
                              .events = w->activity.events};
     collect_deliveries(r, f);
 

@@ -76,7 +76,7 @@ void collect_service(const struct runner *r, struct facts *f) {
     uint32_t tolerated = r->target->transparent ? target_byzantine_max(r->target, size) : 0;
     if (tolerated) {
         f->service.byzantine_quorum = quorum_size(size, tolerated);
-        f->service.correct_nodes = first_nodes(size) & ~r->world->activity.twins.faulty;
+        f->service.correct_nodes = first_nodes(size) & ~world_byzantine_slots(r->world);
     }
     EACH_PLACE(node, first_nodes(services_size(&r->target->services))) {
         const struct target *own = target_of_node(r->target, node);

@@ -28,11 +28,11 @@ struct exit_facts {
     bool looks_inside;   /* false with --no-invariants */
     bool has_assertions; /* a node has reported the result of an assertion */
 
-    bool bundled;                      /* the target is a bundled protocol, so it has invariants */
-    bool has_oracle;                   /* the simulator checked them between the nodes, until a restore */
-    bool restored;                     /* a new cluster was formed from a backup */
-    uint32_t byzantine;                /* the nodes that have had a twin; nothing that they did from then on is here */
-    uint64_t events;                   /* of the simulator */
+    bool bundled;       /* the target is a bundled protocol, so it has invariants */
+    bool has_oracle;    /* the simulator checked them between the nodes, until a restore */
+    bool restored;      /* a new cluster was formed from a backup */
+    uint32_t byzantine; /* the nodes that lied or had a twin; nothing that they did from then on is here */
+    uint64_t events;    /* of the simulator */
     const char *invariant, *violation; /* the name of the one that was broken, and its message; or NULL */
     bool names_cause;                  /* the message is a node's own, and tells different failures apart */
 };

@@ -39,7 +39,7 @@ struct node_view { /* a node at the end of a wait */
 struct health_facts {
     struct wait wait;
     uint32_t members;           /* the members that are not destroyed, Byzantine or one-shot; only these have a view */
-    uint32_t byzantine;         /* the nodes that have had a twin */
+    uint32_t byzantine;         /* the nodes that have lied or had a twin */
     uint32_t byzantine_leaders; /* those of them that claim to lead */
     struct node_view nodes[NODES_MAX];
 };

@@ -88,7 +88,7 @@ static bool look_at_nodes(const struct runner *r, const struct recovery_facts *v
                           struct backlog backlogs[NODES_MAX]) {
     uint64_t snapshot_bytes[NODES_MAX] = {0};
     h->members = live_members(r);
-    h->byzantine = twins_originals(&r->world->activity.twins);
+    h->byzantine = world_byzantine_nodes(r->world);
     h->byzantine_leaders = 0;
     EACH_PLACE(node, h->byzantine) h->byzantine_leaders |= (uint32_t)(status_of(r, node).role == ROLE_LEADER) << node;
     h->wait.until_ns = now_ns(r);

@@ -173,7 +173,7 @@ static json_t *joined_warnings(const struct run_result *r) {
  *| @option nodes integer -- the number of nodes
  *| @option services any = absent -- the services of an application
  *| @option spares integer = absent -- the number of spare slots
- *| @option byzantine table = absent -- if nodes had twins: their number `nodes`, and the number `tolerated`
+ *| @option byzantine table = absent -- if nodes lied or had twins: their number `nodes`, and the number `tolerated`
  *| @option regions any[] -- the regions of the cluster
  *| @option hosts any = absent -- with `--hosts`: the machines
  *| @option links any = absent -- with `--hosts`: the links between the machines

@@ -104,9 +104,9 @@ end
 local function cluster_faults(d, cluster, fixed_time)
   local aims, schedules = core.import("harness/script/draw/aims.lua"), core.import("harness/script/draw/schedules.lua")
   local time, parts = fixed_time or math.ceil(math.max(10, 25 * math.min(cluster.timeout, 3))), aims.find(d, cluster)
-  d = d:with(parts.conditions):with { membership = false, byzantine = false } -- a scenario can list these itself
+  d = d:with(parts.conditions):with { membership = false, byzantine = false, lying = false } -- for the scenario to list
   local faults = d:offered(core.import("harness/script/draw/faults.lua").rows(d, cluster, parts), "faults", true)
-  local run = { size = {}, cluster = cluster, parts = parts, offer = { faults = faults, twins = 0 }, theme = {},
+  local run = { size = {}, cluster = cluster, parts = parts, offer = { faults = faults }, theme = {},
     workload = {}, load = {}, times = { time = time, calm = math.min(3 * cluster.timeout + 2, time / 4) },
     words = aims.words(cluster, parts) }
 

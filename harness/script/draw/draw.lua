@@ -31,7 +31,7 @@ function Draw.new(defaults)
   d.wanted_faults, d.excluded_faults = d:selection "faults"
   d.any_fault, d.avoid = not d.wanted_faults, param("known_bugs", "find") == "avoid"
   d.conditions = { bundled = d.bundled, third_party = not d.bundled, bundled_process = d.bundled_process,
-    known_bugs = not d.avoid }
+    honest_bundled = d.bundled, known_bugs = not d.avoid }
   return d
 end
 

@@ -60,8 +60,9 @@ end
 --|   (at a restart). Also `damage`, `truncate`, `wipe` and `restore`, if the target file says that the system survives
 --|   them.
 --| - cluster: `absence` (the others restart while a node is cut off), `behind` (a fault hits a node that is catching
---|   up; third-party only), `transfer`, `cascade`, `moment`, `members`, and `twin` if the target tolerates Byzantine
---|   nodes. `--set twins=N` gives N nodes a twin in every run, even if the target tolerates fewer.
+--|   up; third-party only), `transfer`, `cascade`, `moment`, `members`, and `twin` and `lie` if the target tolerates
+--|   Byzantine nodes. `--set twins=N` gives N nodes a twin in every run, and `--set liars=N` makes N nodes lie, even if
+--|   the target tolerates fewer.
 --| @term never-generated
 --| The few faults and settings that no hunt generates.
 --|
@@ -219,7 +220,8 @@ local function rows(d, cluster, parts)
     { name = "wipe", weight = 2, needs = "survives_wipe restarts expendable", crashes = true, loses_data = true,
       forms = { code("disk.wipe(%s)", expendable) } },
     { name = "members", needs = "membership" }, -- operators.lua adds them on top of the other faults
-    { name = "twin", needs = "byzantine" }, -- and so does schedules.lua with these
+    { name = "twin", needs = "byzantine" }, -- and so does schedules.lua with these two
+    { name = "lie", needs = "lying" },
     { name = "program", weight = 8, crashes = true, forms = on_programs(cluster.nodes, parts, stop) },
     { name = "kind", weight = 6, needs = "kinds", crashes = true,
       forms = on_kinds(parts.kinds, { stop, stop, crash, cut and "partition.one" }) },

@@ -63,31 +63,50 @@ local function choose_cluster(d, size)
   return { timeout = timeout, for_elections = elections, nodes = nodes, read_mode = read_mode, leased = leased }
 end
 
--- A node with a twin stays faulty. So a run with twins has no theme that needs all nodes, and loses no other node.
-local function choose_twins(d, nodes, is_offered, wants_members)
-  local is_free = not (wants_members or given "quorum" == "true" or (given "procedure" or "none") ~= "none")
-  local is_drawn = is_free and is_offered and (not d.any_fault or chance(0.5))
-  local most = math.min(core.byzantine_max(nodes), NODES_MAX - nodes)
-  local twins = (is_drawn or given "twins") and param("twins", is_drawn and most or 0) or 0
-  refuse_if(twins > 0 and not is_free, "twins needs members=false, quorum=false and procedure=none")
-  return twins
+-- Returns how many nodes get twins, and how many lie. Such a node stays faulty, so a run has only one of the two
+-- kinds, no theme that needs all nodes, and loses no other node.
+local function choose_byzantine(d, nodes, offers_twins, offers_liars, wants_members)
+  local is_free = not wants_members and (given "procedure" or "none") == "none"
+  local may_twin = is_free and given "quorum" ~= "true" and (given "liars" or "0") == "0"
+  local draws_twins = may_twin and offers_twins
+    and (not (d.any_fault or offers_liars) or chance(offers_liars and d.any_fault and 0.35 or 0.5))
+  local most = core.byzantine_max(nodes)
+  local twins = (draws_twins or given "twins")
+    and param("twins", draws_twins and math.min(most, NODES_MAX - nodes) or 0) or 0
+  refuse_if(twins > 0 and not may_twin, "twins needs members=false, quorum=false, liars=0 and procedure=none")
+
+  local draws_liars = is_free and offers_liars and twins == 0 and (not d.any_fault or chance(0.75))
+  local liars = (draws_liars or given "liars") and param("liars", draws_liars and most or 0) or 0
+  refuse_if(liars > 0 and not is_free, "liars needs members=false and procedure=none")
+  return twins, liars
+end
+
+-- Whether the run may have the fault `name`, which needs the `feature`. --set may ask for more nodes with it than the
+-- target tolerates; that key has the feature's name.
+local function may_be_byzantine(d, cluster, name, feature)
+  local may = (given(feature) ~= nil or core.byzantine_max(cluster.nodes) > 0) and supports(feature)
+  refuse_if(not may and supports(feature) and (d:selection "faults" or {})[name],
+    ("faults=%s: this target and cluster tolerate no %s; add --set %s=1 to have one anyway")
+      :format(name, name, feature))
+  return may
 end
 
 -- Returns the offer: the rows of the `faults` to choose from, all rows by name, whether --set asks for changes of the
--- `members`, and the number of `twins`.
+-- `members`, the numbers of `twins` and `liars`, and whether it has either (`byzantine`).
 local function offer_faults(d, cluster, parts)
-  local byzantine = (given "twins" ~= nil or core.byzantine_max(cluster.nodes) > 0) and supports "twins"
-  refuse_if(not byzantine and supports "twins" and (d:selection "faults" or {}).twin,
-    "faults=twin: this target and cluster tolerate no twin; add --set twins=1 to have one anyway")
+  local conditions = { byzantine = may_be_byzantine(d, cluster, "twin", "twins"),
+    lying = may_be_byzantine(d, cluster, "lie", "liars") }
   local rows, named = faults.rows(d, cluster, parts), {}
   for _, row in ipairs(rows) do named[row.name] = row end
-  local offered = d:with({ byzantine = byzantine }):offered(rows, "faults", true)
+  local offered = d:with(conditions):offered(rows, "faults", true)
 
   local members = param("members", not d.any_fault and core.contains(offered, named.members))
   refuse_if(given "faults" == "members" and not members, "faults=members and --set members=false leave no fault")
   refuse_if(members and not supports "membership", "members=true: this target's membership is fixed")
-  return { faults = core.without(offered, { named.members, named.twin }), named = named, members = members,
-    twins = choose_twins(d, cluster.nodes, core.contains(offered, named.twin), members) }
+  local twins, liars = choose_byzantine(d, cluster.nodes, core.contains(offered, named.twin),
+    core.contains(offered, named.lie), members)
+  return { faults = core.without(offered, { named.members, named.twin, named.lie }), named = named, members = members,
+    twins = twins, liars = liars, byzantine = twins + liars > 0 }
 end
 
 local function promises_failover(d) return d.stated.failover ~= nil and supports "failover" and supports "status" end
@@ -115,7 +134,7 @@ end
 -- theme also has the `workload`, since a procedure may bring its own instead of `usual`.
 local function choose_theme(d, varied, size, cluster, parts, offer, usual)
   local procedure = operators.choose_procedure(d, varied, size, cluster.nodes, offer, usual)
-  if offer.twins > 0 then procedure = false end
+  if offer.byzantine then procedure = false end
   local workload = procedure and procedure.workload or usual
 
   local fits = workload.simple == true and cluster.nodes >= 3
@@ -124,10 +143,11 @@ local function choose_theme(d, varied, size, cluster, parts, offer, usual)
   refuse_if(elections and cluster.nodes < 3, "elections=true needs --set nodes=3 or more")
 
   -- With shards or kinds of nodes, a majority of all nodes is no quorum.
-  local can_test_quorum = fits and (d.bundled
+  local can_test_quorum = offer.liars > 0 or fits and (d.bundled
     or d.stated.failover ~= nil and supports "failover" and not supports "leaders" and #parts.kinds == 0)
-  local quorum = param("quorum", can_test_quorum and size.name ~= "heavy" and not size.dense and d.any_fault
-    and d:may_use "cut" and not (offer.members or procedure or elections or offer.twins > 0) and chance(0.25))
+  local quorum = param("quorum", can_test_quorum and size.name ~= "heavy" and not size.dense
+    and (offer.liars > 0 or d.any_fault and d:may_use "cut")
+    and not (offer.members or procedure or elections or offer.twins > 0) and chance(offer.liars > 0 and 0.6 or 0.25))
 
   refuse_if(elections and (quorum or procedure), "elections=true needs quorum=false and procedure=none")
   refuse_if(procedure and (quorum or offer.members), "procedure needs quorum=false and members=false")
@@ -181,11 +201,12 @@ local function choose_faults(d, run, pool)
   local out = schedules.writer(run)
   schedules.add_faults(d, run, pool, out)
   if run.offer.twins > 0 then schedules.add_twins(d, run, out) end
+  if run.offer.liars > 0 then schedules.add_liars(d, run, out) end
   if run.theme.elections then schedules.add_elections(d, run.times.calm, out) end
   if d.bundled_process and d.any_fault and not run.theme.procedure then schedules.add_io_faults(d, run, out) end
   schedules.add_upkeep(d, run, pool, out)
   local patience = pick(2, 4, 20)
-  if run.times.tests_quorum then schedules.add_faulty_minority(d, run, out) end
+  if run.times.tests_quorum and run.offer.liars == 0 then schedules.add_faulty_minority(d, run, out) end
   if run.theme.procedure then operators.add_procedure(d, run, pool, out) end
   return out, run.times.tests_quorum and 2 or patience
 end
@@ -202,10 +223,11 @@ local function checks_of_quiet_time(d, run, time, has_faults)
     :format(run.workload.name, limit, limit)
 end
 
-local function checks_of(d, run, time, has_faults)
+local function checks_of(d, run, workload, time, has_faults)
   local limit = run.times.tests_quorum and quorum_limit(d, run.cluster.timeout)
-  local checks = limit and (d.bundled and "linearizable(), majority_serves { within = %g }, catches_up { within = %g }"
-      or "linearizable(), majority_serves { within = %g, optional = true }"):format(limit, limit)
+  local checks = limit and (d.bundled and "%s, majority_serves { within = %g }, catches_up { within = %g }"
+      or "%s, majority_serves { within = %g, optional = true }")
+      :format(run.workload.simple and "linearizable()" or workload, limit, limit)
     or run.theme.procedure and run.theme.procedure.checks or checks_of_quiet_time(d, run, time, has_faults)
   return checks and "  checks = { " .. checks .. " },\n" or ""
 end
@@ -252,7 +274,8 @@ local TEMPLATE = [[
 --| - an [operator procedure](faults.md#what-operators-do): 1 `small` run in 5; for a bundled protocol, 1 in 13, of
 --|   which a third restore a backup.
 --| - as many [twins](../guides/byzantine.md) as the target tolerates, in addition to the other faults: 1 run in 2. For
---|   a third-party system, that run is `small`.
+--|   a third-party system, that run is `small`. PBFT in the simulator has them in 1 run in 3, and as many liars in
+--|   1 run in 2. Half of those lie to the end, while the other nodes must serve requests and catch up.
 --| - repeated elections, while late messages from earlier terms keep arriving: 1 run in 8.
 --| - only a quorum is healed, as in TigerBeetle's simulator: 1 run in 8 of a bundled protocol. The quorum must serve
 --|   requests within 40 election timeouts, which exposes livelocks.
@@ -293,7 +316,7 @@ local function for_cluster(d, own_settings, varied, only_printed)
   local size = d:use((d.bundled or offer.twins > 0 and not given "size") and choose_size(d, offer.twins) or first_size)
 
   -- The workload, the theme, the load and the times.
-  local turn = workloads.choose(d, size.name, only_printed)
+  local turn = workloads.choose(d:with { honest_bundled = d.bundled and offer.liars == 0 }, size.name, only_printed)
   local theme = choose_theme(d, varied, size, cluster, parts, offer, turn.row)
   local load = workloads.choose_load(d, size, cluster, theme)
   local times = size.dense and plan_dense_times(d, size, cluster.timeout, offer, theme.workload, load)
@@ -313,7 +336,7 @@ local function for_cluster(d, own_settings, varied, only_printed)
   local workload = workloads.write(d, run, time, nemeses.tags)
   local settle = param("settle", Draw.settle_time(cluster.timeout, time, d.stated.recovery))
   local clock_faults = schedules.clock_faults(d, run)
-  local checks = checks_of(d, run, time, #nemeses + #region_faults + #changes + #clock_faults > 0)
+  local checks = checks_of(d, run, workload, time, #nemeses + #region_faults + #changes + #clock_faults > 0)
 
   return TEMPLATE:format(turn.comment, cluster.nodes, slots, time, settle, Draw.field("min_ops", 1),
     start_and_stop(d, times.is_early, nemeses.tags) .. cluster_settings .. own_settings, client, network, workload,

@@ -69,7 +69,7 @@ function schedules.choose_pool(d, run)
   local offer, faults = run.offer, run.offer.faults
   local function keep(condition) faults = where(faults, condition) end
   -- A node that is lost and the faulty minority could be a majority.
-  local needs_all = run.times.tests_quorum or run.theme.procedure or offer.twins > 0
+  local needs_all = run.times.tests_quorum or run.theme.procedure or offer.byzantine
   if needs_all then keep(function(row) return not (row.lasting or row.loses_data) end) end
   -- A node needs the others to get its data back. So such a run destroys no node, and changes no members.
   local loses_data = d.any_fault and #where(faults, function(row) return row.loses_data end) > 0
@@ -86,7 +86,7 @@ end
 local function nemesis_count(d, run, faults)
   if #faults == 0 or run.theme.procedure and run.theme.procedure.alone then return 0 end
   if run.theme.elections then return pick(0, 0, 0, 1) end
-  if run.times.faults_end then return pick(0, 1, 2) end
+  if run.times.faults_end then return run.offer.byzantine and pick(1, 2, 3) or pick(0, 1, 2) end
   if run.load.single_fault then return 1 end
   -- An operation of several steps needs some time between the faults, or none of its kind succeeds.
   if run.size.dense then return run.workload.simple and pick(1, 2, 2, 3, 3) or pick(1, 1, 1, 2) end
@@ -123,13 +123,16 @@ function schedules.add_faults(d, run, pool, out)
   end
 end
 
--- The same nodes get twins again and again. A second nemesis changes who reaches them while they run.
-function schedules.add_twins(d, run, out)
+local function faulty_nodes(run, count)
   local nodes = {}
   for node = 1, run.cluster.nodes do nodes[node] = node end
   if chance(0.4) then nodes = shuffle(nodes) end -- otherwise the first ones, which lead first if leaders take turns
-  local faulty = table.concat(nodes, ", ", 1, math.min(run.offer.twins, run.cluster.nodes))
-  local twin = code("process.twin({ %s }, { clients = %s%s%s%s })", faulty,
+  return table.concat(nodes, ", ", 1, math.min(count, run.cluster.nodes))
+end
+
+-- The same nodes get twins again and again. A second nemesis changes who reaches them while they run.
+function schedules.add_twins(d, run, out)
+  local twin = code("process.twin({ %s }, { clients = %s%s%s%s })", faulty_nodes(run, run.offer.twins),
     either(0.5, 0.5, 0.5, 0, 1, '"both"'), either("", "", "", ', both = "random"', ', both = "all"'),
     d.stated.prepares and "" or either("", "", "", ", empty = true"),
     d.bundled and not d.bundled_process and either("", "", ", lies = true", ', ignores = "random"') or "")
@@ -138,6 +141,14 @@ function schedules.add_twins(d, run, out)
     or timed(0.2, 2, 10, 20) -- a process must boot, and its peers must connect again
   out:add_every(twin, run.times.calm, until_faults_end(run, schedule))
   if chance(0.5) then out:add_every(twin, run.times.calm, schedules.any(run, true)) end
+end
+
+-- The liars get new rules now and then. For a test of liveness, they are the faulty minority, and keep to the same.
+function schedules.add_liars(d, run, out)
+  local lie = code("process.lie { %s }", faulty_nodes(run, run.offer.liars))
+  d:use(run.offer.named.lie)
+  out:add_every(lie, run.times.calm,
+    run.times.tests_quorum and schedules.to_the_end or pick(timed(0, 1, 4, 20), timed(0, 1, 1, 6)))
 end
 
 -- One election after another while messages are late, so that those of earlier terms keep arriving.

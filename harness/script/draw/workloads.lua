@@ -17,12 +17,13 @@ local workloads = {}
 local stopped_time, gaps = { stall = true, pause = true, clock = true }, { absence = true }
 
 -- Simple workloads are cheap, and find most bugs of a protocol. A product has far more code for leases and watches.
+-- And what a liar can do depends on what the messages and the store hold.
 local rows = {
   { name = "tests", weight = 16, needs = "tests", sequential = true, forms = { "tests {}" } },
-  { name = "register", weight = 8, weight_if = { bundled = 40 }, needs = "read write", simple = true, sequential = true,
-    closed_loop = true, forms = {
+  { name = "register", weight = 8, weight_if = { honest_bundled = 40 }, needs = "read write", simple = true,
+    sequential = true, closed_loop = true, forms = {
     code("register { %s, keys = %s, mix = { %s }%s }", load, keys, word "mix", word "values") } },
-  { name = "append", weight_if = { bundled = 8 }, needs = "read append", simple = true, sequential = true,
+  { name = "append", weight_if = { honest_bundled = 8 }, needs = "read append", simple = true, sequential = true,
     closed_loop = true, forms = { code("append { %s, keys = %s }", load, keys) } },
   { name = "counter", needs = "read add", closed_loop = true, forms = { code("counter { %s }", load) } },
   { name = "set", needs = "read set-add", closed_loop = true, forms = { code("set { %s, keys = %s }", load, keys) } },

@@ -127,6 +127,7 @@ static int given_text(lua_State *L) {
  *| - `"new_address"`: `process.move` works on some of its nodes.
  *| - `"twins"`: `process.twin` works, whether or not the target tolerates it.
  *| - `"lies"`: its option `lies` works, too.
+ *| - `"liars"`: `process.lie` works, whether or not the target tolerates it.
  *| - `"slow_minority"`: its writes need not wait for a slow follower.
  *| - `"follower_reads"`: nodes other than the leader serve reads.
  *| - `"membership"`: it supports membership changes.

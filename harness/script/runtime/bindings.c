@@ -8,6 +8,7 @@
 
 #include "base/cluster/service_sets.h"
 #include "base/lua/inherit.h"
+#include "targets/protocols/layout.h"
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
 
@@ -557,6 +558,7 @@ static int core_node_status(lua_State *L) {
     set_boolean(L, "paused", status.paused);
     if (twins_originals(&w->activity.twins) >> node_argument(L, 1) & 1)
         set_integer(L, "twin", w->activity.twins.partner[node_argument(L, 1)] + 1);
+    if (world_is_byzantine(w, node_argument(L, 1))) set_boolean(L, "byzantine", true);
     if (status.completed) set_boolean(L, "completed", true);
     if (status.kind) set_string(L, "kind", status.kind);
     bool is_silent = status.opaque && status.seen.has_answered && !status.seen.role_seen;
@@ -630,6 +632,30 @@ static int core_byzantine_max(lua_State *L) {
     return 2;
 }
 
+/* message_kinds(): returns the messages that a node can lie about, each with its `name` and the names of its `fields`,
+ * and the number of clients. A checksum is left out, since it follows its payload. */
+static int core_message_kinds(lua_State *L) {
+    const struct script *s = script_of(L);
+    lua_newtable(L);
+    for (uint8_t kind = 0; s->scenario.target && kind < MESSAGE_KINDS_MAX; kind++) {
+        struct message_layout layout;
+        const char *name = target_message_kind(s->scenario.target, kind, &layout);
+        if (!name) continue;
+        lua_newtable(L);
+        set_string(L, "name", name);
+        lua_newtable(L);
+        for (const struct field_position *f = layout.fields; f < layout.fields + layout.count; f++) {
+            if (f->type == FIELD_CHECKSUM) continue;
+            lua_pushstring(L, f->name);
+            append_top(L);
+        }
+        lua_setfield(L, -2, "fields");
+        append_top(L);
+    }
+    lua_pushinteger(L, s->scenario.world.clients);
+    return 2;
+}
+
 /* majority(voters): returns the size of a majority of so many voters, and that of the largest minority. */
 static int core_majority(lua_State *L) {
     lua_Integer voters = luaL_checkinteger(L, 1), majority = quorum_size((uint32_t)voters, 0);
@@ -661,6 +687,7 @@ void core_open(lua_State *L) {
                                          {"member_nodes", core_member_nodes},
                                          {"fixed", core_fixed},
                                          {"byzantine_max", core_byzantine_max},
+                                         {"message_kinds", core_message_kinds},
                                          {"majority", core_majority},
                                          {"survives", core_survives},
                                          {"contains", core_list_contains},

@@ -81,10 +81,17 @@ static uint32_t changed_places(const struct plan *p) {
     return mask;
 }
 
+static bool has_byzantine_nodes(const struct plan *p) {
+    for (const struct journal_event *e = p->events; e < plan_events_end(p); e++)
+        if (e->spec.kind == FAULT_LIE) return true;
+    return p->world.twins;
+}
+
 static uint32_t count_founder_pairs(const struct plan *p) {
     if (target_of(p->origin->options.target)->services.count) return 0; /* the target fixes their nodes */
-    /* A smaller cluster tolerates fewer twins, so it could fail without the bug. */
-    if (p->world.twins && target_byzantine_max(target_of(p->origin->options.target), plan_founders(p))) return 0;
+    /* A smaller cluster tolerates fewer Byzantine nodes, so it could fail without the bug. */
+    if (has_byzantine_nodes(p) && target_byzantine_max(target_of(p->origin->options.target), plan_founders(p)))
+        return 0;
     return plan_is_standalone(p) && plan_founders(p) > FOUNDERS_MIN ? plan_founders(p) * plan_founders(p) : 0;
 }
 

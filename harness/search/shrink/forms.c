@@ -16,7 +16,8 @@ static const uint32_t recipes[] = {0, PACE, PACE | BY_ROLE, PACE | BY_ROLE | LOA
 
 /* A correct system survives these on any node. It need not survive, for example, damaged disks on two nodes. */
 static bool fits_any_node(const struct fault_spec *s) {
-    if (s->kind == FAULT_MEMBERS || s->kind == FAULT_TWIN || s->kind == FAULT_CLOCK) return false;
+    if (s->kind == FAULT_MEMBERS || s->kind == FAULT_TWIN || s->kind == FAULT_LIE || s->kind == FAULT_CLOCK)
+        return false;
     return !s->kill.forever && !s->kill.wipe && !s->kill.heir && !*s->settings && !disk_crash_damages(&s->crash) &&
            !s->crash.restore && !s->crash.restore_from && !s->disk.sync_lie_ppm && !s->disk.read_rot_ppm;
 }

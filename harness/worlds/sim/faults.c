@@ -118,7 +118,9 @@ uint32_t sim_fault_begin(struct world *w, const struct fault_spec *spec, struct 
         error_set(e, "the simulator needs a clock drift between -500000 and 500000 ppm, not %d", spec->clock.drift_ppm);
         return 0;
     }
+    if (spec->kind == FAULT_LIE && lies_check_rule(s, spec, e)) return 0;
     uint32_t id = faults_begin(&s->faults, spec, e);
+    if (id && spec->kind == FAULT_LIE) lies_add_liars(s, spec->nodes);
     if (id) sim_hash_word(s, hash_mix(id, spec->kind));
     return id;
 }

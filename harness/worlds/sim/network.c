@@ -90,12 +90,18 @@ static void corrupt_frame(struct sim *s, struct frame *f) {
     f->data[bit / 8] ^= (uint8_t)(1u << (bit % 8));
 }
 
-uint32_t frame_copy(struct sim *s, uint32_t id) {
-    uint32_t copy = frame_new(s, bytes_of(s->frames[id].data, s->frames[id].size));
+uint32_t frame_like(struct sim *s, uint32_t id, struct bytes bytes) {
+    uint32_t copy = frame_new(s, bytes);
     struct frame fresh = s->frames[copy];
     s->frames[copy] = s->frames[id];
     s->frames[copy].data = fresh.data;
     s->frames[copy].capacity = fresh.capacity;
+    s->frames[copy].size = fresh.size;
+    return copy;
+}
+
+uint32_t frame_copy(struct sim *s, uint32_t id) {
+    uint32_t copy = frame_like(s, id, bytes_of(s->frames[id].data, s->frames[id].size));
     s->frames[copy].duplicate = true;
     return copy;
 }
@@ -135,7 +141,7 @@ bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind) {
     const struct sim_link *l = link_of(s, from, to);
     if (!l->faults || !l->condition.cut || l->condition.hold || s->faults.aims || world_is_traced(&s->world))
         return false;
-    if (s->world.activity.twins.faulty) return false; /* the message may take the link to a twin */
+    if (world_byzantine_slots(&s->world)) return false; /* a twin may get the message, and a liar remembers it */
     link_random(s, from, to, kind); /* advances the stream like transmit_frame, so later draws are the same */
     count_loss(s, from, to);
     return true;
@@ -200,8 +206,8 @@ ALWAYS_INLINE void network_send_direct(struct sim *s, uint32_t id) {
 }
 
 ALWAYS_INLINE void network_send(struct sim *s, uint32_t id) {
-    if (s->world.activity.twins.faulty)
-        sim_send_to_copies(s, id);
+    if (world_byzantine_slots(&s->world))
+        lies_send(s, id);
     else
         network_send_direct(s, id);
 }

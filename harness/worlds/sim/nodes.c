@@ -57,7 +57,8 @@ static struct config replica_config(const struct sim *s, uint8_t id) {
                             .snapshot_entries = snapshot,
                             .snapshot_trailing = snapshot / 4,
                             .snapshot_bytes = c->snapshot_bytes,
-                            .quota_bytes = KV_QUOTA_BYTES,
+                            .quota_bytes = c->quota_bytes ? c->quota_bytes : KV_QUOTA_BYTES,
+                            .store = c->store,
                             .limits = replica_limits(s, c->message_bytes, entries)};
     memcpy(config.settings, s->settings, sizeof s->settings);
     return config;

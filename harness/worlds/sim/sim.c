@@ -228,6 +228,7 @@ static void sim_free(struct world *w) {
     oracle_free(s->oracle);
     map64_free(&s->reads.arrival_of);
     heap_free(&s->heap);
+    lies_forget(s);
     free(s->statements);
     free(s->paths.waits);
     free(w->activity.disks.list);
@@ -339,6 +340,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     prng_seed(&s->boot_prng, c->seed, STREAM_BOOT);
     s->free_wakes_count = 0;
     for (uint32_t i = s->wakes_capacity; i-- > 0;) s->free_wakes[s->free_wakes_count++] = i;
+    lies_forget(s);
     free(s->statements);
     s->statements = NULL;
     sim_faults_reset(s);

@@ -8,6 +8,7 @@
  *   faults.c          what faults do to links, processes, clocks and disks
  *   change_members.c  nodes that join and leave, and requests for changes of the members
  *   twins.c           second copies of nodes
+ *   lies.c            which messages a node lies about; falsify.c changes their bytes
  *   trace.c           events as text, as notes and as captured frames
  *   oracle.c          the invariants */
 #pragma once
@@ -200,6 +201,7 @@ struct sim {
     struct critical_paths paths;
     struct faults faults;
     struct statements *statements; /* of the nodes with twins; NULL before the run's first twin */
+    struct liar *liars[NODES_MAX]; /* NULL until the node lies */
     struct oracle *oracle;
     struct reads_observed reads;    /* its observer is NULL if this run has no such invariants */
     struct capture *capture;        /* NULL without --pcap */
@@ -300,6 +302,7 @@ void network_refresh(struct sim *s, const uint32_t *links);
 /* Returns true if the link is cut. The message has then been counted as lost, so the caller need not create a frame. */
 bool network_drops(struct sim *s, uint8_t from, uint8_t to, uint8_t kind);
 uint32_t frame_copy(struct sim *s, uint32_t frame);
+uint32_t frame_like(struct sim *s, uint32_t frame, struct bytes bytes); /* a copy with other contents */
 uint32_t frame_new(struct sim *s, struct bytes bytes);
 void network_send(struct sim *s, uint32_t frame);        /* takes ownership of the frame */
 void network_send_direct(struct sim *s, uint32_t frame); /* the same, but `to` is a slot and not an identity */
@@ -353,9 +356,18 @@ void members_request_text(const struct frame *f, char *out, size_t size);
 /* twins.c */
 int sim_start_twin(void *sim, uint8_t slot, bool is_empty, struct error *e);
 void sim_stop_twin(void *sim, uint8_t slot);
-void sim_send_to_copies(struct sim *s, uint32_t frame); /* network_send for a run that has had a twin */
+void sim_send_to_copies(struct sim *s, uint32_t frame); /* network_send_direct for a run that may have twins */
 
-/* trace.c. Except for frame_name, call these only while tracing is on. */
+/* lies.c */
+int lies_check_rule(const struct sim *s, const struct fault_spec *spec, struct error *e);
+void lies_add_liars(struct sim *s, uint32_t nodes);
+void lies_send(struct sim *s, uint32_t frame); /* network_send for a run that has Byzantine nodes */
+void lies_forget(struct sim *s);
+
+/* trace.c. Except for the first three, call these only while tracing is on. */
+enum { ENDPOINT_NAME_MAX = 24 };
+void endpoint_name(const struct sim *s, uint8_t endpoint, uint32_t client, char out[ENDPOINT_NAME_MAX]);
+void frame_text(const struct sim *s, const struct frame *f, char *out, size_t size);
 void frame_name(const struct sim *s, const struct frame *f, char name[MESSAGE_NAME_MAX]);
 void trace_node(struct sim *s, enum note_kind kind, uint8_t node, const char *format, ...) PRINTF_LIKE(4, 5);
 void trace_input(const struct sim_node *n, enum trace_step step, uint64_t began_ns, const char *text);

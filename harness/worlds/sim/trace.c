@@ -95,7 +95,7 @@ void trace_durable(const struct sim_node *n, uint64_t written) {
 }
 
 struct frame_description {
-    char from[24], to[24], text[200];
+    char from[ENDPOINT_NAME_MAX], to[ENDPOINT_NAME_MAX], text[200];
 };
 
 /* Names the client of an operation, or the client in `slot` if the history lacks the operation. */
@@ -104,16 +104,17 @@ static struct client_label name_of_client(const struct sim *s, uint32_t op, uint
     return client_name(h, op < h->count ? h->process[op] : slot);
 }
 
-static void endpoint_name(const struct sim *s, uint8_t endpoint, uint32_t client, char out[24]) {
+void endpoint_name(const struct sim *s, uint8_t endpoint, uint32_t client, char out[ENDPOINT_NAME_MAX]) {
     if (is_client(s, endpoint) && client == OPERATOR)
-        snprintf(out, 24, "operator");
+        snprintf(out, ENDPOINT_NAME_MAX, "operator");
     else if (is_client(s, endpoint))
-        snprintf(out, 24, "client %.16s", name_of_client(s, s->clients[client].slot.client.op, client).text);
+        snprintf(out, ENDPOINT_NAME_MAX, "client %.16s",
+                 name_of_client(s, s->clients[client].slot.client.op, client).text);
     else
-        snprintf(out, 24, "n%u", endpoint + 1u);
+        snprintf(out, ENDPOINT_NAME_MAX, "n%u", endpoint + 1u);
 }
 
-static void frame_text(const struct sim *s, const struct frame *f, char *out, size_t size) {
+void frame_text(const struct sim *s, const struct frame *f, char *out, size_t size) {
     struct kv_command c;
     if (f->kind)
         s->protocol->describe(bytes_of(f->data, f->size), out, size);

@@ -81,6 +81,10 @@ static void watch_for_conflict(struct sim *s, const struct frame *f) {
 }
 
 void sim_send_to_copies(struct sim *s, uint32_t id) {
+    if (!s->world.activity.twins.faulty) {
+        network_send_direct(s, id);
+        return;
+    }
     const struct frame *f = &s->frames[id];
     uint32_t receivers = twins_receivers(&s->world.activity.twins, f->from, f->to, f->client);
     if (!receivers) {
@@ -90,7 +94,7 @@ void sim_send_to_copies(struct sim *s, uint32_t id) {
 
     if (is_client(s, f->to) && s->world.activity.twins.routes[world_identity(&s->world, f->from)].lies)
         falsify_result(&s->frames[id]);
-    if (f->kind && world_is_byzantine(&s->world, f->from)) watch_for_conflict(s, f);
+    if (f->kind && twins_is_faulty(&s->world.activity.twins, f->from)) watch_for_conflict(s, f);
     world_count_if_twin(&s->world, f->from);
     EACH_PLACE(to, receivers) {
         uint32_t copy = receivers >> to > 1 ? frame_copy(s, id) : id;

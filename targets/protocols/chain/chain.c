@@ -253,5 +253,6 @@ const struct protocol chain_protocol = {
     .end_turn = chain_end_turn,
     .describe = chain_message_describe,
     .message_names = chain_message_names,
+    .lay_out = chain_message_lay_out,
     LOG_PROTOCOL_FUNCTIONS,
 };

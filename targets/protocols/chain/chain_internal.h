@@ -156,4 +156,5 @@ static inline struct batch chain_batch(const struct chain_message *m) {
     return (struct batch){m->index, m->log_epoch, m->entries, m->data};
 }
 extern const char *const chain_message_names[MESSAGE_KINDS_MAX];
+bool chain_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t chain_message_describe(struct bytes message, char *out, size_t capacity);

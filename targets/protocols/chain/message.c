@@ -21,14 +21,14 @@ static bool order_unpack(uint64_t packed, struct order *o) {
 }
 
 /* A field of messages.def that is coded as order_pack returns it. */
-#define ORDER(member) {(has_order = true, &packed), sizeof packed},
+#define ORDER(member) {(has_order = true, &packed), sizeof packed, FIELD_NUMBER, #member},
 
 CODEC code(struct codec *c, struct chain_message *m) {
     bool has_order = false;
     uint64_t packed = c->reads ? 0 : order_pack(&m->order);
     code_u8(c, &m->kind);
-    code_flags(c, &m->pre_vote, &m->success, &m->failed, &m->wants_ack, &m->last, &m->lease);
-    code_u64(c, &m->epoch);
+    CODE_FLAGS(FLAG(pre_vote) FLAG(success) FLAG(failed) FLAG(wants_ack) FLAG(last) FLAG(lease));
+    CODE_FIELDS(U64(epoch));
     switch (m->kind) {
 #define MESSAGE MESSAGE_CASE
 #include "targets/protocols/chain/messages.def"
@@ -53,6 +53,13 @@ bool chain_message_decode(struct bytes b, struct chain_message *m) {
     if (m->kind == CHAIN_SNAPSHOT) return m->index > 0 && m->log_epoch > 0 && m->log_epoch <= m->epoch;
     struct batch batch = chain_batch(m);
     return m->kind != CHAIN_UPDATE || batch_is_valid(&batch, m->epoch);
+}
+
+bool chain_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
+    struct chain_message m = {0};
+    struct codec c = layout_reader(b, out);
+    code(&c, &m);
+    return chain_message_decode(b, &m);
 }
 
 const char *const chain_message_names[MESSAGE_KINDS_MAX] = {

@@ -401,6 +401,7 @@ const struct protocol epaxos_protocol = {
     .end_turn = end_turn,
     .describe = epaxos_message_describe,
     .message_names = epaxos_message_names,
+    .lay_out = epaxos_message_lay_out,
     .allows_replica_sessions = allows_replica_sessions,
     PROTOCOL_FUNCTIONS,
 };

@@ -197,6 +197,7 @@ static inline bool epaxos_is_unsure(const struct epaxos *e) {
 
 /* message.c */
 extern const char *const epaxos_message_names[MESSAGE_KINDS_MAX];
+bool epaxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t epaxos_message_describe(struct bytes message, char *out, size_t capacity);
 size_t epaxos_header_bytes_max(const struct config *c); /* with the size in front of it */
 size_t epaxos_header_encode(const struct epaxos *e, uint8_t *out, size_t capacity);

@@ -6,12 +6,12 @@
 /* The groups of fields in messages.def. */
 #define ID(member) U8(member.replica) U32(member.number)
 #define ATTRIBUTES(member) U64(member.seq) PER_NODE(member.deps)
-#define COMMAND(member) U8(entry_kind) BYTES(member)
+#define COMMAND(member) U8(entry_kind) REQUESTS(member)
 
 CODEC code_message(struct codec *c, struct epaxos_message *m, uint8_t nodes) {
     code_u8(c, &m->kind);
-    code_flags(c, &m->original, &m->refused, &m->conflict, &m->committed, &m->outvoted, &m->last, &m->executed,
-               &m->at.has_weak);
+    CODE_FLAGS(FLAG(original) FLAG(refused) FLAG(conflict) FLAG(committed) FLAG(outvoted) FLAG(last) FLAG(executed)
+                   FLAG(at.has_weak));
     if (m->at.has_weak) code_numbers(c, m->at.weak, nodes);
     switch (m->kind) {
 #define MESSAGE MESSAGE_CASE
@@ -63,6 +63,13 @@ static uint8_t nodes_of(struct bytes message) {
     for (uint8_t nodes = 1; nodes <= MEMBERS_MAX; nodes++)
         if (epaxos_message_decode(message, nodes, &m)) return nodes;
     return 0;
+}
+
+bool epaxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
+    struct epaxos_message m = {0};
+    struct codec c = layout_reader(b, out);
+    code_message(&c, &m, nodes);
+    return epaxos_message_decode(b, nodes, &m);
 }
 
 const char *const epaxos_message_names[MESSAGE_KINDS_MAX] = {

@@ -5,8 +5,8 @@
 
 CODEC code(struct codec *c, struct multipaxos_message *m) {
     code_u8(c, &m->kind);
-    code_flags(c, &m->canvass, &m->handover, &m->success, &m->last);
-    code_u64(c, &m->ballot);
+    CODE_FLAGS(FLAG(canvass) FLAG(handover) FLAG(success) FLAG(last));
+    CODE_FIELDS(U64(ballot));
     switch (m->kind) {
 #define MESSAGE MESSAGE_CASE
 #include "targets/protocols/multipaxos/messages.def"
@@ -88,6 +88,13 @@ static void describe_configurations(const struct multipaxos_message *m, struct t
         text_add(t, members_text(&members, text));
         text_add(t, ")");
     }
+}
+
+bool multipaxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
+    struct multipaxos_message m = {0};
+    struct codec c = layout_reader(b, out);
+    code(&c, &m);
+    return multipaxos_decode(b, &m);
 }
 
 const char *const multipaxos_message_names[MESSAGE_KINDS_MAX] = {

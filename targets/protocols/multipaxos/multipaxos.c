@@ -322,5 +322,6 @@ const struct protocol multipaxos_protocol = {
     .change = mp_change,
     .describe = multipaxos_describe,
     .message_names = multipaxos_message_names,
+    .lay_out = multipaxos_message_lay_out,
     PROTOCOL_FUNCTIONS,
 };

@@ -145,4 +145,5 @@ const struct members *mp_members(const void *state, uint64_t *index, bool *commi
 
 /* message.c */
 extern const char *const multipaxos_message_names[MESSAGE_KINDS_MAX];
+bool multipaxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t multipaxos_describe(struct bytes message, char *out, size_t capacity);

@@ -5,9 +5,8 @@
 
 CODEC code(struct codec *c, struct paxos_message *m) {
     code_u8(c, &m->kind);
-    code_flags(c, &m->success, &m->last);
-    code_u8(c, &m->value_kind);
-    code_u64(c, &m->slot);
+    CODE_FLAGS(FLAG(success) FLAG(last));
+    CODE_FIELDS(U8(value_kind) U64(slot));
     switch (m->kind) {
 #define MESSAGE MESSAGE_CASE
 #include "targets/protocols/paxos/messages.def"
@@ -66,6 +65,13 @@ bool paxos_decode(struct bytes b, struct paxos_message *m) {
     case PAXOS_SNAPSHOT: return m->slot > 0;
     default: return true;
     }
+}
+
+bool paxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
+    struct paxos_message m = {0};
+    struct codec c = layout_reader(b, out);
+    code(&c, &m);
+    return paxos_decode(b, &m);
 }
 
 const char *const paxos_message_names[MESSAGE_KINDS_MAX] = {

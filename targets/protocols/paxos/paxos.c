@@ -199,5 +199,6 @@ const struct protocol paxos_protocol = {
     .end_turn = end_turn,
     .describe = paxos_describe,
     .message_names = paxos_message_names,
+    .lay_out = paxos_message_lay_out,
     PROTOCOL_FUNCTIONS,
 };

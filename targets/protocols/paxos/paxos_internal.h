@@ -135,6 +135,7 @@ void px_on_installed(struct paxos *p, uint64_t index, struct effects *fx);
 
 /* message.c */
 extern const char *const paxos_message_names[MESSAGE_KINDS_MAX];
+bool paxos_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t paxos_describe(struct bytes message, char *out, size_t capacity);
 
 /* reads.c */

@@ -101,10 +101,18 @@ void pbft_advance(struct pbft *p, uint64_t first, uint64_t last, struct effects 
     }
 }
 
+/* Like the other protocols, it has inflight_max messages of data under way. But each batch costs 2n(n - 1) messages, so
+ * beyond the first few, it goes on only while the batches are large. */
+static bool has_room_for_batch(const struct pbft *p) {
+    uint64_t in_flight = p->assigned - p->executed;
+    if (in_flight >= p->c.limits.inflight_max || p->assigned >= p->meta.low + p->window) return false;
+    return in_flight < SMALL_BATCHES_MAX || p->last_batch_was_large;
+}
+
 void pbft_propose(struct pbft *p, struct effects *fx) {
     if (!p->meta.active || !pbft_is_primary(p)) return;
     if (p->assigned < p->executed) p->assigned = p->executed;
-    while (p->assigned < p->executed + BATCHES_IN_FLIGHT_MAX && p->assigned < p->meta.low + p->window) {
+    while (has_room_for_batch(p)) {
         struct bytes batch = pbft_requests_next_batch(p, fx);
         if (!batch.size) return;
         struct pbft_slot *s = pbft_log_slot(p, ++p->assigned);
@@ -114,13 +122,21 @@ void pbft_propose(struct pbft *p, struct effects *fx) {
     }
 }
 
-/* The primary is free to choose only beyond the batches that its view has taken over. */
+/* The primary is free to choose only beyond the batches that its view has taken over.
+ *
+ * A faulty one can make the replica store and vote for one batch for each number of the window. It can send others
+ * another batch, leave gaps, or leave out requests; suspicion.c then ends its view. It can also order an old request
+ * again. That changes no data, because a write has a session. But each copy of an opening takes a session, and
+ * thousands of them between two writes of a client expire that client's. */
 static void on_pre_prepare(struct pbft *p, struct pbft_slot *s, const struct pbft_message *m) {
     if (!p->meta.active || m->sequence <= p->meta.top || !pbft_requests_are_witnessed(p, m->data)) return;
     if (PLANTED_BUG(p, accepts_second_proposal) && s->accepted != m->digest) s->accepted = 0;
     if (!s->accepted) s->proposed = m->digest;
 }
 
+/* PREPARE, COMMIT, EXECUTED: a faulty sender has one vote of each kind in a slot of the window, and each step needs a
+ * correct replica's, too. BATCH: the replica keeps the batch only if it has other reasons to want that digest. It asks
+ * all replicas for a missing batch, so it waits for none in particular. */
 void pbft_agreement_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     bool is_vote = m->kind != PBFT_EXECUTED && m->kind != PBFT_BATCH;
     struct pbft_slot *s = is_vote && m->view != p->meta.view ? NULL : pbft_log_slot(p, m->sequence);
@@ -132,6 +148,7 @@ void pbft_agreement_on_message(struct pbft *p, uint8_t from, const struct pbft_m
     advance(p, s, m, fx);
 }
 
+/* A faulty sender gets one batch. The replica stores nothing. */
 void pbft_agreement_on_fetch(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     struct pbft_slot *s = pbft_log_find(p, m->sequence);
     if (!s || !pbft_log_version(s, m->digest)) return;
@@ -147,7 +164,7 @@ static void execute_batch(struct pbft *p, struct bytes batch, struct effects *fx
     struct entry e = {.index = p->executed, .kind = batch.size ? ENTRY_COMMAND : ENTRY_NOOP};
     if (!batch.size) effect_apply(&e, 0, fx);
     while (pbft_batch_next(&batch, &e.payload)) effect_apply(&e, pbft_requests_on_executed(p, e.payload), fx);
-    p->executed_ns = p->suspicion.progress_ns = p->now;
+    p->last_batch_ns = p->executed_ns = p->suspicion.progress_ns = p->now;
 }
 
 void pbft_execute(struct pbft *p, struct effects *fx) {

@@ -72,22 +72,34 @@ static bool choose_batch(const struct pbft *p, uint32_t senders, const struct cl
     return *digest || unprepared >= p->quorum;
 }
 
+/* Finds the claims about a sequence number. `of` has those about an earlier one, or is zero. */
+static void find_claims(const struct pbft *p, uint32_t senders, uint64_t n, struct claims *of) {
+    EACH_PLACE(i, senders) {
+        const struct pbft_report *r = p->peers[i].report;
+        const struct pbft_claim *c = of[i].end ? of[i].end : r->claims, *end = r->claims + r->count;
+        while (c < end && c->sequence < n) c++;
+        of[i] = (struct claims){c, c, r->low < n};
+        while (of[i].end < end && of[i].end->sequence == n) of[i].end++;
+    }
+}
+
+uint64_t pbft_decide_one(const struct pbft *p, uint32_t senders, uint64_t sequence) {
+    struct claims of[NODES_MAX] = {0};
+    uint64_t digest;
+    find_claims(p, senders, sequence, of);
+    choose_batch(p, senders, of, &digest);
+    return digest;
+}
+
 /* The null requests after the last choice by A are left out: nothing can have committed there, so those sequence
  * numbers are free for new batches. */
 bool pbft_decide(const struct pbft *p, uint32_t senders, struct decision *out) {
-    struct claims of[NODES_MAX];
+    struct claims of[NODES_MAX] = {0};
     if (!choose_checkpoint(p, senders, &out->checkpoint)) return false;
     out->top = out->checkpoint;
-    EACH_PLACE(i, senders) of[i].end = p->peers[i].report->claims;
 
     for (uint64_t n = out->checkpoint + 1, digest; n <= out->checkpoint + p->window; n++) {
-        EACH_PLACE(i, senders) {
-            const struct pbft_report *r = p->peers[i].report;
-            const struct pbft_claim *c = of[i].end, *end = r->claims + r->count;
-            while (c < end && c->sequence < n) c++;
-            of[i] = (struct claims){c, c, r->low < n};
-            while (of[i].end < end && of[i].end->sequence == n) of[i].end++;
-        }
+        find_claims(p, senders, n, of);
         if (!choose_batch(p, senders, of, &digest)) return false;
         if (digest) out->top = n;
         out->digests[n - out->checkpoint - 1] = digest ? digest : pbft_digest(bytes_of(NULL, 0));

@@ -13,7 +13,7 @@
  * 4. In a view change, it reports all that it has prepared and nothing else, and votes in no earlier view again.
  *    Checked by `reports are complete`, `reports are true`, `earlier views are refused`.
  * 5. It leaves out only what a checkpoint of a quorum covers.
- *    Checked by `stable certificate`.
+ *    Checked by `stable certificate`. One that it has fetched is the same as the others have: `equal checkpoints`.
  * 6. A view starts from the reports of a quorum, so it keeps each batch that a quorum has prepared (decision.c).
  *    Checked by `view change quorum`, `views follow the reports`, `later views keep what is committed`.
  * 7. So correct replicas execute the same batches in the same order.
@@ -38,6 +38,7 @@ enum fact {
     REACHED_VIEW,
     LAST_ACCEPTED, /* -> the last view in which any node has accepted the batch */
     REPORTED,      /* -> the view that the node has named in its P */
+    SEAL,          /* -> that of the checkpoint */
 };
 
 struct write {
@@ -192,10 +193,23 @@ static void check_vote(struct observer *o, uint8_t node, uint64_t view, const st
                          node + 1u, U(r->sequence), U(view), mask_count((uint32_t)prepares), o->nodes);
 }
 
+static void check_seal(struct observer *o, uint8_t node, struct bytes data) {
+    struct pbft_checkpoints seals;
+    memcpy(&seals, data.data, sizeof seals);
+    uint64_t *known = put(o, key_of(SEAL, ANY, 0, seals.latest, 0));
+    if (*known && *known != seals.digests[0])
+        invariant_broken(o, "equal checkpoints",
+                         "the checkpoint of n%u at sequence number %llu differs from that of another replica",
+                         node + 1u, U(seals.latest));
+    *known = seals.digests[0];
+}
+
 static void on_append(struct observer *o, uint8_t node, const struct effect *e) {
     struct pbft_node *n = node_of(o, node);
     struct pbft_record r;
-    if (!pbft_record_decode(e->bytes, &r) || r.type == PBFT_STORED) return;
+    if (!pbft_record_decode(e->bytes, &r)) return;
+    if (r.sequence == 0) check_seal(o, node, r.batch);
+    if (r.type == PBFT_STORED) return;
     received(o, node); /* the simulator calls it only after the effects */
     (r.type == PBFT_COMMITTED ? check_committed : check_vote)(o, node, e->term, &r);
     QUEUE_ROOM(n->unsynced, n->first, n->count, n->capacity);

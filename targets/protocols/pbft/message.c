@@ -8,8 +8,8 @@
 
 CODEC code(struct codec *c, struct pbft_message *m) {
     code_u8(c, &m->kind);
-    code_flags(c, &m->last, &m->status.active, &m->status.suspects);
-    code_u64(c, &m->view);
+    CODE_FLAGS(FLAG(last) FLAG(status.active) FLAG(status.suspects));
+    CODE_FIELDS(U64(view));
     switch (m->kind) {
 #define MESSAGE MESSAGE_CASE
 #include "targets/protocols/pbft/messages.def"
@@ -66,10 +66,18 @@ bool pbft_message_decode(struct bytes b, struct pbft_message *m) {
     if (!codec_read_all(&c) || m->view == 0 || all > NUMBER_MAX) return false;
 
     if (m->kind == PBFT_VIEW_CHANGE) return report_is_valid(m->data, m->view);
-    if (m->kind == PBFT_STATUS) return m->data.size == sizeof(struct pbft_checkpoints);
+    if (m->kind == PBFT_STATUS)
+        return m->data.size == sizeof(struct pbft_holdings) || m->data.size == sizeof(struct pbft_checkpoints);
     if (!pbft_has_batch(m->kind)) return true;
     return count_requests(m->data) <= PBFT_BATCH_REQUESTS_MAX &&
            (m->kind == PBFT_REQUEST || m->digest == pbft_digest(m->data));
+}
+
+bool pbft_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
+    struct pbft_message m = {0};
+    struct codec c = layout_reader(b, out);
+    code(&c, &m);
+    return pbft_message_decode(b, &m);
 }
 
 const char *const pbft_message_names[MESSAGE_KINDS_MAX] = {

@@ -70,10 +70,15 @@ static void apply_record(struct pbft *p, struct pbft_slot *s, const struct pbft_
     }
 }
 
-static void write_record(struct pbft *p, struct pbft_slot *s, struct pbft_record r, struct effects *fx) {
+static uint64_t append_record(struct pbft *p, struct pbft_record *r,
+                              struct effects *fx) { /* returns its write number */
     struct codec c = {.out = effects_scratch(fx)};
-    code_record(&c, &r);
-    uint64_t written = effect_append(++p->records, p->meta.view, ENTRY_RECORD, effects_keep(&c.out, fx), fx);
+    code_record(&c, r);
+    return effect_append(++p->records, p->meta.view, ENTRY_RECORD, effects_keep(&c.out, fx), fx);
+}
+
+static void write_record(struct pbft *p, struct pbft_slot *s, struct pbft_record r, struct effects *fx) {
+    uint64_t written = append_record(p, &r, fx);
     if (r.type == PBFT_PRE_PREPARED || r.type == PBFT_PREPARED)
         s->written = written;
     else
@@ -103,9 +108,14 @@ void pbft_log_mark(struct pbft *p, struct pbft_slot *s, enum pbft_record_type ty
     write_record(p, s, (struct pbft_record){(uint8_t)type, (uint8_t)(v - s->versions), s->sequence, digest}, fx);
 }
 
+void pbft_log_write_seals(struct pbft *p, struct effects *fx) {
+    append_record(p, &(struct pbft_record){PBFT_STORED, .batch = bytes_of(&p->seals, sizeof p->seals)}, fx);
+    p->seals_record = p->records;
+}
+
 /* The last record always stays, so that a restart knows where the log continues. */
 uint64_t pbft_log_keep_from(const struct pbft *p) {
-    uint64_t first = p->records ? p->records : 1;
+    uint64_t first = p->seals_record ? p->seals_record : p->records ? p->records : 1;
     for (const struct pbft_slot *s = p->slots; s < p->slots + p->window; s++)
         if (s->sequence > p->meta.low && s->first_record && s->first_record < first) first = s->first_record;
     return first;
@@ -116,6 +126,10 @@ bool pbft_log_recover(struct pbft *p, const struct durable *d) {
         struct pbft_record r;
         if (!pbft_record_decode(d->entries[i].payload, &r) || r.batch.size > pbft_batch_bytes_max(&p->c)) return false;
         p->records = d->entries[i].index;
+        if (r.sequence == 0 && r.batch.size == sizeof p->seals) {
+            memcpy(&p->seals, r.batch.data, sizeof p->seals);
+            p->seals_record = p->records;
+        }
         struct pbft_slot *s = pbft_log_slot(p, r.sequence);
         if (!s) continue;
         if (r.type != PBFT_STORED && s->versions[r.version].digest != r.digest) return false;

@@ -33,5 +33,16 @@ const struct mutant pbft_mutants[] = {
     {"pbft/client-trusts-one-reply", "B12", "anything",
      "has clients that accept the first result, not f + 1 equal ones", PAPER "the client", .client_visible = true,
      .trusts_one_reply = true},
+    {"pbft/false-history", "B13", "anything",
+     "checks a fetched checkpoint only by its state hash, which does not cover the changes that watches read",
+     "harrow 0.5.0", .rules = BROKEN(ignores_seal_hash)},
+    /* It takes three lies that fit together, so only tests/targets/protocols/test_pbft_liars.c shows it. */
+    {"pbft/future-report", "B14", NULL,
+     "keeps a second-hand report for a far view, and then ignores the real reports of that replica", "harrow 0.5.0",
+     .client_visible = true, .rules = BROKEN(keeps_future_report)},
+    {"pbft/full-queue", "B15", "anything", "lets one replica fill the queue of requests with ends of leases",
+     "harrow 0.5.0", .client_visible = true, .rules = BROKEN(unlimited_relays)},
+    {"pbft/endless-transfer", "B16", "anything", "stays with the source of a checkpoint as long as it sends any chunk",
+     "harrow 0.5.0", .client_visible = true, .rules = BROKEN(unpaced_transfer)},
     {.id = NULL},
 };

@@ -56,8 +56,10 @@ static void on_message(struct pbft *p, uint8_t from, struct bytes bytes, struct 
 }
 
 static void on_tick(struct pbft *p, struct effects *fx) {
-    pbft_advance(p, p->executed + 1, p->executed + BATCHES_IN_FLIGHT_MAX, fx); /* fetches missing batches */
+    pbft_advance(p, p->executed + 1, p->executed + FETCHED_BATCHES_MAX, fx); /* fetches missing batches */
+    pbft_view_change_on_tick(p, fx);
     pbft_requests_on_tick(p, fx);
+    pbft_checkpoint_on_tick(p, fx);
     pbft_transfer_on_tick(p, fx);
     pbft_suspicion_on_tick(p);
     pbft_follow_peers(p, fx);
@@ -93,15 +95,18 @@ static void step(void *state, const struct event *ev, struct effects *fx) {
 
 static size_t state_size(const struct config *c) {
     size_t slot_bytes = sizeof(struct pbft_slot) + (size_t)PBFT_VERSIONS * pbft_batch_bytes_max(c);
-    return sizeof(struct pbft) + PBFT_WINDOW_MAX * slot_bytes + c->nodes * sizeof(struct pbft_report) +
+    return sizeof(struct pbft) + PBFT_WINDOW_MAX * slot_bytes + 2u * c->nodes * sizeof(struct pbft_report) +
            c->limits.log_entries_max * sizeof(struct waiting_request) + log_memory(&c->limits);
 }
 
 static void lay_out_memory(struct pbft *p) {
     p->slots = memset(p + 1, 0, p->window * sizeof *p->slots);
     struct pbft_report *reports = (void *)(p->slots + p->window);
-    for (uint8_t i = 0; i < p->c.nodes; i++) p->peers[i].report = &reports[i];
-    p->requests.items = (void *)(reports + p->c.nodes);
+    for (uint8_t i = 0; i < p->c.nodes; i++) {
+        p->peers[i].report = reports++;
+        p->peers[i].later_report = reports++;
+    }
+    p->requests.items = (void *)reports;
     uint8_t *log = (void *)(p->requests.items + p->c.limits.log_entries_max);
     log_init(&p->requests.log, &p->c.limits, log);
     p->batches = log + log_memory(&p->c.limits);
@@ -128,7 +133,8 @@ static void start(void *state, const struct config *c, const struct durable *d, 
         return;
     }
     if (!d->meta.size) pbft_write_meta(p, fx);
-    if (p->executed > p->meta.checkpoints.latest) pbft_checkpoint_add(p, p->executed, fx->snapshot_hash, fx);
+    if (p->executed > p->meta.checkpoints.latest || p->executed > p->seals.latest)
+        pbft_checkpoint_add(p, p->executed, fx->snapshot_hash, fx->snapshot_seal, fx);
     pbft_checkpoint_stabilize(p, fx);
 
     pbft_suspicion_reset(p);
@@ -189,13 +195,13 @@ static const char *check(const void *state) {
 /* The largest step starts a view. For each slot, it writes four records, sends three messages to all and three again.
  * Another step gives up all requests. */
 static uint32_t effects_needed(const struct config *c) {
-    return (PBFT_WINDOW_MAX + 4 * BATCHES_IN_FLIGHT_MAX) * (3u * c->nodes + 7) + c->limits.log_entries_max +
+    return (PBFT_WINDOW_MAX + 4 * c->limits.inflight_max) * (3u * c->nodes + 7) + c->limits.log_entries_max +
            EXECUTED_EFFECTS_MAX + PBFT_BATCH_REQUESTS_MAX;
 }
 
 /* A new batch is built, written and sent. */
 static uint32_t scratch_needed(const struct config *c) {
-    return (3 * BATCHES_IN_FLIGHT_MAX + RESENT_BATCHES_MAX + 8) * c->limits.message_bytes_max +
+    return (3 * c->limits.inflight_max + RESENT_BATCHES_MAX + 8) * c->limits.message_bytes_max +
            (c->nodes + 2u) * (uint32_t)sizeof(struct pbft_report) + PBFT_WINDOW_MAX * 8 * SMALL_BYTES_MAX;
 }
 
@@ -220,7 +226,15 @@ static uint32_t scratch_needed(const struct config *c) {
  *|
  *| A checkpoint follows every `snapshot_entries` batches, and at least every 128. That setting and `message_bytes` must
  *| be the same on all nodes, and after a restart. A view change may send messages of 33 KiB, whatever `message_bytes`
- *| is. The store keeps 8,192 sessions.
+ *| is. The store keeps 8,192 sessions. Like the other protocols, the primary has up to 64 messages of data in flight.
+ *|
+ *| A faulty replica cannot change a result or stop the service. It can slow the service down: it can force a view
+ *| change every 16 election timeouts, delay a transfer of the state by an election timeout for each chunk, and repeat
+ *| old requests, which have no effect but open unused sessions. [`process.lie`](../guides/byzantine.md) tests this.
+ *|
+ *| Replicas of release 0.5.0 do not tolerate all lies, so count them as faulty if a node may lie. An upgraded replica
+ *| checks all of a checkpoint that it fetches, unless f + 1 others are of that release. With fewer, only upgraded
+ *| replicas can vouch for a checkpoint, so one that is far behind needs f + 1 of them to be up.
  *|
  *| Channels and requests are assumed to be authentic, as they are in the simulator. `harrow node` does not authenticate
  *| them, its digests are not cryptographic, and `harrow kv` learns the protocol from the first node that answers. So
@@ -240,5 +254,6 @@ const struct protocol pbft_protocol = {
     .end_turn = end_turn,
     .describe = pbft_message_describe,
     .message_names = pbft_message_names,
+    .lay_out = pbft_message_lay_out,
     PROTOCOL_FUNCTIONS,
 };

@@ -4,7 +4,8 @@
  *     requests.c     the requests that wait, and their batches
  *     agreement.c    pre-prepare, prepare, commit, and execution
  *     message_log.c  what a replica knows about each sequence number, in memory and on disk
- *     checkpoint.c   garbage collection and state transfer
+ *     checkpoint.c   garbage collection
+ *     transfer.c     fetching a checkpoint from another replica
  *     suspicion.c    when to leave a view
  *     view_change.c  how to start the next one; decision.c chooses its batches
  *     status.c       retransmission
@@ -13,9 +14,14 @@
  * sends it, so any number of them may crash. Proactive recovery, tentative execution and the shortcut for reads are
  * left out. Each file names its other differences.
  *
+ * Any field of a message may be a lie. The comment on each handler says what a faulty sender can make the receiver
+ * believe, store or wait for, and what bounds that. One limit is common to all: a message costs its receiver a bounded
+ * amount of work, but only the link limits how many arrive.
+ *
  * Public: the messages and what is on disk, which the invariants read, and the planted bugs. */
 #pragma once
 
+#include "targets/protocols/layout.h"
 #include "targets/protocols/protocol.h"
 
 enum {
@@ -35,6 +41,18 @@ struct pbft_checkpoints { /* the set C */
     uint64_t latest;
     uint64_t digests[PBFT_CHECKPOINTS]; /* of the states at latest, latest - K, ...; 0 if the replica skipped one */
 };
+
+/* The digest of a checkpoint is the store's state hash, which does not cover all of it. So replicas also compare its
+ * struct seal (protocol.h). Release 0.5.0 has no seals, and accepts only a STATUS that ends before them. */
+struct pbft_holdings {
+    struct pbft_checkpoints checkpoints;
+    struct pbft_checkpoints seals; /* in place of the digests; see pbft_seal_word */
+    uint64_t offer_seal;
+};
+static inline uint64_t pbft_seal_word(struct seal s) {
+    return (uint64_t)s.hash << 32 | s.size;
+}
+#define PBFT_KNOWS_SEALS (1u << MEMBERS_MAX) /* in `reports` of a STATUS, where release 0.5.0 ignores it */
 
 struct pbft_status {
     bool active, suspects; /* the sender's view has started; it wants the next one */
@@ -59,7 +77,7 @@ bool pbft_message_decode(struct bytes b, struct pbft_message *m);
 
 /* A batch is a sequence of requests, each with its size in front. The empty batch is the paper's null request. */
 static inline uint64_t pbft_digest(struct bytes b) { /* never 0 */
-    return hash_bytes(b, 0) | 1;
+    return payload_checksum(b);
 }
 
 /* An element of the set Q, and of P unless `prepared` is 0: the last views in which a batch reached these states. */
@@ -86,7 +104,9 @@ struct pbft_meta {
 _Static_assert(sizeof(struct pbft_meta) <= PROTOCOL_META_MAX, "it is written as it is");
 
 enum pbft_record_type { PBFT_STORED, PBFT_PRE_PREPARED, PBFT_PREPARED, PBFT_COMMITTED };
-struct pbft_record { /* of the redo log; the entry's term is the view */
+/* A record of the redo log; the entry's term is the view. One that stores a "batch" for the sequence number 0 has the
+ * seals of the replica's checkpoints. The meta block has no room for them, and release 0.5.0 skips such a record. */
+struct pbft_record {
     uint8_t type, version;
     uint64_t sequence, digest;
     struct bytes batch; /* only with PBFT_STORED */
@@ -100,6 +120,7 @@ static inline uint8_t pbft_primary_of(uint64_t view, uint32_t nodes) { /* n1 has
 struct pbft_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool small_quorum, accepts_second_proposal, ignores_digests, skips_commit_phase, keeps_old_votes, omits_executed,
         takes_first_prepared, hasty_null, trusts_one_peer, stable_alone;
+    bool ignores_seal_hash, keeps_future_report, unlimited_relays, unpaced_transfer;
 };
 
 extern const struct protocol pbft_protocol;

@@ -8,7 +8,8 @@
 
 enum { TIMER_STATUS, TIMER_EXECUTE };
 enum {
-    BATCHES_IN_FLIGHT_MAX = 8,   /* further requests wait, and so form larger batches */
+    SMALL_BATCHES_MAX = 8,       /* in flight; further requests wait, and so form larger batches */
+    FETCHED_BATCHES_MAX = 8,     /* the missing ones that a heartbeat asks for */
     RESENT_BATCHES_MAX = 16,     /* of full size, in answer to one STATUS */
     EXECUTED_EFFECTS_MAX = 4096, /* then execution continues in another step */
     REQUEST_BUCKETS = 1024,
@@ -41,6 +42,9 @@ struct waiting_request {
     uint64_t ordered;  /* the last view in which it was pre-prepared */
     uint64_t since_ns, relayed_ns;
     uint16_t witnesses; /* see requests.c */
+    uint8_t sender;     /* the replica in whose share it is, or NODE_NONE */
+    bool was_relayed;
+    uint32_t cost; /* how much of that share it takes */
 };
 struct request_queue {
     struct log log;                /* of their commands */
@@ -48,17 +52,19 @@ struct request_queue {
     uint64_t buckets[REQUEST_BUCKETS];
     uint64_t next; /* the primary has considered all before this index */
     uint32_t count;
+    uint32_t shares[NODES_MAX]; /* the cost of the requests that are here only on the word of each replica */
+    uint64_t overtaken_ns;      /* when it last dropped a request that the primary had put off; or 0 */
 };
 
 struct pbft_peer { /* this replica is one, too, but has no status */
     uint64_t view;
     struct pbft_status status;
-    struct pbft_checkpoints checkpoints;
+    struct pbft_holdings holdings;
     uint64_t status_ns, resent_ns, resent_up_to;
 
-    struct pbft_report *report; /* its last VIEW_CHANGE */
-    uint64_t report_digest;
-    bool is_first_hand; /* that has come from the peer itself */
+    struct pbft_report *report, *later_report; /* its VIEW_CHANGE for this view, and its last one for a later view */
+    uint64_t report_digest, later_digest;      /* 0 if there is none */
+    bool is_first_hand;                        /* `report` has come from the peer itself */
     uint64_t acks_view;
     struct votes acks; /* the VIEW_CHANGEs that it has acknowledged */
 };
@@ -73,14 +79,18 @@ struct pbft {
 
     struct pbft_meta meta;
     uint64_t meta_written, durable, records;
-    uint64_t assigned, executed; /* the last sequence number in use in this view, and the last one executed */
-    struct pbft_slot *slots;     /* a ring of L */
+    struct pbft_checkpoints seals; /* as in struct pbft_holdings */
+    uint64_t seals_record;         /* the index of the record that has them */
+    uint64_t assigned, executed;   /* the last sequence number in use in this view, and the last one executed */
+    bool last_batch_was_large;
+    struct pbft_slot *slots; /* a ring of L */
     uint8_t *batches;
     struct request_queue requests;
     struct pbft_peer peers[NODES_MAX];
 
     bool has_new_view;
-    struct votes new_view; /* the set V */
+    struct votes new_view;    /* the set V */
+    uint64_t view_checkpoint; /* at which this view has started; 0 if unknown */
     struct suspicion {
         bool now, ever;    /* in this view */
         uint8_t doublings; /* of the timeout */
@@ -91,11 +101,14 @@ struct pbft {
     uint64_t restoring;
     struct transfer {
         struct receiver receiver; /* its index is 0 unless a checkpoint is being fetched */
-        uint64_t digest, answered_ns;
+        uint64_t digest, seal;    /* the seal is 0 if too few replicas have seals */
+        uint64_t answered_ns, deadline_ns;
         uint8_t source;
         struct backoff backoff;
     } transfer;
-    uint64_t executed_ns; /* when it last executed a batch, or knew of none that it lacked */
+    uint8_t pace_doublings; /* of the time that a source may take for each chunk */
+    uint64_t executed_ns;   /* when it last executed a batch, or knew of none that it lacked */
+    uint64_t last_batch_ns; /* when it last executed a batch */
 };
 
 static inline uint8_t pbft_primary(const struct pbft *p) {
@@ -106,6 +119,9 @@ static inline bool pbft_is_primary(const struct pbft *p) {
 }
 static inline bool pbft_hears(const struct pbft *p, uint8_t peer) { /* its status is current */
     return p->now - p->peers[peer].status_ns <= p->c.election_timeout_ns;
+}
+static inline bool pbft_is_recent(const struct pbft *p, uint64_t time_ns) { /* by the standards of a transfer */
+    return p->now - time_ns < CATCH_UP_PATIENCE_TIMEOUTS * p->c.election_timeout_ns;
 }
 static inline uint32_t pbft_batch_bytes_max(const struct config *c) {
     return c->limits.entry_bytes_max + (uint32_t)sizeof(uint32_t);
@@ -118,6 +134,7 @@ void pbft_announce_role(const struct pbft *p, struct effects *fx);
 
 /* message.c */
 extern const char *const pbft_message_names[MESSAGE_KINDS_MAX];
+bool pbft_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t pbft_message_describe(struct bytes message, char *out, size_t capacity);
 bool pbft_has_batch(uint8_t kind);
 bool pbft_batch_next(struct bytes *batch, struct bytes *command); /* consumes one request; false at the end */
@@ -130,6 +147,7 @@ struct bytes pbft_log_batch(const struct pbft *p, struct pbft_slot *s, uint64_t 
 void pbft_log_store(struct pbft *p, struct pbft_slot *s, uint64_t digest, struct bytes batch, struct effects *fx);
 void pbft_log_mark(struct pbft *p, struct pbft_slot *s, enum pbft_record_type type, uint64_t digest,
                    struct effects *fx);
+void pbft_log_write_seals(struct pbft *p, struct effects *fx);
 uint64_t pbft_log_keep_from(const struct pbft *p);
 bool pbft_log_recover(struct pbft *p, const struct durable *d);
 
@@ -156,9 +174,12 @@ void pbft_execute(struct pbft *p, struct effects *fx);
 /* checkpoint.c */
 uint64_t pbft_checkpoint_digest(const struct pbft *p, const struct pbft_checkpoints *c, uint64_t sequence); /* or 0 */
 void pbft_checkpoint_take(struct pbft *p, struct effects *fx);
-void pbft_checkpoint_add(struct pbft *p, uint64_t sequence, uint64_t state_hash, struct effects *fx);
+void pbft_checkpoint_add(struct pbft *p, uint64_t sequence, uint64_t state_hash, struct seal seal, struct effects *fx);
 void pbft_checkpoint_on_durable(struct pbft *p, const struct event *ev, struct effects *fx);
 void pbft_checkpoint_stabilize(struct pbft *p, struct effects *fx);
+void pbft_checkpoint_on_tick(struct pbft *p, struct effects *fx);
+
+/* transfer.c */
 void pbft_transfer_on_tick(struct pbft *p, struct effects *fx);
 void pbft_transfer_on_fetch(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx);
 void pbft_transfer_on_state(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx);
@@ -173,6 +194,7 @@ void pbft_view_change_begin(struct pbft *p, uint64_t view, struct effects *fx);
 void pbft_view_change_report(struct pbft *p, struct effects *fx);
 void pbft_view_change_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx);
 void pbft_view_change_resend(struct pbft *p, uint8_t to, struct effects *fx);
+void pbft_view_change_on_tick(struct pbft *p, struct effects *fx);
 uint16_t pbft_view_change_held(const struct pbft *p);
 void pbft_view_start(struct pbft *p, uint64_t top, struct effects *fx);
 
@@ -181,7 +203,8 @@ struct decision { /* the set X */
     uint64_t checkpoint, top;
     uint64_t digests[PBFT_WINDOW_MAX]; /* for checkpoint + 1 to top */
 };
-bool pbft_decide(const struct pbft *p, uint32_t senders, struct decision *out); /* false: it needs more reports */
+bool pbft_decide(const struct pbft *p, uint32_t senders, struct decision *out);      /* false: it needs more reports */
+uint64_t pbft_decide_one(const struct pbft *p, uint32_t senders, uint64_t sequence); /* by condition A; or 0 */
 
 /* status.c */
 void pbft_status_send(struct pbft *p, struct effects *fx);

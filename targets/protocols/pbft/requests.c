@@ -28,7 +28,13 @@ static bool is_ready(const struct pbft *p, const struct waiting_request *r) {
     return r->digest && mask_count(r->witnesses) >= p->quorum;
 }
 
+static void leave_share(struct request_queue *q, struct waiting_request *r) {
+    if (r->sender != NODE_NONE) q->shares[r->sender] -= r->cost;
+    r->sender = NODE_NONE;
+}
+
 static uint64_t end_request(struct request_queue *q, struct waiting_request *r) {
+    leave_share(q, r);
     r->digest = 0;
     q->count--;
     while (q->log.first <= q->log.last && !request_at(q, q->log.first)->digest) log_compact(&q->log, q->log.first);
@@ -45,26 +51,56 @@ void pbft_requests_give_up(struct pbft *p, uint64_t before_ns, struct effects *f
     while (q->count && request_at(q, q->log.first)->since_ns < before_ns) give_up_oldest(q, fx);
 }
 
-/* Returns NULL if the queue is full. A few old requests must not hold the room of many that have ended. */
+/* The queue is a ring, so its oldest request holds the room of all later ones that have ended. Drops it and returns
+ * true if those are many, or if no client waits for it here. */
+static bool make_room(struct pbft *p, struct effects *fx) {
+    struct request_queue *q = &p->requests;
+    const struct waiting_request *oldest = request_at(q, q->log.first);
+    bool is_hearsay = q->count && oldest->sender != NODE_NONE;
+    if (!is_hearsay && 2 * (uint64_t)q->count >= q->log.last + 1 - q->log.first) return false;
+
+    /* Otherwise a primary that serves the others quickly enough could put off a request unnoticed. */
+    if (oldest->was_relayed && oldest->token && oldest->ordered != p->meta.view) q->overtaken_ns = p->now;
+    give_up_oldest(q, fx);
+    return true;
+}
+
+/* Returns NULL if the queue is full. */
 static struct waiting_request *append(struct pbft *p, struct bytes command, struct effects *fx) {
     struct request_queue *q = &p->requests;
-    while (!log_append(&q->log, 0, ENTRY_COMMAND, 0, command)) {
-        if (2 * (uint64_t)q->count >= q->log.last + 1 - q->log.first) return NULL;
-        give_up_oldest(q, fx);
-    }
+    while (!log_append(&q->log, 0, ENTRY_COMMAND, 0, command))
+        if (!make_room(p, fx)) return NULL;
     uint64_t digest = pbft_digest(command), *bucket = &q->buckets[digest / 2 % REQUEST_BUCKETS];
     struct waiting_request *r = request_at(q, q->log.last);
-    *r = (struct waiting_request){digest, .previous = *bucket, .since_ns = p->now, .relayed_ns = p->now};
+    *r = (struct waiting_request){digest, .previous = *bucket, .since_ns = p->now, .relayed_ns = p->now,
+                                  .sender = NODE_NONE};
     if (!needs_witnesses(p, command)) r->witnesses = mask_of_first(p->c.nodes);
     *bucket = q->log.last;
     q->count++;
     return r;
 }
 
+/* The shares of f faulty replicas together are a quarter of the queue's entries, and of its bytes. */
+static struct waiting_request *append_to_share(struct pbft *p, uint8_t from, struct bytes command, struct effects *fx) {
+    const struct limits *l = &p->c.limits;
+    uint32_t *share = &p->requests.shares[from], cost_min = l->log_bytes_max / l->log_entries_max;
+    if (*share >= l->log_bytes_max / 4 / (p->weak > 1 ? p->weak - 1 : 1)) return NULL;
+    struct waiting_request *r = append(p, command, fx);
+    if (!r) return NULL;
+    r->sender = from;
+    r->cost = command.size > cost_min ? (uint32_t)command.size : cost_min;
+    *share += r->cost;
+    return r;
+}
+
 static struct waiting_request *take(struct pbft *p, uint8_t from, struct bytes command, struct effects *fx) {
+    bool is_own = from == p->c.self || PLANTED_BUG(p, unlimited_relays);
     struct waiting_request *r = find(&p->requests, command);
-    if (!r && !(r = append(p, command, fx))) return NULL;
-    if (!is_ready(p, r)) {
+    if (!r) r = is_own ? append(p, command, fx) : append_to_share(p, from, command, fx);
+    if (!r) return NULL;
+    if (is_own) leave_share(&p->requests, r);
+
+    if (!is_ready(p, r) && !(r->witnesses >> from & 1)) {
         r->since_ns = p->now;
         p->requests.next = 0;
     }
@@ -91,8 +127,12 @@ void pbft_requests_on_propose(struct pbft *p, uint64_t token, struct bytes comma
     relay(p, other_places(&p->c), &batch, fx);
 }
 
+/* A faulty sender can relay old requests, and witness the end of leases that do not exist. Those fill only its own
+ * share of the queue, for at most their lifetime. It is one witness, so it makes nobody wait for the end of a lease.
+ * And only the primary takes a client's request from it, so it cannot give backups a reason to suspect the primary. */
 void pbft_requests_on_relay(struct pbft *p, uint8_t from, struct bytes batch, struct effects *fx) {
-    for (struct bytes command; pbft_batch_next(&batch, &command);) take(p, from, command, fx);
+    for (struct bytes command; pbft_batch_next(&batch, &command);)
+        if (pbft_is_primary(p) || needs_witnesses(p, command)) take(p, from, command, fx);
 }
 
 static bool is_unordered(const struct pbft *p, const struct waiting_request *r) {
@@ -113,7 +153,9 @@ struct bytes pbft_requests_next_batch(struct pbft *p, struct effects *fx) {
     if (q->next < q->log.first) q->next = q->log.first;
     for (uint32_t count = 0; q->next <= q->log.last; q->next++)
         if (is_unordered(p, request_at(q, q->next)) && !pack(p, q->next, &batch, &count)) break;
-    return batch.size ? effects_keep(&batch, fx) : bytes_of(NULL, 0);
+    if (!batch.size) return bytes_of(NULL, 0);
+    p->last_batch_was_large = q->next <= q->log.last || 2 * batch.size > p->c.limits.entry_bytes_max;
+    return effects_keep(&batch, fx);
 }
 
 /* A backup relays what the primary seems to lack, before it blames the primary. If the backup is behind, its requests
@@ -133,6 +175,7 @@ void pbft_requests_on_tick(struct pbft *p, struct effects *fx) {
         if (!is_unordered(p, r) || p->now - r->relayed_ns < pause_ns) continue;
         if (!pack(p, i, &batch, &count)) break;
         r->relayed_ns = p->now;
+        r->was_relayed = true;
     }
     relay(p, 1u << pbft_primary(p), &batch, fx);
 }

@@ -6,7 +6,8 @@
 #include "targets/protocols/pbft/pbft_internal.h"
 
 void pbft_status_send(struct pbft *p, struct effects *fx) {
-    struct pbft_message m = {PBFT_STATUS, .data = bytes_of(&p->meta.checkpoints, sizeof p->meta.checkpoints)};
+    struct pbft_holdings holdings = {p->meta.checkpoints, p->seals, pbft_seal_word(fx->snapshot_seal)};
+    struct pbft_message m = {PBFT_STATUS};
     m.status = (struct pbft_status){.active = p->meta.active,
                                     .suspects = p->suspicion.now,
                                     .executed = p->executed,
@@ -16,9 +17,11 @@ void pbft_status_send(struct pbft *p, struct effects *fx) {
                                     .offer_digest = fx->snapshot_hash | 1,
                                     .restoring = p->restoring,
                                     .stamp = p->now,
-                                    .reports = pbft_view_change_held(p),
+                                    .reports = pbft_view_change_held(p) | PBFT_KNOWS_SEALS,
                                     .period = (uint16_t)p->meta.period};
     EACH_PLACE(i, other_places(&p->c)) {
+        bool knows_seals = p->peers[i].status.reports & PBFT_KNOWS_SEALS;
+        m.data = bytes_of(&holdings, knows_seals ? sizeof holdings : sizeof holdings.checkpoints);
         m.status.echo = p->peers[i].status.stamp;
         pbft_send(p, 1u << i, m, 0, fx);
     }
@@ -68,13 +71,18 @@ static void resend_slots(struct pbft *p, uint8_t to, uint64_t former_high, struc
     }
 }
 
+/* The replica keeps one STATUS for each sender. It believes what has been executed, which checkpoint is true and which
+ * view has started only from f + 1 of them, and discards its log only on the word of 2f + 1. By itself, a faulty sender
+ * can get RESENT_BATCHES_MAX batches and the reports of the view change. For its other claims, see suspicion.c (a later
+ * view), pbft_checkpoint_on_tick (a restore) and must_do_without_seals (an old release). */
 void pbft_status_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     struct pbft_peer *peer = &p->peers[from];
     uint64_t former_high = peer->status.low + p->window;
     peer->view = m->view;
     peer->status = m->status;
     peer->status_ns = p->now;
-    memcpy(&peer->checkpoints, m->data.data, sizeof peer->checkpoints);
+    peer->holdings = (struct pbft_holdings){0};
+    memcpy(&peer->holdings, m->data.data, m->data.size);
     pbft_checkpoint_stabilize(p, fx);
     pbft_follow_peers(p, fx);
 

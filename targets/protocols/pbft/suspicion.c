@@ -40,6 +40,7 @@ void pbft_suspicion_on_tick(struct pbft *p) {
     bool is_stuck = p->now - s->progress_ns > timeout_ns << (s->doublings > 1 ? s->doublings : 1);
     bool is_silent = !pbft_is_primary(p) && p->now - s->heard_ns > timeout_ns;
     bool starves = oldest && p->now - oldest->since_ns > starved_ns;
+    starves |= p->requests.overtaken_ns && p->now - p->requests.overtaken_ns < 2 * timeout_ns;
     bool strands = false;
     EACH_PLACE(i, other_places(&p->c)) strands |= p->peers[i].view > p->meta.view && pbft_hears(p, (uint8_t)i);
     s->now = is_stuck || is_silent || ((starves || strands) && p->now - s->view_ns > starved_ns);

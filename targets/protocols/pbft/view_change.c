@@ -12,8 +12,7 @@
 #include "targets/protocols/pbft/pbft_internal.h"
 
 static uint64_t report_digest(const struct pbft *p, uint32_t origin) { /* 0 if there is none for this view */
-    const struct pbft_peer *peer = &p->peers[origin];
-    return peer->report_digest && peer->report->view == p->meta.view ? peer->report_digest : 0;
+    return p->peers[origin].report_digest;
 }
 
 uint16_t pbft_view_change_held(const struct pbft *p) {
@@ -66,7 +65,25 @@ static void adopt(struct pbft *p, const struct decision *d, struct effects *fx) 
         struct pbft_slot *s = pbft_log_slot(p, n);
         if (s) s->proposed = d->digests[n - d->checkpoint - 1];
     }
+    p->view_checkpoint = d->checkpoint;
     pbft_view_start(p, d->top, fx);
+}
+
+/* The view starts at a checkpoint that f + 1 reports name. But only one of those replicas need be correct, and the
+ * others can neither fetch a checkpoint nor take batches on its word alone. So they agree on the batches before it once
+ * more. These are committed, so condition A (decision.c) can choose nothing else, from whichever reports. */
+void pbft_view_change_on_tick(struct pbft *p, struct effects *fx) {
+    bool is_stuck = p->now - p->suspicion.progress_ns > p->c.election_timeout_ns / 2;
+    if (p->executed >= p->view_checkpoint || !is_stuck) return;
+    uint32_t senders = 0;
+    for (uint8_t i = 0; i < p->c.nodes; i++)
+        if (report_digest(p, i) && p->peers[i].is_first_hand) senders |= 1u << i;
+
+    for (uint64_t n = p->executed + 1; n <= p->view_checkpoint && n <= p->meta.low + p->window; n++) {
+        struct pbft_slot *s = pbft_log_slot(p, n);
+        if (s && !s->proposed) s->proposed = pbft_decide_one(p, senders, n);
+    }
+    pbft_advance(p, p->executed + 1, p->view_checkpoint, fx);
 }
 
 static void try_as_primary(struct pbft *p, struct effects *fx) {
@@ -119,12 +136,28 @@ void pbft_view_change_report(struct pbft *p, struct effects *fx) {
     try_to_start(p, fx);
 }
 
+/* Forgets the reports of earlier views, and takes those for this one that came early. */
+static void renew_reports(struct pbft *p) {
+    for (struct pbft_peer *peer = p->peers; peer < p->peers + p->c.nodes; peer++) {
+        peer->report_digest = 0;
+        if (!peer->later_digest || peer->later_report->view != p->meta.view) continue;
+        struct pbft_report *unused = peer->report;
+        peer->report = peer->later_report;
+        peer->report_digest = peer->later_digest;
+        peer->is_first_hand = true;
+        peer->later_report = unused;
+        peer->later_digest = 0;
+    }
+}
+
 void pbft_view_change_begin(struct pbft *p, uint64_t view, struct effects *fx) {
     assert(view > p->meta.view);
     sometimes(fx, !p->meta.active, "a view was given up before it had started");
     p->meta.view = view;
     p->meta.active = p->has_new_view = false;
     p->new_view = (struct votes){0};
+    p->view_checkpoint = 0;
+    renew_reports(p);
     for (struct pbft_slot *s = p->slots; s < p->slots + p->window; s++) {
         s->proposed = s->accepted = s->fetch_ns = 0;
         if (!PLANTED_BUG(p, keeps_old_votes)) s->prepares = s->commits = (struct votes){0};
@@ -135,18 +168,38 @@ void pbft_view_change_begin(struct pbft *p, uint64_t view, struct effects *fx) {
     pbft_view_change_report(p, fx);
 }
 
-/* Keeps a replica's first report for its latest view, unless the NEW_VIEW names another. */
+/* Keeps a replica's first report for this view, unless the NEW_VIEW names another. It also keeps its first report for
+ * its latest view, but apart, or a faulty replica could withdraw a report on which the NEW_VIEW rests.
+ *
+ * So a faulty sender can make it store two reports of its own, whose claims decision.c doubts. A faulty primary can
+ * also replace the reports of others, but only for its own view, and they count only if f + 1 replicas vouch for
+ * them. */
 static void on_report(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     struct pbft_peer *origin = &p->peers[m->origin];
     uint64_t digest = pbft_digest(m->data);
-    bool is_newer = from == m->origin && (!origin->report_digest || m->view > origin->report->view);
-    if (digest == origin->report_digest || !(is_newer || digest == p->new_view.of[m->origin])) return;
+    bool is_first_hand = from == m->origin, is_named = digest == p->new_view.of[m->origin];
+    bool is_latest = !origin->later_digest || m->view > origin->later_report->view;
+    if (m->view > p->meta.view) {
+        if (!is_latest || !(is_first_hand || (is_named && PLANTED_BUG(p, keeps_future_report)))) return;
+        memcpy(origin->later_report, m->data.data, m->data.size);
+        origin->later_digest = digest;
+        return;
+    }
+
+    bool is_first = is_first_hand && !origin->report_digest && (is_latest || !PLANTED_BUG(p, keeps_future_report));
+    if (digest == origin->report_digest || !(is_first || is_named)) return;
     memcpy(origin->report, m->data.data, m->data.size);
     origin->report_digest = digest;
-    origin->is_first_hand = from == m->origin;
-    if (m->view == p->meta.view && !p->meta.active) acknowledge(p, pbft_primary(p), fx);
+    origin->is_first_hand = is_first_hand;
+    if (!p->meta.active) acknowledge(p, pbft_primary(p), fx);
 }
 
+/* Any of the three messages tells the view of its sender; suspicion.c says what one such claim can do.
+ *
+ * VIEW_CHANGE_ACK: the replica keeps one for each sender. A faulty one can vouch for a false report, but that needs f
+ * more. If it refuses to vouch, the correct replicas are enough.
+ * NEW_VIEW: the replica keeps the first of this view's primary, and makes the decision itself. A faulty primary can
+ * name reports that do not exist or allow no decision. The replica then waits until the view times out. */
 void pbft_view_change_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     struct pbft_peer *peer = &p->peers[from];
     if (m->view < p->meta.view) return;

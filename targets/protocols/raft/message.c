@@ -5,8 +5,8 @@
 
 CODEC code(struct codec *c, struct raft_message *m) {
     code_u8(c, &m->kind);
-    code_flags(c, &m->pre_vote, &m->transfer, &m->success, &m->last);
-    code_u64(c, &m->term);
+    CODE_FLAGS(FLAG(pre_vote) FLAG(transfer) FLAG(success) FLAG(last));
+    CODE_FIELDS(U64(term));
     switch (m->kind) {
 #define MESSAGE MESSAGE_CASE
 #include "targets/protocols/raft/messages.def"
@@ -48,6 +48,13 @@ static void describe_configurations(struct text *t, struct bytes entries) {
         if (m.outgoing) text_number(t, " outgoing=", mask_count(m.outgoing));
         if (m.learners) text_number(t, " learners=", mask_count(m.learners));
     }
+}
+
+bool raft_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
+    struct raft_message m = {0};
+    struct codec c = layout_reader(b, out);
+    code(&c, &m);
+    return raft_message_decode(b, &m);
 }
 
 const char *const raft_message_names[MESSAGE_KINDS_MAX] = {

@@ -253,5 +253,6 @@ const struct protocol raft_protocol = {
     .change = change,
     .describe = raft_message_describe,
     .message_names = raft_message_names,
+    .lay_out = raft_message_lay_out,
     LOG_PROTOCOL_FUNCTIONS,
 };

@@ -104,4 +104,5 @@ static inline struct batch raft_batch(const struct raft_message *m) { /* of an A
     return (struct batch){m->index, m->log_term, m->entries, m->data};
 }
 extern const char *const raft_message_names[MESSAGE_KINDS_MAX];
+bool raft_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t raft_message_describe(struct bytes message, char *out, size_t capacity);

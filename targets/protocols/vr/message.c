@@ -10,8 +10,8 @@ static bool has_batch(uint8_t kind) {
 
 CODEC code(struct codec *c, struct vr_message *m) {
     code_u8(c, &m->kind);
-    code_flags(c, &m->last);
-    code_u64(c, &m->view);
+    CODE_FLAGS(FLAG(last));
+    CODE_FIELDS(U64(view));
     code_u8(c, &m->vector.count);
     if (c->in.failed || m->vector.count > MEMBERS_MAX) return;
     code_numbers(c, m->vector.starts, m->vector.count);
@@ -39,6 +39,13 @@ bool vr_message_decode(struct bytes b, struct vr_message *m) {
     if (m->stamp.view > m->view || m->batch.prev_term > m->view) return false;
     if (m->kind == VR_CHECKPOINT) return m->stamp.op > 0 && m->stamp.view > 0;
     return batch_is_valid(&m->batch, m->view);
+}
+
+bool vr_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
+    struct vr_message m = {0};
+    struct codec c = layout_reader(b, out);
+    code(&c, &m);
+    return vr_message_decode(b, &m);
 }
 
 const char *const vr_message_names[MESSAGE_KINDS_MAX] = {

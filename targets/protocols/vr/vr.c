@@ -249,6 +249,7 @@ const struct protocol vr_protocol = {
     .matched = matched,
     .describe = vr_message_describe,
     .message_names = vr_message_names,
+    .lay_out = vr_message_lay_out,
     .settings = {[VR_SETTING_DISK] = {"disk",
                                       "Whether the log and the view are on disk, or recovered from the other replicas.",
                                       {[VR_DISK_LOG] = {"log"}, [VR_DISK_NONE] = {"none", .forgets = true}}}},

@@ -124,4 +124,5 @@ void vr_recovery_continue(struct vr *v, struct effects *fx); /* a recovering rep
 
 /* message.c */
 extern const char *const vr_message_names[MESSAGE_KINDS_MAX];
+bool vr_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t vr_message_describe(struct bytes message, char *out, size_t capacity);

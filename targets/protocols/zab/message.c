@@ -6,8 +6,8 @@
 
 CODEC code(struct codec *c, struct zab_message *m) {
     code_u8(c, &m->kind);
-    code_flags(c, &m->asks, &m->stands, &m->promised, &m->last, &m->gap, &m->established);
-    code_u64(c, &m->epoch);
+    CODE_FLAGS(FLAG(asks) FLAG(stands) FLAG(promised) FLAG(last) FLAG(gap) FLAG(established));
+    CODE_FIELDS(U64(epoch));
     switch (m->kind) {
 #define MESSAGE MESSAGE_CASE
 #include "targets/protocols/zab/messages.def"
@@ -61,6 +61,13 @@ static void describe_fields(struct text *t, const struct zab_message *m) {
     if (m->offset) text_number(t, " offset=", m->offset);
     if (m->commit) text_number(t, " commit=", m->commit);
     if (m->round) text_number(t, m->kind >= ZAB_SYNC ? " request=" : " round=", m->round);
+}
+
+bool zab_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out) {
+    struct zab_message m = {0};
+    struct codec c = layout_reader(b, out);
+    code(&c, &m);
+    return zab_message_decode(b, &m);
 }
 
 const char *const zab_message_names[MESSAGE_KINDS_MAX] = {

@@ -266,6 +266,7 @@ const struct protocol zab_protocol = {
     .reads_known = 1u << READ_LOG | 1u << READ_INDEX | 1u << READ_LOCAL,
     .describe = zab_message_describe,
     .message_names = zab_message_names,
+    .lay_out = zab_message_lay_out,
     .settings = {{"reads",
                   "A node serves a read after a sync that a quorum confirms, or at once in the order of the session.",
                   {{"sync"}, {"local", .session_reads = true}}}},

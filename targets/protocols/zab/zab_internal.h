@@ -145,4 +145,5 @@ void zab_reads_on_tick(struct zab *z, struct effects *fx); /* of a follower */
 
 /* message.c */
 extern const char *const zab_message_names[MESSAGE_KINDS_MAX];
+bool zab_message_lay_out(struct bytes b, uint8_t nodes, struct message_layout *out);
 size_t zab_message_describe(struct bytes message, char *out, size_t capacity);

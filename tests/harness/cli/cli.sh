@@ -314,7 +314,7 @@ expect "and no others" [ "$(grep -c raft <<<"$out")" -eq 0 ]
 expect_refused "a mutant that is not there" 'raft/nosuch' mutants raft/nosuch
 run doctor
 expect_says "doctor knows of the store" "$out" '^store +ok'
-expect_says "and of all faults of the simulator" "$out" '^sim +ok .*link, .*members, twin$'
+expect_says "and of all faults of the simulator" "$out" '^sim +ok .*link, .*members, twin, lie$'
 for mechanism in local network libpcap clocks syncs fuse realtime etcd nats redis zookeeper; do
     expect_says "doctor knows of $mechanism" "$out" "^$mechanism +(ok|missing) "
 done

@@ -160,7 +160,9 @@ check_place() { # its number
         case ${words[$1]} in
         -) check_not_applied "$name" "$value" ;;
         above) ;;
-        refused) try "$name = $value" && expect_says "$target, $world: $name is refused" "$out$err" "has a fixed" ;;
+        refused)
+            try "$name = $value" && expect_says "$target, $world: $name is refused" "$out$err" "needs membership"
+            ;;
         argv) statements+=" $name = $value" patterns+=("$pattern") ;;
         *) check_applied "$name" "$value" "${words[$1]}" "$pattern" "$fields" ;;
         esac

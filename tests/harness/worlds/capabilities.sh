@@ -43,6 +43,7 @@ example() { # NAME OF THE ROW
     'new addresses') once 'process.move(1)' ;;
     twins) echo "time = 4, $(once 'process.twin(1, { clients = 1 }), duration = 2.5')" ;;
     'twins that lie') once 'process.twin(1, { clients = 1, lies = true })' && echo twins ;;
+    'nodes that lie') once 'process.lie(1, { how = "repeated" })' ;;
     'link filters') once 'network.loss { p = 1, filter = "ip" }' ;;
     'faults of HTTP and TCP streams') once 'network.close_after { bytes = 10, clients = true }' ;;
     'corrupted messages') once 'network.corrupt { p = 0.5, checksums = "broken" }' ;;

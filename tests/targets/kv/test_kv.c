@@ -94,8 +94,8 @@ static void check_snapshot(const struct kv *kv) {
     struct error e;
     kv_snapshot(kv, &first);
     struct kv *copy = kv_new(NULL);
-    assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size - 1)) == 0);
-    assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size)) == kv_hash(kv));
+    assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size - 1), NULL) == 0);
+    assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size), NULL) == kv_hash(kv));
     assert_int_equal(kv_restore(copy, bytes_of(first.data, first.size), &e), 0);
     assert_true(kv_hash(copy) == kv_hash(kv));
     assert_true(kv_revision(copy) == kv_revision(kv));

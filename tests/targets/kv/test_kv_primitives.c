@@ -82,7 +82,7 @@ static void assert_restores_with(const struct kv *kv, bool partial_order) {
     kv_set_partial_order(copy, partial_order);
     kv_snapshot(kv, &first);
     for (int use = 0; use < 2; use++) /* the first must leave nothing behind */
-        assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size)) == kv_hash(kv));
+        assert_true(kv_snapshot_hash(copy, bytes_of(first.data, first.size), NULL) == kv_hash(kv));
     if (kv_restore(copy, bytes_of(first.data, first.size), &e)) fail_msg("%s", e.text);
     kv_snapshot(copy, &second);
     assert_true(bytes_equal(bytes_of(first.data, first.size), bytes_of(second.data, second.size)));
@@ -396,6 +396,36 @@ static void a_damaged_snapshot_is_refused_or_canonical(void **state) {
     kv_free(kv);
 }
 
+/* A replica of PBFT takes a snapshot from a source that may lie, and can check only these two hashes. */
+static void the_hashes_cover_every_byte_of_a_snapshot(void **state) {
+    struct kv *kv = kv_new(NULL), *trial = kv_new(NULL);
+    struct buffer snapshot = {0};
+    RUN(kv, op(KV_GRANT, "l", number(1000)));
+    RUN(kv, op(OP_WRITE, "a", text("first")), op(OP_APPEND, "list", number(7)), op(OP_ADD, "n", number(3)));
+    RUN(kv, op(OP_WRITE, "a", text("second")), op(KV_ATTACH, "a", text("l")), bare(OP_DELETE, "n"));
+    RUN(kv, op(OP_WRITE, "b", text("third")));
+    RUN(kv, op(KV_COMPACT, "", number(1)));
+    uint64_t session = run(kv, 0, &(struct kv_op){0}).session;
+    struct kv_command read = {session, 1, 1, {bare(OP_READ, "a")}};
+    kv_apply(kv, bytes_of(encoded, kv_command_encode(&read, encoded, sizeof encoded)), out, sizeof out);
+    kv_snapshot(kv, &snapshot);
+
+    size_t only_in_changes = 0;
+    for (size_t bit = 0; bit < 8 * snapshot.size; bit++) {
+        uint64_t changes_hash;
+        snapshot.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+        if (kv_snapshot_hash(trial, bytes_of(snapshot.data, snapshot.size), &changes_hash) == kv_hash(kv)) {
+            if (changes_hash == kv_changes_hash(kv)) fail_msg("byte %zu is not covered", bit / 8);
+            only_in_changes++;
+        }
+        snapshot.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+    }
+    assert_true(only_in_changes > 0);
+    buffer_free(&snapshot);
+    kv_free(kv);
+    kv_free(trial);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_command_runs_one_of_its_branches),
@@ -404,6 +434,7 @@ int main(void) {
         cmocka_unit_test(changes_come_without_gaps),
         cmocka_unit_test(the_past_is_as_it_was_or_gone),
         cmocka_unit_test(a_watcher_gets_all_in_pieces),
+        cmocka_unit_test(the_hashes_cover_every_byte_of_a_snapshot),
         cmocka_unit_test(the_keys_of_a_lease_end_with_it),
         cmocka_unit_test(replicas_agree_after_an_upgrade),
         cmocka_unit_test(where_only_what_interferes_is_ordered_there_are_comparisons),

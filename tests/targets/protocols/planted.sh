@@ -12,7 +12,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 folder=$tree/tests/targets/protocols/planted
 
-list_bugs() { "$harrow" mutants "$@" | awk 'NR > 1 { print $1, $3 }'; } # each with its own scenario
+list_bugs() { "$harrow" mutants "$@" | awk 'NR > 1 && $3 != "-" { print $1, $3 }'; } # those with a scenario
 
 # Runs a file with a bug. If it fails, sets `heading` to its first line, which names the check and the invariant.
 show() { # bug, file

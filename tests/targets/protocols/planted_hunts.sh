@@ -27,7 +27,7 @@ finds() { # scenario, bug
     expect_status "$1 finds $2" 1
 }
 
-"$harrow" mutants | awk 'NR > 1 && ($1 !~ /^store\// || $3 == "anything") { print $1, $3 }' >bugs.txt
+"$harrow" mutants | awk 'NR > 1 && $3 != "-" && ($1 !~ /^store\// || $3 == "anything") { print $1, $3 }' >bugs.txt
 expect "there are bugs without a scenario" [ "$(grep -c ' anything$' bugs.txt)" -ge 19 ]
 expect "at least ten bugs are planted in changes of members" [ "$(grep -c ' interrupted-change$' bugs.txt)" -ge 10 ]
 while read -r bug scenario; do

@@ -95,6 +95,10 @@ static struct bytes make_snapshot(struct step_cluster *c, const struct step_node
     return bytes_of(w.data, size);
 }
 
+static struct seal seal_of(struct bytes snapshot) {
+    return (struct seal){.size = (uint32_t)snapshot.size};
+}
+
 /* Sets the state machine to the snapshot on the disk, if any. Returns the protocol's header. */
 static struct bytes restore_snapshot(struct step_cluster *c, struct step_node *n) {
     struct reader r = {.data = n->snapshot.data, .size = n->snapshot.size};
@@ -287,6 +291,7 @@ static void step(struct step_cluster *c, uint8_t id, struct event ev) {
         n->fx.snapshot_index = n->snapshot_index;
         n->fx.snapshot_term = n->snapshot_term;
         n->fx.snapshot = n->snapshot;
+        n->fx.snapshot_seal = seal_of(n->snapshot);
     }
     c->protocol->step(n->state, &ev, &n->fx);
     execute_all(c, id);
@@ -304,10 +309,14 @@ static void sync_writes(struct step_cluster *c, uint8_t id, uint64_t written) {
     step(c, id, (struct event){.kind = EVENT_PERSISTED, .persisted = {n->durable, n->log_last}});
     for (const struct effect *w = done; w < done + count; w++) {
         if (w->kind == EFFECT_SNAPSHOT_TAKE)
-            step(c, id, (struct event){.kind = EVENT_SNAPSHOT_TAKEN, .snapshot = {w->index, w->term}});
+            step(c, id,
+                 (struct event){.kind = EVENT_SNAPSHOT_TAKEN,
+                                .snapshot = {w->index, w->term, .seal = seal_of(w->bytes)}});
         if (w->kind != EFFECT_SNAPSHOT_RECEIVE) continue;
         struct bytes header = restore_snapshot(c, n);
-        step(c, id, (struct event){.kind = EVENT_SNAPSHOT_INSTALLED, .snapshot = {w->index, w->term, header}});
+        step(c, id,
+             (struct event){.kind = EVENT_SNAPSHOT_INSTALLED,
+                            .snapshot = {w->index, w->term, header, .seal = seal_of(w->bytes)}});
     }
 }
 

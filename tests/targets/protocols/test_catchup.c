@@ -76,7 +76,7 @@ static void a_long_snapshot_arrives_while_newer_ones_are_taken(void **state) {
         for (uint64_t seed = 1; seed <= 3; seed++) comes_back_under_load(protocol_at(k), seed);
 }
 
-static uint64_t wrong_hash(struct effects *fx, uint64_t offset, struct bytes chunk) {
+static uint64_t wrong_hash(struct effects *fx, uint64_t offset, struct bytes chunk, struct seal *seal) {
     return 1234;
 }
 

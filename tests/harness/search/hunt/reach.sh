@@ -20,6 +20,8 @@ declare -A written_as=(
     [truncate]='disk\.truncate' [wipe]='disk\.wipe' [http_status]='network\.http_error' [http_after]='after = true'
     [http_fraction]='http_error.* p = ' [nxdomain]='"nxdomain"' [names]='dns\..* names = '
     [peers]='process\.twin' [clients_both]='clients = "both"'
+    [how]='process\.lie' [field]='process\.lie' [client]='process\.lie' [receivers]='process\.lie'
+    [copies]='process\.lie'
 )
 
 draw_seeds() { # count, options...
@@ -52,6 +54,7 @@ printf '#!/bin/sh\n' >node.sh && chmod +x node.sh
     draw_seeds 500 --target raft
     draw_seeds 5 --target raft:process=true --set faults=cascade
     draw_seeds 20 --target raft --set twins=1
+    draw_seeds 10 --target pbft
     draw_seeds 60 --target etcd
     draw_seeds 90 --target etcd --set size=small
     draw_seeds 20 --target "$tree/docs/examples/billing/billing.lua"

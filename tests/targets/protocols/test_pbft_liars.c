@@ -1,0 +1,469 @@
+/* PBFT against lies that need a plan, which process.lie would rarely or never tell. Four replicas run with the real
+ * driver and store. Messages and syncs take no time, and a test sees each message before it is delivered. */
+/* Tier: check */
+#include "nemesis/disk.h"
+#include "targets/node/catalogue.h"
+#include "targets/node/replica.h"
+#include "targets/protocols/pbft/pbft.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+enum { NODES = 4, PERIOD = 8, CHUNK_BYTES = 384, TIMEOUT_MS = 300 };
+enum { N1, N2, N3, N4 };
+
+struct cluster;
+typedef bool censor(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m); /* false drops it */
+
+struct host {
+    struct cluster *cluster;
+    struct replica *replica;
+    struct config config;
+    struct sim_disk disk;
+    uint64_t timers_ns[REPLICA_TIMERS], sync_cookie, answered;
+    uint32_t sync_file;
+    bool syncs;
+    struct buffer answer; /* to the request `answered` */
+};
+
+struct cluster {
+    struct host hosts[NODES];
+    struct letter {
+        uint8_t from, to;
+        struct buffer bytes;
+    } * letters;
+    uint32_t first, count, capacity;
+    uint32_t isolated; /* mask */
+    censor *censor;
+    struct prng prng;
+    uint64_t now_ns, requests, watched;
+    struct buffer scratch; /* for a censor's payload */
+};
+
+static void post(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message m) {
+    struct letter l = {from, to};
+    buffer_reserve(&l.bytes, m.data.size + 128);
+    l.bytes.size = pbft_message_encode(&m, l.bytes.data, l.bytes.capacity);
+    QUEUE_ROOM(c->letters, c->first, c->count, c->capacity);
+    c->letters[c->count++] = l;
+}
+
+static void on_send(void *ctx, uint8_t to, uint8_t kind, struct bytes bytes) {
+    struct host *h = ctx;
+    struct cluster *c = h->cluster;
+    struct pbft_message m;
+    assert_true(pbft_message_decode(bytes, &m));
+    if ((c->isolated >> h->config.self | c->isolated >> to) & 1) return;
+    if (!c->censor || c->censor(c, h->config.self, to, &m)) post(c, h->config.self, to, m);
+}
+
+static void on_timer(void *ctx, uint8_t id, uint64_t delay_ns) {
+    struct host *h = ctx;
+    h->timers_ns[id] = delay_ns == UINT64_MAX ? UINT64_MAX : h->cluster->now_ns + delay_ns;
+}
+
+static void on_answer(void *ctx, uint64_t token, enum status status, uint8_t hint, struct bytes result,
+                      uint64_t index) {
+    struct host *h = ctx;
+    if (status != STATUS_OK || token != h->cluster->watched) return;
+    h->answered = token;
+    h->answer.size = 0;
+    buffer_append(&h->answer, result.data, result.size);
+}
+
+static void on_fatal(void *ctx, bool assertion, const char *reason) {
+    fail_msg("a replica stopped: %s", reason);
+}
+
+static void on_sync(void *ctx, uint32_t file, uint64_t cookie) {
+    struct host *h = ctx;
+    h->syncs = true;
+    h->sync_file = file;
+    h->sync_cookie = cookie;
+}
+
+static void boot(struct host *h) {
+    struct error e;
+    memset(h->timers_ns, 0xff, sizeof h->timers_ns);
+    struct replica_env env = {h, &h->disk.base, on_send, on_timer, on_answer, on_fatal};
+    if (replica_start(h->replica, &h->config, &env, h->cluster->now_ns, &e)) fail_msg("%s", e.text);
+}
+
+static struct cluster *cluster_new(const char *bug) {
+    struct cluster *c = xcalloc(1, sizeof *c);
+    const struct mutant *m = pbft_mutants;
+    while (bug && strcmp(m->id, bug) != 0) m++;
+    prng_seed(&c->prng, 1, 0);
+    c->now_ns = NS_PER_S;
+    for (uint8_t i = 0; i < NODES; i++) {
+        struct host *h = &c->hosts[i];
+        h->cluster = c;
+        h->config = (struct config){i,
+                                    NODES,
+                                    .seed = i,
+                                    .election_timeout_ns = TIMEOUT_MS * NS_PER_MS,
+                                    .heartbeat_ns = 50 * NS_PER_MS,
+                                    .snapshot_entries = PERIOD,
+                                    .limits = {256, 1 << 20, CHUNK_BYTES, CHUNK_BYTES + 128, 16, 64}};
+        sim_disk_init(&h->disk, &c->prng, on_sync, h);
+        h->replica = replica_new(&pbft_protocol, bug ? m : NULL, &h->config);
+        boot(h);
+    }
+    return c;
+}
+
+static void cluster_free(struct cluster *c) {
+    for (struct host *h = c->hosts; h < c->hosts + NODES; h++) {
+        replica_free(h->replica);
+        sim_disk_free(&h->disk);
+        buffer_free(&h->answer);
+    }
+    while (c->first < c->count) buffer_free(&c->letters[c->first++].bytes);
+    free(c->letters);
+    buffer_free(&c->scratch);
+    free(c);
+}
+
+static void finish_syncs(struct cluster *c) {
+    for (struct host *h = c->hosts; h < c->hosts + NODES; h++) {
+        while (h->syncs) {
+            h->syncs = false;
+            uint64_t cookie = h->sync_cookie;
+            replica_synced(h->replica, c->now_ns, cookie, sim_disk_sync_done(&h->disk, h->sync_file, cookie));
+        }
+    }
+}
+
+/* A liar may answer for ever, so only so many messages arrive in a millisecond. */
+static void run(struct cluster *c, uint32_t ms) {
+    for (; ms > 0; ms--, c->now_ns += NS_PER_MS) {
+        for (struct host *h = c->hosts; h < c->hosts + NODES; h++) {
+            for (uint8_t id = 0; id < REPLICA_TIMERS; id++) {
+                if (h->timers_ns[id] > c->now_ns) continue;
+                h->timers_ns[id] = UINT64_MAX;
+                replica_timer(h->replica, c->now_ns, id);
+            }
+        }
+        finish_syncs(c);
+        for (int left = 100; left > 0 && c->first < c->count; left--) {
+            struct letter l = c->letters[c->first++];
+            replica_message_of(c->hosts[l.to].replica, c->now_ns, l.from, 0, bytes_of(l.bytes.data, l.bytes.size));
+            buffer_free(&l.bytes);
+            finish_syncs(c);
+        }
+    }
+}
+
+static void request(struct cluster *c, uint32_t receivers, uint64_t number, struct kv_op op) {
+    uint8_t bytes[CHUNK_BYTES];
+    struct kv_command command = {.sequence = KV_SEQUENCE_TAGGED | number, .ops_count = 1, .ops = {op}};
+    size_t size = kv_command_encode(&command, bytes, sizeof bytes);
+    EACH_PLACE(i, receivers & ~c->isolated)
+        replica_request(c->hosts[i].replica, c->now_ns, number, bytes_of(bytes, size));
+}
+
+static bool is_answered(const struct cluster *c) {
+    int answers = 0;
+    for (int i = 0; i < NODES; i++) answers += c->hosts[i].answered == c->watched;
+    return answers >= 2;
+}
+
+/* Like a client, it tries again each second. Returns whether f + 1 replicas have answered in time. */
+static bool is_served(struct cluster *c, struct kv_op op, uint32_t timeouts) {
+    c->watched = ++c->requests;
+    for (uint32_t ms = 0; ms < timeouts * TIMEOUT_MS && !is_answered(c); ms++) {
+        if (ms % 1000 == 0) request(c, mask_of_first(NODES), c->watched, op);
+        run(c, 1);
+    }
+    return is_answered(c);
+}
+
+static struct kv_op write_of(const char *value) {
+    return (struct kv_op){OP_WRITE, bytes_str("k"), {KV_BYTES, .bytes = bytes_str(value)}};
+}
+
+static void write_many(struct cluster *c, uint32_t count) {
+    while (count-- > 0) assert_true(is_served(c, write_of("later"), 1));
+}
+
+static struct probe probe_of(const struct cluster *c, uint8_t node) {
+    struct probe p;
+    replica_probe(c->hosts[node].replica, &p);
+    return p;
+}
+
+/* Afterwards n4 needs a checkpoint of many chunks, and asks n2 first. The checkpoint has "truth" as an old value. */
+static struct cluster *with_n4_behind(const char *bug, censor *meanwhile) {
+    struct cluster *c = cluster_new(bug);
+    c->isolated = 1u << N4;
+    c->censor = meanwhile;
+    assert_true(is_served(c, (struct kv_op){KV_REVISION}, 1));
+    assert_true(is_served(c, write_of("truth"), 1));
+    write_many(c, 40 * PERIOD);
+    run(c, 200);
+    c->isolated = 0;
+    return c;
+}
+
+static void replace_payload(struct cluster *c, struct pbft_message *m, size_t size) { /* by a copy of this size */
+    c->scratch.size = 0;
+    buffer_append(&c->scratch, m->data.data, m->data.size);
+    while (c->scratch.size < size) buffer_append(&c->scratch, "", 1);
+    m->data = bytes_of(c->scratch.data, size);
+}
+
+static bool n2_changes_history(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from != N2 || m->kind != PBFT_STATE) return true;
+    replace_payload(c, m, m->data.size);
+    uint8_t *value = memmem(c->scratch.data, m->data.size, "truth", 5);
+    if (value) value[0] = 'b';
+    return true;
+}
+
+static void speak_like_old_release(struct pbft_message *m) {
+    if (m->kind != PBFT_STATUS) return;
+    m->status.reports &= (uint16_t)~PBFT_KNOWS_SEALS;
+    m->data.size = sizeof(struct pbft_checkpoints);
+}
+
+static bool n2_also_claims_to_be_old(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from == N2) speak_like_old_release(m);
+    return n2_changes_history(c, from, to, m);
+}
+
+static bool n4_knows_truth(const char *bug, censor *lie) {
+    struct cluster *c = with_n4_behind(bug, NULL);
+    c->censor = lie;
+    run(c, 2000);
+    assert_true(is_served(c, (struct kv_op){KV_PAST, bytes_str("k"), {KV_COUNTER, 1}}, 1));
+    run(c, 10);
+    const struct host *n4 = &c->hosts[N4];
+    assert_true(n4->answered == c->watched);
+    bool knows = memmem(n4->answer.data, n4->answer.size, "truth", 5);
+    cluster_free(c);
+    return knows;
+}
+
+static void a_checkpoint_with_a_false_history_is_refused(void **state) {
+    assert_true(n4_knows_truth(NULL, n2_changes_history));
+    assert_true(n4_knows_truth(NULL, n2_also_claims_to_be_old));
+    assert_false(n4_knows_truth("pbft/false-history", n2_changes_history));
+}
+
+static bool n1_and_n2_are_old(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from <= N2) speak_like_old_release(m);
+    if (to <= N2 && m->kind == PBFT_STATUS) assert_int_equal(m->data.size, sizeof(struct pbft_checkpoints));
+    return true;
+}
+
+static void replicas_without_seals_can_supply_a_checkpoint(void **state) {
+    struct cluster *c = with_n4_behind(NULL, n1_and_n2_are_old);
+    c->isolated = 1u << N3;
+    assert_true(is_served(c, write_of("v"), 10));
+    cluster_free(c);
+}
+
+static bool n2_sends_empty_chunks(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from == N2 && m->kind == PBFT_STATE) m->data.size = 0;
+    return from != N2 || m->kind == PBFT_STATUS || m->kind == PBFT_STATE;
+}
+
+/* It answers every request with a full chunk, also beyond the end. */
+static bool n2_sends_endless_chunks(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (to != N2 || m->kind != PBFT_FETCH_STATE) return from != N2 || m->kind == PBFT_STATUS;
+    assert_true(m->offset < 100 << 10);
+    struct pbft_message chunk = {PBFT_STATE, .view = m->view, .sequence = m->sequence, .offset = m->offset};
+    replace_payload(c, &chunk, CHUNK_BYTES);
+    post(c, N2, from, chunk);
+    return false;
+}
+
+static bool n2_sends_chunks_slowly(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    static uint64_t sent_ns;
+    if (from != N2 || m->kind != PBFT_STATE) return from != N2 || m->kind == PBFT_STATUS;
+    if (c->now_ns - sent_ns < 3 * TIMEOUT_MS * NS_PER_MS) return false;
+    sent_ns = c->now_ns;
+    return true;
+}
+
+/* n2 does not vote, so the others need n4. */
+static bool serves_despite_source(const char *bug, censor *lie) {
+    struct cluster *c = with_n4_behind(bug, NULL);
+    c->censor = lie;
+    bool served = is_served(c, write_of("v"), 50);
+    cluster_free(c);
+    return served;
+}
+
+static void a_source_cannot_drag_out_a_transfer(void **state) {
+    assert_true(serves_despite_source(NULL, n2_sends_empty_chunks));
+    assert_true(serves_despite_source(NULL, n2_sends_endless_chunks));
+    assert_true(serves_despite_source(NULL, n2_sends_chunks_slowly));
+    assert_false(serves_despite_source("pbft/endless-transfer", n2_sends_empty_chunks));
+    assert_false(serves_despite_source("pbft/endless-transfer", n2_sends_chunks_slowly));
+}
+
+static bool n2_pins_two_offers(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from != N2) return true;
+    m->status.restoring = to == N1 ? PERIOD : 2 * PERIOD;
+    m->status.offer = 0;
+    return c->isolated || m->kind == PBFT_STATUS;
+}
+
+static void a_liar_cannot_keep_old_checkpoints_on_offer(void **state) {
+    struct cluster *c = with_n4_behind(NULL, n2_pins_two_offers);
+    assert_false(is_served(c, write_of("v"), 5)); /* the lie works for a while */
+    assert_true(is_served(c, write_of("v"), 30));
+    cluster_free(c);
+}
+
+/* The primary names reports for a far view in a NEW_VIEW, hands them out, and falls silent. */
+static bool serves_after_future_reports(const char *bug) {
+    static const struct pbft_report future = {.view = 1000000};
+    struct cluster *c = cluster_new(bug);
+    uint64_t digest = pbft_digest(pbft_report_bytes(&future)), named[NODES] = {0, digest, digest, digest};
+    for (uint8_t to = N2; to < NODES; to++) {
+        post(c, N1, to, (struct pbft_message){PBFT_NEW_VIEW, .view = 1, .data = bytes_of(named, sizeof named)});
+        for (uint8_t of = N2; of < NODES; of++)
+            post(c, N1, to,
+                 (struct pbft_message){PBFT_VIEW_CHANGE, of, .view = future.view, .data = pbft_report_bytes(&future)});
+    }
+    c->isolated = 1u << N1;
+    bool served = is_served(c, write_of("v"), 40);
+    assert_true(!served || probe_of(c, N2).term == 2);
+    cluster_free(c);
+    return served;
+}
+
+static void reports_for_a_far_view_do_not_displace_real_ones(void **state) {
+    assert_true(serves_after_future_reports(NULL));
+    assert_false(serves_after_future_reports("pbft/future-report"));
+}
+
+/* n3 gets n4's report, and at once another for the next view. n4 sends n3 nothing else about view 2. */
+static bool n4_withdraws_its_report(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    static const struct pbft_report next = {.view = 3};
+    if (from != N4 || to != N3 || m->view != 2) return true;
+    if (m->kind != PBFT_VIEW_CHANGE) return false;
+    post(c, from, to, *m);
+    *m = (struct pbft_message){PBFT_VIEW_CHANGE, N4, .view = next.view, .data = pbft_report_bytes(&next)};
+    return true;
+}
+
+static void a_report_cannot_be_withdrawn(void **state) {
+    struct cluster *c = cluster_new(NULL);
+    c->censor = n4_withdraws_its_report;
+    c->isolated = 1u << N1;
+    run(c, 2 * TIMEOUT_MS);
+    assert_int_equal(probe_of(c, N3).term, 2);
+    assert_int_equal(probe_of(c, N3).leader, N2);
+    cluster_free(c);
+}
+
+/* n1 lets only n2 commit the batch that ends a period. Its report then makes that checkpoint the start of view 2. */
+static bool n1_leaves_one_checkpoint(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from == N4 && to == N2 && m->kind == PBFT_VIEW_CHANGE) return false; /* as if it were late */
+    if (from != N1 || m->kind == PBFT_VIEW_CHANGE || m->kind == PBFT_VIEW_CHANGE_ACK) return true;
+    if (m->kind == PBFT_PRE_PREPARE && to == N4) {
+        m->data.size = 0;
+        m->digest = pbft_digest(m->data);
+    }
+    return m->view == 1 && m->sequence == PERIOD &&
+           (m->kind == PBFT_PRE_PREPARE || (m->kind == PBFT_COMMIT && to == N2));
+}
+
+static void a_view_can_start_at_a_checkpoint_of_one_correct_replica(void **state) {
+    struct cluster *c = cluster_new(NULL);
+    write_many(c, PERIOD - 1);
+    run(c, 10);
+    c->censor = n1_leaves_one_checkpoint;
+    write_many(c, 1);
+    assert_int_equal(probe_of(c, N2).applied_index, PERIOD);
+    assert_int_equal(probe_of(c, N3).applied_index, PERIOD - 1);
+
+    assert_true(is_served(c, write_of("v"), 10));
+    assert_int_equal(probe_of(c, N3).term, 2);
+    cluster_free(c);
+}
+
+static bool serves_with_false_witness(const char *bug) {
+    struct cluster *c = cluster_new(bug);
+    for (int64_t stamp = 1; stamp <= 1000; stamp++) {
+        uint8_t command[64], batch[80];
+        struct kv_command end = {.ops_count = 1, .ops = {{KV_EXPIRE, bytes_str("lease"), {KV_COUNTER, stamp}}}};
+        struct writer w = {.data = batch, .capacity = sizeof batch};
+        write_bytes(&w, bytes_of(command, kv_command_encode(&end, command, sizeof command)));
+        for (uint8_t to = N1; to < N4; to++)
+            post(c, N4, to, (struct pbft_message){PBFT_REQUEST, .view = 1, .data = bytes_of(batch, w.size)});
+    }
+    run(c, 100);
+    bool served = true;
+    for (int i = 0; i < 1000 && served; i++) served = is_served(c, write_of("v"), 1); /* the ring goes round */
+    cluster_free(c);
+    return served;
+}
+
+static void a_false_witness_cannot_fill_the_queue(void **state) {
+    assert_true(serves_with_false_witness(NULL));
+    assert_false(serves_with_false_witness("pbft/full-queue"));
+}
+
+static bool n1_ignores_relays(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    return to != N1 || m->kind != PBFT_REQUEST;
+}
+
+/* The queue goes round in half a second, long before a request has starved. */
+static void a_busy_primary_cannot_ignore_one_client(void **state) {
+    struct cluster *c = cluster_new(NULL);
+    c->censor = n1_ignores_relays;
+    c->watched = ++c->requests;
+    for (uint32_t ms = 0; ms < 25 * TIMEOUT_MS && !is_answered(c); ms += 2) {
+        if (ms % 1000 == 0) request(c, mask_of_first(NODES) & ~(1u << N1), c->watched, write_of("ignored"));
+        request(c, mask_of_first(NODES), ++c->requests, write_of("v"));
+        run(c, 2);
+    }
+    assert_true(is_answered(c));
+    assert_int_equal(probe_of(c, N2).term, 2);
+    cluster_free(c);
+}
+
+static bool notes_holdings_of_n1(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from == N1 && m->kind == PBFT_STATUS) replace_payload(c, m, m->data.size);
+    return true;
+}
+
+static void seals_survive_a_restart(void **state) {
+    struct cluster *c = cluster_new(NULL);
+    struct pbft_holdings before;
+    c->censor = notes_holdings_of_n1;
+    write_many(c, 5 * PERIOD);
+    run(c, 200);
+    assert_int_equal(c->scratch.size, sizeof before);
+    memcpy(&before, c->scratch.data, sizeof before);
+    assert_true(before.seals.digests[PBFT_CHECKPOINTS - 1] != 0);
+
+    replica_stop(c->hosts[N1].replica);
+    boot(&c->hosts[N1]);
+    run(c, 200);
+    assert_memory_equal(c->scratch.data, &before, sizeof before);
+    cluster_free(c);
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_checkpoint_with_a_false_history_is_refused),
+        cmocka_unit_test(replicas_without_seals_can_supply_a_checkpoint),
+        cmocka_unit_test(a_source_cannot_drag_out_a_transfer),
+        cmocka_unit_test(a_liar_cannot_keep_old_checkpoints_on_offer),
+        cmocka_unit_test(reports_for_a_far_view_do_not_displace_real_ones),
+        cmocka_unit_test(a_report_cannot_be_withdrawn),
+        cmocka_unit_test(a_view_can_start_at_a_checkpoint_of_one_correct_replica),
+        cmocka_unit_test(a_false_witness_cannot_fill_the_queue),
+        cmocka_unit_test(a_busy_primary_cannot_ignore_one_client),
+        cmocka_unit_test(seals_survive_a_restart),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
