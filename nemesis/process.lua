@@ -258,7 +258,7 @@ end
 --| An `"answer"` to a client has a `"status"` and a payload.
 --|
 --| A liar cannot speak for another node, or forge a client's request: it can only leave out, repeat or reorder those.
---| A lie that would make a message malformed is not told. Copies are limited to 128 KiB a second, for each kind of
+--| A lie that would make a message malformed is not told. Copies are limited to 32 KiB a second, for each kind of
 --| message and receiver.
 --|
 --| The node counts as faulty for the rest of the run, like one with a twin. Its log in the report shows the first lie

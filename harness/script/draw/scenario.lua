@@ -154,7 +154,8 @@ local function choose_theme(d, varied, size, cluster, parts, offer, usual)
   refuse_if(quorum and offer.members, "quorum=true needs fixed members; use --set members=false")
   refuse_if(quorum and not can_test_quorum, "quorum=true needs --set nodes=3 or more, --set workload=register,append, "
     .. "and a bundled protocol or a target file with `failover` and without shards or kinds")
-  return { procedure = procedure, elections = elections, wants_quorum = quorum, workload = workload }
+  return { procedure = procedure, elections = elections, wants_quorum = quorum, workload = workload,
+    has_liars = offer.liars > 0 }
 end
 
 -- The time for a quorum to serve again. A third-party system may first have to recover from the earlier faults, and a
@@ -184,7 +185,8 @@ local function plan_times(d, size, cluster, theme, load)
 
   -- The system first gets time to serve, or the faults might leave nothing to check. A few runs disturb its start, too.
   local calm = (chance(0.03) or is_early) and 0 or 3 * timeout + (theme.workload.simple and 0.5 or 2)
-  local ending = d.bundled and 2 * quorum_limit(d, timeout) or quorum_limit(d, timeout) + 6 * timeout -- no new faults
+  local limit = quorum_limit(d, timeout) -- a liar has been faulty all along, so it needs less time at the end
+  local ending = d.bundled and not theme.has_liars and 2 * limit or limit + 6 * timeout -- without new faults
   if theme.procedure then time = time + 4 * cluster.nodes * timeout + (d.bundled and 0 or 15) end
   if quorum and size.small then time = (d.bundled and 20 or 10) * timeout end
   time = param("time", quorum and math.ceil(calm + time + ending) or time + calm // 1)

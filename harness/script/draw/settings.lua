@@ -84,7 +84,9 @@ end
 local function bundled_protocol(d, run)
   local cluster, is_small = run.cluster, run.size.small
   local log_entries = param("log_entries", pick(256, is_small and 8192 or 1024, 8192))
-  local snapshot_entries = math.min(is_small and pick(4, 8, 20, 100, 2000) or pick(20, 200, 2000), log_entries // 4)
+  local lies = run.offer.liars > 0 -- a liar should get to send snapshots
+  local snapshot_entries = math.min(is_small and (lies and pick(4, 4, 8, 100) or pick(4, 8, 20, 100, 2000))
+    or pick(20, 200, 2000), log_entries // 4)
   return ([[ stable = true,
   cluster = { election_timeout = %g, heartbeat = %.3g, reads = %q, snapshot_entries = %s, message_bytes = %s,
     log_entries = %s, segment_bytes = %s, snapshot_bytes = %s, sync = %s, costs = %q,

@@ -10,8 +10,8 @@
 #include "targets/node/catalogue.h"
 
 enum {
-    AGES = 4,                     /* earlier messages of each kind: about 1, 8 and 64 messages ago, and the first */
-    COPY_BYTES_PER_S = 128 << 10, /* of one kind and for one receiver; bounds what a flood costs the simulator */
+    AGES = 4,                    /* earlier messages of each kind: about 1, 8 and 64 messages ago, and the first */
+    COPY_BYTES_PER_S = 32 << 10, /* of one kind and for one receiver; bounds what a flood costs the simulator */
     TEXT_MAX = 200,
 };
 
@@ -27,7 +27,6 @@ struct sent_kind {
 
 struct liar {
     struct sent_kind kinds[MESSAGE_KINDS_MAX]; /* 0 stands for the answers to clients */
-    uint64_t copies;                           /* so far; makes each differ from all others */
     struct laid_message lie, before;           /* the message that is being changed, and its last good form */
 };
 
@@ -247,12 +246,10 @@ void lies_send(struct sim *s, uint32_t id) {
     remember(k, &l->lie);
     uint32_t copies = count_copies(s, &truth, k);
     for (uint32_t i = 0; i < copies; i++) {
-        uint64_t copy = i ? ++l->copies : 0;
-        bool has_counted = i > 0;
         copy_message(&l->lie, &k->latest);
         for (struct active_fault *a = s->faults.list; a < s->faults.list + s->faults.slots; a++) {
-            if (!is_about(s, a, &truth) || !apply_rule(s, l, &a->spec, truth.kind, copy)) continue;
-            if ((!has_counted || !a->evidence.affected) && count_effect(s, a)) report_change(s, a, id, l);
+            if (!is_about(s, a, &truth) || !apply_rule(s, l, &a->spec, truth.kind, i)) continue;
+            if ((i == 0 || !a->evidence.affected) && count_effect(s, a)) report_change(s, a, id, l);
         }
         sim_send_to_copies(s, frame_with(s, id, &l->lie));
     }

@@ -100,7 +100,7 @@ static struct waiting_request *take(struct pbft *p, uint8_t from, struct bytes c
     if (!r) return NULL;
     if (is_own) leave_share(&p->requests, r);
 
-    if (!is_ready(p, r) && !(r->witnesses >> from & 1)) {
+    if (!is_ready(p, r) && (!(r->witnesses >> from & 1) || PLANTED_BUG(p, unlimited_relays))) {
         r->since_ns = p->now;
         p->requests.next = 0;
     }
