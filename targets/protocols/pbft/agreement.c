@@ -129,7 +129,8 @@ void pbft_propose(struct pbft *p, struct effects *fx) {
  * again. That changes no data, because a write has a session. But each copy of an opening takes a session, and
  * thousands of them between two writes of a client expire that client's. */
 static void on_pre_prepare(struct pbft *p, struct pbft_slot *s, const struct pbft_message *m) {
-    if (!p->meta.active || m->sequence <= p->meta.top || !pbft_requests_are_witnessed(p, m->data)) return;
+    bool is_taken_over = m->sequence <= p->meta.top && !PLANTED_BUG(p, proposal_below_top);
+    if (!p->meta.active || is_taken_over || !pbft_requests_are_witnessed(p, m->data)) return;
     if (PLANTED_BUG(p, accepts_second_proposal) && s->accepted != m->digest) s->accepted = 0;
     if (!s->accepted) s->proposed = m->digest;
 }

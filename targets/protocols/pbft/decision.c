@@ -44,7 +44,9 @@ static bool meets_a(const struct pbft *p, uint32_t senders, const struct claims 
     EACH_PLACE(i, senders) {
         bool contradicts = false, supports = false;
         for (const struct pbft_claim *c = of[i].first; c < of[i].end; c++) {
-            contradicts |= c->prepared > x->prepared || (c->prepared == x->prepared && c->digest != x->digest);
+            contradicts |= c->prepared > x->prepared;
+            if (!PLANTED_BUG(p, ignores_same_view_conflict))
+                contradicts |= c->prepared == x->prepared && c->digest != x->digest;
             supports |= c->digest == x->digest && c->pre_prepared >= x->prepared;
         }
         a1 += of[i].covers && !contradicts;

@@ -133,6 +133,7 @@ bool pbft_log_recover(struct pbft *p, const struct durable *d) {
         struct pbft_slot *s = pbft_log_slot(p, r.sequence);
         if (!s) continue;
         if (r.type != PBFT_STORED && s->versions[r.version].digest != r.digest) return false;
+        if (r.type == PBFT_PREPARED && PLANTED_BUG(p, restart_loses_prepared)) continue;
         apply_record(p, s, &r, d->entries[i].term);
     }
     return true;

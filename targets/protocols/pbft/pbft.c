@@ -25,7 +25,7 @@ void pbft_announce_role(const struct pbft *p, struct effects *fx) {
 
 /* Whether a correct replica can have sent the message, in a cluster with these settings. */
 static bool is_plausible(const struct pbft *p, uint8_t from, const struct pbft_message *m) {
-    bool of_primary = m->kind == PBFT_PRE_PREPARE || m->kind == PBFT_NEW_VIEW;
+    bool of_primary = (m->kind == PBFT_PRE_PREPARE && !PLANTED_BUG(p, anyone_proposes)) || m->kind == PBFT_NEW_VIEW;
     if (of_primary && from != pbft_primary_of(m->view, p->c.nodes)) return false;
     if (pbft_has_batch(m->kind)) return m->data.size <= pbft_batch_bytes_max(&p->c);
     if (m->kind == PBFT_STATUS) return m->status.period == p->meta.period && m->status.low <= m->status.executed;

@@ -121,6 +121,8 @@ struct pbft_rules { /* the planted bugs of mutants.c; all false in correct code 
     bool small_quorum, accepts_second_proposal, ignores_digests, skips_commit_phase, keeps_old_votes, omits_executed,
         takes_first_prepared, hasty_null, trusts_one_peer, stable_alone;
     bool ignores_seal_hash, keeps_future_report, unlimited_relays, unpaced_transfer;
+    bool proposal_below_top, ignores_same_view_conflict, restart_loses_prepared, skips_witnesses, skips_acks,
+        follows_one_peer, retries_same_source, anyone_proposes;
 };
 
 extern const struct protocol pbft_protocol;

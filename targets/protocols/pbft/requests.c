@@ -182,7 +182,7 @@ void pbft_requests_on_tick(struct pbft *p, struct effects *fx) {
 
 bool pbft_requests_are_witnessed(const struct pbft *p, struct bytes batch) {
     for (struct bytes command; pbft_batch_next(&batch, &command);) {
-        if (!needs_witnesses(p, command)) continue;
+        if (!needs_witnesses(p, command) || PLANTED_BUG(p, skips_witnesses)) continue;
         const struct waiting_request *r = find(&p->requests, command);
         if (!r || (mask_count(r->witnesses) < p->weak && !(r->witnesses >> p->c.self & 1))) return false;
     }

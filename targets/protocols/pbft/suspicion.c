@@ -77,7 +77,7 @@ static void join_started_view(struct pbft *p, struct effects *fx) {
 }
 
 void pbft_follow_peers(struct pbft *p, struct effects *fx) {
-    uint64_t view = view_reached_by(p, p->weak);
+    uint64_t view = view_reached_by(p, PLANTED_BUG(p, follows_one_peer) ? 1 : p->weak);
     if (view <= p->meta.view && view_is_lost(p)) view = p->meta.view + 1;
     if (view > p->meta.view) {
         if (p->suspicion.doublings < DOUBLINGS_MAX) p->suspicion.doublings++;

@@ -37,7 +37,7 @@ static void fetch_chunk(struct pbft *p, struct effects *fx) {
 }
 
 static void begin_transfer(struct pbft *p, struct effects *fx) {
-    for (uint32_t turn = 1; turn <= p->c.nodes; turn++) {
+    for (uint32_t turn = PLANTED_BUG(p, retries_same_source) ? 0 : 1; turn <= p->c.nodes; turn++) {
         uint8_t source = (uint8_t)((p->transfer.source + turn) % p->c.nodes);
         const struct pbft_status *s = &p->peers[source].status;
         if (s->offer <= p->executed || !pbft_hears(p, source)) continue;

@@ -89,8 +89,10 @@ void pbft_view_change_on_tick(struct pbft *p, struct effects *fx) {
 static void try_as_primary(struct pbft *p, struct effects *fx) {
     uint32_t senders = 0;
     struct decision d;
-    EACH_PLACE(i, pbft_view_change_held(p))
-        if (i == p->c.self || mask_count(vouchers(p, i) | 1u << i | 1u << p->c.self) >= p->quorum) senders |= 1u << i;
+    EACH_PLACE(i, pbft_view_change_held(p)) {
+        uint32_t holders = mask_count(vouchers(p, i) | 1u << i | 1u << p->c.self);
+        if (i == p->c.self || holders >= p->quorum || PLANTED_BUG(p, skips_acks)) senders |= 1u << i;
+    }
     if (!pbft_decide(p, senders, &d)) return;
     EACH_PLACE(i, senders) p->new_view.of[i] = report_digest(p, i);
     p->has_new_view = true;
