@@ -42,7 +42,8 @@ local function draw_rule(given, peers)
     rule.receivers = table.move(shuffle(peers), 1, random(#peers - 1), 1, {})
     table.sort(rule.receivers)
   end
-  if not rule.copies and rule.how ~= "withheld" and (rule.how == "repeated" or chance(0.3)) then
+  local repeats = rule.how == "repeated" or chance(rule.how == "changed" and 0.5 or 0.15) -- changed copies all differ
+  if repeats and not rule.copies and rule.how ~= "withheld" then
     rule.copies = choose { 3, 1000, 1000 }
   end
   return rule

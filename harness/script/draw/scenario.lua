@@ -147,7 +147,7 @@ local function choose_theme(d, varied, size, cluster, parts, offer, usual)
     or d.stated.failover ~= nil and supports "failover" and not supports "leaders" and #parts.kinds == 0)
   local quorum = param("quorum", can_test_quorum and size.name ~= "heavy" and not size.dense
     and (offer.liars > 0 or d.any_fault and d:may_use "cut")
-    and not (offer.members or procedure or elections or offer.twins > 0) and chance(offer.liars > 0 and 0.6 or 0.25))
+    and not (offer.members or procedure or elections or offer.twins > 0) and chance(offer.liars > 0 and 0.75 or 0.25))
 
   refuse_if(elections and (quorum or procedure), "elections=true needs quorum=false and procedure=none")
   refuse_if(procedure and (quorum or offer.members), "procedure needs quorum=false and members=false")
@@ -277,7 +277,7 @@ local TEMPLATE = [[
 --|   which a third restore a backup.
 --| - as many [twins](../guides/byzantine.md) as the target tolerates, in addition to the other faults: 1 run in 2. For
 --|   a third-party system, that run is `small`. PBFT in the simulator has them in 1 run in 3, and as many liars in
---|   1 run in 2. Half of those lie to the end, while the other nodes must serve requests and catch up.
+--|   1 run in 2. Most of those lie to the end, while the other nodes must serve requests and catch up.
 --| - repeated elections, while late messages from earlier terms keep arriving: 1 run in 8.
 --| - only a quorum is healed, as in TigerBeetle's simulator: 1 run in 8 of a bundled protocol. The quorum must serve
 --|   requests within 40 election timeouts, which exposes livelocks.

@@ -83,8 +83,8 @@ end
 
 local function bundled_protocol(d, run)
   local cluster, is_small = run.cluster, run.size.small
-  local log_entries = param("log_entries", pick(256, is_small and 8192 or 1024, 8192))
-  local lies = run.offer.liars > 0 -- a liar should get to send snapshots
+  local lies = run.offer.liars > 0 -- a liar can do most with small queues, and with frequent snapshots in many chunks
+  local log_entries = param("log_entries", pick(256, lies and 256 or is_small and 8192 or 1024, 8192))
   local snapshot_entries = math.min(is_small and (lies and pick(4, 4, 8, 100) or pick(4, 8, 20, 100, 2000))
     or pick(20, 200, 2000), log_entries // 4)
   return ([[ stable = true,
@@ -92,7 +92,8 @@ local function bundled_protocol(d, run)
     log_entries = %s, segment_bytes = %s, snapshot_bytes = %s, sync = %s, costs = %q,
     clock_drift_ppm = %s%s },]]):format(cluster.timeout, param("heartbeat", cluster.timeout / pick(3, 3, 5)),
     cluster.read_mode, param("snapshot_entries", snapshot_entries),
-    param("message_bytes", pick(512, 2048, 16384)), log_entries, param("segment_bytes", pick(512, 8192, 8 << 20)),
+    param("message_bytes", pick(512, lies and 512 or 2048, 16384)), log_entries,
+    param("segment_bytes", pick(512, 8192, 8 << 20)),
     param("snapshot_bytes", pick(64, 1024, 1 << 20, 1 << 20)),
     field("sync", pick("{ 0.0002, 0.002 }", "{ 0.0002, 0.002 }", "{ 0.002, 0.01 }")),
     param("costs", chance(0.15) and "measured" or "none"), param("clock_drift_ppm", pick(50000, 50000, 200000)),

@@ -243,7 +243,7 @@ struct value kv_to_value(struct history *h, const struct world_op *op, const str
         struct value step = h->pool[op->argument.first + i], e[3] = {VALUE_OF_NIL, VALUE_OF_NIL, VALUE_OF_NIL};
         for (uint32_t k = 0; k < step.size && k < 3; k++) e[k] = h->pool[step.first + k];
         uint8_t f = kv_function_named(history_text(h, e[0].string));
-        if (f == OP_READ || kv_is_primitive(f))
+        if ((f == OP_READ || kv_is_primitive(f)) && i < r->values_count) /* a liar's answer may lack values */
             e[2] = convert_step_answer(h, f, e[1].kind == VALUE_STRING ? e[1].string : NO_STRING, &r->values[i]);
         results[i] = history_list(h, e, 3);
     }

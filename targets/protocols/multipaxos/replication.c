@@ -187,7 +187,7 @@ void mp_on_accepted(struct multipaxos *p, uint8_t from, const struct multipaxos_
     on_contact(p, from, m->round, fx);
     if (p->role != ROLE_LEADER) return;
     /* To settle a configuration, an acceptor must hold all slots before, for only then does it know it. */
-    if (mp_is_settled(p)) acknowledge(p, from, m->slot, m->slot + m->entries - 1);
+    if (mp_is_settled(p) && m->entries) acknowledge(p, from, m->slot, m->slot + m->entries - 1);
     acknowledge(p, from, *match + 1, m->index);
     if (m->index > *match) *match = m->index;
     if (m->entries && peer->inflight) peer->inflight--;
