@@ -8,6 +8,8 @@ static uint32_t read_of_unwritten(const struct history *h) {
     uint32_t first = NONE;
     bool is_unique = true;
     collect_written(h, &written);
+    for (uint32_t op = 0; op < h->count && h->overridden; op++) /* another question asks whether these were written */
+        if (value_is_scalar(h->overridden[op])) map64_put(&written, value_hash(h->overridden[op]), NULL);
     for (uint32_t op = 0; op < h->count && is_unique; op++) {
         struct value v = h->result[op];
         if (!is_ok_read(h, op) || !value_is_scalar(v) || map64_get(&written, value_hash(v))) continue;

@@ -168,7 +168,11 @@ void commit_on_persisted(struct epaxos *e, struct effects *fx) {
 void commit_propose(struct epaxos *e, struct instance *i, uint32_t ballot, uint8_t entry_kind,
                     const struct epaxos_attributes *at, struct effects *fx) {
     struct epaxos_attributes value = *at; /* `at` may point into the proposal */
-    assert(i->promised == ballot && i->status < EPAXOS_COMMITTED && (entry_kind == ENTRY_NOOP || i->has_command));
+    assert(i->promised == ballot && i->status < EPAXOS_COMMITTED);
+    if (entry_kind != ENTRY_NOOP && !i->has_command) { /* only a liar's answers lead here */
+        effect_add(fx, EFFECT_FATAL)->reason = "another replica has reported a command, but has not sent it";
+        return;
+    }
     accept(e, i, ballot, entry_kind, &value, fx);
     i->p = (struct proposal){.phase = PHASE_ACCEPT, .entry_kind = entry_kind, .ballot = ballot, .at = value};
     epaxos_set_due(e, i);
