@@ -1,15 +1,17 @@
 -- Draws the runs that put a bundled protocol under stress, and check its performance. They are whole scenarios without
--- other faults, because a fault could rightly lower the capacity.
+-- other faults, because a fault could rightly lower the capacity. slowness.lua has runs of a similar kind.
 --
 -- A sound store must certainly pass. So a steady load is at most a third of the capacity of the slowest protocol, and
 -- the limits are generous. The capacities are small, which keeps the runs cheap.
 local core = ...
 local text = core.import("harness/script/draw/code.lua")
 local Draw = core.import("harness/script/draw/draw.lua")
+local slowness = core.import("harness/script/draw/slowness.lua")
 local code, either, pick = text.code, text.either, text.pick
 local overload = {}
 
 local PERIOD, FIRST_SEED = 97, 30 -- one seed in 97, after those that give each workload its first turn
+local FIRST_SLOW_SEED = 86 -- another one in 97 has a row of slowness.lua
 local BEGIN, WITHIN, WINDOW = 8, 15, 10 -- seconds before a disturbance, to recover from it, and to measure that
 
 -- The CPUs serve at least 77 writes a second. A client sends a request 20 times or more before it gives up, which is
@@ -102,18 +104,32 @@ local rows = {
 --| - `links`: a surge of large values on narrow links. The check is `throughput_recovers` within 15 s.
 --| - `slowdown`: slow CPUs become much slower for 20 s. The check is `throughput_recovers` within 15 s.
 --|
+--| From seed 86 on, as many seeds take the following kinds in turn. Something stays slow until the run ends, and each
+--| client opens its session meanwhile. After a surge, mostly with short faults, `success` must return to 90 %.
+--|
+--| - `delayed`: the links between the nodes are slow, and a commit may take longer than `try_timeout`.
+--| - `disks`: the same with slow syncs.
+--| - `narrow`: clients write large values over narrow links.
+--| - `replies`: clients read large values, and the answers wait on narrow links.
+--|
 --| Each steady load is at most a third of what the slowest protocol can serve. These runs have fixed settings, so a
 --| hunt with any other `--set` leaves them out, and says so.
 
 -- The rows take turns, so that a short hunt has each. Any other --set asks for something that these runs may not have.
 local function choose_row(d)
   if not d.bundled or d.bundled_process then return nil end
+  d = d:with { durable = not supports "forgets" }
   if given "overload" then
-    local offered = d:offered(rows, "overload", true)
+    local all = table.move(slowness, 1, #slowness, #rows + 1, { table.unpack(rows) })
+    local offered = d:offered(all, "overload", true)
     return #offered > 0 and in_turn(offered) or nil
   end
+  if core.has_sets() then return nil end
+  if Draw.turn(PERIOD) == FIRST_SLOW_SEED then
+    return in_turn(Draw.where(slowness, function(row) return d:allows(row) end))
+  end
   local turn = Draw.turn(PERIOD * #rows)
-  return turn % PERIOD == FIRST_SEED and not core.has_sets() and rows[turn // PERIOD + 1] or nil
+  return turn % PERIOD == FIRST_SEED and rows[turn // PERIOD + 1] or nil
 end
 
 -- Returns the source text of the scenario, or nil if this seed has another kind of run.

@@ -42,5 +42,6 @@ for set in overload=none nodes=3; do
 done
 run hunt --seeds 1..1 --set nodes=3 --no-report
 expect_says "and a hunt says so" "$out" '^note .* no seed tests overload'
-expect_refused "an unknown kind is refused" 'have cpus, far, full, links, slowdown' draw --set overload=disks
+expect_refused "an unknown kind is refused" 'have cpus, far, full, links, slowdown, delayed, disks, narrow, replies' \
+    draw --set overload=memory
 finish
