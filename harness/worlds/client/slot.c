@@ -39,6 +39,12 @@ static void set_timer(struct client_slot *c) {
 
 static void renew_token(struct client_slot *c) {
     c->token = ((uint64_t)c->number + 1) << 32 | ((c->token + 1) & UINT32_MAX);
+    c->timed_out <<= 1;
+}
+
+/* How many tokens the slot has used after this one. */
+static uint32_t age_of(const struct client_slot *c, uint64_t token) {
+    return (uint32_t)(c->token - token);
 }
 
 static bool expects_session(const struct client_slot *c, uint8_t node) {
@@ -173,9 +179,19 @@ static void note_late_answer(struct client_slots *all) {
     if (++all->late_answers >= LATE_ANSWERS_MANY && all->had_many_late) all->congested_until_ns = now + 2 * period_ns;
 }
 
+/* With equal_replies, most answers come after their try has ended, because the first few decide it. They are late only
+ * if the try timed out. It counts once, so a faulty node cannot make the clients wait by repeating its answers. */
+static void note_if_timed_out(struct client_slot *c, uint64_t token) {
+    uint32_t age = age_of(c, token);
+    if (age >= TRIES_KEPT || !(c->timed_out >> age & 1)) return;
+    c->timed_out &= ~(UINT64_C(1) << age);
+    note_late_answer(c->all);
+}
+
 bool slot_tally(struct client_slot *c, uint8_t node, uint64_t token, enum status *status, uint8_t *hint,
                 struct bytes result) {
     bool is_early = token == c->early.token;
+    note_if_timed_out(c, token);
     if (!is_early && !(c->waiting && token == c->token)) return false;
     if (!reply_tally_add(is_early ? &c->early_tally : &c->tally, node, status, *hint, result)) return false;
     if (*status != STATUS_OK && !c->client.reads_only && c->client.state == CLIENT_BUSY) c->client.ambiguous = true;
@@ -219,6 +235,7 @@ static void on_try_timeout(struct client_slot *c) {
         set_timer(c);
         return;
     }
+    c->timed_out |= 1;
     struct client_action a = client_on_try_timeout(&c->client, &c->all->rules);
     share_move(c, &c->member.pool->route);
     share_move(c, &c->member.pool->reads);
@@ -296,6 +313,7 @@ void slot_on_timer(struct client_slot *c) {
     } else if (c->client.state == CLIENT_IDLE) {
         return;
     } else if (now >= c->op_deadline_ns) {
+        c->timed_out |= c->waiting;
         struct client_action end = client_on_op_timeout(&c->client, c->all->world->caller.history);
         end.completion.node = c->try.node; /* the client may have chosen the next node, but has not asked it */
         if (c->all->rules.timeout_fails) end.completion.status = OP_FAIL;

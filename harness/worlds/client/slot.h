@@ -5,6 +5,8 @@
 #include "harness/worlds/client/pools.h"
 #include "targets/node/replies.h"
 
+enum { TRIES_KEPT = 64 }; /* a slot recognizes the answers to so many of its latest tries */
+
 struct client_slot {
     struct client_slots *all;
     uint32_t number;
@@ -19,6 +21,7 @@ struct client_slot {
     } early;
     bool missed_session;   /* it was busy when it should have opened its session in advance */
     uint64_t token;        /* identifies the current try */
+    uint64_t timed_out;    /* bit i: the try with the token `token - i` timed out, and no answer to it has come since */
     struct try_record try; /* the current try; its end is UINT64_MAX while it is open */
     bool is_split;         /* the world has added that try to `parts` */
     struct try_parts parts;
