@@ -35,8 +35,11 @@ static uint32_t cost_of(size_t size) {
  *| - Clients back off. A busy replica that is making progress names itself, and the client waits and asks it again. A
  *|   replica that has stalled names no node, so the client tries another. Clients do not retry while many answers
  *|   arrive late, which shows a queue that no replica sees.
- *| - A retry is not replicated again if the same replica still has the command under way. The retry gets its answer. A
- *|   client asks another replica only if the first is silent for `try_timeout`. That one proposes the command again.
+ *| - A retry of a write is not replicated again if the same replica still has the command under way. The retry gets its
+ *|   answer. A client asks another replica only if the first is silent for `try_timeout`. That one proposes the command
+ *|   again. A read or the opening of a session is always repeated.
+ *| - If the store keeps answering after `try_timeout`, clients take the result of any try of their command. So a slow
+ *|   store serves them, as long as it answers well within their `timeout`.
  *|
  *| No protocol sends a payload again merely because its answer is late, since the copies would keep a full link
  *| full. */

@@ -9,22 +9,25 @@ static uint64_t hash_of(struct bytes b) { /* never 0 */
     return hash_bytes(b, 0) | UINT64_C(1) << 63;
 }
 
+bool reply_tally_add_result(struct reply_tally *t, uint8_t node, struct bytes result) {
+    uint32_t same = 0;
+    t->results[node] = hash_of(result);
+    for (uint32_t i = 0; i < MEMBERS_MAX; i++) same |= (uint32_t)(t->results[i] == t->results[node]) << i;
+    if (mask_count(same) > mask_count(t->agreeing)) t->agreeing = (uint16_t)same;
+    if (mask_count(same) < t->needed) return false;
+    t->awaited = 0;
+    return true;
+}
+
 bool reply_tally_add(struct reply_tally *t, uint8_t node, enum status *status, uint8_t hint, struct bytes result) {
     if (!(t->awaited >> node & 1)) return false;
     t->awaited &= (uint16_t) ~(1u << node);
     if (*status == STATUS_BUSY && hint == node) t->waiting++;
     if (*status == STATUS_REFUSED) t->full++;
-    if (*status == STATUS_OK) {
-        uint32_t same = 0;
-        t->results[node] = hash_of(result);
-        for (uint32_t i = 0; i < MEMBERS_MAX; i++) same |= (uint32_t)(t->results[i] == t->results[node]) << i;
-        if (mask_count(same) > mask_count(t->agreeing)) t->agreeing = (uint16_t)same;
-    }
+    if (*status == STATUS_OK && reply_tally_add_result(t, node, result)) return true;
 
-    if (mask_count(t->agreeing) < t->needed) {
-        if (mask_count(t->agreeing | t->awaited) >= t->needed) return false;
-        *status = t->full >= t->needed ? STATUS_REFUSED : t->waiting >= t->needed ? STATUS_BUSY : STATUS_UNKNOWN;
-    }
+    if (mask_count(t->agreeing | t->awaited) >= t->needed) return false;
+    *status = t->full >= t->needed ? STATUS_REFUSED : t->waiting >= t->needed ? STATUS_BUSY : STATUS_UNKNOWN;
     t->awaited = 0;
     return true;
 }

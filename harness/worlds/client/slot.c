@@ -3,6 +3,7 @@
 #include "harness/worlds/client/slot.h"
 
 enum { LATE_ANSWERS_MANY = 64 }; /* within one try_timeout; more than a few clients get after a pause of a node */
+enum { SLOW_PERIODS = 3 }; /* of try_timeout; for so long after they have taken a late result, clients take the next */
 
 static uint64_t now_ns(const struct client_slot *c) {
     return world_now_ns(c->all->world);
@@ -63,7 +64,7 @@ static bool send_request(struct client_slot *c, struct reply_tally *tally) {
         if (all->send(c)) asked |= 1u << node;
     }
     c->client.node = own;
-    *tally = reply_tally_begin(asked, all->rules.equal_replies);
+    reply_tally_begin_try(tally, asked);
     return asked;
 }
 
@@ -72,6 +73,11 @@ static void send_now(struct client_slot *c) {
     for (uint32_t i = 0; c->client.pending.anywhere && gone >> c->client.node & 1 && i < nodes; i++)
         c->client.node = (uint8_t)((c->client.node + 1u) % nodes);
     renew_token(c);
+    if (c->sent_tries++ == 0) {
+        c->late_result_ns = 0;
+        if (c->all->rules.equal_replies) c->tally = reply_tally_begin(0, c->all->rules.equal_replies);
+    }
+    c->node_of_try[c->token % TRIES_KEPT] = c->client.node;
     c->send_sequence = 0;
     c->try = (struct try_record){now_ns(c), UINT64_MAX, c->client.op, c->client.node};
     c->is_split = false;
@@ -109,6 +115,7 @@ static void preconnect(struct client_slot *c, uint8_t node, bool needs_session) 
         c->client.op = UINT32_MAX;
         client_request_session(&c->client, &c->all->rules);
         renew_token(c);
+        c->early_tally = reply_tally_begin(0, c->all->rules.equal_replies);
         if (send_request(c, &c->early_tally))
             c->early = (struct early_session){c->token, now_ns(c) + c->all->config->try_timeout_ns, node};
     } else if (c->all->connect) {
@@ -146,6 +153,7 @@ static void slot_execute(struct client_slot *c, struct client_action a) {
     c->waiting = false;
     record_try(c, w->caller.history);
     if (a.verb == CLIENT_DONE) {
+        c->sent_tries = 0;
         c->try_deadline_ns = c->op_deadline_ns = UINT64_MAX;
         c->send_sequence = 0;
         if (c->client.pause_ns) c->rested_ns = now_ns(c) + (c->client.outcome == TRY_ANSWERED ? c->client.pause_ns : 0);
@@ -179,6 +187,27 @@ static void note_late_answer(struct client_slots *all) {
     if (++all->late_answers >= LATE_ANSWERS_MANY && all->had_many_late) all->congested_until_ns = now + 2 * period_ns;
 }
 
+/* A *late result* is one for an earlier try of the command that the client still wants. All tries have the same bytes,
+ * so it is as true as the answer to the current try. If the store needs longer than try_timeout, there may be no other:
+ * a replica joins a retry to the earlier try (requests.c) only if it is a write, and comes to that replica in time.
+ *
+ * So all clients take late results once a command has got a second one, some time after the first, and for as long as
+ * these keep coming. A node that returns after a fault gives some, too, but all at once. The current tries are then
+ * about to be answered, and only they show when and where the store served again. */
+static bool note_late_result(struct client_slot *c) {
+    uint64_t now = now_ns(c), period_ns = c->all->config->try_timeout_ns;
+    if (c->all->rules.never_waits) return false;
+    if (!c->late_result_ns) c->late_result_ns = now;
+    if (now >= c->all->slow_until_ns && now - c->late_result_ns < period_ns / 2) return false;
+    c->all->slow_until_ns = now + SLOW_PERIODS * period_ns;
+    return true;
+}
+
+static bool takes_late_result(struct client_slot *c, uint64_t token, enum status status) {
+    uint32_t age = age_of(c, token);
+    return status == STATUS_OK && age < c->sent_tries && age < TRIES_KEPT && note_late_result(c);
+}
+
 /* With equal_replies, most answers come after their try has ended, because the first few decide it. They are late only
  * if the try timed out. It counts once, so a faulty node cannot make the clients wait by repeating its answers. */
 static void note_if_timed_out(struct client_slot *c, uint64_t token) {
@@ -192,27 +221,51 @@ bool slot_tally(struct client_slot *c, uint8_t node, uint64_t token, enum status
                 struct bytes result) {
     bool is_early = token == c->early.token;
     note_if_timed_out(c, token);
-    if (!is_early && !(c->waiting && token == c->token)) return false;
-    if (!reply_tally_add(is_early ? &c->early_tally : &c->tally, node, status, *hint, result)) return false;
+    bool ends_try = false;
+    if (is_early || (c->waiting && token == c->token))
+        ends_try = reply_tally_add(is_early ? &c->early_tally : &c->tally, node, status, *hint, result);
+    else if (takes_late_result(c, token, *status))
+        ends_try = reply_tally_add_result(&c->tally, node, result);
+    if (!ends_try) return false;
     if (*status != STATUS_OK && !c->client.reads_only && c->client.state == CLIENT_BUSY) c->client.ambiguous = true;
     *hint = *status == STATUS_BUSY ? c->client.node : NODE_NONE;
     return true;
 }
 
-bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result) {
-    if (token != c->early.token) {
-        bool awaits = c->waiting && token == c->token;
-        if (!awaits || now_ns(c) - c->try.start_ns > c->all->config->try_timeout_ns) note_late_answer(c->all);
-        return awaits;
-    }
+/* Lets a late result from this node end the current try, or a new one if the client is between two tries. */
+static void return_to_node(struct client_slot *c, uint8_t node) {
+    if (c->all->rules.equal_replies) node = c->client.node; /* each try has gone to all nodes */
+    if (c->client.node != node) c->client.hinted = false;
+    c->client.node = c->try.node = node;
+    c->client.turned_away = false;
+    if (c->try.end_ns != UINT64_MAX) c->try = (struct try_record){c->try.end_ns, UINT64_MAX, c->client.op, node};
+}
+
+static bool awaits_early_session(struct client_slot *c, enum status status, struct bytes result) {
     uint8_t node = c->early.node;
     c->early = (struct early_session){0};
-    if (c->client.state == CLIENT_OPENING) return c->waiting && c->try.node == node;
-    if (status == STATUS_OK && !c->client.session) client_take_session(&c->client, result);
-    return false;
+    if (c->client.state != CLIENT_OPENING) {
+        if (status == STATUS_OK && !c->client.session) client_take_session(&c->client, result);
+        return false;
+    }
+    if (c->waiting && c->try.node == node) return true;
+    if (status != STATUS_OK || !c->sent_tries || !note_late_result(c)) return false;
+    return_to_node(c, node);
+    return true;
+}
+
+bool slot_awaits(struct client_slot *c, uint64_t token, enum status status, struct bytes result) {
+    if (token == c->early.token) return awaits_early_session(c, status, result);
+    bool is_current = c->waiting && token == c->token;
+    if (!is_current || now_ns(c) - c->try.start_ns > c->all->config->try_timeout_ns) note_late_answer(c->all);
+    if (is_current || !takes_late_result(c, token, status)) return is_current;
+    return_to_node(c, c->node_of_try[token % TRIES_KEPT]);
+    return true;
 }
 
 void slot_on_reply(struct client_slot *c, struct prng *p, enum status status, uint8_t leader, struct bytes result) {
+    if (status == STATUS_OK) c->sent_tries = 0; /* the next try, if any, has another command */
+    if (status == STATUS_OK && c->client.state == CLIENT_OPENING) c->opened_ns = now_ns(c);
     struct client_action a =
         client_on_reply(&c->client, &c->all->rules, c->all->world->caller.history, p, status, leader, result);
     if (a.verb == CLIENT_SEND) share_move(c, c->route);
@@ -302,6 +355,23 @@ uint8_t slot_submit(struct client_slot *c, const struct world_op *op) {
     return node;
 }
 
+/* A client gives up its session with a write whose outcome is unknown. But if opening that session has taken most of
+ * the write's time, the next write would fare no better, so it keeps the session. Its next sequence number is higher,
+ * so the store applies the two writes in order, or the first not at all. */
+static void on_op_timeout(struct client_slot *c, uint64_t now) {
+    uint64_t session = c->client.session, sequence = c->client.sequence;
+    c->timed_out |= c->waiting;
+    struct client_action end = client_on_op_timeout(&c->client, c->all->world->caller.history);
+    if (c->opened_ns > c->started_ns + (now - c->started_ns) / 2) {
+        c->client.session = session;
+        c->client.sequence = sequence;
+    }
+
+    end.completion.node = c->try.node; /* the client may have chosen the next node, but has not asked it */
+    if (c->all->rules.timeout_fails) end.completion.status = OP_FAIL;
+    slot_execute(c, end);
+}
+
 void slot_on_timer(struct client_slot *c) {
     uint64_t now = now_ns(c);
     if (c->timer_ns > now) return; /* an earlier timer has replaced this timer */
@@ -313,11 +383,7 @@ void slot_on_timer(struct client_slot *c) {
     } else if (c->client.state == CLIENT_IDLE) {
         return;
     } else if (now >= c->op_deadline_ns) {
-        c->timed_out |= c->waiting;
-        struct client_action end = client_on_op_timeout(&c->client, c->all->world->caller.history);
-        end.completion.node = c->try.node; /* the client may have chosen the next node, but has not asked it */
-        if (c->all->rules.timeout_fails) end.completion.status = OP_FAIL;
-        slot_execute(c, end);
+        on_op_timeout(c, now);
     } else if (now >= c->try_deadline_ns) {
         on_try_timeout(c);
     } else {
