@@ -109,13 +109,33 @@ static bool count_reply(struct kv_node *n, struct bytes payload) {
     return true;
 }
 
+/* Returns whether a reply ends the current try. So does the result of an earlier try of the same command, from any
+ * node. Otherwise a cluster that needs longer than TRY_TIMEOUT_NS could never serve this client. */
+static bool takes_reply(struct kv_node *n, struct bytes payload) {
+    struct kv_cluster *k = n->cluster;
+    uint32_t route = (uint32_t)(n - k->nodes);
+    uint64_t token;
+    if (payload.size < sizeof token) return false;
+    memcpy(&token, payload.data, sizeof token);
+    n->is_silent = false;
+    if (token == k->token) return k->asked || count_reply(n, payload);
+
+    struct wire_reply r;
+    if (token < k->first_token || token > k->token || !wire_reply_decode(payload, &r) || r.status != STATUS_OK)
+        return false;
+    if (k->asked) {
+        k->node = route;
+        return true;
+    }
+    if (route >= MEMBERS_MAX || !reply_tally_add_result(&k->tally, (uint8_t)route, r.result)) return false;
+    k->tallied = STATUS_OK;
+    return true;
+}
+
 static void on_frame(void *ctx, struct channel *channel, enum wire_type type, struct bytes payload) {
     struct kv_cluster *k = ((struct kv_node *)ctx)->cluster;
     if (type == WIRE_HELLO) kv_routes_learn(&k->routes, payload);
-    if (type != k->wanted) return;
-    if (type == WIRE_REPLY && (payload.size < sizeof k->token || memcmp(payload.data, &k->token, sizeof k->token) != 0))
-        return;
-    if (!k->asked && !count_reply(ctx, payload)) return;
+    if (type != k->wanted || k->answered || (type == WIRE_REPLY && !takes_reply(ctx, payload))) return;
     k->answer->size = 0;
     buffer_append(k->answer, payload.data, payload.size);
     k->answered = true;
@@ -142,13 +162,18 @@ static struct channel *ensure_connected(struct kv_node *n, struct error *e) {
     return n->channel;
 }
 
+static void disconnect(struct kv_node *n) {
+    if (n->channel) channel_close(n->channel);
+    n->channel = NULL;
+    n->is_silent = false;
+}
+
 /* A member's route leads to another address after the member was replaced. */
 static struct kv_node *node_on_route(struct kv_cluster *k, uint32_t route) {
     struct kv_node *n = &k->nodes[route];
     struct sockaddr_in address = kv_route_address(&k->routes, route);
     if (memcmp(&address, &n->address, sizeof address) == 0) return n;
-    if (n->channel) channel_close(n->channel);
-    n->channel = NULL;
+    disconnect(n);
     n->address = address;
     if (route >= NODES_MAX) address_text(&address, n->name);
     return n;
@@ -180,12 +205,13 @@ int kv_ask(struct kv_cluster *k, uint32_t node, enum wire_type type, struct byte
     }
     channel_send(n->channel, type, &frame, 1);
     while (n->channel && !k->timed_out && !request_done(k, n)) uv_run(&k->loop, UV_RUN_ONCE);
+    if (k->answered) return 0;
     if (!n->channel) return -1;
     if (request_done(k, n)) return 0;
     k->sent = channel_connected(n->channel);
     snprintf(k->why, sizeof k->why, "%s: no answer in time", n->name);
-    channel_close(n->channel);
-    n->channel = NULL;
+    n->is_silent = true;
+    if (!k->sent || want != WIRE_REPLY) disconnect(n);
     return -1;
 }
 
@@ -262,12 +288,13 @@ static int send_request_once(struct kv_cluster *k, struct bytes frame, struct bu
     return 0;
 }
 
-/* The same for a cluster whose nodes may lie. Each try has its own token, so that it counts only its own replies. */
+/* The same for a cluster whose nodes may lie. */
 static int send_request_to_all(struct kv_cluster *k, struct bytes command, struct buffer *memory,
                                struct kv_result *result) {
-    k->token++;
     k->asked = NULL;
-    k->tally = kv_routes_tally(&k->routes);
+    struct reply_tally empty = kv_routes_tally(&k->routes);
+    if (k->token == k->first_token || k->tally.needed != empty.needed) k->tally = empty;
+    reply_tally_begin_try(&k->tally, empty.awaited);
     k->tallied = STATUS_UNKNOWN;
     if (mask_count(k->tally.awaited) < k->tally.needed) {
         snprintf(k->why, sizeof k->why, "a result needs the replies of %u nodes; list all nodes in --nodes",
@@ -304,7 +331,7 @@ int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *mem
     bool asks_all = k->routes.equal_replies;
     if (asks_all && !c->session) sent.sequence = kv_nonce();
     if (k->served[reads]) k->node = k->served[reads] - 1;
-    k->token++;
+    k->first_token = k->token + 1;
     k->ambiguous = k->is_full = false;
     buffer_append(&frame, &k->token, sizeof k->token);
     size_t room = 64;
@@ -317,6 +344,8 @@ int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *mem
     int found = 0;
     for (uint32_t tries = 1; !found && !kv_pause(k, 0) && monotonic_ns() < k->deadline_ns; tries++) {
         uint8_t leader = NODE_NONE;
+        k->token++;
+        memcpy(frame.data, &k->token, sizeof k->token);
         found = asks_all ? send_request_to_all(k, bytes_of(frame.data + sizeof k->token, size), memory, result)
                          : send_request_once(k, bytes_of(frame.data, frame.size), memory, result, &leader);
         if (!asks_all && k->routes.equal_replies) { /* the node has named its protocol, and refused the request */
@@ -326,6 +355,8 @@ int kv_call(struct kv_cluster *k, const struct kv_command *c, struct buffer *mem
         if (k->is_full) break;
         if (!found) choose_next_node(k, leader, tries);
     }
+    for (uint32_t route = 0; route < KV_ROUTES_MAX; route++) /* such a connection may be dead */
+        if (k->nodes[route].is_silent) disconnect(&k->nodes[route]);
     if (found) k->turn = 0;
     k->served[reads] = found ? k->node + 1 : 0;
     buffer_free(&frame);

@@ -73,6 +73,7 @@ struct kv_node {
     struct sockaddr_in address;
     struct kv_cluster *cluster;
     struct channel *channel; /* NULL while not connected */
+    bool is_silent;          /* a try has timed out, and its connection stays open for a late result */
 };
 struct kv_cluster {
     struct kv_routes routes;
@@ -83,11 +84,12 @@ struct kv_cluster {
     uint64_t timeout_ns, deadline_ns;
     siginfo_t interrupt; /* the last SIGINT or SIGTERM that kv_pause or kv_call saw; si_signo is 0 if none */
     uint64_t interrupted_ns;
-    uint64_t token;      /* matches a reply with its request */
-    bool ambiguous;      /* a command was sent, and its outcome is unknown */
-    bool is_full;        /* the last command was refused because of the store's quota */
-    char why[400];       /* the last error */
-    struct buffer reply; /* the memory of the last result of kv_perform */
+    uint64_t token;       /* matches a reply with its try */
+    uint64_t first_token; /* that of the first try of the current command */
+    bool ambiguous;       /* a command was sent, and its outcome is unknown */
+    bool is_full;         /* the last command was refused because of the store's quota */
+    char why[400];        /* the last error */
+    struct buffer reply;  /* the memory of the last result of kv_perform */
 
     uv_loop_t loop;
     uv_timer_t timer;

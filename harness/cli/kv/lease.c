@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/wait.h>
@@ -53,6 +54,12 @@ static int kv_revoke(const struct kv_options *c, struct kv_cluster *k, const cha
     return status;
 }
 
+/* A slow cluster needs longer than RENEW_TIMEOUT_NS. So a renewal may take half of the time that the lease has left. */
+static uint64_t renewal_deadline_ns(const struct kv_cluster *k, const struct kept_lease *l, uint64_t now) {
+    uint64_t left_ns = l->end_ns > now + l->margin_ns ? l->end_ns - now - l->margin_ns : 0;
+    return MIN(l->end_ns, now + MAX(RENEW_TIMEOUT_NS, MIN(left_ns / 2, k->timeout_ns)));
+}
+
 /* Tries once to renew the lease, if renew_ns has passed. Returns false if the lease has ended or is about to. */
 static bool kv_renew_lease(struct kv_cluster *k, struct kept_lease *l) {
     uint64_t now = monotonic_ns();
@@ -61,7 +68,7 @@ static bool kv_renew_lease(struct kv_cluster *k, struct kept_lease *l) {
     if (l->end_ns == 0) l->end_ns = now + k->timeout_ns;
     struct kv_command command = lease_command(KV_KEEPALIVE, l->id, 0); /* idempotent, so it needs no session */
     struct kv_result result;
-    k->deadline_ns = now + RENEW_TIMEOUT_NS < l->end_ns ? now + RENEW_TIMEOUT_NS : l->end_ns;
+    k->deadline_ns = renewal_deadline_ns(k, l, now);
     if (kv_call(k, &command, &k->reply, &result) == 0) {
         l->ttl_ns = result.status == KV_OK ? (uint64_t)result.values[0].counter * NS_PER_MS : 0;
         l->end_ns = now + l->ttl_ns;

@@ -4,10 +4,12 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "base/clock.h"
 
 enum { SEND_QUEUE_BYTES_MAX = 1 << 20, RETRY_MS = 20, TRY_TIMEOUT_MS = 2000, TICK_MS = 20 };
+enum { PATIENCE_MS_MAX = 8 * TRY_TIMEOUT_MS }; /* limits load_client.patience_ns */
 
 struct load;
 struct load_client {
@@ -21,6 +23,9 @@ struct load_client {
     uint32_t spare_node;
     uint64_t token, started_ns, sent_ns;
     uint64_t retry_ns; /* when to retry; 0 if no retry is pending */
+    /* How long a try may take, if that is more than TRY_TIMEOUT_MS: twice as long as the last one. A client closes the
+     * connection of a silent try, so with a fixed limit it would never hear from a slower cluster. */
+    uint64_t patience_ns;
     struct buffer command;
     /* With routes.equal_replies, `channel` has only told the protocol, and requests use these instead. */
     struct channel *to_all[NODES_MAX];
@@ -100,6 +105,10 @@ static void switch_node(struct load_client *c, uint32_t node, uint64_t pause_ns)
     if (pause_ns == 0) connect_client(c);
 }
 
+static void note_duration_of_try(struct load_client *c, uint64_t now) {
+    c->patience_ns = MIN(2 * (now - c->sent_ns), PATIENCE_MS_MAX * NS_PER_MS);
+}
+
 static uint8_t route_of(const struct load_client *c, const struct channel *channel) {
     uint8_t route = 0;
     while (c->to_all[route] != channel) route++;
@@ -123,6 +132,7 @@ static void on_reply(struct load_client *c, const struct channel *channel, struc
     c->waiting = false;
     if (r.status == STATUS_OK) {
         l->out->ok++;
+        note_duration_of_try(c, now);
         c->turn = 0;
         histogram_add(l->latencies, now - c->started_ns);
         if (!l->over) start_next_operation(c);
@@ -228,7 +238,8 @@ static void on_tick(uv_timer_t *timer) {
     }
     for (uint32_t i = 0; i < l->o->clients; i++) {
         struct load_client *c = &l->clients[i];
-        bool silent = (c->waiting || !c->connected) && now - c->sent_ns > TRY_TIMEOUT_MS * NS_PER_MS;
+        bool silent =
+            (c->waiting || !c->connected) && now - c->sent_ns > MAX(TRY_TIMEOUT_MS * NS_PER_MS, c->patience_ns);
         if (c->retry_ns && now >= c->retry_ns) {
             if (c->channel)
                 send_command(c);
@@ -236,6 +247,7 @@ static void on_tick(uv_timer_t *timer) {
                 connect_client(c);
         } else if (c->channel && silent) {
             l->out->lost += c->waiting;
+            if (c->waiting) note_duration_of_try(c, now);
             switch_node(c, kv_route_after(&l->routes, c->node, &c->turn), 0);
         }
     }
