@@ -215,7 +215,7 @@ static const char *check(const void *state) {
  *| - If the head is silent for an election timeout, the nodes ask for votes in the order of the chain, so its successor
  *|   usually becomes the head. The tail serves meanwhile.
  *| - If a middle node or the tail is silent, the head proposes the chain without it. Each node sends its unacknowledged
- *|   updates again.
+ *|   updates again. If they exceed one message, it first asks its successor which of them that one lacks.
  *| - If a node takes nothing from its predecessor for an election timeout, because a link is cut or a disk stalls, the
  *|   head removes it. If its own disk stalls, it steps down.
  *| - If too few nodes would remain, the head adds *spares*, the nodes outside the chain. Updates wait until these have

@@ -80,7 +80,7 @@ bool chain_message_decode(struct bytes b, struct chain_message *m);
 
 struct chain_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool all_answer_queries, queries_unconfirmed, serves_without_history, head_commits, ignores_old_lease,
-        omits_own_grant;
+        omits_own_grant, resends_sent_list;
 };
 
 extern const struct protocol chain_protocol;

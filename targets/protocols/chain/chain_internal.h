@@ -44,8 +44,9 @@ struct chain_node {
     uint64_t probed_ns, answered_ns[NODES_MAX]; /* when it last probed its links, and when each node last answered */
 
     struct log log;
-    uint64_t matched; /* the log is known to equal the head's up to here; at least log.commit */
-    uint32_t targets; /* who gets updates from here: the successor, or from the tail the spares */
+    uint64_t matched;  /* the log is known to equal the head's up to here; at least log.commit */
+    uint32_t targets;  /* who gets updates from here: the successor, or from the tail the spares */
+    uint32_t unprobed; /* the targets that have got no entry in this epoch */
     struct flow flows[NODES_MAX];
     struct leadership lead; /* the progress of the targets; on the tail also its rounds, queries and lease */
     uint64_t confirmed_ns;  /* since when the tail has waited for a round */

@@ -18,5 +18,8 @@ const struct mutant chain_mutants[] = {
     {"chain/own-grant-omitted", "C11", "anything",
      "a new head waits for the leases that its voters granted, but not for its own grant", "cf. hashicorp/raft#108",
      .rules = BROKEN(omits_own_grant)},
+    {"chain/resends-backlog", "C12", "anything",
+     "sends all uncommitted updates again in each epoch, so no epoch commits on a narrow link", "harrow 0.5.0",
+     .client_visible = true, .rules = BROKEN(resends_sent_list)},
     {.id = NULL},
 };

@@ -14,6 +14,7 @@ void chain_join(struct chain_node *r, const struct order *order) {
     if (at + 1 == order->length) r->targets = mask_of_first(r->c.nodes) & ~order_mask(order);
     uint64_t known = r->log.commit < chain_held(r) ? r->log.commit : chain_held(r);
     EACH_PLACE(to, r->targets) r->flows[to] = (struct flow){.state = FLOW_REPLICATE, .next = known + 1};
+    r->unprobed = r->targets;
 }
 
 /* The log without the entries that may not be forwarded yet. */
@@ -23,12 +24,28 @@ static struct log history(const struct chain_node *r) {
     return held;
 }
 
+/* A target usually has most of the Sent list from earlier epochs. Sending a long list again would fill a narrow link,
+ * the heartbeats would wait behind it, and the epoch would end before its first commit. The next one would begin with
+ * an even longer list. So if the list exceeds a message, this node first finds where the two logs meet. A shorter one
+ * is not worth that round trip. */
+static bool begins_to_probe(struct chain_node *r, uint8_t to, const struct log *held) {
+    struct flow *flow = &r->flows[to];
+    if (!(r->unprobed >> to & 1) || flow->next > held->last) return false;
+    r->unprobed &= ~(1u << to);
+    if (flow->state != FLOW_REPLICATE || log_term(held, flow->next) == r->epoch) return false;
+    uint64_t bytes = log_bytes_from(&r->log, flow->next) - log_bytes_from(&r->log, held->last + 1);
+    if (bytes <= r->c.limits.message_bytes_max || PLANTED_BUG(r, resends_sent_list)) return false;
+    *flow = (struct flow){.state = FLOW_PROBE, .probe_sent = true, .next = held->last + 1};
+    return true;
+}
+
 /* The tail's acknowledgement tells a node that its successor has an update. The successor must answer by itself only if
  * it is a spare, or may be behind. */
 static void chain_forward(struct chain_node *r, uint8_t to, bool even_if_empty, struct effects *fx) {
     struct flow *flow = &r->flows[to];
     if (r->waits_for_lease || (!even_if_empty && (fx->more_events || flow->next > chain_held(r)))) return;
     struct log held = history(r);
+    even_if_empty |= begins_to_probe(r, to, &held);
     struct batch batch = flow_next(flow, &r->lead.members[to], &held, &r->c, MESSAGE_FRAME_BYTES, fx);
     if (batch.count == 0 && !even_if_empty) return;
     struct chain_message m = {.kind = CHAIN_UPDATE,
