@@ -79,6 +79,17 @@ void mp_reset_peer(struct multipaxos *p, uint8_t place) {
     p->peers[place] = (struct peer){.next = p->commit + 1, .mark_round = UINT64_MAX};
 }
 
+/* After a long phase 1, the acceptors have heard nothing for a while. On a narrow link, a full message would reach them
+ * only after they have let another candidate begin, whose phase 1 would be even longer. So an empty one goes first. */
+static void announce_leader(struct multipaxos *p, struct effects *fx) {
+    struct multipaxos_message m = {.kind = MULTIPAXOS_ACCEPT,
+                                   .ballot = p->promised,
+                                   .slot = p->commit + 1,
+                                   .commit = p->commit,
+                                   .round = p->lead.round};
+    EACH_PLACE(to, p->lead.peers) mp_send(p, (uint8_t)to, &m, 0, fx);
+}
+
 void mp_lead(struct multipaxos *p, struct effects *fx) {
     for (uint8_t i = 0; i < p->c.nodes; i++) mp_reset_peer(p, i);
     p->accept_quorum = PLANTED_BUG(p, small_quorum) ? one_too_few(mask_count(p->members.voters)) : QUORUM_OF_MEMBERS;
@@ -89,6 +100,8 @@ void mp_lead(struct multipaxos *p, struct effects *fx) {
     if (!mp_is_settled(p)) leadership_configure(&p->lead, &p->c, &p->previous, p->now); /* who has left is a guest */
     leadership_configure(&p->lead, &p->c, &p->members, p->now);
     effect_timer(TIMER_HEARTBEAT, p->c.heartbeat_ns, fx);
+    bool was_slow = p->now - p->promised_ns > p->c.election_timeout_ns / 2;
+    if (was_slow && p->pending_bytes > p->c.limits.message_bytes_max) announce_leader(p, fx);
     mp_new_round(p, fx);
 }
 
