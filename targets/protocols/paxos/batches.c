@@ -63,6 +63,7 @@ bool px_enqueue(struct paxos *p, uint64_t token, struct bytes command) {
     if (q->count == 0) q->waiting_since_ns = p->now;
     q->size = (uint32_t)w.size;
     q->tokens[q->count++] = token;
+    p->knows_large_commands |= command.size > LARGE_BYTES;
     return true;
 }
 
@@ -164,15 +165,17 @@ uint32_t px_combine_batches(struct paxos *p, uint8_t *out) {
     return commands ? size : 0;
 }
 
-static void apply_command(uint64_t slot, struct reader *r, uint64_t token, struct effects *fx) {
-    effect_apply(&(struct entry){.index = slot, .kind = ENTRY_COMMAND, .payload = read_bytes(r)}, token, fx);
+static void apply_command(struct paxos *p, uint64_t slot, struct reader *r, uint64_t token, struct effects *fx) {
+    struct bytes command = read_bytes(r);
+    p->knows_large_commands |= command.size > LARGE_BYTES;
+    effect_apply(&(struct entry){.index = slot, .kind = ENTRY_COMMAND, .payload = command}, token, fx);
 }
 
 static void apply_batch(struct paxos *p, uint64_t slot, struct label label, struct reader *r, struct effects *fx) {
     const struct queue *q = &p->queue;
     bool own = q->batch_count && label.id == q->batch_id && label.commands == q->batch_count;
     for (uint32_t i = 0; i < label.commands && r->offset < r->size; i++)
-        apply_command(slot, r, own ? q->tokens[i] : 0, fx);
+        apply_command(p, slot, r, own ? q->tokens[i] : 0, fx);
     if (own) pop_batch(p);
     if (ballot_node(label.id) < p->c.nodes) p->offers[ballot_node(label.id)].served_slot = slot;
 }
@@ -183,7 +186,7 @@ void px_apply_batches(struct paxos *p, uint64_t slot, struct bytes value, struct
         if (read_label(&r, &label))
             apply_batch(p, slot, label, &r, fx);
         else
-            apply_command(slot, &r, 0, fx); /* the values of older versions have no labels */
+            apply_command(p, slot, &r, 0, fx); /* the values of older versions have no labels */
     }
 }
 

@@ -29,5 +29,8 @@ const struct mutant paxos_mutants[] = {
     {"paxos/repeats-payloads", "P17", "anything",
      "repeats offers and chosen values at each heartbeat, although the first copy is still on its way", "harrow 0.4.0",
      .client_visible = true, .rules = BROKEN(repeats_payloads)},
+    {"paxos/fixed-deadlines", "P20", "anything",
+     "gives up a ballot after an election timeout, however long its phases take", "harrow 0.5.0",
+     .client_visible = true, .rules = BROKEN(fixes_deadlines)},
     {.id = NULL},
 };

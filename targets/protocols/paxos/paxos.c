@@ -183,6 +183,12 @@ static uint32_t effects_needed(const struct config *c) {
  *| proposes in the first slot that is not yet chosen, as far as it knows, and runs both phases for each slot. So a
  *| command commits after two round trips, and a majority syncs twice. The members are fixed.
  *|
+ *| A proposer gives up a ballot after an election timeout. If phases usually take longer, for example on slow disks, it
+ *| waits for twice their duration.
+ *|
+ *| Only one slot is under way at a time, and its value must fit into one message. So large values limit the throughput
+ *| to one message in two round trips, where the other protocols have many in flight.
+ *|
  *| The [read modes](kv.md#reads) are `log`, `index` and `local`. There are no leases. A read needs only the quorum
  *| nearest to its replica, but waits for that replica's links if they are slow. */
 const struct protocol paxos_protocol = {

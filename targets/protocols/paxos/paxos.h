@@ -51,7 +51,7 @@ bool paxos_value_next(struct reader *r, uint8_t *kind, struct bytes *value);
 
 struct paxos_rules { /* the planted bugs of mutants.c; all false in correct code */
     bool shares_ballots, keeps_first_value, counts_old_promises, accepts_without_promise, small_quorum;
-    bool reads_ignore_accepts, reuses_read_rounds, repeats_payloads;
+    bool reads_ignore_accepts, reuses_read_rounds, repeats_payloads, fixes_deadlines;
 };
 
 extern const struct protocol paxos_protocol;

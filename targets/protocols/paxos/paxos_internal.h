@@ -13,6 +13,7 @@
 
 enum { TIMER_PROPOSER, TIMER_GOSSIP };
 enum { MESSAGE_FRAME_BYTES = 96, COMMAND_FRAME_BYTES = 4, BACKOFFS_MAX = 5, SENDINGS_KEPT = 64 };
+enum { LARGE_BYTES = 1024 }; /* of a command or value; many times the size of a message without one */
 
 enum proposer_state {
     PROPOSER_IDLE,
@@ -40,6 +41,12 @@ struct offer {      /* the latest batch of another replica */
     uint64_t served_slot; /* the last applied slot that may have a batch of that replica */
 };
 
+struct overdue {           /* a phase that the proposer has given up at its deadline */
+    uint64_t slot, ballot; /* the ballot is 0 if there is none */
+    uint64_t began_ns;
+    uint8_t answer; /* the kind of message that answers it */
+};
+
 struct paxos {
     struct config c;
     const struct paxos_rules *rules;
@@ -59,6 +66,8 @@ struct paxos {
     uint8_t *found; /* has room for message_bytes_max */
     uint32_t found_size;
     uint64_t phase_ns, rtt_ns; /* the start of this phase, and the usual duration of one */
+    struct overdue overdue;
+    bool knows_large_commands; /* it has queued or applied one */
     uint32_t backoffs;         /* refusals in a row */
     uint8_t rival;             /* the last other proposer that takes offers, or NODE_NONE */
     uint64_t rival_ns;         /* when it was last heard */

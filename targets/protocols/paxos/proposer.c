@@ -4,7 +4,22 @@
  * forever (section 2.4). For the same reason it does not begin while a *rival*, another proposer, is active. */
 #include "targets/protocols/paxos/paxos_internal.h"
 
-enum { RIVAL_PATIENCE_PHASES = 3 };
+/* In usual durations of a phase. A batch waits for the slot in progress and for its own, which have two phases each,
+ * and for the messages that offer it and announce it. */
+enum { DEADLINE_PHASES = 2, RIVAL_PATIENCE_PHASES = 3, STARVATION_PHASES = 6 };
+/* In election timeouts. Phase 1 has two syncs in a row, and each may have to wait for an earlier one. */
+enum { PHASE_TIMEOUTS_MAX = 4 };
+
+static uint64_t least_of(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+/* The time for so many phases, but at least an election timeout. With a fixed time, the proposers on slow disks would
+ * all give up each ballot before its answers came, and outbid each other for ever. */
+static uint64_t patience_ns(const struct paxos *p, uint32_t phases) {
+    uint64_t measured_ns = PLANTED_BUG(p, fixes_deadlines) ? 0 : phases * p->rtt_ns;
+    return measured_ns > p->c.election_timeout_ns ? measured_ns : p->c.election_timeout_ns;
+}
 
 static bool has_work(const struct paxos *p) {
     if (px_has_batches(p) || p->slots.top > p->commit) return true;
@@ -21,20 +36,38 @@ static void wait_for(struct paxos *p, uint64_t delay_ns, struct effects *fx) {
 
 /* If two replicas propose in the same slot, the higher ballot wins. A refused proposer waits for a random time before
  * it tries again. The longest possible wait is proportional to the measured duration of a phase, and doubles with each
- * refusal. */
+ * refusal, up to 32 election timeouts. */
 static void back_off(struct paxos *p, struct effects *fx) {
     if (p->backoffs < BACKOFFS_MAX) p->backoffs++;
-    wait_for(p, p->rtt_ns / 2 + prng_below(&p->prng, (p->rtt_ns << p->backoffs) + 1), fx);
+    uint64_t longest_ns = least_of(p->rtt_ns << p->backoffs, p->c.election_timeout_ns << BACKOFFS_MAX);
+    wait_for(p, p->rtt_ns / 2 + prng_below(&p->prng, longest_ns + 1), fx);
 }
 
-/* Keeps a moving average of a phase's duration. Back-offs are proportional to it. */
-static void measure_phase(struct paxos *p) {
-    p->rtt_ns = (3 * p->rtt_ns + (p->now - p->phase_ns)) / 4;
-    if (p->rtt_ns > p->c.election_timeout_ns) p->rtt_ns = p->c.election_timeout_ns;
+/* Keeps a moving average of a phase's duration. Back-offs and deadlines are proportional to it. One long phase may be
+ * due to a pause, so it takes several to raise the average above the election timeout. */
+static void measure_phase(struct paxos *p, uint64_t began_ns) {
+    uint64_t most_ns = least_of(patience_ns(p, DEADLINE_PHASES), PHASE_TIMEOUTS_MAX * p->c.election_timeout_ns);
+    p->rtt_ns = least_of((3 * p->rtt_ns + (p->now - began_ns)) / 4, most_ns);
+}
+
+/* A phase that has missed its deadline is measured by its first answer. If none comes, the messages were lost, and the
+ * deadline stays as it is. So an outage does not slow down the recovery from it. */
+static void note_overdue(struct paxos *p) {
+    struct overdue *o = &p->overdue;
+    if (o->ballot && p->now - o->began_ns < PHASE_TIMEOUTS_MAX * p->c.election_timeout_ns) return;
+    *o = (struct overdue){p->slot, p->ballot, p->phase_ns,
+                          p->proposer == PROPOSER_PREPARING ? PAXOS_PROMISE : PAXOS_ACCEPTED};
+}
+
+static void measure_if_overdue(struct paxos *p, const struct paxos_message *m) {
+    struct overdue *o = &p->overdue;
+    if (!o->ballot || !m->success || m->kind != o->answer || m->slot != o->slot || m->ballot != o->ballot) return;
+    o->ballot = 0;
+    if (p->now - o->began_ns < PHASE_TIMEOUTS_MAX * p->c.election_timeout_ns) measure_phase(p, o->began_ns);
 }
 
 static void begin_phase(struct paxos *p, enum proposer_state state, struct effects *fx) {
-    uint64_t timeout = p->c.election_timeout_ns;
+    uint64_t timeout = patience_ns(p, DEADLINE_PHASES);
     p->proposer = (uint8_t)state;
     p->phase_ns = p->now;
     effect_timer(TIMER_PROPOSER, timeout + prng_below(&p->prng, timeout), fx);
@@ -81,18 +114,37 @@ static void prepare(struct paxos *p, struct effects *fx) {
     px_broadcast(p, &m, p->own_written, fx);
 }
 
+/* Whether the next slot may get a large value. On a narrow link, its phases take far longer than the usual ones, up to
+ * an election timeout. A replica that took the rival for dead would outbid it, and fetch and send the value once more,
+ * only to be outbid in its turn. Small commands make a large value only if admission control has found the links fast
+ * enough for that. */
+static bool expects_large_value(const struct paxos *p) {
+    const struct slot *slot = slots_get(&p->slots, p->commit + 1);
+    uint8_t kind;
+    if (!p->knows_large_commands || PLANTED_BUG(p, fixes_deadlines)) return false;
+    if (p->queue.size > LARGE_BYTES) return true;
+    return slot && slot->ballot && slots_value(&p->slots, slot->place, &kind).size > LARGE_BYTES;
+}
+
 /* How much longer the rival counts as active. */
 static uint64_t rival_remaining_ns(const struct paxos *p) {
-    uint64_t until_ns = p->rival_ns + RIVAL_PATIENCE_PHASES * p->rtt_ns;
-    return p->rival != NODE_NONE && until_ns > p->now ? until_ns - p->now : 0;
+    if (p->rival == NODE_NONE) return 0;
+    uint64_t until_ns = p->rival_ns + (expects_large_value(p) ? patience_ns(p, RIVAL_PATIENCE_PHASES)
+                                                              : RIVAL_PATIENCE_PHASES * p->rtt_ns);
+    return until_ns > p->now ? until_ns - p->now : 0;
+}
+
+static bool starves(const struct paxos *p) {
+    uint64_t waited_ns = p->now - p->queue.waiting_since_ns;
+    if (!p->queue.count || waited_ns <= patience_ns(p, STARVATION_PHASES)) return false;
+    return !expects_large_value(p) || waited_ns > STARVATION_PHASES * p->c.election_timeout_ns;
 }
 
 /* Leaves the slot to an active rival. Nobody is elected: a replica proposes itself when the other has been silent for
- * three times the usual duration of a phase, or when its batch has waited for an election timeout. In the second case,
- * its offers may have been lost. */
+ * three times the usual duration of a phase, or when its batch has waited too long. In the second case, its offers may
+ * have been lost. */
 static void attempt(struct paxos *p, struct effects *fx) {
-    bool starves = p->queue.count && p->now - p->queue.waiting_since_ns > p->c.election_timeout_ns;
-    if (rival_remaining_ns(p) && !starves)
+    if (rival_remaining_ns(p) && !starves(p))
         wait_for(p, rival_remaining_ns(p) + prng_below(&p->prng, p->rtt_ns + 1), fx);
     else if (p->applied != p->commit)
         wait_for(p, p->rtt_ns, fx);
@@ -112,6 +164,7 @@ void px_serve_batches(struct paxos *p, struct effects *fx) {
 
 void px_on_proposer_timer(struct paxos *p, struct effects *fx) {
     if (p->proposer == PROPOSER_IDLE || p->installing) return;
+    if (p->proposer != PROPOSER_WAITING) note_overdue(p);
     if (has_work(p))
         attempt(p, fx);
     else
@@ -119,7 +172,7 @@ void px_on_proposer_timer(struct paxos *p, struct effects *fx) {
 }
 
 static void accept_phase(struct paxos *p, struct effects *fx) {
-    measure_phase(p);
+    measure_phase(p, p->phase_ns);
     const struct slot *own = slots_get(&p->slots, p->slot);
     if (p->ballot < px_bound(p, own)) { /* it has promised a higher ballot since */
         back_off(p, fx);
@@ -149,7 +202,7 @@ static void count_promises(struct paxos *p, struct effects *fx) {
 
 static void count_accepts(struct paxos *p, struct effects *fx) {
     if (mask_count(p->accepts) < (PLANTED_BUG(p, small_quorum) ? one_too_few : majority_of)(p->c.nodes)) return;
-    measure_phase(p);
+    measure_phase(p, p->phase_ns);
     p->backoffs = 0;
     p->rival = NODE_NONE;
     sometimes(fx, true, "only the proposer knew that a value was chosen");
@@ -182,12 +235,13 @@ static bool refused(struct paxos *p, const struct paxos_message *m, struct effec
     if (m->ballot > p->seen) p->seen = m->ballot;
     sometimes(fx, m->ballot > p->ballot, "two proposers competed for a slot");
     if (m->ballot <= p->ballot) return true;
-    measure_phase(p);
+    measure_phase(p, p->phase_ns);
     back_off(p, fx);
     return true;
 }
 
 void px_on_promise(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx) {
+    measure_if_overdue(p, m);
     if (p->proposer != PROPOSER_PREPARING || m->slot != p->slot || refused(p, m, fx)) return;
     sometimes(fx, m->ballot < p->ballot, "a promise arrived during a later ballot");
     if (m->ballot != p->ballot && !PLANTED_BUG(p, counts_old_promises)) return;
@@ -199,6 +253,7 @@ void px_on_promise(struct paxos *p, uint8_t from, const struct paxos_message *m,
 }
 
 void px_on_accepted(struct paxos *p, uint8_t from, const struct paxos_message *m, struct effects *fx) {
+    measure_if_overdue(p, m);
     if (p->proposer != PROPOSER_ACCEPTING || m->slot != p->slot || refused(p, m, fx)) return;
     if (m->ballot != p->ballot) return;
     p->accepts |= 1u << from;
