@@ -17,6 +17,7 @@ declare -A known_seeds=(
     [raft/vote-after-late-reply]=160 [multipaxos/wiped-acceptor]=512 [multipaxos/handover-ends-any-lease]=65
     [paxos/read-round-reused]=121 [paxos/repeats-payloads]=224 [epaxos/endless-dependencies]=127
     [epaxos/repeats-payloads]=224 [chain/own-grant-omitted]=69 [pbft/first-prepared-wins]=58
+    [chain/resends-backlog]=959 [paxos/fixed-deadlines]=2026
     [store/sync-error-ignored]=112 [store/no-sync-at-start]=286 [store/torn-tail-refused]=112
 )
 

@@ -10,7 +10,7 @@
 seeds=(30 127 224 321 418) # of the first 500, those that test overload
 
 for target; do
-    run hunt --target "$target" --set overload=any --seeds 1..5 --no-shrink --no-report
+    run hunt --target "$target" --set overload=any --seeds 1..9 --no-shrink --no-report
     expect_status "$target passes each kind of test" 0
     for disturbance in surge slowdown; do
         run run overload --target "$target" --set disturbance=$disturbance --seed 1 --no-report
