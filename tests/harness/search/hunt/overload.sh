@@ -10,7 +10,7 @@
 seeds=(30 127 224 321 418) # of the first 500, those that test overload
 
 for target; do
-    run hunt --target "$target" --set overload=any --seeds 1..5 --no-shrink --no-report
+    run hunt --target "$target" --set overload=any --seeds 1..9 --no-shrink --no-report
     expect_status "$target passes each kind of test" 0
     for disturbance in surge slowdown; do
         run run overload --target "$target" --set disturbance=$disturbance --seed 1 --no-report
@@ -42,5 +42,6 @@ for set in overload=none nodes=3; do
 done
 run hunt --seeds 1..1 --set nodes=3 --no-report
 expect_says "and a hunt says so" "$out" '^note .* no seed tests overload'
-expect_refused "an unknown kind is refused" 'have cpus, far, full, links, slowdown' draw --set overload=disks
+expect_refused "an unknown kind is refused" 'have cpus, far, full, links, slowdown, delayed, disks, narrow, replies' \
+    draw --set overload=memory
 finish
