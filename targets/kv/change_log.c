@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#define CHANGES_BYTES_MAX ((size_t)8 << 20)
-
 void kv_changes_compact(struct kv_changes *c, uint64_t revision) {
     if (revision <= c->compacted) return;
     while (c->first < c->count && c->items[c->first].revision <= revision) c->first++;
@@ -15,7 +13,8 @@ void kv_changes_compact(struct kv_changes *c, uint64_t revision) {
     c->compacted = revision;
 }
 
-void kv_change_add(struct kv_changes *c, const struct kv_row *row) {
+void kv_change_add(struct kv *kv, const struct kv_row *row) {
+    struct kv_changes *c = &kv->changes;
     uint64_t offset = c->rows_gone + c->rows.size;
     QUEUE_ROOM(c->items, c->first, c->count, c->capacity);
     c->items[c->count++] = (struct kv_change){row->changed, offset};
@@ -23,7 +22,8 @@ void kv_change_add(struct kv_changes *c, const struct kv_row *row) {
     struct bytes added = bytes_of(c->rows.data + offset - c->rows_gone, c->rows_gone + c->rows.size - offset);
     c->hash = hash_mix(c->hash, hash_bytes(added, 0));
     /* Compacts half of the changes at once, because compaction moves the rest. */
-    while (c->count - c->first > 2 * KV_CHANGES_MAX || c->rows.size > CHANGES_BYTES_MAX)
+    while (kv_at_limit(kv, KV_LIMIT_CHANGES, c->count - c->first > 2 * kv->limits.changes) ||
+           kv_at_limit(kv, KV_LIMIT_CHANGE_BYTES, c->rows.size > kv->limits.change_bytes))
         kv_changes_compact(c, c->items[c->first + (c->count - c->first) / 2].revision);
 }
 
@@ -32,17 +32,17 @@ static uint32_t first_since(const struct kv_changes *c, uint64_t revision) {
     return at;
 }
 
-void kv_changes_since(const struct kv_changes *c, struct bytes prefix, uint64_t from, uint64_t revision_now,
-                      struct buffer *out) {
-    uint64_t upto = revision_now;
+void kv_changes_since(struct kv *kv, struct bytes prefix, uint64_t from, struct buffer *out) {
+    const struct kv_changes *c = &kv->changes;
+    uint64_t upto = kv->revision;
     for (uint32_t i = first_since(c, from); i < c->count; i++) {
         uint64_t begin = c->items[i].offset - c->rows_gone;
         uint64_t end = i + 1 < c->count ? c->items[i + 1].offset - c->rows_gone : c->rows.size;
-        if (out->size > KV_ROWS_BYTES_MAX && c->items[i].revision > upto) break;
+        if (kv_at_limit(kv, KV_LIMIT_ANSWER_BYTES, c->items[i].revision > upto)) break;
         struct bytes row = bytes_of(c->rows.data + begin, end - begin);
         bool fits = row.data[0] >= prefix.size && memcmp(row.data + 1, prefix.data, prefix.size) == 0;
         if (fits) buffer_append(out, row.data, row.size);
-        if (out->size > KV_ROWS_BYTES_MAX) upto = c->items[i].revision;
+        if (out->size > kv->limits.answer_bytes) upto = c->items[i].revision;
     }
     kv_push_row(out, &(struct kv_row){.changed = upto});
 }

@@ -7,9 +7,10 @@
 #include "targets/kv/kv.h"
 #include "targets/kv/tree.h"
 
-#define KV_LIST_LENGTH_MAX (KV_VALUE_BYTES_MAX / 8)
 /* Results that sessions keep for retries, all together; beyond it, the least recently used sessions expire early. */
-#define KV_SESSION_RESULTS_BYTES_MAX ((size_t)16 << 20)
+#define KV_SESSION_RESULTS_BYTES_MAX (16u << 20)
+#define KV_CHANGES_BYTES_MAX (8u << 20)
+#define KV_ROWS_BYTES_MAX (32u << 10) /* per answer to a watch, but a revision is never split */
 
 struct kv_key { /* a copy of a key */
     uint8_t size, data[KV_KEY_BYTES_MAX];
@@ -96,8 +97,10 @@ struct kv_session *kv_session_at_position(const struct kv_sessions *s, uint64_t 
 struct kv_session *kv_session_open(struct kv_sessions *s, uint64_t id, uint32_t limit);
 /* Marks it as most recently used. The caller must then call kv_session_store or kv_session_rehash. */
 void kv_session_touch(struct kv_sessions *s, struct kv_session *session);
-/* May expire other sessions, least recently used first, to limit the memory of stored results. */
 void kv_session_store(struct kv_sessions *s, struct kv_session *session, uint64_t sequence, struct bytes result);
+/* Expires sessions, least recently used first, until their results fit or only one session is left.
+ * Returns whether any has expired. */
+bool kv_sessions_trim(struct kv_sessions *s, size_t results_bytes_max);
 /* Updates the session's part of the hash after its fields changed. */
 void kv_session_rehash(struct kv_sessions *s, struct kv_session *session);
 void kv_sessions_clear(struct kv_sessions *s);
@@ -127,11 +130,10 @@ struct kv_changes { /* rows, one after the other, and where each begins */
     uint64_t hash;      /* of all changes since the first, compacted ones included */
 };
 
-void kv_change_add(struct kv_changes *c, const struct kv_row *row);
+void kv_change_add(struct kv *kv, const struct kv_row *row); /* may compact */
 void kv_changes_compact(struct kv_changes *c, uint64_t revision);
 /* Appends the changes of keys with the prefix from that revision on, and a last row with the revision reached. */
-void kv_changes_since(const struct kv_changes *c, struct bytes prefix, uint64_t from, uint64_t revision_now,
-                      struct buffer *out);
+void kv_changes_since(struct kv *kv, struct bytes prefix, uint64_t from, struct buffer *out);
 /* Finds the key's value at that revision, from the nearest change before or after it. Returns false if it is unknown.
  * `now` is the key's current content, whose last change may be older than all retained ones. */
 bool kv_value_at(const struct kv_changes *c, struct bytes key, uint64_t revision, struct kv_value now,
@@ -154,7 +156,9 @@ struct kv_undo {           /* how to undo one operation */
     struct buffer value;   /* holds the saved value */
 };
 struct kv {
-    struct kv_rules planted; /* bugs; to read the correct store, take each as false */
+    struct kv_rules planted;    /* bugs; to read the correct store, take each as false */
+    struct store_limits limits; /* none is 0 */
+    uint32_t limits_reached;    /* a mask of enum kv_limit */
     uint64_t revision;
     bool partial_order;
     uint64_t revision_given; /* the highest revision that the current command assigned */
@@ -173,6 +177,12 @@ struct kv {
     struct kv_changes changes;
     struct buffer rows; /* of the last answer */
 };
+
+/* Returns `is_reached`, and notes it. */
+static inline bool kv_at_limit(struct kv *kv, enum kv_limit limit, bool is_reached) {
+    if (is_reached) kv->limits_reached |= 1u << limit;
+    return is_reached;
+}
 
 bool kv_value_equal(const struct kv_value *a, const struct kv_value *b);
 
@@ -201,8 +211,6 @@ enum kv_rows_use {
     KV_ROWS_OF_PART,  /* they replace or delete entries, in any order */
 };
 int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use, struct error *e); /* -1 leaves kv empty */
-
-#define KV_ROWS_BYTES_MAX ((size_t)32 << 10) /* per answer, but a revision is never split */
 
 struct kv_primitive_row {
     const char *name;

@@ -45,8 +45,12 @@ static struct kv_value counter_value(int64_t n) {
     return (struct kv_value){.kind = KV_COUNTER, .counter = n};
 }
 
+static bool is_too_large(struct kv *kv, size_t value_bytes) {
+    return kv_at_limit(kv, KV_LIMIT_VALUE_BYTES, value_bytes > kv->limits.value_bytes);
+}
+
 static enum kv_status put(struct kv *kv, const struct kv_entry *target, const struct kv_value *value) {
-    if (value->bytes.size > KV_VALUE_BYTES_MAX) return KV_TOO_LARGE;
+    if (is_too_large(kv, value->bytes.size)) return KV_TOO_LARGE;
     assert(value->kind != KV_ABSENT);
     kv_begin_change(kv, target);
     end_change(kv, target, value, kv_value_hash(value));
@@ -67,7 +71,7 @@ bool kv_value_equal(const struct kv_value *a, const struct kv_value *b) {
 
 static enum kv_status cas(struct kv *kv, const struct kv_entry *target, const struct kv_op *op,
                           struct kv_value *answer) {
-    if (op->value.bytes.size > KV_VALUE_BYTES_MAX) return KV_TOO_LARGE;
+    if (is_too_large(kv, op->value.bytes.size)) return KV_TOO_LARGE;
     struct kv_value current = target->row.value;
     if (!kv_value_equal(&current, &op->expected)) {
         *answer = current;
@@ -79,7 +83,7 @@ static enum kv_status cas(struct kv *kv, const struct kv_entry *target, const st
 static enum kv_status append(struct kv *kv, const struct kv_entry *target, int64_t element, struct kv_value *answer) {
     if (kv_exists(target) && target->row.value.kind != KV_LIST) return KV_WRONG_TYPE;
     size_t length = target->row.value.bytes.size / sizeof element;
-    if (length == KV_LIST_LENGTH_MAX) return KV_TOO_LARGE;
+    if (is_too_large(kv, (length + 1) * sizeof element)) return KV_TOO_LARGE;
     *answer = counter_value((int64_t)length + 1);
     if (!kv_exists(target))
         return put(kv, target, &(struct kv_value){.kind = KV_LIST, .bytes = bytes_of(&element, sizeof element)});
@@ -251,12 +255,15 @@ static void run_ops(struct kv *kv, const struct kv_command *c) {
 static void open_session(struct kv *kv, uint64_t sequence) {
     struct kv_sessions *s = &kv->sessions;
     uint32_t limit = kv->partial_order || sequence > KV_SESSIONS_MAX ? KV_SESSIONS_RAISED_MAX : KV_SESSIONS_MAX;
+    if (limit > kv->limits.sessions) limit = kv->limits.sessions;
     if (kv->partial_order && sequence == 0 && s->count - s->replica_count >= KV_SESSIONS_MAX) {
         answer_status(kv, KV_TOO_LARGE);
         return;
     }
     bool has_number = kv->partial_order && (sequence & KV_REPLICA_SESSION);
+    uint32_t count_before = s->count;
     const struct kv_session *session = kv_session_open(s, has_number ? sequence : s->id_last + 1, limit);
+    kv_at_limit(kv, KV_LIMIT_SESSIONS, s->count == count_before);
     begin_result(kv);
     end_result(kv, KV_OK, 0, 0, session->id);
 }
@@ -277,6 +284,7 @@ static void run_in_session(struct kv *kv, const struct kv_command *c) {
     if (c->sequence > session->sequence) {
         run_ops(kv, c);
         kv_session_store(&kv->sessions, session, c->sequence, bytes_of(kv->result.data, kv->result.size));
+        kv_at_limit(kv, KV_LIMIT_RESULT_BYTES, kv_sessions_trim(&kv->sessions, kv->limits.result_bytes));
         return;
     }
     kv_session_rehash(&kv->sessions, session);
@@ -357,13 +365,13 @@ size_t kv_refusal(const struct kv *kv, const struct kv_command *c, uint8_t *out,
     return kv_result_encode(&result, out, capacity);
 }
 
-bool kv_exceeds_quota(const struct kv *kv, const struct kv_command *c, uint64_t quota_bytes) {
+bool kv_exceeds_quota(struct kv *kv, const struct kv_command *c, uint64_t quota_bytes) {
     if (kv->table.rows_bytes + kv->sessions.results_bytes < quota_bytes) return false;
     const struct kv_session *session = c->session ? kv_session_find(&kv->sessions, c->session) : NULL;
     if (session && session->sequence == c->sequence) return false; /* a retry only fetches its result */
     for (uint8_t i = 0; i < c->ops_count; i++) {
         uint8_t f = c->ops[i].f;
-        if (f != OP_READ && f != OP_DELETE && !kv_is_primitive(f)) return true;
+        if (kv_at_limit(kv, KV_LIMIT_QUOTA_BYTES, f != OP_READ && f != OP_DELETE && !kv_is_primitive(f))) return true;
     }
     return false;
 }
@@ -407,7 +415,30 @@ uint32_t kv_footprint(struct bytes command, struct footprint out[FOOTPRINT_MAX])
 struct kv *kv_new(const struct kv_rules *rules) {
     struct kv *kv = xcalloc(1, sizeof *kv);
     if (rules) kv->planted = *rules;
+    kv_set_limits(kv, &(struct store_limits){0});
     return kv;
+}
+
+static uint32_t lowered(uint32_t limit, uint32_t usual) {
+    assert(limit <= usual);
+    return limit ? limit : usual;
+}
+
+void kv_set_limits(struct kv *kv, const struct store_limits *l) {
+    assert(kv->table.count == 0 && kv->sessions.count == 0);
+    kv->limits = (struct store_limits){.sessions = lowered(l->sessions, KV_SESSIONS_RAISED_MAX),
+                                       .result_bytes = lowered(l->result_bytes, KV_SESSION_RESULTS_BYTES_MAX),
+                                       .leases = lowered(l->leases, KV_LEASES_MAX),
+                                       .changes = lowered(l->changes, KV_CHANGES_MAX),
+                                       .change_bytes = lowered(l->change_bytes, KV_CHANGES_BYTES_MAX),
+                                       .answer_bytes = lowered(l->answer_bytes, KV_ROWS_BYTES_MAX),
+                                       .value_bytes = lowered(l->value_bytes, KV_VALUE_BYTES_MAX)};
+}
+
+uint32_t kv_take_limits_reached(struct kv *kv) {
+    uint32_t reached = kv->limits_reached;
+    kv->limits_reached = 0;
+    return reached;
 }
 
 void kv_set_partial_order(struct kv *kv, bool on) {

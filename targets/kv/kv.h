@@ -193,6 +193,21 @@ struct kv *kv_new(const struct kv_rules *rules);
  * expire in the order of their opening, beyond KV_SESSIONS_RAISED_MAX. An opening that announces no clients, as in
  * earlier releases, fails with KV_TOO_LARGE beyond KV_SESSIONS_MAX. */
 void kv_set_partial_order(struct kv *kv, bool on);
+/* Lowers the limits of an empty store. The limits of this header are the usual ones, and the highest. */
+void kv_set_limits(struct kv *kv, const struct store_limits *limits);
+enum kv_limit {
+    KV_LIMIT_SESSIONS,     /* a session expired */
+    KV_LIMIT_RESULT_BYTES, /* the same */
+    KV_LIMIT_LEASES,       /* a grant was refused */
+    KV_LIMIT_CHANGES,      /* the store compacted by itself */
+    KV_LIMIT_CHANGE_BYTES, /* the same */
+    KV_LIMIT_ANSWER_BYTES, /* the answer to a watch was split */
+    KV_LIMIT_VALUE_BYTES,  /* a value, an element or a range was refused */
+    KV_LIMIT_QUOTA_BYTES,  /* a command was refused */
+    KV_LIMITS,
+};
+/* Returns the mask of the limits that have had an effect since the last call. It is not part of the state. */
+uint32_t kv_take_limits_reached(struct kv *kv);
 void kv_free(struct kv *kv);
 void kv_clear(struct kv *kv); /* empties the store */
 
@@ -211,7 +226,7 @@ size_t kv_read(struct kv *kv, struct bytes command, uint8_t *out, size_t capacit
 bool kv_can_read(const struct kv *kv, const struct kv_command *c);
 /* Whether the store is full and the command would write a value. Replicas ask before they propose a command, and always
  * apply what is in the log, so they agree with releases that have no quota. */
-bool kv_exceeds_quota(const struct kv *kv, const struct kv_command *c, uint64_t quota_bytes);
+bool kv_exceeds_quota(struct kv *kv, const struct kv_command *c, uint64_t quota_bytes);
 
 struct kv_lease {
     struct buffer name;

@@ -39,7 +39,7 @@ void kv_note_changes(struct kv *kv) {
         struct kv_entry e = kv_table_get(&kv->table, kv->undo[i].saved.row.key);
         if (!kv_exists(&e) && kv_exists(&kv->undo[i].saved)) e.row = deletion(e.row.key, kv->revision);
         /* Otherwise the key was only attached, or was created and deleted again. */
-        if (e.row.changed == kv->revision) kv_change_add(&kv->changes, &e.row);
+        if (e.row.changed == kv->revision) kv_change_add(kv, &e.row);
     }
 }
 
@@ -91,7 +91,7 @@ static bool add_to_range(void *ctx, struct bytes key, struct bytes stored) {
     if ((w->after && bytes_equal(key, *w->after)) || ++w->count <= w->skipped) return true;
     struct kv_entry e = kv_entry_decode(key, stored);
     if (!(kv->planted.range_lags && e.row.created == kv->revision)) kv_push_row(&kv->rows, &e.row);
-    return w->count - w->skipped < w->limit && kv->rows.size <= KV_VALUE_BYTES_MAX;
+    return w->count - w->skipped < w->limit && kv->rows.size <= kv->limits.value_bytes;
 }
 
 /* RANGE and PAGE. The answer ends with the first row that makes it larger than the largest value. */
@@ -105,7 +105,8 @@ static enum kv_status range(struct kv *kv, const struct kv_op *op) {
         w.skipped = all.count > w.limit ? all.count - w.limit : 0;
     }
     tree_walk(&kv->table.entries, from, add_to_range, &w);
-    return op->f == KV_PAGE || kv->rows.size <= KV_VALUE_BYTES_MAX ? KV_OK : KV_TOO_LARGE;
+    bool refuses = op->f == KV_RANGE && kv->rows.size > kv->limits.value_bytes;
+    return kv_at_limit(kv, KV_LIMIT_VALUE_BYTES, refuses) ? KV_TOO_LARGE : KV_OK;
 }
 
 /* Needs no undo, because it is alone in its command. All keys are deleted in one revision. */
@@ -114,7 +115,7 @@ static void revoke(struct kv *kv, struct kv_lease *lease) {
     for (struct kv_key key; kv_table_first_of_lease(&kv->table, lease->name_hash, &key); deleted++) {
         if (kv->planted.leave_a_key && deleted) break;
         struct kv_entry gone = {deletion(kv_key_bytes(&key), kv->revision + 1)};
-        if (!kv->planted.hide_expiry) kv_change_add(&kv->changes, &gone.row);
+        if (!kv->planted.hide_expiry) kv_change_add(kv, &gone.row);
         kv_table_set(&kv->table, &gone);
     }
     kv->revision += deleted > 0;
@@ -126,6 +127,7 @@ static enum kv_status run_on_lease(struct kv *kv, const struct kv_op *op, struct
     *answer = number(0);
     if (op->f == KV_GRANT) {
         if (lease) return KV_LEASE_EXISTS;
+        if (kv_at_limit(kv, KV_LIMIT_LEASES, kv->leases.count >= kv->limits.leases)) return KV_TOO_LARGE;
         bool added = op->value.counter > 0 && !kv->planted.refuse_grants &&
                      kv_lease_add(&kv->leases, op->key, (uint64_t)op->value.counter, kv->leases.stamp_last + 1);
         *answer = op->value;
@@ -162,7 +164,7 @@ static enum kv_status changes(struct kv *kv, const struct kv_op *op, struct kv_v
     }
     uint64_t from = (uint64_t)op->value.counter;
     if (kv->planted.skip_after_compaction && kv->changes.compacted && from == kv->changes.compacted + 1) from++;
-    kv_changes_since(&kv->changes, op->key, from, kv->revision, &kv->rows);
+    kv_changes_since(kv, op->key, from, &kv->rows);
     return KV_OK;
 }
 

@@ -13,7 +13,9 @@
  *| session has an unknown outcome.
  *|
  *| On EPaxos, the only limit is 8,192 sessions, and the session that was opened first expires first. Once the cluster
- *| has switched to its new order of execution (see `harrow help epaxos`), each node can open that many. */
+ *| has switched to its new order of execution (see `harrow help epaxos`), each node can open that many.
+ *|
+ *| In the simulator, the settings `store_sessions` and `store_result_bytes` lower these limits. */
 
 #define RESULT_BYTES_KEPT 4096 /* a free session keeps no larger buffer than this */
 
@@ -100,7 +102,10 @@ static uint64_t take_position(struct kv_sessions *s, uint64_t id) {
 struct bytes kv_next_opening(const struct kv *kv, uint8_t replica, uint64_t *counter, uint8_t out[KV_OPENING_BYTES]) {
     assert(kv->partial_order && replica < KV_SESSION_REPLICAS);
     if (*counter < kv->sessions.counters[replica]) *counter = kv->sessions.counters[replica];
-    *counter = (*counter + 1) & KV_SESSION_COUNTER_MASK;
+    /* With a lower limit, the counter skips the other positions, so that kv_footprint need not know the limit. */
+    uint64_t position = *counter % KV_SESSIONS_RAISED_MAX;
+    uint64_t step = position + 1 < kv->limits.sessions ? 1 : KV_SESSIONS_RAISED_MAX - position;
+    *counter = (*counter + step) & KV_SESSION_COUNTER_MASK;
 
     struct kv_command c = {.sequence = KV_REPLICA_SESSION | (uint64_t)replica << KV_SESSION_COUNTER_BITS | *counter};
     size_t size = kv_command_encode(&c, out, KV_OPENING_BYTES);
@@ -153,7 +158,12 @@ void kv_session_store(struct kv_sessions *s, struct kv_session *session, uint64_
     buffer_append(&session->result, result.data, result.size);
     s->results_bytes += result.size;
     kv_session_rehash(s, session);
-    while (s->results_bytes > KV_SESSION_RESULTS_BYTES_MAX && s->count > 1 && !s->partial_order) expire(s, s->oldest);
+}
+
+bool kv_sessions_trim(struct kv_sessions *s, size_t results_bytes_max) {
+    uint32_t count_before = s->count;
+    while (s->results_bytes > results_bytes_max && s->count > 1 && !s->partial_order) expire(s, s->oldest);
+    return s->count < count_before;
 }
 
 void kv_session_rehash(struct kv_sessions *s, struct kv_session *session) {

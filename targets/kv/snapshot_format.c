@@ -103,7 +103,7 @@ void kv_snapshot(const struct kv *kv, struct buffer *out) {
 /* Each reader returns what is wrong, or NULL. */
 
 static const char *check_row(const struct kv *kv, const struct kv_row *row) {
-    if (row->value.kind == KV_ABSENT || row->value.kind == KV_ROWS || row->value.bytes.size > KV_VALUE_BYTES_MAX)
+    if (row->value.kind == KV_ABSENT || row->value.kind == KV_ROWS || row->value.bytes.size > kv->limits.value_bytes)
         return "a value is absent or too large";
     /* Where the store does not order all changes, each key counts its own, and a command may change it twice. */
     if (row->changed == 0 || (row->changed > kv->revision && !kv->partial_order))
@@ -169,7 +169,7 @@ static const char *take_changes(struct kv *kv, struct reader *r) {
         kv_code_row(&c, &row);
         if (c.in.failed || row.changed <= compacted || row.changed < last || row.changed > kv->revision)
             return "a change makes no sense";
-        kv_change_add(&kv->changes, &row);
+        kv_change_add(kv, &row);
         last = row.changed;
     }
     if (kv->changes.rows.size != rows.size) return "there are too many changes";
@@ -245,6 +245,7 @@ int kv_read_snapshot(struct kv *kv, struct codec *c, enum kv_rows_use use, struc
 bool kv_can_restore(const struct kv *kv, struct bytes snapshot) {
     struct kv *trial = kv_new(&kv->planted);
     kv_set_partial_order(trial, kv->partial_order);
+    kv_set_limits(trial, &kv->limits);
     struct codec c = codec_reader(snapshot);
     int failed = kv_read_snapshot(trial, &c, KV_ROWS_TO_CHECK, NULL);
     kv_free(trial);

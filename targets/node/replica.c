@@ -300,6 +300,7 @@ static void offer_own(struct replica *r, struct pending_snapshot *s) {
 static int boot(struct replica *r, const struct wal_recovered *rec, uint64_t now_ns, struct error *e) {
     kv_clear(r->kv);
     lease_clock_lead(&r->leases, false);
+    kv_set_limits(r->kv, &r->config.store);
     kv_set_whole_bytes_max(r->kv, r->config.snapshot_bytes);
     snapshot_clear(&r->offered);
     snapshot_clear(&r->taken.content);
@@ -583,6 +584,10 @@ size_t replica_snapshot_received(const struct replica *r) {
     return r->receiving.size;
 }
 
+uint32_t replica_take_limits_reached(struct replica *r) {
+    return kv_take_limits_reached(r->kv);
+}
+
 uint64_t replica_state_hash(const struct replica *r) {
     return kv_hash(r->kv);
 }
@@ -590,6 +595,7 @@ uint64_t replica_state_hash(const struct replica *r) {
 uint64_t replica_snapshot_hash(const struct replica *r, struct kv **trial) {
     if (!*trial) *trial = kv_new(kv_rules_of(r));
     kv_set_partial_order(*trial, !r->protocol->orders_all);
+    kv_set_limits(*trial, &r->config.store);
     return kv_snapshot_hash(*trial, snapshot_store(&r->taken.content), NULL);
 }
 

@@ -68,6 +68,7 @@ uint64_t replica_matched(const struct replica *r, uint8_t node);                
 uint64_t replica_counter(const struct replica *r, const struct protocol_counter *c); /* a counter of its protocol */
 uint32_t replica_withheld(const struct replica *r);        /* messages that wait for the disk */
 size_t replica_snapshot_received(const struct replica *r); /* the bytes of a snapshot that is still arriving */
+uint32_t replica_take_limits_reached(struct replica *r);   /* see kv_take_limits_reached */
 uint64_t replica_state_hash(const struct replica *r);
 /* Returns the hash of the state in the snapshot that the last step took. Needs a store for its work, which it creates
  * in *trial if that is NULL. The caller frees it, and may pass it again for any replica of the same cluster. */

@@ -13,6 +13,7 @@ uint64_t byzantine_hash_received(struct effects *fx, uint64_t offset, struct byt
     r->receiving.size = offset;
     buffer_append(&r->receiving, chunk.data, chunk.size);
     struct kv *trial = kv_new(kv_rules_of(r));
+    kv_set_limits(trial, &r->config.store);
     uint64_t changes_hash;
     uint64_t hash = kv_snapshot_hash(trial, snapshot_store(&(struct snapshot){.data = r->receiving}), &changes_hash);
     *seal = (struct seal){(uint32_t)r->receiving.size, (uint32_t)changes_hash};
