@@ -21,6 +21,12 @@ void kv_change_add(struct kv *kv, const struct kv_row *row) {
     kv_push_row(&c->rows, row);
     struct bytes added = bytes_of(c->rows.data + offset - c->rows_gone, c->rows_gone + c->rows.size - offset);
     c->hash = hash_mix(c->hash, hash_bytes(added, 0));
+
+    /* An earlier change of the same revision has caused its compaction, so the rest of it is not kept either. */
+    if (row->changed <= c->compacted) {
+        c->rows.size -= added.size;
+        c->count--;
+    }
     /* Compacts half of the changes at once, because compaction moves the rest. */
     while (kv_at_limit(kv, KV_LIMIT_CHANGES, c->count - c->first > 2 * kv->limits.changes) ||
            kv_at_limit(kv, KV_LIMIT_CHANGE_BYTES, c->rows.size > kv->limits.change_bytes))
