@@ -211,10 +211,10 @@ uint32_t kv_take_limits_reached(struct kv *kv);
 void kv_free(struct kv *kv);
 void kv_clear(struct kv *kv); /* empties the store */
 
-/* Applies a command (encoded) and encodes its result into `out` (KV_RESULT_BYTES_MAX always suffices). A retry of the
- * session's last sequence number returns the stored result and changes nothing. Returns the result's size, 0 if it
- * did not fit: the command is applied all the same. Results stored for retries may take 16 MiB in all; beyond that
- * the least recently used sessions expire early. */
+/* Applies a command (encoded) and encodes its result into `out`. KV_RESULT_BYTES_MAX suffices, except for very many
+ * rows. A retry of the session's last sequence number returns the stored result and changes nothing. Returns the
+ * result's size, 0 if it did not fit: the command is applied all the same. Results stored for retries may take 16 MiB
+ * in all; beyond that the least recently used sessions expire early. */
 size_t kv_apply(struct kv *kv, struct bytes command, uint8_t *out, size_t capacity);
 /* Encodes the opening of this replica's next session, whose number is the command's `sequence`. The caller keeps
  * *counter between calls, and starts it at 0. Only for partial order. */

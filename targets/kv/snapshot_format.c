@@ -191,11 +191,11 @@ static const char *take_session(struct kv_sessions *s, struct reader *r, uint64_
     if (!(id & KV_REPLICA_SESSION) && s->count - s->replica_count == KV_SESSIONS_RAISED_MAX) return "too many sessions";
     if (used_at <= s->clock || used_at > clock) return "the sessions are not sorted by last use";
     struct kv_result decoded;
-    if (result.size && (result.size > KV_RESULT_BYTES_MAX || !kv_result_decode(result, &decoded)))
-        return "a session's result is invalid";
+    if (result.size && !kv_result_decode(result, &decoded)) return "a session's result is invalid";
     if ((result.size == 0) != (sequence == 0))
         return "a session has a result without a command, or a command without a result";
-    if (!s->partial_order && result.size > KV_SESSION_RESULTS_BYTES_MAX - s->results_bytes)
+    bool is_only_result = s->results_bytes == 0 || result.size == 0; /* which may have any size */
+    if (!s->partial_order && !is_only_result && s->results_bytes + result.size > KV_SESSION_RESULTS_BYTES_MAX)
         return "the sessions' results are too large";
     struct kv_session *session = kv_session_open(s, id, KV_SESSIONS_RAISED_MAX);
     s->clock = session->used_at = used_at;
