@@ -174,8 +174,15 @@ static enum kv_status compact(struct kv *kv, int64_t revision) {
     return KV_OK;
 }
 
+/* Returns the entry as it was before the current command, whose writes belong to no revision yet. */
+static const struct kv_entry *committed(const struct kv *kv, const struct kv_entry *t) {
+    for (uint32_t i = 0; i < kv->undo_count; i++)
+        if (bytes_equal(kv->undo[i].saved.row.key, t->row.key)) return &kv->undo[i].saved;
+    return t;
+}
+
 static enum kv_status past(struct kv *kv, const struct kv_entry *t, int64_t revision, struct kv_value *answer) {
-    struct kv_value now = compared(kv, t, KV_OF_VALUE);
+    struct kv_value now = compared(kv, committed(kv, t), KV_OF_VALUE);
     bool kept = revision >= (int64_t)kv->changes.compacted && revision <= (int64_t)kv->revision;
     if (!kept || !kv_value_at(&kv->changes, t->row.key, (uint64_t)revision, now, answer)) return KV_COMPACTED;
     if (kv->planted.past_is_present) *answer = now;
