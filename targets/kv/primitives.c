@@ -37,8 +37,12 @@ void kv_note_changes(struct kv *kv) {
     for (uint32_t i = 0; i < kv->undo_count; i++) {
         if (changed_before(kv, i)) continue;
         struct kv_entry e = kv_table_get(&kv->table, kv->undo[i].saved.row.key);
-        if (!kv_exists(&e) && kv_exists(&kv->undo[i].saved)) e.row = deletion(e.row.key, kv->revision);
-        /* Otherwise the key was only attached, or was created and deleted again. */
+        /* A key that was deleted and created again has both changes, or it would seem to have been absent before. */
+        if (kv_exists(&kv->undo[i].saved) && (!kv_exists(&e) || e.row.created == kv->revision)) {
+            struct kv_row gone = deletion(e.row.key, kv->revision);
+            kv_change_add(kv, &gone);
+        }
+        /* Otherwise the key is absent, or was only attached. */
         if (e.row.changed == kv->revision) kv_change_add(kv, &e.row);
     }
 }
