@@ -426,6 +426,49 @@ static void the_hashes_cover_every_byte_of_a_snapshot(void **state) {
     kv_free(trial);
 }
 
+static void a_revision_can_be_compacted_while_it_grows(void **state) {
+    struct kv *kv = kv_new(NULL);
+    char key[16];
+    RUN(kv, op(KV_GRANT, "lease", number(1000)));
+    for (uint32_t i = 0; i < 2 * KV_CHANGES_MAX + 10; i++) {
+        snprintf(key, sizeof key, "%u", i);
+        RUN(kv, op(OP_WRITE, key, number(1)), op(KV_ATTACH, key, text("lease")));
+    }
+    RUN(kv, bare(KV_REVOKE, "lease"));
+    assert_restores(kv);
+    kv_free(kv);
+}
+
+static void a_session_with_a_huge_result_is_restored(void **state) {
+    struct kv *kv = kv_new(NULL);
+    char name[KV_KEY_BYTES_MAX + 1];
+    for (int i = 0; i < 256; i++) {
+        snprintf(name, sizeof name, "%0255d", i);
+        RUN(kv, op(KV_GRANT, name, number(1000)));
+    }
+    struct kv_command c = {.session = run(kv, 0, &(struct kv_op){0}).session, .sequence = 1, .ops_count = KV_OPS_MAX};
+    for (int i = 0; i < KV_OPS_MAX; i++) c.ops[i] = bare(KV_LEASES, "");
+    struct bytes command = bytes_of(encoded, kv_command_encode(&c, encoded, sizeof encoded));
+    assert_int_equal(kv_apply(kv, command, out, sizeof out), 0);
+    assert_restores(kv);
+    kv_free(kv);
+}
+
+static void the_past_lacks_the_writes_of_its_own_transaction(void **state) {
+    struct kv *kv = kv_new(NULL);
+    RUN(kv, op(OP_WRITE, "k", number(1)));
+    assert_int_equal(RUN(kv, op(OP_WRITE, "k", number(2)), op(KV_PAST, "k", number(1))).values[1].counter, 1);
+    kv_free(kv);
+}
+
+static void a_key_that_is_created_again_was_not_absent_before(void **state) {
+    struct kv *kv = kv_new(NULL);
+    RUN(kv, op(OP_WRITE, "k", number(1)));
+    RUN(kv, bare(KV_REVISION, ""), bare(OP_DELETE, "k"), op(OP_WRITE, "k", number(2)));
+    assert_int_equal(look(kv, op(KV_PAST, "k", number(1))).status, KV_COMPACTED);
+    kv_free(kv);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_command_runs_one_of_its_branches),
@@ -441,6 +484,10 @@ int main(void) {
         cmocka_unit_test(a_key_that_a_transaction_changes_twice_is_restored),
         cmocka_unit_test(random_commands_keep_changes_snapshots_and_hashes_in_step),
         cmocka_unit_test(a_damaged_snapshot_is_refused_or_canonical),
+        cmocka_unit_test(a_revision_can_be_compacted_while_it_grows),
+        cmocka_unit_test(a_session_with_a_huge_result_is_restored),
+        cmocka_unit_test(the_past_lacks_the_writes_of_its_own_transaction),
+        cmocka_unit_test(a_key_that_is_created_again_was_not_absent_before),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
