@@ -13,6 +13,11 @@ const struct model_option watch_streams_option = {
     .doc = "whether a watch that continues the last watch of its client is part of the same stream",
     .words = YES_OR_NO,
     .fallback = "no"};
+const struct model_option watch_self_compacts_option = {
+    .name = "self_compacts",
+    .doc = "whether the store also compacts revisions that no client has asked it to",
+    .words = YES_OR_NO,
+    .fallback = "no"};
 
 static const struct rule_text rules[] = {
     [RULE_FILTERABLE] = {"filterable", "a watch or a list returned a key that it did not ask for"},
@@ -171,7 +176,8 @@ bool is_watched_store(const struct history *h) {
  *| - `real-time`: revisions agree with real time. A linearizable `list` returns a revision that was current while it
  *|   ran.
  *| - `compacted`: the store answers "compacted" only for revisions that a client tried to compact. harrow skips this
- *|   rule if the history has no `compact`, or if a maintenance task compacts, too.
+ *|   rule if the history has no `compact`, if a maintenance task compacts, too, or with `self_compacts=yes`. A run in
+ *|   the simulator sets that option if the bundled store has compacted by itself.
  *| - `consistent`: a list has exactly the keys and values of its revision. A `get` returns a value that the key had
  *|   during the `get`.
  *| - `previous`, `created`: what an event says about the previous state of its key agrees with the change before it.
@@ -203,6 +209,7 @@ void check_watch(const struct history *h, const struct check_options *o, struct 
     result_start(out, "watch");
     w.recorded = o && o->unread_is_valid;
     w.streams = option_value(o, &watch_streams_option);
+    w.self_compacts = option_value(o, &watch_self_compacts_option);
     w.plain_keys = (enum plain_keys)option_value(o, &watch_keys_option);
     if (w.plain_keys == KEYS_GUESS && !w.recorded) w.plain_keys = KEYS_PREFIX;
     find_roles(h, w.roles);

@@ -161,7 +161,7 @@ static void judge_refusal(struct watches *w, const struct answer *a) {
                         a->op, a->compacted, a->from);
     else if (may_be_compacted(w, a->op, a->from))
         return;
-    else if (!w->compacts || upkeep_has_compacted(w->h, a->op))
+    else if (!w->compacts || w->self_compacts || upkeep_has_compacted(w->h, a->op))
         w->refusals_open++;
     else
         watches_violate(w, RULE_COMPACTED, OPS(any_compaction(w), a->op),

@@ -134,6 +134,7 @@ struct watches {
     struct map64 mortal;        /* keys that may vanish without an operation */
     uint64_t number_bytes, key_bytes, mortal_bytes; /* claimed */
     bool compacts;                                  /* is there any compaction, of whatever outcome? */
+    bool self_compacts;                             /* the store also compacts without being asked */
     uint32_t repeated_op;                           /* where `repeated` left something open; NONE */
     uint32_t watches_count, events_count;
     uint32_t expiries;   /* of registered keys, which were compared with their TTL */
