@@ -1,6 +1,7 @@
 /* Collects facts: the scenario's checks, the target and the machine. */
 #include "harness/run/facts/collect.h"
 
+#include "harness/worlds/sim/limits_reached.h"
 #include "targets/kv/kv.h"
 
 /* Moves a text into the facts. */
@@ -75,6 +76,39 @@ static void collect_processors(const struct runner *r, struct setup_facts *s) {
             now.node[i].busy_ns - r->seen.counters.node[i].busy_ns - r->seen.counted_before.node[i].busy_ns;
 }
 
+static const enum setting_id settings_of_limits[KV_LIMITS] = {
+    [KV_LIMIT_SESSIONS] = SETTING_STORE_SESSIONS,
+    [KV_LIMIT_RESULT_BYTES] = SETTING_STORE_RESULT_BYTES,
+    [KV_LIMIT_LEASES] = SETTING_STORE_LEASES,
+    [KV_LIMIT_CHANGES] = SETTING_STORE_CHANGES,
+    [KV_LIMIT_CHANGE_BYTES] = SETTING_STORE_CHANGE_BYTES,
+    [KV_LIMIT_ANSWER_BYTES] = SETTING_STORE_ANSWER_BYTES,
+    [KV_LIMIT_VALUE_BYTES] = SETTING_STORE_VALUE_BYTES,
+    [KV_LIMIT_QUOTA_BYTES] = SETTING_STORE_QUOTA_BYTES,
+};
+
+static void collect_store_limits(const struct runner *r, struct facts *f) {
+    const struct world_config *w = &r->scenario->world;
+    f->setup.list_elements_max = KV_VALUE_BYTES_MAX / 8;
+    if (r->world->real_time || !r->target->runs_in_process) return;
+    if (w->store.value_bytes) f->setup.list_elements_max = w->store.value_bytes / 8;
+
+    uint32_t reached = sim_limits_reached(r->world), lowered = 0;
+    struct buffer text = {0};
+    for (uint32_t limit = 0; limit < KV_LIMITS; limit++) {
+        const struct setting_row *row = &script_settings[settings_of_limits[limit]];
+        if (!(reached >> limit & 1) || setting_is_default(row, w)) continue;
+        buffer_printf(&text, "%s%s = %lu", lowered ? ", " : "", row->name, setting_get(row, w));
+        lowered |= 1u << limit;
+    }
+    f->setup.store = (struct store_facts){
+        .limits_reached = lowered ? keep_text(f, &text) : NULL,
+        .refused = lowered & (1u << KV_LIMIT_LEASES | 1u << KV_LIMIT_VALUE_BYTES | 1u << KV_LIMIT_QUOTA_BYTES),
+        .expired_sessions = lowered & (1u << KV_LIMIT_SESSIONS | 1u << KV_LIMIT_RESULT_BYTES),
+        .compacted = reached & (1u << KV_LIMIT_CHANGES | 1u << KV_LIMIT_CHANGE_BYTES),
+    };
+}
+
 void collect_setup(const struct runner *r, struct facts *f) {
     const struct world_caveats *c = &r->world->caveats;
     const struct node_mistake *m = &r->world->activity.mistake;
@@ -86,7 +120,6 @@ void collect_setup(const struct runner *r, struct facts *f) {
         .serves_without_faults = r->options->revealed.served != 0,
         .early_faults = r->scenario->world.early_faults,
         .shortage = *r->shortage ? r->shortage : NULL,
-        .list_elements_max = KV_VALUE_BYTES_MAX / 8,
         .machine = {.real_time = r->world->real_time,
                     .late_windows = c->late_windows,
                     .late_worst_ns = c->late_worst_ns,
@@ -100,5 +133,6 @@ void collect_setup(const struct runner *r, struct facts *f) {
     };
     collect_scenario(r->scenario, r->target, f);
     collect_findings(f);
+    collect_store_limits(r, f);
     collect_processors(r, &f->setup);
 }

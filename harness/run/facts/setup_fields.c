@@ -113,6 +113,13 @@ static const struct field early_fields[] = {
     {FIELD(early_violation, found_ns, AS_INTEGER)},
     {0},
 };
+static const struct field store_fields[] = {
+    {FIELD(store_facts, limits_reached, AS_STRING)},
+    {FIELD(store_facts, refused, AS_FLAG)},
+    {FIELD(store_facts, expired_sessions, AS_FLAG)},
+    {FIELD(store_facts, compacted, AS_FLAG)},
+    {0},
+};
 const struct field setup_facts_fields[] = {
     {FIELD(setup_facts, time_ns, AS_INTEGER)},
     {FIELD(setup_facts, interrupted_ns, AS_INTEGER)},
@@ -130,6 +137,7 @@ const struct field setup_facts_fields[] = {
     {FIELD(setup_facts, settings, AS_OBJECT), settings_fields},
     {FIELD(setup_facts, machine, AS_OBJECT), machine_fields},
     {FIELD(setup_facts, mistake, AS_OBJECT), mistake_fields},
+    {FIELD(setup_facts, store, AS_OBJECT), store_fields},
     {FIELD(setup_facts, early, AS_OBJECT), early_fields},
     {0},
 };

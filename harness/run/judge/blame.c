@@ -184,6 +184,26 @@ static void blame_full_lists(const struct facts *f, struct check_list *c) {
     add_cause(c, cause, TRAIT_NEEDS_ANSWERS, f->history->intended_ns[first]);
 }
 
+/* A scenario that lowers a limit of the store wants to reach it, so that alone leaves the run valid. With too few
+ * sessions, busy clients expire each other's before they can use them. That ends with the load, so it does not excuse
+ * a failed recovery. */
+static void blame_lowered_limits(const struct store_facts *s, struct check_list *c) {
+    struct check_result note = check_note("limit", "the store has reached %s", s->limits_reached);
+    bool lacks_service = false;
+    for (const struct listed_check *k = c->items; k < c->items + c->count; k++)
+        lacks_service |= k->result.verdict == VERDICT_INVALID && k->traits & TRAIT_OF_SERVICE;
+
+    if (s->refused) {
+        note.reason = "the store refused operations at a lowered limit";
+        add_cause(c, note, TRAIT_NEEDS_ANSWERS, 0);
+    } else if (s->expired_sessions && lacks_service) {
+        note.reason = "sessions expired at a lowered limit";
+        add_cause(c, note, TRAIT_OF_SERVICE, 0);
+    } else {
+        checks_insert(c, c->count, note, 0);
+    }
+}
+
 /* Followers refuse pinned clients, which the limits of a scenario allow for only if it pins them itself. */
 static void blame_pinning(struct check_list *c) {
     const char *why = "with --set pinned, clients do not follow the leader, so the scenario's limits on service prove "
@@ -313,7 +333,8 @@ void check_outside_causes(const struct judge *j, struct check_list *c) {
                                              : check_note("machine", "%s", m->problem)),
                   TRAIT_NEEDS_MACHINE, 0);
     if (!s->mistake.text) blame_target_file(f, c);
-    blame_full_lists(f, c);
+    if (!s->store.refused) blame_full_lists(f, c);
+    if (s->store.limits_reached) blame_lowered_limits(&s->store, c);
     if (s->settings.pinned_by_set) blame_pinning(c);
     if (m->hosts) checks_insert(c, c->count, check_note("hosts", "%s", m->hosts), 0);
     if (m->host_problem) blame_host(m->host_problem, c);

@@ -85,6 +85,20 @@ static struct check_result linearizable_check(const struct history *h, const cha
     return out;
 }
 
+static void run_named_check(const struct facts *f, const struct history *h, const struct scenario_check *k,
+                            struct check_options o, struct check_result *out) {
+    const struct checker *c = checker_find(k->model);
+    /* The loader has checked the options. Parsing only interns their values in the history. */
+    model_options_parse(c, k->model, (struct history *)f->history, &o, NULL);
+    if (k->consistency) o.consistency = k->consistency;
+
+    /* A model ignores an option that it lacks. If the scenario gives this one, too, the first counts. */
+    char *settings = f->setup.store.compacted ? xformat("%s:self_compacts=yes", o.settings ? o.settings : "") : NULL;
+    if (settings) o.settings = settings;
+    checker_check(c, h, &o, out);
+    free(settings);
+}
+
 /* Runs the check on `h`, which may be a modified copy of the run's history. Timed checks always use the original. */
 static void scenario_check_run(const struct judge *j, const struct history *h, const struct scenario_check *k,
                                struct check_result *out) {
@@ -102,12 +116,7 @@ static void scenario_check_run(const struct judge *j, const struct history *h, c
         break;
     case CHECK_LUA: script_check(j->script, k->lua_index, h, out); break;
     case CHECK_MODEL: script_check_model(j->script, k->lua_index, h, &o, out); break;
-    case CHECK_NAMED:
-        /* The loader has checked the options. Parsing only interns their values in the history. */
-        model_options_parse(checker_find(k->model), k->model, (struct history *)j->facts->history, &o, NULL);
-        if (k->consistency) o.consistency = k->consistency;
-        checker_check(checker_find(k->model), h, &o, out);
-        break;
+    case CHECK_NAMED: run_named_check(j->facts, h, k, o, out); break;
     }
     if (checks_end_watch() && out->verdict == VERDICT_UNKNOWN) {
         free(out->detail);

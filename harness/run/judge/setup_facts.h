@@ -63,6 +63,13 @@ struct early_violation { /* a permanent one, which harrow found while the run we
     uint64_t found_ns;
 };
 
+struct store_facts {            /* what the limits of the bundled store have done in the simulator */
+    const char *limits_reached; /* lists the lowered limits that had an effect, or is NULL */
+    bool refused;               /* an operation, at a lowered limit */
+    bool expired_sessions;      /* at a lowered limit */
+    bool compacted;             /* by itself, at any limit */
+};
+
 struct setup_facts {
     struct scenario_check *checks;
     size_t checks_count;
@@ -84,6 +91,7 @@ struct setup_facts {
     struct target_facts target;
     struct settings_facts settings;
     struct machine_facts machine;
+    struct store_facts store;
     struct first_finding findings[FINDING_KINDS];
     struct mistake_facts mistake;
     struct early_violation early;

@@ -17,7 +17,7 @@ struct fields fields_within(const struct fields *f, const char *what) {
 }
 
 _Noreturn void fields_fail(const struct fields *f, const char *field, const char *format, ...) {
-    char text[400];
+    char text[800]; /* has room for all fields of `cluster` */
     va_list args;
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);

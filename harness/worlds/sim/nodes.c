@@ -2,6 +2,7 @@
  * clock that can drift. */
 #include <stdlib.h>
 
+#include "harness/worlds/sim/limits_reached.h"
 #include "harness/worlds/sim/sim_internal.h"
 #include "targets/protocols/invariants.h"
 
@@ -252,6 +253,12 @@ void node_init(struct sim *s, uint8_t id) {
     sim_disk_init(&n->disk, &n->disk_prng, on_disk_sync, n);
 }
 
+uint32_t sim_limits_reached(struct world *w) {
+    struct sim *s = (struct sim *)w;
+    for (uint8_t i = 0; i < s->nodes; i++) s->limits_reached |= replica_take_limits_reached(s->node[i].replica);
+    return s->limits_reached;
+}
+
 void node_free(struct sim_node *n) {
     if (!n->sim) return;
     replica_free(n->replica);
@@ -268,6 +275,7 @@ static void node_schedule_boot(struct sim_node *n, uint64_t delay_ns) {
 void node_reset(struct sim *s, uint8_t id) {
     struct sim_node *n = &s->node[id];
     replica_stop(n->replica);
+    replica_take_limits_reached(n->replica); /* those of an earlier run */
     sim_disk_clear(&n->disk);
     n->disk.expects_no_power_loss = !(s->config.needs >> FAULT_POWER & 1);
     prng_seed(&n->disk_prng, s->config.seed, STREAM_DISK + (uint64_t)id);

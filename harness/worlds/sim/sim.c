@@ -324,6 +324,7 @@ int sim_reset(struct world *w, const struct world_config *c, struct error *e) {
     s->paths = (struct critical_paths){.waits = s->paths.waits};
     heap_clear(&s->heap);
     s->booting = false;
+    s->limits_reached = 0;
     s->timeouts_until_ns = c->stable ? 0 : UINT64_MAX;
     s->waiters.count = s->requests_count = s->requests_made = 0;
     s->world.membership = s->protocol->members ? &sim_membership : NULL;

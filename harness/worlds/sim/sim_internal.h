@@ -205,6 +205,7 @@ struct sim {
     struct oracle *oracle;
     struct reads_observed reads;    /* its observer is NULL if this run has no such invariants */
     struct capture *capture;        /* NULL without --pcap */
+    uint32_t limits_reached;        /* as of the last call of sim_limits_reached */
     struct world_counters counters; /* excludes syncs, CPU time, and the commits of running replicas */
 };
 

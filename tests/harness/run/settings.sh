@@ -46,6 +46,14 @@ cluster.snapshot_bytes|64|shared argv - -|--snapshot-bytes 64
 cluster.message_bytes|512|hash argv - -|--message-bytes 512|clients, rate = 200, 0
 cluster.log_entries|256|hash - - -
 cluster.segment_bytes|256|seen shared - -|wal-0*[1-9a-f].: write|nemesis=function(c)sleep(1) c:start(disk.full(1))end
+cluster.store_sessions|1|seen - - -|has reached store_sessions
+cluster.store_result_bytes|1|seen above above above|has reached store_result_bytes
+cluster.store_leases|1|shared above above above
+cluster.store_changes|1|shared above above above
+cluster.store_change_bytes|1|shared above above above
+cluster.store_answer_bytes|1|shared above above above
+cluster.store_value_bytes|8|shared above above above
+cluster.store_quota_bytes|1|seen above above above|has reached store_quota_bytes
 cluster.costs|"measured"|hash - - -
 cluster.message_cost|0.0001|hash above above above
 cluster.byte_cost|0.000001|hash above above above
