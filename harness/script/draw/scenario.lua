@@ -282,6 +282,9 @@ local TEMPLATE = [[
 --| - a [test of overload](hunts.md#overload), without other faults: 1 run in 97 of a bundled protocol in the simulator.
 --| - a log of only 256 entries: 1 run in 3 of a bundled protocol. These runs always heal all nodes, because a small log
 --|   has [limits](kv.md#quota-and-memory).
+--| - tiny [limits of the store](kv.md#lower-limits): 10 runs in 41 of a bundled protocol in the simulator. Such a run
+--|   lowers each limit with a probability of 1/2, but the quota with 1/10 unless its workload deletes keys. If it heals
+--|   only a quorum, it lowers only the limits of watches. A restore keeps the usual quota and size of values.
 --| - a minority stays killed, paused or isolated, or its disks hang: 1 `small` run in 12, if the target file has
 --|   `failover`. The other nodes must serve within the sum of the target's `recovery` and `failover` times and the
 --|   client timeout.
@@ -337,6 +340,7 @@ local function for_cluster(d, own_settings, varied, only_printed)
   local settle = param("settle", Draw.settle_time(cluster.timeout, time, d.stated.recovery))
   local clock_faults = schedules.clock_faults(d, run)
   local checks = checks_of(d, run, workload, time, #nemeses + #region_faults + #changes + #clock_faults > 0)
+  cluster_settings = settings.with_tiny_store(d, run, cluster_settings)
 
   return TEMPLATE:format(turn.comment, cluster.nodes, slots, time, settle, Draw.field("min_ops", 1),
     start_and_stop(d, times.is_early, nemeses.tags) .. cluster_settings .. own_settings, client, network, workload,

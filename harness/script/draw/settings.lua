@@ -117,4 +117,35 @@ function settings.cluster(d, run, tags)
   return (d.bundled_process and bundled_process or d.bundled and bundled_protocol or third_party)(d, run, tags)
 end
 
+-- The limit on values also applies to ranges. With less than this, these workloads could read none.
+local range_bytes = { queue = 1024, jobs = 1024, leases = 256, registry = 256, revisions = 256 }
+-- These workloads delete keys, so a full store gets room again.
+local frees_room = { queue = true, jobs = true, lock = true, election = true, leases = true, registry = true }
+
+-- Adds tiny limits of the store to the text of settings.cluster. Call it last, so that no other choice depends on it.
+function settings.with_tiny_store(d, run, cluster)
+  if not d.bundled or d.bundled_process or not param("tiny_store", d.has_turn(10, 41)) then return cluster end
+  local fields, name = {}, run.workload.name
+  local function lower(setting, fraction, ...)
+    local value = param(setting, chance(fraction) and pick(...) or 0)
+    if value ~= 0 then fields[#fields + 1] = (",\n    %s = %s"):format(setting, value) end
+  end
+  lower("store_changes", 0.5, 1, 4, 32)
+  lower("store_change_bytes", 0.5, 50, 400, 4000)
+  lower("store_answer_bytes", 0.5, 1, 100, 400)
+
+  -- The other limits make operations fail, which would leave a test of a quorum's service undecided. So is a run whose
+  -- store stays full, although it still checks safety.
+  local often, least_bytes = run.times.tests_quorum and 0 or 0.5, range_bytes[name] or 64
+  lower("store_sessions", often, 2, 4, 4, 16)
+  lower("store_result_bytes", often, 100, 400, 1000)
+  lower("store_leases", often, 2, 4, 16)
+
+  -- The check of a restore needs its one set to take elements to the end.
+  if run.theme.procedure and run.theme.procedure.name == "restore" then often = 0 end
+  lower("store_value_bytes", often, least_bytes, least_bytes, 4 * least_bytes)
+  lower("store_quota_bytes", frees_room[name] and often or often / 5, 1000, 2000, 4000)
+  return (cluster:gsub(" },$", table.concat(fields) .. " },"))
+end
+
 return settings
