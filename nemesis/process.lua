@@ -247,7 +247,8 @@ end
 --| protocol in the simulator.
 --|
 --| Without `how`, each start of the fault draws two to four rules, and the nodes keep to them until it ends. With
---| `how`, the options are the only rule; combine several with `all_of`. `how` is one of these:
+--| `how`, the options are the only rule; combine several with `all_of`. They then change a message in turn. `how` is
+--| one of these:
 --|
 --| - `"plus_one"`, `"minus_one"`, `"zero"`, `"huge"`: changes the number or flag that `field` names.
 --| - `"earlier"`: takes the `field`, or else the whole message, from an earlier message of the same kind.
@@ -258,8 +259,9 @@ end
 --| An `"answer"` to a client has a `"status"` and a payload.
 --|
 --| A liar cannot speak for another node, or forge a client's request: it can only leave out, repeat or reorder those.
---| A lie that would make a message malformed is not told. Copies are limited to 32 KiB a second, for each kind of
---| message and receiver.
+--| A lie that would make a message malformed, such as a wrong checksum, is not told. If a written rule has no effect for
+--| that reason, or because the node never sends its message, the verdict is unknown. Copies are limited to 32 KiB a
+--| second, for each kind of message and receiver.
 --|
 --| The node counts as faulty for the rest of the run, like one with a twin. Its log in the report shows the first lie
 --| of each rule beside the true message, and `harrow replay` shows all of them.
@@ -269,7 +271,8 @@ end
 --| @option field string = none, or drawn -- the field that changes, such as `"view"`
 --| @option to Who = all nodes and clients, or drawn -- the only nodes that get the lie
 --| @option client integer = all -- with `"withheld"`: only this client, counted from 1, is affected. It gets no
---|   answers, and its requests are taken out of PBFT's batches
+--|   answers, and its requests are taken out of PBFT's batches. The liveness checks ask only whether some client
+--|   is served, so use `success` to notice that this one is not
 --| @option copies integer = 1, or 2 with `"repeated"` -- how often the message is sent, at most 1000. Each copy of a
 --|   changed payload differs
 --| @example(pbft) process.lie(1, { message = "prepare", field = "digest", how = "plus_one", to = { 2, 3 } })
@@ -280,6 +283,9 @@ function process.lie(who, options)
   lib.check_who(options.to)
   if options.client and not options.how then core.fail('process.lie: client needs how = "withheld"') end
 
+  -- The `faults` check requires an effect for each name. So a written rule must have one, but only some drawn one.
+  local name = not options.how and "lie" or ("lie (%s%s%s)"):format(options.how,
+    options.field and " " .. tostring(options.field) or "", options.message and " in " .. tostring(options.message) or "")
   local function start(cluster)
     local nodes = (who or "random") == "random" and random_liar(cluster) or cluster:pick(who)
     local given = { how = options.how, message = options.message, field = options.field, client = options.client,
@@ -287,7 +293,7 @@ function process.lie(who, options)
     local rules = given.how and { given } or core.import("nemesis/lies.lua").draw(given, cluster:without(nodes))
     local handles = {}
     for i, rule in ipairs(rules) do
-      rule.kind, rule.name, rule.nodes, rule.detail = "lie", "lie", nodes, core.names(nodes)
+      rule.kind, rule.name, rule.nodes, rule.detail = "lie", name, nodes, core.names(nodes)
       handles[i] = cluster:inject(rule)
     end
     return handles
@@ -297,7 +303,7 @@ function process.lie(who, options)
     for _, handle in ipairs(handles) do affected = affected + (cluster:lift(handle) or 0) end
     return affected
   end
-  return core.declare({ name = "lie", colour = core.colours.lie, start = start, stop = stop }, "lie")
+  return core.declare({ name = name, colour = core.colours.lie, start = start, stop = stop }, "lie")
 end
 
 --| @function process.pause(who?, options?) -> Fault

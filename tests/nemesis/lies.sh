@@ -37,7 +37,7 @@ expect "the other clients get their answers" [ "$(grep -o 'lies to client [^:]*'
 tells '' 'lies to'
 
 with_lie '1, { message = "prepare", field = "digest", how = "zero" }' --no-report
-expect_said "a rule for a message that is never sent has no effect" 2 'faults +unknown .*lie'
+expect_said "a rule for a message that is never sent has no effect" 2 'faults +unknown .*lie \(zero digest in prepare\)'
 with_lie '{ 2, 3 }, { message = "commit", how = "withheld" }' --no-report
 expect_says "two liars of four exceed the fault model" "$out" '2 of 4 nodes lied, and pbft tolerates 1'
 with_lie '1, { message = "pre-prepare", field = "sequence", how = "plus_one", to = { 2 } }'
@@ -54,6 +54,11 @@ refuses 'how = "zero", field = "term"' 'no field "term".*"view"'
 refuses 'message = "vote"' 'pbft has no message "vote"; it has .*"prepare"'
 refuses 'message = "prepare", how = "empty"' 'no field "payload"'
 refuses 'how = "withheld", client = 9' 'a number from 1 to'
+
+run hunt --target pbft --set liars=1 --seeds 52..53 -j 1 --no-shrink --no-report
+expect "a liar fits into a cluster of one or two nodes" [ "$status" != 254 ]
+run run anything --target vr --set liars=1 --set quorum=false --set size=small --seed 452 --no-report
+expect_says "a storm of messages ends" "$out" 'caught in a storm'
 
 # The other protocols tolerate no liar, but harrow must say so, and not crash.
 for target in raft multipaxos paxos epaxos vr zab chain; do

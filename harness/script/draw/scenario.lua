@@ -143,7 +143,7 @@ local function choose_theme(d, varied, size, cluster, parts, offer, usual)
   refuse_if(elections and cluster.nodes < 3, "elections=true needs --set nodes=3 or more")
 
   -- With shards or kinds of nodes, a majority of all nodes is no quorum.
-  local can_test_quorum = offer.liars > 0 or fits and (d.bundled
+  local can_test_quorum = offer.liars > 0 and cluster.nodes >= 4 or fits and (d.bundled
     or d.stated.failover ~= nil and supports "failover" and not supports "leaders" and #parts.kinds == 0)
   local quorum = param("quorum", can_test_quorum and size.name ~= "heavy" and not size.dense
     and (offer.liars > 0 or d.any_fault and d:may_use "cut")
@@ -159,9 +159,9 @@ local function choose_theme(d, varied, size, cluster, parts, offer, usual)
 end
 
 -- The time for a quorum to serve again. A third-party system may first have to recover from the earlier faults, and a
--- client may wait for a faulty node.
-local function quorum_limit(d, timeout)
-  if d.bundled then return 40 * timeout end
+-- client may wait for a faulty node. A liar has been faulty all along, so the others have had time to adapt to it.
+local function quorum_limit(d, timeout, theme)
+  if d.bundled then return (theme.has_liars and 30 or 40) * timeout end
   local client_timeout = tonumber(given "timeout") or math.max(8 * timeout, 2)
   return (d.stated.recovery or 10) + (d.stated.failover or 0) + client_timeout
 end
@@ -185,8 +185,8 @@ local function plan_times(d, size, cluster, theme, load)
 
   -- The system first gets time to serve, or the faults might leave nothing to check. A few runs disturb its start, too.
   local calm = (chance(0.03) or is_early) and 0 or 3 * timeout + (theme.workload.simple and 0.5 or 2)
-  local limit = quorum_limit(d, timeout) -- a liar has been faulty all along, so it needs less time at the end
-  local ending = d.bundled and not theme.has_liars and 2 * limit or limit + 6 * timeout -- without new faults
+  local limit = quorum_limit(d, timeout, theme)
+  local ending = d.bundled and 2 * limit or limit + 6 * timeout -- no new faults
   if theme.procedure then time = time + 4 * cluster.nodes * timeout + (d.bundled and 0 or 15) end
   if quorum and size.small then time = (d.bundled and 20 or 10) * timeout end
   time = param("time", quorum and math.ceil(calm + time + ending) or time + calm // 1)
@@ -226,7 +226,7 @@ local function checks_of_quiet_time(d, run, time, has_faults)
 end
 
 local function checks_of(d, run, workload, time, has_faults)
-  local limit = run.times.tests_quorum and quorum_limit(d, run.cluster.timeout)
+  local limit = run.times.tests_quorum and quorum_limit(d, run.cluster.timeout, run.theme)
   local checks = limit and (d.bundled and "%s, majority_serves { within = %g }, catches_up { within = %g }"
       or "%s, majority_serves { within = %g, optional = true }")
       :format(run.workload.simple and "linearizable()" or workload, limit, limit)
@@ -277,11 +277,13 @@ local TEMPLATE = [[
 --|   which a third restore a backup.
 --| - as many [twins](../guides/byzantine.md) as the target tolerates, in addition to the other faults: 1 run in 2. For
 --|   a third-party system, that run is `small`. PBFT in the simulator has them in 1 run in 3, and as many liars in
---|   1 run in 2. Most of those lie to the end, while the other nodes must serve requests and catch up.
+--|   1 run in 2. Most of those lie to the end, while the other nodes must serve requests and catch up within 30
+--|   election timeouts.
 --| - repeated elections, while late messages from earlier terms keep arriving: 1 run in 8.
 --| - only a quorum is healed, as in TigerBeetle's simulator: 1 run in 8 of a bundled protocol. The quorum must serve
 --|   requests within 40 election timeouts, which exposes livelocks.
 --| - a [test of overload](hunts.md#overload), without other faults: 1 run in 97 of a bundled protocol in the simulator.
+--| - links or disks that [stay slow](hunts.md#overload): another 1 run in 97.
 --| - a log of only 256 entries: 1 run in 3 of a bundled protocol. These runs always heal all nodes, because a small log
 --|   has [limits](kv.md#quota-and-memory).
 --| - tiny [limits of the store](kv.md#lower-limits): 10 runs in 41 of a bundled protocol in the simulator. Such a run

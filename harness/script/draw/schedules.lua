@@ -150,7 +150,7 @@ function schedules.add_liars(d, run, out)
   out:add_every(lie, run.times.calm,
     run.times.tests_quorum and schedules.to_the_end or pick(timed(0, 1, 4, 20), timed(0, 1, 1, 6)))
   -- Most kinds of messages are sent only when a leader is replaced or a node catches up.
-  if d.any_fault and d:may_use "cut" then
+  if d.any_fault and d:may_use "cut" and d:holds "links" then
     out:add_every(code("partition.one(%s)", either('"random"', '"follower"', leader)), run.times.calm,
       until_faults_end(run, timed(1, 3, 2, 6)))
   end

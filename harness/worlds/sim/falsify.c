@@ -173,6 +173,7 @@ static void print_payload_difference(struct bytes lie, struct bytes truth, struc
 
 void print_difference(const struct laid_message *lie, const struct laid_message *truth, struct buffer *out) {
     const char *separator = "";
+    size_t before = out->size;
     for (uint32_t i = 0; i < truth->layout.count; i++) {
         const struct field_position *f = &truth->layout.fields[i], *g = &lie->layout.fields[i];
         if (is_payload(f->type) && !bytes_equal(payload_of(lie, g), payload_of(truth, f))) {
@@ -185,4 +186,5 @@ void print_difference(const struct laid_message *lie, const struct laid_message 
             separator = "; ";
         }
     }
+    if (out->size == before) buffer_printf(out, "its checksum or a later number of a list differs");
 }

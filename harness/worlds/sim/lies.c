@@ -12,6 +12,7 @@
 enum {
     AGES = 4,                    /* earlier messages of each kind: about 1, 8 and 64 messages ago, and the first */
     COPY_BYTES_PER_S = 32 << 10, /* of one kind and for one receiver; bounds what a flood costs the simulator */
+    MESSAGES_PER_S = 20000,      /* likewise, and far more than a node sends by itself */
     TEXT_MAX = 200,
 };
 
@@ -21,8 +22,8 @@ static const char *const lie_names[LIES] = {"plus_one", "minus_one", "zero",    
 struct sent_kind {
     uint64_t count; /* of different messages */
     struct laid_message latest, earlier[AGES];
-    uint64_t second;                      /* to which the next field refers */
-    uint32_t copied_bytes[ENDPOINTS_MAX]; /* by receiver */
+    uint64_t second;                                               /* to which the next two refer */
+    uint32_t copied_bytes[ENDPOINTS_MAX], messages[ENDPOINTS_MAX]; /* by receiver */
 };
 
 struct liar {
@@ -83,9 +84,10 @@ int lies_check_rule(const struct sim *s, const struct fault_spec *rule, struct e
         return error_set(e, "how = \"%s\" needs the field of a number; for a payload, use \"changed\" or \"empty\"",
                          rule->how);
     if (how > LIE_EARLIER && rule->field[0] && !(names_payload && how <= LIE_EMPTY))
-        return error_set(e, "how = \"%s\" changes no single field; remove field = \"%s\"", rule->how, rule->field);
-    if (rule->client && (how != LIE_WITHHELD || rule->client > s->config.clients))
-        return error_set(e, "client needs how = \"withheld\", and a number from 1 to %u", s->config.clients);
+        return error_set(e, "how = \"%s\" needs no field; remove field = \"%s\"", rule->how, rule->field);
+    if (rule->client && how != LIE_WITHHELD) return error_set(e, "client needs how = \"withheld\"");
+    if (rule->client > s->config.clients)
+        return error_set(e, "client must be a number from 1 to %u, not %u", s->config.clients, rule->client);
     if (rule->lie.copies && how == LIE_WITHHELD) return error_set(e, "a withheld message has no copies");
     return check_names(s, rule, how == LIE_WITHHELD ? "" : field_of(rule, how), e);
 }
@@ -212,10 +214,21 @@ static void report_change(struct sim *s, const struct active_fault *a, uint32_t 
     buffer_free(&what);
 }
 
+/* If two nodes answer each other's messages, each copy can start an exchange that never ends. */
+static bool is_in_storm(struct sim *s, const struct frame *f, struct sent_kind *k) {
+    if (k->second != s->now_ns / NS_PER_S) {
+        k->second = s->now_ns / NS_PER_S;
+        memset(k->copied_bytes, 0, sizeof k->copied_bytes);
+        memset(k->messages, 0, sizeof k->messages);
+    }
+    if (!f->kind || ++k->messages[f->to] <= MESSAGES_PER_S) return false;
+    world_warn(&s->world, "a liar was caught in a storm of messages, and withheld those beyond 20,000 a second");
+    return true;
+}
+
 /* Returns how many copies of the frame the rules ask for, and the budget allows. */
 static uint32_t count_copies(struct sim *s, const struct frame *f, struct sent_kind *k) {
-    if (k->second != s->now_ns / NS_PER_S) memset(k->copied_bytes, 0, sizeof k->copied_bytes);
-    k->second = s->now_ns / NS_PER_S;
+    if (is_in_storm(s, f, k)) return 0;
     uint32_t bytes = f->size + FRAME_HEADER_BYTES, most = 1 + (COPY_BYTES_PER_S - k->copied_bytes[f->to]) / bytes;
     uint32_t copies = 1;
     for (struct active_fault *a = s->faults.list; a < s->faults.list + s->faults.slots; a++) {

@@ -31,7 +31,8 @@ bool node_has_longer_log(const struct protocol *p, const struct world_config *c)
 static struct limits replica_limits(const struct sim *s, uint32_t message, uint32_t entries) {
     const struct protocol *p = s->protocol;
     uint32_t queues = entries < LOG_ENTRIES_DEFAULT ? entries : LOG_ENTRIES_DEFAULT;
-    uint32_t entry_bytes = p->copies_entries ? 4 * LOG_BYTES_PER_ENTRY : LOG_BYTES_PER_ENTRY;
+    /* Without a total order, executed commands stay in the log until all replicas have executed them. */
+    uint32_t entry_bytes = (p->copies_entries ? 4 : !p->orders_all ? 2 : 1) * LOG_BYTES_PER_ENTRY;
     if (message == 0 || message > MESSAGE_BYTES_MAX) message = MESSAGE_BYTES_MAX;
     if (message < MESSAGE_BYTES_MIN) message = MESSAGE_BYTES_MIN;
     return (struct limits){.log_entries_max = node_has_longer_log(p, &s->config) ? 4 * entries : entries,

@@ -381,7 +381,7 @@ static const struct protocol_counter counters[] = {
  *| - Instances (commands) in memory for each leader: the capacity of the log, divided by the number of nodes, rounded
  *|   down to a power of two. The capacity is 8,192 by default in the simulator, and 65,536 on real processes. At most
  *|   half of these instances can be unexecuted, or not yet executed by a majority.
- *| - Memory for commands: 1 MiB by default in the simulator, and 64 MiB on real processes. The replica already answers
+ *| - Memory for commands: 2 MiB by default in the simulator, and 64 MiB on real processes. The replica already answers
  *|   "busy" when half of this memory is used.
  *| - Unexecuted commands of one leader: that memory divided by twice the number of nodes. So the commands of all
  *|   leaders fit into every replica's memory, even if the leaders cannot reach each other.
