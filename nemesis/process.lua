@@ -259,9 +259,9 @@ end
 --| An `"answer"` to a client has a `"status"` and a payload.
 --|
 --| A liar cannot speak for another node, or forge a client's request: it can only leave out, repeat or reorder those.
---| A lie that would make a message malformed, such as a wrong checksum, is not told. If a written rule has no effect for
---| that reason, or because the node never sends its message, the verdict is unknown. Copies are limited to 32 KiB a
---| second, for each kind of message and receiver.
+--| A lie that would make a message malformed, such as a wrong checksum, is not told. If a written rule has no effect
+--| for that reason, or because the node never sends its message, the verdict is unknown. Copies are limited to 32 KiB
+--| a second, for each kind of message and receiver.
 --|
 --| The node counts as faulty for the rest of the run, like one with a twin. Its log in the report shows the first lie
 --| of each rule beside the true message, and `harrow replay` shows all of them.
@@ -284,8 +284,9 @@ function process.lie(who, options)
   if options.client and not options.how then core.fail('process.lie: client needs how = "withheld"') end
 
   -- The `faults` check requires an effect for each name. So a written rule must have one, but only some drawn one.
-  local name = not options.how and "lie" or ("lie (%s%s%s)"):format(options.how,
-    options.field and " " .. tostring(options.field) or "", options.message and " in " .. tostring(options.message) or "")
+  local function part(before, value) return value and before .. tostring(value) or "" end
+  local name = "lie" .. part(" (", options.how and part("", options.how) .. part(" ", options.field)
+    .. part(" in ", options.message) .. ")")
   local function start(cluster)
     local nodes = (who or "random") == "random" and random_liar(cluster) or cluster:pick(who)
     local given = { how = options.how, message = options.message, field = options.field, client = options.client,

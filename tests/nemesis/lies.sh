@@ -32,7 +32,8 @@ expect_none "a lie that would be malformed is not told" "$(grep undecodable trac
 tells '2, { message = "answer", how = "changed" }' 'n2 lies to client .*the payload differs from byte'
 tells '2, { message = "prepare", how = "repeated", copies = 5 }' 'n2 lies to n1: repeats "prepare'
 expect "each copy arrives" [ "$(grep -c 'n1 gets from n2: prepare view=1 sequence=40 ' trace.txt)" = 5 ]
-tells '1, { how = "withheld", client = 2 }' 'n1 lies to client [^:]*: withholds "answer' 'lies to n2: .*the payload has 0'
+tells '1, { how = "withheld", client = 2 }' 'n1 lies to client [^:]*: withholds "answer' \
+    'lies to n2: .*the payload has 0'
 expect "the other clients get their answers" [ "$(grep -o 'lies to client [^:]*' trace.txt | sort -u | wc -l)" = 1 ]
 tells '' 'lies to'
 
@@ -42,7 +43,8 @@ with_lie '{ 2, 3 }, { message = "commit", how = "withheld" }' --no-report
 expect_says "two liars of four exceed the fault model" "$out" '2 of 4 nodes lied, and pbft tolerates 1'
 with_lie '1, { message = "pre-prepare", field = "sequence", how = "plus_one", to = { 2 } }'
 expect "the page has the lie beside the true message" \
-    grep -Eq 'lies to n2: sends .*pre-prepare.*sequence is [0-9]+, not [0-9]+.* instead of .*pre-prepare' store/*/report.html
+    grep -Eq 'lies to n2: sends .*pre-prepare.*sequence is [0-9]+, not [0-9]+.* instead of .*pre-prepare' \
+    store/*/report.html
 
 refuses() { # options of process.lie, pattern
     with_lie "1, { $1 }" --no-report
