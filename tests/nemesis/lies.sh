@@ -32,8 +32,8 @@ expect_none "a lie that would be malformed is not told" "$(grep undecodable trac
 tells '2, { message = "answer", how = "changed" }' 'n2 lies to client .*the payload differs from byte'
 tells '2, { message = "prepare", how = "repeated", copies = 5 }' 'n2 lies to n1: repeats "prepare'
 expect "each copy arrives" [ "$(grep -c 'n1 gets from n2: prepare view=1 sequence=40 ' trace.txt)" = 5 ]
-tells '1, { how = "withheld", client = 2 }' 'n1 lies to client [^:]*: withholds "answer' \
-    'lies to n2: .*the payload has 0'
+tells '1, { how = "withheld", client = 2 }' 'lies to n2: .*the payload has 0'
+tells '2, { how = "withheld", client = 2 }' 'n2 lies to client [^:]*: withholds "answer'
 expect "the other clients get their answers" [ "$(grep -o 'lies to client [^:]*' trace.txt | sort -u | wc -l)" = 1 ]
 tells '' 'lies to'
 
@@ -59,7 +59,16 @@ refuses 'how = "withheld", client = 9' 'a number from 1 to'
 
 run hunt --target pbft --set liars=1 --seeds 52..53 -j 1 --no-shrink --no-report
 expect "a liar fits into a cluster of one or two nodes" [ "$status" != 254 ]
-run run anything --target vr --set liars=1 --set quorum=false --set size=small --seed 452 --no-report
+cat >storm.lua <<'END'
+return { nodes = 3, time = 5, min_ops = 1, workload = register { rate = 100, keys = 100 },
+  cluster = { snapshot_entries = 4, message_bytes = 512 },
+  nemesis = function(cluster)
+    sleep(1)
+    cluster:start(process.lie("leader", { message = "checkpoint", how = "empty", copies = 2 }))
+    cluster:during(partition.one("follower"), 1)
+  end }
+END
+run run storm.lua --target vr --seed 1 --no-report
 expect_says "a storm of messages ends" "$out" 'caught in a storm'
 
 # The other protocols tolerate no liar, but harrow must say so, and not crash.

@@ -173,6 +173,29 @@ for release in "${releases[@]}"; do
     fi
 done
 
+# One node after another is upgraded. In each mixture, the node that was away needs a checkpoint, and then its vote.
+program=$("$tree/packaging/build-release.sh" 9b8cdcd1)
+cat >mixed.lua <<END
+return { nodes = 4, time = 30, min_ops = 100, cluster = { snapshot_entries = 8 },
+  workload = revisions { clients = 4, rate = 40 }, checks = { revisions {}, catches_up { within = 5 } },
+  nemesis = function(cluster)
+    for node = 1, 4 do
+      sleep(2)
+      cluster:lift(cluster:inject { kind = "kill", name = "upgrade", nodes = { node }, settings = "bin=$harrow" })
+      sleep(1)
+      cluster:during(process.kill(node), 1)
+      sleep(1)
+      cluster:during(process.kill(node % 4 + 1), 1)
+    end
+  end }
+END
+if [ -n "$program" ]; then
+    play mixed.lua --world local --target "pbft:bin=$program"
+    expect_valid "PBFT is upgraded from 9b8cdcd1"
+else
+    skip "an upgrade from 9b8cdcd1: git's history lacks that release"
+fi
+
 if ! command -v etcd >/dev/null || ! command -v etcdctl >/dev/null; then
     skip "operators on etcd: etcd or etcdctl is not installed"
     finish

@@ -13,7 +13,7 @@
 #include "history/formats/import.h"
 #include "history/rundb/rundb.h"
 #include "targets/node/catalogue.h"
-#include "targets/node/record.h"
+#include "targets/node/record_internal.h"
 #include "tests/history/histories.h"
 #include "tests/support.h"
 #include "tests/targets/node/live_node.h"
@@ -137,6 +137,23 @@ static void a_store_that_was_opened_for_writing_has_lost_nothing(void **state) {
     assert_runs(known, true);
 }
 
+static void assert_opens_but_differs(const char *name, uint64_t inputs) {
+    struct buffer file = file_in_folder(name);
+    struct bytes bytes = bytes_of(file.data, file.size);
+    struct replay_report report;
+    struct record next;
+    struct error e = {0};
+    uint64_t offset;
+    int found;
+    assert_true(recording_begins(bytes, &offset));
+    while ((found = recording_next(bytes, &offset, &next, &e)) > 0) inputs -= record_is_input(&next);
+    assert_int_equal(found, 0);
+    assert_int_equal(inputs, 0);
+    assert_int_equal(recording_replay(bytes, NULL, NULL, &report, &e), 0);
+    assert_true(report.differs);
+    buffer_free(&file);
+}
+
 static void recordings_of_nodes_replay(void **state) {
     static const struct {
         const char *name;
@@ -190,9 +207,7 @@ static void recordings_of_nodes_replay(void **state) {
                  {"recordings-6/zab-n1-2", 159, 0xd644e2763b5034c3},
                  {"recordings-6/zab-n2-1", 591, 0xd644e2763b5034c3},
                  {"recordings-6/chain-n1-2", 340, 0x04f0ee2885502ff5, true},
-                 {"recordings-6/chain-n2-1", 628, 0x04f0ee2885502ff5, true},
-                 {"recordings-6/pbft-n1-2", 947, 0x9576ed0bb1c604d4},
-                 {"recordings-6/pbft-n2-1", 1608, 0x9576ed0bb1c604d4, true}};
+                 {"recordings-6/chain-n2-1", 628, 0x04f0ee2885502ff5, true}};
     unpack("recordings");
     unpack("recordings-3");
     unpack("recordings-4");
@@ -211,6 +226,10 @@ static void recordings_of_nodes_replay(void **state) {
         assert_true(report.state_hash == known[i].state_hash);
         buffer_free(&file);
     }
+
+    /* PBFT was corrected since then. */
+    assert_opens_but_differs("recordings-6/pbft-n1-2", 947);
+    assert_opens_but_differs("recordings-6/pbft-n2-1", 1608);
 }
 
 /* What a get of the key returns; valid until the memory is freed. */

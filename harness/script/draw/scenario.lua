@@ -155,13 +155,13 @@ local function choose_theme(d, varied, size, cluster, parts, offer, usual)
   refuse_if(quorum and not can_test_quorum, "quorum=true needs --set nodes=3 or more, --set workload=register,append, "
     .. "and a bundled protocol or a target file with `failover` and without shards or kinds")
   return { procedure = procedure, elections = elections, wants_quorum = quorum, workload = workload,
-    has_liars = offer.liars > 0 }
+    liars = offer.liars }
 end
 
 -- The time for a quorum to serve again. A third-party system may first have to recover from the earlier faults, and a
--- client may wait for a faulty node. A liar has been faulty all along, so the others have had time to adapt to it.
+-- client may wait for a faulty node. With liars, each may be the primary in turn, for 16 election timeouts.
 local function quorum_limit(d, timeout, theme)
-  if d.bundled then return (theme.has_liars and 30 or 40) * timeout end
+  if d.bundled then return (theme.liars > 0 and 14 + 16 * theme.liars or 40) * timeout end
   local client_timeout = tonumber(given "timeout") or math.max(8 * timeout, 2)
   return (d.stated.recovery or 10) + (d.stated.failover or 0) + client_timeout
 end
@@ -277,8 +277,7 @@ local TEMPLATE = [[
 --|   which a third restore a backup.
 --| - as many [twins](../guides/byzantine.md) as the target tolerates, in addition to the other faults: 1 run in 2. For
 --|   a third-party system, that run is `small`. PBFT in the simulator has them in 1 run in 3, and as many liars in
---|   1 run in 2. Most of those lie to the end, while the other nodes must serve requests and catch up within 30
---|   election timeouts.
+--|   1 run in 2. Most of those lie to the end, while the other nodes must serve requests and catch up.
 --| - repeated elections, while late messages from earlier terms keep arriving: 1 run in 8.
 --| - only a quorum is healed, as in TigerBeetle's simulator: 1 run in 8 of a bundled protocol. The quorum must serve
 --|   requests within 40 election timeouts, which exposes livelocks.

@@ -60,7 +60,9 @@ function settings.client(d, run, patience)
   local unit = run.cluster.timeout
   -- The few clients of a short run must not spend it waiting. But on slow links, a healthy cluster needs longer.
   local is_hasty = run.size.name == "short" and run.workload.simple and not (run.theme.elections or given "latency")
-  local timeout = param("timeout", Draw.at_least("try_timeout", 1, d.bundled and unit * pick(4, 10, 20)
+  -- A lying primary can delay every request by 16 election timeouts, so a test of liveness must wait for longer.
+  local least = run.offer.liars > 0 and run.times.tests_quorum and 20 or 0
+  local timeout = param("timeout", Draw.at_least("try_timeout", 1, d.bundled and unit * math.max(least, pick(4, 10, 20))
     or is_hasty and math.max(unit * pick(2, 2, 4), 1) or math.max(8 * unit, 2)))
   local fields = ("timeout = %g, pinned = %s"):format(timeout, run.load.sided and '"side"' or run.load.pinned)
   if not d.bundled then return fields end

@@ -201,7 +201,7 @@ static uint32_t effects_needed(const struct config *c) {
 
 /* A new batch is built, written and sent. */
 static uint32_t scratch_needed(const struct config *c) {
-    return (3 * c->limits.inflight_max + RESENT_BATCHES_MAX + 8) * c->limits.message_bytes_max +
+    return (3 * c->limits.inflight_max + 8) * c->limits.message_bytes_max + pbft_resent_bytes_max(c) +
            (c->nodes + 2u) * (uint32_t)sizeof(struct pbft_report) + PBFT_WINDOW_MAX * 8 * SMALL_BYTES_MAX;
 }
 
@@ -228,9 +228,10 @@ static uint32_t scratch_needed(const struct config *c) {
  *| be the same on all nodes, and after a restart. A view change may send messages of 33 KiB, whatever `message_bytes`
  *| is. The store keeps 8,192 sessions. Like the other protocols, the primary has up to 64 messages of data in flight.
  *|
- *| A faulty replica cannot change a result or stop the service. It can slow the service down: it can force a view
- *| change every 16 election timeouts, delay a transfer of the state by an election timeout for each chunk, and repeat
- *| old requests, which have no effect but open unused sessions. [`process.lie`](../guides/byzantine.md) tests this.
+ *| A faulty replica cannot change a result or stop the service, but it can slow the service down. As the primary, it
+ *| can delay each request by 16 election timeouts. It can also force a view change that often, delay a transfer of the
+ *| state by an election timeout for each chunk, and repeat old requests. Those change no data, but open sessions, which
+ *| can expire others. [`process.lie`](../guides/byzantine.md) tests this.
  *|
  *| Replicas of release 0.5.0 do not tolerate all lies, so count them as faulty if a node may lie. An upgraded replica
  *| checks all of a checkpoint that it fetches, unless f + 1 others are of that release. With fewer, only upgraded

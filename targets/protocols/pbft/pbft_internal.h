@@ -10,7 +10,6 @@ enum { TIMER_STATUS, TIMER_EXECUTE };
 enum {
     SMALL_BATCHES_MAX = 8,       /* in flight; further requests wait, and so form larger batches */
     FETCHED_BATCHES_MAX = 8,     /* the missing ones that a heartbeat asks for */
-    RESENT_BATCHES_MAX = 16,     /* of full size, in answer to one STATUS */
     EXECUTED_EFFECTS_MAX = 4096, /* then execution continues in another step */
     REQUEST_BUCKETS = 1024,
 };
@@ -125,6 +124,10 @@ static inline bool pbft_is_recent(const struct pbft *p, uint64_t time_ns) { /* b
 }
 static inline uint32_t pbft_batch_bytes_max(const struct config *c) {
     return c->limits.entry_bytes_max + (uint32_t)sizeof(uint32_t);
+}
+/* In answer to one STATUS. With small messages, 16 would not let a replica catch up under load. */
+static inline uint32_t pbft_resent_bytes_max(const struct config *c) {
+    return 16 * (c->limits.message_bytes_max > 4096 ? c->limits.message_bytes_max : 4096);
 }
 
 /* pbft.c */

@@ -53,7 +53,7 @@ static bool send_executed(struct pbft *p, uint8_t to, uint64_t n, struct effects
 static void resend_slots(struct pbft *p, uint8_t to, uint64_t former_high, struct effects *fx) {
     struct pbft_peer *peer = &p->peers[to];
     const struct pbft_status *has = &peer->status;
-    uint32_t scratch_end = fx->scratch_size + RESENT_BATCHES_MAX * p->c.limits.message_bytes_max;
+    uint32_t scratch_end = fx->scratch_size + pbft_resent_bytes_max(&p->c);
     bool needs_votes = peer->view == p->meta.view && has->active;
     uint64_t known = pbft_known_executed(p), last = p->assigned > p->executed ? p->assigned : p->executed;
     if (last > has->low + p->window) last = has->low + p->window;
@@ -73,7 +73,7 @@ static void resend_slots(struct pbft *p, uint8_t to, uint64_t former_high, struc
 
 /* The replica keeps one STATUS for each sender. It believes what has been executed, which checkpoint is true and which
  * view has started only from f + 1 of them, and discards its log only on the word of 2f + 1. By itself, a faulty sender
- * can get RESENT_BATCHES_MAX batches and the reports of the view change. For its other claims, see suspicion.c (a later
+ * can get pbft_resent_bytes_max and the reports of the view change. For its other claims, see suspicion.c (a later
  * view), pbft_checkpoint_on_tick (a restore) and must_do_without_seals (an old release). */
 void pbft_status_on_message(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     struct pbft_peer *peer = &p->peers[from];
