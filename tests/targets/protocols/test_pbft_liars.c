@@ -40,6 +40,8 @@ struct cluster {
     censor *censor;
     struct prng prng;
     uint64_t now_ns, requests, watched;
+    uint64_t forbidden; /* the digest of a batch for which no correct replica may vote in view 2 */
+    bool has_voted_for_it;
     struct buffer scratch; /* for a censor's payload */
 };
 
@@ -56,6 +58,7 @@ static void on_send(void *ctx, uint8_t to, uint8_t kind, struct bytes bytes) {
     struct cluster *c = h->cluster;
     struct pbft_message m;
     assert_true(pbft_message_decode(bytes, &m));
+    c->has_voted_for_it |= m.kind == PBFT_PREPARE && m.view == 2 && m.digest == c->forbidden;
     if ((c->isolated >> h->config.self | c->isolated >> to) & 1) return;
     if (!c->censor || c->censor(c, h->config.self, to, &m)) post(c, h->config.self, to, m);
 }
@@ -430,6 +433,123 @@ static void a_busy_primary_cannot_ignore_one_client(void **state) {
     cluster_free(c);
 }
 
+/* Posts a PRE_PREPARE of one command for the sequence number 1, and returns the digest of that batch. */
+static uint64_t propose(struct cluster *c, uint8_t from, uint32_t receivers, uint64_t view, struct kv_op op) {
+    uint8_t command[64], batch[80];
+    struct writer w = {.data = batch, .capacity = sizeof batch};
+    size_t size = kv_command_encode(&(struct kv_command){.ops_count = 1, .ops = {op}}, command, sizeof command);
+    write_bytes(&w, bytes_of(command, size));
+    struct pbft_message m = {PBFT_PRE_PREPARE, .view = view, .sequence = 1, .data = bytes_of(batch, w.size)};
+    m.digest = pbft_digest(m.data);
+    EACH_PLACE(to, receivers) post(c, from, (uint8_t)to, m);
+    return m.digest;
+}
+
+static bool ends_lease_for_primary_alone(const char *bug) {
+    struct cluster *c = cluster_new(bug);
+    c->isolated = 1u << N1;
+    propose(c, N1, 1u << N2 | 1u << N3 | 1u << N4, 1, (struct kv_op){KV_EXPIRE, bytes_str("l"), {KV_COUNTER, 1}});
+    run(c, 10);
+    bool has_ended = probe_of(c, N2).applied_index == 1;
+    cluster_free(c);
+    return has_ended;
+}
+
+static void the_primary_alone_cannot_end_a_lease(void **state) {
+    assert_false(ends_lease_for_primary_alone(NULL));
+    assert_true(ends_lease_for_primary_alone("pbft/unwitnessed-expiry"));
+}
+
+static bool serves_after_backup_proposes(const char *bug) {
+    struct cluster *c = cluster_new(bug);
+    c->isolated = 1u << N4;
+    propose(c, N4, 1u << N2, 1, write_of("old"));
+    run(c, 10);
+    bool served = is_served(c, write_of("v"), 1);
+    cluster_free(c);
+    return served;
+}
+
+static void a_backup_cannot_propose(void **state) {
+    assert_true(serves_after_backup_proposes(NULL));
+    assert_false(serves_after_backup_proposes("pbft/backup-proposes"));
+}
+
+/* n3 has missed the NEW_VIEW, and hears from two replicas that view 2 has taken over the sequence number 1. */
+static bool votes_for_new_batch_below_top(const char *bug) {
+    struct cluster *c = cluster_new(bug);
+    struct pbft_checkpoints none = {0};
+    struct pbft_message status = {PBFT_STATUS, .view = 2, .status = {.active = true, .top = 1, .period = PERIOD}};
+    status.data = bytes_of(&none, sizeof none);
+    c->isolated = mask_of_first(NODES);
+    post(c, N2, N3, status);
+    post(c, N4, N3, status);
+    c->forbidden = propose(c, N2, 1u << N3, 2, write_of("another"));
+    run(c, 10);
+    bool votes = c->has_voted_for_it;
+    cluster_free(c);
+    return votes;
+}
+
+static void a_primary_cannot_replace_a_batch_that_its_view_has_taken_over(void **state) {
+    assert_false(votes_for_new_batch_below_top(NULL));
+    assert_true(votes_for_new_batch_below_top("pbft/proposal-below-top"));
+}
+
+static bool n1_vouches_for_n4(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from != N4 || m->kind != PBFT_VIEW_CHANGE) return true;
+    uint64_t acks[NODES] = {[N4] = pbft_digest(m->data)};
+    post(c, N1, N2, (struct pbft_message){PBFT_VIEW_CHANGE_ACK, .view = m->view, .data = bytes_of(acks, sizeof acks)});
+    return true;
+}
+
+/* n3 executes one batch. n1 has sent n4 another, and claims in the view change to have prepared that one. */
+static bool replaces_executed_batch(const char *bug) {
+    static struct pbft_report report = {.view = 2, .count = 1, .checkpoints.digests = {1}};
+    struct cluster *c = cluster_new(bug);
+    c->isolated = 1u << N1;
+    uint64_t executed = propose(c, N1, 1u << N2 | 1u << N3, 1, write_of("first"));
+    c->forbidden = propose(c, N1, 1u << N4, 1, write_of("second"));
+    post(c, N1, N3, (struct pbft_message){PBFT_COMMIT, .view = 1, .sequence = 1, .digest = executed});
+    run(c, 10);
+    assert_int_equal(probe_of(c, N3).applied_index, 1);
+
+    c->isolated |= 1u << N3;
+    c->censor = n1_vouches_for_n4;
+    report.claims[0] = (struct pbft_claim){1, c->forbidden, 1, 1};
+    EACH_PLACE(to, 1u << N2 | 1u << N4)
+        post(c, N1, (uint8_t)to,
+             (struct pbft_message){PBFT_VIEW_CHANGE, N1, .view = 2, .data = pbft_report_bytes(&report)});
+    run(c, 3 * TIMEOUT_MS);
+    bool replaces = c->has_voted_for_it;
+    cluster_free(c);
+    return replaces;
+}
+
+static void a_false_claim_cannot_replace_an_executed_batch(void **state) {
+    assert_false(replaces_executed_batch(NULL));
+    assert_true(replaces_executed_batch("pbft/same-view-conflict"));
+}
+
+/* n1 is too slow in view 1, and its first report is lost. n4 reports only to the next primary. */
+static bool n4_reports_to_n2_only(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
+    if (from == N1) return m->view > 1 && (m->kind != PBFT_VIEW_CHANGE || c->now_ns > 1500 * NS_PER_MS);
+    return from != N4 || m->view == 1 || (to == N2 && m->kind != PBFT_STATUS);
+}
+
+static bool serves_in_view_2(const char *bug) {
+    struct cluster *c = cluster_new(bug);
+    c->censor = n4_reports_to_n2_only;
+    bool serves = is_served(c, write_of("v"), 10) && probe_of(c, N3).term == 2;
+    cluster_free(c);
+    return serves;
+}
+
+static void a_report_that_only_the_primary_has_is_not_used(void **state) {
+    assert_true(serves_in_view_2(NULL));
+    assert_false(serves_in_view_2("pbft/unacknowledged-report"));
+}
+
 static bool notes_holdings_of_n1(struct cluster *c, uint8_t from, uint8_t to, struct pbft_message *m) {
     if (from == N1 && m->kind == PBFT_STATUS) replace_payload(c, m, m->data.size);
     return true;
@@ -463,6 +583,11 @@ int main(void) {
         cmocka_unit_test(a_view_can_start_at_a_checkpoint_of_one_correct_replica),
         cmocka_unit_test(a_false_witness_cannot_fill_the_queue),
         cmocka_unit_test(a_busy_primary_cannot_ignore_one_client),
+        cmocka_unit_test(the_primary_alone_cannot_end_a_lease),
+        cmocka_unit_test(a_backup_cannot_propose),
+        cmocka_unit_test(a_primary_cannot_replace_a_batch_that_its_view_has_taken_over),
+        cmocka_unit_test(a_false_claim_cannot_replace_an_executed_batch),
+        cmocka_unit_test(a_report_that_only_the_primary_has_is_not_used),
         cmocka_unit_test(seals_survive_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
