@@ -116,7 +116,7 @@ static int list_mutants(const struct cli *c) {
 static bool must_leave_out(const struct mutant *m) {
     struct error e;
     if (!m->scenario) {
-        fprintf(stderr, "harrow mutants: %s is left out: no fault of harrow shows it\n", m->id);
+        fprintf(stderr, "harrow mutants: %s is left out: no known scenario shows it\n", m->id);
         return true;
     }
     if (target_of(target_for_mutant(protocol_of_mutant(m->id)->name, m->id))->runs_in_process) return false;

@@ -1,4 +1,5 @@
-/* The planted bugs of PBFT. */
+/* The planted bugs of PBFT. Those without a scenario take lies that fit together, which hunts have not told.
+ * tests/targets/protocols/test_pbft_liars.c shows them. */
 #include "targets/protocols/pbft/pbft.h"
 
 #define BROKEN(bug) (&(const struct pbft_rules){.bug = true})
@@ -36,7 +37,6 @@ const struct mutant pbft_mutants[] = {
     {"pbft/false-history", "B13", "anything",
      "checks a fetched checkpoint only by its state hash, which does not cover the changes that watches read",
      "harrow 0.5.0", .rules = BROKEN(ignores_seal_hash)},
-    /* It takes three lies that fit together, so only tests/targets/protocols/test_pbft_liars.c shows it. */
     {"pbft/future-report", "B14", NULL,
      "keeps a second-hand report for a far view, and then ignores the real reports of that replica", "harrow 0.5.0",
      .client_visible = true, .rules = BROKEN(keeps_future_report)},
@@ -47,21 +47,21 @@ const struct mutant pbft_mutants[] = {
     {"pbft/proposal-below-top", "B17", "anything",
      "accepts a new batch for a sequence number that the view has taken over from an earlier one", PAPER "view changes",
      .rules = BROKEN(proposal_below_top)},
-    {"pbft/same-view-conflict", "B18", "anything",
+    {"pbft/same-view-conflict", "B18", NULL,
      "starts a view with a batch although other replicas have prepared a different one in the same view",
      PAPER "condition A1", .rules = BROKEN(ignores_same_view_conflict)},
     {"pbft/restart-loses-prepared", "B19", "anything", "forgets in a restart which batches it has prepared",
      "planted blindly", .client_visible = true, .rules = BROKEN(restart_loses_prepared)},
-    {"pbft/unwitnessed-expiry", "B20", "anything", "accepts the end of a lease on the word of the primary alone",
+    {"pbft/unwitnessed-expiry", "B20", NULL, "accepts the end of a lease on the word of the primary alone",
      "planted blindly", .rules = BROKEN(skips_witnesses)},
-    {"pbft/unacknowledged-report", "B21", "anything",
+    {"pbft/unacknowledged-report", "B21", NULL,
      "starts a view from reports that the other replicas have not acknowledged", PAPER "view-change-ack messages",
      .client_visible = true, .rules = BROKEN(skips_acks)},
     {"pbft/follows-one-replica", "B22", "anything", "follows a single replica into a later view, not f + 1",
      PAPER "liveness", .client_visible = true, .rules = BROKEN(follows_one_peer)},
     {"pbft/same-source-again", "B23", "anything", "asks the same source again after a failed transfer of a checkpoint",
      PAPER "state transfer", .rules = BROKEN(retries_same_source)},
-    {"pbft/backup-proposes", "B24", "anything", "accepts a pre-prepare from a replica that is not the primary",
+    {"pbft/backup-proposes", "B24", NULL, "accepts a pre-prepare from a replica that is not the primary",
      PAPER "normal case", .client_visible = true, .rules = BROKEN(anyone_proposes)},
     {.id = NULL},
 };

@@ -145,12 +145,12 @@ static void start(void *state, const struct config *c, const struct durable *d, 
     effect_timer(TIMER_EXECUTE, 0, fx);
 }
 
-/* A faulty primary may send a batch to f backups only. They can neither finish it nor end the view, so it stays until
- * the next request takes its number. Therefore a new batch counts as part of a backup's log only once it is prepared.
- * Then f + 1 correct replicas wait for it, which is enough for a view change. */
+/* A faulty primary may send a batch, or a NEW_VIEW that takes one over, to f backups only. They can neither finish it
+ * nor end the view, so it stays until the next request takes its number. Therefore a batch counts as part of a backup's
+ * log only once it is prepared. Then f + 1 correct replicas wait for it, which is enough for a view change. */
 static uint64_t last_index(const struct pbft *p) {
     uint64_t n = p->assigned;
-    for (; !pbft_is_primary(p) && n > p->executed && n > p->meta.top; n--) {
+    for (; !pbft_is_primary(p) && n > p->executed; n--) {
         struct pbft_slot *s = pbft_log_find(p, n);
         if (s && pbft_is_prepared(p, s)) break;
     }
