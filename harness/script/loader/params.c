@@ -227,8 +227,6 @@ static void refuse_unused_set_options(lua_State *L) {
         script_fail_at(L, 0, "--set known_bugs=%s: expected find or avoid", known_bugs);
     for (void *at = json_object_iter(s->load.params); at && count < 250; at = json_object_iter_next(s->load.params, at))
         names[count++] = json_object_iter_key(at);
-    EACH_SETTING(row)
-        if (!row->not_settable) names[count++] = row->name;
     names[count++] = "clients";
     if (s->workload.rate >= 0 && !json_object_get(s->load.params, "rate")) names[count++] = "rate";
     if (s->workload.keys >= 0 && !json_object_get(s->load.params, "keys")) names[count++] = "keys";
@@ -238,17 +236,20 @@ static void refuse_unused_set_options(lua_State *L) {
         for (size_t i = 0; i < sizeof of_workload / sizeof *of_workload; i++)
             if (!json_object_get(s->load.params, of_workload[i])) names[count++] = of_workload[i];
     }
+    size_t own_count = count; /* the fields that every scenario has are too many for a message */
+    EACH_SETTING(row)
+        if (!row->not_settable) names[count++] = row->name;
+
     for (size_t i = 0; i < s->load.options->sets_count; i++) {
         if (s->load.sets_used[i]) continue;
         const char *key = s->load.options->sets[i].key, *dot = strrchr(key, '.');
         const char *nearest = nearest_name(dot ? dot + 1 : key, names, count); /* network.latency is set as latency */
-        const char *list = join_names(L, names, count);
         if (s->load.options->unknown_key) *s->load.options->unknown_key = key;
-        if (nearest) {
-            script_fail_at(L, 0, "--set %s: there is no such parameter; did you mean '%s'? The parameters are: %s", key,
-                           nearest, list);
-        }
-        script_fail_at(L, 0, "--set %s: there is no such parameter. The parameters are: %s", key, list);
+        script_fail_at(L, 0,
+                       "--set %s: there is no such parameter%s The parameters are: %s, and the fields that "
+                       "'harrow help Scenario' lists",
+                       key, nearest ? lua_pushfstring(L, "; did you mean '%s'?", nearest) : ".",
+                       join_names(L, names, own_count));
     }
 }
 

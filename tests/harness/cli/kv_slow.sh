@@ -34,7 +34,7 @@ asyncio.run(main())
 END
 
 pids=()
-trap 'kill "${pids[@]}" 2>/dev/null; wait "${pids[@]}"; rm -rf "$temporary"' EXIT
+trap 'kill "${pids[@]}" 2>/dev/null || true; wait "${pids[@]}" || true; rm -rf "$temporary"' EXIT
 start() { # protocol, delay in seconds
     reserve_ports 3
     direct=$(addresses "${ports[1]}") slow=$(addresses "${ports[2]}")

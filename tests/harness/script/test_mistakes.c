@@ -244,7 +244,7 @@ static void wrong_sets_are_refused(void **state) {
     const char *text = "local p = param('pause', 8)\nreturn { workload = register {}, nodes = 5 }";
     expect_set_error(text, "paws", "1",
                      "test.lua: --set paws: there is no such parameter; did you mean 'pause'? The parameters are: "
-                     "pause, nodes, spares, twins, disk_faults, name_faults, time, ");
+                     "pause, clients, ");
     expect_set_error(text, "network.latency", "1",
                      "test.lua: --set network.latency: there is no such parameter; did you mean 'latency'?");
     expect_set_error(text, "zzzzzz", "1", "test.lua: --set zzzzzz: there is no such parameter. The parameters are: ");

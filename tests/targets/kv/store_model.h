@@ -285,7 +285,7 @@ static struct model_result model_branch(struct model *m, const struct kv_command
     for (uint8_t i = from; i < to; i++) {
         enum kv_status status = model_step(&t, &c->ops[i], &r.answers[i]);
         if (status == KV_OK) continue;
-        struct model_result failure = {status, i, status == KV_CAS_MISMATCH ? i + 1 : 0};
+        struct model_result failure = {(uint8_t)status, i, status == KV_CAS_MISMATCH ? i + 1 : 0};
         failure.answers[i] = r.answers[i];
         return failure;
     }
@@ -338,7 +338,7 @@ static struct model_result model_run(struct model *m, const struct kv_command *c
     uint8_t other = 0;
     while (other < c->ops_count && c->ops[other].f != KV_ELSE) other++;
     if (c->ops_count == 1 && kv_stands_alone(c->ops[0].f)) {
-        r.status = model_alone(m, &c->ops[0], &r.answers[0].value);
+        r.status = (uint8_t)model_alone(m, &c->ops[0], &r.answers[0].value);
         r.count = r.status == KV_OK;
     } else {
         r = model_branch(m, c, 0, other);
