@@ -27,9 +27,10 @@ struct node_label services_node_name(const struct services *all, uint32_t node) 
     struct node_label name;
     if (!s)
         snprintf(name.text, sizeof name.text, "n%u", node + 1);
-    else if (s->nodes == 1u << node)
+    else if (s->nodes == 1u << node && !s->from_zero)
         snprintf(name.text, sizeof name.text, "%s", s->name);
     else
-        snprintf(name.text, sizeof name.text, "%s-%u", s->name, node + 1 - (uint32_t)__builtin_ctz(s->nodes));
+        snprintf(name.text, sizeof name.text, "%s-%u", s->name,
+                 node + !s->from_zero - (uint32_t)__builtin_ctz(s->nodes));
     return name;
 }

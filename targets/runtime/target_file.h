@@ -183,15 +183,15 @@ struct third_party_service {
     struct third_party_target *file; /* describes only this service; call the nodes' functions on the whole file */
     uint32_t awaits;                 /* the part of `needs` that must be ready at its start, and not only started */
     enum { RESTART_NO, RESTART_ON_FAILURE, RESTART_ALWAYS, RESTART_UNSTATED } restart;
-    bool caches_init;                             /* in simulated time, its disk begins as a first start left it */
-    bool has_ready;                               /* it can tell when it is ready */
-    bool may_complete;                            /* an exit with status 0 means that its work is done */
-    uint64_t ready_interval_ns, ready_timeout_ns; /* as its health check states them; 0 if it has none */
-    uint64_t leader_timeout_ns;                   /* 0 unless its `leader` is a command */
-    uint64_t stop_grace_ns;                       /* 0 if it states none */
-    const char *hostname;                         /* may be NULL */
-    const char **aliases, **addresses, **publish; /* each is NULL, or ends with NULL */
-    struct third_party_text *hosts, *labels;      /* each is NULL, or ends with a zeroed item */
+    bool caches_init;                                 /* in simulated time, its disk begins as a first start left it */
+    bool has_ready;                                   /* it can tell when it is ready */
+    bool may_complete;                                /* an exit with status 0 means that its work is done */
+    uint64_t ready_interval_ns, ready_timeout_ns;     /* as its health check states them; 0 if it has none */
+    uint64_t leader_timeout_ns;                       /* 0 unless its `leader` is a command */
+    uint64_t stop_grace_ns;                           /* 0 if it states none */
+    const char *hostname, *pod_namespace, *subdomain; /* each may be NULL */
+    const char **aliases, **addresses, **publish;     /* each is NULL, or ends with NULL */
+    struct third_party_text *hosts, *labels;          /* each is NULL, or ends with a zeroed item */
 };
 const struct host_names *third_party_host_names(const struct third_party_target *t); /* NULL without services */
 const struct services *third_party_services(const struct third_party_target *t);     /* without their log_rules */

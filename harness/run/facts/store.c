@@ -27,13 +27,21 @@ static const struct field lateness_fields[] = {
     {0},
 };
 static const struct field service_fields[] = {
-    {FIELD(service, name, AS_TEXT)},         {FIELD(service, nodes, AS_NODES)},
-    {FIELD(service, needs, AS_NODES)},       {FIELD(service, unneeded, AS_NODES)},
-    {FIELD(service, log_rules, AS_INTEGER)}, {FIELD(service, serves, AS_FLAG)},
-    {FIELD(service, once, AS_FLAG)},         {FIELD(service, spared, AS_FLAG)},
-    {FIELD(service, is_suite, AS_FLAG)},     {FIELD(service, is_shipped, AS_FLAG)},
-    {FIELD(service, is_stock, AS_FLAG)},     {FIELD(service, has_leader, AS_FLAG)},
-    {FIELD(service, may_exit, AS_FLAG)},     {0},
+    {FIELD(service, name, AS_TEXT)},
+    {FIELD(service, nodes, AS_NODES)},
+    {FIELD(service, needs, AS_NODES)},
+    {FIELD(service, unneeded, AS_NODES)},
+    {FIELD(service, log_rules, AS_INTEGER)},
+    {FIELD(service, serves, AS_FLAG)},
+    {FIELD(service, once, AS_FLAG)},
+    {FIELD(service, spared, AS_FLAG)},
+    {FIELD(service, is_suite, AS_FLAG)},
+    {FIELD(service, is_shipped, AS_FLAG)},
+    {FIELD(service, is_stock, AS_FLAG)},
+    {FIELD(service, has_leader, AS_FLAG)},
+    {FIELD(service, from_zero, AS_FLAG)},
+    {FIELD(service, may_exit, AS_FLAG)},
+    {0},
 };
 static const struct field application_fields[] = {
     {FIELD_ARRAY(services, list, AS_OBJECT), service_fields},

@@ -1,28 +1,12 @@
--- Reads YAML into a tree of fields. A field knows its file, line and path, for errors and notes. It also records that
--- the translation has used it, so that refuse_unused() finds whatever no row knows.
+-- The methods with which the translation reads the fields of YAML. A field records that the translation has used it,
+-- so that refuse_unused() finds whatever no row knows.
 --
 -- get() returns a field even for a key that is absent or null. Its `given` is false, and it yields the default.
 local core = ...
+local yaml = core.import("base/lua/yaml.lua")
+local Field, new_field = yaml.Field, yaml.new_field
 
-local FIELDS_MAX = 20000 -- after aliases are expanded; ten lines of them can stand for a billion fields
-local DEPTH_MAX = 64 -- likewise; this also stops an alias within its own anchor
-local NULLS = { "", "~", "null", "Null", "NULL" }
-local TAGS = core.words "str int float bool map seq"
-local TYPE_NAMES = { text = "a single value", list = "a list", map = "keys with values" }
-
-local Field = {}
-Field.__index = Field
-
-local function new_field(parent, key, line)
-  local path = parent.path
-  if key then path = path .. (math.type(key) and "[" .. key - 1 .. "]" or (path == "" and "" or ".") .. key) end
-  return setmetatable({ file = parent.file, line = line or parent.line, key = key, path = path, given = false,
-    parent = parent, by_key = {} }, Field)
-end
-
-function Field:refuse(...)
-  core.fail_in(self.file.name, self.line, (self.path == "" and "" or self.path .. ": ") .. string.format(...))
-end
+local BYTES_MAX = 128 << 10 -- EXPERIMENT_BYTES_MAX
 
 -- Refuses each of these keys that has a value.
 function Field:refuse_keys(keys, reason)
@@ -53,11 +37,6 @@ function Field:note_keys(keys, text)
     self:get(key):note("%s", text)
     self:get(key):skip()
   end
-end
-
-function Field:expect(wanted)
-  if self.given and self.type ~= wanted then self:refuse("expected %s", TYPE_NAMES[wanted]) end
-  return self
 end
 
 function Field:required()
@@ -113,11 +92,6 @@ function Field:boolean(default)
   return text == "true"
 end
 
-function Field:add(child)
-  if self.by_key[child.key] then child:refuse("this key appears twice") end
-  self[#self + 1], self.by_key[child.key] = child, child
-end
-
 -- Returns a list of { name, value } as a map. As in a process's environment, an empty value counts as absent.
 function Field:variables()
   local map = new_field(self)
@@ -138,81 +112,18 @@ function Field:refuse_unused()
   end
 end
 
--- Implements `<<`. The map's own keys win, and then those of the earlier sources.
-local function merge(map, sources)
-  for _, source in ipairs(sources.type == "list" and sources or { sources }) do
-    for _, child in ipairs(source:expect("map")) do
-      if not map.by_key[child.key] then map:add(child) end
-    end
-  end
-end
-
--- Fills the field from the events that begin at `at`, and returns the index after them. An alias reads the events of
--- its anchor again, so that each copy has its own path and is checked by itself.
-local function build(field, events, at, depth)
-  local event, file = events[at], field.file
-  file.fields = file.fields + 1
-  if file.fields > FIELDS_MAX or depth > DEPTH_MAX then
-    core.fail_in(file.name, field.line, ("with its aliases expanded, the file has more than %d fields or %d levels")
-      :format(FIELDS_MAX, DEPTH_MAX))
-  end
-  if event.type == "alias" then
-    build(field, events, event.origin or field:refuse("there is no anchor &%s", event.anchor), depth)
-    return at + 1
-  end
-  if event.tag and not core.contains(TAGS, event.tag:match("^tag:yaml.org,2002:(.*)")) then
-    field:refuse("harrow does not support the tag %s", event.tag)
-  end
-
-  at = at + 1
-  if event.plain and core.contains(NULLS, event.value) then return at end
-  field.given, field.type, field.value = true, event.type, event.value
-  if event.type == "text" then return at end
-
-  local merged = {}
-  while events[at].type ~= "end" do
-    local key, line = #field + 1, events[at].line
-    if event.type == "map" then
-      key, at = events[events[at].origin or at].value or field:refuse("a key must be a single value"), at + 1
-    end
-    local child = new_field(field, key ~= "<<" and key or nil, line)
-    at = build(child, events, at, depth + 1)
-    if child.key then field:add(child) else merged[#merged + 1] = child end
-  end
-  for _, sources in ipairs(merged) do merge(field, sources) end
-  return at + 1
-end
-
-local function documents_of(parent, events)
-  local anchors, documents, at = {}, {}, 1
-  for i, event in ipairs(events) do
-    if event.type == "alias" then
-      event.origin = anchors[event.anchor]
-    elseif event.anchor then
-      anchors[event.anchor] = i
-    end
-  end
-  while events[at] do
-    local document = new_field(parent, nil, events[at].line)
-    at = build(document, events, at, 0)
-    if document.given then documents[#documents + 1] = document end
-  end
-  return documents
-end
-
 -- Returns the field that this one has as JSON in its text.
 function Field:json()
   local events = core.yaml_events(self:text("")) or self:refuse("expected JSON")
   for _, event in ipairs(events) do event.line = self.line end
-  return documents_of(self, events)[1] or new_field(self)
+  return yaml.documents_of(self, events)[1] or new_field(self)
 end
 
--- Returns the documents that are not empty, and the table `file` that their fields share.
 local function read(name, text)
-  local events, problem, line = core.yaml_events(text)
-  if not events then core.fail_in(name, line, "cannot read the YAML: " .. problem) end
-  local file = { name = name, notes = {}, fields = 0 }
-  return documents_of({ file = file, path = "" }, events), file
+  if #text > BYTES_MAX then core.fail_in(name, 1, ("cannot read the YAML: more than %d bytes"):format(BYTES_MAX)) end
+  local documents, file = yaml.read(name, text)
+  file.notes = {}
+  return documents, file
 end
 
 local function notes_of(file)

@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/lua/bundle.h"
+#include "base/lua/yaml.h"
 #include "harness/script/loader/loader.h"
 #include "targets/runtime/target_file.h"
 #include "targets/target.h"
@@ -93,7 +94,7 @@ static int add_note(lua_State *L) {
     return 0;
 }
 
-const luaL_Reg experiments_core[] = {{"yaml_events", experiment_yaml_events},
+const luaL_Reg experiments_core[] = {{"yaml_events", yaml_events},
                                      {"run_translation", run_translation},
                                      {"bundled_file", bundled_file},
                                      {"labels", service_labels},

@@ -1,7 +1,7 @@
 /* experiments, private to harness/script: translates the files of Chaos Mesh and Litmus into Lua text, and loads that
  * text. `harrow draw` therefore prints exactly what runs.
  *
- *   yaml.c, document.lua     read YAML into fields that know their line, and whether anything has used them
+ *   document.lua             reads the fields of base/lua/yaml.lua, and knows whether anything has used them
  *   chaos_mesh.lua           a row for each kind and action; workflow.lua has Schedule and Workflow
  *   litmus.lua               a row for each experiment
  *   selectors.lua, units.lua what both formats share
@@ -21,4 +21,3 @@ int experiment_wrap(const char *path, struct buffer *content, struct error *e);
 bool experiment_run_wrapped(lua_State *L);
 
 extern const luaL_Reg experiments_core[];
-int experiment_yaml_events(lua_State *L);

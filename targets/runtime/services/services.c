@@ -19,16 +19,17 @@
 static const char *const whole_file_fields[] = {
     "services",         "kinds",        "upkeep",           "compute_limit", "takes_timeouts", "transfer",
     "restore",          "list_members", "add_member",       "remove_member", "promote_member", "starts_before_add",
-    "may_exit_joining", "shape",        "allowed_failures", "sizes"};
+    "may_exit_joining", "shape",        "allowed_failures", "sizes",         "routes",         "secrets"};
 /* A file with services can have only these. */
 static const char *const application_fields[] = {
-    "doc",         "services",      "settings",  "open",   "close",    "operations",       "client",    "tests",
-    "promises",    "lacks",         "install",   "upkeep", "known",    "coverage",         "failover",  "recovery",
-    "start_limit", "compute_limit", "checksums", "ports",  "warnings", "allowed_failures", "uses_names"};
+    "doc",         "services",      "settings",  "open",   "close",    "operations",       "client",     "tests",
+    "promises",    "lacks",         "install",   "upkeep", "known",    "coverage",         "failover",   "recovery",
+    "start_limit", "compute_limit", "checksums", "ports",  "warnings", "allowed_failures", "uses_names", "routes",
+    "secrets"};
 
 struct service_table {
     struct third_party_service service; /* first, since the rows without a member get the whole struct */
-    bool once, has_faults, is_stock;
+    bool once, has_faults, is_stock, from_zero;
     char **words; /* for the fields that only Lua uses */
     struct third_party_text *texts;
 };
@@ -241,6 +242,15 @@ static const struct schema_field service_fields[] = {
     /*| @field Service.hostname string = the name of the node [target-files/service-names]
      *| The host name that the node's programs see. Other nodes can resolve it, too. */
     {"hostname", SCHEMA_STRING, AT(service.hostname)},
+    /*| @field Service.from_zero boolean = false
+     *| Names the nodes like the pods of a StatefulSet: `db-0`, `db-1` and so on, even if there is only one. */
+    {"from_zero", SCHEMA_BOOLEAN, AT(from_zero)},
+    /*| @field Service.namespace string = "default"
+     *| The Kubernetes namespace of the nodes, for `routes` and for the selectors of experiments. */
+    {"namespace", SCHEMA_STRING, AT(service.pod_namespace)},
+    /*| @field Service.subdomain string
+     *| The headless route under whose name each node has a name of its own, such as `db-0.SUBDOMAIN`. */
+    {"subdomain", SCHEMA_STRING, AT(service.subdomain)},
     /*| @field Service.aliases string[]
      *| Additional names of the service, such as `"db.internal"`. If the service has several nodes,
      *| `db.internal-2` then names the second one. */
@@ -518,6 +528,7 @@ static void read_service(lua_State *L, struct third_party_target *t, uint32_t in
                           .spared = given.once || !given.has_faults,
                           .is_suite = number_at(L, item, "is_suite"),
                           .is_stock = given.is_stock,
+                          .from_zero = given.from_zero,
                           .is_shipped = number_at(L, item, "shipped"),
                           .has_leader = third_party_has(own, "status") || names_leaders(own),
                           .may_exit = third_party_has(own, "may_exit")};

@@ -1,6 +1,7 @@
-/* Gives the events of libyaml's parser to document.lua. */
-#include "harness/script/experiments/experiments.h"
+/* Gives the events of libyaml's parser to yaml.lua. */
+#include "base/lua/yaml.h"
 
+#include <lauxlib.h>
 #include <yaml.h>
 
 #define DEPTH_MAX 64 /* libyaml takes quadratic time for nested brackets */
@@ -9,6 +10,11 @@ struct yaml_reader {
     yaml_parser_t parser;
     yaml_event_t event;
 };
+
+static void set_text(lua_State *L, const char *field, const void *text) { /* NULL gives nil */
+    lua_pushstring(L, text);
+    lua_setfield(L, -2, field);
+}
 
 static void append_event(lua_State *L, const yaml_event_t *event) {
     const yaml_char_t *anchor = NULL, *tag = NULL;
@@ -19,7 +25,8 @@ static void append_event(lua_State *L, const yaml_event_t *event) {
         type = "text", anchor = event->data.scalar.anchor, tag = event->data.scalar.tag;
         lua_pushlstring(L, (const char *)event->data.scalar.value, event->data.scalar.length);
         lua_setfield(L, -2, "value");
-        set_boolean(L, "plain", event->data.scalar.plain_implicit);
+        lua_pushboolean(L, event->data.scalar.plain_implicit);
+        lua_setfield(L, -2, "plain");
         break;
     case YAML_SEQUENCE_START_EVENT:
         type = "list", anchor = event->data.sequence_start.anchor, tag = event->data.sequence_start.tag;
@@ -33,11 +40,12 @@ static void append_event(lua_State *L, const yaml_event_t *event) {
     default: lua_pop(L, 1); return;
     }
 
-    set_string(L, "type", type);
-    set_integer(L, "line", (lua_Integer)event->start_mark.line + 1);
-    if (anchor) set_string(L, "anchor", (const char *)anchor);
-    if (tag) set_string(L, "tag", (const char *)tag);
-    append_top(L);
+    set_text(L, "type", type);
+    set_text(L, "anchor", anchor);
+    set_text(L, "tag", tag);
+    lua_pushinteger(L, (lua_Integer)event->start_mark.line + 1);
+    lua_setfield(L, -2, "line");
+    lua_rawseti(L, -2, (lua_Integer)lua_rawlen(L, -2) + 1);
 }
 
 static int return_problem(lua_State *L, const char *problem, yaml_mark_t at) {
@@ -63,14 +71,11 @@ static int read_events(lua_State *L) {
     return return_problem(L, r->parser.problem, r->parser.problem_mark);
 }
 
-/* yaml_events(text): returns a list of { type, line, value, plain, anchor, tag }, or nil, a problem and its line. */
-int experiment_yaml_events(lua_State *L) {
+int yaml_events(lua_State *L) {
     size_t size;
     const char *text = luaL_checklstring(L, 1, &size);
     struct yaml_reader r = {0};
     lua_settop(L, 1);
-    if (size > EXPERIMENT_BYTES_MAX)
-        return return_problem(L, lua_pushfstring(L, "more than %d bytes", (int)EXPERIMENT_BYTES_MAX), (yaml_mark_t){0});
     if (!yaml_parser_initialize(&r.parser)) return return_problem(L, NULL, (yaml_mark_t){0});
     yaml_parser_set_input_string(&r.parser, (const unsigned char *)text, size);
 
