@@ -26,7 +26,9 @@ for _, folder in ipairs { "docs", "harness", "nemesis", "scenarios", "tests" } d
   files[folder] = { read_globals = scenario }
 end
 files["targets/shipped"] = { read_globals = target }
-files["targets/compose"] = { read_globals = { "json" } }
+for _, folder in ipairs { "compose", "kubernetes", "translation" } do
+  files["targets/" .. folder] = { read_globals = { "json" } }
+end
 files["targets/runtime"] = { read_globals = target }
 files["tests/harness/worlds/hosts/servers"] = { read_globals = target }
 files["tests/harness/worlds/cluster/servers"] = { read_globals = target }

@@ -56,7 +56,8 @@ check_library_sources := $(filter-out history/rundb/% history/figures/% history/
 	$(filter base/% history/% checkers/%,$(sources)))
 # Text files that become part of the program.
 embedded_files := $(sort $(shell find harness reports -name '*.lua' -o -name '*.sh' -o -name '*.css' -o -name '*.js') \
-	$(shell find base nemesis scenarios targets/shipped targets/runtime targets/compose -name '*.lua'))
+	$(shell find base nemesis scenarios targets/shipped targets/runtime targets/translation targets/compose \
+		targets/kubernetes -name '*.lua'))
 tests_named = $(sort $(shell find tests -name '$(1)' ! -path 'tests/toy/*' ! -path '*/servers/*' 2>/dev/null))
 test_sources := $(call tests_named,test_*.c)
 fuzz_sources := $(call tests_named,fuzz_*.c)

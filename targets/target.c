@@ -11,9 +11,9 @@
 #include "base/file.h"
 #include "base/lua/bundle.h"
 #include "base/program.h"
-#include "targets/compose/compose.h"
 #include "targets/image/image.h"
 #include "targets/runtime/schema/install.h"
+#include "targets/translation/translation.h"
 
 #define FILE_BYTES_MAX (1u << 20)
 #define PROGRAM_COMPUTE_LIMIT_NS (5 * NS_PER_S) /* short, so that an endless loop soon ends the run */
@@ -29,8 +29,8 @@ static int refuse_path(const char *path, const char *why, struct error *e) {
 
 static int read_file(const char *path, struct bytes *out, struct error *e) {
     struct buffer text = {0};
-    if (is_compose_file(bytes_str(path))) {
-        int failed = compose_translate(path, &text, e);
+    if (is_translated(path)) {
+        int failed = translate_target(path, &text, e);
         *out = bytes_of(text.data, text.size);
         return failed;
     }
@@ -44,7 +44,7 @@ static int read_file(const char *path, struct bytes *out, struct error *e) {
 static bool is_path(const char *spec) {
     size_t size = third_party_name_size(spec);
     return memchr(spec, '/', size) || memmem(spec, size, ".lua", strlen(".lua")) ||
-           is_compose_file(bytes_of(spec, size));
+           has_yaml_extension(bytes_of(spec, size));
 }
 
 static const struct embedded_file *shipped_file(const char *spec) {
@@ -321,7 +321,7 @@ static bool program_has_operation(const char *name) {
 /* A target file needs no extension, so a file without a shebang line is one if it loads. */
 static bool is_program(const struct target *t) {
     struct stat status; /* a pipe can be read only once */
-    if (!is_path(t->spec) || strstr(basename(t->name), ".lua") || is_compose_file(bytes_str(t->name))) return false;
+    if (!is_path(t->spec) || strstr(basename(t->name), ".lua") || is_translated(t->name)) return false;
     if (stat(t->name, &status) || !S_ISREG(status.st_mode)) return false;
     struct error ignored;
     struct bytes text = {0};

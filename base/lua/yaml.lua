@@ -62,7 +62,7 @@ local function build(field, events, at, depth)
 
   at = at + 1
   if event.plain and NULLS[event.value] then return at end
-  field.given, field.type, field.value = true, event.type, event.value
+  field.given, field.type, field.value, field.plain = true, event.type, event.value, event.plain
   if event.type == "text" then return at end
 
   local merged = {}

@@ -1,6 +1,6 @@
 -- Translates the volumes, bind mounts, tmpfs, secrets and configs of all services into their field `mounts`.
 local core = ...
-local findings = core.module "findings"
+local findings = core.module "targets/translation/findings"
 
 local function is_below(path, folder) return (path .. "/"):sub(1, #folder + 1) == folder .. "/" end
 

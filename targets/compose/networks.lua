@@ -1,7 +1,7 @@
 -- Translates the names, addresses and published ports of all services. Docker has a set of names for each network and
 -- each link, but harrow has one network, so a name must mean the same everywhere.
 local core = ...
-local findings = core.module "findings"
+local findings = core.module "targets/translation/findings"
 
 local function networks_of(service) return service.given.networks or { default = {} } end
 

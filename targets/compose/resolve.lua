@@ -1,6 +1,6 @@
 -- Returns the project that the file core.path describes. Docker Compose resolves YAML, for which it needs no engine.
 local core = ...
-local findings = core.module "findings"
+local findings = core.module "targets/translation/findings"
 
 -- Compose doubles each dollar sign, so that its output is a Compose file again. `on_variable` learns of a single one.
 local function unescape(value, on_variable)

@@ -1,26 +1,15 @@
 -- Returns the text of a target file for a Compose file, or raises an error with a line for each refusal.
+-- Docker Compose resolves the YAML into JSON (resolve.lua), and keys.lua has a row for each of its keys.
 -- Below, a service has what the Compose file has `given` for it, and its `fields` in the target file.
 local core = ...
-local findings = core.module "findings"
-local refuse = findings.refuse
+local findings = core.module "targets/translation/findings"
+local target_text = core.module "targets/translation/target_text"
+local check, refuse = core.module "targets/compose/check", findings.refuse
 
 local RECOVERY = 10 -- the default of that field of a target file
 local START_LIMIT, START_LIMIT_MAX = 60, 86400 -- the default and the greatest start_limit of a target file
 local HEALTH_SECONDS, HEALTH_RETRIES = 30, 3 -- Docker's defaults for interval and timeout, and for retries
 local STOP_GRACE, STOP_GRACE_MAX = 10, 3600 -- Docker's default for stop_grace_period, and harrow's limit
-
--- Returns a name that a target file allows and no other service has. The full name remains an alias.
-local function shorten(name, taken)
-  local base = name:gsub("[^%w_-]", "_")
-  local short, number = base:sub(1, core.name_max), 1
-  while short ~= name and taken[short] do
-    number = number + 1
-    short = base:sub(1, core.name_max - #("_" .. number)) .. "_" .. number
-  end
-  taken[short] = true
-  if short ~= name then findings.note("in scenarios and results, the service %s is called %s", name, short) end
-  return short
-end
 
 --| @term scale [applications/compose-keys]
 --| In a Compose file, `scale` or `deploy.replicas` is the service's number of nodes. With 0, the service is left out.
@@ -36,8 +25,8 @@ local function list_services(project, settings)
     local own = settings[name] or {}
     for key, value in pairs(given["x-harrow"] or {}) do own[key] = value end
     local count = math.tointeger(own.count or "") or (given.deploy or {}).replicas or given.scale or 1
-    services[name] = count ~= 0 and { name = name, short_name = shorten(name, taken), place = "service " .. name,
-      given = given, own = own, count = count, fields = { count = count } } or nil
+    services[name] = count ~= 0 and { name = name, short_name = target_text.shorten(name, taken),
+      place = "service " .. name, given = given, own = own, count = count, fields = { count = count } } or nil
   end
   if not next(services) then refuse("", "services", "none would run; COMPOSE_PROFILES enables those with profiles") end
 
@@ -226,25 +215,12 @@ local function translate_suite(service, image)
   fields.command, fields.args = table.move(args, 1, #args, #words + 1, words), nil
 end
 
--- Writes a value as Lua. All strings are quoted, so nothing in a Compose file can become code. With quoted keys,
--- harrow also finds no line for an error in a field, which would be a line of this text and not of the user's file.
-local function lua_text(value, indent)
-  if type(value) == "string" then return (("%q"):format(value):gsub("\n", "n")) end
-  if type(value) ~= "table" then return value == json.null and "nil" or tostring(value) end
-  local lines, inner = { "{" }, indent .. "  "
-  for key, item in pairs(value) do
-    local label = type(key) == "string" and "[" .. lua_text(key) .. "] = " or ""
-    lines[#lines + 1] = inner .. label .. lua_text(item, inner) .. ","
-  end
-  return lines[2] and table.concat(lines, "\n") .. "\n" .. indent .. "}" or "{}"
-end
-
 local function read_project()
-  local project = core.module "resolve"
-  if not findings.check(core.module "keys", project, "", "") then findings.stop_if_refused() end
+  local project = core.module "targets/compose/resolve"
+  if not check(core.module "targets/compose/keys", project, "", "") then findings.stop_if_refused() end
   local file = project["x-harrow"] or {}
   local settings = { type = "map", item = { type = "map", item = {} } }
-  if not findings.check(settings, file.services or {}, "x-harrow", "services") then findings.stop_if_refused() end
+  if not check(settings, file.services or {}, "x-harrow", "services") then findings.stop_if_refused() end
   return project, file
 end
 
@@ -255,8 +231,8 @@ for _, service in pairs(services) do
   translate_restart(service)
   translate_dependencies(project, services, service)
 end
-core.module "networks" (project, services)
-core.module "mounts" (project, services)
+core.module "targets/compose/networks" (project, services)
+core.module "targets/compose/mounts" (project, services)
 findings.stop_if_refused() -- before the images, which may take minutes to fetch
 
 local start_limit = START_LIMIT
@@ -282,4 +258,4 @@ file.doc = file.doc or "the services of a Compose file"
 if file.uses_names == nil then file.uses_names = true end
 file.start_limit = file.start_limit or math.min(start_limit, START_LIMIT_MAX)
 file.warnings = findings.warnings()
-return "-- harrow has translated a Compose file into this target file.\nreturn " .. lua_text(file, "") .. "\n"
+return target_text.of(file, "a Compose file")

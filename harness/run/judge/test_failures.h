@@ -15,7 +15,7 @@ struct failure_groups { /* zero-initialize it */
     size_t count, capacity;
     struct map64 indices;
     bool has_list;   /* the target has `allowed_failures` */
-    bool is_compose; /* and is a Compose file */
+    bool is_compose; /* and has its settings in x-harrow */
 };
 
 /* Whether the execution is of a suite, and may fail because a fault is active, or has just been. */

@@ -111,7 +111,7 @@ void coverage_add_application(struct coverage *all, const struct run_result *r, 
 
 struct failure_groups coverage_test_failures(const struct coverage *c) {
     struct failure_groups all = {.has_list = c->target->file && third_party_allowed_failures(c->target->file),
-                                 .is_compose = is_compose_file(bytes_str(c->target->name))};
+                                 .is_compose = is_translated(c->target->name)};
     size_t size;
     struct tally_row *rows = tally_rows(c->tables[TEST_FAILURES], TEST_FAILURES, &size);
     for (size_t i = 0; i < size; i++) {
@@ -167,7 +167,7 @@ static void append_and_free(json_t *list, char *text) {
 
 json_t *coverage_untested(const struct coverage *c) {
     json_t *list = json_array();
-    bool is_compose = is_compose_file(bytes_str(c->target->name));
+    bool is_compose = is_translated(c->target->name);
     size_t size;
     struct tally_row *rows = tally_rows(c->tables[OPERATIONS], OPERATIONS, &size);
     for (const struct tally_row *r = rows; r && r < rows + size; r++)

@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/secrets.h"
 #include "base/thread.h"
 
 #define PIPE_BYTES (256 << 10)   /* so that a burst of output need not wait for the thread */
@@ -33,7 +34,8 @@ struct log_pipe {
 };
 
 /* Returns 0 or an errno value. */
-static int append(int file, const char *at, ssize_t size) {
+static int append(int file, char *at, ssize_t size) {
+    secrets_hide(at, (size_t)size);
     for (ssize_t written; size > 0; at += written, size -= written)
         if ((written = write(file, at, (size_t)size)) <= 0) return written ? errno : ENOSPC;
     return 0;
@@ -52,15 +54,17 @@ void host_trim_log(const struct host_log *log) {
     if (log->sealed) free_before_tail(log->fd, log->tail_bytes);
 }
 
-/* Takes only what the pipe holds now, so that a flood cannot keep the caller here. */
+/* Takes only what the pipe holds now, so that a flood cannot keep the caller here. One read splits no secret. */
 static void drain(struct log_pipe *p) {
-    char block[1 << 14];
     int left = 0;
     pthread_mutex_lock(&p->lock);
     ioctl(p->ends[0], FIONREAD, &left);
-    for (ssize_t got; left > 0 && (got = read(p->ends[0], block, sizeof block)) > 0; left -= (int)got) {
-        int error = p->file < 0 ? 0 : append(p->file, block, got);
+    if (left > 0) {
+        char *block = xmalloc((size_t)left);
+        ssize_t got = read(p->ends[0], block, (size_t)left);
+        int error = got <= 0 || p->file < 0 ? 0 : append(p->file, block, got);
         if (error) p->error = error;
+        free(block);
     }
     free_before_tail(p->file, p->tail_bytes);
     pthread_mutex_unlock(&p->lock);
@@ -125,8 +129,11 @@ static int copy_sealed(const struct host_log *log) {
     if (tail_start > s->copied && ftruncate(s->file, s->copied = tail_start)) return errno;
 
     int error = 0;
-    for (ssize_t got; !error && (got = pread(log->fd, block, sizeof block, s->copied)) > 0; s->copied += got)
+    for (ssize_t got; !error && (got = pread(log->fd, block, sizeof block, s->copied)) > 0; s->copied += got) {
+        const char *newline = got == sizeof block ? memrchr(block, '\n', sizeof block) : NULL;
+        if (newline) got = newline + 1 - block; /* so that no secret is split */
         error = append(s->file, block, got);
+    }
     if (s->copied / RELEASED_BYTES > pieces)
         fallocate(log->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, s->copied);
     return error;

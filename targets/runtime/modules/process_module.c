@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/secrets.h"
 #include "targets/runtime/tool.h"
 
 #define CHILD_PROCESS_TYPE "program"
@@ -205,7 +206,10 @@ static int process_run(lua_State *L) {
         return state_failure(L, failure_code, true);
     }
     lua_pushinteger(L, status);
-    for (int i = 0; i < 2; i++) push_first(L, &r->out[i], r->out[i].size);
+    for (int i = 0; i < 2; i++) {
+        if (r->out[i].size) secrets_hide((char *)r->out[i].data, r->out[i].size);
+        push_first(L, &r->out[i], r->out[i].size);
+    }
     stop_child(r);
     return 3;
 }

@@ -58,6 +58,6 @@ const char *field_place(const struct schema_reader *r, const struct schema_path 
     error_set(&search.place, "%s: ", t->file_name);
 
     /* The lines of a translated file are not those that the user sees. */
-    if (!is_compose_file(bytes_str(t->file_name))) state_run_bare(t, search_file, &search);
+    if (!is_translated(t->file_name)) state_run_bare(t, search_file, &search);
     return lua_pushstring(r->L, search.place.text);
 }

@@ -4,7 +4,9 @@
 #include <libgen.h>
 #include <stdlib.h>
 
+#include "base/file.h"
 #include "base/lua/bundle.h"
+#include "base/secrets.h"
 
 #define DEFAULT_START_LIMIT_NS (60 * NS_PER_S)
 
@@ -49,6 +51,13 @@ static void read_warnings(const struct schema_reader *r, void *unused) {
     schema_read_value(r, &list, &texts);
     const char *place = lua_pushfstring(r->L, "%s: ", state_of(r->L)->target->file_name);
     for (; *texts; texts++) target_warn(r->L, place, *texts);
+}
+
+static void read_secrets(const struct schema_reader *r, void *unused) {
+    static const struct schema_field list = {.type = SCHEMA_LIST, .item_size = sizeof(char *), .item = &word_item};
+    char **values = NULL;
+    schema_read_value(r, &list, &values);
+    for (; *values; values++) secrets_add(bytes_str(*values));
 }
 
 static const struct schema_field operation_item = {.type = SCHEMA_FUNCTION, .read = read_line};
@@ -106,6 +115,14 @@ const struct schema_field target_fields[] = {
      *| Warnings that harrow prints once and repeats in each result.
      *| @example warnings = { "authentication is turned off in this test" } */
     {"warnings", SCHEMA_ANY, .read = read_warnings},
+    /*| @field Target.secrets string[]
+     *| Values that harrow replaces with asterisks in the output of nodes and commands.
+     *|
+     *| This happens before harrow stores or searches the output, so log patterns and `allowed_failures` see the
+     *| asterisks, too. A value is hidden only if it has at least four characters, is not part of a longer word, and is
+     *| printed in one piece. The copy of the target file in a run directory still has the values.
+     *| @example secrets = { "correct horse" } */
+    {"secrets", SCHEMA_ANY, .read = read_secrets},
     /*| @field Target.node fun(cluster: TargetCluster, node: Node): NodeCommand
      *| Returns [the command that starts a node](target-file.md#starting-a-node). harrow calls it before each start.
      *| @example node = function(cluster, node) return { argv = { "mydb", "--listen", node.address } } end */
@@ -639,7 +656,7 @@ static char *absolute_directory_of(const char *file_name) {
     return result;
 }
 
-bool is_compose_file(struct bytes path) {
+bool has_yaml_extension(struct bytes path) {
     static const char *const extensions[] = {".yaml", ".yml", ".json"};
     for (size_t i = 0; i < sizeof extensions / sizeof *extensions; i++) {
         size_t size = strlen(extensions[i]);
@@ -647,6 +664,10 @@ bool is_compose_file(struct bytes path) {
             return true;
     }
     return false;
+}
+
+bool is_translated(const char *path) {
+    return has_yaml_extension(bytes_str(path)) || (strchr(path, '/') && is_folder(path));
 }
 
 struct third_party_target *third_party_load(const char *file_name, struct bytes text, struct error *e) {
@@ -658,8 +679,9 @@ struct third_party_target *third_party_load(const char *file_name, struct bytes 
     struct third_party_target *t = xcalloc(1, sizeof *t);
     t->file_name = xstrdup(file_name);
     t->folder = absolute_directory_of(file_name);
-    const char *base = strrchr(file_name, '/');
-    t->name = xstrdup(base ? base + 1 : file_name);
+    char *path = xstrdup(file_name);
+    t->name = xstrdup(basename(path)); /* also of a directory that ends with a slash */
+    free(path);
     size_t size = strlen(t->name);
     if (size > 4 && strcmp(t->name + size - 4, ".lua") == 0) t->name[size - 4] = 0;
     t->logs = *third_party_log_patterns(NULL);

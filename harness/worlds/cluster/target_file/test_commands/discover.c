@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/secrets.h"
 #include "base/text.h"
 
 /*| @term test-templates [applications/test-commands]
@@ -49,8 +50,10 @@ const char *tests_text(struct cluster *c, const char *format, ...) {
 
 /* The checks of histories must not take a command for a known operation, such as `read`. */
 static const char *command_name(struct cluster *c, const char *text) {
-    char name[NAME_BYTES_MAX + 1];
-    snprintf(name, sizeof name, "%.*s", utf8_prefix(text, NAME_BYTES_MAX), text);
+    char name[NAME_BYTES_MAX + 1], *whole = xstrdup(text);
+    secrets_hide(whole, strlen(whole));
+    snprintf(name, sizeof name, "%.*s", utf8_prefix(whole, NAME_BYTES_MAX), whole);
+    free(whole);
     make_printable(name);
     bool is_taken = !*name;
     for (size_t f = 0; f < OP_CUSTOM; f++) is_taken |= strcmp(name, known_operations[f].name) == 0;
@@ -288,7 +291,7 @@ static void record_declarations(struct cluster *c) {
     events->allowed = third_party_allowed_failures(c->target->file);
     events->has_allowed = events->allowed;
     while (events->allowed && events->allowed[events->allowed_count]) events->allowed_count++;
-    events->is_compose = is_compose_file(bytes_str(c->target->name));
+    events->is_compose = is_translated(c->target->name);
     events->is_off = third_party_tests(c->target->file)->is_false;
 }
 

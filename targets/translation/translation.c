@@ -1,6 +1,7 @@
-/* Runs translate.lua, and gives it files, programs and images as the table `core`. */
-#include "targets/compose/compose.h"
+/* Runs formats.lua, and gives it files, programs and images as the table `core`. */
+#include "targets/translation/translation.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <lauxlib.h>
 #include <libgen.h>
@@ -12,11 +13,12 @@
 #include "base/file.h"
 #include "base/lua/order.h"
 #include "base/lua/schema.h"
+#include "base/lua/yaml.h"
 #include "base/program_output.h"
 #include "targets/image/image.h"
 #include "targets/runtime/target_file.h"
 
-#define COMPOSE_BYTES_MAX (512u << 10) /* so that the translation stays below the limit of a target file */
+#define INPUT_BYTES_MAX (512u << 10) /* so that the translation stays below the limit of a target file */
 #define ARGUMENTS_MAX 64
 
 static void push_and_free(lua_State *L, char *text) {
@@ -30,7 +32,7 @@ static int run_program(lua_State *L) {
     if (lua_gettop(L) > ARGUMENTS_MAX) return luaL_error(L, "too many profiles are enabled");
     for (int i = 0; i < lua_gettop(L); i++) argv[i] = luaL_checkstring(L, i + 1);
     char *output, *errors;
-    lua_pushboolean(L, program_streams(argv, COMPOSE_BYTES_MAX, &output, &errors));
+    lua_pushboolean(L, program_streams(argv, INPUT_BYTES_MAX, &output, &errors));
     push_and_free(L, output);
     push_and_free(L, errors);
     return 3;
@@ -39,8 +41,8 @@ static int run_program(lua_State *L) {
 /* core.read(path) returns the content, or raises an error. */
 static int read_file(lua_State *L) {
     struct buffer text = {0};
-    const char *why = file_read(luaL_checkstring(L, 1), COMPOSE_BYTES_MAX, &text) ? strerror(errno) : NULL;
-    if (text.size > COMPOSE_BYTES_MAX) why = "it is larger than 512 KiB";
+    const char *why = file_read(luaL_checkstring(L, 1), INPUT_BYTES_MAX, &text) ? strerror(errno) : NULL;
+    if (text.size > INPUT_BYTES_MAX) why = "it is larger than 512 KiB";
     if (why)
         lua_pushfstring(L, "cannot read the file: %s", why);
     else
@@ -54,6 +56,20 @@ static int file_type(lua_State *L) {
     struct stat status;
     if (stat(luaL_checkstring(L, 1), &status)) return 0;
     lua_pushstring(L, S_ISREG(status.st_mode) || S_ISDIR(status.st_mode) ? "plain" : "special");
+    return 1;
+}
+
+/* core.list(path) returns the sorted names in a directory, or nothing if the path is no directory that it can read. */
+static int list_directory(lua_State *L) {
+    struct dirent **entries;
+    int count = scandir(luaL_checkstring(L, 1), &entries, NULL, alphasort);
+    if (count < 0) return 0;
+    lua_newtable(L);
+    for (int i = 0; i < count; free(entries[i++])) {
+        lua_pushstring(L, entries[i]->d_name);
+        lua_rawseti(L, -2, i + 1);
+    }
+    free(entries);
     return 1;
 }
 
@@ -83,9 +99,9 @@ static int suggest_name(lua_State *L) {
     return 1;
 }
 
-/* core.module(name) runs a Lua file of this folder once, and returns its result. The upvalue is `core`. */
+/* core.module(name) runs the Lua file NAME.lua of the source tree once, and returns its result. The upvalue is `core`. */
 static int load_module(lua_State *L) {
-    const char *chunk = lua_pushfstring(L, "=targets/compose/%s.lua", luaL_checkstring(L, 1));
+    const char *chunk = lua_pushfstring(L, "=%s.lua", luaL_checkstring(L, 1));
     if (lua_getfield(L, LUA_REGISTRYINDEX, chunk) != LUA_TNIL) return 1;
     const struct embedded_file *file = embedded_find(chunk + 1);
     if (luaL_loadbufferx(L, file->text, file->size, chunk, "t") != LUA_OK) lua_error(L);
@@ -97,13 +113,10 @@ static int load_module(lua_State *L) {
 }
 
 static void push_core(lua_State *L, const char *path) {
-    static const luaL_Reg functions[] = {{"run", run_program},
-                                         {"read", read_file},
-                                         {"file_type", file_type},
-                                         {"image", load_image},
-                                         {"did_you_mean", suggest_name},
-                                         {"module", load_module},
-                                         {NULL, NULL}};
+    static const luaL_Reg functions[] = {
+        {"run", run_program},           {"read", read_file},          {"file_type", file_type},
+        {"list", list_directory},       {"yaml_events", yaml_events}, {"image", load_image},
+        {"did_you_mean", suggest_name}, {"module", load_module},      {NULL, NULL}};
     char *copy = xstrdup(path);
     lua_newtable(L);
     lua_pushvalue(L, -1);
@@ -129,6 +142,7 @@ struct translation {
 static void describe_failure(lua_State *L, struct translation *t) {
     const char *lines = luaL_gsub(L, lua_tostring(L, -1), "\n", "\n  ");
     const char *text = lua_pushfstring(L, strchr(lines, '\n') ? "%s:\n  %s" : "%s: %s", t->path, lines);
+    if (!strchr(lines, '\n') && strncmp(lines, t->path, strlen(t->path)) == 0) text = lines; /* it names the file */
     error_set(&t->why, "%s", text);
     if (strlen(text) < sizeof t->why.text * 3 / 4) return; /* callers add to it */
     fprintf(stderr, "%s\n", text);
@@ -145,7 +159,7 @@ static void translate(struct translation *t) {
 
     push_core(L, t->path);
     lua_getfield(L, -1, "module");
-    lua_pushliteral(L, "translate");
+    lua_pushliteral(L, "targets/translation/formats");
     if (lua_pcall(L, 1, 1, 0) == LUA_OK)
         t->text = xstrdup(lua_tostring(L, -1));
     else
@@ -153,7 +167,7 @@ static void translate(struct translation *t) {
     lua_close(L);
 }
 
-int compose_translate(const char *path, struct buffer *out, struct error *e) {
+int translate_target(const char *path, struct buffer *out, struct error *e) {
     static struct translation *all;
     struct translation *t = all;
     while (t && strcmp(t->path, path) != 0) t = t->next;

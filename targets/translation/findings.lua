@@ -1,0 +1,34 @@
+-- Collects what harrow refuses and ignores in the user's files, so that the user learns all of it at once.
+-- A `place` is "service db" or "shop.yaml:12", or "" for the top of the file.
+local findings = {}
+local refusals, ignored, notes = {}, {}, {}
+
+local function add_once(list, text)
+  if not list[text] then list[#list + 1], list[text] = text, true end
+end
+
+function findings.refuse(place, key, reason, ...)
+  add_once(refusals, (place == "" and "" or place .. ": ") .. (key == "" and "" or key .. ": ") .. reason:format(...))
+end
+
+function findings.ignore(place, key)
+  ignored[key] = ignored[key] or {}
+  if place ~= "" then add_once(ignored[key], place:match(" (.*)")) end
+end
+
+function findings.note(text, ...) add_once(notes, text:format(...)) end
+
+function findings.stop_if_refused()
+  if #refusals > 0 then error(table.concat(refusals, "\n"), 0) end
+end
+
+function findings.warnings()
+  local parts = {}
+  for key, names in pairs(ignored) do
+    parts[#parts + 1] = #names > 0 and ("%s (%s)"):format(key, table.concat(names, ", ")) or key
+  end
+  if #parts == 0 then return { table.unpack(notes) } end
+  return { "harrow ignores " .. table.concat(parts, ", "), table.unpack(notes) }
+end
+
+return findings

@@ -1,0 +1,12 @@
+/* Compose files and Kubernetes manifests as targets. Lua code turns them into the text of an ordinary target file with
+ * `services`. A stored run keeps this text, so it replays without them, and no other code knows their fields.
+ *
+ *   formats.lua      chooses the translation: ../compose/ or ../kubernetes/
+ *   findings.lua     collects what a translation refuses and ignores
+ *   target_text.lua  writes the target file */
+#pragma once
+
+#include "base/base.h"
+
+/* Appends the target file to `out`. It loads the images, which may take minutes. A process translates a path once. */
+int translate_target(const char *path, struct buffer *out, struct error *e);
