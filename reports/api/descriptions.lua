@@ -5,7 +5,7 @@ local list = require "reports.list"
 local descriptions = {}
 
 descriptions.TOPICS = { "scenarios", "workloads", "generators", "faults", "checks", "target-files",
-  "applications", "targets", "commands", "json" }
+  "applications", "kubernetes", "targets", "commands", "json" }
 descriptions.UNITS = { "seconds", "milliseconds", "bytes", "probability", "fraction", "percent", "ppm", "per_second" }
 
 local function one_line(text) return (text:gsub("%s+", " "):match("^ ?(.-) ?$")) end

@@ -417,8 +417,8 @@ static void print_next_step(struct cli *c, const struct trial *t) {
                               "{}`\n(docs/guides/hunt.md), and run: harrow hunt SCENARIO";
     fprintf(cli_out(c), "\nThe target works. To look for bugs%s --target %s\n", how, o.target);
     if (t->lacks_load)
-        fprintf(cli_out(c), "First give it tests. If a service runs them, set its `suite` to true (under x-harrow in a "
-                            "Compose file).\n");
+        fprintf(cli_out(c), "First give it tests. If a service runs them, set its `suite` to true (under x-harrow for "
+                            "Compose or manifests).\n");
     script_free(drawn);
     scenario_source_free(&source);
 }

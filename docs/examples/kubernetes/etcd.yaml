@@ -1,0 +1,57 @@
+# A cluster of three etcd nodes. The image needs only etcd and sh; see docs/guides/experiments.md.
+apiVersion: v1
+kind: Service
+metadata: { name: etcd }
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # the members must find each other before any of them is ready
+  selector: { app: etcd }
+  ports:
+    - { name: client, port: 2379 }
+    - { name: peer, port: 2380 }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: etcd }
+spec:
+  serviceName: etcd
+  replicas: 3
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: { app: etcd }
+  template:
+    metadata:
+      labels: { app: etcd }
+    spec:
+      terminationGracePeriodSeconds: 10
+      containers:
+        - name: etcd
+          image: example-etcd:1
+          command: [etcd]
+          args:
+            - --name=$(POD)
+            - --data-dir=/var/lib/etcd/data
+            - --listen-client-urls=http://0.0.0.0:2379
+            - --listen-peer-urls=http://0.0.0.0:2380
+            - --advertise-client-urls=http://$(POD).etcd:2379
+            - --initial-advertise-peer-urls=http://$(POD).etcd:2380
+            - --initial-cluster=etcd-0=http://etcd-0.etcd:2380,etcd-1=http://etcd-1.etcd:2380,etcd-2=http://etcd-2.etcd:2380
+            - --logger=zap
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+          ports:
+            - { name: client, containerPort: 2379 }
+            - { name: peer, containerPort: 2380 }
+          readinessProbe:
+            httpGet: { path: /version, port: client }
+            periodSeconds: 2
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/etcd }
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 1Gi }
