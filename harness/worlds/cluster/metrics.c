@@ -14,6 +14,8 @@
  *| - The target has no endpoint. This includes node programs, and bundled protocols inside the simulator.
  *| - A node never answered in Prometheus' format, or the line of a selected series was malformed or over 2,000 bytes
  *|   long.
+ *| - A node only answered with redirects that harrow does not follow. It follows up to 10, to any port of the same
+ *|   node.
  *| - No node ever reported a series that the scenario names.
  *| - The run had more than 64 series or 2 million values. harrow keeps the first ones.
  *|

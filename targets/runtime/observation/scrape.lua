@@ -1,8 +1,11 @@
 -- Gets a node's metrics in Prometheus' text format, and picks the selected series. scrapers.c runs this file with the
--- scenario's selectors, and calls its result with what the target file's `metrics` returns.
+-- scenario's selectors, and calls its result with what the target file's `metrics` returns, and with a function that
+-- finds the node at an address or a name.
 local NAME = "^%s*([%a_:][%w_:]*)()"
 local LINE_BYTES_MAX = 2000 -- of a selected line, because the run database has the series' name in each row
 local NOT_FINITE = { nan = true, inf = true, infinity = true }
+local REDIRECTS = { [301] = true, [302] = true, [303] = true, [307] = true, [308] = true }
+local REDIRECTS_MAX = 10 -- in one scrape, so that a loop ends
 
 -- Returns the position of the quote that ends a label's value, or nil.
 local function closing_quote(text, at)
@@ -70,21 +73,65 @@ local function add_sample(result, name, line)
   end
 end
 
-local function download(url, tls)
-  local server, path = (type(url) == "string" and url or ""):match("^(https?://[^/]+)(/.*)")
-  if not server then error("metrics() must return a URL such as http://ADDRESS:9100/metrics", 0) end
-  local connection = http.connect(server, tls)
-  local status, body = connection:get(path)
-  connection:close()
-  if not status then error(("GET %s failed with \"%s\""):format(url, body), 0) end
-  if status ~= 200 then error(("%s answered with status %d"):format(url, status), 0) end
-  return body
+local function split_url(url) return url:match("^(https?://[^/?]+)(.*)") end
+local function host_of(server) return server:match("//(.*)"):gsub("^.*@", ""):gsub(":%d*$", ""):lower() end
+
+local function without_dot_segments(path)
+  local kept, last = {}, nil
+  for segment in path:gmatch("/([^/]*)") do
+    if segment == ".." then table.remove(kept) elseif segment ~= "." then kept[#kept + 1] = segment end
+    last = segment
+  end
+  if last == "." or last == ".." then kept[#kept + 1] = "" end
+  return "/" .. table.concat(kept, "/")
+end
+
+-- Returns the server and the path that a Location header means, as in RFC 3986, 5.2. Returns nil unless that is HTTP.
+local function resolve(server, path, location)
+  location = location:match("^[^#]*"):gsub("%s", function(c) return ("%%%02X"):format(c:byte()) end)
+  if location:find("^//") then location = server:match("^%a+:") .. location end
+  if location:find("^%a[%w+.-]*:") then
+    server, location = split_url(location:gsub("^%a+", string.lower))
+    if not server then return nil end
+    path = "/"
+  end
+
+  local old, new, query = path:match("^[^?]*"), location:match("^([^?]*)(.*)")
+  if not new:find("^/") then new = new == "" and old or old:match(".*/") .. new end
+  return server, without_dot_segments(new) .. query
+end
+
+-- Metrics from another node would be recorded under the wrong name, and other hosts are no part of the run.
+local function is_same_node(a, b, node_at)
+  a, b = host_of(a), host_of(b)
+  return a == b or node_at(a) ~= nil and node_at(a) == node_at(b)
+end
+
+local function download(url, tls, node_at)
+  local server, path = split_url(type(url) == "string" and url or "")
+  if not (path and path:find("^/")) then error("metrics() must return a URL such as http://ADDRESS:9100/metrics", 0) end
+  for hop = 0, REDIRECTS_MAX do
+    local connection = http.connect(server, (hop == 0 or server:find("^https")) and tls or nil)
+    local status, body = connection:get(path)
+    local location, asked = REDIRECTS[status] and connection:header("Location"), server .. path
+    connection:close()
+    if not status then error(("GET %s failed with \"%s\""):format(asked, body), 0) end
+    if status == 200 then return body end
+    if not location then error(("%s answered with status %d"):format(asked, status), 0) end
+
+    local previous = server
+    server, path = resolve(server, path, location)
+    if not (server and is_same_node(previous, server, node_at)) then
+      error(("%s redirects to %s, but harrow follows redirects only on the same node"):format(asked, location), 0)
+    end
+  end
+  error(("%s redirects more than %d times"):format(url, REDIRECTS_MAX), 0)
 end
 
 -- Returns the mask of the selectors that matched, why a line could not be read or nil, and the values by series.
-return function(url, tls)
+return function(url, tls, node_at)
   local result, has_samples = { values = {}, matched = 0 }, false
-  for line in download(url, tls):gmatch("[^\r\n]+") do
+  for line in download(url, tls, node_at):gmatch("[^\r\n]+") do
     local name = line:match(NAME)
     has_samples = has_samples or read_sample(line)
     if selectors[name] then add_sample(result, name, line) end

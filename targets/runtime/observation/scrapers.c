@@ -64,6 +64,13 @@ struct scrape_call {
     struct scrape result;
 };
 
+static int node_at(lua_State *L) {
+    uint8_t node = state_node_at(state_of(L), bytes_str(luaL_checkstring(L, 1)));
+    if (node == NODE_NONE) return 0;
+    lua_pushinteger(L, node);
+    return 1;
+}
+
 static void push_scrape_function(lua_State *L, const struct metrics_request *request) {
     if (lua_getfield(L, LUA_REGISTRYINDEX, SCRAPE_KEY) == LUA_TFUNCTION) return;
     const char *text = embedded_find("targets/runtime/observation/scrape.lua")->text;
@@ -84,7 +91,8 @@ static int call_scrape(lua_State *L) {
     state_call(L, "metrics", call->scraper->node, 2);
     if (!lua_toboolean(L, -2)) return 0;
 
-    lua_call(L, 2, 3);
+    lua_pushcfunction(L, node_at);
+    lua_call(L, 3, 3);
     struct schema_reader reader = result_reader(L, "metrics");
     struct scrape result = {.matched = (uint64_t)lua_tointeger(L, -3), .has_endpoint = true};
     if (lua_isstring(L, -2)) result.flaw = message_text(bytes_str(lua_tostring(L, -2)));
