@@ -12,8 +12,7 @@ local RANGES = { port = { 1, 65535 }, status = { 200, 599 }, p = { 0.000001, 1 }
 local function read_options(what, given, defaults)
   defaults.from, defaults.to, defaults.port, defaults.clients = args.none, args.none, args.none, false
   local options = args.options_of(what, given, defaults)
-  lib.check_who(options.from)
-  lib.check_who(options.to)
+  for _, key in ipairs { "nodes", "from", "to" } do lib.check_who(options[key]) end
   for key, range in pairs(RANGES) do
     if options[key] then args.check_range(what .. ": " .. key, options[key]) end
     for _, value in ipairs(type(options[key]) == "table" and options[key] or { options[key] }) do
@@ -54,26 +53,30 @@ end
 --| add up, and the status or abort of the earliest fault counts.
 --| @option from Who = "all" -- the nodes that send the requests
 --| @option to Who = "all" -- the servers
+--| @option nodes Who -- the requests that these nodes send or receive. It cannot be combined with `from` or `to`
 --| @option clients boolean|"only" = false -- `true` adds the requests of clients and test commands, and `"only"`
 --|   selects only those
 --| @option port integer = all ports -- the server's port
---| @option method string = all methods -- such as `"POST"`
+--| @option method string = all methods -- any method, such as `"POST"` or `"LIST"`
 --| @option path string = all paths -- a shell pattern for the whole path without the query, such as `"/orders/*"`.
 --|   `*` also matches `/`
 --| @option p Range<probability> = 1 -- the probability that such a request is affected
 --| @option after boolean = false -- by default, the fault comes before the server sees the request. With `true`, the
---|   request takes effect, and the fault hits the start of its answer
+--|   request takes effect, and the fault hits the start of its final answer. Interim answers, such as
+--|   `100 Continue`, do not count
 
 -- `effect` returns the fields of the primitive fault that say what happens to a request.
 local function http_fault(what, name, defaults, effect)
   defaults.method, defaults.path, defaults.p, defaults.after = args.none, args.none, 1, false
+  defaults.nodes = args.none
   return function(given, links_of)
     local options = read_options(what, given, defaults)
     if options.path and not tostring(options.path):find("^[/*]") then
       core.fail(what .. ': path must begin with / or *, as in "/orders/*"')
     end
     if type(options.after) ~= "boolean" then core.fail(what .. ": after must be true or false") end
-    options.to = options.to or "all" -- so that `clients` selects requests, and not answers
+    if options.nodes and (options.from or options.to) then core.fail(what .. ": nodes excludes from and to") end
+    options.to = options.to or not options.nodes and "all" or nil -- so that `clients` selects requests, and not answers
 
     return core.declare(lib.primitive(name .. (options.after and " after the effect" or ""), colour, function(cluster)
       local spec = effect(options)

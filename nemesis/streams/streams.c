@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <sys/queue.h>
 
 #include "nemesis/streams/internal.h"
@@ -44,6 +45,7 @@ struct connection {
     struct side *client;          /* the sender of the latest request */
     struct request_heads request; /* its count is 0 once the answer has begun */
     bool is_pipelined;            /* a forged answer could be taken for that of another request */
+    enum { BETWEEN_ANSWERS, IN_LINE, AT_LINE_START } interim; /* the server's position in an interim answer */
     char answer[96];
     uint32_t answer_at; /* its sequence number */
     uint64_t ended_until_ns;
@@ -122,7 +124,19 @@ static struct stream_condition choose_effects(struct streams *all, struct passag
     return sum;
 }
 
-static struct segment_fate apply_http_faults(struct streams *all, struct passage p, bool is_answer) {
+/* Returns what the client gets of a server's segment. Data before the forged answer belongs to interim answers, and
+ * passes. The server then retransmits the rest, which begins where the forged answer does. */
+static struct forged_segment replace_answer(const struct connection *c, const struct segment *s) {
+    int32_t before = (int32_t)(c->answer_at - s->sequence);
+    if (before < 0 || !s->data.size) return (struct forged_segment){0};
+    if (before == 0) return forged_answer(c, s->acknowledged);
+    struct bytes kept = bytes_of(s->data.data, MIN(s->data.size, (size_t)before));
+    return (struct forged_segment){TH_ACK | TH_PUSH, s->sequence, s->acknowledged, kept};
+}
+
+/* `answer_at` is the sequence number at which a forged answer would begin. */
+static struct segment_fate apply_http_faults(struct streams *all, struct passage p, bool is_answer,
+                                             uint32_t answer_at) {
     const struct segment *s = p.segment;
     struct connection *c = p.connection;
     struct stream_condition effect = choose_effects(all, p, is_answer);
@@ -132,9 +146,9 @@ static struct segment_fate apply_http_faults(struct streams *all, struct passage
 
     snprintf(c->answer, sizeof c->answer,
              "HTTP/1.1 %u Injected by harrow\r\nContent-Length: 0\r\nConnection: close\r\n\r\n", effect.status);
-    c->answer_at = is_answer ? s->sequence : s->acknowledged;
+    c->answer_at = answer_at;
     c->state = is_answer ? REPLACING : ANSWERED;
-    if (is_answer) return (struct segment_fate){true, .onward = forged_answer(c, s->acknowledged)};
+    if (is_answer) return (struct segment_fate){true, .onward = replace_answer(c, s)};
     return (struct segment_fate){true, .onward = reset_at(s->sequence), .reply = forged_answer(c, end_of(s))};
 }
 
@@ -168,15 +182,36 @@ static bool finds_request(struct streams *all, struct passage p, struct bytes da
 /* An answer such as "100 Continue" comes before the request has taken effect. But "101" is the last one in HTTP. */
 static bool is_interim_answer(struct bytes data) {
     const size_t at = strlen("HTTP/1.1 ");
-    return data.size >= at + 3 && data.data[at] == '1' && data.data[at + 2] != '1';
+    return data.size >= at + 3 && data.data[at] == '1' && memcmp(data.data + at, "101", 3) != 0;
+}
+
+/* Returns how many of the first bytes belong to interim answers. Each ends at its first empty line. */
+static size_t skip_interim_answers(struct connection *c, struct bytes data) {
+    size_t at = 0;
+    for (; at < data.size; at++) {
+        if (c->interim == BETWEEN_ANSWERS && !is_interim_answer(bytes_of(data.data + at, data.size - at))) break;
+        if (data.data[at] == '\n')
+            c->interim = c->interim == AT_LINE_START ? BETWEEN_ANSWERS : AT_LINE_START;
+        else if (data.data[at] != '\r')
+            c->interim = IN_LINE;
+    }
+    return at;
 }
 
 static struct segment_fate follow_http(struct streams *all, struct passage p, struct bytes data) {
     struct connection *c = p.connection;
     struct segment_fate fate = {0};
-    if (c->client != p.to) return finds_request(all, p, data) ? apply_http_faults(all, p, false) : fate;
-    if (!c->request.count || c->is_pipelined || is_interim_answer(data)) return fate;
-    fate = apply_http_faults(all, p, true);
+    if (p.to->reader) request_reader_note_answer(p.to->reader);
+    if (c->client != p.to)
+        return finds_request(all, p, data) ? apply_http_faults(all, p, false, p.segment->acknowledged) : fate;
+    if (!c->request.count || c->is_pipelined) return fate;
+
+    /* A forged answer also replaces the interim answers in its segment, unless the client has a part of one already. */
+    bool has_part = c->interim != BETWEEN_ANSWERS;
+    size_t interim_size = skip_interim_answers(c, data);
+    if (interim_size == data.size) return fate;
+    size_t replaced_size = data.size - (has_part ? interim_size : 0);
+    fate = apply_http_faults(all, p, true, p.from->next - (uint32_t)replaced_size);
     c->request.count = 0;
     return fate;
 }
@@ -234,8 +269,8 @@ static struct segment_fate decide_with_answer(struct passage p) {
         if (s->flags & TH_RST) return fate;
         if (c->state == ANSWERED)
             fate.reply = reset_at(s->acknowledged);
-        else if (s->data.size && s->sequence == c->answer_at && p.now_ns >= p.from->held_until_ns)
-            fate.onward = forged_answer(c, s->acknowledged);
+        else if (p.now_ns >= p.from->held_until_ns)
+            fate.onward = replace_answer(c, s);
         return fate;
     }
 

@@ -18,9 +18,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         effects.append(self.path)
         counted = self.headers["Count"]
         body = str(effects.count(counted)).encode() if counted else b"x" * 3000
-        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+        *early, rest = self.headers.get("Hints", "").replace("~", "\r\n").encode().split(b"|")
+        for piece in early:
+            self.wfile.write(piece)
+            time.sleep(0.01)
+        self.wfile.write(rest + b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
-    do_POST = do_GET
+    do_POST = do_LIST = do_GET
 
 
 def serve():
@@ -64,6 +68,12 @@ def raw(port, *pieces):
         return s.makefile("rb").read()
 
 
+def report_hints(name, hints):
+    """The server sends `hints` before its answer, with a line break for each ~ and a pause for each |."""
+    answer = raw(80, b"GET /after/hints HTTP/1.1\r\nConnection: close\r\nHints: %s\r\n\r\n" % hints)
+    print("hints", name, *(head.split()[1].decode() for head in answer.split(b"\r\n\r\n")[:-1]))
+
+
 def ask():
     pooled = http.client.HTTPConnection("server")
     send("/", connection=pooled)
@@ -75,6 +85,12 @@ def ask():
         for path in "/before/large", "/after/large":
             report(path, body=b"POST /go HTTP/1.1\r\n\r\n" * 5000)
         report("/after/continue", body=b"1", Expect="100-continue")
+        report("/list", method="LIST")
+        report("/after/list", method="LIST")
+        report_hints("alone", b"HTTP/1.1 103 -~~|")
+        report_hints("joined", b"HTTP/1.1 102 -~~HTTP/1.1 103 -~Link: a~~")
+        report_hints("split", b"HTTP/1.1 103 -~Li|nk: a~|~|")
+        report_hints("straddling", b"HTTP/1.1 103 -~Li|nk: a~~")
         for path in "/before?a=/b", "/after", "/abort", "/abort-after", "/other":
             report(path)
         print("half", sum(send("/half")[0] == 500 for _ in range(40)))

@@ -22,6 +22,7 @@ local lasts = param("lasts", 5)
 local faults = {
   network.http_error(of { method = "post", path = "/before*", status = 503 }),
   network.http_error(of { path = "/after*", after = true }),
+  network.http_error(of { method = "LIST", path = "/list", status = 502 }),
   network.http_error(of { path = "/half", p = 0.5 }),
   network.http_abort(of { path = "/abort" }),
   network.http_abort(of { path = "/abort-after", after = true }),
@@ -47,6 +48,9 @@ expect_statuses() {
     expect_logged "an error comes before the effect$1" '^/before\?a=/b 503 effects 0' '^/before/large 503 effects 0' \
         '^/before/pooled 503 effects 0' '^pieces 503'
     expect_logged "or after it$1" '^/after 500 effects 1' '^/after/large 500 effects 1' '^/after/continue 500 effects 1'
+    expect_logged "any word is a method$1" '^/list 502 effects 0' '^/after/list 500 effects 1'
+    expect_logged "only the final answer counts, wherever segments end$1" '^hints alone (103 )?500$' \
+        '^hints joined 500$' '^hints split (103 )?500$' '^hints straddling (103 )?500$'
 }
 
 for lasts in 5 30 120; do # a slow machine needs longer
@@ -66,6 +70,7 @@ expect_logged "a host is unreachable" '^far EHOSTUNREACH'
 expect_same "$world: three requests are delayed" 3 "$(awk '$3 == "took" && $4 >= 0.5' out.txt | wc -l)"
 [ "$world" = sim ] || finish
 
+expect_logged "earlier interim answers arrive" '^hints alone 103' '^hints split 103' '^hints straddling 103'
 expect_logged "a delay holds up only its request" '^/slow meanwhile 0' '^/slow 200 took 0.5' \
     '^/slow-after meanwhile 1' '^/after/slow 500 took 0.5' '^healed'
 run replay last
@@ -97,5 +102,6 @@ refused() {
 refused 'needs faults of HTTP and TCP streams' 'http_error {}'
 refused 'needs faults of HTTP and TCP streams' 'unreachable {}'
 refused 'status must be from 200 to 599, not 50' 'http_error { status = 50 }'
+refused 'nodes excludes from and to' 'http_abort { nodes = 1, to = 2 }'
 refused 'path must begin with /' 'http_abort { path = "orders" }'
 finish

@@ -166,7 +166,7 @@ local function http(spec)
   spec:refuse_keys("code request_headers response_headers", "harrow selects requests only by port, method and path")
   spec:refuse_keys("tls", "harrow reads only plain HTTP/1.1")
   local path, method = spec:get("path"):text("*"), spec:get("method")
-  local requests = { to = nodes, clients = true, port = spec:get("port"):integer(1, 65535),
+  local requests = { nodes = nodes, clients = true, port = spec:get("port"):integer(1, 65535),
     method = method.given and method:text() or nil,
     path = path ~= "*" and path:gsub("[[\\]", "\\%0") or nil, -- only * and ? are special in Chaos Mesh
     after = spec:get("target"):choice { Request = false, Response = true } }
@@ -176,7 +176,10 @@ local function http(spec)
     return source.network("http_abort", requests, {})
   end
   local by, code = units.duration(spec:get("delay"), units.HTTP_DELAY_MAX), replace:get("code")
-  if by then faults[1] = source.network("http_delay", requests, { by = by }) end
+  if by then
+    spec:get("delay"):note("a request from one selected node to another is delayed once, and not at both ends")
+    faults[1] = source.network("http_delay", requests, { by = by })
+  end
   if code.given then
     if not requests.after then code:refuse("a request has no status; write `target: Response`") end
     code:note("harrow also replaces the headers and the body")
