@@ -93,6 +93,7 @@ static struct fault_evidence sum_node_evidence(const struct faults *all, const s
 static int validate_stream_fault(const struct fault_spec *spec, struct error *e) {
     const struct stream_condition *c = &spec->stream;
     if (spec->filter[0] || spec->message[0]) return error_set(e, "this fault cannot have a filter or a message");
+    if (spec->from_opener) return error_set(e, "this fault cannot have from_opener");
     if (c->unreachable && !spec->link.cut) return error_set(e, "unreachable needs cut = true");
     if (c->status && c->aborts) return error_set(e, "http_status and http_abort cannot be combined in one fault");
     bool selects =
@@ -137,6 +138,8 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
         return error_set(e, "nth needs the name of a message, as in message = \"vote\"");
     if (spec->message[0] && (spec->link.hold || spec->link.reset_ns || spec->link.rate_bytes_per_s))
         return error_set(e, "hold, reset and rate apply to whole links, not to messages");
+    if (spec->from_opener && (spec->link.reset_ns || spec->message[0]))
+        return error_set(e, "from_opener cannot be combined with reset or message in one fault");
     if (spec->link.late_ppm && !spec->link.late_ns) return error_set(e, "late needs late_by, a number of seconds");
     if (spec->kind == FAULT_SLOW && (spec->slow_percent < 1 || spec->slow_percent > 99))
         return error_set(e, "slow needs 1 to 99 percent, not %u", spec->slow_percent);
@@ -263,7 +266,7 @@ struct fault_evidence faults_end(struct faults *all, uint32_t id) {
 }
 
 static bool hits_all_frames(const struct active_fault *f) {
-    return !f->spec.message[0] && !f->spec.filter[0];
+    return !f->spec.message[0] && !fault_has_filter(&f->spec);
 }
 
 uint32_t faults_on_link(const struct faults *all, uint8_t from, uint8_t to, struct link_condition *c) {
@@ -296,7 +299,7 @@ void faults_on_message(struct faults *all, uint8_t from, uint8_t to, const char 
 
 void faults_on_frame(struct faults *all, uint8_t from, uint8_t to, const struct frame_fate *fate, bool late) {
     for (struct active_fault *f = all->list; f < all->list + all->slots; f++) {
-        if (!fault_is_on_link(f, from, to) || (f->spec.filter[0] && !f->hits_frame)) continue;
+        if (!fault_is_on_link(f, from, to) || (fault_has_filter(&f->spec) && !f->hits_frame)) continue;
         f->evidence.offered++;
         f->evidence.affected += (f->hits_frame || hits_all_frames(f)) && frame_affected(&f->spec.link, fate, late);
         f->hits_frame = false;

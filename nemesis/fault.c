@@ -123,7 +123,7 @@ struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     if (spec->kind == FAULT_DNS || spec->kill.move || spec->kill.drop_names) scope.lingers_ns = names_lag_ns(spec);
     if (spec->kind != FAULT_LINK) return scope;
     memcpy(scope.links, spec->links, sizeof scope.links);
-    scope.cuts = (spec->link.cut || spec->link.hold) && !spec->filter[0] && !spec->message[0] && !spec->nth;
+    scope.cuts = (spec->link.cut || spec->link.hold) && !fault_has_filter(spec) && !spec->message[0] && !spec->nth;
     if (scope.cuts) return scope;
     scope.lingers_ns = spec->link.delay_ns + spec->link.jitter_ns; /* a `late` message holds up no others */
     scope.lingers_ns += spec->stream.delay_ns;

@@ -145,6 +145,10 @@ struct fault_spec {
     struct change_condition change; /* MEMBERS: carried out by harness/worlds/members/, not by a world */
 };
 
+static inline bool fault_has_filter(const struct fault_spec *spec) {
+    return spec->filter[0] || spec->from_opener;
+}
+
 /* The next two structs hold a FAULT_KIND row and a field row of faults.def. */
 struct fault_kind_row {
     const char *name, *colour;

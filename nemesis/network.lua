@@ -73,6 +73,9 @@ end
 --| @option clients boolean|"only" = false -- `true` adds the links to the clients, and `"only"` selects only those
 --|   links. On these links, `to` selects requests to the given nodes, and `from` selects replies from them
 --| @option filter string -- only the packets that match this tcpdump expression, such as `"tcp port 7400"`
+--| @option from_opener boolean = false -- only the packets whose sender opened their TCP connection, even before the
+--|   fault. Replies pass, as in a stateful firewall. In UDP, the first datagram that arrives opens a flow, which ends
+--|   after 30 s of silence. Where `filter` does not work, no packet counts as a reply, and the result says so
 --| @option message string -- only the messages with this name in the trace, such as `"vote"`. For a node program, the
 --|   name is the message's `type`
 --| @option nth integer -- with `message`: only the nth such message since the fault began
@@ -80,7 +83,7 @@ end
 -- Makes the function network.<what>. `strengths` has the names of its options and their defaults.
 local function link_fault(what, name, strengths, corrupt_regardless)
   local defaults = { nodes = args.none, from = args.none, to = args.none, clients = false, filter = args.none,
-    message = args.none, nth = args.none, between = args.none }
+    message = args.none, nth = args.none, between = args.none, from_opener = args.none }
   for key, value in pairs(strengths) do defaults[key] = value end
   if what == "corrupt" then defaults.checksums = args.none end -- so that an error lists it; network.corrupt reads it
   return function(options)
@@ -89,7 +92,7 @@ local function link_fault(what, name, strengths, corrupt_regardless)
     for key in pairs(strengths) do args.check_range("network." .. what .. ": " .. key, options[key] or 0) end
     local fault = lib.primitive(name, colour, function(cluster)
       local spec = { kind = "link", filter = options.filter, corrupt_regardless = corrupt_regardless,
-        message = options.message, nth = options.nth }
+        message = options.message, nth = options.nth, from_opener = options.from_opener }
       spec.links, spec.detail = links_of(cluster, options)
       for key in pairs(strengths) do
         local strength = options[key] and args.draw("network." .. what .. ": " .. key, options[key])

@@ -21,6 +21,7 @@
 
 #include "base/json.h"
 #include "nemesis/filter.h"
+#include "nemesis/openers.h"
 
 #define FRAME_BYTES_MAX 2048u           /* also the slot size of a port's ring, so keep it small */
 #define RULES_MAX 64u                   /* a set of rules is a 64-bit mask */
@@ -45,6 +46,7 @@ struct rule {
     uint32_t links[SWITCH_PORTS_MAX];
     struct link_condition condition;
     char filter[FAULT_FILTER_MAX];
+    bool from_opener;                             /* counts as a filter, except for `compiled` */
     struct filter *compiled;                      /* NULL without a filter */
     struct link_queue (*lanes)[SWITCH_PORTS_MAX]; /* the filter's lanes, indexed by [from][to]; NULL without a filter */
     struct fault_evidence evidence;
@@ -104,6 +106,7 @@ struct net_switch {
     struct rule rules[RULES_MAX];
     uint32_t rules_added;
     struct streams *streams; /* NULL before the first fault of streams */
+    struct openers openers;
     struct twins twins;
     struct map64 twin_connections;
     FILE *log;
@@ -167,6 +170,11 @@ void rules_free(struct net_switch *s);
 void log_event(struct net_switch *s, const char *event, json_t *more);
 
 #define ETHERNET_HEADER_BYTES 14u
+
+static inline struct wire_packet packet_in(struct bytes frame) {
+    const uint8_t *ipv4 = frame.data + ETHERNET_HEADER_BYTES;
+    return (struct wire_packet){frame.size, .ipv4 = bytes_of(ipv4, frame.size - ETHERNET_HEADER_BYTES)};
+}
 
 /* tamper.c. The first two flip one bit of a frame. They return false and change nothing if no bit is suitable. */
 bool flip_bit_fix_checksum(uint8_t *frame, size_t size, struct prng *p); /* flips a payload bit; repairs the checksum */

@@ -14,7 +14,7 @@ static void refresh_link(struct net_switch *s, uint8_t from, uint8_t to) {
     for (uint32_t slot = 0; slot < RULES_MAX; slot++) {
         const struct rule *r = &s->rules[slot];
         if (!r->id || !(r->links[from] >> to & 1)) continue;
-        if (r->filter[0]) {
+        if (r->lanes) {
             l->filtered |= UINT64_C(1) << slot;
         } else {
             l->plain |= UINT64_C(1) << slot;
@@ -35,7 +35,8 @@ uint64_t rules_match(struct net_switch *s, uint8_t from, uint8_t to, struct byte
     for (uint64_t left = l->filtered; left; left &= left - 1) {
         uint32_t slot = (uint32_t)__builtin_ctzll(left);
         struct rule *r = &s->rules[slot];
-        if (!filter_matches(r->compiled, frame)) continue;
+        if (r->compiled && !filter_matches(r->compiled, frame)) continue;
+        if (r->from_opener && !is_from_opener(&s->openers, from, to, packet_in(frame), s->now_ns)) continue;
         if (!(matched & l->filtered)) *lane = &r->lanes[from][to];
         matched |= UINT64_C(1) << slot;
         *c = link_condition_add(*c, r->condition);
@@ -76,17 +77,15 @@ static json_t *rule_json(const struct rule *r) {
     json_t *condition = json_object();
 #define LINK_FIELD(member, name, unit, ...) json_object_set_new(condition, #member, JSON_##unit(c->member));
 #include "nemesis/faults.def"
-    return json_pack("{s:i, s:o, s:o, s:s}", "rule", (int)r->id, "links", links, "condition", condition, "filter",
-                     r->filter);
+    return json_pack("{s:i, s:o, s:o, s:s, s:b}", "rule", (int)r->id, "links", links, "condition", condition, "filter",
+                     r->filter, "from_opener", r->from_opener);
 }
 
 static int filter_compile(struct rule *r, const char *filter, struct error *e) {
     if (strlen(filter) >= sizeof r->filter)
         return error_set(e, "the link filter \"%.40s...\" is longer than %zu characters", filter, sizeof r->filter - 1);
     memcpy(r->filter, filter, strlen(filter) + 1);
-    if (!(r->compiled = filter_new(filter, e))) return -1;
-    r->lanes = xcalloc(SWITCH_PORTS_MAX, sizeof *r->lanes);
-    return 0;
+    return (r->compiled = filter_new(filter, e)) ? 0 : -1;
 }
 
 static void rule_clear(struct rule *r) {
@@ -95,9 +94,8 @@ static void rule_clear(struct rule *r) {
     *r = (struct rule){0};
 }
 
-uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MAX],
-                         const struct link_condition *condition, const char *filter, struct error *e) {
-    struct rule added = {.condition = *condition};
+static uint32_t add_rule(struct net_switch *s, const uint32_t links[ENDPOINTS_MAX], struct rule added,
+                         const char *filter, struct error *e) {
     memcpy(added.links, links, ENDPOINTS_MAX * sizeof *links);
     for (uint32_t from = 0; from < ENDPOINTS_MAX; from++) {
         added.links[from] &= ~(UINT32_C(1) << from);
@@ -109,6 +107,7 @@ uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MA
         }
     }
     if (filter && filter[0] && filter_compile(&added, filter, e)) return 0;
+    if (added.compiled || added.from_opener) added.lanes = xcalloc(SWITCH_PORTS_MAX, sizeof *added.lanes);
     switch_lock(s);
     uint32_t slot = 0;
     while (slot < RULES_MAX && s->rules[slot].id) slot++;
@@ -126,6 +125,16 @@ uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MA
     log_event(s, "rule_add", rule_json(&added));
     switch_unlock(s);
     return id;
+}
+
+uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MAX],
+                         const struct link_condition *condition, const char *filter, struct error *e) {
+    return add_rule(s, links, (struct rule){.condition = *condition}, filter, e);
+}
+
+uint32_t switch_rule_add_fault(struct net_switch *s, const struct fault_spec *spec, struct error *e) {
+    struct rule added = {.condition = spec->link, .from_opener = spec->from_opener};
+    return add_rule(s, spec->links, added, spec->filter, e);
 }
 
 struct fault_evidence switch_rule_remove(struct net_switch *s, uint32_t rule) {
@@ -164,6 +173,7 @@ struct stream_outcome switch_end_stream_fault(struct net_switch *s, const struct
 
 void rules_free(struct net_switch *s) {
     streams_free(s->streams);
+    openers_free(&s->openers);
     for (uint32_t slot = 0; slot < RULES_MAX; slot++) rule_clear(&s->rules[slot]);
     if (s->log) fclose(s->log);
 }

@@ -77,6 +77,7 @@ static bool remote_send(struct net_switch *s, uint8_t from, uint8_t to, struct b
 
 void inject_frame(struct net_switch *s, uint8_t to, struct bytes frame, struct send_info departure) {
     struct frame_batch *b = &s->batch;
+    openers_note_arrival(&s->openers, departure.from, to, packet_in(frame), s->now_ns);
     if (is_remote(s, to)) {
         switch_read_clock(s);
         count_send(s, to, &departure, frame, remote_send(s, departure.from, to, frame));

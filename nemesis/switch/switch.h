@@ -68,6 +68,8 @@ void switch_link(struct net_switch *s, uint8_t from, uint8_t to, uint64_t latenc
  * compile). Frames already in flight on a link that is cut now are dropped. */
 uint32_t switch_rule_add(struct net_switch *s, const uint32_t links[ENDPOINTS_MAX],
                          const struct link_condition *condition, const char *filter, struct error *e);
+/* The same for a link fault, whose `from_opener` acts as a further filter. */
+uint32_t switch_rule_add_fault(struct net_switch *s, const struct fault_spec *spec, struct error *e);
 /* Removes a rule. Returns its evidence: how many frames matched the rule, and how many of them it affected. */
 struct fault_evidence switch_rule_remove(struct net_switch *s, uint32_t rule);
 /* These work like the functions of nemesis/streams, and need all endpoints on this machine. */

@@ -377,9 +377,16 @@ static bool survives_for_script(struct script_cluster *c, uint32_t lost) {
     return survives_loss((struct injector *)c, c->world->roster.dead | lost);
 }
 
+static void drop_from_opener_without_packets(struct world *w, struct fault_spec *spec) {
+    if (!spec->from_opener || w->capabilities & FAULT_LINK_FILTERS) return;
+    spec->from_opener = false;
+    world_warn(w, "these nodes exchange messages without connections, so from_opener spared no replies");
+}
+
 static int begin_fault(struct script_cluster *c, struct fault_request r, uint32_t *record, struct error *e) {
     struct injector *in = (struct injector *)c;
     assert(!r.takes_over || r.predecessor < c->history->faults_count);
+    drop_from_opener_without_packets(c->world, &r.spec);
     if (r.takes_over) r.spec.nodes &= c->scopes[r.predecessor].nodes; /* not those that were spared or skipped */
     bool skipped = is_skipped(in, r.spec.kind) || (r.takes_over && in->skipped[r.predecessor]);
     bool spared = !skipped && !r.takes_over && spare_majority(in, &r.spec);

@@ -73,6 +73,7 @@ end
 --|   that write.
 --| - `corrupt_regardless`: a system that relies on TCP's checksum cannot detect corruption that bypasses the checksum.
 --| - `filter`, `port`, `http_method`, `http_path`, `names`: they require knowing the system's ports, requests or names.
+--| - `from_opener`: generated faults select links by the direction of packets, which includes these packets.
 --| - `old_address`, `address`, `address_of`: most applications trust that a name leads to the right service.
 --| - `stale`: a move with `names_after` has the same effect.
 --| - `of_clients`: it would test the test commands, and not the system.

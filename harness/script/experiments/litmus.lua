@@ -80,12 +80,13 @@ end
 -- This is a network policy, which applies to all pods with the label.
 local function network_partition(env, step, name)
   env:refuse_keys("POD_SELECTOR NAMESPACE_SELECTOR PORTS", "harrow makes no exceptions; use DESTINATION_HOSTS")
-  name:note("harrow drops packets by their direction, whichever side has opened the connection")
+  name:note("harrow also cuts connections that were open before, as only some network plugins do, and spares DNS")
   step.on = { who = step.on.who }
   local out = egress(env, step)
   local links = env:get("POLICY_TYPES"):choice({ egress = out, ingress = { from = out.to, to = nodes },
     all = step.peers and { between = { nodes, peers } } or { nodes = nodes } }, "all")
-  return source.network("loss", links, { p = 1, clients = out.clients, filter = out.filter })
+  return source.network("loss", links, { p = 1, clients = out.clients, filter = out.filter,
+    from_opener = (links.from or links.to) and true })
 end
 
 local function dns_error(env, _, name)

@@ -74,7 +74,7 @@ engines() {
     litmus pod-network-latency DESTINATION_HOSTS=web.shop.svc.cluster.local && gives '"web".*lasts = 60.*by = 2,'
     litmus pod-network-loss 'DESTINATION_PORTS=!80,81' && gives 'not .dst port 80 or dst port 81.*p = 1 '
     litmus pod-network-rate-limit && gives 'bytes_per_s = 125000'
-    litmus pod-network-partition POLICY_TYPES=ingress && gives 'clients = true, p = 1, to = nodes'
+    litmus pod-network-partition POLICY_TYPES=ingress && gives 'clients = true, from_opener = true, p = 1, to = nodes'
     litmus container-kill SINGAL=9 && refused 'env.SINGAL'
     litmus node-drain && refused "does not support 'node-drain'"
 }

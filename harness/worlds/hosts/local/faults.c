@@ -95,7 +95,7 @@ struct fault_evidence local_evidence(struct host *h, uint8_t node, const struct 
 /* The switch counts the fault's evidence itself, because it handles frames in its own thread. */
 int local_link_fault(struct host *h, struct active_fault *f, bool begins, struct error *e) {
     if (begins)
-        f->rule = switch_rule_add(h->net_switch, f->spec.links, &f->spec.link, f->spec.filter, e);
+        f->rule = switch_rule_add_fault(h->net_switch, &f->spec, e);
     else
         f->evidence = switch_rule_remove(h->net_switch, f->rule);
     if (!f->rule) return -1;

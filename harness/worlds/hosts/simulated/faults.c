@@ -41,6 +41,7 @@ void conditions_end(struct simulated *s) {
     for (size_t i = 0; i < FAULTS_MAX; i++) link_filter_clear(&s->filters[i]);
     s->events.on_segment = NULL;
     streams_free(s->streams);
+    openers_free(&s->openers);
 }
 
 /* Adds to *c the conditions of the link's faults whose filters match the packet, and marks these faults. Returns the
@@ -53,9 +54,11 @@ static struct link_queue *apply_filters(struct simulated *s, uint8_t from, uint8
     struct buffer frame = {0};
     for (uint32_t i = 0; l->faults && i < all->slots; i++) {
         struct active_fault *f = &all->list[i];
-        if (!s->filters[i].compiled || !fault_is_on_link(f, from, to)) continue;
-        if (!frame.size) frame = wire_packet_frame(p);
-        f->hits_frame = filter_matches(s->filters[i].compiled, bytes_of(frame.data, frame.size));
+        const struct filter *compiled = s->filters[i].compiled;
+        if (!s->filters[i].lanes || !fault_is_on_link(f, from, to)) continue;
+        if (compiled && !frame.size) frame = wire_packet_frame(p);
+        f->hits_frame = (!compiled || filter_matches(compiled, bytes_of(frame.data, frame.size))) &&
+                        (!f->spec.from_opener || is_from_opener(&s->openers, from, to, p, kernel_now(s->kernel)));
         if (!f->hits_frame) continue;
         *c = link_condition_add(*c, f->spec.link);
         if (!lane) lane = &s->filters[i].lanes[from][to];
@@ -83,8 +86,8 @@ int simulated_link_fault(struct host *h, struct active_fault *f, bool begins, st
     const struct link_condition *c = &f->spec.link;
     struct link_filter *filter = &s->filters[f - h->user.faults->list];
     link_filter_clear(filter);
-    if (begins && f->spec.filter[0]) {
-        if (!(filter->compiled = filter_new(f->spec.filter, e))) return -1;
+    if (begins && fault_has_filter(&f->spec)) {
+        if (f->spec.filter[0] && !(filter->compiled = filter_new(f->spec.filter, e))) return -1;
         filter->lanes = xcalloc(ENDPOINTS_MAX, sizeof *filter->lanes);
     }
 
@@ -145,6 +148,7 @@ static bool links_on_arrival(void *ctx, uint8_t from, uint8_t to, struct wire_pa
     struct link_condition c = link_between(s, from, to)->condition;
     apply_filters(s, from, to, p, &c);
     if (!c.cut) {
+        openers_note_arrival(&s->openers, from, to, p, kernel_now(s->kernel));
         if (from < s->nodes && to < s->nodes)
             world_report_if_late(s->world, from, to, kernel_now(s->kernel) - sent_ns, s->links[from][to].base_ns);
         return true;

@@ -9,6 +9,7 @@
 #include "harness/kernel/kernel.h"
 #include "harness/worlds/hosts/host.h"
 #include "harness/worlds/hosts/simulated/simulated.h"
+#include "nemesis/openers.h"
 
 /* Tags of the host's own timers. */
 #define TAG_RUN_CLIENTS HOST_TAG_END
@@ -23,8 +24,8 @@ struct simulated_link {
     bool has_had_fault;
 };
 
-struct link_filter { /* of an active fault; all zero if it has none */
-    struct filter *compiled;
+struct link_filter {                           /* of an active fault; all zero if it has none */
+    struct filter *compiled;                   /* NULL if it has only from_opener */
     struct link_queue (*lanes)[ENDPOINTS_MAX]; /* of the matching packets, by sender and receiver */
 };
 
@@ -56,6 +57,7 @@ struct simulated {
     struct simulated_link links[OBSERVER_ENDPOINT + 1][OBSERVER_ENDPOINT + 1];
     struct link_filter filters[FAULTS_MAX]; /* in the order of faults.list */
     struct streams *streams;                /* NULL before the first fault of streams */
+    struct openers openers;
     bool corrupts; /* links_on_data must corrupt the packet that links_on_packet has just passed */
     struct simulated_node node[NODES_MAX];
     struct world_counters counters;
