@@ -128,6 +128,8 @@ static int validate_spec(const struct faults *all, const struct fault_spec *spec
         return error_set(e, "grace and failed_starts cannot be combined in one fault");
     if (spec->kill.wipe && (spec->program[0] || spec->kill.grace_ns || spec->kill.forever))
         return error_set(e, "wipe cannot be combined with program, grace or forever in one fault");
+    if (spec->kill.deletes && spec->program[0])
+        return error_set(e, "delete and program cannot be combined in one fault");
     if (spec->crash.flip && spec->crash.truncate_bytes)
         return error_set(e, "flip and truncate cannot be combined in one fault");
     if (spec->file[0] && !disk_crash_damages(&spec->crash)) return error_set(e, "file needs flip or truncate");

@@ -370,7 +370,7 @@ local function on_program(kind, name, who, options, strengths)
   if options.program ~= nil and (type(options.program) ~= "string" or options.program == "") then
     core.fail(name .. ": program must be the name of a program, as in { program = \"sentinel\" }")
   end
-  local switches = { program = options.program, drop_names = options.drop_names }
+  local switches = { program = options.program, drop_names = options.drop_names, delete = options.delete }
   local fault = on_nodes(kind, name, who, strengths or {}, nil, switches)
   return options.drop_names and core.declare(fault, nil, switches) or fault
 end
@@ -383,7 +383,7 @@ end
 
 local function start_on_program(cluster, kind, name, who, options)
   local strengths = args.copy(options or {})
-  strengths.program, strengths.drop_names = nil, nil
+  strengths.program, strengths.drop_names, strengths.delete = nil, nil, nil
   return on_program(kind, name, who, options or {}, strengths).start(cluster)
 end
 
@@ -392,6 +392,7 @@ end
 --| @arg who Who = "random" -- the nodes to kill
 --| @options ProgramOptions
 --| @options NameOptions
+--| @options PodOptions
 --| @example cluster:kill("leader")
 function Cluster:kill(who, options) return start_on_program(self, "kill", "kill", who, options) end
 
@@ -408,6 +409,7 @@ function Cluster:pause(who, options) return start_on_program(self, "pause", "pau
 --| @option grace Range<seconds> = the service's stop_grace, or 10 -- a node that still runs then gets SIGKILL
 --| @options ProgramOptions
 --| @options NameOptions
+--| @options PodOptions
 --| @example cluster:terminate("leader", { grace = 2 })
 function Cluster:terminate(who, options) return terminate(who, options or {}).start(self) end
 

@@ -17,16 +17,22 @@ local on_nodes, on_program = lib.on_nodes, lib.on_program
 --| @option drop_names boolean = false -- as under Docker, DNS leaves a node out while it is down. A name without any
 --|   other node gets NXDOMAIN
 
+--| @type PodOptions
+--| The option of faults that stop [pods](applications.md#pods).
+--| @option delete boolean = false -- delete the pod, so that a new one takes its place. Without this, only its container
+--|   restarts. The option changes nothing for other nodes
+
 --| @function process.kill(who?, options?) -> Fault
 --| Crashes nodes with SIGKILL, and restarts them when the fault ends. Unsynced writes survive, because the machine
 --| keeps running; use `disk.power_loss` to lose them.
 --| @arg who Who = "random" -- the nodes to kill
 --| @options ProgramOptions
 --| @options NameOptions
+--| @options PodOptions
 --| @example process.kill("leader")
 function process.kill(who, options)
-  options = args.options_of("process.kill", options, { program = args.none, drop_names = args.none })
-  return on_program("kill", "kill", who, options)
+  local defaults = { program = args.none, drop_names = args.none, delete = args.none }
+  return on_program("kill", "kill", who, args.options_of("process.kill", options, defaults))
 end
 
 --| @function process.destroy(who?) -> Fault
@@ -71,9 +77,10 @@ end
 --| @option grace Range<seconds> = the service's stop_grace, or 10 -- a node that still runs then gets SIGKILL
 --| @options ProgramOptions
 --| @options NameOptions
+--| @options PodOptions
 --| @example process.terminate("leader", { grace = 2 })
 function process.terminate(who, options)
-  local defaults = { grace = args.none, program = args.none, drop_names = args.none }
+  local defaults = { grace = args.none, program = args.none, drop_names = args.none, delete = args.none }
   return lib.terminate(who, args.options_of("process.terminate", options, defaults))
 end
 

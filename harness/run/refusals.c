@@ -50,6 +50,8 @@ int run_refuse(const struct run_options *o, const struct scenario *s, struct err
     const struct world_config *w = &s->world;
     uint32_t unmet = run_unmet_needs(o, s);
     if (t->routed && refuse_options_of_program(o, t, e)) return -1;
+    if (o->hosts.names && third_party_has_pods(t->file))
+        return error_set(e, "%s has pods, which run only on one machine; remove --hosts", t->name);
     if (unmet) return capability_refuse(o->scenario_name, unmet, t, backend_of(t, o->world, &o->hosts), e);
     if (run_unmet_operation(s)) return refuse_operation(o, t, run_unmet_operation(s), e);
 

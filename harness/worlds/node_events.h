@@ -19,6 +19,7 @@ struct node_phase { /* the state of a program at an exit or a failure */
     bool stopping;  /* harrow had sent it SIGTERM */
     bool joining;   /* it belongs to a new member, which had never been ready */
     bool leaving;   /* the node was removed, or harrow had just asked for that */
+    bool unhealthy; /* it is a pod, and was stopping because a probe had failed */
 };
 
 /* Where an exit or a failure happened in a third-party program. The history owns the texts. They are NULL for a bundled

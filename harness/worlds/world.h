@@ -138,6 +138,8 @@ struct node_status {
     uint64_t term, commit_index, applied_index, last_index, state_hash;
     uint64_t snapshot_bytes; /* of a snapshot that is still arriving; only the simulator knows it */
     struct observation seen; /* only if `opaque`; bundled nodes report each change, and form one group */
+    const char *trouble;     /* of a pod: what keeps it from being up, or NULL; the history owns the text */
+    bool on_probation;       /* of a pod: its liveness probe may be about to restart it */
 };
 
 struct node_counters {         /* only the simulator of the bundled protocols counts these; elsewhere they are 0 */

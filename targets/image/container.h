@@ -22,6 +22,8 @@ struct container_mount {
     bool read_only;
     const char *from;    /* of a volume: the one-shot service from whose volume of that name it is copied, or NULL */
     const char *content; /* of MOUNT_TEXT */
+    const char *subpath; /* of a volume: the relative path of the part that is mounted, or NULL */
+    bool ephemeral;      /* of a volume: it is lost when its pod is deleted */
 };
 
 struct container_options {
@@ -30,4 +32,5 @@ struct container_options {
     size_t mounts_count;
     bool stdin_open;
     const char *const *groups; /* supplementary ones, as names or numbers; NULL, or ends with NULL */
+    uint32_t pod_number;       /* counts from 1 the pods that the node has been; 0 if it is not a pod */
 };

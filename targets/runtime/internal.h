@@ -89,6 +89,7 @@ struct state {
     bool refused;                  /* the current call could not connect, or found its connection closed */
     bool broken;                   /* a connection failed in the current call; a late answer may still arrive on it */
     bool mistake;                  /* the last error is a bug in the file: it did not come from error() or assert() */
+    bool trusts_any_server;        /* HTTPS does not verify certificates, as in the probes of a pod */
     bool has_shared;               /* cluster.shared is set */
     const char *failure;           /* the last failure code of the current call, or NULL */
     const char *traceparent;       /* of the current call, or NULL */
@@ -182,11 +183,16 @@ const char *field_place(const struct schema_reader *r, const struct schema_path 
 /* names.c. Adds the next node to t->names. */
 void service_names_read(const struct schema_reader *r, struct third_party_target *t, uint32_t node);
 
+/* pods.c */
+void pod_read(const struct schema_reader *r, void *options);
+int pod_action_call(lua_State *L); /* takes a struct work, and sets its result */
+
 /* services.c. If the file's table on top of the stack has `services`, adds the fields that they stand for. */
 void services_open(lua_State *L);
 void services_read(lua_State *L, struct third_party_target *t); /* after the file's own fields */
 const struct third_party_target *file_of_node(const struct third_party_target *t,
                                               uint32_t node); /* its service, or t */
+void services_push_item(lua_State *L, uint32_t node);         /* the node's service in the list of services.lua */
 void push_node_number(lua_State *L, int at);                  /* of a node's table, within the whole cluster */
 /* Returns the node that `node` means by a number, which counts from 1 within its service; or NODE_NONE. */
 uint8_t peer_numbered(const struct services *all, uint32_t size, uint32_t node, lua_Integer number);

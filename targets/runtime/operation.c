@@ -437,6 +437,10 @@ bool operation_run(struct slot *sl, struct work *w) {
         if (state_protect(&sl->state, change_members, w, &e)) set_lua_error(&sl->state, w, THIRD_PARTY_INFO, &e);
         return true;
     }
+    if (w->call.is_pod_action) {
+        if (state_protect(&sl->state, pod_action_call, w, &e)) work_fail(w, THIRD_PARTY_FAIL, e.text);
+        return true;
+    }
     if (w->call.is_upkeep) {
         if (state_protect(&sl->state, run_upkeep, w, &e))
             set_lua_error(&sl->state, w, status_of_failed_task(&sl->state), &e);

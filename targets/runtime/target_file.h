@@ -178,6 +178,21 @@ int log_matcher_match(struct log_matcher *m, struct bytes line, uint64_t *matche
 #define READY_INTERVAL_NS_MIN NS_PER_S
 #define READY_INTERVAL_NS_DEFAULT (5 * NS_PER_S) /* of a health check, which may state a longer one */
 
+enum pod_action { POD_STARTUP, POD_READINESS, POD_LIVENESS, POD_PRE_STOP, POD_ACTIONS };
+extern const char *const pod_action_names[POD_ACTIONS]; /* their fields in `pod` */
+struct pod_options {                                    /* the field `pod` of a service */
+    bool given, is_ordered;
+    struct pod_probe { /* of POD_PRE_STOP, only `given` is set */
+        bool given;
+        uint64_t delay_ns, interval_ns, timeout_ns, grace_ns; /* the last is 0 if it states none */
+        uint32_t successes, failures;
+    } actions[POD_ACTIONS];
+};
+const struct pod_options *third_party_pod(const struct third_party_target *t, uint32_t node); /* or NULL */
+bool third_party_has_pods(const struct third_party_target *t);                                /* `t` may be NULL */
+/* Loads the images of the init containers that node() returns for a cluster with made-up addresses. */
+int third_party_load_init_images(const struct third_party_target *t, const char *spec, struct error *e);
+
 /* What a driver needs of a service, besides its struct service. The target owns all of it. */
 struct third_party_service {
     struct third_party_target *file; /* describes only this service; call the nodes' functions on the whole file */
@@ -192,6 +207,7 @@ struct third_party_service {
     const char *hostname, *pod_namespace, *subdomain; /* each may be NULL */
     const char **aliases, **addresses, **publish;     /* each is NULL, or ends with NULL */
     struct third_party_text *hosts, *labels;          /* each is NULL, or ends with a zeroed item */
+    struct pod_options pod;
 };
 const struct host_names *third_party_host_names(const struct third_party_target *t); /* NULL without services */
 const struct services *third_party_services(const struct third_party_target *t);     /* without their log_rules */
@@ -216,9 +232,12 @@ struct third_party_command {       /* how to start a node; freed by third_party_
     int stop_signal;
     struct third_party_command *programs; /* in place of argv and env, if the node has named programs */
     size_t programs_count;
-    char *name;          /* of such a program */
-    bool has_ready;      /* and whether it has a function `ready` */
-    struct arena memory; /* owns all of it */
+    struct third_party_command *init; /* the init containers of a pod */
+    size_t init_count;
+    const struct container_image *image; /* in which it runs, or NULL */
+    char *name;                          /* of such a program or container */
+    bool has_ready;                      /* and whether it has a function `ready` */
+    struct arena memory;                 /* owns all of it */
 };
 /* Gets the command of a node (0-based) from the target file, and writes the files that it lists. Existing files are
  * kept, because a system may keep state in its configuration. */
@@ -296,6 +315,7 @@ struct third_party_call {
     bool starts_program; /* in place of an operation: start the client program, and wait until it is ready */
     bool preconnects;    /* in place of an operation: connect to the node */
     bool is_upkeep;      /* `f` is a task of the file's `upkeep` */
+    bool is_pod_action;  /* `f` is one of pod_action_names */
     struct third_party_change {
         bool given; /* `f` is add_member, promote_member or remove_member, and `key` is the member's id */
         uint8_t member;

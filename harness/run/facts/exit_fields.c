@@ -2,11 +2,9 @@
 #include "harness/run/facts/store.h"
 
 static const struct field phase_fields[] = {
-    {FIELD(node_phase, starting, AS_FLAG)},
-    {FIELD(node_phase, stopping, AS_FLAG)},
-    {FIELD(node_phase, joining, AS_FLAG)},
-    {FIELD(node_phase, leaving, AS_FLAG)},
-    {0},
+    {FIELD(node_phase, starting, AS_FLAG)},  {FIELD(node_phase, stopping, AS_FLAG)},
+    {FIELD(node_phase, joining, AS_FLAG)},   {FIELD(node_phase, leaving, AS_FLAG)},
+    {FIELD(node_phase, unhealthy, AS_FLAG)}, {0},
 };
 static const struct field place_fields[] = {
     {FIELD(failure_place, cause, AS_STRING)},

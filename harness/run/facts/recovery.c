@@ -37,6 +37,7 @@ static const struct field node_view_fields[] = {
     {FIELD(node_view, last_index, AS_INTEGER)},
     {FIELD(node_view, state_hash, AS_INTEGER)},
     {FIELD(node_view, gained_ns, AS_INTEGER)},
+    {FIELD(node_view, trouble, AS_STRING)},
     {FIELD(node_view, exited, AS_FLAG)},
     {FIELD(node_view, exited_ns, AS_INTEGER)},
     {FIELD(node_view, started_ns, AS_INTEGER)},

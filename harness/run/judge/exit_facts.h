@@ -41,6 +41,7 @@ struct exit_facts {
  * still have a cause. Most services have a restart policy, which lets them fail during faults but not for ever. So for
  * a service, which may be NULL, it covers only status 0 here. */
 static inline bool exit_is_crash(const struct node_exit *x, const struct service *service, bool may_exit) {
+    if (x->phase.unhealthy && !x->of_child) return true;
     if (service) may_exit = service->may_exit && !x->status && !x->signal;
     return !may_exit && !x->of_child && !x->place.is_expected && !x->phase.stopping && !x->phase.leaving &&
            !x->phase.joining;

@@ -257,6 +257,7 @@ static void describe_down(const struct health_facts *h, uint32_t node, struct ch
     const struct node_view *n = &h->nodes[node];
     bool runs = n->third_party && !n->exited;
     describe_node(out, node, runs ? "runs, but is not ready to serve requests" : "is down");
+    if (runs && n->trouble) detail_append(out, ": %s", n->trouble);
     if (runs) detail_append(out, "; see %s/log", node_name(node).text);
     if (runs && n->service) detail_append(out, ". If it is just slow, raise its `recovery`");
     if (!runs && n->message) detail_append(out, ": %s", n->message);

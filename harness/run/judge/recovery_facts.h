@@ -27,7 +27,8 @@ struct node_view { /* a node at the end of a wait */
     bool has_index, had_index; /* in its latest answer; in any */
     uint64_t applied_index;
     uint64_t last_index, state_hash; /* count only for a bundled node */
-    uint64_t gained_ns; /* when it last came closer than before to the index that it owes, in this wait; or 0 */
+    uint64_t gained_ns;  /* when it last came closer than before to the index that it owes, in this wait; or 0 */
+    const char *trouble; /* as in struct node_status */
 
     /* These are recorded only if harrow gave up. */
     bool exited;                    /* its process has ended, and has not been started again */

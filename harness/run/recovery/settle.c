@@ -51,7 +51,8 @@ static struct node_view view_of(const struct node_status *s, uint32_t group, boo
                               .had_index = had_index,
                               .applied_index = s->applied_index,
                               .last_index = s->last_index,
-                              .state_hash = s->state_hash};
+                              .state_hash = s->state_hash,
+                              .trouble = s->trouble};
 }
 
 /* A member that is a service of its own need not lead again once another member leads. */
@@ -127,7 +128,7 @@ static void add_process_events(struct runner *r, struct health_facts *h) {
         const struct sample *s = &r->history->samples[i];
         if (s->node >= NODES_MAX || !(h->members >> s->node & 1)) continue;
         struct node_view *n = &h->nodes[s->node];
-        if (s->kind == SAMPLE_LOG) n->message = history_text(r->history, s->text);
+        if (s->kind == SAMPLE_LOG) n->message = n->trouble ? n->trouble : history_text(r->history, s->text);
         if (s->kind != SAMPLE_NODE_UP && s->kind != SAMPLE_NODE_DOWN) continue;
         n->exited = s->kind == SAMPLE_NODE_DOWN;
         n->exits += n->exited && s->time_ns > r->recovery->facts.healed_ns;
@@ -240,12 +241,20 @@ static uint64_t restarts_proven_ns(const struct runner *r) {
     return start_ns ? start_ns + PROBATION_NS : 0;
 }
 
+/* A pod may be up until its liveness probe ends it. After the limit, only the exits so far decide. */
+static bool awaits_liveness_probe(const struct runner *r) {
+    const struct recovery_facts *v = &r->recovery->facts;
+    EACH_PLACE(node, now_ns(r) < v->healed_ns + v->limit_ns ? live_members(r) : 0)
+        if (status_of(r, node).on_probation) return true;
+    return false;
+}
+
 void crash_loops_watch(struct runner *r) {
     uint64_t from_ns = now_ns(r), end_ns = 0, proven_ns = restarts_proven_ns(r);
     for (size_t known = 0; !r->recovery->gave_up;) {
         if (known < r->seen.exits_count) end_ns = probation_end_ns(r);
         known = r->seen.exits_count;
-        if (now_ns(r) >= MAX(end_ns, proven_ns) || !await_next_poll(r)) return;
+        if ((now_ns(r) >= MAX(end_ns, proven_ns) && !awaits_liveness_probe(r)) || !await_next_poll(r)) return;
         end_wait_if_invalid(r, from_ns);
     }
 }

@@ -34,6 +34,8 @@ local lost_replies = "network.lose_replies { " .. inward .. " }"
 --|
 --| - `kill`, `stop`: it gets SIGKILL (`kill`) or its stop signal (`stop`), and then restarts. This applies only if the
 --|   service supports `restarts`.
+--| - `delete`: it is deleted, by force or gracefully, and a new pod takes its place. This applies only to
+--|   [pods](applications.md#pods) whose service supports `restarts`.
 --| - `power`: it loses power, and with it unsynced writes. This applies only if the service supports `restarts` and
 --|   `syncs`.
 --| - `pause`: it is frozen with SIGSTOP.
@@ -87,6 +89,8 @@ local rows = {
     code("process.kill(%s)", some),
     code("process.restart(%s, { down = %s })", some, either(0.01, 0.5)) } },
   { name = "stop", weight = 2, of_service = "restarts", forms = { code("process.terminate(%s)", some) } },
+  { name = "delete", weight = 6, of_service = "pod restarts", forms = {
+    code("process.%s(%s, { delete = true })", either("kill", "terminate"), some) } },
   { name = "power", weight = 2, needs = "fuse", of_service = "restarts syncs", forms = {
     code("disk.power_loss(%s, { keep = %s, tear = 0 })", some, either(0, 0.3)) } },
   { name = "pause", weight = 3, of_service = "known_bugs", outlasts = true, forms = { 'process.pause("there")' } },
@@ -187,6 +191,7 @@ local function traits_of(d, service, exposed)
   local has_suite = #where(d.stated.services, function(other) return other.suite end) > 0
   return setmetatable({
     own = not service.shipped,
+    pod = service.pod,
     known_bugs = not (d.avoid and service.shipped),
     linked = #exposed > 1 or #service.nodes > 1,
     serves = service.serves and not has_suite,

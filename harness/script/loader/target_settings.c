@@ -155,6 +155,7 @@ static void push_service(lua_State *L, const struct target *t, uint32_t index) {
     set_boolean(L, "spared", s->spared);
     set_boolean(L, "suite", s->is_suite);
     set_boolean(L, "may_complete", third_party_service(t->file, index)->may_complete);
+    set_boolean(L, "pod", third_party_service(t->file, index)->pod.given);
     set_boolean(L, "shipped", s->is_shipped);
     set_boolean(L, "has_leader", s->has_leader);
     set_boolean(L, "is_member", services_separate_members(&t->services) & s->nodes);

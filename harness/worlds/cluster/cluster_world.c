@@ -67,6 +67,7 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_LOGS: inside_poll(c); break;
     case TIMER_LOG_TIMES: log_times_on_timer(c); break;
     case TIMER_TESTS: c->driver->on_tests_timer(c); break;
+    case TIMER_PROBE: probes_on_timer(c, (uint8_t)id); break;
     case TIMER_NAMES: addresses_update_names(c); break;
     case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
     }

@@ -2,6 +2,8 @@
  *   cluster_world.c  the world: time, timers, and the start of a run
  *   supervisor.c     starts, stops and replaces nodes
  *   restarts.c       decides when a program starts again after an exit
+ *   pods.c           creates and stops the nodes that are Kubernetes pods
+ *   probes.c         runs their probes
  *   faults.c         applies faults to the nodes
  *   addresses.c      moves nodes to new addresses
  *   twins.c          starts and stops second copies of nodes
@@ -26,6 +28,7 @@ struct node_report {           /* what a driver knows of a running node */
     struct error error;        /* why the node does not answer requests; may be empty */
     bool mistake;              /* `error` was caused by a mistake in the target file */
     uint32_t starting;         /* mask of the programs whose own `ready` has not returned true since their start */
+    bool is_awaited;           /* it is a pod whose service has a `ready` that does not return true */
 };
 
 struct driver_members { /* the driver's part of struct membership_ops */
@@ -79,6 +82,9 @@ struct driver { /* how the cluster talks to the nodes of a target */
     void (*on_tests_timer)(struct cluster *c);
     bool (*finish_tests)(struct cluster *c, bool settled);
     void (*announce_fault)(struct cluster *c, uint64_t time_ns);
+    /* For pods: starts an action, which ends with pod_on_action_done, and cancels all of them. */
+    void (*start_pod_action)(struct cluster *c, uint8_t node, enum pod_action action, uint64_t timeout_ns);
+    void (*cancel_pod_actions)(struct cluster *c, uint8_t node);
     bool restores_by_command; /* a node's first process after a restore turns the backup into its data */
     /* For clients.c: starts a call, which ends with cluster_clients_on_done unless it is abandoned. A driver that ends
      * each call in time by itself needs neither `abandon` nor cluster_clients_on_timer. */
@@ -106,6 +112,24 @@ struct program_state {
     uint64_t backoff_ns;          /* the delay that its restart policy has reached, or 0 */
 };
 
+struct pod {
+    uint32_t number;    /* as in struct container_options; 0 until it is first created */
+    bool is_deleted;    /* its next start creates a new pod */
+    size_t init_done;   /* how many init containers have completed */
+    char init_name[64]; /* of the init container that was started last; "" once the main container has started */
+    bool has_started, is_ready, was_ready; /* by the probes of the main container that runs now */
+    bool is_unhealthy;                     /* it is stopping because a probe has failed */
+    uint64_t grace_end_ns;                 /* while pre_stop runs */
+    struct probe_state {
+        uint64_t due_ns; /* of its next execution, on the host's clock; 0 if none is planned */
+        bool is_running;
+        uint32_t successes, failures; /* in a row */
+        uint64_t slow_windows;        /* the run's late and starved windows at its last success, or at the start */
+        const char *failure;          /* describes the latest one; the history owns this and the next text */
+    } probe[POD_PRE_STOP];
+    const char *last_stop; /* why a probe last stopped it; NULL once a later container has passed its probes */
+};
+
 struct node {
     uint32_t programs, runs; /* masks of the programs that it has, and of those that run */
     struct program_state program[PROGRAMS_MAX];
@@ -126,6 +150,7 @@ struct node {
     uint32_t prepare_steps;     /* how many of these commands were started; UINT32_MAX once all have succeeded */
     bool held;                  /* it starts only after node_admit */
     uint64_t asked_to_leave_ns; /* when a change last named it for removal, on the host's clock; 0: never */
+    struct pod pod;
 };
 
 enum cluster_timer {
@@ -138,6 +163,7 @@ enum cluster_timer {
     TIMER_LOGS,
     TIMER_LOG_TIMES,
     TIMER_TESTS,
+    TIMER_PROBE,
     TIMER_NAMES
 };
 
@@ -229,6 +255,7 @@ bool node_has_own_grace(const struct cluster *c, uint8_t node);
 bool node_is_draining(const struct cluster *c, uint8_t node);
 /* Sends SIGTERM now, and SIGKILL after the grace period. */
 void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns);
+void node_send_stop_signal(struct cluster *c, uint8_t node, uint8_t program);
 /* Kills those of the programs whose grace period ends by until_ns. */
 void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t until_ns);
 size_t read_log_tail(const char *log, uint64_t from, char *out, size_t size); /* returns the count of bytes read */
@@ -244,6 +271,23 @@ void restart_later(struct cluster *c, uint8_t node, uint8_t program); /* after a
 void restart_after_exit(struct cluster *c, uint8_t program, const struct node_exit *x);
 void restarts_on_recovery(struct cluster *c);                 /* ends the long delays */
 bool is_in_crash_loop(const struct cluster *c, uint8_t node); /* it is down after several exits before time 0 */
+
+/* pods.c. All but pod_on_action_done also accept nodes that are not pods. */
+static inline const struct pod_options *pod_options_of(const struct cluster *c, uint8_t node) {
+    return third_party_pod(c->target->file, node);
+}
+bool pod_is_ready(const struct cluster *c, uint8_t node);      /* by its probes alone, and it is not stopping */
+uint8_t pod_awaited_by(const struct cluster *c, uint8_t node); /* whose turn comes before its creation, or NODE_NONE */
+void pod_before_start(struct cluster *c, uint8_t node);        /* creates the pod, unless it exists */
+void pod_on_stopped(struct cluster *c, uint8_t node);          /* one of its containers has ended */
+bool pod_begin_pre_stop(struct cluster *c, uint8_t node, uint64_t grace_ns); /* returns false if it has none */
+void pod_on_action_done(struct cluster *c, uint8_t node, enum pod_action action, const char *failure); /* or NULL */
+void pod_amend_report(const struct cluster *c, uint8_t node, struct node_report *r);
+
+/* probes.c */
+void probes_begin(struct cluster *c, uint8_t node); /* call it when the main container of a pod has started */
+void probes_on_timer(struct cluster *c, uint8_t node);
+void probes_on_result(struct cluster *c, uint8_t node, enum pod_action kind, const char *failure);
 
 extern const struct fault_ops cluster_fault_ops; /* faults.c */
 

@@ -1,5 +1,5 @@
 /* Decides when a program that has ended by itself starts again. Usually that is after a second, as with a service
- * manager. A service with a restart policy backs off as under Docker, and its crash loop ends the start of a run. */
+ * manager. A service with a restart policy backs off as under Docker or Kubernetes, and its crash loop ends the start of a run. */
 #include "harness/worlds/cluster/internal.h"
 
 #include <sys/param.h>
@@ -11,6 +11,10 @@
 #define BACKOFF_FIRST_NS (100 * NS_PER_MS)
 #define BACKOFF_NS_MAX (60 * NS_PER_S)
 #define BACKOFF_RESET_NS (10 * NS_PER_S)
+/* The kubelet restarts a container at once the first time, and then backs off in the same way. */
+#define POD_BACKOFF_SECOND_NS (10 * NS_PER_S)
+#define POD_BACKOFF_NS_MAX (300 * NS_PER_S)
+#define POD_BACKOFF_RESET_NS (600 * NS_PER_S)
 /* Eight exits take 13 s. A service may need that long if its database's health check passes too early. */
 #define CRASH_LOOP_EXITS 8u
 
@@ -33,10 +37,15 @@ void restart_later(struct cluster *c, uint8_t node, uint8_t program) {
 }
 
 /* The delay must not decide whether a node starts or recovers in time, so it is shorter while such a limit runs. */
-static uint64_t next_backoff_ns(struct cluster *c, struct program_state *p) {
+static uint64_t next_backoff_ns(struct cluster *c, struct program_state *p, bool is_pod) {
     uint64_t now_ns = host_now_ns(c);
-    if (now_ns - p->started_ns >= BACKOFF_RESET_NS) p->backoff_ns = 0;
-    p->backoff_ns = p->backoff_ns ? MIN(2 * p->backoff_ns, BACKOFF_NS_MAX) : BACKOFF_FIRST_NS;
+    if (now_ns - p->started_ns >= (is_pod ? POD_BACKOFF_RESET_NS : BACKOFF_RESET_NS)) p->backoff_ns = 0;
+    if (!p->backoff_ns)
+        p->backoff_ns = BACKOFF_FIRST_NS;
+    else if (is_pod)
+        p->backoff_ns = MIN(MAX(2 * p->backoff_ns, POD_BACKOFF_SECOND_NS), POD_BACKOFF_NS_MAX);
+    else
+        p->backoff_ns = MIN(2 * p->backoff_ns, BACKOFF_NS_MAX);
 
     if (c->world.roster.recovered_by_ns) return MIN(p->backoff_ns, RESTART_DELAY_NS);
     if (c->start_ns) return p->backoff_ns;
@@ -78,7 +87,7 @@ static void restart_by_policy(struct cluster *c, uint8_t program, const struct n
     if (!c->start_ns) p->early_exits++;
     count_alike(p, c->start_ns || may_await_others(c, x->node) ? NULL : x->place.cause);
     if (p->alike_exits < CRASH_LOOP_EXITS)
-        restart_at(c, x->node, program, host_now_ns(c) + next_backoff_ns(c, p));
+        restart_at(c, x->node, program, host_now_ns(c) + next_backoff_ns(c, p, pod_options_of(c, x->node)));
     else
         c->node[x->node].failed_to_start = true;
 }
@@ -90,7 +99,7 @@ void restart_after_exit(struct cluster *c, uint8_t program, const struct node_ex
     struct program_state *p = &c->node[x->node].program[program];
     const struct roster *r = &c->world.roster;
     uint64_t now_ns = world_now_ns(&c->world);
-    if (has_restart_policy(c, x->node) && !x->phase.stopping) {
+    if (has_restart_policy(c, x->node) && (!x->phase.stopping || x->phase.unhealthy)) {
         restart_by_policy(c, program, x);
         return;
     }

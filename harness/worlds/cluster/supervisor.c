@@ -97,7 +97,10 @@ static char *describe_exit(struct cluster *c, uint8_t node, uint8_t program, int
                  ordered ? "" : ", which harrow did not send");
     if (!ordered && p.restarts == 1) snprintf(again, sizeof again, ", and again when it was restarted");
     if (!ordered && p.restarts > 1) snprintf(again, sizeof again, ", and again after each of %u restarts", p.restarts);
-    char *summary = xformat("%s%s%s%s", p.name, program ? " " : "", how, again);
+    char *summary = n->pod.is_unhealthy ? xformat("was stopped because %s", n->pod.last_stop)
+                    : *n->pod.init_name
+                        ? xformat("failed in the init container %s, which %s%s", n->pod.init_name, how, again)
+                        : xformat("%s%s%s%s", p.name, program ? " " : "", how, again);
     if (headline && !ordered)
         snprintf(n->ended, sizeof n->ended, "%s: %.*s; see %s%s", summary, utf8_prefix(headline, HEADLINE_BYTES_MAX),
                  headline, node_name(node).text, strrchr(log_path, '/'));
@@ -130,7 +133,8 @@ struct node_phase node_phase(const struct cluster *c, uint8_t node, uint8_t prog
     return (struct node_phase){.starting = !has_served && !n->program[program].has_served,
                                .stopping = n->program[program].kill_due_ns != 0,
                                .joining = n->id.incarnation && !has_served && !n->has_served && !n->preparing,
-                               .leaving = node_is_leaving(c, node)};
+                               .leaving = node_is_leaving(c, node),
+                               .unhealthy = n->pod.is_unhealthy};
 }
 
 void node_note_disk(struct cluster *c, uint8_t node, uint64_t time_ns) {
@@ -175,6 +179,7 @@ static int start_program(struct cluster *c, uint8_t node, uint8_t program, struc
     struct node *n = &c->node[node];
     struct program_state *p = &n->program[program];
     struct stat log;
+    pod_before_start(c, node);
     if (((n->must_erase || n->preparing) && node_erase(c, node, e)) || node_set_power(c, node, true, e)) return -1;
     if (faults_fail_start(&c->faults, node, p->name)) return error_set(e, "a start-failure fault is active");
     p->log_start = fstat(c->host->node[node].log[program].fd, &log) == 0 ? (uint64_t)log.st_size : 0;
@@ -213,6 +218,11 @@ static void try_start(struct cluster *c, uint8_t node, uint8_t program) {
     restart_later(c, node, program);
 }
 
+/* Only its probes make a pod ready. But the start of a run also waits for the `ready` of its service. */
+static bool is_usable(const struct cluster *c, uint8_t node) {
+    return c->world.ops->node_status(&c->world, node).up && !c->driver->report(c, node).is_awaited;
+}
+
 /* A program waits for an earlier one that runs, but is not ready yet. A node's first start waits for the nodes of the
  * kind that comes before its own, or for the services that it depends on. */
 static bool must_wait(const struct cluster *c, uint8_t node, uint8_t program) {
@@ -220,9 +230,10 @@ static bool must_wait(const struct cluster *c, uint8_t node, uint8_t program) {
     const struct third_party_service *details = third_party_service_of(c->target->file, node);
     EACH_PLACE(other, part && !c->start_ns ? part->needs : 0) {
         bool must_be_ready = !details || details->awaits >> other & 1;
-        if (must_be_ready && !c->world.ops->node_status(&c->world, (uint8_t)other).up) return true;
+        if (must_be_ready && !is_usable(c, (uint8_t)other)) return true;
         if (!c->node[other].runs && !c->node[other].ended[0]) return true;
     }
+    if (pod_awaited_by(c, node) != NODE_NONE) return true;
     uint32_t earlier = c->node[node].runs & ((1u << program) - 1);
     return earlier && c->driver->report(c, node).starting & earlier;
 }
@@ -250,6 +261,7 @@ static void mark_stopped(struct cluster *c, uint8_t node, uint8_t program, const
     c->node[node].runs &= ~(1u << program);
     c->node[node].program[program].kill_due_ns = 0;
     if (c->node[node].runs) return;
+    pod_on_stopped(c, node);
     addresses_update_names(c);
     c->node[node].stalls_when_down = c->world.activity.disks.last[node].syncs_stalled;
     if (c->driver->stopped) c->driver->stopped(c, node);
@@ -280,6 +292,12 @@ static struct node_exit observe_exit(struct cluster *c, uint8_t node, uint8_t pr
     if (crash && crash->signal == SIGSEGV) x.subject = SUBJECT_MEMORY; /* however its handler ended the process */
     if (crash && crash->signal == SIGFPE && x.subject != SUBJECT_MEMORY) x.subject = SUBJECT_RUNTIME;
     if (c->inside) crashes_name_exit(c, program, crash, &x);
+    if (x.phase.unhealthy && !crash && x.subject != SUBJECT_MEMORY) { /* whatever it has logged, the probe ended it */
+        strcpy(x.last_line, "it failed a probe");
+        x.place = (struct failure_place){c->node[node].pod.has_started ? "its liveness probe fails"
+                                                                       : "its startup probe fails"};
+        x.subject = SUBJECT_OTHER;
+    }
     return x;
 }
 
@@ -352,6 +370,15 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
         node_restart(c, node);
         return;
     }
+    if (status == 0 && *n->pod.init_name && !ordered) {
+        world_log(&c->world, node, "has completed the init container %s", n->pod.init_name);
+        n->pod.init_done++;
+        n->ended[0] = 0;
+        p->restarts = 0;
+        mark_stopped(c, node, program, NULL);
+        node_restart(c, node);
+        return;
+    }
     const struct third_party_service *service = third_party_service_of(c->target->file, node);
     if (status == 0 && program == 0 && !ordered && service && service->may_complete) {
         complete_job(c, node);
@@ -360,7 +387,7 @@ void node_on_exit(void *cluster, uint8_t node, uint8_t program, int status) {
     if (report.status.up) p->restarts = 0;
     ordered &= x.subject != SUBJECT_RUNTIME;
     char *summary = describe_exit(c, node, program, status, ordered, x.place.headline);
-    n->exited_with_0 = status == 0;
+    n->exited_with_0 = status == 0 && !x.phase.unhealthy;
     if (n->restoring && WIFEXITED(status) && WEXITSTATUS(status) == SHELL_NOT_FOUND)
         machine_fail(&c->machine, "this machine lacks a program that %s needs: %s", node_name(node).text, n->ended);
     log_node_event(c, node, n->ended);
@@ -406,14 +433,19 @@ bool node_is_draining(const struct cluster *c, uint8_t node) {
     return false;
 }
 
+void node_send_stop_signal(struct cluster *c, uint8_t node, uint8_t program) {
+    const struct program_state *p = &c->node[node].program[program];
+    c->host->ops->signal(c->host, node, program, stop_signal_of(p));
+    cluster_set_timer(c, p->kill_due_ns, TIMER_KILL, node);
+}
+
 void node_begin_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t grace_ns) {
     struct node *n = &c->node[node];
     for (uint8_t i = 0; n->runs >> i; i++) {
         struct program_state *p = &n->program[i];
         if (!((n->runs & programs) >> i & 1) || p->kill_due_ns) continue;
         p->kill_due_ns = host_now_ns(c) + grace_ns;
-        c->host->ops->signal(c->host, node, i, stop_signal_of(p));
-        cluster_set_timer(c, p->kill_due_ns, TIMER_KILL, node);
+        if (!pod_begin_pre_stop(c, node, grace_ns)) node_send_stop_signal(c, node, i);
     }
 }
 
@@ -426,6 +458,11 @@ void node_end_grace(struct cluster *c, uint8_t node, uint32_t programs, uint64_t
         inside_read(c);
         world_log(&c->world, node, "%s%sstill ran when the time after SIG%s was over, and was killed", p->name,
                   i ? " " : "", stop_signal_name(p));
+        if (c->node[node].pod.is_unhealthy) { /* no fault is behind this, so it counts as an exit */
+            c->host->ops->kill(c->host, 1u << node, ALL_PROGRAMS);
+            node_on_exit(c, node, i, W_EXITCODE(SHELL_SIGNAL_BASE + SIGKILL, 0));
+            return;
+        }
         nodes_kill(c, 1u << node, i ? 1u << i : ALL_PROGRAMS);
         if (node_has_own_grace(c, node)) node_restart(c, node); /* the fault may have ended already */
     }
@@ -440,7 +477,11 @@ struct start_wait {
  * first error, since the node may only be waiting for another. */
 static struct error describe_wait(struct cluster *c, uint8_t node, uint64_t waited_ns) {
     struct error text, why = c->driver->report(c, node).error;
-    if (c->node[node].ended[0]) error_set(&why, "it %s", c->node[node].ended);
+    const char *trouble = c->driver->report(c, node).status.trouble;
+    if (trouble)
+        error_set(&why, "%s", trouble);
+    else if (c->node[node].ended[0])
+        error_set(&why, "it %s", c->node[node].ended);
     for (size_t size = strlen(why.text); size && strchr(" \r\n", why.text[size - 1]);) why.text[--size] = 0;
     error_set(&text, "after %.0f %s%s%.300s; see its log: %s", (double)waited_ns / 1e9,
               c->host->real_time ? "s" : "simulated seconds", *why.text ? ": " : "", why.text,
@@ -509,7 +550,7 @@ static int check_start_progress(struct cluster *c, uint8_t node, struct start_wa
 
 static bool can_begin(const struct cluster *c, uint8_t node) {
     const struct node *n = &c->node[node];
-    return (c->config.early_faults && n->runs == n->programs) || c->world.ops->node_status(&c->world, node).up;
+    return (c->config.early_faults && n->runs == n->programs) || is_usable(c, node);
 }
 
 int supervisor_start_all(struct cluster *c, struct error *e) {

@@ -2,7 +2,7 @@
  *
  * What a node writes outside its mounts goes to its writable layer, which is in memory beside its folder. As in Docker,
  * the layer includes /tmp and /run, and outlasts a reboot. Linux cannot put it on harrow's file system, so a power loss
- * keeps all of it. A real disk may do that, too. */
+ * keeps all of it. A real disk may do that, too. Each container of a pod gets a new layer. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -117,10 +117,10 @@ static bool has_tmpfs(const struct confinement_view *view) {
     return false;
 }
 
-static int change_view(struct host *h, uint8_t node, struct host_container *c, struct error *e) {
+static int change_view(struct host *h, uint8_t node, struct host_container *c, bool is_pod, struct error *e) {
     struct confinement *confinement = h->confinement[node];
     const struct confinement_view *now = confinement_view(confinement);
-    bool keeps_layer = h->node[node].layer_of == c->image;
+    bool keeps_layer = h->node[node].layer_of == c->image && !is_pod;
     bool is_same = keeps_layer && (!c->image || (now && has_same_mounts(now, &c->view)));
     if (is_same && !has_tmpfs(&c->view)) return 0;
     if (!confinement_is_empty(confinement))
@@ -144,7 +144,7 @@ int host_use_container(struct host *h, uint8_t node, const struct host_program *
         if (volumes_prepare(h, node, p, memory, &c->view, e)) return -1;
         programs_add_image(&h->programs, p->image);
     }
-    if (change_view(h, node, c, e) || choose_user(h, node, p, c, e)) return -1;
+    if (change_view(h, node, c, p->container.pod_number, e) || choose_user(h, node, p, c, e)) return -1;
     h->node[node].container = c;
     return 0;
 }

@@ -104,6 +104,28 @@ static int place_on_disk(const struct host *h, uint8_t node, const struct contai
     return content ? copy_tree(content, copy, e) : 0;
 }
 
+/* A pod's volume starts empty. Each pod has its own copy of an ephemeral one. Those of deleted pods stay on the disk,
+ * since harrow's file system may have unsynced changes to them. */
+static int place_pod_volume(const struct host *h, uint8_t node, struct container_mount m, uint32_t pod_number,
+                            struct arena *memory, const char **source, struct error *e) {
+    if (m.ephemeral || !m.source)
+        m.source = arena_take(memory, xformat("%s@%u", m.source ? m.source : m.target, pod_number));
+    if (place_on_disk(h, node, &m, NULL, memory, source, e)) return -1;
+
+    for (const char *part = m.subpath; part && *(part += strspn(part, "/")); part += strcspn(part, "/")) {
+        struct stat st;
+        *source = arena_take(memory, xformat("%s/%.*s", *source, (int)strcspn(part, "/"), part));
+        char *path =
+            arena_take(memory, xformat("%s%s", disk_of(h, node), *source + strlen(h->layout.nodes[node].folder)));
+        if (lstat(path, &st) && (mkdir(path, 0755) || lstat(path, &st)))
+            return error_set(e, "cannot create the subpath %s for %s: %s", m.subpath, m.target, strerror(errno));
+        if (S_ISLNK(st.st_mode)) /* it could lead out of the volume */
+            return error_set(e, "cannot mount the subpath %s at %s, because it has a symbolic link", m.subpath,
+                             m.target);
+    }
+    return 0;
+}
+
 static int find_bound(const struct container_mount *m, struct arena *memory, char **out, struct error *e) {
     struct stat st;
     char *real = realpath(m->source, NULL);
@@ -157,9 +179,9 @@ static int share_copy(const struct host *h, uint8_t node, const struct host_prog
 }
 
 /* The file is beside the node's disk, so that no fault reaches it. `number` tells the node's mounts apart. */
-static int write_text(const struct host *h, uint8_t node, const char *text, size_t number, struct arena *memory,
+static int write_text(const struct host *h, uint8_t node, const char *text, uint64_t number, struct arena *memory,
                       struct confinement_mount *out, struct error *e) {
-    char *path = arena_take(memory, xformat("%s.texts/%zu", h->layout.nodes[node].folder, number));
+    char *path = arena_take(memory, xformat("%s.texts/%lu", h->layout.nodes[node].folder, number));
     out->source = path;
     out->read_only = true;
     if (access(path, F_OK) == 0 || !(folder_make_parents(path) || file_write(path, bytes_str(text)))) return 0;
@@ -188,7 +210,11 @@ static int add_mount(struct host *h, uint8_t node, const struct host_program *p,
     struct confinement_mount *out = &view->mounts[view->mounts_count++];
     *out = (struct confinement_mount){.target = m.target, .read_only = m.read_only};
     if (m.type == MOUNT_TMPFS) return 0;
-    if (m.type == MOUNT_TEXT) return write_text(h, node, m.content, view->mounts_count, memory, out, e);
+    uint32_t pod = p->container.pod_number; /* its containers have different mounts */
+    if (m.type == MOUNT_TEXT)
+        return write_text(h, node, m.content, pod ? hash_bytes(bytes_str(m.content), 0) : view->mounts_count, memory,
+                          out, e);
+    if (m.type == MOUNT_VOLUME && pod && !m.from) return place_pod_volume(h, node, m, pod, memory, &out->source, e);
     if (m.type == MOUNT_VOLUME && is_in_image) content = arena_take(memory, xformat("%s%s", p->image->root, m.target));
     if (m.from && find_handed_on(h, &m, memory, &content, e)) return -1;
     if (m.type == MOUNT_BIND && find_bound(&m, memory, &content, e)) return -1;
@@ -205,7 +231,7 @@ static int order_mounts(const void *a, const void *b) {
 
 int volumes_prepare(struct host *h, uint8_t node, const struct host_program *p, struct arena *memory,
                     struct confinement_view *view, struct error *e) {
-    json_t *volumes = json_object_get(p->image->config, "Volumes");
+    json_t *volumes = p->container.pod_number ? NULL : json_object_get(p->image->config, "Volumes");
     view->mounts = arena_alloc(memory, CONFINEMENT_MOUNTS_MAX * sizeof *view->mounts);
     for (size_t i = 0; i < p->container.mounts_count; i++)
         if (add_mount(h, node, p, p->container.mounts[i], memory, view, e)) return -1;

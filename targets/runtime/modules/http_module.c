@@ -313,6 +313,10 @@ static CURLcode configure_tls(CURL *easy, void *context, void *ctx) {
 }
 
 static void set_tls_options(struct http *h) {
+    if (h->state->trusts_any_server) {
+        curl_easy_setopt(h->easy, CURLOPT_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(h->easy, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
     if ((!h->tls.authorities && !h->tls.simulated) || !curl_uses_openssl()) return;
     curl_easy_setopt(h->easy, CURLOPT_SSL_CTX_FUNCTION, configure_tls);
     curl_easy_setopt(h->easy, CURLOPT_SSL_CTX_DATA, h);

@@ -20,13 +20,13 @@
 
 struct result { /* of node(), restore() or prepare(), or one of the programs in it */
     const char **groups;
-    char *name, **argv, **args, *directory, *user, *stop_signal;
+    char *name, *image, **argv, **args, *directory, *user, *stop_signal;
     struct container_mount *mounts;
     bool has_ready, stdin_open;
     struct third_party_text *env, *files;
-    struct result *programs;
+    struct result *programs, *init;
     struct third_party_step *commands;
-    size_t env_count, files_count, programs_count, commands_count, mounts_count;
+    size_t env_count, files_count, programs_count, init_count, commands_count, mounts_count;
 };
 
 #define ITEMS(member) SCHEMA_COUNTED_ITEMS(struct result, member)
@@ -91,7 +91,11 @@ static const struct schema_field program_item = {.type = SCHEMA_TABLE, .fields =
  *| @option read_only boolean = false -- prevents the node from writing to it
  *| @option from string -- for a named volume: a one-shot service in `after`. The volume begins as a copy of that
  *|   service's volume with the same name
- *| @option content string -- for the type `"text"`: the content of a read-only file */
+ *| @option content string -- for the type `"text"`: the content of a read-only file
+ *| @option ephemeral boolean = false -- for a volume of [a pod](applications.md#pods): it is lost when the pod is
+ *|   deleted, like an `emptyDir`
+ *| @option subpath string -- for a volume of a pod: the file or directory in it that is mounted. A missing directory is
+ *|   created */
 static const char *const mount_types[] = {
     [MOUNT_VOLUME] = "volume", [MOUNT_BIND] = "bind", [MOUNT_TMPFS] = "tmpfs", [MOUNT_TEXT] = "text", NULL};
 static const struct schema_field mount_fields[] = {
@@ -101,9 +105,36 @@ static const struct schema_field mount_fields[] = {
     {"read_only", SCHEMA_BOOLEAN, SCHEMA_AT(struct container_mount, read_only)},
     {"from", SCHEMA_STRING, SCHEMA_AT(struct container_mount, from)},
     {"content", SCHEMA_STRING, SCHEMA_AT(struct container_mount, content)},
+    {"ephemeral", SCHEMA_BOOLEAN, SCHEMA_AT(struct container_mount, ephemeral)},
+    {"subpath", SCHEMA_STRING, SCHEMA_AT(struct container_mount, subpath)},
     {NULL},
 };
 static const struct schema_field mount_item = {.type = SCHEMA_TABLE, .fields = mount_fields};
+
+/*| @type InitContainer
+ *| A container that must complete before the main container of [a pod](applications.md#pods) starts.
+ *| @option name string = required -- its name in messages
+ *| @option image string = required -- its image, named like that of a service
+ *| @option argv Words -- the program and its arguments
+ *| @option args Words = the image's Cmd -- the arguments of the image's entry point, instead of `argv`
+ *| @option env Texts -- additional environment variables
+ *| @option user string|integer = the image's User, or root -- `USER` or `USER:GROUP`
+ *| @option groups Words -- supplementary groups
+ *| @option directory string = the image's WorkingDir -- the working directory
+ *| @option mounts Mount[] -- its own mounts. The containers of a pod share the volumes that have the same name */
+static const struct schema_field init_fields[] = {
+    {"name", SCHEMA_STRING, SCHEMA_AT(struct result, name), .required = true},
+    {"image", SCHEMA_STRING, SCHEMA_AT(struct result, image), .required = true},
+    {"argv", SCHEMA_LIST, ARGV},
+    {"args", SCHEMA_LIST, ARGS},
+    {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
+    {"user", SCHEMA_TEXT, SCHEMA_AT(struct result, user)},
+    {"groups", SCHEMA_LIST, SCHEMA_ITEMS(struct result, groups), .item = &word_item},
+    {"directory", SCHEMA_STRING, SCHEMA_AT(struct result, directory)},
+    {"mounts", SCHEMA_LIST, ITEMS(mounts), .item = &mount_item, .high = CONTAINER_MOUNTS_MAX},
+    {NULL},
+};
+static const struct schema_field init_item = {.type = SCHEMA_TABLE, .fields = init_fields};
 
 /*| @type ContainerOptions
  *| How a node's program runs. Only `args` and `mounts` need an image.
@@ -136,6 +167,7 @@ static const struct schema_field mount_item = {.type = SCHEMA_TABLE, .fields = m
  *|   overwritten, so a node's own changes survive a restart
  *| @option programs NodeProgram[] -- up to 8 [programs](target-file.md#several-programs), instead of `argv` and `env`
  *| @option user string|integer = the image's User, or root -- `USER` or `USER:GROUP`, each a name or a number
+ *| @option init InitContainer[] -- the init containers of a pod, in their order
  *| @options ContainerOptions */
 static const struct schema_field node_fields[] = {
     {"argv", SCHEMA_LIST, ARGV},
@@ -143,6 +175,7 @@ static const struct schema_field node_fields[] = {
     {"env", SCHEMA_MAP, ITEMS(env), .item = &text_item},
     {"files", SCHEMA_MAP, ITEMS(files), .item = &text_item},
     {"programs", SCHEMA_LIST, ITEMS(programs), .item = &program_item, .low = 1, .high = THIRD_PARTY_PROGRAMS_MAX},
+    {"init", SCHEMA_LIST, ITEMS(init), .item = &init_item},
     {"directory", SCHEMA_STRING, SCHEMA_AT(struct result, directory)},
     {"user", SCHEMA_TEXT, SCHEMA_AT(struct result, user)},
     {"stop_signal", SCHEMA_TEXT, SCHEMA_AT(struct result, stop_signal)},
@@ -265,7 +298,7 @@ static void take_entry_point(const struct schema_reader *r, const struct result 
 }
 
 static void take_program(const struct schema_reader *r, const struct result *from, struct third_party_command *out) {
-    const struct container_image *image = state_of(r->L)->cluster->image;
+    const struct container_image *image = out->image;
     if (image && from->argv && from->args) schema_fail(r, "args", "give either argv, or args for the entry point");
     out->argv = from->argv;
     if (image && !from->argv) take_entry_point(r, from, image, out);
@@ -285,7 +318,7 @@ static void take_programs(const struct schema_reader *r, const struct result *fr
         for (size_t other = 0; other < i; other++)
             if (strcmp(from->programs[other].name, name) == 0)
                 schema_fail(r, NULL, "two programs have the name '%s'", name);
-        out->programs[i] = (struct third_party_command){0};
+        out->programs[i] = (struct third_party_command){.image = out->image};
         take_program(r, &from->programs[i], &out->programs[i]);
     }
     out->programs_count = from->programs_count;
@@ -303,6 +336,14 @@ static void check_volume_origin(const struct schema_reader *r, const struct cont
     if (m->type != MOUNT_VOLUME || !m->source || !job || !job->once)
         schema_fail(r, "mounts", "mounts: `from` at %s needs a named volume, and a service with once = true",
                     m->target);
+}
+
+static void check_pod_volume(const struct schema_reader *r, const struct container_mount *m, bool is_pod) {
+    if (!is_pod || m->type != MOUNT_VOLUME || m->from)
+        schema_fail(r, "mounts", "mounts: at %s, ephemeral and subpath need a volume of a pod, without `from`",
+                    m->target);
+    if (m->subpath && fnmatch("@(/*|?(*/)..?(/*))", m->subpath, FNM_EXTMATCH) == 0)
+        schema_fail(r, "mounts", "mounts: the subpath '%s' must be a relative path without '..'", m->subpath);
 }
 
 static void check_mount(const struct schema_reader *r, struct container_mount *m) {
@@ -326,11 +367,12 @@ static void check_mount(const struct schema_reader *r, struct container_mount *m
         m->source = keep_text(r, xformat("%s/%s", state_of(r->L)->target->folder, m->source));
 }
 
-static void check_mounts(const struct schema_reader *r, const struct result *from) {
+static void check_mounts(const struct schema_reader *r, const struct result *from, bool is_pod) {
     if (from->mounts_count && !state_of(r->L)->cluster->image)
         schema_fail(r, "mounts", "mounts need an image; without one, keep the data in node.folder");
     for (size_t i = 0; i < from->mounts_count; i++) {
         check_mount(r, &from->mounts[i]);
+        if (from->mounts[i].ephemeral || from->mounts[i].subpath) check_pod_volume(r, &from->mounts[i], is_pod);
         for (size_t other = 0; other < i; other++)
             if (strcmp(from->mounts[other].target, from->mounts[i].target) == 0)
                 schema_fail(r, "mounts", "mounts: two have the target %s", from->mounts[i].target);
@@ -355,14 +397,39 @@ static void take_surroundings(const struct schema_reader *r, const struct result
                               struct third_party_command *out) {
     const struct third_party_cluster *c = state_of(r->L)->cluster;
     const char *signal = from->stop_signal ? from->stop_signal
-                         : c->image        ? json_text_at(c->image->config, "StopSignal")
+                         : out->image      ? json_text_at(out->image->config, "StopSignal")
                                            : "";
     out->stop_signal = *signal ? parse_signal(r, signal) : SIGTERM;
     out->container =
         (struct container_options){from->user, from->mounts, from->mounts_count, from->stdin_open, from->groups};
+    if (out->image && third_party_pod(state_of(r->L)->target, node)) out->directory = out->image->directory;
     if (!from->directory) return;
-    const char *base = c->image ? c->image->directory : c->nodes[node].folder;
+    const char *base = out->image ? out->image->directory : c->nodes[node].folder;
     out->directory = *from->directory == '/' ? from->directory : keep_text(r, xformat("%s/%s", base, from->directory));
+}
+
+static const struct container_image *load_image(const struct third_party_target *t, const char *name, struct error *e) {
+    char *path = *name != '/' && image_is_path(t->folder, name) ? xformat("%s/%s", t->folder, name) : xstrdup(name);
+    const struct container_image *image = image_get(path, e);
+    free(path);
+    return image;
+}
+
+static void take_init_containers(const struct schema_reader *r, const struct result *from, uint32_t node,
+                                 struct third_party_command *out) {
+    out->init = arena_alloc(r->memory, from->init_count * sizeof *out->init);
+    for (const struct result *given = from->init; given < from->init + from->init_count; given++) {
+        struct error why;
+        struct schema_reader own = *r;
+        struct third_party_command *one = &out->init[out->init_count++];
+        own.what = keep_text(r, xformat("%s: the init container %s", r->what, given->name));
+        *one = (struct third_party_command){.image = load_image(state_of(r->L)->target, given->image, &why)};
+        if (!*given->name) schema_fail(r, "init", "init: the name of a container cannot be empty");
+        if (!one->image) schema_fail(&own, "init", "%s", why.text);
+        take_program(&own, given, one);
+        check_mounts(&own, given, true);
+        take_surroundings(&own, given, node, one);
+    }
 }
 
 struct command_query {
@@ -378,11 +445,16 @@ static int read_command(lua_State *L) {
     struct result result = {0};
     r.tolerant = true; /* released versions accepted unknown fields */
     schema_read(&r, node_fields, &result);
+    bool is_pod = third_party_pod(state_of(L)->target, q->node);
+    if (result.init_count && !is_pod) schema_fail(&r, "init", "init containers need a service with the field `pod`");
+    if (result.programs && is_pod) schema_fail(&r, "programs", "a pod has one program; remove `programs`");
+    q->out->image = state_of(L)->cluster->image;
     if (result.programs)
         take_programs(&r, &result, q->out);
     else
         take_program(&r, &result, q->out);
-    check_mounts(&r, &result);
+    check_mounts(&r, &result, is_pod);
+    if (result.init_count && q->out->image) take_init_containers(&r, &result, q->node, q->out);
     take_surroundings(&r, &result, q->node, q->out);
     for (size_t i = 0; i < result.programs_count; i++) take_surroundings(&r, &result, q->node, &q->out->programs[i]);
     if (q->writes_files) write_missing_files(&r, &result, q->node);
@@ -413,8 +485,9 @@ void third_party_command_free(struct third_party_command *c) {
     *c = (struct third_party_command){0};
 }
 
-/* Makes up a cluster, and gets the commands of its nodes. Errors are left to the runs. Returns the settings of `c`. */
-static char **imagine_cluster(const struct third_party_target *t, const char *spec, uint32_t size,
+/* Makes up a cluster, and gets the commands of its nodes with `read`. Errors are left to the runs. Returns the settings
+ * of `c`. */
+static char **imagine_cluster(const struct third_party_target *t, const char *spec, uint32_t size, lua_CFunction read,
                               struct third_party_cluster *c, struct third_party_command nodes[NODES_MAX]) {
     struct error ignored;
     struct state s = {0};
@@ -428,10 +501,35 @@ static char **imagine_cluster(const struct third_party_target *t, const char *sp
     s.io_refusal = NO_IO_WHILE_PREPARING;
     for (uint32_t i = 0; i < size; i++) {
         state_begin(&s, state_now(&s) + THIRD_PARTY_LOAD_NS);
-        state_protect(&s, read_command, &(struct command_query){"node", i, &nodes[i]}, NULL);
+        state_protect(&s, read, &(struct command_query){"node", i, &nodes[i]}, NULL);
     }
     state_close(&s);
     return settings;
+}
+
+/* Gives each init container only the name of its image, as its `name`. */
+static int read_init_images(lua_State *L) {
+    const struct command_query *q = lua_touserdata(L, 1);
+    if (!third_party_pod(state_of(L)->target, q->node)) return 0;
+    struct schema_reader r = call_for_node(L, q->function, q->node, &q->out->memory);
+    struct result result = {0};
+    r.tolerant = true;
+    schema_read(&r, node_fields, &result);
+    q->out->init = arena_alloc(r.memory, result.init_count * sizeof *q->out->init);
+    for (size_t i = 0; i < result.init_count; i++)
+        q->out->init[q->out->init_count++] = (struct third_party_command){.name = result.init[i].image};
+    return 0;
+}
+
+int third_party_load_init_images(const struct third_party_target *t, const char *spec, struct error *e) {
+    struct third_party_cluster c;
+    struct third_party_command nodes[NODES_MAX] = {0};
+    uint32_t size = services_size(&t->services);
+    bool failed = false;
+    third_party_settings_free(imagine_cluster(t, spec, size, read_init_images, &c, nodes));
+    for (uint32_t i = 0; i < size; third_party_command_free(&nodes[i++]))
+        for (size_t n = 0; n < nodes[i].init_count && !failed; n++) failed = !load_image(t, nodes[i].init[n].name, e);
+    return failed ? -1 : 0;
 }
 
 bool third_party_outline(const struct third_party_target *t, const char *spec, uint32_t size,
@@ -441,7 +539,7 @@ bool third_party_outline(const struct third_party_target *t, const char *spec, u
     struct third_party_command nodes[NODES_MAX] = {0};
     struct error unused;
     if (third_party_check_size(t, size, &unused) || third_party_divide(t, size, &parts, &unused)) return false;
-    third_party_settings_free(imagine_cluster(t, spec, size, &c, nodes));
+    third_party_settings_free(imagine_cluster(t, spec, size, read_command, &c, nodes));
     for (uint32_t i = 0; i < size; third_party_command_free(&nodes[i++])) {
         out[i] = (struct third_party_outline){.programs_count = nodes[i].programs_count};
         snprintf(out[i].kind, sizeof out[i].kind, "%s", parts.count ? service_of_node(&parts, i)->name : "");
@@ -456,7 +554,7 @@ void third_party_each_command(const struct third_party_target *t, const char *sp
     struct third_party_cluster c;
     struct third_party_command nodes[NODES_MAX] = {0};
     struct third_party_preparation prepared[NODES_MAX] = {0};
-    char **settings = imagine_cluster(t, spec, size, &c, nodes);
+    char **settings = imagine_cluster(t, spec, size, read_command, &c, nodes);
     if (third_party_has(t, "prepare"))
         third_party_preparations(t, &c, first_nodes(size), prepared, &(struct error){""});
     for (uint32_t i = 0; i < size; i++) {

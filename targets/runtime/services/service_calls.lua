@@ -110,6 +110,17 @@ end or nil
 local extra = { start_limit = 0, recovery = 0 }
 for _, service in ipairs(services) do extra.recovery = math.max(extra.recovery, service.given.stop_grace or 0) end
 
+-- Pods state no dependencies, so each may have to wait for all the others.
+for _, service in ipairs(services) do
+  if service.given.pod then
+    local pod = core.shipped("runtime/services/pods", _G)(service)
+    service.run_pod_action = pod.run_action
+    for field, default in pairs(DEFAULTS) do
+      extra[field] = extra[field] + pod.extra_time(field, tonumber(service.file[field]) or default)
+    end
+  end
+end
+
 -- A service can start or recover only after its dependencies, so the times add up along the longest chain.
 for field, default in pairs(DEFAULTS) do
   local totals = {}

@@ -13,6 +13,7 @@
 #define FIELDS_MAX 128
 #define COUNT_OF(array) (sizeof array / sizeof *array)
 #define HEALTH_TIMEOUT_NS (10 * NS_PER_S)
+#define POD_GRACE_NS (30 * NS_PER_S) /* as in Kubernetes; pods.lua has it, too */
 #define LEADER_TIMEOUT_NS (3 * NS_PER_S)
 
 /* These fields are about a whole cluster, so a service cannot have them, and does not take them from its target. */
@@ -208,7 +209,8 @@ static const struct schema_field service_fields[] = {
     /*| @field Service.stop_grace seconds
      *| How long a node may take to [shut down](applications.md#exits-and-restarts) after its stop signal.
      *|
-     *| When a fault ends, harrow lets the node finish its shutdown for up to this time before it restarts the node. */
+     *| When a fault ends, harrow lets the node finish its shutdown for up to this time before it restarts the node.
+     *| For a pod, the default is 30 s. */
     {"stop_grace", SCHEMA_SECONDS, AT(service.stop_grace_ns), .low = 0.001, .high = 3600},
     /*| @field Service.restart "no"|"on-failure"|"always"
      *| The restart policy, which tells harrow [whether an exit is a failure](applications.md#exits-and-restarts).
@@ -226,6 +228,9 @@ static const struct schema_field service_fields[] = {
      *| the same way before the run begins, and waits for no other service, harrow reports a wrong set-up and keeps
      *| the logs.
      *|
+     *| The container of a pod backs off as under Kubernetes: it restarts at once, and then after 10 s. The delay doubles
+     *| up to 5 minutes, until the container has run for 10 minutes.
+     *|
      *| A service that exits with status 0 may be a finished job, such as a migration. harrow therefore leaves it
      *| stopped if it has no `ready` field and its `restart` is `"no"` or `"on-failure"`. If the service exits with
      *| status 0 after a restart, harrow cannot tell a finished job from a server that gave up, and the verdict is
@@ -239,6 +244,9 @@ static const struct schema_field service_fields[] = {
      *| [How to find the leader](applications.md#leaders-among-services): a command that succeeds only there, or a
      *| function that returns its number within the service. */
     {"leader", SCHEMA_ANY, .read = read_leader},
+    /*| @field Service.pod Pod
+     *| Makes the nodes [behave like Kubernetes pods](applications.md#pods). The service needs an `image`. */
+    {"pod", SCHEMA_ANY, AT(service.pod), .read = pod_read},
     /*| @field Service.hostname string = the name of the node [target-files/service-names]
      *| The host name that the node's programs see. Other nodes can resolve it, too. */
     {"hostname", SCHEMA_STRING, AT(service.hostname)},
@@ -536,6 +544,7 @@ static void read_service(lua_State *L, struct third_party_target *t, uint32_t in
     add_log_patterns(&r, s, &own->logs, &t->logs);
     add_known_causes(&r, s, &own->known, &t->known);
 
+    if (given.service.pod.given && !given.service.stop_grace_ns) given.service.stop_grace_ns = POD_GRACE_NS;
     given.service.file = own;
     given.service.awaits = number_at(L, item, "awaits");
     given.service.has_ready = number_at(L, item, "has_ready");
@@ -593,6 +602,13 @@ uint8_t peer_numbered(const struct services *all, uint32_t size, uint32_t node, 
     uint32_t peers = s ? s->nodes : first_nodes(size);
     return number >= 1 && number <= __builtin_popcount(peers) ? (uint8_t)(__builtin_ctz(peers) + number - 1)
                                                               : NODE_NONE;
+}
+
+void services_push_item(lua_State *L, uint32_t node) {
+    const struct services *all = &state_of(L)->target->services;
+    lua_getfield(L, LUA_REGISTRYINDEX, LIST_KEY);
+    lua_rawgeti(L, -1, service_of_node(all, node) - all->list + 1);
+    lua_remove(L, -2);
 }
 
 void push_node_number(lua_State *L, int at) {

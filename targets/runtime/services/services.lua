@@ -101,6 +101,7 @@ local function node_function(given, inner, image)
         result[key] = field == "command" and resolve_paths(cluster, given.command, image) or given[field]
       end
     end
+    if given.suite and given.pod then result.args = nil end
     if given.user ~= nil and type(given.user) ~= "boolean" then result.user = given.user end
     return result
   end
@@ -160,7 +161,8 @@ local function as_suite(name, given)
   local fields, tests = copy(given, true), given.suite == true and {} or copy(given.suite)
   tests.commands = { { command = given.command } }
   fields.tests, fields.command, fields.faults, fields.serves = tests, { "sleep", "2147483647" }, false, false
-  fields.restart = nil
+  fields.restart = given.pod and given.restart == "on-failure" and given.restart or nil -- for its init containers
+  fields.pod = given.pod and {} -- its probes are not meant for `sleep`
   return fields
 end
 
@@ -171,11 +173,13 @@ local function describe(name, given)
     core.fail(name, "settings are the values for its `target`; declare your own settings at the top of the file",
       "settings")
   end
+  if given.pod and given.node then own.prepare, own.user = nil, nil end -- they belong to the target's own `node`
   local settings = given.target and declare_settings(name, own.settings or {}, given.settings or {})
   for field, value in pairs(copy(given, true)) do
     if not core.service_fields[field] then own[field] = value end
   end
   if not (own.node or given.command or own.image) then core.fail(name, "it needs a command, an image or a target") end
+  if given.pod and not own.image then core.fail(name, "a pod needs an image", "pod") end
   if given.once and given.restart == "always" then core.fail(name, "with once, restart cannot be \"always\"") end
 
   if type(given.leader) ~= "table" then
@@ -193,7 +197,8 @@ local function describe(name, given)
   if own.uses_names == nil and not given.target then own.uses_names = file.uses_names end
   own.may_exit = own.may_exit or given.restart == "always" or given.restart == "on-failure"
   return { name = name, given = given, target = target, file = own, settings = settings,
-    count = math.tointeger(given.count) or 1, shipped = type(given.target) == "string", has_ready = ready ~= nil,
+    count = math.tointeger(given.count) or 1, shipped = type(given.target) == "string",
+    has_ready = (ready or given.pod and (given.pod.readiness or given.pod.startup)) ~= nil,
     is_suite = given.suite and true or false }
 end
 

@@ -5,7 +5,8 @@
  *   states.c          collects what the nodes report about their logs
  *   test_commands/    runs the workload `tests`
  *   upkeep.c          runs the tasks of `upkeep`
- * The pool of calls has a slot for each client, then one for each node's changes, and then those of the tasks. */
+ * The pool of calls has a slot for each client, then one for each node's changes or two for each pod's actions, and
+ * then those of the tasks. */
 #pragma once
 
 #include "harness/worlds/cluster/internal.h"

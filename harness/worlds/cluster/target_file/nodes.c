@@ -9,6 +9,8 @@
 _Static_assert(THIRD_PARTY_PROGRAMS_MAX < PROGRAMS_MAX && THIRD_PARTY_NAME_MAX <= PROGRAM_NAME_MAX,
                "programs must fit");
 
+#define POD_SLOTS 2u /* for its readiness probe, and for its other actions, which never overlap */
+
 static void submit_call(struct cluster *c, uint32_t client, uint64_t token, const struct third_party_call *what) {
     c->host->ops->enter(c->host, regions_client_endpoint(&c->config.regions, c->config.nodes, client));
     third_party_submit(nodes_of(c)->pool, client, token, what);
@@ -17,6 +19,19 @@ static void submit_call(struct cluster *c, uint32_t client, uint64_t token, cons
 
 static struct third_party_route abandon_call(struct cluster *c, uint32_t client) {
     return third_party_abandon(nodes_of(c)->pool, client);
+}
+
+static void start_pod_action(struct cluster *c, uint8_t node, enum pod_action action, uint64_t timeout_ns) {
+    struct third_party_call call = {pod_action_names[action], "", .node = node, .timeout_ns = timeout_ns,
+                                    .is_pod_action = true};
+    c->host->ops->enter(c->host, OBSERVER_ENDPOINT);
+    third_party_submit(nodes_of(c)->pool, c->config.clients + POD_SLOTS * node + (action == POD_READINESS), action,
+                       &call);
+    c->host->ops->enter(c->host, (uint8_t)c->config.nodes);
+}
+
+static void cancel_pod_actions(struct cluster *c, uint8_t node) {
+    for (uint32_t i = 0; i < POD_SLOTS; i++) abandon_call(c, c->config.clients + POD_SLOTS * node + i);
 }
 
 static int open_host(struct cluster *c, host_maker *make_host, struct error *e) {
@@ -43,7 +58,8 @@ static int open_nodes(struct cluster *c, struct error *e) {
         f->members = target_file_members_new();
         c->world.membership = &cluster_membership_ops;
     }
-    upkeep_open(c, c->config.clients + (f->members ? c->config.nodes : 0));
+    uint32_t slots_per_node = f->members ? 1 : third_party_has_pods(f->file) ? POD_SLOTS : 0;
+    upkeep_open(c, c->config.clients + slots_per_node * c->config.nodes);
     uint32_t slots = f->upkeep.first_slot + (target_task(t, 0) ? TASKS_MAX : 0);
     if (!(f->pool = third_party_pool_new(f->file, &h->layout, slots, e))) return -1;
     cluster_clients_open(c);
@@ -96,9 +112,8 @@ struct host_program program_of_command(const struct third_party_command *command
 }
 
 static struct host_program program_of(struct cluster *c, uint8_t node, const struct third_party_command *command) {
-    const struct container_image *image = NULL;
-    target_image(node_service(c, node), &image, &(struct error){""}); /* node_command has loaded it */
-    struct host_program p = program_of_command(command, c->host->layout.nodes[node].folder, image);
+    struct host_program p = program_of_command(command, c->host->layout.nodes[node].folder, command->image);
+    p.container.pod_number = c->node[node].pod.number;
     if (c->target->services.count) p.command_env = p.env;
     return p;
 }
@@ -132,6 +147,10 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
         (program && strcmp(command->programs[program - 1].name, c->node[node].program[program].name) != 0))
         return error_set(e, "node() must return the same programs at each start");
     if (program) command = &command->programs[program - 1];
+    struct pod *pod = &c->node[node].pod;
+    bool is_init = pod->init_done < command->init_count;
+    if (is_init) command = &command->init[pod->init_done];
+    snprintf(pod->init_name, sizeof pod->init_name, "%s", is_init ? command->name : "");
     struct host_program p = program_of(c, node, command);
     const char **env = inside_follow(c, node, program, p.env);
     states_on_start(c, node);
@@ -140,7 +159,12 @@ static int spawn_program(struct cluster *c, uint8_t node, uint8_t program, const
     c->node[node].program[program].stop_signal = command->stop_signal;
     int failed = c->host->files->spawn(c->host, node, p, e);
     free(env);
-    if (failed) return -1;
+    if (failed && is_init) {
+        struct error why = *e;
+        error_set(e, "the init container %s: %s", pod->init_name, why.text);
+    }
+    if (failed || is_init) return failed;
+    if (pod->number) probes_begin(c, node);
     if (world_identity(&c->world, node) != node) poll_twin(c, node);
     third_party_node_started(nodes_of(c)->pool, node);
     if (command->has_ready) third_party_await_program(nodes_of(c)->pool, node, program);
@@ -195,7 +219,9 @@ static struct node_report report_node(const struct cluster *c, uint8_t node) {
                                  .applied_index = s.applied_index,
                                  .last_index = s.last_index,
                                  .seen = observation_of(c, node, &s)};
-    return (struct node_report){status, s.served, s.error, s.mistake, s.starting};
+    struct node_report report = {status, s.served, s.error, s.mistake, s.starting};
+    pod_amend_report(c, node, &report);
+    return report;
 }
 
 static uint8_t current_leader(const struct cluster *c) {
@@ -223,6 +249,9 @@ static void on_call_done(void *cluster, uint32_t slot, uint64_t token, enum thir
         cluster_clients_on_done(c, slot, token, status, result, reason, kind, route);
     else if (slot >= nodes_of(c)->upkeep.first_slot)
         upkeep_on_done(c, slot, status, reason, kind);
+    else if (!nodes_of(c)->members)
+        pod_on_action_done(c, (uint8_t)((slot - c->config.clients) / POD_SLOTS), (enum pod_action)token,
+                           status == THIRD_PARTY_OK ? NULL : reason);
     else
         target_file_members_on_done(c, (uint8_t)(slot - c->config.clients), status, reason, kind);
 }
@@ -276,4 +305,6 @@ const struct driver target_file_driver = {.open_host = open_host,
                                           .on_tests_timer = tests_on_timer,
                                           .finish_tests = tests_finish,
                                           .announce_fault = tests_announce_fault,
+                                          .start_pod_action = start_pod_action,
+                                          .cancel_pod_actions = cancel_pod_actions,
                                           .restores_by_command = true};

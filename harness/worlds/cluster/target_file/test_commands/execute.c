@@ -140,7 +140,7 @@ static void record_end(struct cluster *c, struct test_slot *slot, enum test_end 
 }
 
 static bool runs_wholly(struct cluster *c, uint8_t node) {
-    return node_still_runs(c, node) == c->node[node].programs;
+    return node_still_runs(c, node) == c->node[node].programs && !*c->node[node].pod.init_name;
 }
 
 /* Returns NODE_NONE if none of the nodes can run a command now. In real time, harrow itself would wait for a
