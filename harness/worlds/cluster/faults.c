@@ -98,10 +98,7 @@ static int begin_kill_fault(void *cluster, const struct fault_spec *spec, uint32
         if (node_still_runs(c, (uint8_t)node) & programs_named(&c->node[node], spec->program)) running |= 1u << node;
     *reached |= running;
     EACH_PLACE(node, spec->kill.wipe ? spec->nodes : 0) c->node[node].must_erase = true;
-    EACH_PLACE(node, spec->nodes) { /* after a reboot, the kubelet runs the init containers again */
-        c->node[node].pod.is_deleted |= spec->kill.deletes || spec->kill.wipe;
-        if (spec->kind == FAULT_POWER) c->node[node].pod.init_done = 0;
-    }
+    EACH_PLACE(node, spec->nodes) pod_on_kill_fault(c, (uint8_t)node, spec);
     EACH_PLACE(node, running) host_disk(c->host, (uint8_t)node, (struct disk_request){DISK_INSPECT}, NULL);
     if (spec->kind == FAULT_POWER) return lose_power(c, spec, running, reached, e);
     if (!spec->kill.grace_ns && !spec->program[0]) nodes_kill(c, running, ALL_PROGRAMS);

@@ -115,6 +115,7 @@ struct program_state {
 struct pod {
     uint32_t number;    /* as in struct container_options; 0 until it is first created */
     bool is_deleted;    /* its next start creates a new pod */
+    bool is_returning;  /* a fault has stopped it gracefully, and the node has not been ready since */
     size_t init_done;   /* how many init containers have completed */
     char init_name[64]; /* of the init container that was started last; "" once the main container has started */
     bool has_started, is_ready, was_ready; /* by the probes of the main container that runs now */
@@ -279,7 +280,8 @@ static inline const struct pod_options *pod_options_of(const struct cluster *c, 
 bool pod_is_ready(const struct cluster *c, uint8_t node);      /* by its probes alone, and it is not stopping */
 uint8_t pod_awaited_by(const struct cluster *c, uint8_t node); /* whose turn comes before its creation, or NODE_NONE */
 void pod_before_start(struct cluster *c, uint8_t node);        /* creates the pod, unless it exists */
-void pod_on_stopped(struct cluster *c, uint8_t node);          /* one of its containers has ended */
+void pod_on_kill_fault(struct cluster *c, uint8_t node, const struct fault_spec *spec);
+void pod_on_stopped(struct cluster *c, uint8_t node);                        /* one of its containers has ended */
 bool pod_begin_pre_stop(struct cluster *c, uint8_t node, uint64_t grace_ns); /* returns false if it has none */
 void pod_on_action_done(struct cluster *c, uint8_t node, enum pod_action action, const char *failure); /* or NULL */
 void pod_amend_report(const struct cluster *c, uint8_t node, struct node_report *r);

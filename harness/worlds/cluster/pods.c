@@ -33,13 +33,20 @@ uint8_t pod_awaited_by(const struct cluster *c, uint8_t node) {
 void pod_before_start(struct cluster *c, uint8_t node) {
     struct pod *pod = &c->node[node].pod;
     if (!pod_options_of(c, node) || exists(pod)) return;
-    *pod = (struct pod){.number = pod->number + 1};
+    *pod = (struct pod){.number = pod->number + 1, .is_returning = pod->is_returning};
     if (pod->number == 1) return;
 
     log_node_event(c, node, "was deleted, and starts as a new pod");
     c->node[node].program[0].backoff_ns = 0;
     const struct host_names *names = c->host->dynamic_names;
     if (names && names->table.current[node]) node_move(c, node, &(struct fault_spec){.kind = FAULT_KILL});
+}
+
+void pod_on_kill_fault(struct cluster *c, uint8_t node, const struct fault_spec *spec) {
+    struct pod *pod = &c->node[node].pod;
+    pod->is_deleted |= spec->kill.deletes || spec->kill.wipe;
+    pod->is_returning |= pod->number && spec->kill.grace_ns;
+    if (spec->kind == FAULT_POWER) pod->init_done = 0; /* after a reboot, the kubelet runs them again */
 }
 
 static void cancel_actions(struct cluster *c, uint8_t node) {
@@ -60,6 +67,7 @@ bool pod_begin_pre_stop(struct cluster *c, uint8_t node, uint64_t grace_ns) {
     const struct pod_options *options = pod_options_of(c, node);
     if (!options) return false;
     cancel_actions(c, node);
+    addresses_update_names(c); /* it is no longer ready */
     if (!options->actions[POD_PRE_STOP].given || !runs_main_container(c, node)) return false;
     c->node[node].program[0].kill_due_ns = UINT64_MAX; /* until the signal is sent */
     c->node[node].pod.grace_end_ns = host_now_ns(c) + grace_ns;
@@ -71,6 +79,7 @@ void pod_on_action_done(struct cluster *c, uint8_t node, enum pod_action action,
     if (!node_still_runs(c, node)) return;
     if (action != POD_PRE_STOP) {
         probes_on_result(c, node, action, failure);
+        addresses_update_names(c); /* its readiness may have changed */
         return;
     }
 
@@ -101,6 +110,7 @@ void pod_amend_report(const struct cluster *c, uint8_t node, struct node_report 
     bool is_ready = pod_is_ready(c, node);
     r->is_awaited = !r->status.up && !n->completed;
     r->status.up = is_ready && !service_of_node(&c->target->services, node)->once;
+    r->status.recovering = n->pod.is_returning && !n->completed;
     r->has_served &= n->pod.was_ready;
 
     const struct probe_state *liveness = &n->pod.probe[POD_LIVENESS];
