@@ -26,7 +26,8 @@ struct address_table {
     uint8_t previous[NODES_MAX];          /* before its latest move */
     uint8_t listed[NODES_MAX];            /* to which its names lead */
     uint32_t assigned;                    /* counts the turns of the addresses for moves */
-    uint32_t running;                     /* mask of the nodes */
+    _Atomic uint32_t running;             /* mask of the nodes */
+    _Atomic uint32_t ready;               /* the part of them that gets traffic; only kept if there are routes */
 };
 
 struct host_names {
@@ -43,6 +44,7 @@ struct host_names {
         uint8_t node;
     } published[PUBLISHED_PORTS_MAX];
     struct address_table table;
+    const struct routes *routes; /* borrowed; NULL without that field, and so on another machine; see routes.h */
 };
 
 static inline bool host_names_are_dynamic(const struct host_names *names) {

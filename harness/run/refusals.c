@@ -16,6 +16,7 @@ uint32_t run_certain_needs(const struct run_options *o, const struct scenario *s
     if (scenario_needs_program(s)) needs |= CAPABILITY_MAELSTROM;
     if (w->tests.enabled) needs |= CAPABILITY_TEST_COMMANDS;
     if (w->early_faults) needs |= CAPABILITY_EARLY_FAULTS;
+    if (s->target->names && s->target->names->routes) needs |= CAPABILITY_ROUTES;
     return needs;
 }
 

@@ -100,6 +100,7 @@ const struct capability capabilities[] = {
     {CAPABILITY_MAELSTROM, "a node program", "maelstrom", ANYWHERE, lacks_maelstrom},
     {CAPABILITY_ORDER, "ranges, revisions or leases", NULL, ANYWHERE, lacks_order},
     {CAPABILITY_TEST_COMMANDS, "test commands", NULL, KERNEL | LOCAL, lacks_file},
+    {CAPABILITY_ROUTES, "the `routes` of its target", NULL, KERNEL | LOCAL},
     {CAPABILITY_EARLY_FAULTS, "faults before the nodes are ready", NULL, ANYWHERE, lacks_early_faults},
     {1u << FAULT_LINK, "link faults", NULL, ANYWHERE},
     {1u << FAULT_KILL, "kills", NULL, ANYWHERE},

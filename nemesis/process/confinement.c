@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <linux/filter.h>
+#include <linux/magic.h>
 #include <linux/openat2.h>
 #include <linux/seccomp.h>
 #include <sched.h>
@@ -16,6 +17,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -41,7 +43,7 @@ struct guard_request {
 };
 
 struct confinement {
-    char *host_name, *hosts;
+    char *host_name, *hosts, *resolver_options;
     bool needs_dns;
     const struct confinement_view *view;
     int network;
@@ -126,7 +128,9 @@ static int start_guard(struct confinement *c, struct setup_result *r) {
     c->channel = channel[0];
     c->guard = (pid_t)syscall(SYS_clone, NAMESPACE_FLAGS | SIGCHLD, NULL, NULL, NULL, NULL);
     if (c->guard == 0)
-        guard_run(&(struct confinement_options){c->host_name, c->hosts, c->network, c->view, c->needs_dns}, channel[1]);
+        guard_run(&(struct confinement_options){c->host_name, c->hosts, c->network, c->view, c->needs_dns,
+                                                c->resolver_options},
+                  channel[1]);
     if (c->guard > 0) errno = ESRCH; /* the default error, used if the guard dies without a report */
     record_failure(r, "their namespaces");
     close(channel[1]);
@@ -194,6 +198,7 @@ struct confinement *confinement_new(const struct confinement_options *o, struct 
     struct confinement *c = xmalloc(sizeof *c);
     *c = (struct confinement){.host_name = xstrdup(o->host_name), .hosts = xstrdup(o->hosts), .network = o->network};
     c->needs_dns = o->needs_dns;
+    c->resolver_options = xstrdup(o->resolver_options ? o->resolver_options : "");
     pthread_mutex_init(&c->lock, NULL);
     if (boot(c, e) == 0) return c;
     confinement_free(c);
@@ -213,11 +218,30 @@ uint32_t confinement_reboots(const struct confinement *c) {
     return c->reboots;
 }
 
+/* Writes to the guard's file in memory. That is no longer mounted if somebody has replaced the machine's own file. */
+int confinement_set_hosts(struct confinement *c, const char *hosts, struct error *e) {
+    free(c->hosts);
+    c->hosts = xstrdup(hosts);
+
+    struct open_how how = {.flags = O_WRONLY | O_NONBLOCK | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT};
+    int fd;
+    do fd = (int)syscall(SYS_openat2, c->handles[ROOT], "/etc/hosts", &how, sizeof how);
+    while (fd < 0 && errno == EAGAIN);
+    if (fd < 0) return errno == ENOENT ? 0 : error_set(e, "cannot open its /etc/hosts: %s", strerror(errno));
+
+    struct statfs mounted;
+    bool is_written = fstatfs(fd, &mounted) == 0 && mounted.f_type == TMPFS_MAGIC && ftruncate(fd, 0) == 0 &&
+                      write(fd, hosts, strlen(hosts)) == (ssize_t)strlen(hosts);
+    close(fd);
+    return is_written ? 0 : error_set(e, "cannot write its /etc/hosts; does a mount cover that file?");
+}
+
 void confinement_free(struct confinement *c) {
     if (!c) return;
     shut_down(c);
     free(c->shown);
     free(c->hosts);
+    free(c->resolver_options);
     free(c->host_name);
     free(c);
 }

@@ -45,6 +45,7 @@ struct confinement_options {
     int network;       /* the network namespace whose interfaces /sys lists; borrowed; -1: the caller's */
     const struct confinement_view *view; /* or NULL; see confinement_use_view */
     bool needs_dns;                      /* /etc/resolv.conf names harrow's server even without a view */
+    const char *resolver_options;        /* further lines of that file, or NULL */
 };
 
 /* Needs root, or root of a user namespace. The guard dies with the calling thread. Programs see what the caller later
@@ -55,6 +56,7 @@ void confinement_free(struct confinement *c);
 /* Like confinement_free, but starts anew: /tmp and shared memory are empty, and process ids begin at 2. */
 int confinement_reboot(struct confinement *c, struct error *e);
 uint32_t confinement_reboots(const struct confinement *c);
+int confinement_set_hosts(struct confinement *c, const char *hosts, struct error *e); /* rewrites /etc/hosts */
 
 #define USER_NOBODY 65534u /* the id of a user and a group that every /etc/passwd has */
 /* Later programs run with this user and group id, and without capabilities unless it is 0. A user namespace gives the

@@ -19,7 +19,7 @@
 #define STAGE "/dev/shm"                       /* the guard builds mounts here, before a private folder hides them */
 #define OWN_DESCRIPTORS "/proc/thread-self/fd" /* in an image, the guard's /proc/self/fd is covered */
 #define RESOLVER_FILE "/etc/resolv.conf"
-#define RESOLVER_TEXT "nameserver 127.0.0.11\n"
+#define RESOLVER_BYTES_MAX 256 /* the options have one name of a namespace */
 
 #ifndef SYS_mount_setattr /* the number is the same on every architecture */
 #define SYS_mount_setattr 442
@@ -161,13 +161,19 @@ static int mount_memory(const char *path, struct setup_result *r) {
     return mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") ? record_failure(r, path) : 0;
 }
 
+static int replace_resolver_file(const struct confinement_options *o, const char *stage, struct setup_result *r) {
+    char text[RESOLVER_BYTES_MAX];
+    snprintf(text, sizeof text, "nameserver 127.0.0.11\n%s", o->resolver_options);
+    return replace_file(RESOLVER_FILE, stage, text, r);
+}
+
 static int set_names(const struct confinement_options *o, struct setup_result *r) {
     char line[HOST_NAME_MAX + 2];
     snprintf(line, sizeof line, "%s\n", o->host_name);
     if (sethostname(o->host_name, strlen(o->host_name))) return record_failure(r, "the host name");
     list_own_interfaces();
     /* Only services and dynamic names have a DNS server. Even without it, an unknown name fails at once. */
-    if ((o->view || o->needs_dns) && replace_file(RESOLVER_FILE, STAGE "/resolv.conf", RESOLVER_TEXT, r)) return -1;
+    if ((o->view || o->needs_dns) && replace_resolver_file(o, STAGE "/resolv.conf", r)) return -1;
     if (replace_file("/etc/hostname", STAGE "/hostname", line, r)) return -1;
     return replace_file("/etc/hosts", STAGE "/hosts", o->hosts, r);
 }
@@ -307,13 +313,13 @@ static int enter_view(const struct confinement_options *o, int hidden[COVERED_FO
 }
 
 /* With systemd-resolved and others, the file is a link into /run, which is private and empty by now. */
-static int provide_linked_resolver_file(struct setup_result *r) {
+static int provide_linked_resolver_file(const struct confinement_options *o, struct setup_result *r) {
     char target[PATH_MAX] = "";
     if (access(RESOLVER_FILE, F_OK) == 0) return 0;
     const char *in_run = readlink(RESOLVER_FILE, target, sizeof target - 1) > 0 ? strstr(target, "/run/") : NULL;
     if (in_run) make_entry(in_run, true);
     if (!in_run || access(RESOLVER_FILE, F_OK)) return record_failure(r, RESOLVER_FILE);
-    return replace_file(RESOLVER_FILE, in_run, RESOLVER_TEXT, r);
+    return replace_resolver_file(o, in_run, r);
 }
 
 int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDERS], struct setup_result *r) {
@@ -323,5 +329,5 @@ int mounts_prepare(const struct confinement_options *o, int hidden[COVERED_FOLDE
     if (o->view) return enter_view(o, hidden, r);
     hidden[ROOT_FOLDER] = -1;
     if (mount_memory(STAGE, r) || set_names(o, r) || make_private_folders(-1, hidden, r)) return -1;
-    return o->needs_dns ? provide_linked_resolver_file(r) : 0;
+    return o->needs_dns ? provide_linked_resolver_file(o, r) : 0;
 }

@@ -1,8 +1,11 @@
-/* The DNS server that Docker gives each container at 127.0.0.11. It answers over UDP from the names of the nodes, and
- * has no upstream server. Its socket is in the network namespace of one endpoint, so no fault of a link reaches it. */
+/* The DNS server that Docker gives each container at 127.0.0.11. It answers from the names of the nodes and routes, and
+ * has no upstream server. Its sockets are in the network namespace of one endpoint, so no fault of a link reaches it. */
 #pragma once
 
 #include "base/cluster/host_names.h"
+
+#define DNS_SERVER_ADDRESS 0x7f00000bu /* 127.0.0.11 */
+#define DNS_PORT 53
 
 struct dns_server {
     const struct host_names *names;
@@ -13,7 +16,9 @@ struct dns_server {
     const void *ctx;
 };
 
-/* Binds a non-blocking UDP socket to the server's address. Returns 0, or -1 with errno set. */
+/* Binds a socket to the server's address. Returns 0, or -1 with errno set. */
 int dns_bind(int fd);
-/* Answers the queries that wait at that socket. Returns whether there was any query. */
+/* Answers the queries that wait at a non-blocking UDP socket. Returns whether there was any query. */
 bool dns_serve(int fd, const struct dns_server *server);
+/* Appends the answers to the complete queries that a TCP client at this port has sent. Returns the size of those. */
+size_t dns_serve_stream(const struct dns_server *server, uint16_t port, struct bytes received, struct buffer *answers);

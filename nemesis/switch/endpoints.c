@@ -26,6 +26,7 @@
 
 #include "base/clock.h"
 #include "base/cluster/members.h"
+#include "base/cluster/routes.h"
 
 #define ENDPOINT_INTERFACE "eth0"
 #define BRIDGE_INTERFACE "bridge0"
@@ -149,27 +150,29 @@ static int add_route(const struct network *n, uint32_t endpoint, uint32_t to, ui
     return configure(header, "adding a route of", n->address[endpoint], e);
 }
 
-static int add_neighbour(const struct network *n, uint32_t endpoint, uint32_t other, uint32_t interface,
-                         struct error *e) {
+static int add_neighbour(const struct network *n, uint32_t endpoint, uint32_t address, const uint8_t mac[6],
+                         uint32_t interface, struct error *e) {
     struct ndmsg fixed = {.ndm_family = AF_INET, .ndm_ifindex = (int)interface, .ndm_state = NUD_PERMANENT};
-    for (uint32_t i = 0, address; (address = host_names_address(n->names, other, i)); i++) {
-        struct nlmsghdr *header =
-            begin_request(&(struct request){0}, RTM_NEWNEIGH, CREATE_OR_REPLACE, &fixed, sizeof fixed);
-        mnl_attr_put_u32(header, NDA_DST, address);
-        mnl_attr_put(header, NDA_LLADDR, sizeof n->mac[other], n->mac[other]);
-        if (configure(header, "adding the neighbour entry of", n->address[other], e) ||
-            add_route(n, endpoint, address, interface, e))
-            return -1;
-    }
-    return 0;
+    struct nlmsghdr *header =
+        begin_request(&(struct request){0}, RTM_NEWNEIGH, CREATE_OR_REPLACE, &fixed, sizeof fixed);
+    mnl_attr_put_u32(header, NDA_DST, address);
+    mnl_attr_put(header, NDA_LLADDR, sizeof *n->mac, mac);
+    if (configure(header, "adding the neighbour entry of", address_text_of(address).text, e)) return -1;
+    return add_route(n, endpoint, address, interface, e);
 }
 
 static int add_addresses_and_neighbours(const struct network *n, uint32_t endpoint, struct error *e) {
+    static const uint8_t nobodys_mac[] = {2, 'h', 'r', 0, 0, 0}; /* the switch replaces it by that of a node */
     uint32_t interface = if_nametoindex(ENDPOINT_INTERFACE);
     endpoint = n->identity[endpoint];
     if (add_addresses(n, endpoint, interface, e)) return -1;
     for (uint32_t other = 0; other < n->endpoints; other++)
-        if (other != endpoint && add_neighbour(n, endpoint, other, interface, e)) return -1;
+        for (uint32_t i = 0, address; other != endpoint && (address = host_names_address(n->names, other, i)); i++)
+            if (add_neighbour(n, endpoint, address, n->mac[other], interface, e)) return -1;
+    for (size_t i = 0; has_routes(n->names) && i < n->names->routes->count; i++) {
+        uint32_t address = n->names->routes->list[i].address;
+        if (address && add_neighbour(n, endpoint, address, nobodys_mac, interface, e)) return -1;
+    }
     return 0;
 }
 
@@ -380,43 +383,12 @@ int network_socket(const struct network *n, uint32_t endpoint, int type, uint16_
 struct net_switch *network_switch(const struct network *n, struct switch_options *o, struct error *e) {
     o->endpoints = n->endpoints;
     o->remote = n->remote;
+    o->names = n->names;
     for (uint32_t i = 0; i < n->endpoints; i++) {
         memcpy(o->ports[i].interface, n->interface[i], sizeof o->ports[i].interface);
         memcpy(o->ports[i].mac, n->mac[i], sizeof o->ports[i].mac);
     }
     return network_enter(n->fabric, e) ? NULL : switch_new(o, e);
-}
-
-/* Ends a line of /etc/hosts with one of harrow's own names, unless a service has taken it. */
-static void end_hosts_line(const struct network *n, const char *name, struct buffer *hosts) {
-    if (!host_names_find(n->names, bytes_str(name))) buffer_printf(hosts, " %s", name);
-    buffer_printf(hosts, "\n");
-}
-
-struct confinement *network_confine(const struct network *n, uint32_t nodes, uint32_t endpoint, struct error *e) {
-    const char *client = host_names_find(n->names, bytes_str("client")) ? "harrow-client" : "client";
-    const struct named_host *own =
-        n->names && endpoint < nodes && endpoint < n->names->count ? &n->names->node[endpoint] : NULL;
-    char name[16];
-    struct buffer hosts = {0};
-    buffer_printf(&hosts, "%s127.0.0.1 localhost", own ? own->extra_hosts : "");
-    end_hosts_line(n, "harrow", &hosts);
-    /* Replicas may share a host name, which must lead each of them to itself. So a node's own line comes first. */
-    for (uint32_t line = 0; line < nodes && !host_names_are_dynamic(n->names); line++) {
-        uint32_t i = own ? (endpoint + line) % nodes : line;
-        snprintf(name, sizeof name, "n%u", i + 1);
-        buffer_printf(&hosts, "%s%s", n->address[i], n->names && i < n->names->count ? n->names->node[i].all : "");
-        end_hosts_line(n, name, &hosts);
-    }
-    if (nodes < n->endpoints) buffer_printf(&hosts, "%s %s\n", n->address[nodes], client);
-
-    snprintf(name, sizeof name, "n%u", endpoint + 1);
-    const char *hostname = own ? own->hostname : endpoint < nodes ? name : client;
-    struct confinement_options o = {hostname, (const char *)hosts.data, n->endpoint[endpoint],
-                                    .needs_dns = host_names_are_dynamic(n->names)};
-    struct confinement *c = confinement_new(&o, e);
-    buffer_free(&hosts);
-    return c;
 }
 
 static int ask_about_sockets(uint16_t type, uint16_t flags, struct inet_diag_req_v2 about, mnl_cb_t parse) {

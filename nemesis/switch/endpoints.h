@@ -54,3 +54,5 @@ struct net_switch *network_switch(const struct network *n, struct switch_options
 /* Creates the confinement of an endpoint, in which the names of all nodes resolve. The first `nodes` endpoints are
  * named by `names` or else n1, n2 and so on, and the others "client". On failure, returns NULL and sets e. */
 struct confinement *network_confine(const struct network *n, uint32_t nodes, uint32_t endpoint, struct error *e);
+/* With routes, a node's /etc/hosts has its own address. Call this after the node has moved. */
+int network_update_hosts_file(const struct host_names *names, uint8_t node, struct confinement *c, struct error *e);

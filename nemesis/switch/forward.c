@@ -157,7 +157,10 @@ void switch_set_twins(struct net_switch *s, const struct twins *twins) {
 static void on_frame(u_char *user, const struct pcap_pkthdr *header, const u_char *data) {
     const struct port_reader *in = (const struct port_reader *)(void *)user;
     struct net_switch *s = in->s;
-    uint8_t to = find_destination(s, in->from, data, header->caplen);
+    uint8_t translated[FRAME_BYTES_MAX];
+    struct bytes frame = bytes_of(data, header->caplen);
+    if (s->nat) frame = route_frame(s, in->from, frame, translated);
+    uint8_t to = find_destination(s, in->from, frame.data, frame.size);
     if (to == SWITCH_PORTS_MAX) return;
     /* Drop a truncated frame. No interface would accept it; the sender has segmentation offload enabled. */
     if (header->caplen < header->len) {
@@ -168,7 +171,6 @@ static void on_frame(u_char *user, const struct pcap_pkthdr *header, const u_cha
     uint64_t arrival_ns = wall_ns - s->wall_offset_ns;
     if (arrival_ns > s->now_ns && arrival_ns > switch_read_clock(s)) arrival_ns = s->now_ns;
     if (s->now_ns - arrival_ns > ARRIVAL_AGE_NS_MAX) arrival_ns = s->now_ns;
-    struct bytes frame = bytes_of(data, header->caplen);
     capture_frame(s, in->from, frame, wall_ns);
     if (s->twins.faulty)
         pass_to_copies(s, in->from, to, frame, arrival_ns);

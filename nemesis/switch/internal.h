@@ -5,6 +5,7 @@
  *   forward.c     decides what happens to a frame, queues it and releases it
  *   send.c        sends frames in batches, and exchanges them with the switches of other machines
  *   link_rules.c  active rules and filters, their evidence, and the log
+ *   routing.c     sends the frames for a route's address to a node
  *   tamper.c      flips bits, forges frames, and resets TCP connections
  *   lateness.c    measures how late frames are released
  *   pcap_files.c  writes the captures
@@ -21,6 +22,7 @@
 
 #include "base/json.h"
 #include "nemesis/filter.h"
+#include "nemesis/switch/nat.h"
 
 #define FRAME_BYTES_MAX 2048u           /* also the slot size of a port's ring, so keep it small */
 #define RULES_MAX 64u                   /* a set of rules is a 64-bit mask */
@@ -104,6 +106,7 @@ struct net_switch {
     struct rule rules[RULES_MAX];
     uint32_t rules_added;
     struct streams *streams; /* NULL before the first fault of streams */
+    struct nat *nat;         /* NULL without routes */
     struct twins twins;
     struct map64 twin_connections;
     FILE *log;
@@ -156,6 +159,10 @@ void forward_set_timer(struct net_switch *s); /* sets the timer to the next rele
 void forward_pending_frames(struct net_switch *s);
 void forward_free(struct net_switch *s);
 
+/* routing.c. Translates a frame that has left an endpoint, in `room`, and puts the MAC address of its receiver there.
+ * Returns an empty frame if it has answered or delivered the frame itself. */
+struct bytes route_frame(struct net_switch *s, uint8_t from, struct bytes frame, uint8_t room[FRAME_BYTES_MAX]);
+
 /* link_rules.c */
 /* Returns the mask of rules that apply to the frame. Adds the matching filter rules to *c; the first one sets *lane. */
 uint64_t rules_match(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, struct link_condition *c,
@@ -167,6 +174,10 @@ void rules_free(struct net_switch *s);
 void log_event(struct net_switch *s, const char *event, json_t *more);
 
 #define ETHERNET_HEADER_BYTES 14u
+
+static inline struct ip_packet ip_packet_of(uint8_t *frame, size_t size) {
+    return (struct ip_packet){frame + ETHERNET_HEADER_BYTES, size - ETHERNET_HEADER_BYTES};
+}
 
 /* tamper.c. The first two flip one bit of a frame. They return false and change nothing if no bit is suitable. */
 bool flip_bit_fix_checksum(uint8_t *frame, size_t size, struct prng *p); /* flips a payload bit; repairs the checksum */

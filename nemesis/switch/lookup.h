@@ -1,7 +1,7 @@
 /* Decides what a name means to the endpoint that asks, given the moves of nodes and the active faults. */
 #pragma once
 
-#include "base/cluster/host_names.h"
+#include "base/cluster/routes.h"
 #include "nemesis/active.h"
 
 struct lookup {
@@ -11,5 +11,5 @@ struct lookup {
 
 /* `asker` is an endpoint, or NODE_NONE for the observer. Counts the evidence of the faults. */
 struct lookup lookup_name(const struct host_names *names, struct faults *faults, uint8_t asker, const char *name);
-/* Returns the host name of the node for a name such as 1.0.77.10.in-addr.arpa, or NULL. It may be in `label`. */
-const char *lookup_reverse(const struct host_names *names, const char *name, struct node_label *label);
+/* Returns the name of the node or route for a name such as 1.0.77.10.in-addr.arpa, or an empty one. */
+struct dns_name lookup_reverse(const struct host_names *names, const char *name);

@@ -86,6 +86,7 @@ void inject_frame(struct net_switch *s, uint8_t to, struct bytes frame, struct s
     b->to = to;
     departure.size = (uint32_t)frame.size;
     memcpy(b->data[b->count], frame.data, frame.size);
+    if (s->nat) nat_on_arrival(s->nat, ip_packet_of(b->data[b->count], frame.size));
     b->departures[b->count++] = departure;
 }
 

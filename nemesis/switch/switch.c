@@ -229,6 +229,7 @@ static void free_switch_state(struct net_switch *s) {
     capture_close(s);
     rules_free(s);
     forward_free(s);
+    nat_free(s->nat);
     free(s->late);
     if (s->timer >= 0) close(s->timer);
     if (s->wake >= 0) close(s->wake);
@@ -261,6 +262,7 @@ struct net_switch *switch_new(const struct switch_options *o, struct error *e) {
     if (!s->options.late_ns) s->options.late_ns = LATE_NS_DEFAULT;
     if (!s->options.start_ns) s->options.start_ns = clock_ns(CLOCK_MONOTONIC);
     prng_seed(&s->prng, o->seed, 0);
+    s->nat = nat_new(o->names, o->seed);
     pthread_mutexattr_t inherit; /* priority inheritance keeps the owner from blocking the real-time thread for long */
     pthread_mutexattr_init(&inherit);
     pthread_mutexattr_setprotocol(&inherit, PTHREAD_PRIO_INHERIT);

@@ -34,6 +34,8 @@ struct switch_options {
     uint32_t remote;    /* a mask of the endpoints on other machines; they have no interface and no capture here */
     bool has_observer;  /* the last endpoint is no client, and has no capture of its own */
     struct switch_port ports[SWITCH_PORTS_MAX];
+    const struct host_names *names; /* borrowed; if they have routes, the switch translates their addresses */
+
     uint64_t seed;        /* for the random decisions about frames */
     uint64_t start_ns;    /* the CLOCK_MONOTONIC time from which the log and the late windows count */
     const char *log_path; /* gets a JSON line for each rule that is added or removed; may be NULL */

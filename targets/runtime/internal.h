@@ -134,6 +134,7 @@ void state_call(lua_State *L, const char *function, uint32_t node, int results);
 /* module_io.c. Modules call this before any I/O. Raises an error if the file may do none now. */
 struct state *state_for_io(lua_State *L);
 uint8_t state_node_at(const struct state *s, struct bytes host); /* by address or name; NODE_NONE if it is no node */
+uint32_t state_address_of(const struct state *s, struct bytes name); /* of a route or a node, as an s_addr; or 0 */
 /* Modules call this when they connect, send or receive. NODE_NONE stands for any other peer, such as a program. */
 void state_contact(struct state *s, uint8_t node);
 /* Converts the timeout in seconds at stack index `at` to a deadline. The call's deadline is the default and limit. */
@@ -181,6 +182,9 @@ const char *field_place(const struct schema_reader *r, const struct schema_path 
 
 /* names.c. Adds the next node to t->names. */
 void service_names_read(const struct schema_reader *r, struct third_party_target *t, uint32_t node);
+
+/* routes_field.c. Reads `routes` of the file's table on top of the stack, after its services. */
+void routes_read(const struct schema_reader *r, struct third_party_target *t);
 
 /* services.c. If the file's table on top of the stack has `services`, adds the fields that they stand for. */
 void services_open(lua_State *L);

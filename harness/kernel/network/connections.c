@@ -165,6 +165,7 @@ bool kernel_listens(const struct kernel *k, uint8_t host) {
 }
 
 bool listener_on_syn(struct kernel *k, const struct packet *p) {
+    if (name_server_on_syn(k, p)) return true;
     struct socket *listener = find_listener(k->net, p->to, p->destination, p->source.port);
     if (!listener || is_full(listener)) return listener;
     struct socket *s = add_server(listener, p->destination, p->source, p->from);
@@ -174,6 +175,7 @@ bool listener_on_syn(struct kernel *k, const struct packet *p) {
 }
 
 bool listener_lets_pass(const struct socket *s, const struct tcp_segment *segment) {
+    if (s->serves_names) return true;
     if (s->tcp.state != TCP_SYN_RECV || segment->flags & (TH_SYN | TH_RST) || s->listener->state != SOCKET_LISTENING)
         return true;
     return !is_full(s->listener) &&
@@ -358,6 +360,7 @@ int kernel_connect(struct kernel *k, uint8_t from, uint32_t address, uint16_t po
     s->local = address_of_ipv4(k->net->addresses[s->host], 0);
     s->remote = address_of_ipv4(address, port);
     s->remote_host = kernel_find_host(k, address);
+    address_choose_node(s);
     s->wake_bytes = CALLER_WAKE_BYTES;
     s->is_callers = true;
     socket_attach(s, pair[0], pair[1]);

@@ -5,6 +5,7 @@
 
 #include "harness/kernel/network/network.h"
 #include "harness/kernel/tcp/tcp.h"
+#include "nemesis/switch/nat.h"
 
 #define LARGE_BUFFER_BYTES 212992 /* the most that Linux allows by default; it then doubles the number */
 #define EPHEMERAL_PORTS 21000u
@@ -55,6 +56,7 @@ struct socket { /* a TCP socket; it is freed with the kernel */
     int family;
     enum socket_state state;
     struct address local, remote;
+    struct address dialed;         /* a route that led to `remote`; its port is 0 if there was none */
     int error;                     /* not yet reported to the program */
     struct socket_option *options; /* that the program has set, in order */
     size_t options_count;
@@ -70,6 +72,7 @@ struct socket { /* a TCP socket; it is freed with the kernel */
     pid_t go_pid;       /* the process that created the socket, if that is a Go program */
     bool is_callers;    /* made by kernel_connect */
     bool awaits_caller; /* our_fd is a listener; see kernel_unix_address */
+    bool serves_names;  /* the DNS server's end of a connection, which has no program */
 
     uint32_t backlog, unaccepted; /* of a listener */
     struct socket *listener;      /* of a socket that has answered a SYN */
@@ -90,10 +93,15 @@ struct socket { /* a TCP socket; it is freed with the kernel */
     uint64_t seen_events; /* of its host, when we last counted the unread bytes */
 };
 
+static inline struct address socket_peer(const struct socket *s) { /* as the program sees it */
+    return s->dialed.port ? s->dialed : s->remote;
+}
+
 struct udp_host { /* sockets in a host's namespace, which exist once it uses UDP */
     bool is_open;
     int tap, injector, echo;
     int name_server; /* -1 unless the hosts have names */
+    bool has_names_prng;
     struct prng names_prng;
     uint16_t last_id; /* of an IP packet */
 };
@@ -106,6 +114,7 @@ struct net {
     struct map64 valid_options; /* hashes of the options that a shadow has accepted */
     const struct twins *twins;  /* NULL until the first one starts */
     struct map64 twin_connections;
+    struct nat *nat;       /* NULL without routes */
     struct socket **bound; /* those with a shadow */
     size_t bound_count, bound_capacity;
     struct socket **awaiting; /* those whose window or data waits for the program to read */
@@ -145,6 +154,7 @@ int address_read(const struct thread *t, struct raw_address *out);
 int address_write(const struct thread *t, struct address a, int family);
 int address_bind(struct kernel *k, uint8_t host, int fd, struct raw_address a); /* port 0 is a port that repeats */
 int address_route(struct socket *s, const struct raw_address *to);              /* sets the socket's addresses */
+void address_choose_node(struct socket *s); /* if its remote address is a route's, replaces that by a node's */
 bool is_port_forbidden(struct thread *t, const struct raw_address *a);
 uint16_t ephemeral_port(struct kernel *k, uint8_t host);
 void port_set_owner(struct kernel *k, uint8_t host, int protocol, uint16_t port, bool is_observer);
@@ -209,6 +219,11 @@ void packets_send(struct socket *s);
 void packets_deliver_looped(struct kernel *k);
 void packets_on_arrival(struct kernel *k, const struct packet *p);
 void packets_on_timer(struct socket *s);
+
+/* name_server.c */
+bool name_server_answer_datagrams(struct kernel *k, uint8_t host); /* returns whether there were any */
+bool name_server_on_syn(struct kernel *k, const struct packet *p); /* returns false if it is for another address */
+void name_server_answer_stream(struct socket *s);
 
 /* udp.c */
 bool is_udp_socket(int fd);

@@ -32,6 +32,7 @@ struct net *net_new(const struct kernel_options *o, struct error *e) {
     }
     struct net *net = xcalloc(1, sizeof *net);
     net->epoll_fd = epoll_fd;
+    net->nat = nat_new(o->names, o->seed);
     for (uint32_t i = 0; i < o->hosts; i++) net->addresses[i] = host_names_address(o->names, i, 0);
     return net;
 }
@@ -49,6 +50,7 @@ void net_free(struct net *net) {
     }
     for (size_t i = 0; i < net->travelling_count; i++) free(net->travelling[i]);
     udp_free(net);
+    nat_free(net->nat);
     close(net->epoll_fd);
     map64_free(&net->ids);
     map64_free(&net->connections);
@@ -273,6 +275,18 @@ static struct raw_address follow_published_port(const struct socket *s, const st
     return p ? address_to_raw(address_of_ipv4(host_names_address(names, p->node, 0), p->inner), s->family) : *given;
 }
 
+/* Without a node, the socket connects to port 0 of its own host, which refuses at once. */
+void address_choose_node(struct socket *s) {
+    const struct host_names *names = s->k->options.names;
+    const struct service_route *route =
+        IN6_IS_ADDR_V4MAPPED(&s->remote.ip) ? route_at(names, s->remote.ip.s6_addr32[3]) : NULL;
+    s->dialed = route ? s->remote : (struct address){0};
+    if (!route) return;
+    struct route_choice to = route_choose(names, route, IPPROTO_TCP, s->remote.port, nat_random(s->k->net->nat));
+    s->remote_host = to.node == NODE_NONE ? s->host : to.node;
+    s->remote = address_of_ipv4(host_names_address(names, s->remote_host, 0), to.port);
+}
+
 /* Connecting a UDP socket sends nothing, but finds the route and the source address. */
 int address_route(struct socket *s, const struct raw_address *given) {
     if (given->any.sa_family != s->family) return given->size < sizeof given->v4 ? EINVAL : EAFNOSUPPORT;
@@ -288,6 +302,7 @@ int address_route(struct socket *s, const struct raw_address *given) {
         s->remote = address_from_raw(to);
         if (address_is_wildcard(s->remote)) s->remote.ip = s->local.ip;
         s->remote_host = host_at(s, s->remote);
+        address_choose_node(s);
     }
     close(fd);
     return error;

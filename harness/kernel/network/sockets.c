@@ -68,7 +68,7 @@ void sockets_list(const struct net *net, uint8_t host, int family, struct buffer
         if (s->host != host || s->family != family || !is_listed(s)) continue;
         buffer_printf(text, "%4zu: ", row++);
         write_address(text, s->local, family);
-        write_address(text, s->state == SOCKET_LISTENING ? (struct address){0} : s->remote, family);
+        write_address(text, s->state == SOCKET_LISTENING ? (struct address){0} : socket_peer(s), family);
         buffer_printf(text, "%02X 00000000:%08X 00:00000000 00000000 %5u        0 %llu 1 %016d 100 0 0 10 0\n",
                       socket_tcp_state(s), s->unaccepted, getuid(),
                       s->is_unaccepted || s->our_fd < 0 ? 0 : (unsigned long long)s->number, 0);
@@ -248,7 +248,7 @@ static void handle_tcp_call(struct thread *t, struct socket *s, int copy) {
     case CALL_getsockopt: socket_get_option(t, s, copy); break;
     case CALL_getsockname: syscall_return(t, -address_write(t, s->local, s->family)); break;
     case CALL_getpeername:
-        syscall_return(t, s->state == SOCKET_CONNECTED ? -address_write(t, s->remote, s->family) : -ENOTCONN);
+        syscall_return(t, s->state == SOCKET_CONNECTED ? -address_write(t, socket_peer(s), s->family) : -ENOTCONN);
         break;
     default: socket_accept(t, s, copy);
     }

@@ -231,6 +231,7 @@ void stream_update(struct socket *s) {
         socket_wake(s);
     }
     if (s->state == SOCKET_CONNECTED && s->our_fd >= 0 && !s->awaits_caller) exchange(s);
+    if (s->state == SOCKET_CONNECTED && s->serves_names) name_server_answer_stream(s);
     packets_send(s);
     end_if_over(s);
     if (s->has_waiter && s->tcp.is_orphan && !stream_has_unacknowledged(s)) socket_wake(s);

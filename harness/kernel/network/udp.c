@@ -21,11 +21,10 @@
 #include "nemesis/switch/dns.h"
 #include "nemesis/twins.h"
 
-#define DNS_PORT 53
-#define DNS_STREAM 0xd500u /* of random numbers; the host is added */
-#define ECHO_PROTOCOL 253  /* reserved for experiments */
-#define ECHO_WAIT_S 10     /* in real time, in case an overloaded Linux drops the echo */
+#define ECHO_PROTOCOL 253 /* reserved for experiments */
+#define ECHO_WAIT_S 10    /* in real time, in case an overloaded Linux drops the echo */
 #define TAP_BUFFER_BYTES 212992
+#define OWN_HOST_NS (10 * NS_PER_US) /* for a datagram that comes back from a route */
 
 struct datagram { /* an IP packet in flight, which may be a fragment */
     uint8_t from, to;
@@ -67,7 +66,6 @@ static bool open_host(struct kernel *k, uint8_t host) {
     setsockopt(h->echo, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){ECHO_WAIT_S, 0}, sizeof(struct timeval));
     net_watch(k, EPOLL_CTL_ADD, h->tap, EPOLLIN, NET_TAP, host);
     if (h->name_server >= 0) net_watch(k, EPOLL_CTL_ADD, h->name_server, EPOLLIN, NET_TAP, host);
-    prng_seed(&h->names_prng, k->options.seed, DNS_STREAM + host);
     return true;
 }
 
@@ -189,22 +187,20 @@ static void choose_link(const struct kernel *k, struct datagram *d) {
     d->receiver = link_end(k, d->to, IPPROTO_UDP, ntohs(udp.dest));
 }
 
-struct asking_host {
-    const struct kernel *k;
-    uint8_t host;
-};
-
-static uint8_t asker_at(const void *asking, uint16_t port) {
-    const struct asking_host *a = asking;
-    return link_end(a->k, a->host, IPPROTO_UDP, port) == KERNEL_OBSERVER ? NODE_NONE : a->host;
+/* Returns false if it has dealt with the datagram, which then crosses no link. */
+static bool follow_route(struct kernel *k, struct datagram *d) {
+    struct ip_packet packet = {d->data, d->size};
+    enum nat_verdict verdict = nat_on_departure(k->net->nat, d->from, packet, k->now_ns, &d->to);
+    if (verdict == NAT_UNROUTED || (verdict == NAT_ROUTED && d->to != d->from)) return true;
+    if (verdict == NAT_REFUSED) d->size = nat_refuse(packet);
+    d->to = d->from;
+    net_send(k, k->now_ns + OWN_HOST_NS, NET_DATAGRAM, memcpy(xmalloc(sizeof *d), d, sizeof *d));
+    return false;
 }
 
 static void answer_name_queries(struct kernel *k, uint8_t host) {
-    struct udp_host *h = &k->net->udp[host];
-    struct dns_server server = {k->options.names, k->options.faults, &h->names_prng, asker_at,
-                                &(struct asking_host){k, host}};
-    if (h->name_server < 0 || !dns_serve(h->name_server, &server)) return;
-    await_loopback(h);
+    if (!name_server_answer_datagrams(k, host)) return;
+    await_loopback(&k->net->udp[host]);
     host_note_event(k, host);
     k->net->has_woken = true;
 }
@@ -222,6 +218,7 @@ void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender) {
         ip->id = htons(h->last_id); /* Linux's is random */
         ip->check = 0;
         d.to = kernel_find_host(k, ip->daddr);
+        if (k->net->nat && !follow_route(k, &d)) continue;
         choose_link(k, &d);
         if (k->net->twins && d.to != HOST_NONE && d.sender != KERNEL_OBSERVER && d.receiver != KERNEL_OBSERVER)
             transmit_to_copies(k, &d);
@@ -233,10 +230,13 @@ void udp_read_tap(struct kernel *k, uint8_t host, const struct thread *sender) {
 }
 
 void udp_on_arrival(struct kernel *k, struct datagram *d) {
-    if (!host_names_has_address(k->options.names, k->network.identity[d->to], header_of(d)->daddr))
+    bool is_own = d->from == d->to;
+    if (!is_own && !host_names_has_address(k->options.names, k->network.identity[d->to], header_of(d)->daddr))
         return; /* the host has moved */
     if (net_is_reachable(k, d->to) &&
-        k->events->on_arrival(k->events->ctx, d->sender, d->receiver, on_wire(d), d->sent_ns) && open_host(k, d->to)) {
+        (is_own || k->events->on_arrival(k->events->ctx, d->sender, d->receiver, on_wire(d), d->sent_ns)) &&
+        open_host(k, d->to)) {
+        if (k->net->nat) nat_on_arrival(k->net->nat, (struct ip_packet){d->data, d->size});
         struct raw_address to = address_to_raw(address_of_ipv4(header_of(d)->daddr, 0), AF_INET);
         kernel_hash_add(k, hash_bytes(bytes_of(d->data, d->size), k->now_ns));
         observe_datagram(k, d->from, d->to, bytes_of(d->data, d->size), d->sent_ns, PACKET_ARRIVES);

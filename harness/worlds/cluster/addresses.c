@@ -4,6 +4,11 @@
 
 #include <arpa/inet.h>
 
+#include "base/cluster/routes.h"
+#include "nemesis/switch/endpoints.h"
+
+#define ROUTES_POLL_NS (20 * NS_PER_MS) /* in real time, where the threads that poll the nodes cause no event */
+
 static int check_lookup_fault(const struct fault_spec *spec, struct error *e) {
     const struct dns_condition *d = &spec->dns;
     if (d->nxdomain + d->hang + d->stale + d->wrong > 1)
@@ -47,7 +52,7 @@ bool node_move(void *cluster, uint8_t node, const struct fault_spec *spec) {
     assert(h->dynamic_names && !c->node[node].runs);
 
     host_names_move(h->dynamic_names, node, heir);
-    if (h->ops->move(h, node, &e)) {
+    if (h->ops->move(h, node, &e) || network_update_hosts_file(h->dynamic_names, node, h->confinement[node], &e)) {
         machine_fail(&c->machine, "cannot move %s: %s", node_name(node).text, e.text);
         return false;
     }
@@ -63,12 +68,29 @@ bool node_move(void *cluster, uint8_t node, const struct fault_spec *spec) {
 void addresses_update_names(struct cluster *c) {
     if (!c->host->dynamic_names) return;
     struct address_table *t = &c->host->dynamic_names->table;
-    t->running = 0;
+    uint32_t running = 0;
     for (uint8_t node = 0; node < t->nodes; node++) {
-        if (c->node[node].runs) t->running |= 1u << node;
+        if (c->node[node].runs) running |= 1u << node;
         bool is_due = c->is_recovering || c->node[node].names_due_ns <= host_now_ns(c);
         if (!is_due || t->listed[node] == t->current[node]) continue;
         t->listed[node] = t->current[node];
         world_log(&c->world, node, "is now listed in DNS at %s", address_of_node(c, node).text);
     }
+    t->running = running;
+    addresses_update_routes(c);
+}
+
+/* A job that has completed counts as up, but does not run. */
+void addresses_update_routes(struct cluster *c) {
+    if (!c->host || !has_routes(c->host->dynamic_names)) return;
+    struct address_table *t = &c->host->dynamic_names->table;
+    uint32_t ready = 0;
+    for (uint8_t node = 0; node < t->nodes; node++)
+        if (c->node[node].runs && c->world.ops->node_status(&c->world, node).up) ready |= 1u << node;
+    t->ready = ready;
+}
+
+void addresses_poll_routes(struct cluster *c) {
+    if (c->host->real_time && has_routes(c->host->dynamic_names))
+        cluster_set_timer(c, host_now_ns(c) + ROUTES_POLL_NS, TIMER_ROUTES, 0);
 }

@@ -66,14 +66,17 @@ static void on_timer(void *ctx, uint64_t tag) {
     case TIMER_WRITEBACK: write_back(c); break;
     case TIMER_LOGS: inside_poll(c); break;
     case TIMER_LOG_TIMES: log_times_on_timer(c); break;
+    case TIMER_ROUTES: addresses_poll_routes(c); break;
     case TIMER_TESTS: c->driver->on_tests_timer(c); break;
     case TIMER_NAMES: addresses_update_names(c); break;
     case TIMER_KILL: node_end_grace(c, (uint8_t)id, ALL_PROGRAMS, host_now_ns(c)); break;
     }
+    addresses_update_routes(c);
 }
 
 static void on_calls(void *ctx) {
     struct cluster *c = ctx;
+    addresses_update_routes(c);
     if (c->driver->on_calls) c->driver->on_calls(c);
 }
 
@@ -112,6 +115,7 @@ static enum world_end run_until(struct world *w, uint64_t time_ns) {
     if (w->caveats.halted && world_is_interrupted(w)) return WORLD_STOPPED; /* the nodes may never have been ready */
     w->stopping = false;
     if (w->roster.recovered_by_ns && !c->is_recovering) begin_recovery(c);
+    addresses_update_routes(c);
     c->host->ops->run(c->host, c->start_ns + time_ns, &w->stopping);
     inside_read(c);
     metrics_read(c);
@@ -303,11 +307,13 @@ static int start_cluster(struct cluster *c, struct error *e) {
     c->world.capabilities = capabilities_offered(c->target, h->backend) & ~h->lacks;
     if (!h->dynamic_names) c->world.capabilities &= ~FAULT_DYNAMIC_NAMES;
     configure_disks(c);
+    addresses_poll_routes(c);
     if (log_times_open(c, e) || inside_open(c, e) || c->driver->open(c, e) || supervisor_start_all(c, e)) {
         h->ops->check_machine(h);
         return -1;
     }
     c->has_started = true;
+    addresses_update_routes(c);
     if (c->config.tests.enabled && c->driver->begin_tests(c, e)) return -1;
     if (h->ops->begin) h->ops->begin(h);
     inside_read(c);

@@ -137,6 +137,7 @@ enum cluster_timer {
     TIMER_WRITEBACK,
     TIMER_LOGS,
     TIMER_LOG_TIMES,
+    TIMER_ROUTES,
     TIMER_TESTS,
     TIMER_NAMES
 };
@@ -250,7 +251,9 @@ extern const struct fault_ops cluster_fault_ops; /* faults.c */
 /* addresses.c */
 int addresses_check_fault(const struct cluster *c, const struct fault_spec *spec, struct error *e);
 bool node_move(void *cluster, uint8_t node, const struct fault_spec *spec);
-void addresses_update_names(struct cluster *c); /* for TIMER_NAMES, the recovery, and each start or stop of a node */
+void addresses_update_names(struct cluster *c);  /* for TIMER_NAMES, the recovery, and each start or stop of a node */
+void addresses_update_routes(struct cluster *c); /* call it whenever a node may have become ready or unready */
+void addresses_poll_routes(struct cluster *c);   /* for TIMER_ROUTES, which the first call starts */
 
 /* twins.c */
 int twin_start(void *cluster, uint8_t slot, bool is_empty, struct error *e);

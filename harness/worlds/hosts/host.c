@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/cluster/routes.h"
 #include "base/program.h"
 #include "harness/worlds/hosts/platform.h"
 
@@ -27,7 +28,8 @@ void host_init(struct host *h, const struct host_ops *ops, const struct host_use
     *h = (struct host){
         .ops = ops, .files = &local_files, .user = *user, .layout = {user->config->nodes, user->config->spares}};
     h->layout.round_trip_ns = 2 * farthest_node_ns(user->config);
-    if (user->config->needs & FAULT_DYNAMIC_NAMES && user->target->file && !user->config->hosts.names)
+    bool may_change = user->config->needs & FAULT_DYNAMIC_NAMES || has_routes(user->target->names);
+    if (may_change && user->target->file && !user->config->hosts.names)
         h->dynamic_names = host_names_dynamic_copy(user->target->names, user->config->nodes);
     h->layout.names = h->dynamic_names ? h->dynamic_names : user->target->names;
     programs_init(&h->programs);

@@ -76,10 +76,10 @@ static void resolve_host(struct http *h) {
     char *host = NULL;
     if (url && curl_url_set(url, CURLUPART_URL, h->base, 0) == CURLUE_OK) curl_url_get(url, CURLUPART_HOST, &host, 0);
     bool is_name = host && inet_pton(AF_INET, host, &(struct in_addr){0}) != 1;
-    uint8_t node = is_name ? state_node_at(h->state, bytes_str(host)) : NODE_NONE;
-    h->needs_resolver = is_name && node == NODE_NONE;
-    if (node != NODE_NONE) {
-        char *rule = xformat("::%s:", third_party_address(h->state->cluster, node).text);
+    uint32_t address = is_name ? state_address_of(h->state, bytes_str(host)) : 0;
+    h->needs_resolver = is_name && !address;
+    if (address) {
+        char *rule = xformat("::%s:", address_text_of(address).text);
         h->connect_to = curl_slist_append(NULL, rule);
         free(rule);
     }

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
+#include "base/cluster/routes.h"
 
 struct state *state_for_io(lua_State *L) {
     struct state *s = state_of(L);
@@ -16,9 +17,17 @@ struct state *state_for_io(lua_State *L) {
     return s;
 }
 
+static const struct host_names *names_of(const struct state *s) {
+    return !s->cluster ? NULL : s->cluster->names ? s->cluster->names : s->target->names;
+}
+
 uint8_t state_node_at(const struct state *s, struct bytes host) {
-    const struct host_names *names = !s->cluster ? NULL : s->cluster->names ? s->cluster->names : s->target->names;
-    uint32_t named = host_names_find(names, host), address = 0;
+    const struct host_names *names = names_of(s);
+    struct route_match routed = routes_search(names, host);
+    if (routed.address) return NODE_NONE; /* each connection may reach another node */
+    if (routed.route && routed.nodes & route_serving(names, routed.route))
+        routed.nodes &= route_serving(names, routed.route);
+    uint32_t named = routed.route ? routed.nodes : host_names_find(names, host), address = 0;
     if (named) return (uint8_t)__builtin_ctz(named);
 
     char text[INET_ADDRSTRLEN] = "";
@@ -32,6 +41,12 @@ uint8_t state_node_at(const struct state *s, struct bytes host) {
             return node;
     }
     return NODE_NONE;
+}
+
+uint32_t state_address_of(const struct state *s, struct bytes name) {
+    uint8_t node = state_node_at(s, name);
+    if (node == NODE_NONE) return routes_search(names_of(s), name).address;
+    return inet_addr(third_party_address(s->cluster, node).text);
 }
 
 void state_contact(struct state *s, uint8_t node) {

@@ -53,9 +53,9 @@ static uint32_t check_address(lua_State *L) {
     const struct state *s = state_of(L);
     uint32_t address = 0;
     if (inet_pton(AF_INET, luaL_checkstring(L, 1), &address) == 1) return address;
-    uint8_t node = state_node_at(s, bytes_str(lua_tostring(L, 1)));
-    luaL_argcheck(L, node != NODE_NONE, 1, "an IPv4 address in digits, such as node.address, or the name of a node");
-    return inet_addr(third_party_address(s->cluster, node).text);
+    address = state_address_of(s, bytes_str(lua_tostring(L, 1)));
+    luaL_argcheck(L, address, 1, "an IPv4 address in digits, such as node.address, or the name of a node");
+    return address;
 }
 
 /* Takes (address, port, timeout or nil) from Lua. Returns a connected non-blocking socket, or -1 and a failure code. */

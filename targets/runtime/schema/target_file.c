@@ -202,6 +202,13 @@ const struct schema_field target_fields[] = {
      *|   services = { db = { target = "postgres" }, app = { command = { "./shop" }, ready = 8080, after = "db" } },
      *| } */
     {"services", SCHEMA_TABLE}, /* see services.c */
+    /*| @field Target.routes Route[] [applications/service-details]
+     *| Gives services [stable addresses and the names of a Kubernetes cluster](applications.md#routes). Even an empty
+     *| list changes how names resolve; see `harrow help cluster-dns`. A file can have up to 256 routes.
+     *| @example routes = {
+     *|   { name = "shop", address = "10.96.0.11", to = { "app" }, ports = { { port = 80, target = 8080 } } },
+     *| } */
+    {"routes", SCHEMA_TABLE}, /* see routes_field.c */
     /*| @field Target.status fun(cluster: TargetCluster, node: Node): StatusReport|false|nil [target-files/observer]
      *| Returns the node's role, term and log indices, or nil. Faults use it to find the leader, and checks use it to
      *| judge elections and replication.
@@ -621,6 +628,7 @@ static int read_target(lua_State *L) {
     state_push_file(L);
     target_fields_read(&r, t);
     services_read(L, t);
+    routes_read(&r, t);
     check_member_fields(&r, t);
     check_known_causes(&r, &t->known);
     for (size_t i = 0; i < t->upkeep_count; i++)

@@ -88,9 +88,9 @@ void service_names_read(const struct schema_reader *r, struct third_party_target
     add_name(r, "name", name.text, t->names, node);
     add_name(r, "name", service->name, t->names, node);
     for (const char **alias = given->aliases; alias && *alias; alias++, lua_pop(r->L, 1)) {
-        const char *numbered = lua_pushfstring(r->L, "%s-%d", *alias, number);
+        const char *numbered = lua_pushfstring(r->L, "%s-%d", *alias, number - service->from_zero);
         add_name(r, "aliases", *alias, t->names, node);
-        if (count > 1) add_name(r, "aliases", numbered, t->names, node);
+        if (count > 1 || service->from_zero) add_name(r, "aliases", numbered, t->names, node);
     }
     for (const struct third_party_text *extra = given->hosts; extra && extra->name; extra++)
         add_extra_host(r, extra->name, (const char *)extra->text.data, host);

@@ -16,7 +16,6 @@
 
 #include "base/clock.h"
 #include "base/program.h"
-#include "nemesis/switch/dns.h"
 
 /*| @term local-world [scenarios/real-time]
  *| Addresses and timers in real time, and what remains after a kill.
@@ -186,16 +185,15 @@ static void free_host(struct host *h) {
     host_close_nodes(h, NULL);
     for (uint32_t i = 0; i <= l->nodes; i++) confinement_free(h->confinement[i]);
     if (l->host.net_switch) switch_free(l->host.net_switch);
+    name_servers_close(l);
     channel_hub_close(&l->hub);
     uv_run(&l->loop, UV_RUN_NOWAIT);
     uv_walk(&l->loop, close_handle, NULL);
     while (uv_run(&l->loop, UV_RUN_NOWAIT)) continue;
     uv_loop_close(&l->loop);
-    network_free(&l->network); /* the loop may have handled a last connection or query */
+    network_free(&l->network); /* the loop may have handled a last connection */
     free(h->dynamic_names);
     published_free(l->published);
-    for (uint32_t i = 0; i < SWITCH_PORTS_MAX; i++)
-        if (l->name_servers[i].local) close(l->name_servers[i].fd);
     if (l->timer_fd >= 0) close(l->timer_fd);
     heap_free(&l->timers);
     map64_free(&l->waited_ns);
@@ -279,6 +277,7 @@ static int local_spawn(struct host *h, uint8_t node, const struct host_program *
                                 .on_exec = l->has_syncs ? record_program : NULL,
                                 .ctx = &h->programs};
     struct local_program *started = &l->node[node].program[p->program];
+    name_server_close_tcp(&l->name_servers[node]);
     started->process = complete_options(l, h->node[node].container, &o, e) ? NULL : process_start(&o, e);
     free_options(&o);
     if (!started->process) return -1;
@@ -368,34 +367,6 @@ static int make_network(struct local *l, struct error *e) {
     return host_has(&l->host, l->nodes) ? network_enter(l->network.endpoint[l->nodes], e) : 0;
 }
 
-static uint8_t asker_at(const void *server, uint16_t port) {
-    const struct name_server *s = server;
-    uint8_t endpoint = (uint8_t)(s - s->local->name_servers);
-    return endpoint < regions_endpoints(&s->local->config->regions, s->local->nodes) ? endpoint : NODE_NONE;
-}
-
-static void on_name_query(uv_poll_t *poll, int status, int events) {
-    struct name_server *s = poll->data;
-    const struct host *h = &s->local->host;
-    dns_serve(s->fd, &(struct dns_server){h->layout.names, h->user.faults, &s->local->names_prng, asker_at, s});
-}
-
-/* Gives each node and the clients a DNS server. Ends in the clients' network namespace, if that is on this machine. */
-static int open_name_servers(struct local *l, struct error *e) {
-    prng_seed(&l->names_prng, l->config->seed, 2);
-    uint32_t count = l->host.dynamic_names ? l->network.endpoints : l->nodes + 1; /* then the observer needs one, too */
-    for (uint8_t i = 0; l->host.layout.names && i < count; i++) {
-        if (!host_has(&l->host, i)) continue;
-        if (network_enter(l->network.endpoint[i], e)) return -1;
-        struct name_server *s = &l->name_servers[i];
-        int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        if (fd >= 0) *s = (struct name_server){l, .fd = fd};
-        if (fd < 0 || dns_bind(fd)) return error_set(e, "cannot start a DNS server: %s", strerror(errno));
-        if (watch_descriptor(l, &s->watch, fd, on_name_query, s, e)) return -1;
-    }
-    return network_enter(host_has(&l->host, l->nodes) ? l->network.endpoint[l->nodes] : l->network.fabric, e);
-}
-
 static void find_capabilities(struct local *l) {
     l->host.backend = BACKEND_LOCAL;
     l->host.lacks = capabilities_machine_lacks(BACKEND_LOCAL, UINT32_MAX);
@@ -435,7 +406,7 @@ static int isolate_nodes(struct local *l, struct error *e) {
         warn_of_no_namespaces(l);
         return 0;
     }
-    return namespaces_share_mounts(e) || make_network(l, e) || open_name_servers(l, e) || published_open(l, e) ||
+    return namespaces_share_mounts(e) || make_network(l, e) || name_servers_open(l, e) || published_open(l, e) ||
            make_confinements(l, e);
 }
 

@@ -2,6 +2,7 @@
  *   local.c         the host: its event loop, network, disks and processes
  *   faults.c        conditions of links, processes, clocks and disks
  *   measurements.c  traffic, syncs, processor time, and the windows in which harrow was late or a node starved
+ *   name_servers.c  the sockets of the endpoints' DNS servers
  *   published.c     passes connections to localhost on to the published ports of services
  *   namespaces.c    the mount, PID and network namespaces that enclose the run */
 #pragma once
@@ -48,7 +49,9 @@ struct local {
     struct name_server { /* of an endpoint, with services or dynamic names */
         struct local *local;
         uv_poll_t watch;
-        int fd;
+        int fd;                      /* for UDP */
+        struct name_socket *sockets; /* for TCP */
+        bool has_tried_tcp;
     } name_servers[SWITCH_PORTS_MAX];
     struct prng names_prng;
     struct published *published; /* NULL without such ports */
@@ -76,6 +79,11 @@ static inline struct local_program *next_program(const struct local_node *n, con
 
 /* local.c */
 void local_poll_nodes(struct local *l); /* call it several times a second */
+
+/* name_servers.c */
+int name_servers_open(struct local *l, struct error *e); /* ends in the clients' network namespace, if that is here */
+void name_server_close_tcp(struct name_server *s);       /* call it before a program of its node starts */
+void name_servers_close(struct local *l);                /* call it before the event loop is closed */
 
 /* published.c */
 int published_open(struct local *l, struct error *e); /* call it in the clients' network namespace */

@@ -13,6 +13,8 @@
 #include <ucontext.h>
 #include <unistd.h>
 
+#include "base/cluster/routes.h"
+
 #define STACK_BYTES ((size_t)1 << 20) /* address space only; few pages are touched */
 #define GUARD_BYTES ((size_t)4096)
 
@@ -161,7 +163,7 @@ static int io_connect(void *ctx, uint32_t address, uint16_t port, uint64_t deadl
     struct simulated *s = ctx;
     uint8_t to = kernel_find_host(s->kernel, address);
     uint32_t id;
-    if (to >= s->nodes) return -EHOSTUNREACH;
+    if (to >= s->nodes && !route_at(s->host.layout.names, address)) return -EHOSTUNREACH;
     int fd = kernel_connect(s->kernel, stacks_endpoint(s->stacks), address, port, &id);
     if (fd < 0) return -EMFILE;
     struct pollfd writable = {.fd = fd, .events = POLLOUT};
