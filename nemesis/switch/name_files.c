@@ -14,6 +14,21 @@ static void end_hosts_line(const struct network *n, const char *name, struct buf
     buffer_printf(hosts, "\n");
 }
 
+/* Appends the names of a node, except those that it shares with others. As under Docker, only DNS has these, and
+ * shuffles their addresses. But replicas may share a host name, which must lead each of them to itself. Returns whether
+ * it has left out a name. */
+static bool add_unique_names(const struct host_names *names, uint32_t node, bool is_own, struct buffer *hosts) {
+    bool has_shared = false;
+    for (const char *at = names->node[node].all; *at++; at += strcspn(at, " ")) {
+        struct bytes name = bytes_of(at, strcspn(at, " "));
+        bool is_shared = mask_count(host_names_find(names, name)) > 1;
+        has_shared |= is_shared;
+        if (!is_shared || (is_own && bytes_equal(name, bytes_str(names->node[node].hostname))))
+            buffer_printf(hosts, " %.*s", (int)name.size, at);
+    }
+    return has_shared;
+}
+
 /* Returns whether some names are only in DNS. The endpoint's own line comes first. */
 static bool add_node_lines(const struct network *n, uint32_t nodes, uint32_t endpoint, bool is_named,
                            struct buffer *hosts) {
@@ -23,7 +38,7 @@ static bool add_node_lines(const struct network *n, uint32_t nodes, uint32_t end
         char name[16];
         snprintf(name, sizeof name, "n%u", i + 1);
         buffer_printf(hosts, "%s", n->address[i]);
-        if (n->names && i < n->names->count) buffer_printf(hosts, "%s", n->names->node[i].all);
+        if (n->names && i < n->names->count) needs_dns |= add_unique_names(n->names, i, i == endpoint, hosts);
         end_hosts_line(n, name, hosts);
     }
     return needs_dns;
