@@ -5,6 +5,7 @@
  *   forward.c     decides what happens to a frame, queues it and releases it
  *   send.c        sends frames in batches, and exchanges them with the switches of other machines
  *   link_rules.c  active rules and filters, their evidence, and the log
+ *   routing.c     sends the frames for a route's address to a node
  *   tamper.c      flips bits, forges frames, and resets TCP connections
  *   lateness.c    measures how late frames are released
  *   pcap_files.c  writes the captures
@@ -22,6 +23,7 @@
 #include "base/json.h"
 #include "nemesis/filter.h"
 #include "nemesis/openers.h"
+#include "nemesis/switch/nat.h"
 
 #define FRAME_BYTES_MAX 2048u           /* also the slot size of a port's ring, so keep it small */
 #define RULES_MAX 64u                   /* a set of rules is a 64-bit mask */
@@ -107,6 +109,7 @@ struct net_switch {
     uint32_t rules_added;
     struct streams *streams; /* NULL before the first fault of streams */
     struct openers openers;
+    struct nat *nat;         /* NULL without routes */
     struct twins twins;
     struct map64 twin_connections;
     FILE *log;
@@ -159,6 +162,10 @@ void forward_set_timer(struct net_switch *s); /* sets the timer to the next rele
 void forward_pending_frames(struct net_switch *s);
 void forward_free(struct net_switch *s);
 
+/* routing.c. Translates a frame that has left an endpoint, in `room`, and puts the MAC address of its receiver there.
+ * Returns an empty frame if it has answered or delivered the frame itself. */
+struct bytes route_frame(struct net_switch *s, uint8_t from, struct bytes frame, uint8_t room[FRAME_BYTES_MAX]);
+
 /* link_rules.c */
 /* Returns the mask of rules that apply to the frame. Adds the matching filter rules to *c; the first one sets *lane. */
 uint64_t rules_match(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, struct link_condition *c,
@@ -174,6 +181,10 @@ void log_event(struct net_switch *s, const char *event, json_t *more);
 static inline struct wire_packet packet_in(struct bytes frame) {
     const uint8_t *ipv4 = frame.data + ETHERNET_HEADER_BYTES;
     return (struct wire_packet){frame.size, .ipv4 = bytes_of(ipv4, frame.size - ETHERNET_HEADER_BYTES)};
+}
+
+static inline struct ip_packet ip_packet_of(uint8_t *frame, size_t size) {
+    return (struct ip_packet){frame + ETHERNET_HEADER_BYTES, size - ETHERNET_HEADER_BYTES};
 }
 
 /* tamper.c. The first two flip one bit of a frame. They return false and change nothing if no bit is suitable. */
