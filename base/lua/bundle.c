@@ -50,16 +50,16 @@ static bool file_of_module(struct bytes name, char file[FILE_NAME_BYTES]) {
     return in_word;
 }
 
-bool lua_bundle_is_yaml(const char *path) {
+bool lua_bundle_is_experiment(const char *path) {
     const char *dot = strrchr(path, '.');
-    return dot && (strcmp(dot, ".yaml") == 0 || strcmp(dot, ".yml") == 0);
+    return dot && (strcmp(dot, ".yaml") == 0 || strcmp(dot, ".yml") == 0 || strcmp(dot, ".json") == 0);
 }
 
-/* Copies the name of a YAML file. Returns false for another name, or one that leaves the folder. */
+/* Copies the name of an experiment's file. Returns false for another name, or one that leaves the folder. */
 static bool file_of_experiment(struct bytes name, char file[FILE_NAME_BYTES]) {
     if (name.size >= FILE_NAME_BYTES) return false;
     snprintf(file, FILE_NAME_BYTES, "%.*s", (int)name.size, (const char *)name.data);
-    return lua_bundle_is_yaml(file) && *file != '/' && !strstr(file, "../") && !strpbrk(file, "\r\n");
+    return lua_bundle_is_experiment(file) && *file != '/' && !strstr(file, "../") && !strpbrk(file, "\r\n");
 }
 
 static int folder_size(const char *path) { /* including the last slash */
@@ -136,7 +136,7 @@ static int append_file(const struct bundle *b, const char *file, const char *fro
         if (!why) lua_bundle_append(b->text, file, content);
         if (why)
             failed = error_set(b->e, "%s:%u: cannot require %s: %s", from, line, path, why);
-        else if (!lua_bundle_is_yaml(file))
+        else if (!lua_bundle_is_experiment(file))
             failed = append_required(b, path, content);
     }
     buffer_free(&raw);

@@ -20,7 +20,7 @@ void lua_bundle_embedded(const char *folder, struct buffer *text);
 void lua_bundle_list(const char *path, struct bytes text, struct buffer *out);
 
 /* lua_bundle also appends the YAML file of each experiment("FILE"). */
-bool lua_bundle_is_yaml(const char *path);
+bool lua_bundle_is_experiment(const char *path); /* by its extension */
 void lua_bundle_append(struct buffer *text, const char *file, struct bytes content);
 bool lua_bundle_push(lua_State *L, struct bytes text, const char *file); /* pushes the copy, if there is one */
 

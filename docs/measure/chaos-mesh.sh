@@ -41,7 +41,7 @@ count() {
         elif grep -q ^why output; then
             echo "ran, but ${file##*/} is not valid: $(grep ^why output)"
         else
-            tail -n 1 output | sed -E 's/^.*yaml:[0-9]+: [^ ]+ /refused: /; s/;.*//'
+            grep -m 1 '^harrow run:' output | sed -E 's/^.*yaml:[0-9]+: [^ ]+ /refused: /; s/;.*//'
         fi
     done | sort | uniq -c
 }

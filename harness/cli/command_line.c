@@ -125,6 +125,16 @@ static int parse_output_format(const char *text, uint64_t *out) {
     return parse_format(text, out) || (*out != FORMAT_JSONL && *out != FORMAT_EDN) ? -1 : 0;
 }
 
+/* A later --set of the same key replaces the earlier value. But the entries of an experiment's `map` add up. */
+static const char *sets_combine(struct script_set earlier, const char *later) {
+    static struct arena texts; /* like argv, they last until the process ends */
+    if (strcmp(earlier.key, "map") != 0) return later;
+    char *both = xformat("%s,%s", earlier.value, later);
+    const char *kept = arena_copy(&texts, both, strlen(both) + 1);
+    free(both);
+    return kept;
+}
+
 /* Splits "K=V" in place; argv and the words of a pragma are writable. */
 static int parse_set(struct cli *c, char *text) {
     char *equals = strchr(text, '=');
@@ -132,7 +142,7 @@ static int parse_set(struct cli *c, char *text) {
     *equals = 0;
     for (size_t i = 0; i < c->sets_count; i++) {
         if (strcmp(c->sets[i].key, text) != 0) continue;
-        c->sets[i].value = equals + 1; /* a later --set of the same key replaces the earlier value */
+        c->sets[i].value = sets_combine(c->sets[i], equals + 1);
         return 0;
     }
     c->sets[c->sets_count++] = (struct script_set){text, equals + 1};

@@ -314,7 +314,8 @@ int script_find(const char *argument, char **name, struct bytes *text, struct er
         return error_set(e, "%s: %s%s", argument, strerror(why),
                          why == EISDIR ? "" : ", and there is no scenario of that name; `harrow scenarios` lists them");
     }
-    if (lua_bundle_is_yaml(argument) ? experiment_wrap(argument, &content, e) : lua_bundle(argument, &content, e)) {
+    if (lua_bundle_is_experiment(argument) ? experiment_wrap(argument, &content, e)
+                                           : lua_bundle(argument, &content, e)) {
         buffer_free(&content);
         return -1;
     }

@@ -130,6 +130,7 @@ struct observation {
 struct node_status {
     const char *kind; /* NULL if the nodes of the target are all alike */
     bool up, paused;
+    bool stopping;   /* it has got its stop signal, and has not exited yet */
     bool completed;  /* it was a job, and has ended for good; it counts as up */
     bool recovering; /* as in struct probe */
     bool opaque;     /* a third-party node: harrow knows only what `seen` says, and no hash of its state */

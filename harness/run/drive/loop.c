@@ -443,6 +443,7 @@ static void on_wake(void *ctx, uint64_t tag) {
     }
     if (tag & SCRIPT_TAG) {
         if (script_wake(r->script, tag, &r->failure)) halt_loop(r, HALT_SCRIPT);
+        if (r->injector.base.is_over && !r->main_end_ns && r->halt == HALT_NONE) halt_loop(r, HALT_DONE);
         cut_off_watch(r);
         return;
     }

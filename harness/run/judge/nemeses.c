@@ -168,6 +168,12 @@ static void judge_whole_run(struct judgement *j) {
         detail_append(&j->out, "--without skipped all faults of the scenario");
         return;
     }
+    bool had_turns = log->steps_count > 0;
+    for (size_t i = 0; i < log->steps_count; i++) had_turns &= log->steps[i].done;
+    if (had_turns && log->fallbacks_count) { /* more time would not help, and the fallbacks say why */
+        detail_append(&j->out, "no fault started");
+        return;
+    }
     detail_append(&j->out,
                   "no fault started within %.1f s, although the scenario has %zu nemes%s; %s, or start a fault in the "
                   "nemesis, for example with cluster:during(partition.halves(), 5)",

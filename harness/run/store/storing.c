@@ -30,7 +30,7 @@ static char *safe_scenario_name(const char *scenario) {
     char *name = xstrdup(slash ? slash + 1 : scenario);
     size_t size = strlen(name);
     if (size > 4 && strcmp(name + size - 4, ".lua") == 0) name[size - 4] = 0;
-    if (lua_bundle_is_yaml(name)) *strrchr(name, '.') = 0;
+    if (lua_bundle_is_experiment(name)) *strrchr(name, '.') = 0;
     for (char *c = name; *c; c++)
         if (!isalnum((unsigned char)*c) && *c != '-') *c = '_';
     if (strlen(name) > 64) name[64] = 0;

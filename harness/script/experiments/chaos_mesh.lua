@@ -1,6 +1,7 @@
 -- The faults of Chaos Mesh, with one row for each kind and action. A row gets the field `spec` and the step, which has
 -- its nodes already, and returns the fault. The meanings and defaults are those of the API v1alpha1.
 local core = ...
+local kills = core.import("harness/script/experiments/kills.lua")
 local selectors = core.import("harness/script/experiments/selectors.lua")
 local source = core.import("harness/script/experiments/source.lua")
 local units = core.import("harness/script/experiments/units.lua")
@@ -8,6 +9,7 @@ local call, nodes, peers = source.call, source.nodes, source.peers
 
 local EIO, ENOSPC = 5, 28
 local OFFSET_MAX = 31 * 365 * 86400 -- seconds that a clock can be wrong
+local ANY_PHASE = "harrow selects nodes whether they are running or not"
 
 local operators = {
   In = { "label", has_values = true }, NotIn = { "without_label", has_values = true },
@@ -15,12 +17,12 @@ local operators = {
 }
 
 local function select_pods(selector)
-  local selection, pods = selectors.all(selector), {}
+  local selection, pods, namespaces = selectors.all(selector), {}, {}
   for _, namespace in selector:get("pods"):each("map") do
-    for _, name in ipairs(namespace:texts()) do pods[#pods + 1] = name end
+    for _, name in ipairs(namespace:texts()) do pods[#pods + 1], namespaces[#pods + 1] = name, namespace.key end
   end
   if pods[1] then
-    selection:pods(selector:get("pods"), pods)
+    selection:named(selector:get("pods"), "pod", pods, namespaces)
     for _, other in ipairs(selector) do
       if other.key ~= "pods" then selector:note_keys(other.key, "`pods` overrides this, as in Chaos Mesh") end
     end
@@ -28,13 +30,16 @@ local function select_pods(selector)
   end
 
   selector:refuse_keys("nodes nodeSelectors", "a run has no Kubernetes nodes; select by labels")
-  selector:note_keys("podPhaseSelectors", "harrow selects nodes whether they are running or not")
+  selector:note_keys("podPhaseSelectors", ANY_PHASE)
   selection:namespaces(selector:get("namespaces"), selector:get("namespaces"):texts())
   for _, key in ipairs { "labelSelectors", "annotationSelectors" } do
     for _, label in selector:get(key):each("map") do selection:label(label, label.key, { label:text() }) end
   end
-  local name = selector:get("fieldSelectors"):get("metadata.name")
-  if name.given then selection:pods(name, { name:text() }) end
+  local fields = selector:get("fieldSelectors")
+  local name, namespace = fields:get("metadata.name"), fields:get("metadata.namespace")
+  if name.given then selection:named(name, "pod", { name:text() }) end
+  if namespace.given then selection:namespaces(namespace, { namespace:text() }) end
+  fields:note_keys("status.phase", ANY_PHASE)
   for _, term in selector:get("expressionSelectors"):each("list") do
     local operator = term:get("operator"):choice(operators)
     local values = operator.has_values and term:get("values"):required():texts()
@@ -52,18 +57,21 @@ local modes = {
 }
 
 local function sample_of(spec)
-  local sample = spec:get("mode"):choice(modes)(spec:get("value"))
-  sample.who = select_pods(spec:get("selector"):required())
+  local mode, value, selector = spec:get("mode"), spec:get("value"), spec:get("selector")
+  local sample = mode:attempt(function() return mode:choice(modes)(value) end) or {}
+  sample.who = selector:attempt(function() return select_pods(selector:required()) end) or "all"
   return sample
 end
 
 -- A kill happens once, whatever the duration is.
-local function kill(spec, step)
-  local grace = spec:get("gracePeriod"):integer(0, units.DELAY_MAX, 0)
-  if spec:get("action"):text() == "container-kill" then grace = 0 end
-  step.lasts = grace + units.RESTART
-  spec:get("action"):note("the node restarts after %d s, %s", step.lasts, units.KEPT)
-  return grace > 0 and call("process.terminate", nodes, { grace = grace }) or call("process.kill", nodes)
+local function pod_kill(spec, step)
+  return kills.delete_pod(spec:get("action"), step, spec:get("gracePeriod"):integer(0, units.DELAY_MAX, 0))
+end
+
+local function container_kill(spec, step)
+  local grace = spec:get("gracePeriod")
+  if grace:integer(0, units.DELAY_MAX, 0) > 0 then grace:note("it applies only to pod-kill, as in Chaos Mesh") end
+  return kills.kill_container(spec:get("action"), step, 0)
 end
 
 local function pod_failure(spec)
@@ -185,17 +193,25 @@ local function http(spec)
   return source.all_of(faults) or spec:refuse("expected abort, delay or replace.code")
 end
 
+local OTHER_IO_METHODS = core.words("lookup forget getattr setattr readlink mknod mkdir unlink rmdir symlink rename "
+  .. "link open flush release opendir readdir releasedir fsyncdir statfs setxattr getxattr listxattr removexattr "
+  .. "access create getlk setlk bmap")
+
 -- Returns the probability for each of read, write and fsync that `methods` lists, or nil for all; and the probability.
 local function io_methods(spec)
-  local methods, p = {}, spec:get("percent"):integer(1, 100, 100) / 100
+  local list, methods, p = spec:get("methods"), {}, spec:get("percent"):integer(1, 100, 100) / 100
   spec:note_keys("volumePath path", "the fault hits all files on the node's disk")
-  for _, method in spec:get("methods"):each("list") do
+  for _, method in list:each("list") do
     local name = method:text():lower()
-    if not core.contains({ "read", "write", "fsync" }, name) then
-      method:refuse("harrow can disturb only read, write and fsync")
+    if core.contains({ "read", "write", "fsync" }, name) then
+      methods[name] = p
+    elseif core.contains(OTHER_IO_METHODS, name) then
+      method:note("harrow leaves this out, because it can disturb only read, write and fsync")
+    else
+      method:problem("Chaos Mesh has no method '%s'", method:text())
     end
-    methods[name] = p
   end
+  if list[1] and not next(methods) then list:refuse("harrow can disturb only read, write and fsync") end
   return next(methods) and methods, p
 end
 
@@ -247,18 +263,17 @@ end
 local function stress(spec)
   spec:refuse_keys("stressngStressors", "harrow does not run stress-ng; use stressors.cpu")
   spec:get("stressors"):refuse_keys("memory", "harrow has no faults of memory")
-  local cpu = spec:get("stressors"):get("cpu"):required()
+  local cpu = spec:get("stressors"):get("cpu")
+  if not cpu.given then spec:get("stressors"):refuse("expected `cpu`") end
   local busy = cpu:get("workers"):integer(1, 8192) * cpu:get("load"):integer(1, 100, 100)
-  local percent = math.max(1, 100 * 100 // (100 + busy))
-  cpu:note("the node gets %d %% of its CPU time, as if it shared one CPU with the workers", percent)
   cpu:note_keys("options", "harrow does not run stress-ng")
-  return call("process.slow", nodes, { percent = percent })
+  return source.cpu_stress(cpu, busy, busy)
 end
 
 -- `key` is the field that has the spec in a Schedule or a Workflow.
 local kinds = {
   PodChaos = { key = "podChaos",
-    actions = { ["pod-kill"] = kill, ["container-kill"] = kill, ["pod-failure"] = pod_failure } },
+    actions = { ["pod-kill"] = pod_kill, ["container-kill"] = container_kill, ["pod-failure"] = pod_failure } },
   NetworkChaos = { key = "networkChaos", actions = { partition = cut, bandwidth = bandwidth, netem = netem,
     delay = netem, loss = netem, duplicate = netem, corrupt = netem } },
   DNSChaos = { key = "dnsChaos", actions = { error = dns_error, random = dns_random } },
@@ -271,10 +286,9 @@ local kinds = {
 -- Returns the step for the spec of a row of `kinds`.
 local function step_of(kind, spec)
   spec:refuse_keys("remoteCluster", "a run has only one cluster")
-  spec:note_keys("containerNames", "the fault hits all programs of the node")
-  local action = kind.action or spec:get("action"):choice(kind.actions)
+  spec:note_keys("containerNames containerName", "the fault hits all programs of the node")
   local step = { on = sample_of(spec), lasts = units.duration(spec:get("duration")) }
-  step.fault = action(spec, step)
+  step.fault = (kind.action or spec:get("action"):choice(kind.actions))(spec, step)
   return step
 end
 

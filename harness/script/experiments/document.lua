@@ -2,17 +2,48 @@
 -- so that refuse_unused() finds whatever no row knows.
 --
 -- get() returns a field even for a key that is absent or null. Its `given` is false, and it yields the default.
+--
+-- One error lists all problems of a file. So problem() only records one, and the caller goes on with some valid value.
+-- Where it cannot, refuse() also leaves the innermost attempt().
 local core = ...
 local yaml = core.import("base/lua/yaml.lua")
 local Field, new_field = yaml.Field, yaml.new_field
 
 local BYTES_MAX = 128 << 10 -- EXPERIMENT_BYTES_MAX
+local MESSAGE_MAX = 900 -- bytes; with the name of the file, they must fit into a struct error
+local ADVICE_MAX = 400 -- bytes of those that the problems leave to the advice
+local REFUSED = {} -- the error that refuse() raises
+
+function Field:problem(...)
+  local problems, text = self.file.problems, string.format(...)
+  if not problems[text] then problems[#problems + 1], problems[text] = text, {} end
+  if not core.contains(problems[text], self) then table.insert(problems[text], self) end
+  local field = self
+  while field do field.has_problem, field = true, field.parent end
+end
+
+-- A problem within the field is probably the cause of this one, which is then left out.
+local refuse_at_once = Field.refuse
+function Field:refuse(...)
+  if not self.file.problems then refuse_at_once(self, ...) end -- the YAML is still being read
+  if not self.has_problem then self:problem(...) end
+  error(REFUSED)
+end
+
+-- Returns the results of `read`, or nothing if that refuses a field. This field is then not checked any further.
+function Field:attempt(read, ...)
+  local results = table.pack(pcall(read, ...))
+  if results[1] then return table.unpack(results, 2, results.n) end
+  if results[2] ~= REFUSED then error(results[2], 0) end
+  self:skip()
+end
 
 -- Refuses each of these keys that has a value.
 function Field:refuse_keys(keys, reason)
   for _, key in ipairs(core.words(keys)) do
     local field = self:get(key)
-    if field[1] or (field.value or "") ~= "" then field:refuse("%s", reason) end
+    if field[1] or (field.value or "") ~= "" then field:problem("%s", reason) end
+    field:skip()
   end
 end
 
@@ -71,11 +102,25 @@ end
 function Field:number(low, high, default)
   local number = tonumber(self:text(default))
   if number and number >= low and number <= high then return number end
-  self:refuse("expected a number from %s to %s, not '%s'", low, high, self.value)
+  self:problem("expected a number from %s to %s, not '%s'", low, high, self.value)
+  return high
 end
 
 function Field:integer(low, high, default)
   return math.tointeger(self:number(low, high, default)) or self:refuse("expected a whole number")
+end
+
+-- Returns both ends of a range such as "30-70", or a single number twice.
+function Field:range(low, high, default)
+  local from, to = self:text(""):match("^(%d+)%-(%d+)$")
+  if not from then
+    local number = self:number(low, high, default)
+    return number, number
+  end
+  from, to = tonumber(from), tonumber(to)
+  if low <= from and from <= to and to <= high then return from, to end
+  self:problem("expected a range within %s-%s, not '%s'", low, high, self.value)
+  return high, high
 end
 
 -- Returns the row that the field names.
@@ -83,12 +128,14 @@ function Field:choice(rows, default)
   local row, names = rows[self:text(default)], {}
   if row ~= nil then return row end
   for name in pairs(rows) do names[#names + 1] = name end
-  self:refuse("harrow does not support '%s'; it supports: %s", self.value, table.concat(names, ", "))
+  local report = default and self.problem or self.refuse
+  report(self, "harrow does not support '%s'; it supports: %s", self.value, table.concat(names, ", "))
+  return rows[default]
 end
 
 function Field:boolean(default)
   local text = self:text(tostring(default)):lower()
-  if text ~= "true" and text ~= "false" then self:refuse("expected true or false") end
+  if text ~= "true" and text ~= "false" then self:problem("expected true or false") end
   return text == "true"
 end
 
@@ -96,19 +143,32 @@ end
 function Field:variables()
   local map = new_field(self)
   for _, item in self:each("list") do
-    local field, value = new_field(self, item:get("name"):text(), item.line), item:get("value"):text("")
-    field.given, field.type, field.value = true, "text", value
-    if value ~= "" then map:add(field) end
+    local field, value = new_field(map, item:get("name"):text(), item.line), item:get("value"):text("")
+    if value ~= "" then field.given, field.type, field.value = true, "text", value end
+    field.is_indirect = item:get("valueFrom").given
+    item:get("valueFrom"):skip()
+    map.by_key[field.key] = field -- the last one wins
+    map[#map + 1] = field
   end
   return map
+end
+
+-- Gives a map of variables() a value, unless it names that variable, even with an empty value. Returns the new field.
+function Field:add_default(key, value, line)
+  if self.by_key[key] then return nil end
+  local field = new_field(self, key, line)
+  field.given, field.type, field.value = true, "text", value
+  self:add(field)
+  return field
 end
 
 function Field:refuse_unused()
   for _, child in ipairs(self) do
     if child.given and not child.used then
-      child:refuse("harrow does not know this field here; correct or remove it")
+      child:problem("harrow does not know this field here; correct or remove it")
+    else
+      child:refuse_unused()
     end
-    child:refuse_unused()
   end
 end
 
@@ -122,7 +182,7 @@ end
 local function read(name, text)
   if #text > BYTES_MAX then core.fail_in(name, 1, ("cannot read the YAML: more than %d bytes"):format(BYTES_MAX)) end
   local documents, file = yaml.read(name, text)
-  file.notes = {}
+  file.notes, file.problems = {}, {}
   return documents, file
 end
 
@@ -134,4 +194,30 @@ local function notes_of(file)
   return notes
 end
 
-return { read = read, notes_of = notes_of }
+-- Raises the error for the problems of the file, if it has any. Only the first has its whole path.
+local function stop_if_refused(file, advice)
+  local first, message, left_out = nil, "", 0
+  local room = MESSAGE_MAX - math.min(#(advice or ""), ADVICE_MAX)
+  for _, text in ipairs(file.problems) do
+    local places = {}
+    for i, field in ipairs(file.problems[text]) do
+      local key = type(field.key) == "string" and field.key or field.path:match("[^.]*$")
+      places[i] = first and ("line %d: %s"):format(field.line, key) or field.path
+      first = first or field
+    end
+    local line = (places[1] == "" and "" or table.concat(places, ", ") .. ": ") .. text
+    if message == "" or #message + #line < room then
+      message = message == "" and line or message .. "\n  " .. line
+    else
+      left_out = left_out + 1
+    end
+  end
+  if not first then return end
+
+  if left_out > 0 then message = ("%s\n  and %d more"):format(message, left_out) end
+  if advice then message = message .. (file.problems[2] and "\n  " or "; ") .. advice end
+  if #message > MESSAGE_MAX then message = message:sub(1, MESSAGE_MAX):gsub("[\128-\255]+$", "") .. "..." end
+  core.fail_in(file.name, first.line, message)
+end
+
+return { read = read, notes_of = notes_of, stop_if_refused = stop_if_refused }

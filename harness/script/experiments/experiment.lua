@@ -2,12 +2,13 @@
 local core = ...
 local args = core.import("nemesis/arguments.lua")
 local document = core.import("harness/script/experiments/document.lua")
+local selectors = core.import("harness/script/experiments/selectors.lua")
 local source = core.import("harness/script/experiments/source.lua")
 local units = core.import("harness/script/experiments/units.lua")
 
 local CALM = 5 -- seconds before the experiment and after it
 local ENDLESS = 60 -- seconds that a run gives to a fault or a schedule without an end
-local PERIOD_MAX = 300 -- seconds; a run does not wait longer for the second round of a schedule
+local PERIOD_MAX = 300 -- seconds; a run does not wait longer for the next round of a schedule
 local DEFAULT_NODES = 5
 
 local formats = { ["chaos-mesh.org"] = "workflow", ["litmuschaos.io"] = "litmus" }
@@ -27,8 +28,15 @@ local function read_map(given)
   return map
 end
 
+-- Adds the objects of a document to the list. `kubectl get` wraps several in a List.
+local function add_objects(objects, root)
+  local items = root.type == "map" and root:get("kind"):text(""):find("List$") and root:get("items")
+  if not (items and items.given) then return table.insert(objects, root) end
+  for _, item in items:each("list") do add_objects(objects, item) end
+end
+
 -- Returns nil for another object of Kubernetes, such as the account that an experiment uses.
-local function step_of(root)
+local function step_of(root, objects)
   local version = root:get("apiVersion")
   if not version.given then
     root:refuse("this is not an experiment: it has no apiVersion. A Compose file is a --target")
@@ -42,21 +50,47 @@ local function step_of(root)
   version:choice { [group .. "/v1alpha1"] = true }
   root:get("metadata"):skip()
   root:get("status"):skip()
-  local step = core.import("harness/script/experiments/" .. formats[group] .. ".lua").step_of(root)
+  root.file.namespace = root:get("metadata"):get("namespace")
+  local step = core.import("harness/script/experiments/" .. formats[group] .. ".lua").step_of(root, objects)
   root:refuse_unused()
   return step
 end
 
--- The documents start together, as with `kubectl apply`.
+-- The documents start together, as with `kubectl apply`, and a Schedule first fires after one period. The run skips
+-- the time before the earliest fault.
+local function start_together(steps, notes)
+  local earliest = math.huge
+  for _, step in ipairs(steps) do earliest = math.min(earliest, step.every or 0) end
+  for i, step in ipairs(steps) do
+    local delay = (step.every or 0) - earliest
+    if delay > PERIOD_MAX then
+      notes[#notes + 1] = ("the first round of a Schedule starts after %d s instead of %d s"):format(PERIOD_MAX, delay)
+    end
+    if delay > 0 then steps[i] = { { rest = math.min(delay, PERIOD_MAX) }, step } end
+  end
+  steps.parallel = true
+  return steps[2] and steps or steps[1]
+end
+
 local function translate(name, yaml, map, after)
   if type(after) ~= "number" or not (after >= 0 and after < units.TIME_MAX) then
     core.fail("experiment: after: expected a number of seconds from 0")
   end
   local documents, file = document.read(name, yaml)
-  local all = { parallel = true }
-  file.map, file.mapped = read_map(map), {}
-  for _, root in ipairs(documents) do all[#all + 1] = step_of(root) end
-  if not all[1] then core.fail_in(name, 1, "the file has no experiment of Chaos Mesh or Litmus") end
+  local objects, steps = {}, {}
+  selectors.prepare(file, read_map(map))
+  for _, root in ipairs(documents) do root:attempt(add_objects, objects, root) end
+  for _, root in ipairs(objects) do steps[#steps + 1] = root:attempt(step_of, root, objects) end
+  document.stop_if_refused(file, selectors.advice(file))
+  if not steps[1] then
+    local kinds = {}
+    for _, root in ipairs(objects) do
+      local kind = root:get("kind").value .. " of " .. root:get("apiVersion").value
+      if not core.contains(kinds, kind) then kinds[#kinds + 1] = kind end
+    end
+    core.fail_in(name, 1, "the file has no experiment of Chaos Mesh, and no ChaosEngine of Litmus"
+      .. (kinds[1] and "; it has: " .. table.concat(kinds, ", ") or ""))
+  end
 
   local notes, unused = document.notes_of(file), {}
   for term in pairs(file.map) do
@@ -65,10 +99,11 @@ local function translate(name, yaml, map, after)
   if unused[1] then
     notes[#notes + 1] = name .. " does not use these keys of the map: " .. table.concat(unused, ", ")
   end
-  return { { rest = after }, all[2] and all or all[1], notes = notes }
+  return { { rest = after }, start_together(steps, notes), notes = notes,
+    pods = next(file.pods) and source.map(file.pods) }
 end
 
--- Returns the seconds that a run needs for the step. Within a limit, whatever has no end lasts until that limit.
+-- Returns the most seconds that a run needs for the step. Within a limit, whatever has no end lasts until that limit.
 local function length_of(step, is_limited)
   is_limited = is_limited or step.limit
   local endless = is_limited and math.huge or ENDLESS
@@ -77,9 +112,19 @@ local function length_of(step, is_limited)
     local part = length_of(child, is_limited)
     length = step.parallel and math.max(length, part) or length + part
   end
-  length = (length + (step.rest or 0)) * (step.in_turn and (step.turns or DEFAULT_NODES) or 1)
+
+  length = length + (type(step.rest) == "table" and step.rest[2] or step.rest or 0) + (step.await_ready or 0)
+  local turns, repeats = step.in_turn and (step.turns or DEFAULT_NODES) or 1, step.repeats_for or 0
+  length = step.same_nodes and (length + repeats) * turns or length * turns + repeats
   if step.every then length = math.max(endless, length + (step.every <= PERIOD_MAX and step.every or 0)) end
   return math.min(length, step.limit or length)
+end
+
+-- Returns the highest value of the key in the step and in those within it, or 0.
+local function highest(step, key)
+  local value = step[key] or 0
+  for _, child in ipairs(step) do value = math.max(value, highest(child, key)) end
+  return value
 end
 
 -- Each has what the target must support. The first that fits is the default.
@@ -104,30 +149,39 @@ local function scenario_text(name, yaml, only_printed)
   local step = translate(name, yaml, {}, param("after", CALM))
   local workload = default_workload() or only_printed and "register {} --[[ the target lacks it; replace it ]]"
     or core.fail("harrow has no workload for this target; give it `tests`, or call experiment() in a scenario")
+  local time = math.ceil(math.min(length_of(step) + highest(step, "lingers") + CALM, units.TIME_MAX))
+  if highest(step, "await_ready") > 0 then -- the nodes decide how much of that time the experiment takes
+    step[#step + 1] = { rest = CALM, ends_run = true }
+  end
   return ("return {\n  time = %d, min_ops = 1,\n  workload = %s,\n  nemesis = steps %s,\n}\n")
-    :format(math.ceil(math.min(length_of(step) + CALM, units.TIME_MAX)), workload, source.step(step, "  "))
+    :format(time, workload, source.step(step, "  "))
 end
 
 --| @function experiment(file, options?) -> Nemesis [scenarios/experiments]
---| Runs the [experiments of Chaos Mesh or Litmus](../guides/experiments.md) in a YAML file. Its documents start
---| together.
+--| Runs the [experiments of Chaos Mesh or Litmus](../guides/experiments.md) in a YAML or JSON file. Its documents, or
+--| the items of its List, start together.
 --|
 --| A selector matches the `labels` of services, as do annotations. The labels `app`, `name`, `component`, `service`,
 --| `k8s-app`, and `name`, `component` and `instance` of `app.kubernetes.io` also match a service's name. The pod `db-0`
---| is the first node of the service `db`, or node 1 of a target without services.
+--| is the first node of the service `db`, or node 1 of a target without services. Each pod in a list needs a node of
+--| its own.
+--|
+--| If services have `namespace` or `from_zero`, they describe pods. A name then matches only if no service has the
+--| label with that value. Namespaces select, and default to that of the experiment. A service without one is in all.
 --|
 --| A key of `map` is `LABEL=VALUE`, `namespace=NAME`, or the name of a pod or host. Its value is `"all"`, a service, a
 --| node, a role, or `SERVICE/ROLE`. The roles are `leader`, `leaders`, `follower`, `followers`, `minority` and
---| `majority`; harrow finds their nodes each time the fault starts. `--set map=KEY:VALUE,KEY:VALUE` adds entries.
+--| `majority`; harrow finds their nodes each time the fault starts. `--set map=KEY:VALUE,KEY:VALUE` adds entries,
+--| and you can repeat it.
 --| A role applies to the services that the rest of the selector matches, and otherwise to the
 --| [main service](applications.md#leaders-among-services).
 --|
---| A Schedule starts its first round at once, but within a Workflow after one period. A file can have 128 KiB, 64
---| levels of nesting and, with its aliases expanded, 20,000 fields.
+--| A Schedule first fires after one period, but harrow skips the time before the file's earliest fault. A file can have
+--| 128 KiB, 64 levels of nesting and, with its aliases expanded, 20,000 fields.
 --|
 --| If you give the file in place of a scenario, `--set after=SECONDS` moves the start. The run ends 5 s after the
 --| experiment. One without an end gets 60 s, and a Schedule at least two rounds if its period is at most 5 minutes.
---| `--time` changes that.
+--| `--time` changes that. With Litmus's kills, which wait for the pods, `--time` is only an upper limit.
 --| @arg file string -- a literal path in the scenario's directory or below. As with `require`, a stored run has a copy
 --| @option map table<string, string|integer> -- the nodes that selectors stand for
 --| @option after seconds = 5 -- when the experiment starts
@@ -136,7 +190,7 @@ local function experiment(file, options)
   options = args.options_of("experiment", options, { map = {}, after = CALM })
   local yaml = type(file) == "string" and core.bundled_file(file)
   if not yaml then
-    core.fail("experiment: cannot find " .. tostring(file) .. "; name a .yaml or .yml file in the scenario's directory "
+    core.fail("experiment: cannot find " .. tostring(file) .. "; name a YAML or JSON file in the scenario's directory "
       .. 'or below, in quotes, as in experiment("chaos/delay.yaml")')
   end
   local step = translate(file, yaml, options.map, options.after)

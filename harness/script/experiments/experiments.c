@@ -15,7 +15,7 @@ bool script_is_experiment(const char *path) {
     static const char *const versions[] = {"chaos-mesh.org/v1alpha1", "litmuschaos.io/v1alpha1"};
     struct buffer text = {0};
     bool found = false;
-    if (lua_bundle_is_yaml(path) && file_read(path, SCRIPT_SOURCE_BYTES_MAX, &text) == 0 && text.size)
+    if (lua_bundle_is_experiment(path) && file_read(path, SCRIPT_SOURCE_BYTES_MAX, &text) == 0 && text.size)
         for (size_t i = 0; i < sizeof versions / sizeof *versions; i++)
             found |= memmem(text.data, text.size, versions[i], strlen(versions[i])) != NULL;
     buffer_free(&text);
@@ -67,17 +67,20 @@ static int bundled_file(lua_State *L) {
     return lua_bundle_push(L, script_of(L)->text, luaL_checkstring(L, 1));
 }
 
-/* labels(i): returns the labels of element i of core.services(). */
+/* labels(i): returns the labels of element i of core.services(), its namespace or nil, and its `from_zero`. */
 static int service_labels(lua_State *L) {
     const struct script *s = script_of(L);
     const struct target *t = s->scenario.target ? s->scenario.target : s->load.options->given_target;
-    const struct third_party_service *service = third_party_service(t->file, (size_t)luaL_checkinteger(L, 1) - 1);
+    size_t index = (size_t)luaL_checkinteger(L, 1) - 1;
+    const struct third_party_service *service = third_party_service(t->file, index);
     lua_newtable(L);
     for (const struct third_party_text *label = service->labels; label && label->name; label++) {
         lua_pushlstring(L, (const char *)label->text.data, label->text.size);
         lua_setfield(L, -2, label->name);
     }
-    return 1;
+    lua_pushstring(L, service->pod_namespace);
+    lua_pushboolean(L, t->services.list[index].from_zero);
+    return 3;
 }
 
 /* fail_in(file, line, message) */
@@ -94,10 +97,16 @@ static int add_note(lua_State *L) {
     return 0;
 }
 
+static int end_main_phase(lua_State *L) {
+    script_of(L)->cluster->is_over = true;
+    return 0;
+}
+
 const luaL_Reg experiments_core[] = {{"yaml_events", yaml_events},
                                      {"run_translation", run_translation},
                                      {"bundled_file", bundled_file},
                                      {"labels", service_labels},
                                      {"fail_in", fail_in},
                                      {"note", add_note},
+                                     {"end_main_phase", end_main_phase},
                                      {NULL, NULL}};

@@ -4,7 +4,8 @@
  *   document.lua             reads the fields of base/lua/yaml.lua, and knows whether anything has used them
  *   chaos_mesh.lua           a row for each kind and action; workflow.lua has Schedule and Workflow
  *   litmus.lua               a row for each experiment
- *   selectors.lua, units.lua what both formats share
+ *   litmus_targets.lua       the pods of such an experiment
+ *   selectors.lua, units.lua what both formats share; kills.lua has their ways to stop a pod
  *   source.lua               writes Lua text
  *   experiment.lua           joins the documents of a file into a call of steps {}, or into a whole scenario
  *

@@ -1,35 +1,61 @@
 -- Translates a ChaosEngine of Litmus into a step, with one row for each experiment. A row's function gets the variables
--- of the experiment and the step, and returns the fault. The defaults are those of litmus-go.
+-- of the experiment and the step, and returns the fault. The defaults in these functions are those of
+-- litmus-go. They apply where neither the engine nor the ChaosExperiment sets a variable.
 local core = ...
+local kills = core.import("harness/script/experiments/kills.lua")
+local targets = core.import("harness/script/experiments/litmus_targets.lua")
 local selectors = core.import("harness/script/experiments/selectors.lua")
 local source = core.import("harness/script/experiments/source.lua")
 local units = core.import("harness/script/experiments/units.lua")
 local call, nodes, peers = source.call, source.nodes, source.peers
 
-local POD_GRACE = 30 -- seconds; the default of Kubernetes
+local STATUS_TIMEOUT = 180 -- seconds for which Litmus waits until the pods are ready
 local OWN_PODS = "it concerns the pods of Litmus, which harrow does not run"
 local OWN_VARIABLES = "LIB LIB_IMAGE LIB_IMAGE_PULL_POLICY TC_IMAGE CONTAINER_RUNTIME SOCKET_PATH PROXY_PORT "
   .. "INSTANCE_ID SET_HELPER_DATA STATUS_CHECK_DELAY STATUS_CHECK_TIMEOUT DEFAULT_HEALTH_CHECK CONTAINER_API_TIMEOUT "
-  .. "TERMINATION_GRACE_PERIOD_SECONDS"
+  .. "TERMINATION_GRACE_PERIOD_SECONDS STRESS_IMAGE CHAOS_KILL_COMMAND"
 
 local function list_of(field) return core.words((field:text(""):gsub(",", " "))) end
 local function milliseconds(field, default) return field:number(0, 1000 * units.DELAY_MAX, default) / 1000 end
 
--- Litmus kills, waits for the interval, and repeats that until the duration is over.
-local function repeated_kill(env, step, is_forced, name)
-  if env:get("RANDOMNESS"):boolean(false) then env:get("RANDOMNESS"):refuse("harrow needs a fixed CHAOS_INTERVAL") end
-  local interval = env:get("CHAOS_INTERVAL"):integer(1, units.TIME_MAX, 10)
-  step.limit, step.every = step.lasts, interval
-  step.lasts = math.min(is_forced and units.RESTART or POD_GRACE, interval / 2)
-  step.rest = interval - step.lasts
-  name:note("the node restarts after %g s, %s", step.lasts, units.KEPT)
-  return is_forced and call("process.kill", nodes) or call("process.terminate", nodes, { grace = step.lasts })
+-- Litmus kills, waits for the interval, and then until the pods are ready. It compares the duration only after a whole
+-- round. `kill` is a function of kills.lua, and the interval is from `low` to `high` seconds.
+local function repeated_kill(step, name, kill, grace, low, high)
+  step.repeats_for, step.await_ready = step.lasts, step.status_timeout
+  local fault = kill(name, step, grace)
+  low, high = math.max(0, low - step.lasts), math.max(step.after_exit or 0, high - step.lasts)
+  step.rest = low < high and { low, high } or high
+  name:note("the next kill waits until the restarted nodes are ready, for up to %d s", step.await_ready)
+  return fault
 end
 
-local function pod_delete(env, step, name) return repeated_kill(env, step, env:get("FORCE"):boolean(false), name) end
+local function pod_delete(env, step, name)
+  local interval = env:get("CHAOS_INTERVAL")
+  local low, high = interval:range(0, units.TIME_MAX, 10)
+  if env:get("RANDOMNESS"):boolean(false) then
+    low = interval:text(""):find("-", 1, true) and low or 0
+  elseif low < high then
+    interval:problem("a range needs RANDOMNESS=true, as in Litmus")
+  end
+  local pause = step.in_turn == true and env:get("INTER_POD_KILL_INTERVAL_SECONDS"):integer(0, units.TIME_MAX, 0) or 0
+  local grace = env:get("FORCE"):boolean(false) and 0 or nil
+  return repeated_kill(step, name, kills.delete_pod, grace, low + pause, high + pause)
+end
 
+-- Unlike pod-delete, this chooses its pods once. It gives SIGTERM as much time as it waits for the pods.
 local function container_kill(env, step, name)
-  return repeated_kill(env, step, env:get("SIGNAL"):choice({ SIGKILL = true, SIGTERM = false }, "SIGKILL"), name)
+  local interval = env:get("CHAOS_INTERVAL"):integer(0, units.TIME_MAX, 10)
+  local grace = env:get("SIGNAL"):choice({ SIGKILL = 0, SIGTERM = step.status_timeout }, "SIGKILL")
+  step.same_nodes = true
+  return repeated_kill(step, name, kills.kill_container, grace, interval, interval)
+end
+
+-- CPU_CORES=0 means a worker for each CPU.
+local function cpu_hog(env, _, name)
+  local cores, most_cores = env:get("CPU_CORES"):range(0, 8192, 0)
+  local load, most_load = env:get("CPU_LOAD"):range(0, 100, 100)
+  return source.cpu_stress(name, math.max(1, math.max(1, cores) * load // 1),
+    math.max(1, math.max(1, most_cores) * most_load // 1))
 end
 
 -- Returns a tcpdump expression, or nil. After a "!", the ports are the ones to spare.
@@ -67,7 +93,8 @@ end
 
 local function random_packets(fault, word, checksums)
   return function(env, step)
-    local p = units.probability(env:get("NETWORK_PACKET_" .. word .. "_PERCENTAGE"), 100)
+    local low, high = env:get("NETWORK_PACKET_" .. word .. "_PERCENTAGE"):range(0, 100, 100)
+    local p = low < high and { low / 100, high / 100 } or low / 100
     return source.network(fault, egress(env, step), { p = p, checksums = checksums })
   end
 end
@@ -116,13 +143,15 @@ local function http_latency(env)
   return http("http_delay", env, { by = env:get("LATENCY"):number(1, 1000 * units.HTTP_DELAY_MAX, 6000) / 1000 })
 end
 
+local ANY_STATUS = { 200, 201, 202, 204, 300, 301, 302, 304, 307, 400, 401, 403, 404, 500, 501, 502, 503, 504 }
+
 local function http_status(env)
   local field = env:get("STATUS_CODE")
   local codes = list_of(field)
   for i, code in ipairs(codes) do
     codes[i] = tonumber(code:match("^[2-5]%d%d$") or field:refuse("expected a status"))
   end
-  if not codes[1] then field:refuse("name the status, or several to choose from") end
+  if not codes[1] then codes = ANY_STATUS end
   env:note_keys("MODIFY_RESPONSE_BODY RESPONSE_BODY CONTENT_TYPE CONTENT_ENCODING", "harrow sends its own body")
   return http("http_error", env, { status = codes[2] and call("choose", codes) or codes[1] })
 end
@@ -132,78 +161,108 @@ local function http_reset(env)
   return http("http_abort", env, {})
 end
 
--- Each row has the function, and the default of TOTAL_CHAOS_DURATION.
+-- Each row has the function, and the default of TOTAL_CHAOS_DURATION. `stock` has the variables in which Litmus's stock
+-- ChaosExperiment differs from the defaults.
 local experiments = {
-  ["pod-delete"] = { pod_delete, 30 },
+  ["pod-delete"] = { pod_delete, 30, stock = { TOTAL_CHAOS_DURATION = "15", CHAOS_INTERVAL = "5", FORCE = "true" } },
   ["container-kill"] = { container_kill, 20 },
+  ["pod-cpu-hog"] = { cpu_hog, 60, stock = { CPU_CORES = "1" } },
+  ["pod-cpu-hog-exec"] = { cpu_hog, 60, stock = { CPU_CORES = "1" } },
   ["pod-network-latency"] = { network_latency, 60 },
   ["pod-network-loss"] = { random_packets("loss", "LOSS"), 60 },
   ["pod-network-duplication"] = { random_packets("duplicate", "DUPLICATION"), 60 },
   ["pod-network-corruption"] = { random_packets("corrupt", "CORRUPTION", "broken"), 60 },
   ["pod-network-rate-limit"] = { rate_limit, 60 },
-  ["pod-network-partition"] = { network_partition, 30 },
+  ["pod-network-partition"] = { network_partition, 30, stock = { TOTAL_CHAOS_DURATION = "60" }, at_once = true },
   ["pod-dns-error"] = { dns_error, 60 },
   ["pod-dns-spoof"] = { dns_spoof, 60 },
-  ["pod-http-latency"] = { http_latency, 60 },
+  ["pod-http-latency"] = { http_latency, 60, stock = { LATENCY = "2000" } },
   ["pod-http-status-code"] = { http_status, 60 },
   ["pod-http-reset-peer"] = { http_reset, 60 },
 }
 
--- Returns the sample, and the most nodes that it can have if that is known.
-local function sample_of(app, env)
-  local selection, pods = selectors.all(app), env:get("TARGET_PODS")
-  local percent = env:get("PODS_AFFECTED_PERC"):integer(0, 100, 0)
-  if pods.given then -- it overrides the rest
-    app:skip()
-    selection:pods(pods, list_of(pods))
-    return { who = selection:who() }, selection.nodes and #selection.nodes
+-- Adds the variables of the file's ChaosExperiment with this name, or else those of the stock one.
+local function add_defaults(env, name, row, objects)
+  for _, object in ipairs(objects) do
+    local is_definition = object.type == "map" and object:get("kind"):text("") == "ChaosExperiment"
+    if is_definition and object:get("metadata"):get("name"):text() == name:text() then
+      for _, field in ipairs(object:get("spec"):get("definition"):get("env"):variables()) do
+        if not env.by_key[field.key] then env:add(field) end
+      end
+      return
+    end
   end
 
-  local label = app:get("applabel"):required()
-  app:get("appkind"):skip() -- a service stands for any kind of workload
-  selection:namespaces(app:get("appns"), list_of(app:get("appns")))
-  for _, term in ipairs(list_of(label)) do
-    local key, negation, value = term:match("^([^!=]+)(!?)==?(.*)$")
-    if not key then label:refuse("expected labels such as app=db,tier!=cache") end
-    selection[negation == "" and "label" or "without_label"](selection, label, key, { value })
+  local assumed = {}
+  for key, value in pairs(row.stock or {}) do
+    if env:add_default(key, value, name.line) then assumed[#assumed + 1] = key .. "=" .. value end
   end
-  if percent == 0 then return { who = selection:who(), count = 1 }, 1 end
-  return { who = selection:who(), percent = percent, round_down = true },
-    selection.nodes and math.max(1, #selection.nodes * percent // 100)
+  if assumed[1] then name:note("harrow assumes the stock ChaosExperiment, with %s", table.concat(assumed, ", ")) end
 end
 
-local function experiment_step(app, item)
-  local name, spec = item:get("name"), item:get("spec")
-  local translate, duration = table.unpack(name:choice(experiments))
-  local env = spec:get("components"):get("env"):variables()
-  spec:note_keys("probe", "harrow does not run probes; its own checks and the target's tests give the verdict")
-  spec:note_keys("rank", "the experiments run in the order of the file")
-  spec:get("components"):note_keys("nodeSelector tolerations resources configMaps secrets statusCheckTimeouts "
-    .. "experimentImage experimentImagePullSecrets experimentAnnotations", OWN_PODS)
+-- Litmus passes any variable to the experiment, which ignores those that it does not know.
+local function check_variables(env)
+  for _, field in ipairs(env) do
+    if field.used and field.is_indirect then field:problem("harrow cannot read `valueFrom`; write the value") end
+  end
   env:note_keys(OWN_VARIABLES, OWN_PODS)
   env:note_keys("TARGET_CONTAINER", "the fault hits all programs of the node")
   env:note_keys("NETWORK_INTERFACE", "a node has only one network interface")
+  env:note_keys("POD_TERMINATION_ORDER", "the nodes take turns in the order of their numbers")
+  for _, field in ipairs(env) do
+    if not field.used then field:note("harrow ignores this variable") end
+  end
+end
+
+local function is_serial(field)
+  if field.given then field.value = field.value:lower() end
+  return field:choice({ parallel = false, serial = true, random = call("choose", { true, false }) }, "parallel")
+end
+
+local function experiment_step(engine, item, objects)
+  local name, spec = item:get("name"), item:get("spec")
+  local row, components = name:choice(experiments), spec:get("components")
+  local env, timeouts = components:get("env"):variables(), components:get("statusCheckTimeouts")
+  add_defaults(env, name, row, objects)
+  spec:note_keys("probe", "harrow does not run probes; its own checks and the target's tests give the verdict")
+  spec:note_keys("rank", "the experiments run in the order of the file")
+  components:note_keys("nodeSelector tolerations resources configMaps secrets experimentImage "
+    .. "experimentImagePullSecrets experimentAnnotations", OWN_PODS)
+  timeouts:note_keys("delay", "harrow notices at once that a node is ready")
   env:refuse_keys("NODE_LABEL", "a run has no Kubernetes nodes; select by labels")
 
-  local step = { lasts = env:get("TOTAL_CHAOS_DURATION"):integer(1, units.TIME_MAX, duration),
-    in_turn = env:get("SEQUENCE"):choice({ parallel = false, serial = true }, "parallel") }
-  step.on, step.turns = sample_of(app, env)
-  step.fault = translate(env, step, name)
+  local timeout = timeouts:get("timeout"):integer(0, units.DELAY_MAX, 0)
+  local step = { lasts = env:get("TOTAL_CHAOS_DURATION"):integer(1, units.TIME_MAX, row[2]),
+    in_turn = not row.at_once and is_serial(env:get("SEQUENCE")),
+    status_timeout = timeout > 0 and timeout or STATUS_TIMEOUT }
+  step.on, step.turns = engine:get("selectors"):attempt(targets.sample_of, engine, env)
+  step.on = step.on or { who = "all" }
+  step.fault = row[1](env, step, name)
   local ramp = env:get("RAMP_TIME"):integer(0, units.TIME_MAX, 0)
-  env:refuse_unused()
+  check_variables(env)
   return ramp > 0 and { { rest = ramp }, step, rest = ramp } or step
 end
 
-local function step_of(document)
-  document:get("kind"):choice { ChaosEngine = true }
+-- `objects` are all documents of the file.
+local function step_of(document, objects)
+  local kind = document:get("kind")
+  if not kind:choice { ChaosEngine = true, ChaosExperiment = false, ChaosResult = false } then
+    if kind:text() == "ChaosResult" then kind:note("harrow skips this document, which is not an experiment") end
+    return document:skip()
+  end
+
   local spec, step = document:get("spec"), {}
-  spec:refuse_keys("selectors", "select the pods with appinfo or TARGET_PODS")
   spec:note_keys("chaosServiceAccount jobCleanUpPolicy components annotationCheck monitoring auxiliaryAppInfo "
     .. "defaultHealthCheck terminationGracePeriodSeconds", OWN_PODS)
   if spec:get("engineState"):choice({ active = false, stop = true }, "active") then
     spec:get("engineState"):note("harrow runs the experiment although it is stopped")
   end
-  for i, item in spec:get("experiments"):each("list") do step[i] = experiment_step(spec:get("appinfo"), item) end
+  for i, item in spec:get("experiments"):each("list") do
+    step[i] = item:attempt(experiment_step, spec, item, objects) or {}
+  end
+  for _, key in ipairs { "appinfo", "selectors" } do -- after a refusal, no experiment may have read them
+    if document.has_problem then spec:get(key):skip() end
+  end
   return step[2] and step or step[1] or spec:get("experiments"):refuse("expected at least one experiment")
 end
 

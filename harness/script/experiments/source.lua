@@ -3,6 +3,7 @@ local source = {}
 
 -- Text that is written as it is.
 local function code(text) return { code = text } end
+source.code = code
 source.nodes, source.peers = code "nodes", code "peers" -- the arguments of a step's fault
 
 -- Control characters are escaped, so that no string can begin a line that harrow would read as options.
@@ -18,6 +19,13 @@ local function text_of(value)
   local parts = {}
   for key, item in pairs(value) do parts[#parts + 1] = (math.type(key) and "" or key .. " = ") .. text_of(item) end
   return "{ " .. table.concat(parts, ", ") .. " }"
+end
+
+-- A table whose keys come from the file.
+function source.map(map)
+  local entries = {}
+  for key, value in pairs(map) do entries[#entries + 1] = code("[" .. text_of(key) .. "] = " .. text_of(value)) end
+  return code(text_of(entries))
 end
 
 function source.call(name, ...)
@@ -41,10 +49,21 @@ function source.netem_delay(links, by, jitter)
     jitter > 0 and source.network("reorder", links, { p = 1, jitter = 0 }) or nil }
 end
 
+-- Throttles the nodes as if they shared one CPU with workers that keep from `low` to `high` percent of a CPU busy.
+function source.cpu_stress(field, low, high)
+  local least, most = math.max(1, 100 * 100 // (100 + high)), math.max(1, 100 * 100 // (100 + low))
+  field:note("the node gets %s %% of its CPU time, as if it shared one CPU with the workers",
+    least == most and least or least .. " to " .. most)
+  return source.call("process.slow", source.nodes, { percent = least == most and least or { least, most } })
+end
+
+local STEP_KEYS = { "parallel", "every", "overlap", "limit", "repeats_for", "same_nodes", "on", "peers", "in_turn",
+  "lasts", "after_exit", "rest", "await_ready", "ends_run", "pods" }
+
 -- `step` is as in nemesis/steps.lua, but its fault is the result of source.call.
 function source.step(step, indent)
   local inner, settings, lines = indent .. "  ", {}, {}
-  for _, key in ipairs { "parallel", "every", "overlap", "limit", "on", "peers", "in_turn", "lasts", "rest" } do
+  for _, key in ipairs(STEP_KEYS) do
     if step[key] then settings[#settings + 1] = key .. " = " .. text_of(step[key]) end
   end
   if settings[1] then lines[1] = table.concat(settings, ", ") end

@@ -4,8 +4,6 @@ local units = {
   DELAY_MAX = 3600, -- seconds, as in nemesis/faults.def
   HTTP_DELAY_MAX = 600,
   TIME_MAX = 1000000, -- seconds of the longest run
-  RESTART = 1, -- seconds for which a killed pod stays down; Kubernetes promises no time
-  KEPT = "with its disk and, as behind a Service, its address; process.move gives it a new one",
 }
 
 local DAY = 86400
@@ -27,9 +25,10 @@ end
 -- Returns seconds, or nil if the field is absent.
 function units.duration(field, high, low)
   if not field.given then return nil end
-  local seconds = parse_duration(field, field:text())
+  local seconds = field:attempt(parse_duration, field, field:text()) or 1
   low, high = low or 0, high or units.TIME_MAX
-  return seconds >= low and seconds <= high and seconds or field:refuse("expected from %d to %d seconds", low, high)
+  if seconds < low or seconds > high then field:problem("expected from %d to %d seconds", low, high) end
+  return seconds
 end
 
 function units.probability(field, default) return field:number(0, 100, default) / 100 end

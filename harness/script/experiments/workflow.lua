@@ -32,12 +32,14 @@ local function embedded_step(parent, type_key)
   return kind.step_of(parent:get(kind.key):required())
 end
 
--- The first round starts at once: the run stands for the time at which the schedule fires.
+-- The step begins with the first round. Its callers add the wait for that.
 local function schedule(spec)
   spec:get("historyLimit"):skip() -- how many finished objects Kubernetes keeps
   spec:note_keys("startingDeadlineSeconds", "a round that had to wait starts however late it is")
-  return { embedded_step(spec, "type"), every = units.period(spec:get("schedule")),
+  local step = { every = spec:get("schedule"):attempt(units.period, spec:get("schedule")) or 1,
     overlap = spec:get("concurrencyPolicy"):choice({ Forbid = false, Allow = true }, "Forbid") }
+  step[1] = embedded_step(spec, "type")
+  return step
 end
 
 local function leaf_step(template, deadline)
@@ -66,7 +68,9 @@ local function workflow(spec)
     if count > STEPS_MAX then name:refuse("a workflow can have at most %d steps", STEPS_MAX) end
     local kind, deadline = template:get("templateType"):text(), template:get("deadline")
     if kind == "Suspend" then return { rest = units.duration(deadline:required()) } end
-    if kind ~= "Serial" and kind ~= "Parallel" then return leaf_step(template, units.duration(deadline)) end
+    if kind ~= "Serial" and kind ~= "Parallel" then
+      return template:attempt(leaf_step, template, units.duration(deadline)) or {}
+    end
 
     local step = { parallel = kind == "Parallel", limit = units.duration(deadline) }
     for i, child in template:get("children"):required():each("list") do step[i] = expand(child, depth + 1) end
@@ -89,7 +93,12 @@ kinds.Workflow = { key = "workflow", step_of = workflow }
 local function step_of(document)
   local pause = document:get("metadata"):get("annotations"):get("experiment.chaos-mesh.org/pause")
   if pause:boolean(false) then pause:note("harrow runs the experiment although it is paused") end
-  return kind_of(document:get("kind")).step_of(document:get("spec"):required())
+  local kind, spec = kind_of(document:get("kind")), document:get("spec"):required()
+  local scheduler = spec:get("scheduler")
+  if not scheduler.given then return kind.step_of(spec) end
+
+  scheduler:note("this is the form of Chaos Mesh 1, which harrow runs as a Schedule")
+  return { kind.step_of(spec), every = units.period(scheduler:get("cron")) }
 end
 
 return { step_of = step_of }

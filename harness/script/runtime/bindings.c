@@ -559,6 +559,7 @@ static int core_node_status(lua_State *L) {
     if (twins_originals(&w->activity.twins) >> node_argument(L, 1) & 1)
         set_integer(L, "twin", w->activity.twins.partner[node_argument(L, 1)] + 1);
     if (world_is_byzantine(w, node_argument(L, 1))) set_boolean(L, "byzantine", true);
+    if (status.stopping) set_boolean(L, "stopping", true);
     if (status.completed) set_boolean(L, "completed", true);
     if (status.kind) set_string(L, "kind", status.kind);
     bool is_silent = status.opaque && status.seen.has_answered && !status.seen.role_seen;

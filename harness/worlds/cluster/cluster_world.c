@@ -168,6 +168,7 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     status.up = status.up && c->node[node].runs && c->node[node].runs == c->node[node].programs;
     status.completed = c->node[node].completed;
     status.up = (status.up && !node_is_draining(c, node)) || status.completed;
+    EACH_PLACE(i, c->node[node].runs) status.stopping |= c->node[node].program[i].kill_due_ns != 0;
     status.seen.has_answered &= !c->node[node].completed;
     status.paused = faults_on_node(&c->faults, node).paused;
     const struct service *part = service_of_node(&c->parts, node);

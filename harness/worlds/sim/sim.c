@@ -182,6 +182,7 @@ static struct node_status node_status(const struct world *w, uint8_t node) {
     const struct sim_node *n = &s->node[node];
     return (struct node_status){.up = n->up,
                                 .paused = n->paused,
+                                .stopping = n->up && n->stopping,
                                 .recovering = n->probe.recovering,
                                 .role = n->probe.role,
                                 .leader = n->probe.leader,
