@@ -18,7 +18,7 @@ local on_nodes, on_program = lib.on_nodes, lib.on_program
 --|   other node gets NXDOMAIN
 
 --| @type PodOptions
---| The option of faults that stop [pods](applications.md#pods).
+--| The option of faults that stop [pods](kubernetes.md#pods).
 --| @option delete boolean = false -- delete the pod, so that a new one takes its place. Without this, only its container
 --|   restarts. The option changes nothing for other nodes
 

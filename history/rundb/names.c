@@ -15,6 +15,9 @@ static bool add_service(struct services *all, const json_t *stored) {
     if (!is_plain_name(name) || count == 0 || first + count > MEMBERS_MAX) return false;
     struct service *s = &all->list[all->count++];
     strcpy(s->name, name);
+    const char *first_node = json_string_value(json_array_get(json_object_get(stored, "nodes"), 0));
+    size_t size = strlen(name);
+    s->from_zero = first_node && strncmp(first_node, name, size) == 0 && strcmp(first_node + size, "-0") == 0;
     s->nodes = ((1u << count) - 1) << first;
     return true;
 }

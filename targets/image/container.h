@@ -22,6 +22,7 @@ struct container_mount {
     bool read_only;
     const char *from;    /* of a volume: the one-shot service from whose volume of that name it is copied, or NULL */
     const char *content; /* of MOUNT_TEXT */
+    uint32_t mode;       /* of MOUNT_TEXT: its permissions, or 0 for the usual ones */
     const char *subpath; /* of a volume: the relative path of the part that is mounted, or NULL */
     bool ephemeral;      /* of a volume: it is lost when its pod is deleted */
 };

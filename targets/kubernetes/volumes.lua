@@ -6,7 +6,7 @@ local values = core.module "targets/kubernetes/values"
 local volumes = {}
 
 local MOUNTS_MAX = 64 -- as in any target file
-local EXECUTABLE = tonumber("111", 8)
+local OWNER_READS, PERMISSIONS = tonumber("400", 8), tonumber("777", 8)
 
 local function named(list, name)
   for _, item in ipairs(list or {}) do
@@ -17,7 +17,8 @@ end
 -- Adds the files of one source to a table by their paths.
 local function add_files(files, workload, container, source, default_mode)
   local function add(path, content, mode)
-    files[path] = content and { content = content, executable = (mode or default_mode or 0) & EXECUTABLE ~= 0 or nil }
+    mode = mode or default_mode -- the container's user owns the file, and must be able to read it
+    files[path] = content and { content = content, mode = mode and (mode | OWNER_READS) & PERMISSIONS }
   end
   for _, item in ipairs(source.downwardAPI and source.downwardAPI.items or {}) do
     add(item.path, sources.value(workload, container, item), item.mode)

@@ -35,7 +35,7 @@ local lost_replies = "network.lose_replies { " .. inward .. " }"
 --| - `kill`, `stop`: it gets SIGKILL (`kill`) or its stop signal (`stop`), and then restarts. This applies only if the
 --|   service supports `restarts`.
 --| - `delete`: it is deleted, by force or gracefully, and a new pod takes its place. This applies only to
---|   [pods](applications.md#pods) whose service supports `restarts`.
+--|   [pods](kubernetes.md#pods) whose service supports `restarts`.
 --| - `power`: it loses power, and with it unsynced writes. This applies only if the service supports `restarts` and
 --|   `syncs`.
 --| - `pause`: it is frozen with SIGSTOP.

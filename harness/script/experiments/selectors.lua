@@ -5,6 +5,7 @@ local services = core.import("nemesis/services.lua")
 local selectors = {}
 
 local ROLES = core.words "leader leaders follower followers minority majority"
+local OTHER_ROLES = { leader = "followers", leaders = "followers", followers = "leader" } -- what excluding one leaves
 -- These labels also match a service by its name.
 local NAME_LABELS = core.words("app name component service k8s-app app.kubernetes.io/name app.kubernetes.io/component "
   .. "app.kubernetes.io/instance io.kompose.service com.docker.compose.service")
@@ -221,8 +222,14 @@ end
 function Selection:without_label(field, key, values)
   for _, value in ipairs(values or { false }) do
     local nodes, role = resolve(field, value and key .. "=" .. value or key, match_label(key, value, true))
-    if role or not self.nodes then field:refuse("harrow can exclude only services; select the other nodes instead") end
-    self.nodes = nodes and core.without(self.nodes, nodes) or {}
+    if OTHER_ROLES[role] and not self.role then
+      self.role = OTHER_ROLES[role]
+      if nodes then self:keep(nodes) end
+    elseif role or not self.nodes then
+      field:refuse("harrow can exclude only services, the leader or the followers; select the other nodes instead")
+    else
+      self.nodes = nodes and core.without(self.nodes, nodes) or {}
+    end
   end
 end
 

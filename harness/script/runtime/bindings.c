@@ -91,6 +91,7 @@ static int core_services(lua_State *L) {
         set_boolean(L, "spared", s->spared);
         set_boolean(L, "suite", s->is_suite);
         set_boolean(L, "movable", t->movable & s->nodes);
+        set_boolean(L, "pod", third_party_service(t->file, i)->pod.given);
         lua_pushnumber(L, ns_to_seconds(third_party_service(t->file, i)->stop_grace_ns));
         lua_setfield(L, -2, "stop_grace");
         set_boolean(L, "has_leader", s->has_leader);

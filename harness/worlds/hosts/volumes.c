@@ -179,13 +179,15 @@ static int share_copy(const struct host *h, uint8_t node, const struct host_prog
 }
 
 /* The file is beside the node's disk, so that no fault reaches it. `number` tells the node's mounts apart. */
-static int write_text(const struct host *h, uint8_t node, const char *text, uint64_t number, struct arena *memory,
+static int write_text(const struct host *h, uint8_t node, const struct container_mount *m, uint64_t number, struct arena *memory,
                       struct confinement_mount *out, struct error *e) {
     char *path = arena_take(memory, xformat("%s.texts/%lu", h->layout.nodes[node].folder, number));
     out->source = path;
     out->read_only = true;
-    if (access(path, F_OK) == 0 || !(folder_make_parents(path) || file_write(path, bytes_str(text)))) return 0;
-    return error_set(e, "cannot write %s: %s", path, strerror(errno));
+    if (access(path, F_OK) == 0) return 0;
+    if (folder_make_parents(path) || file_write(path, bytes_str(m->content)) || (m->mode && chmod(path, m->mode)))
+        return error_set(e, "cannot write %s: %s", path, strerror(errno));
+    return 0;
 }
 
 /* Sets *content to the volume that a one-shot job has left behind. */
@@ -212,7 +214,7 @@ static int add_mount(struct host *h, uint8_t node, const struct host_program *p,
     if (m.type == MOUNT_TMPFS) return 0;
     uint32_t pod = p->container.pod_number; /* its containers have different mounts */
     if (m.type == MOUNT_TEXT)
-        return write_text(h, node, m.content, pod ? hash_bytes(bytes_str(m.content), 0) : view->mounts_count, memory,
+        return write_text(h, node, &m, pod ? hash_bytes(bytes_str(m.content), m.mode) : view->mounts_count, memory,
                           out, e);
     if (m.type == MOUNT_VOLUME && pod && !m.from) return place_pod_volume(h, node, m, pod, memory, &out->source, e);
     if (m.type == MOUNT_VOLUME && is_in_image) content = arena_take(memory, xformat("%s%s", p->image->root, m.target));

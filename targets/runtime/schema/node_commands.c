@@ -92,7 +92,8 @@ static const struct schema_field program_item = {.type = SCHEMA_TABLE, .fields =
  *| @option from string -- for a named volume: a one-shot service in `after`. The volume begins as a copy of that
  *|   service's volume with the same name
  *| @option content string -- for the type `"text"`: the content of a read-only file
- *| @option ephemeral boolean = false -- for a volume of [a pod](applications.md#pods): it is lost when the pod is
+ *| @option mode integer = 0644 in octal -- the permissions of that file
+ *| @option ephemeral boolean = false -- for a volume of [a pod](kubernetes.md#pods): it is lost when the pod is
  *|   deleted, like an `emptyDir`
  *| @option subpath string -- for a volume of a pod: the file or directory in it that is mounted. A missing directory is
  *|   created */
@@ -105,6 +106,7 @@ static const struct schema_field mount_fields[] = {
     {"read_only", SCHEMA_BOOLEAN, SCHEMA_AT(struct container_mount, read_only)},
     {"from", SCHEMA_STRING, SCHEMA_AT(struct container_mount, from)},
     {"content", SCHEMA_STRING, SCHEMA_AT(struct container_mount, content)},
+    {"mode", SCHEMA_INTEGER, SCHEMA_AT(struct container_mount, mode), .low = 0400, .high = 0777},
     {"ephemeral", SCHEMA_BOOLEAN, SCHEMA_AT(struct container_mount, ephemeral)},
     {"subpath", SCHEMA_STRING, SCHEMA_AT(struct container_mount, subpath)},
     {NULL},
@@ -112,7 +114,7 @@ static const struct schema_field mount_fields[] = {
 static const struct schema_field mount_item = {.type = SCHEMA_TABLE, .fields = mount_fields};
 
 /*| @type InitContainer
- *| A container that must complete before the main container of [a pod](applications.md#pods) starts.
+ *| A container that must complete before the main container of [a pod](kubernetes.md#pods) starts.
  *| @option name string = required -- its name in messages
  *| @option image string = required -- its image, named like that of a service
  *| @option argv Words -- the program and its arguments
@@ -362,6 +364,7 @@ static void check_mount(const struct schema_reader *r, struct container_mount *m
                     m->source);
     if ((m->type == MOUNT_TEXT) != (m->content != NULL))
         schema_fail(r, "mounts", "mounts: at %s, give both type = \"text\" and `content`, or neither", given);
+    if (m->mode && !m->content) schema_fail(r, "mounts", "mounts: at %s, `mode` needs type = \"text\"", given);
     if (m->from) check_volume_origin(r, m);
     if (m->type == MOUNT_BIND && *m->source != '/')
         m->source = keep_text(r, xformat("%s/%s", state_of(r->L)->target->folder, m->source));

@@ -220,7 +220,7 @@ const struct schema_field target_fields[] = {
      *| } */
     {"services", SCHEMA_TABLE}, /* see services.c */
     /*| @field Target.routes Route[] [applications/service-details]
-     *| Gives services [stable addresses and the names of a Kubernetes cluster](applications.md#routes). Even an empty
+     *| Gives services [stable addresses and the names of a Kubernetes cluster](kubernetes.md#services-and-names). Even an empty
      *| list changes how names resolve; see `harrow help cluster-dns`. A file can have up to 256 routes.
      *| @example routes = {
      *|   { name = "shop", address = "10.96.0.11", to = { "app" }, ports = { { port = 80, target = 8080 } } },

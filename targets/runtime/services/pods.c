@@ -95,7 +95,7 @@ static void read_hook(const struct schema_reader *r, void *hook) {
 }
 
 /*| @type Pod
- *| How the nodes of a service behave [as pods](applications.md#pods).
+ *| How the nodes of a service behave [as pods](kubernetes.md#pods).
  *| @option ordered boolean = false -- a pod is created only while all pods before it are ready, as in a StatefulSet
  *| @option startup Probe -- must succeed before the other probes run. If it fails, the container restarts
  *| @option readiness Probe -- decides whether the pod is ready. Without it, a pod is ready once it has started

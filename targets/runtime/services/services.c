@@ -245,7 +245,7 @@ static const struct schema_field service_fields[] = {
      *| function that returns its number within the service. */
     {"leader", SCHEMA_ANY, .read = read_leader},
     /*| @field Service.pod Pod
-     *| Makes the nodes [behave like Kubernetes pods](applications.md#pods). The service needs an `image`. */
+     *| Makes the nodes [behave like Kubernetes pods](kubernetes.md#pods). The service needs an `image`. */
     {"pod", SCHEMA_ANY, AT(service.pod), .read = pod_read},
     /*| @field Service.hostname string = the name of the node [target-files/service-names]
      *| The host name that the node's programs see. Other nodes can resolve it, too. */

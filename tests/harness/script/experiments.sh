@@ -47,6 +47,8 @@ selectors() {
     selector 'labelSelectors: {a: b, c: d}' && refused 'a=b matches.*c=d matches.*map=a=b:WHO,c=d:WHO, where WHO is all'
     gives 'service = "web"' --set map=a=b:web --set map=c=d:all
     selector 'expressionSelectors: [{key: tier, operator: DoesNotExist}]' && gives 'service = "web"'
+    selector 'labelSelectors: {app: db}, expressionSelectors: [{key: role, operator: NotIn, values: [primary]}]'
+    gives '"db", who = "followers"' --set map=role=primary:leader
     selector 'labelSelectors: {app: x}' && refused ':3: spec.selector.labelSelectors.app: .*db .tier=data., web'
     selector 'labelSelectors: {app: web, tier: data}' && refused 'no node matches all'
 }

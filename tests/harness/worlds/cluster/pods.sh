@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A pod has init containers, keeps its volumes when its container restarts, and keeps only its claims when it is deleted
-# (docs/reference/applications.md#pods).
+# (docs/reference/kubernetes.md#pods).
 # Tier: ci real-time
 # shellcheck disable=SC2016
 # shellcheck source=tests/program.bash

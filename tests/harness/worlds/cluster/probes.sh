@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The probes of a pod have the kubelet's timing and effects, and hunts delete pods
-# (docs/reference/applications.md#pods).
+# (docs/reference/kubernetes.md#pods).
 # Tier: ci
 # shellcheck disable=SC2016
 # shellcheck source=tests/program.bash
