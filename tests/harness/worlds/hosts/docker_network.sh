@@ -8,9 +8,18 @@ can "Docker's network" 'local|programs' || finish
 cat >app.py <<'END'
 import socket, struct, sys
 
-def lookup(name, kind=1):
+def query_of(name, kind):
     labels = b"".join(bytes([len(word)]) + word.encode() for word in name.split("."))
-    query = struct.pack(">6H", 7, 256, 1, 0, 0, 0) + labels + struct.pack(">B2H", 0, kind, 1)
+    return struct.pack(">6H", 7, 256, 1, 0, 0, 0) + labels + struct.pack(">B2H", 0, kind, 1)
+
+def reverse_over_tcp():
+    query = query_of("1.0.77.10.in-addr.arpa", 12)
+    with socket.create_connection(("127.0.0.11", 53), 10) as s:
+        s.sendall(struct.pack(">H", len(query)) + query)
+        return s.recv(512)[2 + len(query) + 13:-1].decode()
+
+def lookup(name, kind=1):
+    query = query_of(name, kind)
     with socket.socket(type=socket.SOCK_DGRAM) as s:
         s.settimeout(10)
         s.sendto(b"not a query", ("127.0.0.11", 53))
@@ -20,6 +29,7 @@ def lookup(name, kind=1):
 
 if sys.argv[1] == "serve":
     print("web", *sorted({lookup("WEB") for _ in range(30)}), "IPv6", lookup("web", 28), "other", lookup("a.invalid"))
+    print("PTR", reverse_over_tcp(), "long", *lookup("web-2.shop.svc.cluster.local"))
     server = socket.create_server(("", 80))
     while True:
         with server.accept()[0] as peer:
@@ -32,6 +42,7 @@ if sys.argv[1] == "serve":
 
 with socket.create_connection(("localhost", 18080), 10) as s:
     print("client", lookup("web")[0])
+    print("libc", *sorted({socket.getaddrinfo(b"web", 80)[0][4][0] for _ in range(30)}))
     s.sendall(b"x" * 200000)
     s.shutdown(socket.SHUT_WR)
     s.settimeout(1)
@@ -59,6 +70,8 @@ for world in local sim; do
     capture cat store/s-*/{web-2/log,tests.log}
     expect_said "$world: the DNS server gives all addresses, in changing order" 0 '^client 0$' \
         "^web \(0, '10.77.0.1', '10.77.0.2'\) \(0, '10.77.0.2', '10.77.0.1'\) IPv6 \(0,\) other \(2,\)$"
+    expect_said "$world: so programs that take the first address reach each replica" 0 '^libc 10.77.0.1 10.77.0.2$'
+    expect_said "$world: it knows TCP, addresses and the names of a cluster" 0 '^PTR web-1 long 0 10.77.0.2$'
     expect_said "$world: the reply arrives, except during the fault" 0 '^echo 200000$' '^no reply$'
     expect "$world: each request arrives, also on a new connection" \
         [ "$(grep -c '^got 200000' store/s-*/web-1/log)" -ge "$(grep -c '^client' store/s-*/tests.log)" ]
