@@ -19,8 +19,8 @@ local on_nodes, on_program = lib.on_nodes, lib.on_program
 
 --| @type PodOptions
 --| The option of faults that stop [pods](kubernetes.md#pods).
---| @option delete boolean = false -- delete the pod, so that a new one takes its place. Without this, only its container
---|   restarts. The option changes nothing for other nodes
+--| @option delete boolean = false -- delete the pod, so that a new one takes its place. Without this, only its
+--|   container restarts. The option changes nothing for other nodes
 
 --| @function process.kill(who?, options?) -> Fault
 --| Crashes nodes with SIGKILL, and restarts them when the fault ends. Unsynced writes survive, because the machine

@@ -31,13 +31,14 @@ struct route_choice route_choose(const struct host_names *names, const struct se
 
 struct dns_name route_name(const struct service_route *r) {
     struct dns_name name;
-    snprintf(name.text, sizeof name.text, "%s.%s.svc." CLUSTER_DOMAIN, r->name, r->namespace);
+    snprintf(name.text, sizeof name.text, "%s.%s.svc." CLUSTER_DOMAIN, r->name, r->namespace_name);
     return name;
 }
 
 bool route_is_subdomain_of(const struct host_names *names, const struct service_route *r, uint8_t node) {
     const char *subdomain = names->routes->subdomain[node];
-    return subdomain && strcmp(subdomain, r->name) == 0 && strcmp(names->routes->namespace[node], r -> namespace) == 0;
+    return subdomain && strcmp(subdomain, r->name) == 0 &&
+           strcmp(names->routes->namespaces[node], r->namespace_name) == 0;
 }
 
 struct dns_name route_node_name(const struct host_names *names, const struct service_route *r, uint8_t node) {
@@ -46,7 +47,8 @@ struct dns_name route_node_name(const struct host_names *names, const struct ser
 
     struct dns_name name;
     snprintf(name.text, sizeof name.text, "%s.%s.%s.svc." CLUSTER_DOMAIN,
-             route_is_subdomain_of(names, r, node) ? names->node[node].hostname : dashed.text, r->name, r->namespace);
+             route_is_subdomain_of(names, r, node) ? names->node[node].hostname : dashed.text, r->name,
+             r->namespace_name);
     return name;
 }
 
@@ -85,7 +87,7 @@ struct route_match routes_search(const struct host_names *names, struct bytes na
 
     char full[2 * DNS_NAME_BYTES];
     snprintf(full, sizeof full, "%.*s.%s.svc." CLUSTER_DOMAIN, (int)name.size, (const char *)name.data,
-             names->routes->namespace[ENDPOINTS_MAX]);
+             names->routes->namespaces[ENDPOINTS_MAX]);
     struct route_match found = routes_find(names, full);
     for (size_t i = 0; i < sizeof endings / sizeof *endings && !found.route; i++) {
         snprintf(full, sizeof full, "%.*s%s", (int)name.size, (const char *)name.data, endings[i]);

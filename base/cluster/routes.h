@@ -17,7 +17,7 @@ struct route_port {
 };
 
 struct service_route {
-    const char *name, *namespace;
+    const char *name, *namespace_name;
     uint32_t address; /* an s_addr; 0 for a headless route */
     bool not_ready;   /* it also leads to nodes that run, but are not ready */
     uint32_t nodes;   /* mask of those that it selects */
@@ -28,8 +28,8 @@ struct service_route {
 struct routes {
     struct service_route *list;
     size_t count;
-    const char *namespace[ENDPOINTS_MAX + 1]; /* of each endpoint; those after the nodes have the first route's */
-    const char *subdomain[NODES_MAX];         /* each may be NULL */
+    const char *namespaces[ENDPOINTS_MAX + 1]; /* of each endpoint; those after the nodes have the first route's */
+    const char *subdomain[NODES_MAX];          /* each may be NULL */
 };
 
 static inline bool has_routes(const struct host_names *names) {

@@ -1,4 +1,4 @@
-/* Answers DNS queries (RFC 1035) with what lookup.c finds. As from Docker's server, addresses come in a random order. */
+/* Answers DNS queries (RFC 1035) with what lookup.c finds. As in Docker, addresses come in a random order. */
 #include "nemesis/switch/dns.h"
 
 #include <arpa/inet.h>

@@ -1,5 +1,5 @@
 /* The DNS server that Docker gives each container at 127.0.0.11. It answers from the names of the nodes and routes, and
- * has no upstream server. Its sockets are in the network namespace of one endpoint, so no fault of a link reaches it. */
+ * has no upstream server. Its sockets are in the network namespace of one endpoint, so no link fault reaches it. */
 #pragma once
 
 #include "base/cluster/host_names.h"

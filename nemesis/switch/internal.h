@@ -109,7 +109,7 @@ struct net_switch {
     uint32_t rules_added;
     struct streams *streams; /* NULL before the first fault of streams */
     struct openers openers;
-    struct nat *nat;         /* NULL without routes */
+    struct nat *nat; /* NULL without routes */
     struct twins twins;
     struct map64 twin_connections;
     FILE *log;

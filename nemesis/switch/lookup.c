@@ -82,7 +82,7 @@ static bool selects_name(const struct host_names *names, const struct fault_spec
     if (!has_routes(names)) return false;
 
     struct dns_name domain, relative;
-    snprintf(domain.text, sizeof domain.text, ".%s.svc." CLUSTER_DOMAIN, names->routes->namespace[asker]);
+    snprintf(domain.text, sizeof domain.text, ".%s.svc." CLUSTER_DOMAIN, names->routes->namespaces[asker]);
     const char *end = strcasestr(name, domain.text);
     if (!end || strlen(end) != strlen(domain.text)) return false;
     snprintf(relative.text, sizeof relative.text, "%.*s", (int)(end - name), name);

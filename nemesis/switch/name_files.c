@@ -44,7 +44,7 @@ static bool add_node_lines(const struct network *n, uint32_t nodes, uint32_t end
     return needs_dns;
 }
 
-/* Returns the /etc/hosts of a node with routes, which the caller frees. Like that of a pod, it has only its own name. */
+/* Returns the /etc/hosts of a node with routes, which the caller frees. As in a pod, it has only its own name. */
 static char *hosts_of_pod(const struct host_names *names, uint32_t node) {
     const struct named_host *own = &names->node[node];
     const char *subdomain = names->routes->subdomain[node];
@@ -52,7 +52,7 @@ static char *hosts_of_pod(const struct host_names *names, uint32_t node) {
     buffer_printf(&hosts, "127.0.0.1 localhost\n%s", address_text_of(host_names_address(names, node, 0)).text);
     if (subdomain)
         buffer_printf(&hosts, " %s.%s.%s.svc." CLUSTER_DOMAIN, own->hostname, subdomain,
-                      names->routes->namespace[node]);
+                      names->routes->namespaces[node]);
     buffer_printf(&hosts, " %s\n%s", own->hostname, own->extra_hosts);
     return buffer_text(&hosts);
 }
@@ -71,7 +71,7 @@ struct confinement *network_confine(const struct network *n, uint32_t nodes, uin
     if (has_routes(n->names))
         search =
             xformat("search %s.svc." CLUSTER_DOMAIN " svc." CLUSTER_DOMAIN " " CLUSTER_DOMAIN "\noptions ndots:5\n",
-                    n->names->routes->namespace[endpoint]);
+                    n->names->routes->namespaces[endpoint]);
 
     char name[16];
     snprintf(name, sizeof name, "n%u", endpoint + 1);

@@ -94,7 +94,8 @@ end
 
 local function add_object(root)
   local version, kind = text_at(root, "apiVersion"), text_at(root, "kind")
-  if root.by_key["x-harrow"] then return values.refuse_field(root.by_key["x-harrow"], "move it to %s", settings_path) end
+  local misplaced = root.by_key["x-harrow"]
+  if misplaced then return values.refuse_field(misplaced, "move it to %s", settings_path) end
   if not (version and kind) then
     return values.refuse_field(root, "this is not an object of Kubernetes: it needs apiVersion and kind")
   end

@@ -10,7 +10,8 @@ local FIRST_ADDRESS = 11 -- within 10.96.0.0/12, the usual range; a cluster's ow
 
 local function selects(selector, workload, index)
   local labels = workload.metadata.labels or {}
-  local own = workload.kind == "StatefulSet" and { [POD_NAME] = workload.name .. "-" .. index, [POD_INDEX] = index .. "" }
+  local own = workload.kind == "StatefulSet"
+    and { [POD_NAME] = workload.name .. "-" .. index, [POD_INDEX] = index .. "" }
   for key, value in pairs(selector) do
     if (own and own[key] or labels[key]) ~= value then return false end
   end

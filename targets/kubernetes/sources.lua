@@ -31,7 +31,9 @@ function sources.data(workload, kind, reference)
   end
 
   local encoded = kind == "Secret" and object.data or object.binaryData or {}
-  for key, text in pairs(encoded) do data[key] = decode_base64(text) or values.refuse(encoded, key, "expected base64") end
+  for key, text in pairs(encoded) do
+    data[key] = decode_base64(text) or values.refuse(encoded, key, "expected base64")
+  end
   for key, text in pairs(object.stringData or kind == "ConfigMap" and object.data or {}) do data[key] = text end
   for _, text in pairs(kind == "Secret" and data or {}) do sources.secrets[text] = true end
   return data
@@ -61,7 +63,8 @@ end
 local function pod_field(workload, reference)
   local path, labels, annotations = reference.fieldPath, labels_of(workload), workload.metadata.annotations or {}
   local which, key = path:match("^metadata%.(%a+)%['(.*)'%]$")
-  if which == "labels" or which == "annotations" then return (which == "labels" and labels or annotations)[key] or "" end
+  if which == "labels" then return labels[key] or "" end
+  if which == "annotations" then return annotations[key] or "" end
 
   local known = { ["metadata.name"] = "<pod:name>", ["metadata.namespace"] = workload.namespace,
     ["metadata.uid"] = "<pod:name>-<pod:address>", -- a new pod has another address

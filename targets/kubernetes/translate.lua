@@ -46,8 +46,8 @@ local function list_workloads()
     end
   end
   if nodes > core.nodes_max then
-    findings.refuse("", "", "the workloads have %d pods together, and harrow runs at most %d; lower their `count` in %s",
-      nodes, core.nodes_max, objects.settings_path)
+    findings.refuse("", "", "the workloads have %d pods together, and harrow runs at most %d; lower their `count` "
+      .. "in %s", nodes, core.nodes_max, objects.settings_path)
   end
   findings.stop_if_refused()
   if not workloads[1] then error("it has no Deployment, StatefulSet, Job or Pod that would run", 0) end
@@ -173,7 +173,8 @@ local workloads = list_workloads()
 name_services(workloads)
 file.routes = routes.of(workloads)
 for _, workload in ipairs(workloads) do
-  workload.fields, workload.links, workload.nodes = { count = workload.count }, routes.variables(file.routes, workload), {}
+  workload.fields, workload.nodes = { count = workload.count }, {}
+  workload.links = routes.variables(file.routes, workload)
   translate_names(workload)
   translate_life(workload)
   for i, container in ipairs(workload.containers) do workload.nodes[i] = containers.describe(workload, container) end

@@ -99,7 +99,7 @@ static int suggest_name(lua_State *L) {
     return 1;
 }
 
-/* core.module(name) runs the Lua file NAME.lua of the source tree once, and returns its result. The upvalue is `core`. */
+/* core.module(name) runs the Lua file NAME.lua of the tree once, and returns its result. The upvalue is `core`. */
 static int load_module(lua_State *L) {
     const char *chunk = lua_pushfstring(L, "=%s.lua", luaL_checkstring(L, 1));
     if (lua_getfield(L, LUA_REGISTRYINDEX, chunk) != LUA_TNIL) return 1;

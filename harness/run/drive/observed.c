@@ -198,8 +198,7 @@ static void record_questions(struct runner *r) {
     }
 }
 
-/* A node that forgets its state in a crash takes no part until it has got that back from the others. A pod
- * may still be shutting down when its fault ends, and is back only when it is ready again. */
+/* A node that forgets its state in a crash takes no part until it has got that back from the others. */
 static void watch_recoveries(struct runner *r) {
     struct observed *o = &r->seen;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
@@ -220,7 +219,7 @@ void sample_nodes(struct runner *r) {
     uint64_t applied[NODES_MAX], now = now_ns(r), period_ns = r->time_ns / SAMPLES_MAX;
     bool indices = now >= r->seen.next_sample_ns && !r->loop.final_phase && needs_applied_indices(r), any = false;
     injector_watch_transfer(&r->injector);
-    if (r->target->forgets || third_party_has_pods(r->target->file)) watch_recoveries(r);
+    if (r->target->forgets) watch_recoveries(r);
     if (!indices && r->target->transparent) return;
     for (uint8_t node = 0; node < r->scenario->world.nodes; node++) {
         struct node_status status = r->world->ops->node_status(r->world, node);

@@ -115,7 +115,6 @@ struct program_state {
 struct pod {
     uint32_t number;    /* as in struct container_options; 0 until it is first created */
     bool is_deleted;    /* its next start creates a new pod */
-    bool is_returning;  /* a fault has stopped it gracefully, and the node has not been ready since */
     size_t init_done;   /* how many init containers have completed */
     char init_name[64]; /* of the init container that was started last; "" once the main container has started */
     bool has_started, is_ready, was_ready; /* by the probes of the main container that runs now */

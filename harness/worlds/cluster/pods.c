@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define SIGNAL_GRACE_NS_MIN                                                                                            \
-    (2 * NS_PER_S) /* the kubelet leaves this much after the signal, however long pre_stop took */
+/* The kubelet leaves this much after the signal, however long pre_stop took. */
+#define SIGNAL_GRACE_NS_MIN (2 * NS_PER_S)
 
 static bool runs_main_container(const struct cluster *c, uint8_t node) {
     return c->node[node].runs && !*c->node[node].pod.init_name;
@@ -33,7 +33,7 @@ uint8_t pod_awaited_by(const struct cluster *c, uint8_t node) {
 void pod_before_start(struct cluster *c, uint8_t node) {
     struct pod *pod = &c->node[node].pod;
     if (!pod_options_of(c, node) || exists(pod)) return;
-    *pod = (struct pod){.number = pod->number + 1, .is_returning = pod->is_returning};
+    *pod = (struct pod){.number = pod->number + 1};
     if (pod->number == 1) return;
 
     log_node_event(c, node, "was deleted, and starts as a new pod");
@@ -45,7 +45,6 @@ void pod_before_start(struct cluster *c, uint8_t node) {
 void pod_on_kill_fault(struct cluster *c, uint8_t node, const struct fault_spec *spec) {
     struct pod *pod = &c->node[node].pod;
     pod->is_deleted |= spec->kill.deletes || spec->kill.wipe;
-    pod->is_returning |= pod->number && spec->kill.grace_ns;
     if (spec->kind == FAULT_POWER) pod->init_done = 0; /* after a reboot, the kubelet runs them again */
 }
 
@@ -110,7 +109,6 @@ void pod_amend_report(const struct cluster *c, uint8_t node, struct node_report 
     bool is_ready = pod_is_ready(c, node);
     r->is_awaited = !r->status.up && !n->completed;
     r->status.up = is_ready && !service_of_node(&c->target->services, node)->once;
-    r->status.recovering = n->pod.is_returning && !n->completed;
     r->has_served &= n->pod.was_ready;
 
     const struct probe_state *liveness = &n->pod.probe[POD_LIVENESS];

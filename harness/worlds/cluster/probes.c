@@ -37,16 +37,11 @@ static void plan_first(struct cluster *c, uint8_t node, enum pod_action kind) {
     plan(c, node, kind, c->node[node].program[0].started_ns + MAX(probe->delay_ns, tick_ns));
 }
 
-static void become_ready(struct pod *pod) {
-    pod->is_ready = pod->was_ready = true;
-    pod->is_returning = false;
-}
-
 static void on_started(struct cluster *c, uint8_t node) {
     struct pod *pod = &c->node[node].pod;
     const struct pod_probe *probes = pod_options_of(c, node)->actions;
     pod->has_started = true;
-    if (!probes[POD_READINESS].given) become_ready(pod);
+    pod->is_ready = pod->was_ready = !probes[POD_READINESS].given;
     if (!probes[POD_LIVENESS].given) pod->last_stop = NULL;
     plan_first(c, node, POD_READINESS);
     plan_first(c, node, POD_LIVENESS);
@@ -77,7 +72,7 @@ static void on_success(struct cluster *c, uint8_t node, enum pod_action kind) {
         pod->last_stop = NULL;
     } else if (!pod->is_ready) {
         if (pod->was_ready) log_node_event(c, node, "is ready again");
-        become_ready(pod);
+        pod->is_ready = pod->was_ready = true;
     }
 }
 

@@ -1,5 +1,6 @@
 /* Decides when a program that has ended by itself starts again. Usually that is after a second, as with a service
- * manager. A service with a restart policy backs off as under Docker or Kubernetes, and its crash loop ends the start of a run. */
+ * manager. A service with a restart policy backs off as under Docker or Kubernetes, and its crash loop ends the start
+ * of a run. */
 #include "harness/worlds/cluster/internal.h"
 
 #include <sys/param.h>

@@ -179,8 +179,8 @@ static int share_copy(const struct host *h, uint8_t node, const struct host_prog
 }
 
 /* The file is beside the node's disk, so that no fault reaches it. `number` tells the node's mounts apart. */
-static int write_text(const struct host *h, uint8_t node, const struct container_mount *m, uint64_t number, struct arena *memory,
-                      struct confinement_mount *out, struct error *e) {
+static int write_text(const struct host *h, uint8_t node, const struct container_mount *m, uint64_t number,
+                      struct arena *memory, struct confinement_mount *out, struct error *e) {
     char *path = arena_take(memory, xformat("%s.texts/%lu", h->layout.nodes[node].folder, number));
     out->source = path;
     out->read_only = true;
@@ -214,8 +214,8 @@ static int add_mount(struct host *h, uint8_t node, const struct host_program *p,
     if (m.type == MOUNT_TMPFS) return 0;
     uint32_t pod = p->container.pod_number; /* its containers have different mounts */
     if (m.type == MOUNT_TEXT)
-        return write_text(h, node, &m, pod ? hash_bytes(bytes_str(m.content), m.mode) : view->mounts_count, memory,
-                          out, e);
+        return write_text(h, node, &m, pod ? hash_bytes(bytes_str(m.content), m.mode) : view->mounts_count, memory, out,
+                          e);
     if (m.type == MOUNT_VOLUME && pod && !m.from) return place_pod_volume(h, node, m, pod, memory, &out->source, e);
     if (m.type == MOUNT_VOLUME && is_in_image) content = arena_take(memory, xformat("%s%s", p->image->root, m.target));
     if (m.from && find_handed_on(h, &m, memory, &content, e)) return -1;

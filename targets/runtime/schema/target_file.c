@@ -219,9 +219,10 @@ const struct schema_field target_fields[] = {
      *|   services = { db = { target = "postgres" }, app = { command = { "./shop" }, ready = 8080, after = "db" } },
      *| } */
     {"services", SCHEMA_TABLE}, /* see services.c */
-    /*| @field Target.routes Route[] [applications/service-details]
-     *| Gives services [stable addresses and the names of a Kubernetes cluster](kubernetes.md#services-and-names). Even an empty
-     *| list changes how names resolve; see `harrow help cluster-dns`. A file can have up to 256 routes.
+    /*| @field Target.routes Route[] [target-files/target-basics]
+     *| Gives services [stable addresses and the names of a Kubernetes cluster](kubernetes.md#services-and-names).
+     *|
+     *| Even an empty list changes how names resolve; see `harrow help cluster-dns`. A file can have up to 256 routes.
      *| @example routes = {
      *|   { name = "shop", address = "10.96.0.11", to = { "app" }, ports = { { port = 80, target = 8080 } } },
      *| } */

@@ -51,16 +51,18 @@ static const struct schema_field http_fields[] = {
  *| @option successes integer = 1 -- how many successes in a row count
  *| @option failures integer = 3 -- how many failures in a row count
  *| @option grace seconds = the service's stop_grace -- how long the container may take to stop after this probe */
-#define ACTION_FIELDS                                                                                                  \
-    {                                                                                                                  \
-        "command",          SCHEMA_LIST, SCHEMA_ITEMS(struct action_table, words),                                     \
-        .item = &word_item, .low = 1,    .high = INFINITY},                                                            \
-        {"http", SCHEMA_TABLE, .fields = http_fields}, {                                                               \
-        "tcp", SCHEMA_INTEGER, .low = 1, .high = UINT16_MAX                                                            \
-    }
-static const struct schema_field hook_fields[] = {ACTION_FIELDS, {"sleep", SCHEMA_SECONDS, .high = DAY_S}, {NULL}};
+#define COMMAND SCHEMA_ITEMS(struct action_table, words), .item = &word_item, .low = 1, .high = INFINITY
+static const struct schema_field hook_fields[] = {
+    {"command", SCHEMA_LIST, COMMAND},
+    {"http", SCHEMA_TABLE, .fields = http_fields},
+    {"tcp", SCHEMA_INTEGER, .low = 1, .high = UINT16_MAX},
+    {"sleep", SCHEMA_SECONDS, .high = DAY_S},
+    {NULL},
+};
 static const struct schema_field probe_fields[] = {
-    ACTION_FIELDS,
+    {"command", SCHEMA_LIST, COMMAND},
+    {"http", SCHEMA_TABLE, .fields = http_fields},
+    {"tcp", SCHEMA_INTEGER, .low = 1, .high = UINT16_MAX},
     {"delay", SCHEMA_SECONDS, AT(delay_ns), .high = DAY_S},
     {"interval", SCHEMA_SECONDS, AT(interval_ns), .low = 0.01, .high = DAY_S},
     {"timeout", SCHEMA_SECONDS, AT(timeout_ns), .low = 0.001, .high = DAY_S},

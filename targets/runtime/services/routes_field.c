@@ -27,7 +27,7 @@ struct given_port {
 };
 
 struct given_route {
-    const char *name, *namespace, *address;
+    const char *name, *namespace_name, *address;
     bool not_ready;
     const char **to;
     struct given_port *ports;
@@ -83,7 +83,7 @@ static const struct schema_field port_item = {NULL, SCHEMA_TABLE, .fields = port
  *| @option not_ready boolean = false -- it also leads to the nodes that run, but are not ready */
 static const struct schema_field route_fields[] = {
     {"name", SCHEMA_STRING, SCHEMA_AT(struct given_route, name), .required = true},
-    {"namespace", SCHEMA_STRING, SCHEMA_AT(struct given_route, namespace)},
+    {"namespace", SCHEMA_STRING, SCHEMA_AT(struct given_route, namespace_name)},
     {"address", SCHEMA_STRING, SCHEMA_AT(struct given_route, address)},
     {"not_ready", SCHEMA_BOOLEAN, SCHEMA_AT(struct given_route, not_ready)},
     {"to", SCHEMA_LIST, SCHEMA_ITEMS(struct given_route, to), .item = &word_item, .high = INFINITY},
@@ -155,12 +155,13 @@ static void add_route(const struct schema_reader *r, const struct third_party_ta
     const char *owner = lua_pushfstring(r->L, "route %s", given->name);
     struct service_route route = {
         .name = check_label(r, "routes", "name", given->name),
-        .namespace = check_label(r, owner, "namespace", given->namespace ? given->namespace : DEFAULT_NAMESPACE),
+        .namespace_name =
+            check_label(r, owner, "namespace", given->namespace_name ? given->namespace_name : DEFAULT_NAMESPACE),
         .not_ready = given->not_ready,
         .ports = arena_alloc(r->memory, (given->ports_count + 1) * sizeof *route.ports)};
     for (const struct service_route *old = all->list; old < all->list + all->count; old++)
-        if (strcmp(old->name, route.name) == 0 && strcmp(old->namespace, route.namespace) == 0)
-            schema_fail(r, "routes", "%s: the namespace %s has two routes of this name", owner, route.namespace);
+        if (strcmp(old->name, route.name) == 0 && strcmp(old->namespace_name, route.namespace_name) == 0)
+            schema_fail(r, "routes", "%s: the namespace %s has two routes of this name", owner, route.namespace_name);
 
     if (given->address) route.address = read_address(r, t->names, owner, given->address);
     for (const char **name = given->to; name && *name; name++)
@@ -172,11 +173,11 @@ static void add_route(const struct schema_reader *r, const struct third_party_ta
 
 static void place_endpoints(const struct schema_reader *r, const struct third_party_target *t, struct routes *all) {
     for (uint32_t i = 0; i <= ENDPOINTS_MAX; i++)
-        all->namespace[i] = all->count ? all->list[0].namespace : DEFAULT_NAMESPACE;
+        all->namespaces[i] = all->count ? all->list[0].namespace_name : DEFAULT_NAMESPACE;
     for (uint32_t node = 0; node < t->names->count; node++, lua_pop(r->L, 1)) {
         const struct third_party_service *s = third_party_service_of(t, node);
         const char *owner = lua_pushfstring(r->L, "service %s", service_of_node(&t->services, node)->name);
-        all->namespace[node] =
+        all->namespaces[node] =
             s->pod_namespace ? check_label(r, owner, "namespace", s->pod_namespace) : DEFAULT_NAMESPACE;
         if (s->subdomain) all->subdomain[node] = check_label(r, owner, "subdomain", s->subdomain);
     }

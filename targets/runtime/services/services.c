@@ -228,8 +228,8 @@ static const struct schema_field service_fields[] = {
      *| the same way before the run begins, and waits for no other service, harrow reports a wrong set-up and keeps
      *| the logs.
      *|
-     *| The container of a pod backs off as under Kubernetes: it restarts at once, and then after 10 s. The delay doubles
-     *| up to 5 minutes, until the container has run for 10 minutes.
+     *| The container of a pod backs off as under Kubernetes: it restarts at once, and then after 10 s. The delay
+     *| doubles up to 5 minutes, until the container has run for 10 minutes.
      *|
      *| A service that exits with status 0 may be a finished job, such as a migration. harrow therefore leaves it
      *| stopped if it has no `ready` field and its `restart` is `"no"` or `"on-failure"`. If the service exits with

@@ -65,7 +65,8 @@ spec:
           set -e
           echo >>/tmp/tries
           entry=$(wc -l </tmp/tries)
-          wget -T 3 -qO- "http://ledger/cgi-bin/add?$entry" | grep -q added
+          wget -T 3 -qO /tmp/answer "http://ledger/cgi-bin/add?$entry"
+          grep -q added /tmp/answer
           echo "$entry" >>/tmp/added
           wget -T 3 -qO /tmp/log http://ledger/cgi-bin/list
           if grep -vxFf /tmp/log /tmp/added; then echo "entries are lost" && exit 1; fi

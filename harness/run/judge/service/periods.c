@@ -109,8 +109,8 @@ static void add_start(struct sweep *s, struct role_span span) {
 }
 
 /* A node is "starting" from the end of a fault that stopped it until it is no longer seen to be down, for at most
- * `settle`. It is also starting while it reports that it has not got its state back, and a pod from its graceful
- * stop until it is ready. A starting node counts as a node with a fault, although no fault is active.
+ * `settle`. It is also starting while it reports that it has not got its state back. A starting node counts as a
+ * node with a fault, although no fault is active.
  *
  * So a node that replays its log for 3 s after a kill is not yet part of a healthy majority. The limit of `settle`
  * keeps a node that never becomes ready from excusing the others for ever. */

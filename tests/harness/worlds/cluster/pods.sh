@@ -54,7 +54,8 @@ write_target 'pod = {}, start_limit = 20' 'sh("echo main" .. serve, { init = {
       { name = "third", image = "tools.tar", mounts = { cache } }) } })'
 go 1 nil
 expect_says "an init container is tried until it succeeds" "$status $log" '^0 ([0-9]+\|){3}main\|$'
-write_target 'pod = {}' 'sh(serve, { init = { sh("echo no table; exit 3", { name = "migrate", image = "tools.tar" }) } })'
+write_target 'pod = {}' \
+    'sh(serve, { init = { sh("echo no table; exit 3", { name = "migrate", image = "tools.tar" }) } })'
 go 1 nil
 expect_run "a start names the init container that keeps failing" 254 'init container migrate.* status 3.*no table'
 write_target 'pod = {}' 'sh(serve, { init = { sh("sleep 9999", { name = "wait", image = "tools.tar" }) } })'
@@ -64,7 +65,8 @@ expect_run "or that never ends" 254 'its init container wait has not completed'
 write_target 'pod = {}' 'sh("echo web" .. serve)' 'job = { image = "app.tar", pod = {}, once = true, restart = "no",
   node = function() return sh("echo job", { init = { sh("echo init", { name = "a", image = "tools.tar" }) } }) end },
   check = { image = "app.tar", pod = { liveness = { tcp = 9, interval = 0.1 } }, suite = true, after = "web",
-    command = { "sh", "-c", "cat /cache/file && wget -q -O- web-0/health" }, node = function() return { mounts = { cache },
+    command = { "sh", "-c", "cat /cache/file && wget -q -O- web-0/health" },
+    node = function() return { mounts = { cache },
       init = { sh("echo >/cache/file", { name = "a", image = "tools.tar", mounts = { cache } }) } } end }'
 sed -i 's/tests = false, //' app.lua
 go 2 nil

@@ -14,13 +14,15 @@ seconds() { awk -v RS='|' '$NF ~ /^[0-9]+$/ { if (!first) first = $NF; $NF -= fi
 probe() { echo "command = { 'sh', '-c', 'echo $1 \$(date +%s) >>/data/probes; $2' }"; }
 
 write_target "pod = { startup = { $(probe startup 'cat /tmp/health'), interval = 3, failures = 9 },
-    liveness = { $(probe liveness false), delay = 20, interval = 5, failures = 2, grace = 9 }, pre_stop = { sleep = 4 } }" \
+    liveness = { $(probe liveness false), delay = 20, interval = 5, failures = 2, grace = 9 },
+    pre_stop = { sleep = 4 } }" \
     'sh("cat /data/probes 2>&- && exec sleep 9999; echo start $(date +%s) >/data/probes; sleep 7; echo >/tmp/health; "
       .. "trap \"echo signal \\$(date +%s) >>/data/probes\" TERM; while :; do sleep 99 & wait; done")'
 go 30 nil
 expect_same "probes keep their order, delays and thresholds, and pre_stop comes before the signal" \
     "$(seconds | cut -d, -f1-7)" 'start 0,startup 3,startup 6,startup 9,liveness 20,liveness 25,signal 29'
-expect_run "a pod that its startup probe keeps stopping does not recover" 1 'why .*startup probe failed 9 times: sh exited'
+expect_run "a pod that its startup probe keeps stopping does not recover" 1 \
+    'why .*startup probe failed 9 times: sh exited'
 
 write_target 'pod = {}' 'sh("date +%s; sleep 1; exit 1")'
 go 80 nil
@@ -58,15 +60,16 @@ write_target 'pod = { readiness = { http = health, interval = 1 }, pre_stop = { 
       return http.connect("http://" .. node.address):get("/health") == 200 and ok(nil) or fail("no answer") end }' \
     'sh("sleep 8" .. serve)'
 go 20 'every { fault = process.terminate(1, { delete = true }), min = 1, max = 1, duration = 1, times = 1 },
-    min_ops = 1, workload = register { rate = 3, mix = { read = 1 } }, checks = { available { within = 3 } }'
-expect_status "a graceful deletion excuses the outage until the new pod is ready" 0
+    min_ops = 1, workload = register { rate = 3, mix = { read = 1 } }, checks = { available { within = 12 } }'
+expect_run "a deletion that outlasts its fault is completed" 0 'failed: no answer.*recovers +valid'
 
 # After a restart, this server needs 25 s to read its log.
 replays='sh("cat /data/log 2>&- && sleep 25; echo >/data/log" .. serve)'
 write_target 'pod = { liveness = { http = health, interval = 5 } }' "$replays"
 run hunt --target ./app.lua --seeds 1..8 --set faults=kill --no-report --no-shrink
 expect_run "a hunt finds a liveness probe that is too strict" 1 'liveness probe failed 3 times: GET /health on port 80'
-write_target 'pod = { liveness = { http = health, interval = 5 }, startup = { http = health, failures = 4 } }' "$replays"
+write_target 'pod = { liveness = { http = health, interval = 5 }, startup = { http = health, failures = 4 } }' \
+    "$replays"
 go 3 'timeline { { "kill", at = 1, lasts = 1, nodes = 1 } }'
 expect_status "a startup probe corrects that" 0
 
