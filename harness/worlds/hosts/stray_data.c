@@ -44,6 +44,8 @@ static bool may_be_stray(const struct inspection *s, const char *path) {
     /* The top folder may be a link in an image, as from /home to /var/home. */
     const char *folder = strchrnul(h->layout.nodes[s->node].folder + 1, '/'), *found = strstr(path, folder);
     if (h->stray_data[0] || *path != '/' || (found && is_below(found, folder))) return false;
+    const struct service *service = service_of_node(&h->user.target->services, s->node);
+    if (service && service->is_suite) return false; /* it is not under test */
     for (size_t i = 0; i < sizeof harmless_paths / sizeof *harmless_paths; i++)
         if (fnmatch(harmless_paths[i], path, 0) == 0) return false;
     if (strstr(path, HOST_ASSERTIONS_SUFFIX "/") || confinement_is_mounted(h->confinement[s->node], path)) return false;

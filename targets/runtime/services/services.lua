@@ -159,7 +159,7 @@ local function as_suite(name, given)
   end
 
   local fields, tests = copy(given, true), given.suite == true and {} or copy(given.suite)
-  tests.commands = { { command = given.command } }
+  tests.commands = { { command = given.command, name = given.pod and name } } -- that of a pod is often a script
   fields.tests, fields.command, fields.faults, fields.serves = tests, { "sleep", "2147483647" }, false, false
   fields.restart = given.pod and given.restart == "on-failure" and given.restart or nil -- for its init containers
   fields.pod = given.pod and {} -- its probes are not meant for `sleep`

@@ -18,7 +18,7 @@ metadata: { name: ledger }
 data:
   add: |
     #!/bin/sh
-    printf '\n%s\n' "$QUERY_STRING" >>/data/log && fsync /data/log /data && printf '\r\nadded\n'
+    printf '\n%s\n' "$QUERY_STRING" >>/data/log && sync /data/log /data && printf '\r\nadded\n'
   list: |
     #!/bin/sh
     printf '\r\n' && cat /data/log
@@ -65,10 +65,10 @@ spec:
           set -e
           echo >>/tmp/tries
           entry=$(wc -l </tmp/tries)
-          wget -T 3 -qO /tmp/answer "http://ledger/cgi-bin/add?$entry"
+          timeout 3 wget -qO /tmp/answer "http://ledger/cgi-bin/add?$entry"
           grep -q added /tmp/answer
           echo "$entry" >>/tmp/added
-          wget -T 3 -qO /tmp/log http://ledger/cgi-bin/list
+          timeout 3 wget -qO /tmp/log http://ledger/cgi-bin/list
           if grep -vxFf /tmp/log /tmp/added; then echo "entries are lost" && exit 1; fi
 END
 
@@ -82,7 +82,7 @@ probe)
 volume)
     sed -i 's/persistentVolumeClaim: {[^}]*}/emptyDir: {}/' ledger.yaml
     hunt 1..20
-    expect_said "a hunt finds data that is kept in an emptyDir" 1 'entries are lost' 'delete'
+    expect_said "a hunt finds data that is kept in an emptyDir" 1 '^why .*entries are lost'
     ;;
 corrected)
     hunt "$(seed_range 20)"
