@@ -63,6 +63,12 @@ local function both_ways(a, b, links)
   return directed(b, a, directed(a, b, links))
 end
 
+-- Returns the endpoints that the option `clients` of a fault stands for.
+local function clients(cluster)
+  local suites = services.suite_nodes()
+  return suites[1] and table.move(cluster.clients, 1, #cluster.clients, #suites + 1, suites) or cluster.clients
+end
+
 -- The detail of a fault that cuts the links between two lists of nodes.
 local function describe_cut(a, b, sign)
   return selection.has_services() and services.describe_cut(a, b) or names(a) .. (sign or " | ") .. names(b)
@@ -443,5 +449,5 @@ return {
   founders = selection.founders, group_of = selection.group_of, numbered = selection.numbered,
   is_keyword = selection.is_keyword, terminate = terminate, stop_grace = services.stop_grace, report = report,
   await_leader = selection.await_leader, report_role = selection.report_role,
-  report_no_leader = selection.report_no_leader,
+  report_no_leader = selection.report_no_leader, clients = clients, suite_nodes = services.suite_nodes,
 }

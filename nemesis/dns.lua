@@ -11,8 +11,8 @@ local dns = {}
 --| Nor does it affect the functions of a target file, which need no DNS. If several faults would change an answer, the
 --| latest one decides.
 --| @option nodes Who = "all" -- the nodes that ask
---| @option clients boolean|"only" = false -- `true` adds the lookups of test commands and client programs that run on
---|   no node, and `"only"` selects only those
+--| @option clients boolean|"only" = false -- `true` adds the lookups of suites, and of test commands and client
+--|   programs that run on no node. `"only"` selects only those
 --| @option names string|string[] = all names -- shell patterns for the names, such as `{ "db", "api*" }`, in any case
 
 local function joined_patterns(what, names)
@@ -46,6 +46,8 @@ local function lookup_fault(name, options, fields)
       spec.nodes = lib.widen(cluster, who, nodes)
       spec.detail = core.names(nodes) .. (options.clients and " and clients" or "")
     end
+    local suites = options.clients and lib.suite_nodes() or {}
+    if suites[1] then spec.nodes = table.move(spec.nodes or {}, 1, #(spec.nodes or {}), #suites + 1, suites) end
     if options.names then spec.detail = spec.detail .. " for " .. options.names end
     spec.address_of = spec.address_of and cluster:pick(spec.address_of)
     return spec

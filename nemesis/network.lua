@@ -15,8 +15,8 @@ local function directed_links(cluster, options)
   local links = lib.directed(options.clients == "only" and {} or senders, receivers)
   local detail = core.names(from) .. " -> " .. core.names(to)
   if not options.clients then return links, detail end
-  if options.from then lib.directed(senders, cluster.clients, links) end
-  if options.to then lib.directed(cluster.clients, receivers, links) end
+  if options.from then lib.directed(senders, lib.clients(cluster), links) end
+  if options.to then lib.directed(lib.clients(cluster), receivers, links) end
   return links, (options.clients == "only" and "" or detail .. " and ")
     .. (options.from and core.names(from) .. " -> " or "") .. "clients"
     .. (options.to and " -> " .. core.names(to) or "")
@@ -44,18 +44,18 @@ local function links_of(cluster, options)
   local picked = cluster:pick(options.nodes or "all")
   local selected = lib.widen(cluster, options.nodes or "all", picked)
   if options.clients == "only" then
-    return lib.both_ways(selected, cluster.clients), core.names(picked) .. " | clients"
+    return lib.both_ways(selected, lib.clients(cluster)), core.names(picked) .. " | clients"
   end
   if not options.nodes then selected = lib.everyone(cluster) end
   local links = lib.both_ways(selected, lib.everyone(cluster))
   local detail = options.nodes and core.names(picked) or "all links"
   if not options.clients then return links, detail end
-  return lib.both_ways(selected, cluster.clients, links), detail .. " and clients"
+  return lib.both_ways(selected, lib.clients(cluster), links), detail .. " and clients"
 end
 
 --| @type LinkOptions [faults/network-faults]
 --| The options that select the links of a network fault. By default, a fault affects all links between nodes, and no
---| link to a client.
+--| link to a client. A [suite that runs as a service](applications.md#a-service-as-the-suite) counts as a client.
 --|
 --| Packets that do not match the `filter` of a delay overtake the delayed packets. In simulated time, packets have no
 --| TCP options, so a filter cannot test those options.
@@ -151,7 +151,7 @@ function network.lose_replies(options)
   check_selections("network.lose_replies", options)
   return core.declare(lib.primitive("lost replies", colour, function(cluster)
     local links, detail = links_of(cluster, options)
-    if options.clients then for _, client in ipairs(cluster.clients) do links[client] = nil end end -- the requests
+    for _, client in ipairs(options.clients and lib.clients(cluster) or {}) do links[client] = nil end -- the requests
     return { kind = "link", loss = 1, filter = WITH_DATA, links = links, detail = detail }
   end), "link", { filter = WITH_DATA })
 end

@@ -58,7 +58,7 @@ function partition.isolate(who, options)
   return cut("isolate", options, function(cluster)
     local inside = cluster:pick(who)
     local links, detail, outside = split_off(cluster, inside, "partition.isolate")
-    if links and options.clients then lib.both_ways(inside, cluster.clients, links) end
+    if links and options.clients then lib.both_ways(inside, lib.clients(cluster), links) end
     return links, detail, outside
   end)
 end

@@ -55,6 +55,15 @@ function services.lasting_nodes()
   return nodes
 end
 
+-- The nodes of the services that are suites. Their requests are those of the clients.
+function services.suite_nodes()
+  local nodes = {}
+  for _, service in ipairs(core.services() or {}) do
+    if service.suite then table.move(service.nodes, 1, #service.nodes, #nodes + 1, nodes) end
+  end
+  return nodes
+end
+
 -- Returns a list of services as one service, whose nodes share a leader and a majority.
 function services.join(list)
   if not list[2] then return list[1] end

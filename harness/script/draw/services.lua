@@ -186,7 +186,7 @@ local function is_called(service, exposed)
     or #where(callers, function(other) return core.contains(other.after, service.name) end) > 0
 end
 
--- A suite that runs as a service takes the place of the clients, and faults spare its links.
+-- A suite that runs as a service takes the place of the clients, and a hunt spares its links.
 local function traits_of(d, service, exposed)
   local has_suite = #where(d.stated.services, function(other) return other.suite end) > 0
   return setmetatable({

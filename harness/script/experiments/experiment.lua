@@ -167,7 +167,8 @@ end
 --| its own.
 --|
 --| If services have `namespace` or `from_zero`, they describe pods. A name then matches only if no service has the
---| label with that value. Namespaces select, and default to that of the experiment. A service without one is in all.
+--| label with that value, and never in Kubernetes manifests. Namespaces select, and default to that of the experiment.
+--| A service without one is in all.
 --|
 --| A key of `map` is `LABEL=VALUE`, `namespace=NAME`, or the name of a pod or host. Its value is `"all"`, a service, a
 --| node, a role, or `SERVICE/ROLE`. The roles are `leader`, `leaders`, `follower`, `followers`, `minority` and

@@ -51,6 +51,7 @@ local function what_exists(file, only_asked)
     parts[i] = service.name .. (labels[1] and " (" .. table.concat(labels, ", ") .. ")" or "")
   end
   local text = parts[1] and "The services are: " .. table.concat(parts, ", ") or "The target has no services"
+  if services.suite_nodes()[1] then text = text .. ". The suite is a client: a fault without a target hits its links" end
   return #text > LISTING_MAX and not only_asked and what_exists(file, true) or text
 end
 
@@ -79,10 +80,10 @@ local function refuse_with_services(field, ...)
 end
 
 -- Returns the nodes that have the label with this value, or with any value if that is nil. For real pods, the name of
--- a service is only a last resort, and never one for excluding it.
+-- a service is only a last resort, and never one for excluding it. The labels of manifests are complete.
 local function labelled(key, value, excludes)
   local function has_label(s) return s.labels[key] and (value or s.labels[key]) == s.labels[key] end
-  local function has_name(s) return core.contains(NAME_LABELS, key) and (value or s.name) == s.name end
+  local function has_name(s) return not s.pod and core.contains(NAME_LABELS, key) and (value or s.name) == s.name end
   if not has_pods() then return nodes_where(function(service) return has_label(service) or has_name(service) end) end
 
   local nodes = nodes_where(has_label)

@@ -507,7 +507,7 @@ static void interrupt_start(struct cluster *c, uint8_t node, uint64_t waited_ns)
 }
 
 static const char *advice_for_exit(const struct cluster *c, uint8_t node) {
-    if (is_in_crash_loop(c, node)) return ". It exits at each start, so check its set-up";
+    if (is_in_crash_loop(c, node)) return ". That happens at each start, so check its set-up";
     if (!c->node[node].exited_with_0) return "";
     return c->target->services.count
                ? ". If it is a job, give it once = true; if it is a daemon, make it stay in the foreground"

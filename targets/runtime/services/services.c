@@ -165,9 +165,9 @@ static const struct schema_field service_fields[] = {
      *| A table has options, such as `timeout`.
      *|
      *| harrow keeps the service's node running with `sleep`, which its image must have, and executes the command
-     *| there. Faults spare the node and its links. To spare another service as well, give it `faults: false`. harrow
-     *| enables the suite's Compose profile, if it has one. In place of `true`, you can give the options of `tests`,
-     *| such as `{ timeout: 300 }`. */
+     *| there. Faults spare the node, and hit its links only with the option `clients`, which experiments use. To spare
+     *| another service as well, give it `faults: false`. harrow enables the suite's Compose profile, if it has one. In
+     *| place of `true`, you can give the options of `tests`, such as `{ timeout: 300 }`. */
     {"suite", SCHEMA_ANY},
     /*| @field Service.once boolean = false
      *| Makes the service a one-shot job, such as a migration. The job must exit with status 0 before its dependents

@@ -84,6 +84,26 @@ refusals() {
     expect_refused "a directory for Kustomize is refused" 'kubectl kustomize' draw s.lua --target k8s/
 }
 
+experiment() { # its kind, its label, and further fields
+    echo "{ apiVersion: chaos-mesh.org/v1alpha1, kind: $1, metadata: { name: x },
+        spec: { mode: all, duration: 5s, selector: { labelSelectors: { $2 } }, $3 } }" >e.yaml
+}
+
+# The suite fetches a page from the pods of strict.yaml, and may not fail.
+suite_as_client() {
+    echo 'x-harrow: { allowed_failures: [] }' >strict.harrow.yaml
+    experiment HTTPChaos 'app: shop' 'target: Request, port: 8080, abort: true'
+    run run e.yaml --target strict.yaml --seed 1
+    expect_said "an experiment hits the requests of the suite" 1 'tests +invalid'
+    for fault in 'network.http_error { clients = "only" }' 'dns.fail { clients = "only" }'; do
+        echo "return { time = 6, nemesis = function(cluster) sleep(1) cluster:during($fault, 3) end }" >f.lua
+        run run f.lua --target strict.yaml --seed 1
+        expect_said "$fault hits the suite" 1 'tests +invalid'
+    done
+    experiment PodChaos 'component: shop' 'action: pod-failure'
+    expect_refused "the name of a workload is no label" 'component=shop matches no node' run e.yaml --target strict.yaml
+}
+
 pods() {
     cat >m.yaml <<'END'
 apiVersion: v1
@@ -171,9 +191,10 @@ END
     expect_none "$1: no message, page or log has the Secret" \
         "$(grep -rl hunter2 out.txt err.txt store --exclude=target.lua --exclude-dir='*.texts')"
     [ "$1" = sim ] || return 0
-    rm m.yaml
+    mv m.yaml strict.yaml
     run replay last
     expect_said "the run replays without the manifests" 0 same
+    suite_as_client
 }
 
 "$@"
