@@ -55,11 +55,20 @@ void clients_reset(struct sim *s) {
                                      .send = send_request,
                                      .schedule = schedule_client_event,
                                      .ended = on_operation_ended};
-    for (uint32_t i = 0; i < count; i++) slot_reset(&s->clients[i].slot, &s->slots, i);
+    for (uint32_t i = 0; i < count; i++) {
+        struct sim_client *c = &s->clients[i];
+        slot_reset(&c->slot, &s->slots, i);
+        free(c->earlier);
+        c->earlier = NULL;
+        c->request = (struct sent_request){0};
+    }
 }
 
 void clients_free(struct sim *s) {
-    for (uint32_t i = 0; i < s->clients_capacity; i++) client_free(&s->clients[i].slot.client);
+    for (uint32_t i = 0; i < s->clients_capacity; i++) {
+        client_free(&s->clients[i].slot.client);
+        free(s->clients[i].earlier);
+    }
     free(s->clients);
 }
 
@@ -107,8 +116,8 @@ void clients_on_answer(struct sim *s, const struct frame *f) {
             oracle_believed(s->oracle, f->client, c->tally.agreeing);
     }
     if (slot_awaits(c, f->token, status, result)) {
-        if (s->paths.wanted && status == STATUS_OK && f->token == c->token && c->client.state == CLIENT_BUSY) {
-            path_split(s, &s->clients[f->client], f->wait);
+        if (s->paths.wanted && status == STATUS_OK && c->client.state == CLIENT_BUSY) {
+            path_split(s, &s->clients[f->client], f->token, f->wait);
             c->is_split = true;
         }
         client_saw(&c->client, status, f->index);

@@ -136,20 +136,30 @@ static void add_other_chain(const struct sim *s, uint64_t answer, uint64_t taken
     parts->ns[PART_QUEUE] += end_ns - taken_ns;
 }
 
-void path_split(struct sim *s, struct sim_client *c, uint64_t answer) {
+static const struct sent_request *request_of(const struct sim_client *c, uint64_t token) {
+    const struct sent_request *r =
+        c->request.token == token || !c->earlier ? &c->request : &c->earlier[token % TRIES_KEPT];
+    return r->token == token ? r : NULL;
+}
+
+/* The path is that of the try whose result the client takes, which need not be its latest. */
+void path_split(struct sim *s, struct sim_client *c, uint64_t token, uint64_t answer) {
+    const struct sent_request *sent = request_of(c, token);
     const struct try_record *try = &c->slot.try;
     struct try_parts *parts = &c->slot.parts;
     if (parts->op != try->op) *parts = (struct try_parts){.op = try->op};
+    if (!sent) return;
+
     /* The path of a request to all nodes leads through the leader's copy, unless that was lost or not needed. */
-    if (s->slots.rules.equal_replies && (c->arrives_ns < try->start_ns || c->arrives_ns > s->now_ns)) {
-        add_other_chain(s, answer, try->start_ns, try->node, parts);
+    if (sent->wait == NO_WAIT || sent->arrives_ns > s->now_ns) {
+        add_other_chain(s, answer, sent->sent_ns, try->node, parts);
         return;
     }
-    parts->ns[PART_NETWORK] += c->arrives_ns - try->start_ns;
+    parts->ns[PART_NETWORK] += sent->arrives_ns - sent->sent_ns;
 
     struct search search; /* too large to clear for each request */
     search.paths = &s->paths;
-    search.request = find_wait(&s->paths, c->request_wait);
+    search.request = find_wait(&s->paths, sent->wait);
     search.count = 0;
     const struct step *first = search.request ? search_request(&search, answer) : NULL;
     if (first) {
@@ -159,7 +169,7 @@ void path_split(struct sim *s, struct sim_client *c, uint64_t answer) {
     if (!search.request || search.count == SEARCHED_MAX)
         world_warn(&s->world,
                    "some operations overlapped too many messages, so the parts of their latency are estimates");
-    uint64_t taken_ns = search.request ? MAX(search.request->taken_ns, c->arrives_ns) : c->arrives_ns;
-    parts->ns[PART_CPU] += taken_ns - c->arrives_ns;
+    uint64_t taken_ns = search.request ? MAX(search.request->taken_ns, sent->arrives_ns) : sent->arrives_ns;
+    parts->ns[PART_CPU] += taken_ns - sent->arrives_ns;
     add_other_chain(s, answer, taken_ns, try->node, parts);
 }

@@ -111,9 +111,16 @@ NEVER_INLINE static void record_wait(struct sim *s, struct frame *f, uint64_t ar
     f->wait = path_add_wait(s, (struct wait){f->sent_ns, arrives_ns, is_request ? NO_WAIT : f->cause, PART_NETWORK,
                                              f->to, is_request ? WAIT_REQUEST : WAIT_PLAIN});
     if (!is_request || f->client == OPERATOR || f->duplicate || f->token != s->clients[f->client].slot.token) return;
+
+    struct sim_client *c = &s->clients[f->client];
+    if (c->request.token != f->token) {
+        if (c->slot.sent_tries > 1 && !c->earlier) c->earlier = xcalloc(TRIES_KEPT, sizeof *c->earlier);
+        if (c->slot.sent_tries > 1) c->earlier[c->request.token % TRIES_KEPT] = c->request;
+        c->request = (struct sent_request){f->token, c->slot.try.start_ns, 0, NO_WAIT};
+    }
     if (s->slots.rules.equal_replies && s->node[f->to].probe.role != ROLE_LEADER) return; /* see path_split */
-    s->clients[f->client].arrives_ns = arrives_ns;
-    s->clients[f->client].request_wait = f->wait;
+    c->request.arrives_ns = arrives_ns;
+    c->request.wait = f->wait;
 }
 
 static void schedule_arrival(struct sim *s, struct sim_link *l, uint32_t id, uint64_t delay_ns, bool in_order) {

@@ -150,11 +150,16 @@ struct sim_link {
     struct link_condition condition; /* the combined effect of those faults, plus the link's own jitter */
 };
 
+struct sent_request { /* of one try; its critical path begins here */
+    uint64_t token, sent_ns;
+    uint64_t arrives_ns, wait; /* 0 and NO_WAIT if it does not reach its node */
+};
+
 struct sim_client {
     struct client_slot slot;
     uint64_t read_floor;
-    uint64_t arrives_ns; /* when the latest request reaches its node */
-    uint64_t request_wait;
+    struct sent_request request;  /* the latest */
+    struct sent_request *earlier; /* by token, modulo TRIES_KEPT, since a client may take a late result; or NULL */
 };
 
 struct change_request { /* a request for a change of the members that has not been answered */
@@ -338,7 +343,7 @@ static inline void path_take_input(struct sim_node *n, uint64_t wait) {
 uint64_t path_add_batch(struct sim_node *n, enum latency_part part, uint64_t from_ns, uint64_t to_ns);
 uint64_t path_cause_of_sync(struct sim_node *n);
 /* Adds the client's try to the parts of its operation. `answer` is the wait of the try's answer. */
-void path_split(struct sim *s, struct sim_client *c, uint64_t answer);
+void path_split(struct sim *s, struct sim_client *c, uint64_t token, uint64_t answer);
 
 /* faults.c */
 void sim_faults_reset(struct sim *s);
