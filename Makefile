@@ -52,7 +52,7 @@ has_http_parser = $(if $(LLHTTP),true,$(CC) $(CPPFLAGS) $(CFLAGS) -E -include ht
 sources := $(sort $(shell find base history checkers nemesis targets reports harness -name '*.c'))
 check_library_sources := $(filter-out history/rundb/% history/figures/% history/member_samples.c history/logs.c \
 	base/file.c base/memory_left.c base/embedded% base/program% base/json.c base/lua/% \
-	base/cluster/node_state.c base/cluster/host_names.c base/cluster/shape.c,\
+	base/cluster/node_state.c base/cluster/host_names.c base/cluster/routes.c base/cluster/shape.c,\
 	$(filter base/% history/% checkers/%,$(sources)))
 # Text files that become part of the program.
 embedded_files := $(sort $(shell find harness reports -name '*.lua' -o -name '*.sh' -o -name '*.css' -o -name '*.js') \

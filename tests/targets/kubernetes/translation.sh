@@ -3,7 +3,7 @@
 # Tier: check refusals
 # Tier: ci pods sim
 # Tier: ci real-time pods local
-# shellcheck disable=SC2016
+# shellcheck disable=SC2016,SC2317
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 # shellcheck source=tests/targets/kubernetes/manifests.bash
@@ -70,7 +70,7 @@ refusals() {
     idle=$(deployment '' 'nodeSelector: { disk: ssd }' && echo $'---\n{ apiVersion: v1, kind: ServiceAccount }')
     loads <<<"$idle"
     expect_said "warnings name what has no effect" 0 'no effect in harrow: 1 ServiceAccount' 'ignores nodeSelector'
-    loads < <(sed 's/$/\r/' <<<"$idle" | iconv -t UTF-16)
+    loads < <(echo "$idle" | sed 's/$/\r/' | iconv -t UTF-16)
     expect_said "a file from PowerShell means the same" 0 'no effect in harrow: 1 ServiceAccount'
 
     mkdir -p k8s/old
