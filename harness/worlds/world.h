@@ -254,6 +254,8 @@ struct world_ops {
     /* Returns the time until the node's disk releases the last operation that a fault has delayed, or 0 if it holds
      * none. Those that hang do not count. A world that cannot tell returns UINT64_MAX, or lacks this function. */
     uint64_t (*disk_held_ns)(struct world *w, uint8_t node);
+    /* Only with a simulated bundled store. Returns the mask of enum kv_limit that any node has reached so far. */
+    uint32_t (*limits_reached)(struct world *w);
     /* Only with the workload `tests`. After the recovery, call it regularly until it returns true: it runs the last
      * commands. `settled` says that the system has had its time to recover. */
     bool (*finish_tests)(struct world *w, bool settled);

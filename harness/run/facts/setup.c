@@ -1,7 +1,6 @@
 /* Collects facts: the scenario's checks, the target and the machine. */
 #include "harness/run/facts/collect.h"
 
-#include "harness/worlds/sim/limits_reached.h"
 #include "targets/kv/kv.h"
 
 /* Moves a text into the facts. */
@@ -90,10 +89,10 @@ static const enum setting_id settings_of_limits[KV_LIMITS] = {
 static void collect_store_limits(const struct runner *r, struct facts *f) {
     const struct world_config *w = &r->scenario->world;
     f->setup.list_elements_max = KV_VALUE_BYTES_MAX / 8;
-    if (r->world->real_time || !r->target->runs_in_process) return;
+    if (!r->world->ops->limits_reached) return;
     if (w->store.value_bytes) f->setup.list_elements_max = w->store.value_bytes / 8;
 
-    uint32_t reached = sim_limits_reached(r->world), lowered = 0;
+    uint32_t reached = r->world->ops->limits_reached(r->world), lowered = 0;
     struct buffer text = {0};
     for (uint32_t limit = 0; limit < KV_LIMITS; limit++) {
         const struct setting_row *row = &script_settings[settings_of_limits[limit]];

@@ -2,7 +2,6 @@
  * clock that can drift. */
 #include <stdlib.h>
 
-#include "harness/worlds/sim/limits_reached.h"
 #include "harness/worlds/sim/sim_internal.h"
 #include "targets/protocols/invariants.h"
 

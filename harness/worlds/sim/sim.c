@@ -258,6 +258,7 @@ static const struct world_ops sim_ops = {
     .add_final_samples = finish_run,
     .wake_at_moment = wake_at_moment,
     .reseed = reseed_world,
+    .limits_reached = sim_limits_reached,
 };
 
 /* Replaces the settings that are zero by their defaults. */

@@ -257,6 +257,7 @@ uint32_t node_log_entries(const struct world_config *c); /* the log capacity tha
 bool node_has_longer_log(const struct protocol *p, const struct world_config *c);
 void node_init(struct sim *s, uint8_t id); /* call again when the size of the cluster changes */
 void node_reset(struct sim *s, uint8_t id);
+uint32_t sim_limits_reached(struct world *w);
 void node_free(struct sim_node *n);
 void node_boot(struct sim_node *n);
 void node_crash(struct sim_node *n, const struct disk_crash *power_loss); /* with NULL, only the process dies */
