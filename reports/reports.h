@@ -35,7 +35,7 @@ int report_html(const struct report_input *in, char *path, size_t path_size, str
 
 /* Describes when and how a run went wrong. If the run's folder has this file, the report shows it. */
 #define EXPLANATION_FILE "explanation.json"
-void report_explanation_text(const json_t *explanation, struct buffer *out); /* for a terminal */
+void report_explanation_text(const json_t *explanation, bool whole, struct buffer *out); /* for a terminal */
 void report_contrast_findings(json_t *explanation); /* sums up its key "contrast" under "findings" */
 
 struct outage {       /* the wait of a failed liveness check */

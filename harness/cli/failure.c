@@ -230,6 +230,14 @@ static void add_states(const struct replay *r, const struct check_result *violat
     history_free(stored);
 }
 
+enum { OPENING_LINES = 4 }; /* what happened, when it began, what counts, and the faults; the nodes come after them */
+
+static size_t size_of_lines(const char *text, size_t lines) {
+    const char *end = text;
+    while (*end && lines > 0) lines -= *end++ == '\n';
+    return (size_t)(end - text);
+}
+
 /* If the failure is an outage or a missed limit, its time and fault come first. */
 static void print_opening(const struct cli *c, const struct replay *r, const struct run_result *result,
                           const struct history *h) {
@@ -238,7 +246,8 @@ static void print_opening(const struct cli *c, const struct replay *r, const str
     if (!is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
     char *outages = report_outages_text(
         &(struct report_input){&r->info, h, result->checks, result->checks_count, .nodes = result->nodes});
-    if (outages) fprintf(cli_out(c), "%s\n", outages);
+    size_t lines = c->verbose || !outage_of(check, NULL) ? SIZE_MAX : OPENING_LINES;
+    if (outages) fprintf(cli_out(c), "%.*s\n", (int)size_of_lines(outages, lines), outages);
     free(outages);
     if (is_described) print_followed_cause(c, r->checks, r->checks_count, r->options.cause, NULL);
 }
@@ -252,8 +261,8 @@ static int explain_and_print(struct cli *c, const struct replay *r, const struct
     json_t *x = explain_failure(&r->options, result, h, seen, cli_jobs(c), cli_number(c, OPTION_FOR, 300 * NS_PER_S));
     add_states(r, run_deciding_check(result), x);
     print_opening(c, r, result, h);
-    report_explanation_text(x, &text);
-    print_excerpt(c, text_printf("%s\n", (char *)text.data), "", SCREEN_LINES - 1);
+    report_explanation_text(x, c->verbose, &text);
+    fprintf(cli_out(c), "%s\n", (char *)text.data);
     buffer_free(&text);
     if (interrupt_count) {
         fprintf(cli_out(c), "interrupted; this explanation is incomplete, and the report stays as it was\n");

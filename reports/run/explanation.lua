@@ -11,6 +11,7 @@ local text = require "reports.text"
 local common = require "reports.run.common"
 
 local FINDINGS_MAX, LINKS_MAX, LINE_BYTES_MAX, NODES_MAX, LANE_WIDTH = 3, 4, 400, 32, 64
+local BRIEF_STEP_LINES, BRIEF_LINES_MAX, BRIEF_LINE_BYTES = 18, 3, 160
 local LINES_TITLE = "Log lines that the passing runs lack, or mostly lack"
 local STATES_TITLE = "What the nodes reported before it: each new role or term, and their last two states"
 local ANSWERS = {
@@ -187,9 +188,17 @@ local function traffic(t)
     common.note(note) }
 end
 
+local function print_step(step, say)
+  say("%2s %8.4f s  %s", step.offending and "=>" or "", step.time, step.text)
+  if step.effects ~= "" then say("%18s%s", "", step.effects) end
+  if step.remarks ~= "" then say("%18sNote: %s", "", step.remarks) end
+  if step.offending and step.state then say("%18snow %s", "", state_text(step.state)) end
+  if step.offending then say("%18sThis is where it showed: line %d of the trace.", "", step.line or 0) end
+end
+
 local function print_steps(x, say)
   local curve = x.curve or {}
-  if #curve > 0 then say("Of %d continuations with other seeds, this many fail:", x.seeds) end
+  if #curve > 0 then say("Of %d runs that switch to another seed at the given time, this many fail:", x.seeds) end
   for i, point in ipairs(curve) do
     if i == 1 or point.failed ~= curve[i - 1].failed then
       say("  from %8.4f s %3d  %s", point.time, point.failed, ("#"):rep(20 * point.failed // x.seeds))
@@ -197,13 +206,7 @@ local function print_steps(x, say)
   end
   if x.traffic then return print_traffic(x.traffic, say) end
   say(selection(x) and "\n%s" or "", selection(x))
-  for _, step in ipairs(steps_of(x)) do
-    say("%2s %8.4f s  %s", step.offending and "=>" or "", step.time, step.text)
-    if step.effects ~= "" then say("%18s%s", "", step.effects) end
-    if step.remarks ~= "" then say("%18sNote: %s", "", step.remarks) end
-    if step.offending and step.state then say("%18snow %s", "", state_text(step.state)) end
-    if step.offending then say("%18sThis is where it showed: line %d of the trace.", "", step.line or 0) end
-  end
+  for _, step in ipairs(steps_of(x)) do print_step(step, say) end
 end
 
 local function print_contrast(x, say)
@@ -236,6 +239,59 @@ function explanation.as_text(x)
   if has_steps then print_steps(x, say) end
   if has_steps and x.contrast then say "" end
   if x.contrast then print_contrast(x, say) end
+  return table.concat(lines)
+end
+
+local function step_text(step)
+  local lines = {}
+  print_step(step, function(format, ...)
+    table.insert(lines, (text.wrap(format:format(...)):gsub("\n", "\n" .. (" "):rep(18))))
+  end)
+  return text.lines(lines)
+end
+
+-- Returns the text of the last steps that fit, and how many steps that leaves out. If any step has a note, it shows
+-- only the steps with notes, the faults, and the step of the failure.
+local function main_steps(x)
+  local all, noted = steps_of(x), noted_steps(x)
+  local has_notes = list.find(noted, function(step) return step.remarks ~= "" end)
+  local chosen = has_notes and list.filter(all, function(step) return not step.node or list.has(noted, step) end) or all
+  local shown, room = {}, BRIEF_STEP_LINES
+  for i = #chosen, 1, -1 do
+    local lines = step_text(chosen[i])
+    room = room - select(2, lines:gsub("\n", ""))
+    if room < 0 and shown[1] then break end
+    table.insert(shown, 1, lines)
+  end
+  return table.concat(shown), #all - #shown
+end
+
+local function print_brief_contrast(x, say)
+  local c, findings = x.contrast, explanation.findings(x)
+  say ""
+  for _, finding in ipairs(findings) do say("%s", (finding:gsub("see the table below", "see --verbose"))) end
+  if not findings[1] and #c.faults > 0 then
+    say(count_needed(c, "unknown") > 0 and "The runs did not suffice to say which faults the failure needs." or
+      "The run also fails without its fault.")
+  end
+  if c.stopped_early then say "harrow stopped early; a longer --for may decide more." end
+  for i, line in ipairs(list.slice(x.lines or {}, 1, BRIEF_LINES_MAX)) do
+    if i == 1 then say("\n%s:", LINES_TITLE) end
+    say("  %8.3f s  %s  %s", line.time, one_line((line_facts(c, line))), common.one_line(line.text, BRIEF_LINE_BYTES))
+  end
+end
+
+-- The answer, without the evidence. An outage has been described before, so its `why` is left out.
+function explanation.as_brief_text(x)
+  local lines = {}
+  local function say(format, ...) table.insert(lines, text.wrap(format:format(...)) .. "\n") end
+  if not x.traffic then say("%s", x.why) end
+  say("%s", summary(x))
+  if x.states then table.insert(lines, ("\n%s:\n%s"):format(STATES_TITLE, x.states)) end
+  local steps, others = main_steps(x)
+  if steps ~= "" then table.insert(lines, "\n" .. steps) end
+  if x.contrast then print_brief_contrast(x, say) end
+  say("\nThe report and --verbose have %sthe evidence.", others > 0 and text.plural(others, "more step") .. " and " or "")
   return table.concat(lines)
 end
 

@@ -45,8 +45,8 @@ void report_operation_table(const struct report_input *in, struct buffer *out) {
     json_decref(summary);
 }
 
-void report_explanation_text(const json_t *explanation, struct buffer *out) {
-    rendered_print("run.explanation.as_text", explanation, out);
+void report_explanation_text(const json_t *explanation, bool whole, struct buffer *out) {
+    rendered_print(whole ? "run.explanation.as_text" : "run.explanation.as_brief_text", explanation, out);
 }
 
 char *report_outages_text(const struct report_input *in) {

@@ -24,7 +24,7 @@ run replay "$name"
 expect_says "a stored run replays" "$out" 'the same as in the stored run'
 expect "the trace has the one lost message" [ "$(grep -c 'n1 LOST to n2: tell message=' "$folder/trace.txt")" = 1 ]
 expect_says "the trace has an arrival" "$(cat "$folder/trace.txt")" 'n1 gets from n2: tell message=[0-9]+ note="</scr'
-run explain "$name" --for 0.01
+run explain "$name" --for 0.01 --verbose
 expect_says "the explanation has the lost message" "$out" 'sends "tell message=[0-9]+ .*" to n2 \(lost\)'
 expect_says "and the step in which the failure showed" "$out" '^=> .* n2 gets "read msg_id=[0-9]+" from a client'
 expect_none "a message sends no command to the terminal" "$(grep $'\e' out.txt "$folder/trace.txt")"

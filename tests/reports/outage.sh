@@ -21,7 +21,10 @@ scenario() { echo "return { nodes = 3, time = 6, min_ops = 1, workload = registe
 scenario 'checks = { available { within = 1, during = true } }, nemesis = timeline {
     { "pause", at = 1, lasts = 0.1, nodes = { 3 } }, { "power", at = 2, lasts = 2, nodes = { 1, 2 } } }' >power.lua
 outage "no majority" 'No (request|read|write) was served from' power.lua --seed 1
-run explain last -j 1 --for 2
+run explain last -j 1 --for 0.1
+expect_says "explain begins with the outage" "${out%%$'\n'*}" '^No (request|read|write) was served from'
+expect_none "and leaves the nodes to --verbose" "$(grep 'applied index' out.txt || true)"
+run explain last -j 1 --for 2 --verbose
 expect_said "explain shows the wait" 0 'passed the limit at 3\.' 'visible at 3\.' 'n3: .*applied index'
 if ! says "$out" 'It stopped early'; then
     expect_said "and which faults it needs" 0 '^  yes .*lost power' '^  no .*paused'

@@ -7,6 +7,9 @@
 
 explain() { # sets `story` to the explanation of the last run, with one line for each step
     run explain last --for 0.01
+    expect_none "the explanation fits a screen" "$(awk 'NR > 30 || length > 120' out.txt)"
+    expect_says "and has the step where the failure showed" "$out" '^=> '
+    run explain last --for 0.01 --verbose
     story=$(sed -z 's/\n \{18\}/ | /g' <<<"$out")
 }
 

@@ -45,7 +45,7 @@ END
 if [ "${1:-}" = timings ]; then
     run run s.lua --target ./store.lua --seed 1 --no-report
     expect_status "the run fails" 1
-    run explain last -j 2
+    run explain last -j 2 --verbose
     expect_status "explain succeeds" 0
     expect_says "the long pause is needed" "$out" 'yes +6 of 6 +0 of 10 +0 of 10 +2.25 to 3.45 s: .*pause'
     expect "each of the others is not" [ "$(grep -cE '^  no +- +1 of 1 ' <<<"$out")" = 3 ]
@@ -57,14 +57,14 @@ if [ "${1:-}" = timings ]; then
     expect_says "the page has the faults" "$page" 'Which faults the failure needs'
     expect_says "and the line, as text" "$page" '<code>dropped the &lt;b&gt;lease'
 
-    run explain last --for 0.001
+    run explain last --for 0.001 --verbose
     expect_says "without time for runs, nothing is claimed" "$out" 'unknown +- +- +- +2.25 to'
     expect_says "and it says so" "$out" 'It stopped early'
     finish
 fi
 
 run run s.lua --target ./store.lua --seed 1 --no-report --set jitter=0
-run explain last -j 2
+run explain last -j 2 --verbose
 expect_says "equal runs count once" "$out" 'unknown +1 of 1 +0 of 1 +[-0-9 of]+ 2.25 to'
 expect_says "the line of the cause is shown" "$out" 'dropped the <b>lease'
 finish

@@ -167,7 +167,7 @@ return {
 }
 LUA
 run run end.lua --mutant raft/leader-reads-locally --no-report
-run explain last
+run explain last --verbose
 expect_says "a failure at the very end of the main phase has a curve, too" "$out" '^  from .* s  40  #'
 
 cat >falls.lua <<'LUA'
@@ -184,7 +184,7 @@ expect_status "a hunt without a scenario finds a planted bug" 1
 run run blind.lua --mutant multipaxos/no-promise-fsync --no-report
 expect_status "and writes a scenario that shows it" 1
 run run "$tree/tests/targets/protocols/planted/multipaxos/no-promise-fsync.lua" --mutant multipaxos/no-promise-fsync
-run explain last
+run explain last --verbose
 expect_says "Paxos is explained in its own words" "$(tr -d '\n' <out.txt)" 'promises round=1 of n.* in round 1,'
 run bench hunt raft/forget-vote --seeds 1..2 --for 2000
 expect_says "bench hunt counts its repetitions" "$out" '^raft/forget-vote +2 of +2 '

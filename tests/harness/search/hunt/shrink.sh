@@ -75,7 +75,7 @@ return {
 LUA
 run hunt timeout.lua --mutant store/timeout-is-failure --seeds 1..20 --write fixed.lua --no-report
 expect_status "a hunt finds a timeout that counts as a failure" 1
-run explain last --for 1
+run explain last --for 1 --verbose
 expect_says "explain last takes the shrunk run" "$out" '^report +store/fixed-'
 run test fixed.lua
 expect_status "the shrunk file keeps what the checks need to pass" 0
