@@ -129,9 +129,11 @@ static bool is_users_code(lua_State *L, const char *source) {
 bool script_run_file(lua_State *L) {
     struct error e;
     lua_State *co = lua_newthread(L);
-    compile_cached(L, script_of(L)->text);
+    struct script *s = script_of(L);
+    if (s->text.size) s->source = bytes_of(arena_copy(&s->arena, s->text.data, s->text.size), s->text.size);
+    compile_cached(L, s->text);
     lua_xmove(L, co, 1);
-    if (script_of(L)->load.finds_lines) lua_lines_watch(co, is_users_code);
+    if (s->load.finds_lines) lua_lines_watch(co, is_users_code);
     int count, status = lua_resume(co, L, 0, &count);
     if (status == LUA_YIELD) {
         lua_pushliteral(co, "coroutine.yield cannot be called while the file is being loaded");

@@ -52,7 +52,12 @@ try 'for _, f in ipairs { process.kill(1), process.pause(1), network.loss {}, di
 expect_run "so is a loop over different faults" 0 's.lua: a nemesis was still waiting at line 2'
 is_fine "a repetition gets no warning" "for _ = 1, 50 do $pause end"
 expect_run "but the check of the faults says where it was" 0 'nemesis 1 was still waiting at line 2'
-is_fine "nor does a nemesis that has returned" "$pause"
+try "while true do $pause sleep(30) c:kill(1) end"
+expect_status "an endless loop is valid" 0
+expect_none "and it is not waiting" "$(grep 'still waiting' out.txt || true)"
+try "while true do $pause if not c:leader() then sleep(1) else sleep(30) break end end c:kill(1)"
+expect_run "but a loop that can end is" 0 's.lua: a nemesis was still waiting at line 2'
+is_fine "a nemesis that has returned gets no warning" "$pause"
 expect_none "and it is not waiting" "$(grep 'still waiting' out.txt || true)"
 
 for seconds in 1e-9 1e-7; do

@@ -210,7 +210,7 @@ static void note_unfinished(struct script *s, const struct nemesis *n) {
     if (!n->is_own || record->waits_at) return;
     if (s->built_in && n->repeats_faults) return; /* the loops of shipped scenarios are meant to be endless */
     struct script_place at = script_place(s, n->co);
-    if (!at.line) return;
+    if (!at.line || (!at.required && source_loops_forever(s->source, (uint32_t)at.line))) return;
 
     struct error text;
     error_set(&text, "line %d%s%s", at.line, at.required ? " of " : "", at.required ? at.file : "");
