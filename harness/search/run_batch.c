@@ -59,14 +59,32 @@ struct run_options source_options(struct source *s, const struct run_request *r)
     return o;
 }
 
-static void append_setting_names(const struct target *t, struct error *e) {
-    string_append(e->text, sizeof e->text, ". The target %s has no such setting either", t->name);
-    if (!t->protocol && !*t->settings) return;
-
-    string_append(e->text, sizeof e->text, ". The settings of %s are: ", t->name);
+/* Returns the setting of the target that is most like `typed`, or NULL. The caller frees it. */
+static char *nearest_setting(const struct target *t, const char *typed) {
+    const char *names[256];
+    size_t count = 0;
+    char *list = xstrdup(t->protocol ? "process, bin" : t->settings), *rest = NULL;
     for (size_t i = 0; t->protocol && i < PROTOCOL_SETTINGS_MAX && t->protocol->settings[i].name; i++)
-        string_append(e->text, sizeof e->text, "%s, ", t->protocol->settings[i].name);
-    string_append(e->text, sizeof e->text, "%s", t->protocol ? "process, bin" : t->settings);
+        names[count++] = t->protocol->settings[i].name;
+    for (char *name = strtok_r(list, ", ", &rest); name && count < sizeof names / sizeof *names;
+         name = strtok_r(NULL, ", ", &rest))
+        names[count++] = name;
+
+    const char *nearest = nearest_name(typed, names, count);
+    char *copy = nearest ? xstrdup(nearest) : NULL;
+    free(list);
+    return copy;
+}
+
+/* A similar setting of the target replaces the scenario's list of parameters. */
+static void hint_at_unknown_key(const struct target *t, const char *key, struct error *e) {
+    if (strstr(e->text, "did you mean")) return;
+    char *nearest = nearest_setting(t, key);
+    if (nearest)
+        error_set(e, "--set %s: there is no such parameter; did you mean '%s' of %s?", key, nearest, t->name);
+    else
+        string_append(e->text, sizeof e->text, ". Nor is it a setting of the target; see 'harrow targets %s'", t->name);
+    free(nearest);
 }
 
 /* A value that the scenario refuses may have been meant for the target, so this appends what the target accepts. */
@@ -75,7 +93,7 @@ static void hint_at_target_settings(const struct run_options *o, struct error *e
     const char *unknown;
     if (t->routed || !o->sets_count || run_script_loads(o, &unknown)) return;
     if (unknown) {
-        if (!target_has_setting(t, unknown)) append_setting_names(t, e);
+        if (!target_has_setting(t, unknown)) hint_at_unknown_key(t, unknown, e);
         return;
     }
 

@@ -154,7 +154,12 @@ int import_text(struct text *t, const struct import_options *o, struct history *
     text_skip_title(t);
     if (format == FORMAT_GUESS) result->format = guess(beginning(t));
     const uint8_t *first = behind_comments(t->at, t->end);
-    if (format == FORMAT_GUESS && result->format == FORMAT_JSONL && first < t->end && !memchr("{[/`~", *first, 5))
+    bool is_unknown =
+        format == FORMAT_GUESS && result->format == FORMAT_JSONL && first < t->end && !memchr("{[/`~", *first, 5);
+    if (is_unknown && strcasestr(t->name, ".csv"))
+        return error_set(e, "%s: harrow reads no CSV; convert it to JSON lines, as `mlr --icsv --ojsonl cat FILE` does",
+                         t->name);
+    if (is_unknown)
         return error_set(e, "%s:%llu: this line is not an event in JSON, in EDN or as in Jepsen's history.txt", t->name,
                          (unsigned long long)(t->title_lines + text_newlines(t->at, first) + 1));
     if (is_mapped && names_fields(o->fields) &&

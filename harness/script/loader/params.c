@@ -245,11 +245,11 @@ static void refuse_unused_set_options(lua_State *L) {
         const char *key = s->load.options->sets[i].key, *dot = strrchr(key, '.');
         const char *nearest = nearest_name(dot ? dot + 1 : key, names, count); /* network.latency is set as latency */
         if (s->load.options->unknown_key) *s->load.options->unknown_key = key;
+        if (nearest) script_fail_at(L, 0, "--set %s: there is no such parameter; did you mean '%s'?", key, nearest);
         script_fail_at(L, 0,
-                       "--set %s: there is no such parameter%s The parameters are: %s, and the fields that "
+                       "--set %s: there is no such parameter. The parameters are: %s, and the fields that "
                        "'harrow help Scenario' lists",
-                       key, nearest ? lua_pushfstring(L, "; did you mean '%s'?", nearest) : ".",
-                       join_names(L, names, own_count));
+                       key, join_names(L, names, own_count));
     }
 }
 

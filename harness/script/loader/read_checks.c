@@ -494,8 +494,8 @@ static int new_service_check(lua_State *L) {
     fields_boolean(&f, "optional", &check.optional);
     if (service_checks[check.kind].takes_service) fields_string(&f, "service", &check.service);
     if (service_checks[check.kind].takes_quorum) fields_count(&f, "quorum", 1, MEMBERS_MAX, &check.quorum);
+    fields_end(&f); /* first, because an unknown field may have been meant as the limit */
     if (!has_limit) script_fail(L, "%s: the limit is missing; write %s", name, service_checks[check.kind].example);
-    fields_end(&f);
     push_new_check(L, CHECK_SERVICE, name)->service = check;
     return 1;
 }

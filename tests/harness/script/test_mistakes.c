@@ -242,12 +242,11 @@ static void expect_set_error(const char *text, const char *key, const char *valu
 
 static void wrong_sets_are_refused(void **state) {
     const char *text = "local p = param('pause', 8)\nreturn { workload = register {}, nodes = 5 }";
-    expect_set_error(text, "paws", "1",
-                     "test.lua: --set paws: there is no such parameter; did you mean 'pause'? The parameters are: "
-                     "pause, clients, ");
+    expect_set_error(text, "paws", "1", "test.lua: --set paws: there is no such parameter; did you mean 'pause'?");
     expect_set_error(text, "network.latency", "1",
                      "test.lua: --set network.latency: there is no such parameter; did you mean 'latency'?");
-    expect_set_error(text, "zzzzzz", "1", "test.lua: --set zzzzzz: there is no such parameter. The parameters are: ");
+    expect_set_error(text, "zzzzzz", "1",
+                     "test.lua: --set zzzzzz: there is no such parameter. The parameters are: pause, clients, ");
     expect_set_error(text, "pause", "soon", "test.lua:1: --set pause=soon: expected a number");
     expect_set_error(text, "rate", "x", "test.lua: --set rate=x: expected a number from 0 to 1000000");
     expect_set_error(text, "clients", "1.5", "test.lua: --set clients=1.5: expected a whole number from 1 to 4096");

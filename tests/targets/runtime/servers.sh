@@ -29,7 +29,7 @@ check_settings() {
     expect_output "an unknown setting is refused with the known ones" 'no setting raeds; its settings are .*reads'
     run_local "$scenarios/calm.lua" --target etcd --set snapshot_cont=5
     expect_status "--set refuses what neither the scenario nor the target has" 254
-    expect_output "and lists the target's settings" 'The settings of etcd are: .*snapshot_count'
+    expect_output "and names the nearest setting" "did you mean 'snapshot_count' of etcd"
 }
 
 extract() { # file name: saves the block of code in the guide that has this name
