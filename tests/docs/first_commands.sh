@@ -27,9 +27,9 @@ while read -r command; do
     expect_status "$command" 0
 done <make.txt
 
-# Only the length of the runs differs from the text. With fewer seeds, a workload may get only one run.
-commands_of README.md '^harrow ' | sed -E 's/--for [0-9]+/--seeds 1..100/' >harrow.txt
-expect "the README runs harrow" [ "$(wc -l <harrow.txt)" -ge 5 ]
+sed -nE 's/^\$ (harrow run [^|]*).*/\1/p' "$tree/README.md" >harrow.txt
+commands_of README.md '^harrow ' >>harrow.txt
+expect "the README runs harrow" [ "$(wc -l <harrow.txt)" -ge 4 ]
 while read -r command; do
     run_in home "$command"
     expect_status "$command" 0
