@@ -238,6 +238,7 @@ struct spread compare_spread(const struct compare_row *row, const struct compare
 
 const char *compare_row_label(const struct compare_row *row) {
     if (*row->fault) return text_printf("%s: %s, %s", row->fault, row->label, row->unit);
+    if (strcmp(row->unit, "1/op") == 0) return text_printf("%s per operation", row->label);
     if (row->measure != MEASURES)
         return text_printf("%s%s%s, %s", row->label, *row->region ? " in " : "", row->region, row->unit);
     return text_printf("%s%s%s %s, %s", text_or(row->operation, "latency"), *row->region ? " in " : "", row->region,

@@ -323,7 +323,9 @@ local function add_answer(p, runs)
         :format(p.headline, region.name, text.percent(region.availability))
     end
   end
-  if failed and not spoilt[1] then p.verdict, p.badge = failed.verdict, failed.verdict .. " run" end
+  if failed and not spoilt[1] then
+    p.verdict, p.badge = failed.verdict, failed.verdict == "invalid" and "a check failed" or "verdict unknown"
+  end
 end
 
 -- Also saves charts in report.folder.

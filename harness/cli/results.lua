@@ -148,11 +148,15 @@ function results.mutants_in_markdown(out, mutants)
 end
 
 function results.runs(out, runs)
-  local width = 0
-  for _, run in ipairs(runs) do width = math.max(width, #run.run) end
+  local run_width, target_width = 0, #"target"
+  for _, r in ipairs(runs) do
+    run_width, target_width = math.max(run_width, #r.run), math.max(target_width, #r.target)
+  end
+  local function padded(cell, width) return cell .. (" "):rep(width - #cell) end
   local function row(run, outcome, target, seed, ...)
     local figures = out.brief and "" or (" %7s %6s  %-16.16s %9s %9s"):format(...)
-    local line = ("%s%s %-11s %-10s %10s%s"):format(run, (" "):rep(width - #run), outcome, target, seed, figures)
+    local line = ("%s %-11s %s %10s%s"):format(padded(run, run_width), outcome, padded(target, target_width), seed,
+      figures)
     out:line("%s  %s", line, select(-1, ...))
   end
   row("run", "outcome", "target", "seed", "ops ok", "faults", "started (UTC)", "took", "size", "settings")

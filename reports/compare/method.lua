@@ -40,7 +40,7 @@ function method.difference(targets, name)
   if not select(2, method.setting(targets, name)) then return nil end
   return table.concat(list.map(list.groups(targets, function(t) return name_for(t, name) end), function(same)
     local value, differs = method.setting(same, name)
-    return ("The setting %s is %s."):format(same.key, differs and value or value .. " for " .. figure.names(same))
+    return ("The setting `%s` is %s."):format(same.key, differs and value or value .. " for " .. figure.names(same))
   end), " ")
 end
 

@@ -80,7 +80,7 @@ local function headline(verdict, culprit, passed)
   end
   if verdict == "unknown" then return "There is not enough evidence for a verdict" end
   if culprit and culprit.outage then return html.value(outage.headline(culprit)) end
-  return culprit and { "Broken promise: ", html.value(promise(culprit)) } or "A check failed"
+  return culprit and { "This did not hold: ", html.value(promise(culprit)) } or "A check failed"
 end
 
 local function checks(data)

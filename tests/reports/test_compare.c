@@ -631,7 +631,7 @@ static void the_table_breaks_where_it_would_be_too_wide(void **state) {
     char *narrow = table_of(&p);
     /* The narrow one has a blank line between its parts. Both have one line that explains the mark. */
     assert_int_equal(lines_of(narrow) - 1, 2 * (lines_of(wide) - 1) + 1);
-    assert_non_null(strstr(wide, "\nmessages, 1/op "));
+    assert_non_null(strstr(wide, "\nmessages per operation "));
     assert_non_null(strstr(wide, " 0.500  0..1.00  2.50  2.00..3.00\n"));
     free(wide);
     free(narrow);

@@ -182,7 +182,7 @@ CLAIMS = {
     "The leader's region varies by seed, and gives <name> <list>": by_leader,
     r"This holds for the scenario's clients \(<n>\): fewer would shield a system from the surge, and their retries add "
     "to it": lambda c, clients: setting_is(c, "clients", clients),
-    r"The setting (\w+) is <list>": setting_is,
+    r"The setting `(\w+)` is <list>": setting_is,
     f"<name> spends more time than <name> {PLACE}(?: and {PLACE})?": spends_more,
     r"But in (\w+), the median of (?:all operation|(\w+))s is <STANDINGS>": region_gains_nothing,
     "No node of <names> reports that it leads, so this is only the time until some node answers a write":

@@ -17,7 +17,7 @@ OUTCOMES = {"answered": "answered", "session": "opened a session", "refused": "r
 FACTS = {"availability": "availability", "longest outage": "longest_outage", "failover, median": "failover_median",
          "first answer after": "first_answer", "served in time": "served_in_time"}
 SUBJECTS = {
-    "the fraction served": "success", "throughput": "throughput", "the longest owed wait": "available",
+    "the fraction served": "success", "throughput": "throughput", "the longest outage that counts": "available",
     "the longest time without a leader": "new_leader", "the majority's longest outage": "majority_serves",
     "the number of elections": "stable_leader", "the longest time to catch up": "catches_up", "the largest lag": "lag",
     "the number of messages per operation": "messages", "the throughput that came back": "throughput_recovers",

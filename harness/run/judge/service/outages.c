@@ -129,11 +129,11 @@ static void describe_outage(const struct owed *o, struct owed_wait w, const char
         whole = (struct interval){out->diagnosis.from_ns, out->diagnosis.to_ns};
         service_name_operation(out, w.op);
     }
-    service_describe(out, "%s served no %s from %.3f s to %.3f s, with %s of %s%s; the limit is %.14g s", who,
+    service_describe(out, "%s served no %s from %.3f s to %.3f s, with a wait of %s%s; the limit is %.14g s", who,
                      class_names[w.class], ns_to_seconds(whole.from_ns), ns_to_seconds(whole.to_ns),
-                     excuses_faults ? "a wait" : "an owed wait",
                      show_time_range((struct range){w.ns.least, MIN(w.ns.greatest, w.to_ns - w.from_ns)}).text,
-                     excuses_faults ? " while no fault was active" : "", ns_to_seconds(o->check->limit_ns));
+                     excuses_faults ? " while no fault was active" : " while it had to serve",
+                     ns_to_seconds(o->check->limit_ns));
     out->awaited = w.class == REQUEST_READ ? AWAITED_READ : w.class == REQUEST_WRITE ? AWAITED_WRITE : AWAITED_REQUEST;
 
     if (owed_after(o, w.from_ns)->to_ns < w.to_ns) advice = SUM_OF_PARTS;
@@ -189,7 +189,7 @@ void judge_available(const struct timeline *t, const struct service_check *k, st
     if (out->verdict == VERDICT_VALID)
         service_describe(
             out, "%sthe longest %s lasted %s; the limit is %.14g s", k->misses ? "apart from the allowed misses, " : "",
-            k->during ? "owed wait" : show("outage in %.1f s without a fault", ns_to_seconds(owed_ns)).text,
+            k->during ? "outage that counts" : show("outage in %.1f s without a fault", ns_to_seconds(owed_ns)).text,
             show_longest_wait(&found.longest).text, limit);
     else
         describe_outage(&owed, *w, "the cluster",

@@ -65,7 +65,7 @@ expect "half the bandwidth halves the throughput" between "$(ratio bandwidth 100
 # Without batches, a write on five nodes takes at least eight messages.
 for target in raft multipaxos vr zab chain; do
     run compare saturation --targets "$target,epaxos" --seeds 1..1 --time 0.35
-    expect_says "at full load, the writes of $target share messages" "$out" '^messages, 1/op +0\.'
+    expect_says "at full load, the writes of $target share messages" "$out" '^messages per operation +0\.'
 done
 
 flood=(--seed 1 --no-report --time 1.5 --set nodes=1 --set clients=1000 --set rate=0 --set try_timeout=0.005
