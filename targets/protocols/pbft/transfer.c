@@ -108,6 +108,8 @@ static bool completes_true_state(const struct pbft *p, const struct pbft_message
 void pbft_transfer_on_state(struct pbft *p, uint8_t from, const struct pbft_message *m, struct effects *fx) {
     struct transfer *t = &p->transfer;
     if (from != t->source || m->sequence != t->receiver.index || m->sequence <= p->executed) return;
+    /* The wanted chunk has queued behind this needless copy. To ask again now would cause the next copy, and so on. */
+    if (m->offset < t->receiver.offset) t->backoff.waited = 0;
     if (p->checkpointing || chunk_judge(&t->receiver, m->sequence, 0, m->offset, m->data.size) != CHUNK_WANTED) return;
     if (!has_right_size(p, m) || (m->last && !completes_true_state(p, m, fx))) {
         t->receiver.index = 0;
