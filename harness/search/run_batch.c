@@ -78,12 +78,12 @@ static char *nearest_setting(const struct target *t, const char *typed) {
 
 /* A similar setting of the target replaces the scenario's list of parameters. */
 static void hint_at_unknown_key(const struct target *t, const char *key, struct error *e) {
-    if (strstr(e->text, "did you mean")) return;
-    char *nearest = nearest_setting(t, key);
+    char *nearest = strstr(e->text, "did you mean") ? NULL : nearest_setting(t, key);
     if (nearest)
         error_set(e, "--set %s: there is no such parameter; did you mean '%s' of %s?", key, nearest, t->name);
     else
-        string_append(e->text, sizeof e->text, ". Nor is it a setting of the target; see 'harrow targets %s'", t->name);
+        string_append(e->text, sizeof e->text, "%s The target %s has no such setting; see 'harrow targets %s'",
+                      e->text[strlen(e->text) - 1] == '?' ? "" : ".", t->name, t->name);
     free(nearest);
 }
 

@@ -37,6 +37,9 @@ local function list_files()
       paths[#paths + 1] = path
     end
   end
+  if names and not paths[1] then
+    error("Is a directory without manifests; name a target file, a program, or a directory of YAML files", 0)
+  end
   return names and paths or { core.path }
 end
 

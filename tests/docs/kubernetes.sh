@@ -10,7 +10,7 @@ shift
 cp -r "$tree/docs/examples" .
 cd examples/kubernetes
 as_ordinary_user "the example of manifests" || finish
-export HOME=$temporary XDG_CACHE_HOME=$temporary/cache HARROW_IMAGES=$PWD/etcd.tar
+export HOME=$temporary TMPDIR=$temporary XDG_CACHE_HOME=$temporary/cache HARROW_IMAGES=$PWD/etcd.tar
 can "the example of manifests" 'programs|local|etcd' || finish
 "${as[@]}" ../make-image.sh example-etcd:1 etcd.tar --programs etcd
 

@@ -5,7 +5,7 @@
 #     layouts.sh [FIRST LAST]    the seeds
 # Tier: check
 # Tier: ci regression 114710751 114710751
-# Tier: ci two-questions 341506821 341506821
+# Tier: ci regression 341506821 341506821
 # shellcheck source=tests/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../lib.sh"
 

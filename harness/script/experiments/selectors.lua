@@ -51,7 +51,9 @@ local function what_exists(file, only_asked)
     parts[i] = service.name .. (labels[1] and " (" .. table.concat(labels, ", ") .. ")" or "")
   end
   local text = parts[1] and "The services are: " .. table.concat(parts, ", ") or "The target has no services"
-  if services.suite_nodes()[1] then text = text .. ". The suite is a client: a fault without a target hits its links" end
+  if services.suite_nodes()[1] then
+    text = text .. ". The suite is a client: a fault without a target hits its links"
+  end
   return #text > LISTING_MAX and not only_asked and what_exists(file, true) or text
 end
 

@@ -73,7 +73,7 @@ expect_refused "an unknown key of --set is refused" 'set colour: there is no suc
 expect_refused "the scenario explains a bad value" 'nodes = 99 is out of range' run s.lua --target raft:nodes=99
 expect_refused "and so does the target" 'must be true or false' run s.lua --set process=yes
 expect_refused "or both" 'lease.*reads of etcd cannot be "all"' draw s.lua --target etcd --set reads=all
-expect_refused "a protocol's settings are listed" 'settings of vr are: disk, ' run s.lua --target vr --set dsk=none
+expect_refused "a protocol's setting is suggested" "mean 'disk' of vr" run s.lua --target vr --set dsk=none
 expect_refused "the target that lacks one is named" 'raft has no such' compare s.lua --targets vr,raft --set disk=none
 for key in rate nodes; do
     expect_refused "a bad $key is quoted as it was written" ": raft:$key=x: " run s.lua --target raft:$key=x

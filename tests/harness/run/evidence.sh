@@ -13,7 +13,7 @@ run run behind.lua --seed 1 --no-report
 expect_said "a node that is still receiving a snapshot is not stuck" 2 '^why +recovers: .*still catching up'
 run run figure-eight --target zab --seed 840572437 --time 600 --no-report
 expect_said "nor is one that names no leader until it has that snapshot" 2 '^why +recovers: .*still catching up'
-run run figure-eight --target chain --seed 840572437 --time 600 --no-report
+run run figure-eight --target chain --seed 2 --time 600 --no-report
 expect_said "nor is a chain that waits for such a node" 2 '^why +recovers: .*still catching up'
 
 scenario() { # fields, options
@@ -38,7 +38,9 @@ expect_said "a rate needs time" 2 'throughput +unknown .*too short'
 scenario 'workload = register {}, checks = { catches_up {} }' --set nodes=1
 expect_said "one node has nobody to catch up with" 2 'catches_up +unknown'
 run run leader-restart --seed 1 --time 10 --set latency=0.06 --no-report
-expect_said "links may be too slow for the clients" 2 '^why +settings: .*longer try_timeout'
+expect_said "clients wait for answers that come after try_timeout" 0 'waited beyond try_timeout'
+run run leader-restart --seed 1 --time 10 --set latency=0.06 --set timeout=0.2 --no-report
+expect_said "links may be too slow for the clients" 2 '^why +settings: .*longer timeout'
 run run leader-kill --seed 1 --time 10 --set latency=0.2 --no-report
 expect_said "or for elections" 2 '^why +settings: .*longer election_timeout'
 scenario 'workload = generator { gen.limit(3, gen.repeated { f = "read", key = "k" }) },

@@ -63,10 +63,11 @@ example() { # NAME OF THE ROW
     esac
 }
 
-# Prints the name of each row and its name for supports(), with a tab between them.
+# Prints the name of each row and its name for supports(), with a tab between them. Routes are left out, because no
+# scenario can need them: a target does, and tests/targets/kubernetes runs such targets in both worlds.
 rows() {
     sed -n '/^const struct capability capabilities\[\] = {$/,/^};$/p' "$tree/harness/worlds/capabilities.c" |
-        sed -nE '/^    \{0\},$/d; /^    \{/!d; s/^[^"]*"([^"]*)", (NULL|"([^"]*)").*/\1\t\3/; p'
+        sed -nE '/^    \{0\},$|_ROUTES,/d; /^    \{/!d; s/^[^"]*"([^"]*)", (NULL|"([^"]*)").*/\1\t\3/; p'
 }
 
 file_of() { echo "rows/${1//[^A-Za-z]/-}.lua"; }
