@@ -291,7 +291,8 @@ function explanation.as_brief_text(x)
   local steps, others = main_steps(x)
   if steps ~= "" then table.insert(lines, "\n" .. steps) end
   if x.contrast then print_brief_contrast(x, say) end
-  say("\nThe report and --verbose have %sthe evidence.", others > 0 and text.plural(others, "more step") .. " and " or "")
+  local more = others > 0 and text.plural(others, "more step") .. " and " or ""
+  say("\nThe report and --verbose have %sthe evidence.", more)
   return table.concat(lines)
 end
 

@@ -72,7 +72,8 @@ expect_says "a fault that is not drawn has its title" "$page" \
 echo 'return { time = 2, workload = register {}, checks = { check("latency", function() return false, "no" end) } }' \
     >own.lua
 run_page own.lua --seed 1
-expect_says "a check may have the name of a built-in one" "$page" 'This did not hold: the scenario.*s check “latency” no '
+expect_says "a check may have the name of a built-in one" "$page" \
+    'This did not hold: the scenario.*s check “latency” no '
 
 check_page() { # START STEP ARGUMENTS...: of a stale read
     local format='{"type":"%s","process":%d,"f":"%s","key":"x","value":%s,"time":%d}\n'
