@@ -76,14 +76,17 @@ static char *nearest_setting(const struct target *t, const char *typed) {
     return copy;
 }
 
-/* A similar setting of the target replaces the scenario's list of parameters. */
+/* The scenario's message ends with a similar parameter, or else lists all. A similar setting replaces that list. */
 static void hint_at_unknown_key(const struct target *t, const char *key, struct error *e) {
-    char *nearest = strstr(e->text, "did you mean") ? NULL : nearest_setting(t, key);
-    if (nearest)
+    char *nearest = nearest_setting(t, key);
+    bool has_suggestion = strstr(e->text, "did you mean") != NULL;
+    if (nearest && has_suggestion)
+        string_append(e->text, sizeof e->text, " Or did you mean '%s' of %s?", nearest, t->name);
+    else if (nearest)
         error_set(e, "--set %s: there is no such parameter; did you mean '%s' of %s?", key, nearest, t->name);
     else
         string_append(e->text, sizeof e->text, "%s The target %s has no such setting; see 'harrow targets %s'",
-                      e->text[strlen(e->text) - 1] == '?' ? "" : ".", t->name, t->name);
+                      has_suggestion ? "" : ".", t->name, t->name);
     free(nearest);
 }
 
