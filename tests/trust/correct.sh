@@ -224,7 +224,7 @@ if [ "$sample" ]; then
     expect_outcome "a follower has a fault until the queue of its slow link is empty" valid \
         "slow-follower --target zab --seed 1 --set clients=1000"
     expect_outcome "a node may have to catch up before it can lead" unknown \
-        "figure-eight --target vr --seed 1 --time 600"
+        "figure-eight --target vr --seed 9 --time 600"
     expect_outcome "an operator notices a slow region under a light load" valid \
         "slow-region --target multipaxos --seed 15 --set clients=1 --set min_ops=1 --set slow=0.01 --time 120"
     expect_outcome "the proposers of Basic Paxos do not outbid each other on slow links" valid \

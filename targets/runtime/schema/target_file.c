@@ -223,8 +223,11 @@ const struct schema_field target_fields[] = {
      *| Gives services [stable addresses and the names of a Kubernetes cluster](kubernetes.md#services-and-names).
      *|
      *| Even an empty list changes how names resolve; see `harrow help cluster-dns`. A file can have up to 256 routes.
-     *| @example routes = {
-     *|   { name = "shop", address = "10.96.0.11", to = { "app" }, ports = { { port = 80, target = 8080 } } },
+     *| @example return {
+     *|   services = { app = { command = { "./shop" }, ready = 8080 } },
+     *|   routes = {
+     *|     { name = "shop", address = "10.96.0.11", to = { "app" }, ports = { { port = 80, target = 8080 } } },
+     *|   },
      *| } */
     {"routes", SCHEMA_TABLE}, /* see routes_field.c */
     /*| @field Target.status fun(cluster: TargetCluster, node: Node): StatusReport|false|nil [target-files/observer]

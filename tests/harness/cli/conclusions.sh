@@ -73,7 +73,7 @@ expect_silent "a fixed rate has no highest throughput" 'highest throughput'
 expect "a cas that does not match is answered" all paxos unanswered "\$1 == 0"
 
 compare leader-kill --targets raft,raft:election_timeout=1 --time 12 --set rate=50 --set clients=200
-expect_says "settings that differ are named" "$said" 'election_timeout is 0.3 s for raft, 1 s for raft:'
+expect_says "settings that differ are named" "$said" 'election_timeout. is 0.3 s for raft, 1 s for raft:'
 expect_says "also where they decide the failover" "$said" 'shortest outage.*compares settings rather than systems'
 
 # Clients with a short timeout notice the new leader at once, so they show whether the failover from tries is right.
@@ -87,7 +87,7 @@ done
 
 if command -v etcd >/dev/null; then
     run compare calm --targets raft,etcd --seeds 1..1 --time 1 --set nodes=3 --set min_ops=1 --json
-    expect_says "etcd's own election timeout is named" "$out" 'election_timeout is 0.3 s for raft, 1 s for etcd'
+    expect_says "etcd's own election timeout is named" "$out" 'election_timeout. is 0.3 s for raft, 1 s for etcd'
     expect_says "and that its messages are counted differently" "$out" 'runs etcd as whole programs'
 else
     skip "etcd's own election timeout is named: etcd is not installed"

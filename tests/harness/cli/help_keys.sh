@@ -33,7 +33,7 @@ END
 # The refusal of an unknown key lists the known ones. Generated scenarios declare some only for some seeds.
 run run calm --set no_such_key=1
 {
-    grep -ohE 'are: [^.]*' err.txt | cut -d: -f2 | grep -oE '\w+'
+    sed -n 's/.*are: \(.*\), and the fields.*/\1/p' err.txt | grep -oE '\w+'
     "$harrow" targets --json | jq -r '.[].settings[].name'
     grep -rhv '^ *--' --include='*.lua' "$root/scenarios" "$root/harness/script" | grep -oE '\b(param|given)[( ]"\w+' |
         cut -d'"' -f2

@@ -113,7 +113,8 @@ elif can "targets get equal timeouts" programs; then
     expect_same "targets get equal timeouts" "$(timeouts)" 'true, 1 s, 1 s'
     expect_same "try_timeout sets both" "$(timeouts --set try_timeout=0.5)" 'true, 0.5 s, 0.5 s'
     expect_same "a user's timeout stays" "$(timeouts --set timeout=3)" 'true, 1 s, 3 s'
-    expect_says "each has the name that --set takes" "$(said)" 'try_timeout is 1 s for raft. .* timeout is 3 s for etcd'
+    expect_says "each has the name that --set takes" "$(said)" \
+        'try_timeout. is 1 s for raft. .* .timeout. is 3 s for etcd'
 
     compare failover.lua --targets raft,etcd --time 6 --set rate=30
     follow "with clients"
