@@ -224,6 +224,7 @@ const struct schema_field target_fields[] = {
      *|
      *| Even an empty list changes how names resolve; see `harrow help cluster-dns`. A file can have up to 256 routes.
      *| @example return {
+     *|   doc = "a shop",
      *|   services = { app = { command = { "./shop" }, ready = 8080 } },
      *|   routes = {
      *|     { name = "shop", address = "10.96.0.11", to = { "app" }, ports = { { port = 80, target = 8080 } } },
