@@ -445,6 +445,11 @@ static void read_percentiles(struct fields *f, struct service_check *check) {
         if (limit.ns > check->limit_ns) check->limit_ns = limit.ns;
     }
     lua_pop(L, 1);
+
+    /* Asking for the usual ones, which are absent, puts them into the message about an unknown field. */
+    static const char *const usual[] = {"p50", "p99"};
+    for (size_t i = 0; !check->percentiles_count && i < sizeof usual / sizeof *usual; i++)
+        fields_seconds(f, usual[i], 0.000001, SECONDS_MAX, &check->limit_ns);
     qsort(check->percentiles, check->percentiles_count, sizeof *check->percentiles, order_double);
 }
 
