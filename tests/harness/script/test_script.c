@@ -258,7 +258,7 @@ static void mistakes_are_explained(void **state) {
         {"\nlocal c = available { withing = 1 }",
          "test.lua:2: available: unknown field 'withing'; did you mean 'within'?"},
         {"\nlocal c = latency { mean = 0.1 }", "test.lua:2: latency: unknown field 'mean'; the fields are: p50, p99, "
-                                               "max, operation, region, when, from, to, optional"},
+                                               "operation, region, when, from, to, optional"},
         {"\nlocal c = latency {}", "test.lua:2: latency: the limit is missing; write latency { p99 = SECONDS }"},
         {"\nlocal c = check(1)", "test.lua:2: check: expected the name of a check, as in check(\"sessions\"), or a "
                                  "name and a function, as in check(\"name\", function(history) ... end)"},
