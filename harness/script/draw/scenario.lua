@@ -4,6 +4,7 @@ local core = ...
 local Draw = core.import("harness/script/draw/draw.lua")
 local aims = core.import("harness/script/draw/aims.lua")
 local faults = core.import("harness/script/draw/faults.lua")
+local loads = core.import("harness/script/draw/load.lua")
 local operators = core.import("harness/script/draw/operators.lua")
 local overload = core.import("harness/script/draw/overload.lua")
 local schedules = core.import("harness/script/draw/schedules.lua")
@@ -324,7 +325,7 @@ local function for_cluster(d, own_settings, varied, only_printed)
   -- The workload, the theme, the load and the times.
   local turn = workloads.choose(d:with { honest_bundled = d.bundled and offer.liars == 0 }, size.name, only_printed)
   local theme = choose_theme(d, varied, size, cluster, parts, offer, turn.row)
-  local load = workloads.choose_load(d, size, cluster, theme)
+  local load = loads.choose(d, size, cluster, theme)
   local times = size.dense and plan_dense_times(d, size, cluster.timeout, offer, theme.workload, load)
     or plan_times(d, size, cluster, theme, load)
   local run = { varied = varied, size = size, cluster = cluster, parts = parts, offer = offer, turn = turn,
