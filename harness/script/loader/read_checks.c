@@ -286,10 +286,10 @@ static int new_lua_check(lua_State *L) {
  *| @example stable_leader { per_fault = 1 } */
 
 /*| @function lag(options) -> Check
- *| Checks that no voter falls too far behind the most advanced replica, even while it is paused or cut off.
+ *| Checks that no replica falls too far behind the most advanced replica, even while it is paused or cut off.
  *|
- *| harrow samples the nodes' log indices, and ignores nodes that are down, joining or leaving. If the target reports
- *| no indices, `lag` and `catches_up` are undecided.
+ *| harrow samples the nodes' log indices, and ignores nodes that are down, joining or leaving, and the learners of
+ *| membership changes. If the target reports no indices, `lag` and `catches_up` are undecided.
  *| @option entries integer = required -- the largest allowed distance, in the unit of the target's index (Redis
  *|   counts bytes)
  *| @option service string = each replicated service -- with services: the service to check
@@ -299,7 +299,8 @@ static int new_lua_check(lua_State *L) {
 /*| @function catches_up(options?) -> Check
  *| Checks that a replica which has fallen behind catches up in time once it is healthy again.
  *|
- *| Unlike `lag`, this check lets a node fall behind by any amount during a fault.
+ *| Unlike `lag`, this check lets a node fall behind by any amount during a fault. A replica without a vote must catch
+ *| up, too.
  *| @option within seconds = the failover time -- how long a replica may take to reach an index that another healthy
  *|   replica has reached
  *| @option service string = each replicated service -- with services: the service to check

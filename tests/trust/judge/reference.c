@@ -494,10 +494,10 @@ static struct judgement lag(const struct ticks *x, const struct service_check *k
     bool exercised = false;
     EACH_ROW(sample, t->samples) {
         const struct tick_state *s = &x->at[sample->from];
-        uint32_t voters = s->faults.voters & ~s->faults.changing & ~t->not_judged;
-        EACH_PLACE(n, voters) {
+        uint32_t replicas = t->quorums.groups ? s->faults.members : s->faults.voters;
+        EACH_PLACE(n, replicas & ~s->faults.changing & ~t->not_judged) {
             bool reports = index_in(t, sample, n) != NO_INDEX;
-            if (s->role[n] == ROLE_DOWN || (!reports && !in_mask(s->healthy, n))) continue;
+            if (s->role[n] == ROLE_DOWN || (!reports && !in_mask(s->healthy | s->healthy_non_voters, n))) continue;
             EACH_PLACE(other, t->groups[n] & ~s->faults.changing & ~(1u << n)) {
                 bool other_reports = index_in(t, sample, other) != NO_INDEX;
                 if (other_reports || (in_mask(s->healthy, other) && s->role[other] != ROLE_DOWN))
@@ -514,7 +514,7 @@ static struct judgement lag(const struct ticks *x, const struct service_check *k
 static bool owes_progress(const struct tick_state *s, uint32_t node) {
     EACH_PLACE(n, s->can_lead)
         if (either_way(s->faults.links, node, n)) return false;
-    return in_mask(s->healthy, node) && s->role[node] != ROLE_DOWN;
+    return in_mask(s->healthy | s->healthy_non_voters, node) && s->role[node] != ROLE_DOWN;
 }
 
 static int progress_owed_until(const struct ticks *x, uint32_t node, int from) {

@@ -16,6 +16,7 @@ struct tick_state { /* the terms of "When a system owes service", during one tic
         uint32_t voters, members, changing;
     } faults;
     uint32_t healthy, healthy_but_for_clocks, can_lead, in_minority, side[TABLE_NODES];
+    uint32_t healthy_non_voters;   /* while a majority is healthy: the members without a vote or a fault */
     uint32_t healthy_among_nodes;  /* apart from wrong wall clocks and the links of clients */
     uint32_t regions[TABLE_NODES]; /* the endpoints of the clients to which a node has links without a fault */
     uint64_t majorities;           /* bit s: the set s is a healthy majority, apart from wrong wall clocks */

@@ -166,6 +166,9 @@ static struct tick_state state_of(const struct table *t, struct active_faults a)
         if (!(set & a.wall_clocks)) s.healthy |= set & ~t->not_judged;
     }
 
+    if (s.healthy && !t->byzantine_quorum)
+        s.healthy_non_voters = a.members & ~(a.voters | a.nodes | a.wall_clocks | t->not_judged);
+
     EACH_PLACE(n, a.members) {
         uint32_t neighbours = 0;
         EACH_PLACE(m, a.members) {

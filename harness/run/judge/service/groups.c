@@ -53,7 +53,10 @@ struct subject subject_of_group(const struct facts *f, const struct service_chec
     out.one_suffices = k->kind == SERVICE_MINORITY_REFUSES;
     out.group = shape.has_keys ? group : 0;
 
-    if (judges_replicas(k)) out.nodes = own->nodes;
+    if (judges_replicas(k)) {
+        out.nodes = own->nodes;
+        out.non_voters = own->nodes & ~group_voters(own);
+    }
     if (is_of_outages(k)) out.quorums.list[out.quorums.count++] = (struct quorum){e->asked, 1};
     return out;
 }

@@ -108,9 +108,10 @@ struct lag {
     uint32_t node;
 };
 
-/* The check looks at each voter whose process exists, even if it is paused or cut off. It measures the largest
- * distance, in any sample, from that voter's index to the highest index among the replicas of the same data. It is
- * exercised if a sample has the indices of two replicas.
+/* The check looks at each replica whose process exists, even if it is paused or cut off. It leaves out the learners of
+ * a changing membership, because a new one begins far behind. It measures the largest distance, in any sample, from
+ * that replica's index to the highest index among the replicas of the same data. It is exercised if a sample has the
+ * indices of two replicas.
  *
  * A healthy node may report no index in a sample. It may then still be at its previous index, or at 0 if it has
  * reported none. It may also be at the index that it reports next. The upper bound assumes the worst of both: the
@@ -125,7 +126,8 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
     for (const struct index_sample *s = all; s < all + count; s++) {
         const struct period *p = s->period;
         bool compares = false;
-        EACH_PLACE(node, p->voters & t->subject->nodes & ~p->changing & ~s->down & (s->reporting | p->healthy)) {
+        uint32_t judged = (p->voters & t->subject->nodes) | t->subject->non_voters;
+        EACH_PLACE(node, judged & ~p->changing & ~s->down & (s->reporting | p->healthy_replicas)) {
             uint32_t others = other_replicas(f, node) & s->reporting & ~p->changing;
             bool reports = s->reporting >> node & 1;
             struct lag lag = {MAX(highest_index(s, others), s->index[node]) - s->index[node], s->time_ns, node};
@@ -165,7 +167,7 @@ void judge_lag(const struct timeline *t, const struct service_check *k, struct c
 
 /* Any node that can lead may be the one from which this node gets its entries. */
 static bool owes_progress(const struct period *p, uint8_t node) {
-    return has_node(p->healthy, node) && !(p->damage.links[node] & p->can_lead);
+    return has_node(p->healthy_replicas, node) && !(p->damage.links[node] & p->can_lead);
 }
 
 struct obligation { /* follows one node through the run */
@@ -300,10 +302,11 @@ static struct diagnosis time_behind(const struct facts *f, const struct index_sa
     return d;
 }
 
-/* A node must make progress while it is running, is healthy, and has no faulty link to a node that can lead. The
- * check measures how long the node takes to reach an index that a sample shows for another healthy replica. It
- * counts only time within one stretch, for as long as these conditions hold without a break. The check is exercised
- * if at least one node advanced to such an index, and every node that may have been behind did so. */
+/* A node must make progress while it is running, is healthy, and has no faulty link to a node that can lead. A member
+ * without a vote must do so, too, while it has no fault and a healthy majority exists. The check measures how long the
+ * node takes to reach an index that a sample shows for another healthy node. It counts only time within one stretch,
+ * for as long as these conditions hold without a break. The check is exercised if at least one node advanced to such
+ * an index, and every node that may have been behind did so. */
 void judge_catches_up(const struct timeline *t, const struct service_check *k, struct check_result *out) {
     size_t count;
     struct index_sample *all = index_samples(t, k, &count, out);

@@ -19,6 +19,7 @@ struct damage {                /* what some faults do; sets of nodes are masks *
 struct subject {
     uint32_t nodes;
     struct quorums quorums; /* a "majority" meets them all */
+    uint32_t non_voters;    /* the replicas to which the shape gives no vote */
     uint32_t unneeded;      /* it says that it can serve without these nodes, so their faults excuse nothing */
     bool one_suffices;      /* a set with any of these quorums is not a minority */
     uint8_t group;          /* it judges only the requests with this `group`; 0: all */
@@ -57,11 +58,13 @@ struct period { /* a time in which no fault starts or ends, and the members stay
     bool during;         /* the same, but without destroyed nodes whose fault has ended: what `when` selects */
     bool impaired;       /* `available` owes nothing, unless it has `during` */
     uint32_t members, voters;
+    uint32_t non_voters;       /* learners, and those of the subject */
     uint32_t changing;         /* nodes of an open change: each may or may not have a vote already */
     struct damage damage;      /* of the active faults that are neither slight nor a wrong wall clock */
     struct damage blocked;     /* the paused nodes, and the links that are cut */
     uint32_t sides[NODES_MAX]; /* for each node, its side */
     uint32_t can_lead, healthy;
+    uint32_t healthy_replicas; /* the healthy nodes, and if there are any, the non-voters without a fault */
     uint32_t
         unhindered; /* the nodes that would be healthy without wrong wall clocks and the faults of clients' links */
 };

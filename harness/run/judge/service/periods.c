@@ -149,8 +149,10 @@ static void find_members(struct sweep *s, struct period *p) {
     }
     p->members = s->members.voters ? members_all(&s->members) : first_nodes(s->facts->nodes);
     p->voters = s->members.voters ? members_voting(&s->members) : first_nodes(s->facts->nodes);
+    p->non_voters = p->members & ~p->voters;
     if (!p->subject->quorums.count) return;
 
+    p->non_voters = p->subject->non_voters;
     p->members &= ~services_one_shot_nodes(&s->facts->application);
     p->voters = 0;
     for (uint32_t i = 0; i < p->subject->quorums.count; i++)
@@ -216,6 +218,7 @@ static void apply_faults(const struct sweep *s, struct period *p) {
     struct damage with_clocks = p->damage;
     with_clocks.nodes |= wrong_clocks;
     p->healthy = healthy_nodes(f, p, &with_clocks) & p->subject->nodes;
+    p->healthy_replicas = p->healthy ? p->healthy | (p->non_voters & ~with_clocks.nodes) : 0;
     p->unhindered = extend_majority(p, &p->damage, 0, p->voters & ~p->damage.nodes);
     p->impaired |= has_destroyed && !p->healthy;
 }
