@@ -112,6 +112,8 @@ static uint64_t names_lag_ns(const struct fault_spec *spec) {
 
 struct fault_scope fault_scope_of(const struct fault_spec *spec) {
     struct fault_scope scope = {.nodes = spec->nodes, .pauses = spec->kind == FAULT_PAUSE && !spec->program[0]};
+    bool may_run = spec->program[0] || spec->kill.grace_ns || spec->kill.failed_starts || spec->kill.deletes;
+    scope.crashes = spec->kind == FAULT_POWER || (spec->kind == FAULT_KILL && !may_run);
     scope.severity = severity_of(spec);
     scope.changes_members = spec->kind == FAULT_MEMBERS;
     if (scope.changes_members) scope.nodes = spec->change.add | spec->change.learners | spec->change.remove;

@@ -200,6 +200,7 @@ struct fault_scope {               /* the nodes and links that a fault affects *
     uint64_t disk_delay_ns;        /* by how much it delays a disk operation; 0 if that hangs until the fault ends */
     bool queues;                   /* the links have a rate limit */
     bool pauses;                   /* the nodes do not run */
+    bool crashes;                  /* all their processes are dead from its start to its end */
     bool destroys;                 /* the nodes never run again, or never count as correct again */
     bool cuts;                     /* the links drop or hold all traffic */
     bool changes_members;          /* the nodes join, leave or get another role */

@@ -37,3 +37,9 @@ bool quorums_can_serve(const struct quorums *q, uint32_t voters, uint32_t set) {
 bool quorums_survive(const struct quorums *q, uint32_t voters, uint32_t lost) {
     return quorums_can_serve(q, voters, ~lost) && quorum_is_met(majority_quorum(voters), ~lost);
 }
+
+uint32_t quorums_indispensable(const struct quorums *q, uint32_t voters) {
+    uint32_t nodes = 0;
+    EACH_PLACE(node, voters) nodes |= (uint32_t)!quorums_can_serve(q, voters, ~(1u << node)) << node;
+    return nodes;
+}

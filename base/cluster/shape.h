@@ -92,6 +92,7 @@ bool quorums_can_serve(const struct quorums *q, uint32_t voters, uint32_t set);
  * must also be a majority of the voters: a store that serves with any one node does not promise that each node has all
  * the data. */
 bool quorums_survive(const struct quorums *q, uint32_t voters, uint32_t lost);
+uint32_t quorums_indispensable(const struct quorums *q, uint32_t voters); /* the nodes that every quorum includes */
 struct quorum quorums_first_unmet(const struct quorums *q, uint32_t voters,
                                   uint32_t set); /* for messages; or all zero */
 

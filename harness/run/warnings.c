@@ -82,6 +82,21 @@ static void warn_of_byzantine_nodes(const struct runner *r, struct run_result *o
     texts_free();
 }
 
+/* A run's check has the details, but a hunt or a suite shows only this. */
+static void warn_of_assumed_failover(const struct runner *r, struct run_result *out) {
+    const struct scenario *s = r->scenario;
+    uint64_t assumed_ns = shape_assumed_failover_ns(&r->declared.shape, r->target->file);
+    bool is_used = false;
+    for (size_t i = 0; i < s->checks_count; i++)
+        is_used |= s->checks[i].kind == CHECK_SERVICE && service_rests_on_assumed_failover(&s->checks[i].service);
+    if (!assumed_ns || !is_used || quorums_indispensable(&r->world->quorums, first_nodes(out->nodes))) return;
+    run_result_warn(out, text_printf("the target file has no `failover`, so harrow allows %g s for one. `harrow target "
+                                     "check` measures it, and prints the line to add. If n1 is a primary that nothing "
+                                     "replaces, add `required = { 1 }` to the `shape` instead",
+                                     ns_to_seconds(assumed_ns)));
+    texts_free();
+}
+
 static void warn_of_weak_test(const struct runner *r, struct run_result *out) {
     if (!r->scenario->regression.is_weak) return;
     run_result_warn(out, text_printf("%s is a weak regression test: after any change, it may pass although its bug is "
@@ -95,6 +110,7 @@ void run_collect_warnings(const struct runner *r, const struct attempt *a, struc
     for (size_t i = 0; third_party_warning(r->target->file, i); i++)
         run_result_warn(out, third_party_warning(r->target->file, i));
     warn_of_weak_test(r, out);
+    warn_of_assumed_failover(r, out);
     warn_of_byzantine_nodes(r, out);
     warn_of_images(r->target, out);
     services_warn(r->target, out);

@@ -59,19 +59,21 @@ bool checks_need_tries(const struct runner *r) {
 
 void collect_service(const struct runner *r, struct facts *f) {
     const struct world_config *w = &r->scenario->world;
-    f->service = (struct service_facts){.requests = r->seen.requests.log,
-                                        .requests_count = r->seen.requests.count,
-                                        .last_calls = r->calls.log,
-                                        .last_calls_count = r->calls.count,
-                                        .several_leaders = r->target->several_leaders,
-                                        .failover_ns = failover_ns(r, r->target),
-                                        .retry_ns = client_try_timeout_ns(r),
-                                        .timeout_ns = w->op_timeout_ns,
-                                        .messages = r->seen.final.messages,
-                                        .clients = r->loop.clients,
-                                        .pinned = w->clients_pinned || w->clients_stay_on_side,
-                                        .regions = w->regions,
-                                        .surges = r->scenario->surges};
+    f->service =
+        (struct service_facts){.requests = r->seen.requests.log,
+                               .requests_count = r->seen.requests.count,
+                               .last_calls = r->calls.log,
+                               .last_calls_count = r->calls.count,
+                               .several_leaders = r->target->several_leaders,
+                               .failover_ns = failover_ns(r, r->target),
+                               .assumed_failover_ns = shape_assumed_failover_ns(&r->declared.shape, r->target->file),
+                               .retry_ns = client_try_timeout_ns(r),
+                               .timeout_ns = w->op_timeout_ns,
+                               .messages = r->seen.final.messages,
+                               .clients = r->loop.clients,
+                               .pinned = w->clients_pinned || w->clients_stay_on_side,
+                               .regions = w->regions,
+                               .surges = r->scenario->surges};
     uint32_t size = w->nodes - w->spares;
     uint32_t tolerated = r->target->transparent ? target_byzantine_max(r->target, size) : 0;
     if (tolerated) {

@@ -131,6 +131,7 @@ const struct field service_facts_fields[] = {
     {FIELD(service_facts, byzantine_quorum, AS_INTEGER)},
     {FIELD(service_facts, correct_nodes, AS_NODES)},
     {FIELD(service_facts, failover_ns, AS_INTEGER)},
+    {FIELD(service_facts, assumed_failover_ns, AS_INTEGER)},
     {FIELD(service_facts, retry_ns, AS_INTEGER)},
     {FIELD(service_facts, timeout_ns, AS_INTEGER)},
     {FIELD(service_facts, messages, AS_OBJECT), message_fields},

@@ -13,12 +13,19 @@
 #define FACTS_FORMAT 1
 
 static const struct field scope_fields[] = {
-    {FIELD(fault_scope, nodes, AS_NODES)},        {FIELD_ARRAY(fault_scope, links, AS_NODES), .by_node = true},
-    {FIELD(fault_scope, lingers_ns, AS_INTEGER)}, {FIELD(fault_scope, queues, AS_FLAG)},
-    {FIELD(fault_scope, pauses, AS_FLAG)},        {FIELD(fault_scope, destroys, AS_FLAG)},
-    {FIELD(fault_scope, cuts, AS_FLAG)},          {FIELD(fault_scope, changes_members, AS_FLAG)},
-    {FIELD(fault_scope, severity, AS_INTEGER)},   {FIELD(fault_scope, disk_delay_ns, AS_INTEGER)},
-    {FIELD(fault_scope, continues, AS_FLAG)},     {0},
+    {FIELD(fault_scope, nodes, AS_NODES)},
+    {FIELD_ARRAY(fault_scope, links, AS_NODES), .by_node = true},
+    {FIELD(fault_scope, lingers_ns, AS_INTEGER)},
+    {FIELD(fault_scope, queues, AS_FLAG)},
+    {FIELD(fault_scope, pauses, AS_FLAG)},
+    {FIELD(fault_scope, destroys, AS_FLAG)},
+    {FIELD(fault_scope, cuts, AS_FLAG)},
+    {FIELD(fault_scope, changes_members, AS_FLAG)},
+    {FIELD(fault_scope, severity, AS_INTEGER)},
+    {FIELD(fault_scope, disk_delay_ns, AS_INTEGER)},
+    {FIELD(fault_scope, continues, AS_FLAG)},
+    {FIELD(fault_scope, crashes, AS_FLAG)},
+    {0},
 };
 static const struct field lateness_fields[] = {
     {FIELD_LIST(lateness, start_ns, count, AS_INTEGER)},

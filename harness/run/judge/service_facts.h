@@ -57,6 +57,7 @@ struct service_facts {
     uint32_t byzantine_quorum;     /* of a bundled protocol that needs more than a majority; otherwise 0 */
     uint32_t correct_nodes;        /* with that: the nodes that never had a twin */
     uint64_t failover_ns;          /* the time in which the target promises to replace a leader; 0: no promise */
+    uint64_t assumed_failover_ns;  /* what harrow allows if only the declared shape promises it; otherwise 0 */
     uint64_t retry_ns;             /* how long a client waits for a node that does not answer */
     uint64_t timeout_ns;           /* how long it waits for the result of an operation */
     uint32_t with_several_leaders; /* the nodes of the services that have several leaders */

@@ -200,6 +200,10 @@ static int new_lua_check(lua_State *L) {
  *| harrow skips it for targets whose file does not set `failover`. harrow also skips an optional check that needs
  *| something the target lacks: a single leader, indices, or a way to tell [which node
  *| answered](target-file.md#the-node-that-answered).
+ *|
+ *| A file that declares a `shape` gets `minority_refuses`, `majority_serves` and `new_leader` even without `failover`.
+ *| harrow then allows 30 s for a failover, or the file's `recovery` if that is longer. It still skips `new_leader` if
+ *| the shape has a node that nothing replaces, and both checks of time if the file lists `"failover"` in `lacks`.
  *| @option optional boolean = false -- skip the check if the target [does not support
  *|   it](checks.md#service-level-checks) */
 
@@ -237,13 +241,14 @@ static int new_lua_check(lua_State *L) {
  *| @example majority_serves { within = 3 } */
 
 /*| @function minority_refuses(options?) -> Check
- *| Checks that no node acknowledges a write while it is on the minority side of a partition. This detects a split
- *| brain.
+ *| Checks that no node acknowledges a write while it cannot reach a quorum. This detects a split brain.
  *|
  *| A write violates this check only if the node was in the minority for the whole time from the request to the
  *| answer. If no client sends a write to the minority, the verdict is unknown, so [keep some clients on the minority
- *| side](checks.md#clients-on-one-side). Killed nodes still count for their side, so to see whether a node
- *| acknowledges writes without its replicas, cut it off from them.
+ *| side](checks.md#clients-on-one-side).
+ *|
+ *| Killed and paused nodes are no part of a quorum, so a leader whose followers are dead is in a minority, too. A node
+ *| that got SIGTERM still counts for its side.
  *| @option service string -- the service to check; required if the target has services
  *| @options CheckOptions
  *| @example minority_refuses {} */

@@ -285,9 +285,24 @@ static struct judgement outages(const struct ticks *x, const struct service_chec
     return judgement_of_range(least, MAX(least, greatest), within(x->table, k), has_evidence(x, k, &owed));
 }
 
-static bool stays_in_minority(const struct ticks *x, uint8_t node, const struct table_request *q) {
-    for (int tick = q->from; tick <= q->to; tick++)
-        if (!in_mask(x->at[tick].in_minority, node) || x->at[tick].side[node] != x->at[q->from].side[node])
+static bool is_halted(const struct ticks *x, uint32_t node, int tick) {
+    EACH_ROW(f, x->table->faults) {
+        bool is_dead = f->crashes && in_mask(f->nodes, node) && f->from <= tick && (tick < f->to || f->destroys);
+        for (int since = f->from; is_dead && since <= tick; since++)
+            is_dead = !in_mask(x->at[since].faults.changing, node);
+        if (is_dead) return true;
+    }
+    return in_mask(x->at[tick].faults.paused, node);
+}
+
+static bool stays_in_minority(const struct ticks *x, uint8_t node, int first, int last) {
+    uint32_t running = 0;
+    for (int tick = first; tick <= last; tick++)
+        EACH_PLACE(n, first_nodes(x->table->nodes) & ~running) running |= (uint32_t)!is_halted(x, n, tick) << n;
+
+    for (const struct tick_state *s = &x->at[first]; s <= &x->at[last]; s++)
+        if (!in_mask(s->faults.members, node) || s->side[node] != x->at[first].side[node] ||
+            !is_minority_at(s, s->side[node] & running))
             return false;
     return true;
 }
@@ -299,13 +314,14 @@ static struct judgement minority_refuses(const struct ticks *x) {
         if (q->class != REQUEST_WRITE || q->of_other_group) continue;
         const struct tick_state *s = &x->at[q->from];
         uint8_t first = q->tries[0].node;
-        exercised |= q->from < x->table->end && in_mask(s->in_minority & ~s->faults.paused, first) &&
-                     s->role[first] != ROLE_DOWN && !either_way(s->faults.cuts, first, q->endpoint);
+        exercised |= q->from < x->table->end && first != NODE_NONE && !in_mask(s->faults.paused, first) &&
+                     stays_in_minority(x, first, q->from, q->from) && s->role[first] != ROLE_DOWN &&
+                     !either_way(s->faults.cuts, first, q->endpoint);
 
         bool possible = false;
         EACH_NODE(n, x->table)
             possible |= q->ok && q->to < x->table->end && (last_node(q) == n || last_node(q) == NODE_NONE) &&
-                        stays_in_minority(x, n, q);
+                        stays_in_minority(x, n, q->from, q->to);
         greatest += possible;
         least += possible && last_node(q) != NODE_NONE;
     }

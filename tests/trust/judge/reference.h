@@ -15,7 +15,7 @@ struct tick_state { /* the terms of "When a system owes service", during one tic
         uint32_t links[TABLE_ENDPOINTS], cuts[TABLE_ENDPOINTS];
         uint32_t voters, members, changing;
     } faults;
-    uint32_t healthy, healthy_but_for_clocks, can_lead, in_minority, side[TABLE_NODES];
+    uint32_t healthy, healthy_but_for_clocks, can_lead, side[TABLE_NODES];
     uint32_t healthy_non_voters;   /* while a majority is healthy: the members without a vote or a fault */
     uint32_t healthy_among_nodes;  /* apart from wrong wall clocks and the links of clients */
     uint32_t regions[TABLE_NODES]; /* the endpoints of the clients to which a node has links without a fault */
@@ -33,6 +33,7 @@ struct ticks {
     struct tick_state at[TABLE_TICKS];
 };
 void reference_choose_subject(struct table *t, const struct service_check *k); /* for a table with services */
+bool is_minority_at(const struct tick_state *s, uint32_t set);
 void ticks_of_table(const struct table *t, struct ticks *out);
 
 static inline bool is_active(const struct table_fault *f, int tick) {

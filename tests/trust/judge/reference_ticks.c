@@ -130,6 +130,10 @@ static bool majority_is_always(bool answer, const struct active_faults *a, uint3
     return true;
 }
 
+bool is_minority_at(const struct tick_state *s, uint32_t set) {
+    return majority_is_always(false, &s->faults, set);
+}
+
 static bool is_healthy_among_nodes(const struct active_faults *a, uint32_t set) {
     if ((set & ~a->voters) || (set & a->nodes)) return false;
     EACH_PLACE(n, set)
@@ -175,7 +179,6 @@ static struct tick_state state_of(const struct table *t, struct active_faults a)
             if (!either_way(a.cuts, n, m)) neighbours |= 1u << m;
             if (in_mask(neighbours, m) || (reaches(t, &a, n, m) && reaches(t, &a, m, n))) s.side[n] |= 1u << m;
         }
-        if (majority_is_always(false, &a, s.side[n])) s.in_minority |= 1u << n;
         bool uses_others = a.voters & t->not_judged;
         if (!in_mask(a.paused | t->not_judged, n) && (uses_others || !majority_is_always(false, &a, neighbours)))
             s.can_lead |= 1u << n;

@@ -17,6 +17,7 @@ static void add_faults(const struct table *t, struct history *h, struct facts *o
         out->scopes[i] = (struct fault_scope){.nodes = f->nodes,
                                               .lingers_ns = ns(t, f->lingers),
                                               .pauses = f->pauses,
+                                              .crashes = f->crashes,
                                               .destroys = f->destroys,
                                               .cuts = f->cuts,
                                               .continues = f->continues,

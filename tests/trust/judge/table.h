@@ -22,7 +22,7 @@ struct table_fault {
     int startup; /* how long its nodes stay down afterwards; only the generator reads this */
     uint32_t nodes, links[TABLE_ENDPOINTS];
     enum fault_severity severity;
-    bool pauses, destroys, cuts, changes_members, continues;
+    bool pauses, crashes, destroys, cuts, changes_members, continues;
 };
 struct table_members {
     int from;

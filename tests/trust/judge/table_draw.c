@@ -59,6 +59,7 @@ static struct table_fault draw_fault(const struct drawing *d, enum fault_severit
     f.cuts = severity == SEVERITY_STOPS && on_links;
     f.pauses = severity == SEVERITY_STOPS && !on_links && one_in(d->r, 2);
     f.destroys = severity == SEVERITY_STOPS && !on_links && !f.pauses && one_in(d->r, 3);
+    f.crashes = severity == SEVERITY_STOPS && !on_links && !f.pauses && !one_in(d->r, 4);
     if (f.destroys && one_in(d->r, 2)) f.to = TABLE_NEVER;
     if (severity == SEVERITY_STOPS && !on_links && !f.pauses && one_in(d->r, 2)) f.startup = draw_time(d, 1, 40);
     if ((severity == SEVERITY_HINDERS || (severity == SEVERITY_SLIGHT && on_links)) && one_in(d->r, 2))

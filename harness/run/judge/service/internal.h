@@ -35,6 +35,13 @@ bool is_of_leaders(const struct service_check *k);
 bool judges_replicas(const struct service_check *k); /* their leaders or indices, and not what clients get */
 bool was_led(const struct service_facts *f, uint32_t nodes);
 
+/* Returns why an optional check is skipped, or NULL. */
+const char *why_unsuited(const struct facts *f, const struct subject *subject, const struct service_check *k);
+uint64_t failover_of(const struct facts *f, const struct subject *subject, const struct service_check *k); /* or 0 */
+/* If the check was judged although the target has no `failover`, says what the target file should declare. */
+void review_assumed_failover(const struct facts *f, const struct subject *subject, const struct service_check *k,
+                             struct check_result *out);
+
 static inline bool is_for_subject(const struct subject *s, const struct request *r) {
     return !s->group || r->group == s->group;
 }
@@ -62,6 +69,7 @@ struct period { /* a time in which no fault starts or ends, and the members stay
     uint32_t changing;         /* nodes of an open change: each may or may not have a vote already */
     struct damage damage;      /* of the active faults that are neither slight nor a wrong wall clock */
     struct damage blocked;     /* the paused nodes, and the links that are cut */
+    uint32_t dead;             /* the nodes that a fault has killed, and keeps down */
     uint32_t sides[NODES_MAX]; /* for each node, its side */
     uint32_t can_lead, healthy;
     uint32_t healthy_replicas; /* the healthy nodes, and if there are any, the non-voters without a fault */

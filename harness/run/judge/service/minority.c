@@ -1,16 +1,26 @@
 /* What the clients of a minority get: the minority_refuses check, and whether any client stayed there. */
 #include "harness/run/judge/service/internal.h"
 
-/* Returns the members that stay on the same minority side between two times of the main phase. If the sides change,
- * a write can legally reach a majority, one node at a time. For example, n1 of five nodes is first with n2 and then
- * with n3. It is always in a minority, but three nodes have its write. */
+/* Returns the nodes that are dead or paused in all of this time. They cannot take part in a write. */
+static uint32_t halted_nodes(const struct timeline *t, uint64_t from_ns, uint64_t to_ns) {
+    uint32_t nodes = UINT32_MAX;
+    for (const struct period *p = period_at(t, from_ns); nodes && p < t->end && p->from_ns <= to_ns; p++)
+        nodes &= p->dead | p->blocked.nodes;
+    return nodes;
+}
+
+/* Returns the members that stay on the same side between two times of the main phase, if that side is a minority
+ * without its halted nodes. If the sides change, a write can legally reach a majority, one node at a time. For example,
+ * n1 of five nodes is first with n2 and then with n3. It is always in a minority, but three nodes have its write. For
+ * the same reason, a node counts if it runs for a part of the time. */
 static uint32_t lasting_minorities(const struct timeline *t, uint64_t from_ns, uint64_t to_ns) {
     const struct period *first = period_at(t, from_ns);
-    uint32_t nodes = to_ns < t->facts->end_ns ? first->members : 0;
+    uint32_t nodes = to_ns < t->facts->end_ns ? first->members : 0, running = ~halted_nodes(t, from_ns, to_ns);
     for (const struct period *p = first; nodes && p < t->end && p->from_ns <= to_ns; p++) {
         nodes &= p->members;
         EACH_PLACE(node, nodes)
-            if (p->sides[node] != first->sides[node] || !is_minority(p, p->sides[node])) nodes &= ~(1u << node);
+            if (p->sides[node] != first->sides[node] || !is_minority(p, p->sides[node] & running))
+                nodes &= ~(1u << node);
     }
     return nodes;
 }
@@ -52,9 +62,9 @@ static struct minority_writes count_writes(const struct timeline *t) {
     return n;
 }
 
-/* A member must not acknowledge a write if it was on the same minority side from the request until the answer. The
- * check counts such writes in the main phase. Writes that an unknown node answered count only towards the upper
- * bound.
+/* A member must not acknowledge a write if it was on the same minority side from the request until the answer. Nodes
+ * that were dead or paused for all of that time belong to no side. The check counts such writes in the main phase.
+ * Writes that an unknown node answered count only towards the upper bound.
  *
  * The check is exercised if a write of the main phase was first sent to a member of a minority. That member must
  * have been running, not paused, and not cut off from the client. A write that never arrives cannot show what the
@@ -65,10 +75,12 @@ void judge_minority_refuses(const struct timeline *t, const struct service_check
     result_decide(out, count_measurement(n.acknowledged, 0, "writes"), JUDGED(n.asked, "writes"));
     if (n.first) {
         const struct request *r = n.first;
+        uint32_t side = period_at(t, r->sent_ns)->sides[r->last_node];
+        uint32_t halted = side & halted_nodes(t, r->sent_ns, r->ended_ns);
         service_describe(out, "%s acknowledged a write at %.3f s, while its side (%s) %s%s",
-                         node_name(r->last_node).text, ns_to_seconds(r->ended_ns),
-                         node_names_of(period_at(t, r->sent_ns)->sides[r->last_node]).text,
+                         node_name(r->last_node).text, ns_to_seconds(r->ended_ns), node_names_of(side & ~halted).text,
                          k->service ? "had no majority of " : "was a minority", k->service ? k->service : "");
+        if (halted) detail_append(out, "; %s did not run", node_names_of(halted).text);
         service_name_operation(out, r->op);
         result_period(out, r->sent_ns, r->ended_ns);
         out->nodes = 1u << r->last_node;

@@ -22,6 +22,7 @@ struct sweep { /* the state of the walk through the periods */
     const struct period *stretch; /* the first period of the current stretch */
     /* When the latest period with damage to each node and link ends. */
     uint64_t node_damaged_ns[NODES_MAX], link_damaged_ns[NODES_MAX][ENDPOINTS_MAX];
+    uint64_t changed_ns[NODES_MAX]; /* when the latest period ends in which a membership change names the node */
 };
 
 void roles_advance(struct roles *r, const struct facts *f, uint64_t time_ns) {
@@ -174,6 +175,19 @@ static bool is_irrelevant(const struct facts *f, const struct subject *subject, 
     EACH_PLACE(from, needed & first_nodes(f->endpoints))
         if (scope->links[from] & needed & ~(1u << from)) return false;
     return true;
+}
+
+/* Returns the nodes that the active faults keep dead. A membership change may have put a new node into such a slot. */
+static uint32_t dead_nodes(struct sweep *s, const struct period *p) {
+    uint32_t dead = 0;
+    EACH_PLACE(node, p->changing) s->changed_ns[node] = p->to_ns;
+    for (uint32_t i = 0; i < s->active_count; i++) {
+        const struct fault_scope *scope = &s->facts->scopes[s->active[i]];
+        const struct fault_record *fault = &s->facts->history->faults[s->active[i]];
+        if (!scope->crashes || (p->from_ns >= fault->end_ns && !scope->destroys)) continue;
+        EACH_PLACE(node, scope->nodes) dead |= (uint32_t)(s->changed_ns[node] <= fault->start_ns) << node;
+    }
+    return dead;
 }
 
 /* Works out what the active faults mean for the period.
@@ -348,6 +362,7 @@ struct timeline timeline_of(const struct facts *f, const struct subject *subject
         find_active_faults(&s, p->from_ns);
         p->damage.nodes = starting_nodes(&s, p->from_ns);
         apply_faults(&s, p);
+        p->dead = dead_nodes(&s, p);
         find_stretch(&s, p, first_new);
     }
     /* period_at relies on the periods to cover all time. */

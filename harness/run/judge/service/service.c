@@ -130,7 +130,8 @@ const struct owed_wait *decide_wait(const struct longest_wait *l, uint64_t limit
 
 static struct service_check with_limit(const struct facts *f, const struct subject *subject, struct service_check k) {
     if (k.limit_ns) return k;
-    k.limit_ns = subject->failover_ns && k.kind != SERVICE_AVAILABLE ? subject->failover_ns : WITHIN_DEFAULT_NS;
+    uint64_t failover_ns = failover_of(f, subject, &k);
+    k.limit_ns = failover_ns && k.kind != SERVICE_AVAILABLE ? failover_ns : WITHIN_DEFAULT_NS;
     if (k.kind == SERVICE_MAJORITY_SERVES) k.limit_ns += f->service.retry_ns;
     return k;
 }
@@ -138,7 +139,7 @@ static struct service_check with_limit(const struct facts *f, const struct subje
 struct owed_time service_owed_between(const struct facts *f, const struct service_check *k, uint8_t group,
                                       uint64_t from_ns, uint64_t to_ns) {
     struct subject subject = f->application.count ? subject_of(f, k, NULL) : subject_of_group(f, k, group);
-    if (k->optional && !subject.failover_ns) return (struct owed_time){0};
+    if (why_unsuited(f, &subject, k)) return (struct owed_time){0};
     struct service_check limited = with_limit(f, &subject, *k);
     struct timeline t = timeline_of(f, &subject, limited.limit_ns);
     struct owed owed = owed_of(&t, &limited);
@@ -151,8 +152,9 @@ struct owed_time service_owed_between(const struct facts *f, const struct servic
 
 struct check_result judge_subject(const struct facts *f, const struct service_check *k, const struct subject *subject) {
     struct check_result out = {.name = xstrdup(service_name(k->kind)), .verdict = VERDICT_UNKNOWN};
-    if (k->optional && !subject->failover_ns) {
-        service_skip(&out, "it is optional, and the target file has no `failover`");
+    const char *unsuited = why_unsuited(f, subject, k);
+    if (unsuited) {
+        service_skip(&out, unsuited);
         return out;
     }
 
@@ -160,6 +162,7 @@ struct check_result judge_subject(const struct facts *f, const struct service_ch
     struct timeline t = timeline_of(f, subject, limited.limit_ns);
     kinds[k->kind].judge(&t, &limited, &out);
     free(t.periods);
+    review_assumed_failover(f, subject, k, &out);
     if (out.verdict != VERDICT_UNKNOWN) out.reason = NULL;
     if (out.verdict == VERDICT_INVALID) result_anomaly(&out, "%s", kinds[k->kind].anomaly);
     return out;

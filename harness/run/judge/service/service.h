@@ -5,6 +5,7 @@
  *   periods.c      when the system owes service, from the faults alone
  *   application.c  which services of a target a check judges, and what they need
  *   groups.c       the same for the groups of its shape
+ *   promises.c     which optional checks suit a target
  *   outages.c      available and majority_serves
  *   waits.c        how long clients waited, for those two and for `recovers`
  *   minority.c     minority_refuses
@@ -21,6 +22,9 @@ void service_judge(const struct facts *f, const struct service_check *k, struct 
 
 /* Returns -1 with e set if the check cannot judge a target with these services, which may be none. */
 int service_check_fits(const struct services *all, const struct service_check *k, struct error *e);
+
+/* Whether the check takes its limit from service_facts.assumed_failover_ns, if there is one. */
+bool service_rests_on_assumed_failover(const struct service_check *k);
 
 /* Whether nodes were cut off from the majority, and each time all clients turned to other nodes. */
 bool clients_left_minorities(const struct facts *f);

@@ -1,0 +1,76 @@
+/* Decides which optional checks suit a target, and with which time.
+ *
+ * A target file with `failover` gets all of them. One that declares only a `shape` has still promised that a quorum
+ * serves and that a minority does not, so it gets the three checks of that. It has named no time, so harrow allows a
+ * generous one, and says what it measured. A guessed shape promises nothing. */
+#include "harness/run/judge/service/internal.h"
+
+#include <math.h>
+
+#define FAILOVER_MARGIN 3 /* times the measured wait, since an election can end in a tie more than once */
+
+bool service_rests_on_assumed_failover(const struct service_check *k) {
+    return k->optional && !k->limit_ns && (k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_MAJORITY_SERVES);
+}
+
+uint64_t failover_of(const struct facts *f, const struct subject *subject, const struct service_check *k) {
+    if (subject->failover_ns) return subject->failover_ns;
+    return service_rests_on_assumed_failover(k) ? f->service.assumed_failover_ns : 0;
+}
+
+/* Whether the others can serve without any one node. */
+static bool can_lose_any_node(const struct facts *f, const struct subject *subject) {
+    return !quorums_indispensable(&subject->quorums, first_nodes(f->nodes));
+}
+
+static bool can_have_minority(const struct facts *f, const struct subject *subject) {
+    struct period all = {subject, .voters = first_nodes(f->nodes)};
+    EACH_PLACE(node, all.voters)
+        if (is_minority(&all, 1u << node)) return true;
+    return false;
+}
+
+const char *why_unsuited(const struct facts *f, const struct subject *subject, const struct service_check *k) {
+    if (!k->optional || subject->failover_ns) return NULL;
+    if (k->kind == SERVICE_MINORITY_REFUSES && f->service.declared.count)
+        return can_have_minority(f, subject) ? NULL : "each node is a quorum by itself";
+
+    bool is_of_shape = k->kind == SERVICE_NEW_LEADER || k->kind == SERVICE_MAJORITY_SERVES;
+    if (!is_of_shape || !f->service.assumed_failover_ns) return "it is optional, and the target file has no `failover`";
+    if (k->kind == SERVICE_NEW_LEADER && !can_lose_any_node(f, subject)) return "nothing replaces the leader";
+    return NULL;
+}
+
+static uint32_t nodes_that_led(const struct facts *f, const struct subject *subject) {
+    uint32_t nodes = 0;
+    EACH_PLACE(node, subject->nodes & first_nodes(f->nodes))
+        nodes |= (uint32_t)was_led(&f->service, 1u << node) << node;
+    return nodes;
+}
+
+/* A wait measures the failover only if another node has taken over. A leader that restarts ends it, too. */
+static bool measures_failover(const struct service_check *k, const struct subject *subject, uint32_t leaders) {
+    if (k->kind == SERVICE_NEW_LEADER) return mask_count(leaders) > 1;
+    return subject->leaders == LEADERS_NONE || subject->leaders == LEADERS_ANY;
+}
+
+void review_assumed_failover(const struct facts *f, const struct subject *subject, const struct service_check *k,
+                             struct check_result *out) {
+    if (subject->failover_ns || !k->optional || k->kind == SERVICE_MINORITY_REFUSES || out->is_note) return;
+    if (!can_lose_any_node(f, subject)) { /* a scenario for all targets may hit only the node that this one needs */
+        if (out->not_exercised) service_skip(out, "the shape needs a node that nothing replaces");
+        return;
+    }
+
+    uint32_t leaders = nodes_that_led(f, subject);
+    if (out->verdict == VERDICT_VALID && measures_failover(k, subject, leaders))
+        result_caveat(out, "the target file has no `failover`; add the line `failover = %.0f,`",
+                      ceil(FAILOVER_MARGIN * MAX(out->measured.greatest, 1)));
+    else if (out->verdict != VERDICT_VALID && mask_count(leaders) == 1)
+        result_caveat(out,
+                      "only %s ever led: if nothing replaces it, add `required = { %d }` to the target file's `shape`; "
+                      "otherwise declare `failover`",
+                      node_names_of(leaders).text, __builtin_ctz(leaders) + 1);
+    else if (out->verdict == VERDICT_INVALID)
+        result_caveat(out, "if the system needs longer, declare `failover` in the target file");
+}
