@@ -125,9 +125,10 @@ end
 
 function Draw:form_of(row) return choose(self:use(row).forms) end
 
--- `recovery` is a promise for short faults. A node that backs off may need as long again as they have lasted.
+-- `recovery` is a promise for short faults. A node that backs off may need as long again as they have lasted. A target
+-- without that promise gets a generous time.
 function Draw.settle_time(timeout, time, recovery)
-  return math.ceil(math.max(30 + 40 * timeout, recovery and recovery + time or 0))
+  return math.ceil(recovery and recovery + time or 30 + 40 * timeout)
 end
 
 -- Returns the fewest and the most nodes that a cluster may have.
@@ -146,6 +147,9 @@ function Draw.turn(length)
   for i = 1, length do positions[i] = i end
   return in_turn(positions)
 end
+
+-- Like in_turn, but it counts only the seeds without a classic experiment, if d.ordinal is their number.
+function Draw:in_turn(list) return self.ordinal and list[(self.ordinal - 1) % #list + 1] or in_turn(list) end
 
 -- Whether the seed is one of the last `count` in each cycle. Features combine, since the lengths are primes.
 function Draw.has_turn(count, length) return Draw.turn(length) > length - count end

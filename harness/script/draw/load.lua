@@ -15,8 +15,23 @@ local function place_clients(d, cluster, theme)
   return { pinned = pinned, sided = sided, crowded = pinned and may_crowd }
 end
 
--- The next two functions return the clients, the rate, the keys and the time of a load.
--- Operations are most of the cost of a real system's run, and most bugs need few of them.
+-- Whether a short run gets ten times the usual operations. That fills logs, and puts requests into the short windows
+-- that a fault opens. Simple operations add little to the cost of a start and of an idle cluster. Others cost more, and
+-- are nearly free only if the file declares a costly run: a process for each client, disks to prepare, or long timeouts.
+local function is_busy(d, size, cluster, row, single_fault)
+  if size.name ~= "short" or single_fault or row.timed then return false end
+  local is_costly = supports "client" or d.stated.prepares or cluster.timeout >= 2
+  return chance(is_costly and 0.75 or row.closed_loop and 0.5 or 0.05)
+end
+
+-- The next three functions return the clients, the rate, the keys and the time of a load.
+local function busy_load(cluster)
+  local unit = math.max(cluster.timeout, 0.25)
+  local count = supports "client" and cluster.nodes + 2 or pick(2, 4) * cluster.nodes
+  return count, math.ceil(pick(40, 60, 90) / unit), pick(2, 5, 20), math.ceil(8 * unit)
+end
+
+-- Many bugs need few operations.
 local function dense_load(size, cluster, row, pinned, single_fault)
   local unit, is_long = math.max(cluster.timeout, 0.25), single_fault or row.contends
   local per_unit = size.name == "quiet" and 2 or row.compacts and (is_long and 10 or pick(10, 20))
@@ -49,7 +64,9 @@ local function choose_load(d, size, cluster, theme)
   -- elsewhere, or a node must have missed changes. Dense faults leave no time for that. So half of the runs of such a
   -- workload have a single fault, one that it fears, and go on for long enough to show the consequences.
   new.single_fault = size.dense and row.fears ~= nil and chance(0.5)
-  if size.dense then
+  if is_busy(d, size, cluster, row, new.single_fault) then
+    new.clients, new.rate, new.keys, new.time = busy_load(cluster)
+  elseif size.dense then
     new.clients, new.rate, new.keys, new.time = dense_load(size, cluster, row, new.pinned, new.single_fault)
   elseif size.small then
     new.clients, new.rate, new.keys, new.time = small_load(d, cluster, theme, new)

@@ -86,6 +86,7 @@ function operators.changes(d, run, pool, tags)
   -- Changes double the cost of a short run. Their bugs are in the log, which the simple workloads test as well as any.
   local fraction = d.bundled and 0.17 or not run.size.dense and 0.3 or run.workload.simple and 0.2 or 0.02
   local is_drawn = fits and smallest < largest and chance(fraction)
+  given "min_voters" -- every seed accepts it, although only some have changes
   if not param("members", run.offer.members or is_drawn) then return out end
 
   local spares = math.min(d.bundled and pick(1, 1, 2, 3, 4) or pick(1, 2, 2), largest - nodes) -- one is soon reused
@@ -95,7 +96,7 @@ function operators.changes(d, run, pool, tags)
   if fewest < 3 and chance(0.5) then most = math.min(fewest + 1, largest) end
   local sizes = ("size = { %d, %d }"):format(fewest, most)
   local how = ("at_once = %d, keep_running = %s"):format(pick(1, 1, 2, 3), pick(0, 0.5, 1))
-  local changes = d.bundled and either("", "", "", 'changes = "replace", ', 'changes = { "add", "remove" }, ',
+  local changes = (d.bundled or supports "demote") and either("", "", "", 'changes = "replace", ', 'changes = { "add", "remove" }, ',
     'changes = { "add", "remove", "replace", "learner", "demote" }, ') or ""
   local pause = pick({ 0, 0.5 }, { 0.2, 2 }, { 1, 6 })
 

@@ -3,6 +3,7 @@
 local core = ...
 local Draw = core.import("harness/script/draw/draw.lua")
 local aims = core.import("harness/script/draw/aims.lua")
+local classics = core.import("harness/script/draw/classics.lua")
 local faults = core.import("harness/script/draw/faults.lua")
 local loads = core.import("harness/script/draw/load.lua")
 local operators = core.import("harness/script/draw/operators.lua")
@@ -10,7 +11,8 @@ local overload = core.import("harness/script/draw/overload.lua")
 local schedules = core.import("harness/script/draw/schedules.lua")
 local settings = core.import("harness/script/draw/settings.lua")
 local workloads = core.import("harness/script/draw/workloads.lua")
-local pick, concat = core.import("harness/script/draw/code.lua").pick, table.concat
+local text = core.import("harness/script/draw/code.lua")
+local pick, extend, concat = text.pick, text.extend, table.concat
 
 local NODES_MAX = 15
 
@@ -199,8 +201,18 @@ local function plan_times(d, size, cluster, theme, load)
     faults_end = tests_quorum and time - ending or theme.procedure and time / 2 }
 end
 
+-- Completes a `run` without a classic experiment: the theme, the load and the times.
+local function plan_run(d, run)
+  local size, cluster, offer = d:use(run.size), run.cluster, run.offer
+  run.theme = choose_theme(d, run.varied, size, cluster, run.parts, offer, run.turn.row)
+  run.workload, run.load = run.theme.workload, loads.choose(d, size, cluster, run.theme)
+  run.times = size.dense and plan_dense_times(d, size, cluster.timeout, offer, run.workload, run.load)
+    or plan_times(d, size, cluster, run.theme, run.load)
+end
+
 -- Returns the nemeses, and the patience of the clients, whose random number comes between theirs.
 local function choose_faults(d, run, pool)
+  if run.theme.classic then return classics.nemeses(d, run), 2 end
   local out = schedules.writer(run)
   schedules.add_faults(d, run, pool, out)
   if run.offer.twins > 0 then schedules.add_twins(d, run, out) end
@@ -227,6 +239,10 @@ local function checks_of_quiet_time(d, run, time, has_faults)
 end
 
 local function checks_of(d, run, workload, time, has_faults)
+  if run.theme.classic then
+    local own = run.workload.simple and run.workload.name .. " {}" or workload
+    return run.theme.checks and ("  checks = { %s,\n    %s },\n"):format(own, run.theme.checks) or ""
+  end
   local limit = run.times.tests_quorum and quorum_limit(d, run.cluster.timeout, run.theme)
   local checks = limit and (d.bundled and "%s, majority_serves { within = %g }, catches_up { within = %g }"
       or "%s, majority_serves { within = %g, optional = true }")
@@ -238,14 +254,16 @@ end
 -- Returns the field for the nodes that the cluster gets later. `spares` is what membership changes need, if any.
 local function slots_of(run, spares)
   if run.offer.twins > 0 then return " twins = " .. run.offer.twins .. "," end
-  spares = spares or run.theme.procedure and run.theme.procedure.spares or 0
+  spares = spares or (run.theme.procedure or run.theme.classic or {}).spares or 0
   return spares > 0 and " spares = " .. Draw.field("spares", spares) .. "," or ""
 end
 
 -- Returns the fields that only processes have.
 local function start_and_stop(d, is_early, tags)
-  if d.bundled then return d.bundled_process and tags.undeclared_disk and " disk_faults = true," or "" end
-  return (" early_stop = %s,%s"):format(Draw.field("early_stop", true), is_early and " wait_for_ready = false," or "")
+  local disks = tags.undeclared_disk and " disk_faults = true," or ""
+  if d.bundled then return d.bundled_process and disks or "" end
+  return (" early_stop = %s,%s%s"):format(Draw.field("early_stop", true), is_early and " wait_for_ready = false," or "",
+    disks)
 end
 
 local TEMPLATE = [[
@@ -320,17 +338,17 @@ local function for_cluster(d, own_settings, varied, only_printed)
   local parts = aims.find(d, cluster)
   d = d:with(parts.conditions)
   local offer = offer_faults(d, cluster, parts)
-  local size = d:use((d.bundled or offer.twins > 0 and not given "size") and choose_size(d, offer.twins) or first_size)
+  local size = (d.bundled or offer.twins > 0 and not given "size") and choose_size(d, offer.twins) or first_size
 
-  -- The workload, the theme, the load and the times.
-  local turn = workloads.choose(d:with { honest_bundled = d.bundled and offer.liars == 0 }, size.name, only_printed)
-  local theme = choose_theme(d, varied, size, cluster, parts, offer, turn.row)
-  local load = loads.choose(d, size, cluster, theme)
-  local times = size.dense and plan_dense_times(d, size, cluster.timeout, offer, theme.workload, load)
-    or plan_times(d, size, cluster, theme, load)
-  local run = { varied = varied, size = size, cluster = cluster, parts = parts, offer = offer, turn = turn,
-    theme = theme, workload = theme.workload, load = load, times = times,
-    words = aims.words(cluster, parts, size.dense, load.pinned) }
+  -- The workload, and either a classic experiment or a theme, with the load and the times for it.
+  local number, ordinal = classics.position(d)
+  local turn = workloads.choose(extend(d, { ordinal = ordinal }):with { honest_bundled = d.bundled and offer.liars == 0 },
+    size.name, only_printed)
+  local run = { varied = varied, size = size, cluster = cluster, parts = parts, offer = offer, turn = turn }
+  local classic = classics.choose(d, number, cluster, parts, turn.offered)
+  if classic then classics.plan(d, classic, run) else plan_run(d, run) end
+  local times = run.times
+  run.words = aims.words(cluster, parts, run.size.dense, run.load.pinned)
 
   -- The faults, and what adapts to them.
   local pool = schedules.choose_pool(d, run)

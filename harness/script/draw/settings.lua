@@ -63,7 +63,7 @@ function settings.client(d, run, patience)
   -- A lying primary can delay every request by 16 election timeouts, so a test of liveness must wait for longer.
   local least = run.offer.liars > 0 and run.times.tests_quorum and 20 or 0
   local timeout = param("timeout", Draw.at_least("try_timeout", 1, d.bundled and unit * math.max(least, pick(4, 10, 20))
-    or is_hasty and math.max(unit * pick(2, 2, 4), 1) or math.max(8 * unit, 2)))
+    or run.load.timeout or is_hasty and math.max(unit * pick(2, 2, 4), 1) or math.max(8 * unit, 2)))
   local fields = ("timeout = %g, pinned = %s"):format(timeout, run.load.sided and '"side"' or run.load.pinned)
   if not d.bundled then return fields end
   return ("%s, try_timeout = %g"):format(fields, param("try_timeout", math.min(timeout, unit * patience)))

@@ -79,7 +79,8 @@ function workloads.choose(d, size_name, only_printed)
   local only_tests = #d.where(offered, function(row) return row.name ~= "tests" end) == 0
   if only_tests and given "rate" then error("--set rate: test commands have no rate; try --set clients", 0) end
   local simple = size_name == "quiet" and d.where(offered, function(row) return row.simple end) or {}
-  return { row = in_turn(simple[1] and simple or offered), only_tests = only_tests, comment = has_any and "" or NOTE }
+  return { row = d:in_turn(simple[1] and simple or offered), offered = offered,
+    only_tests = only_tests, comment = has_any and "" or NOTE }
 end
 
 local function draw_mix(d, run, rate, on_disk)

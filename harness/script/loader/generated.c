@@ -58,4 +58,11 @@ static int has_sets(lua_State *L) {
     return 1;
 }
 
-const luaL_Reg generated_core[] = {{"generate_scenario", generate_scenario}, {"has_sets", has_sets}, {NULL, NULL}};
+/* core.seed() returns the seed, as far as a positive integer of Lua can hold it. */
+static int push_seed(lua_State *L) {
+    lua_pushinteger(L, (lua_Integer)(script_of(L)->seed & LUA_MAXINTEGER));
+    return 1;
+}
+
+const luaL_Reg generated_core[] = {
+    {"seed", push_seed}, {"generate_scenario", generate_scenario}, {"has_sets", has_sets}, {NULL, NULL}};

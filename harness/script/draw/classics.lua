@@ -1,0 +1,166 @@
+-- Gives some seeds of a hunt a classic experiment of classic_rows.lua in place of random faults. Chance would take
+-- hundreds of seeds to hold one fault for long enough, with the clients and the check that can judge it.
+local core = ...
+local text = core.import("harness/script/draw/code.lua")
+local Draw = core.import("harness/script/draw/draw.lua")
+local code, either, T, word, pick = text.code, text.either, text.timeouts, text.word, text.pick
+local classics = {}
+
+local NAMES = 12 -- in the table, which only the seeds of experiments load
+
+-- After `skip` other seeds, each `step`th seed has an experiment, until each has had its turn. From then on, one seed
+-- in `period` has one, since CI starts at any seed. The runs of a bundled protocol are so cheap that its first seeds
+-- can go to the workloads.
+local THIRD_PARTY = { skip = 0, step = 2, period = 5 }
+local BUNDLED = { skip = 30, step = 1, period = 23 }
+
+-- Returns how many seeds up to this one have an experiment.
+local function count_until(seed, pace)
+  local last_early = pace.skip + pace.step * NAMES
+  if seed <= last_early then return math.max(0, (seed - pace.skip + pace.step - 1) // pace.step) end
+  return NAMES + (seed - last_early) // pace.period
+end
+
+-- These keys of --set ask for another kind of run, unless they have this value.
+local harmless_values = { size = "", time = "", procedure = "none", quorum = "false", elections = "false",
+  members = "false", twins = "0", liars = "0", wait_for_ready = "true", pinned = "", sided = "false" }
+
+local function conflicting_key(d)
+  local first = d.wanted_faults and "faults"
+  for key, harmless in pairs(harmless_values) do
+    if (given(key) or harmless) ~= harmless and (not first or key < first) then first = key end
+  end
+  return first
+end
+
+-- Returns the number of this seed among those with an experiment, or nil. Also returns its number among the others, by
+-- which their workloads take turns. It uses no random number.
+function classics.position(d)
+  local seed, conflict = core.seed(), conflicting_key(d)
+  local is_asked = d:selection "classic" or given "classic" == "any"
+  if given "classic" == "none" or conflict and not is_asked then return nil, seed end
+  if conflict then error(("--set classic and --set %s exclude each other"):format(conflict), 0) end
+  if is_asked then return seed, seed end
+
+  local pace = d.bundled and BUNDLED or THIRD_PARTY
+  local count = count_until(seed, pace)
+  local number = count > count_until(seed - 1, pace) and count or nil
+  return number, d.bundled and seed or seed - count + (number and 1 or 0)
+end
+
+-- With shards or kinds of nodes, only a declared shape says which nodes can serve.
+local function conditions_of(d, cluster, parts, shape)
+  local is_known = d.bundled or shape.is_declared or not supports "leaders" and #parts.kinds == 0
+  local promises = d.bundled or supports "failover" and (d.stated.failover or shape.assumed_failover) ~= nil
+  local takeover = is_known and promises and shape.replaces_any and cluster.nodes >= 3
+  return { takeover = takeover, no_takeover = not takeover,
+    quorum = (d.bundled or shape.is_declared) and shape.needs_others,
+    changes = supports "membership" and not given "members" and cluster.nodes < select(2, d:size_limits()) }
+end
+
+-- The checks of service need requests that a correct system serves at once, so the simplest workloads come first.
+local function workloads_for(row, offered)
+  if row.leases then return Draw.where(offered, function(w) return w.name == "leases" or w.name == "lock" end) end
+  local simple = Draw.where(offered, function(w) return w.simple end)
+  return simple[1] and simple or Draw.where(offered, function(w) return not w.timed and w.name ~= "tests" end)
+end
+
+-- Returns the experiment with this number, or nil if none suits the target. It has the fields of its row, and the
+-- `workloads` and the `shape` for it.
+function classics.choose(d, number, cluster, parts, offered_workloads)
+  local shape = number and core.shape_of(cluster.nodes)
+  if not shape then return nil end
+  local conditions, rows = conditions_of(d, cluster, parts, shape), {}
+  for i, row in ipairs(core.import("harness/script/draw/classic_rows.lua")) do
+    local workloads = workloads_for(row, offered_workloads)
+    rows[i] = text.extend(row, { workloads = workloads, shape = shape, promises = conditions,
+      forms = workloads[1] and row.forms or {} })
+  end
+  local offered = d:with(conditions):offered(rows, "classic", true)
+  return offered[1] and offered[(number - 1) % #offered + 1]
+end
+
+-- A delete of an absent key changes nothing, so a minority may rightly acknowledge it.
+local function workload_of(classic, unit)
+  local row = choose(classic.workloads)
+  local cas, deletes = supports "cas" and pick("", ", cas = 1") or "", classic.deletes and supports "delete"
+  local ttl = T(math.max(8, 2 / unit))
+  local form = row.name == "register" and code("register { %s, keys = %s, mix = { read = 3, write = 3%s%s }%s }",
+      word "load", word "keys", cas, deletes and ", delete = 2" or "", word "values")
+    or row.name == "leases" and code("leases { %s, ttl = %s, renewals = 1, pause = %s }", word "crowd", ttl, T(0.5))
+    or row.name == "lock" and code("lock { %s, keys = 2, ttl = %s, hold = %s }", word "clients", ttl, T(0.5, 6))
+  return form and text.extend(row, { forms = { form }, parameter = row.parameter }) or row
+end
+
+-- Returns the time within which a quorum must serve, and the option `within` of the checks for it. By default, they
+-- take it from the target file. The bundled protocols also run with settings that make an election slow.
+local function limit_of(d, classic, unit, client_timeout)
+  if d.bundled then return 40 * unit, ("within = %g"):format(40 * unit) end
+  local limit = (d.stated.failover or classic.shape.assumed_failover) + client_timeout
+  if not classic.recovers then return limit, "optional = true" end
+  limit = limit + (d.stated.recovery or 10)
+  return limit, ("within = %g, optional = true"):format(limit)
+end
+
+local function checks_of(d, classic, within)
+  local wanted, checks = classic.checks or {}, {}
+  local has_leader = (d.bundled or supports "leader" or supports "status") and not classic.shape.has_no_leader
+  checks[#checks + 1] = wanted.serves and ("majority_serves { %s }"):format(within) or nil
+  checks[#checks + 1] = wanted.serves and has_leader and ("new_leader { %s }"):format(within) or nil
+  checks[#checks + 1] = wanted.refuses and classic.promises.quorum and "minority_refuses { optional = true }" or nil
+  return checks[1] and table.concat(checks, ", ")
+end
+
+-- A client program is a process, and a few of them must do. Otherwise some clients must be left for the nodes that
+-- serve, while the others wait for the faulty one.
+local function load_of(d, classic, nodes, unit, time)
+  local per_node = not d.bundled and supports "client" and 2 or classic.pinned and 8 or 4
+  local rate = math.min(pick(400, 800) / time, 60 / unit)
+  return { clients = classic.leases and 6 or per_node * nodes, rate = math.ceil(classic.leases and rate / 4 or rate),
+    keys = classic.deletes and pick(10, 40) or pick(2, 5, 20), pinned = classic.pinned == true,
+    sided = classic.pinned == "side", timeout = not d.bundled and math.max(3 * unit, 1) or nil }
+end
+
+-- Completes the `run` of scenario.lua, which has its cluster and its parts.
+function classics.plan(d, classic, run)
+  local unit = d.bundled and run.cluster.timeout or math.max(run.cluster.timeout, 0.25)
+  local client_timeout = tonumber(given "timeout") or math.max(3 * unit, 1)
+  local limit, within = 0, nil
+  if classic.outlasts then limit, within = limit_of(d, classic, unit, client_timeout) end
+
+  -- A proof that the limit was missed needs requests that fail after it. Afterwards, the faulty nodes get time to join.
+  local outage, calm = classic.outlasts and 1.25 * limit or 0, 4 * unit + 0.5
+  local time = math.ceil(calm + outage + (classic.lasts + 4) * unit)
+  local checks = checks_of(d, classic, within)
+  run.size = { name = "classic", small = true, dense = not d.bundled }
+  run.offer = text.extend(run.offer, { twins = 0, liars = 0, byzantine = false })
+  run.workload = workload_of(classic, unit)
+  run.theme = { classic = classic, workload = run.workload, unit = unit, outage = outage, checks = checks }
+  run.load = load_of(d, classic, run.cluster.nodes, unit, time)
+  run.times = { calm = calm, time = time, faults_end = time, tests_quorum = checks ~= nil }
+end
+
+local function crashes(d)
+  local power = d:may_use "power" and text.tagged("undeclared_disk", text.tagged("power", "disk.power_loss"))
+  return either("process.kill", power)
+end
+
+-- Returns the nemeses.
+function classics.nemeses(d, run)
+  local classic, unit = run.theme.classic, run.theme.unit
+  local words = text.extend(run.words.usual, { outage = ("%.4g"):format(run.theme.outage), crash = crashes(d),
+    absent = either("partition.one", not d.forgets and "process.kill"),
+    stalled = run.cluster.nodes > 1 and either('"all"', "cluster:without(leader)") or '"all"',
+    lost_beside_leader = math.max(classic.shape.spare - 1, 0) })
+  local out = text.writer(words, unit)
+  given "upkeep" -- an experiment has none, whatever --set says
+  out:add_every(code("function(cluster)\n        %s\n      end", d:form_of(classic)), run.times.calm,
+    code("times = 1, min = 0, max = %s", T(0.5)))
+  if d:holds "durable" and d:may_use "kill" and chance(0.5) then
+    d.choices.faults.kill = true
+    out:add_every(code('%s("all")', word "crash"), run.times.time - 0.2, "min = 0, max = 0.1, duration = 86400")
+  end
+  return out
+end
+
+return classics
