@@ -36,6 +36,13 @@ local function find(d, cluster)
     change_moments = of_changes, conditions = conditions }
 end
 
+-- In most systems, two followers send each other nothing. A long run has enough rounds to hit another link, too, but a
+-- short one must aim at those of the leader.
+local function busy_links(leader)
+  return either(', nodes = "there"', ', from = "there"', ', to = "there"'),
+    either('"there", "others"', '"others", "there"', leader .. ', "follower"', '"follower", ' .. leader)
+end
+
 -- Returns three sets of words: the `usual` ones, `focused` ones with which any fault hits the node "there" or some of
 -- its links, and `nearby` ones for the nodes around it.
 local function words(cluster, parts, is_dense, is_pinned)
@@ -60,6 +67,7 @@ local function words(cluster, parts, is_dense, is_pinned)
     pair = either('"there", "peers"', '"there", "peer"', '"peers", "there"', '"peer", "there"'),
     -- Clients that are not pinned avoid followers.
     clientside = is_pinned and code('clients = "only", %s = "there"', either("nodes", "from", "to")) or nil })
+  if is_dense and names_leader() then focused.links, focused.pair = busy_links(leader) end
   local nearby = extend(usual, { one = only or either('"peer"', leader),
     some = only or either('"peer"', '"peers"', '"others"', leader) })
   return { usual = usual, focused = focused, nearby = nearby }

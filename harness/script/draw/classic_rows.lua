@@ -3,7 +3,7 @@
 --   lasts      the most election timeouts that a form takes, apart from the word `outage`
 --   outlasts   the form waits for `outage`, which is longer than the system may take to serve again
 --   recovers   that limit includes the recovery from an earlier fault
---   checks     what judges it, beside the check of the workload: `serves` and `refuses`
+--   checks     what judges it, beside the check of the workload: `serves`, `elects` and `refuses`
 --   pinned     the client setting of that name
 --   leases     it needs a workload with leases, and any other row one without
 --   deletes    its workload has many keys, and deletes some
@@ -41,18 +41,19 @@ local function outage_by(fault) return code("cluster:during(%s, %s)", fault, out
 --| - `full_disks`: the disks fill up, and the nodes restart.
 --| - `failing_disks`: writes or syncs fail, and the nodes lose power.
 --| - `join`: a node restarts while it joins. Then the leader leaves the cluster.
+--| - `clock_back`: the leader is cut off, and its wall clock is set back. It must not answer reads with old values.
 --| - `leases`: the leader changes while leases or locks have most of their time left.
 --|
 --| Half of these runs end with a crash of all nodes, so that the final reads come from what the disks have.
 return {
-  { name = "kill_leader", needs = "takeover", uses = "kill", lasts = 0, outlasts = true, checks = { serves = true },
+  { name = "kill_leader", needs = "takeover", uses = "kill", lasts = 0, outlasts = true, checks = { serves = true, elects = true },
     forms = { outage_by(code("process.kill(%s)", leader)) } },
   { name = "power_loss", needs = "durable", uses = "power", lasts = 15, forms = { code([[for _ = 1, 3 do
           cluster:during(%s("all", { keep = %s, tear = %s }), %s)
           sleep(uniform(%s, %s))
         end]], power_loss, either(0, 0, 0.3), either(0, 0.5), T(0.1), T(3), T(4.5)) } },
   { name = "cut_leader", needs = "links takeover", uses = "cut", lasts = 0, outlasts = true, pinned = "side",
-    checks = { serves = true, refuses = true }, forms = {
+    checks = { serves = true, elects = true, refuses = true }, forms = {
     outage_by(code("partition.isolate(%s)", leader)) } },
   { name = "cut_leader", needs = "links quorum no_takeover", uses = "cut", lasts = 6, pinned = "side",
     checks = { refuses = true }, forms = { code("cluster:during(partition.isolate(%s), %s)", leader, T(6)) } },
@@ -81,7 +82,7 @@ return {
       T(3)) } },
   -- A paused leader learns nothing until it answers the requests that have waited for it.
   { name = "pause_leader", needs = "known_bugs takeover", uses = "pause", lasts = 0, outlasts = true, pinned = true,
-    checks = { serves = true }, forms = { outage_by(code("process.pause(%s)", leader)) } },
+    checks = { serves = true, elects = true }, forms = { outage_by(code("process.pause(%s)", leader)) } },
   { name = "snapshot", needs = "links durable", uses = "cut kill", lasts = 18, deletes = true, forms = {
     code([[for _ = 1, 2 do
           local behind = choose(cluster:without(cluster:pick(%s)))
@@ -92,14 +93,14 @@ return {
           end
           sleep(%s)
         end]], leader, word "absent", T(2), T(4), soon, word "crash", T(2)) } },
-  { name = "kill_followers", needs = "links quorum durable", uses = "kill", lasts = 10, pinned = true,
+  { name = "kill_followers", needs = "links quorum durable", uses = "kill", lasts = 12, pinned = true,
     checks = { refuses = true }, forms = { code([[local leader = cluster:pick(%s)
         local deaths = cluster:start(process.kill(cluster:without(leader)))
         sleep(%s)
         local absence = cluster:start(%s(leader))
         cluster:stop(deaths)
         sleep(%s)
-        cluster:stop(absence)]], leader, T(4), word "absent", T(6)) } },
+        cluster:stop(absence)]], leader, T(6), word "absent", T(6)) } },
   -- Space that was reserved hides a full disk, but a node mostly needs new space when it starts.
   { name = "full_disks", needs = "known_bugs durable syncs fuse", uses = "disk kill", lasts = 7, forms = {
     code([[local full = cluster:start(%s("all", { bytes = %s }))
@@ -108,15 +109,16 @@ return {
         sleep(%s)
         cluster:stop(full)
         sleep(%s)]], disk "disk.full", either(1, 2000), T(3), T(2), T(2)) } },
-  { name = "failing_disks", needs = "known_bugs durable", uses = "disk power", lasts = 14, forms = {
-    code([[for _, errors in ipairs(shuffle { { sync = %s }, { sync = 0, write = %s } }) do
-          local failing = cluster:start(%s("all", errors))
+  -- One power loss follows the errors at once, for a node that ignores them. The other comes later, for a node that
+  -- exits, and then trusts what it can read.
+  { name = "failing_disks", needs = "known_bugs durable", uses = "disk power", lasts = 20, forms = {
+    code([[local pauses = shuffle { 0, %s }
+        for i, errors in ipairs(shuffle { { sync = %s }, { sync = 0, write = %s } }) do
+          cluster:during(%s("all", errors), %s)
+          sleep(pauses[i])
+          cluster:during(%s("all", { keep = 0, tear = 0 }), 0.01)
           sleep(%s)
-          local dark = cluster:start(%s("all", { keep = 0, tear = 0 }))
-          cluster:stop(failing)
-          cluster:stop(dark)
-          sleep(%s)
-        end]], either(1, 1, 0.5), either(1, 0.3), disk "disk.error", T(1, 2), power_loss, T(5)) } },
+        end]], T(6), either(1, 1, 0.5), either(1, 0.3), disk "disk.error", T(1, 2), power_loss, T(5)) } },
   { name = "join", needs = "links durable changes", uses = "members kill", lasts = 16, spares = 1, deletes = true,
     forms = { code([[local new = cluster:members().vacant[1]
         spawn(function(own)
@@ -132,6 +134,9 @@ return {
           sleep(%s)
           cluster:during(%s(new), 0.01)
         end]], T(3), leader, T(0.02), soon, word "crash") } },
+  { name = "clock_back", needs = "links takeover wall_clocks", uses = "cut clock", lasts = 8, pinned = "side", forms = {
+    code("cluster:during(all_of(partition.isolate(%s), clock.skew(%s, { offset = -60 })), %s)", leader, leader,
+      T(8)) } },
   { name = "leases", needs = "takeover", uses = "cut kill", lasts = 20, leases = true, forms = {
     code("cluster:during(%s(%s), %s)", word "absent", leader, T(4, 6)) } },
 }

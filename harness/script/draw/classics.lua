@@ -6,7 +6,7 @@ local Draw = core.import("harness/script/draw/draw.lua")
 local code, either, T, word, pick = text.code, text.either, text.timeouts, text.word, text.pick
 local classics = {}
 
-local NAMES = 12 -- in the table, which only the seeds of experiments load
+local NAMES = 13 -- in the table, which only the seeds of experiments load
 
 -- After `skip` other seeds, each `step`th seed has an experiment, until each has had its turn. From then on, one seed
 -- in `period` has one, since CI starts at any seed. The runs of a bundled protocol are so cheap that its first seeds
@@ -53,7 +53,7 @@ local function conditions_of(d, cluster, parts, shape)
   local is_known = d.bundled or shape.is_declared or not supports "leaders" and #parts.kinds == 0
   local promises = d.bundled or supports "failover" and (d.stated.failover or shape.assumed_failover) ~= nil
   local takeover = is_known and promises and shape.replaces_any and cluster.nodes >= 3
-  return { takeover = takeover, no_takeover = not takeover,
+  return { takeover = takeover, no_takeover = not takeover, wall_clocks = not d.bundled or d.bundled_process,
     quorum = (d.bundled or shape.is_declared) and shape.needs_others,
     changes = supports "membership" and not given "members" and cluster.nodes < select(2, d:size_limits()) }
 end
@@ -85,8 +85,8 @@ local function workload_of(classic, unit)
   local row = choose(classic.workloads)
   local cas, deletes = supports "cas" and pick("", ", cas = 1") or "", classic.deletes and supports "delete"
   local ttl = T(math.max(8, 2 / unit))
-  local form = row.name == "register" and code("register { %s, keys = %s, mix = { read = 3, write = 3%s%s }%s }",
-      word "load", word "keys", cas, deletes and ", delete = 2" or "", word "values")
+  local form = row.name == "register" and code("register { %s, keys = %s, mix = { read = %s, write = 3%s%s }%s }",
+      word "load", word "keys", (classic.checks or {}).refuses and 1 or 3, cas, deletes and ", delete = 2" or "", word "values")
     or row.name == "leases" and code("leases { %s, ttl = %s, renewals = 1, pause = %s }", word "crowd", ttl, T(0.5))
     or row.name == "lock" and code("lock { %s, keys = 2, ttl = %s, hold = %s }", word "clients", ttl, T(0.5, 6))
   return form and text.extend(row, { forms = { form }, parameter = row.parameter }) or row
@@ -106,7 +106,7 @@ local function checks_of(d, classic, within)
   local wanted, checks = classic.checks or {}, {}
   local has_leader = (d.bundled or supports "leader" or supports "status") and not classic.shape.has_no_leader
   checks[#checks + 1] = wanted.serves and ("majority_serves { %s }"):format(within) or nil
-  checks[#checks + 1] = wanted.serves and has_leader and ("new_leader { %s }"):format(within) or nil
+  checks[#checks + 1] = wanted.elects and has_leader and ("new_leader { %s }"):format(within) or nil
   checks[#checks + 1] = wanted.refuses and classic.promises.quorum and "minority_refuses { optional = true }" or nil
   return checks[1] and table.concat(checks, ", ")
 end

@@ -14,6 +14,9 @@ local power_loss, stall = tagged("power", "disk.power_loss"), tagged("writes", "
 local one, some, pair, links = text.word "one", text.word "some", text.word "pair", text.word "links"
 local clientside, expendable, doomed = text.word "clientside", text.word "expendable", text.word "doomed"
 
+-- The nodes of a third-party system may send each other only datagrams, but its clients mostly have connections.
+local reset_there = 'network.reset { nodes = "there", clients = true }'
+
 -- A network fault on up to three kinds of messages, since most kinds are rarely sent.
 local function on_messages(fault, fields)
   local parts = {}
@@ -124,10 +127,10 @@ local function rows(d, cluster, parts)
         kill and 'process.kill("there")', kill and code("process.kill(%s)", leader)), T(0.1), T(2)) } },
     -- TCP hides duplicates. But a node sends its messages again if their answers are lost with the connection.
     { name = "resend", weight = 4, needs = "third_party links", uses = "cut delay", focus = true, forms = {
-      code('staggered({ %s, %s }, partition.one_way(%s), network.reset { nodes = "there" })', T(0.2), T(1),
-        either('"there", "others"', '"others", "there"')),
-      code('staggered({ %s, %s }, network.delay { nodes = "there", by = { %s, %s } }, '
-        .. 'network.reset { nodes = "there" })', T(0.2), T(1), T(0.1), T(0.6)) } },
+      code('staggered({ %s, %s }, partition.one_way(%s), %s)', T(0.2), T(1),
+        either('"there", "others"', '"others", "there"'), reset_there),
+      code('staggered({ %s, %s }, network.delay { nodes = "there", by = { %s, %s } }, %s)', T(0.2), T(1), T(0.1), T(0.6),
+        reset_there) } },
     -- A node starts from what it has written after its previous start. If all restart, none can repair the others.
     { name = "reboot", weight = 5, needs = "third_party links", uses = "kill", crashes = true, forms = {
       code("process.restart(%s, { down = %s })", either(1, 2, 3), either(0.01, 0.01, T(1))),
@@ -140,7 +143,7 @@ local function rows(d, cluster, parts)
     { name = "wire", needs = "links", mild = true, forms = {
       code("network.corrupt { p = %s%s }", either(0.02, 0.2), links),
       code('network.corrupt { p = 0.2, checksums = "broken"%s }', links),
-      code("network.reset { nodes = %s }", some),
+      code("network.reset { nodes = %s%s }", some, d.bundled and "" or ", clients = true"),
       code("network.rate { bytes_per_s = %s%s }", either(20000, 100000), links) } },
     { name = "message", weight = 4, needs = "messages links", mild = true, waits = true, forms = {
       on_messages("loss", code("p = %s", either(0.5, 1, 1))),
@@ -156,9 +159,13 @@ local function rows(d, cluster, parts)
       code("all_of(network.lag { to = %s, by = %s, step = %s }, %s)", leader, T(1.4, 3.5), T(0.7), either(
         code('partition.one_way(%s, "followers")', leader),
         code("network.delay { from = %s, by = %s }", leader, T(9)))) } },
-    -- A node keeps some peers, and hears the others late.
+    -- A node keeps some peers, and hears the others late. Two followers may never talk, so the leader is one of those.
     { name = "distant", weight = 2, needs = "known_bugs links", focus = true, forms = {
-      code('all_of(network.lag { from = "peers", to = "there", by = %s, step = %s }, '
+      not d.bundled and code([[function(cluster)
+        local leader = cluster:leader()
+        local far = leader ~= cluster.there and leader or "peers"
+        return all_of(network.lag { from = far, to = "there", by = %s, step = %s }, partition.one_way("there", far))
+      end]], T(1.4, 3.5), T(0.5)) or code('all_of(network.lag { from = "peers", to = "there", by = %s, step = %s }, '
         .. 'partition.one_way("there", "peers"))', T(1.4, 3.5), T(0.5)) } },
     { name = "clog", weight = 2, needs = "known_bugs links", forms = {
       code("network.clog { nodes = %s, step = { %s, %s } }", some, T(0.1), T(2)) } },

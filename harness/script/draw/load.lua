@@ -1,7 +1,8 @@
 -- Draws the load of a run: its clients, rate and keys, and the time that these need. workloads.lua explains the fields
 -- of a workload's row.
 local core = ...
-local pick = core.import("harness/script/draw/code.lua").pick
+local text = core.import("harness/script/draw/code.lua")
+local pick, extend = text.pick, text.extend
 
 -- Returns whether the clients are `pinned` to their nodes, or `sided`. If they are `crowded`, many are pinned, so that
 -- some still ask a deposed leader. Not with client programs, since each is a process.
@@ -92,4 +93,10 @@ local function choose_load(d, size, cluster, theme)
   return new
 end
 
-return { choose = choose_load }
+-- A fault of the disk needs writes to hit, so a short run with one gets more of them.
+local function load_for_disk_faults(run)
+  local least = run.size.name == "short" and run.workload.simple and 20 / math.max(run.cluster.timeout, 0.25) or 0
+  return extend(run.load, { rate = math.max(run.load.rate, math.ceil(least)) })
+end
+
+return { choose = choose_load, for_disk_faults = load_for_disk_faults }

@@ -83,8 +83,9 @@ function operators.changes(d, run, pool, tags)
   local out, nodes, smallest, largest = schedules.writer(run), run.cluster.nodes, d:size_limits()
   local fits = d.any_fault and d:may_use "members" and supports "membership"
     and not (run.times.faults_end or pool.loses_data or run.load.single_fault or run.offer.twins > 0)
+    and not (run.size.dense and run.times.is_early) -- harrow changes nothing before the first nodes have all joined
   -- Changes double the cost of a short run. Their bugs are in the log, which the simple workloads test as well as any.
-  local fraction = d.bundled and 0.17 or not run.size.dense and 0.3 or run.workload.simple and 0.2 or 0.02
+  local fraction = d.bundled and 0.17 or not run.size.dense and 0.3 or run.workload.simple and 0.33 or 0.02
   local is_drawn = fits and smallest < largest and chance(fraction)
   given "min_voters" -- every seed accepts it, although only some have changes
   if not param("members", run.offer.members or is_drawn) then return out end

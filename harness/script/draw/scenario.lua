@@ -175,9 +175,11 @@ local function plan_dense_times(d, size, timeout, offer, workload, load)
   local can_be_early = d:holds "early_faults" and workload.simple and #offer.faults > 0
   local is_early = not param("wait_for_ready", not (can_be_early and chance(0.4)))
   local calm = is_early and 0 or workload.simple and pick(0, 0.5 * timeout) or timeout + 0.5
-  if size.name ~= "quiet" then return { is_early = is_early, calm = calm, time = param("time", load.time) } end
+  if size.name ~= "quiet" then -- a start takes some of the time
+    return { is_early = is_early, calm = calm, time = param("time", math.ceil((is_early and 1.5 or 1) * load.time)) }
+  end
   local faulty = load.time / 2
-  local time = param("time", math.ceil(3 * faulty + d.stated.failover + (d.stated.recovery or 10) + 10 * timeout))
+  local time = param("time", math.ceil(3 * faulty + d.stated.failover + (d.stated.recovery or 10) + 20 * timeout))
   return { is_early = is_early, calm = calm, time = time, faults_end = math.min(faulty, time / 4) }
 end
 
@@ -358,6 +360,7 @@ local function for_cluster(d, own_settings, varied, only_printed)
   local cluster_settings, extra_time = settings.cluster(d, run, nemeses.tags)
   local changes, spares = operators.changes(d, run, pool, nemeses.tags)
   local slots, time = slots_of(run, spares), times.time + extra_time
+  if nemeses.tags.writes then run.load = loads.for_disk_faults(run) end
   local workload = workloads.write(d, run, time, nemeses.tags)
   local settle = param("settle", Draw.settle_time(cluster.timeout, time, d.stated.recovery))
   local clock_faults = schedules.clock_faults(d, run)

@@ -26,13 +26,17 @@ end
 local rests = { { 0.2, 1 }, { 1, 4 }, { 3, 10 }, { 10, 30 } }
 local durations = { { 0.2, 1 }, { 1, 4 }, { 2, 8 }, { 5, 20 } }
 
+-- A fault that begins later would meet few messages and writes before the run ends.
+local function last_start(run) return math.max(run.times.time - run.cluster.timeout, 0.8 * run.times.time) end
+
 -- Other faults hide mild ones, so these come more often, and last longer.
 function schedules.any(run, is_mild)
   if run.load.single_fault then -- it must outlast a lease, if there is one
     return code("times = 1, %s", run.workload.timed and timed(0.5, 1.5, 3, 5) or timed(0.5, 1.5, 0.5, 3))
   end
   if run.size.dense then -- a few faults must outlast a lease or a stalled leader
-    return until_faults_end(run, chance(0.8) and timed(0, 1.5, 0.5, 3) or timed(0, 1.5, 2, 8))
+    local schedule = chance(0.8) and timed(0, 1.5, 0.5, 3) or timed(0, 1.5, 2, 8)
+    return code("before = %s, %s", ("%.4g"):format(run.times.faults_end or last_start(run)), schedule)
   end
   local rest = run.size.name == "long" and random(2, 4) or random(1, (is_mild or run.size.name == "heavy") and 2 or 3)
   local duration = durations[random(is_mild and 2 or 1, rest == 1 and 3 or 4)]
@@ -107,6 +111,7 @@ end
 
 function schedules.add_faults(d, run, pool, out)
   local rows, moments = choose_rows(d, run, pool.faults), run.parts.moments
+  local has_mild = #where(rows, function(row) return row.mild end) > 0
   for i, row in ipairs(rows) do
     local fault, at_moment = d:form_of(row), row.name == "moment"
     -- Most kinds of messages are sent only after another fault.
@@ -118,7 +123,9 @@ function schedules.add_faults(d, run, pool, out)
       at_moment = i < #rows and #moments > 0 and chance(0.3)
     end
     local aim = at_moment and code("when = %s", text.name_from(moments)) or (composed or row.focus) and on_one
-    local delay = (begins_mildly or run.size.dense) and 0 or math.min(3 * run.cluster.timeout, run.times.time / 8)
+    -- A mild fault has no effect on a node that is silenced, so it gets a head start.
+    local head_start = not run.size.dense and 3 or has_mild and 1.5 or 0
+    local delay = begins_mildly and 0 or math.min(head_start * run.cluster.timeout, run.times.time / 8)
     out:add_every(fault, run.times.calm + delay, schedules.any(run, begins_mildly), aim)
   end
 end
