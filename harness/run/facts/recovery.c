@@ -5,6 +5,7 @@
 
 void collect_recovery(const struct runner *r, struct facts *f) {
     f->recovery = *recovery_observed(r->recovery);
+    f->recovery.promised_ns = r->target->recovery_ns;
     f->recovery.stopped = runner_stopped(r);
     f->recovery.certain = r->halt == HALT_CERTAIN;
     f->recovery.doubtful_jobs = r->world->activity.doubtful_jobs;
@@ -129,6 +130,7 @@ static const struct field member_facts_fields[] = {
 const struct field recovery_facts_fields[] = {
     {FIELD(recovery_facts, healed_ns, AS_INTEGER)},
     {FIELD(recovery_facts, limit_ns, AS_INTEGER)},
+    {FIELD(recovery_facts, promised_ns, AS_INTEGER)},
     {FIELD(recovery_facts, several_leaders, AS_FLAG)},
     {FIELD(recovery_facts, compares_states, AS_FLAG)},
     {FIELD(recovery_facts, stopped, AS_FLAG)},

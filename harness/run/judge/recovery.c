@@ -549,6 +549,9 @@ static struct check_result describe_recovery(const struct facts *f, struct range
                          show_moment(f, end_ns).text);
     if (verdict == VERDICT_VALID) {
         append_evidence(f, &out);
+        if (v->promised_ns && ns.least > v->promised_ns)
+            result_caveat(&out, "that exceeds the target file's `recovery` of %g s, but the scenario allows %g s",
+                          ns_to_seconds(v->promised_ns), ns_to_seconds(v->limit_ns));
         return out;
     }
     detail_append(&out, "; harrow waited for %s, and the limit is %.1f s", show_time_range(ns).text,

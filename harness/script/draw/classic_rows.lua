@@ -8,6 +8,7 @@
 --   leases     it needs a workload with leases, and any other row one without
 --   deletes    its workload has many keys, and deletes some
 --   spares     the slots that it needs
+--   of_service it suits an application, and hits the services that have this: a leader that `fails_over`, or `disks`
 --
 -- The conditions `takeover` and `quorum` say that the target promises service without its leader, and no write without
 -- a quorum.
@@ -45,15 +46,19 @@ local function outage_by(fault) return code("cluster:during(%s, %s)", fault, out
 --| - `leases`: the leader changes while leases or locks have most of their time left.
 --|
 --| Half of these runs end with a crash of all nodes, so that the final reads come from what the disks have.
+--|
+--| An application gets `power_loss` for all services at once. It gets the three experiments on leaders for each service
+--| that has three or more nodes, reports its leader, and declares `failover`.
 return {
   { name = "kill_leader", needs = "takeover", uses = "kill", lasts = 0, outlasts = true, checks = { serves = true, elects = true },
-    forms = { outage_by(code("process.kill(%s)", leader)) } },
-  { name = "power_loss", needs = "durable", uses = "power", lasts = 15, forms = { code([[for _ = 1, 3 do
-          cluster:during(%s("all", { keep = %s, tear = %s }), %s)
+    of_service = "fails_over", forms = { outage_by(code("process.kill(%s)", leader)) } },
+  { name = "power_loss", needs = "durable", uses = "power", lasts = 15, of_service = "disks", forms = {
+    code([[for _ = 1, 3 do
+          cluster:during(%s(%s, { keep = %s, tear = %s }), %s)
           sleep(uniform(%s, %s))
-        end]], power_loss, either(0, 0, 0.3), either(0, 0.5), T(0.1), T(3), T(4.5)) } },
+        end]], power_loss, word "all", either(0, 0, 0.3), either(0, 0.5), T(0.1), T(3), T(4.5)) } },
   { name = "cut_leader", needs = "links takeover", uses = "cut", lasts = 0, outlasts = true, pinned = "side",
-    checks = { serves = true, elects = true, refuses = true }, forms = {
+    checks = { serves = true, elects = true, refuses = true }, of_service = "fails_over", forms = {
     outage_by(code("partition.isolate(%s)", leader)) } },
   { name = "cut_leader", needs = "links quorum no_takeover", uses = "cut", lasts = 6, pinned = "side",
     checks = { refuses = true }, forms = { code("cluster:during(partition.isolate(%s), %s)", leader, T(6)) } },
@@ -82,7 +87,8 @@ return {
       T(3)) } },
   -- A paused leader learns nothing until it answers the requests that have waited for it.
   { name = "pause_leader", needs = "known_bugs takeover", uses = "pause", lasts = 0, outlasts = true, pinned = true,
-    checks = { serves = true, elects = true }, forms = { outage_by(code("process.pause(%s)", leader)) } },
+    checks = { serves = true, elects = true }, of_service = "fails_over", forms = {
+    outage_by(code("process.pause(%s)", leader)) } },
   { name = "snapshot", needs = "links durable", uses = "cut kill", lasts = 18, deletes = true, forms = {
     code([[for _ = 1, 2 do
           local behind = choose(cluster:without(cluster:pick(%s)))

@@ -6,28 +6,30 @@ local Draw = core.import("harness/script/draw/draw.lua")
 local code, either, T, word, pick = text.code, text.either, text.timeouts, text.word, text.pick
 local classics = {}
 
-local NAMES = 13 -- in the table, which only the seeds of experiments load
+-- After `skip` other seeds, each `step`th seed has an experiment, until the `count` that can apply have had their turn.
+-- From then on, one seed in `period` has one, since CI starts at any seed. The runs of a bundled protocol are so cheap
+-- that its first seeds can go to the workloads. Those of an application go to its links.
+local THIRD_PARTY = { skip = 0, step = 2, count = 13, period = 5 }
+local BUNDLED = { skip = 30, step = 1, count = 13, period = 23 }
+local APPLICATION = { skip = 7, step = 3, count = 4, period = 11 }
 
--- After `skip` other seeds, each `step`th seed has an experiment, until each has had its turn. From then on, one seed
--- in `period` has one, since CI starts at any seed. The runs of a bundled protocol are so cheap that its first seeds
--- can go to the workloads.
-local THIRD_PARTY = { skip = 0, step = 2, period = 5 }
-local BUNDLED = { skip = 30, step = 1, period = 23 }
+local function all_rows() return core.import("harness/script/draw/classic_rows.lua") end -- most seeds need none
 
 -- Returns how many seeds up to this one have an experiment.
 local function count_until(seed, pace)
-  local last_early = pace.skip + pace.step * NAMES
+  local last_early = pace.skip + pace.step * pace.count
   if seed <= last_early then return math.max(0, (seed - pace.skip + pace.step - 1) // pace.step) end
-  return NAMES + (seed - last_early) // pace.period
+  return pace.count + (seed - last_early) // pace.period
 end
 
 -- These keys of --set ask for another kind of run, unless they have this value.
-local harmless_values = { size = "", time = "", procedure = "none", quorum = "false", elections = "false",
+local OF_APPLICATION = { time = "", services = "", outlast = "" }
+local OF_CLUSTER = { size = "", time = "", procedure = "none", quorum = "false", elections = "false",
   members = "false", twins = "0", liars = "0", wait_for_ready = "true", pinned = "", sided = "false" }
 
 local function conflicting_key(d)
   local first = d.wanted_faults and "faults"
-  for key, harmless in pairs(harmless_values) do
+  for key, harmless in pairs(d.stated.services and OF_APPLICATION or OF_CLUSTER) do
     if (given(key) or harmless) ~= harmless and (not first or key < first) then first = key end
   end
   return first
@@ -42,7 +44,7 @@ function classics.position(d)
   if conflict then error(("--set classic and --set %s exclude each other"):format(conflict), 0) end
   if is_asked then return seed, seed end
 
-  local pace = d.bundled and BUNDLED or THIRD_PARTY
+  local pace = d.bundled and BUNDLED or d.stated.services and APPLICATION or THIRD_PARTY
   local count = count_until(seed, pace)
   local number = count > count_until(seed - 1, pace) and count or nil
   return number, d.bundled and seed or seed - count + (number and 1 or 0)
@@ -65,19 +67,23 @@ local function workloads_for(row, offered)
   return simple[1] and simple or Draw.where(offered, function(w) return not w.timed and w.name ~= "tests" end)
 end
 
+local function in_turn_of(d, rows, number)
+  local offered = d:offered(rows, "classic", true)
+  return offered[1] and offered[(number - 1) % #offered + 1]
+end
+
 -- Returns the experiment with this number, or nil if none suits the target. It has the fields of its row, and the
 -- `workloads` and the `shape` for it.
 function classics.choose(d, number, cluster, parts, offered_workloads)
   local shape = number and core.shape_of(cluster.nodes)
   if not shape then return nil end
   local conditions, rows = conditions_of(d, cluster, parts, shape), {}
-  for i, row in ipairs(core.import("harness/script/draw/classic_rows.lua")) do
+  for i, row in ipairs(all_rows()) do
     local workloads = workloads_for(row, offered_workloads)
     rows[i] = text.extend(row, { workloads = workloads, shape = shape, promises = conditions,
       forms = workloads[1] and row.forms or {} })
   end
-  local offered = d:with(conditions):offered(rows, "classic", true)
-  return offered[1] and offered[(number - 1) % #offered + 1]
+  return in_turn_of(d:with(conditions), rows, number)
 end
 
 -- A delete of an absent key changes nothing, so a minority may rightly acknowledge it.
@@ -145,22 +151,65 @@ local function crashes(d)
   return either("process.kill", power)
 end
 
+local function add_experiment(d, classic, calm, out)
+  out:add_every(code("function(cluster)\n        %s\n      end", d:form_of(classic)), calm,
+    code("times = 1, min = 0, max = %s", T(0.5)))
+end
+
 -- Returns the nemeses.
 function classics.nemeses(d, run)
   local classic, unit = run.theme.classic, run.theme.unit
-  local words = text.extend(run.words.usual, { outage = ("%.4g"):format(run.theme.outage), crash = crashes(d),
+  local words = text.extend(run.words.usual, { all = '"all"',
+    outage = ("%.4g"):format(run.theme.outage), crash = crashes(d),
     absent = either("partition.one", not d.forgets and "process.kill"),
     stalled = run.cluster.nodes > 1 and either('"all"', "cluster:without(leader)") or '"all"',
     lost_beside_leader = math.max(classic.shape.spare - 1, 0) })
   local out = text.writer(words, unit)
   given "upkeep" -- an experiment has none, whatever --set says
-  out:add_every(code("function(cluster)\n        %s\n      end", d:form_of(classic)), run.times.calm,
-    code("times = 1, min = 0, max = %s", T(0.5)))
+  add_experiment(d, classic, run.times.calm, out)
   if d:holds "durable" and d:may_use "kill" and chance(0.5) then
     d.choices.faults.kill = true
     out:add_every(code('%s("all")', word "crash"), run.times.time - 0.2, "min = 0, max = 0.1, duration = 86400")
   end
   return out
+end
+
+local service_traits = {
+  disks = function(service) return service.supports.syncs end,
+  fails_over = function(service)
+    return #service.nodes >= 3 and service.has_leader and service.failover and service.supports.failover
+  end,
+}
+
+local function choose_for_services(d, number)
+  local rows = {}
+  for i, row in ipairs(all_rows()) do
+    local services = Draw.where(d.stated.services, function(service)
+      return row.of_service and service.supports.restarts and not (service.once or service.spared)
+        and service_traits[row.of_service](service)
+    end)
+    rows[i] = text.extend(row, { services = services, forms = services[1] and row.forms or {} })
+  end
+  return in_turn_of(d:with { takeover = true, no_takeover = false, links = true, durable = true, restarts = true,
+    syncs = true, fuse = param("power", true) }, rows, number)
+end
+
+-- Returns the nemeses of an application's experiment, its length and its checks; or nil if this seed has none.
+function classics.for_services(d)
+  local number = classics.position(d)
+  local classic = number and choose_for_services(d, number)
+  if not classic then return nil end
+
+  -- One service may begin its failover only when another has ended its own.
+  local names, limit, service = {}, tonumber(given "timeout") or 5, text.quoted(choose(classic.services).name)
+  for i, other in ipairs(classic.services) do names[i] = text.quoted(other.name) end
+  for _, other in ipairs(d.stated.services) do limit = limit + (other.failover or 0) end
+  local outage, calm = classic.outlasts and 1.25 * limit or 0, 2
+  local out = text.writer({ leader = ('{ service = %s, who = "leader" }'):format(service),
+    all = "{ " .. table.concat(names, ", ") .. " }", outage = ("%.4g"):format(outage) }, 1)
+  add_experiment(d, classic, calm, out)
+  return out, math.ceil(calm + outage + classic.lasts + 4), classic.outlasts
+    and ("majority_serves { optional = true }, new_leader { service = %s, optional = true }"):format(service)
 end
 
 return classics

@@ -372,13 +372,26 @@ local function for_cluster(d, own_settings, varied, only_printed)
     concat(nemeses) .. concat(region_faults) .. concat(changes) .. concat(clock_faults), checks)
 end
 
--- An application has its own nodes and timeouts, so only a light workload is drawn here. anything {} does the rest.
+-- Returns the fields of an application's scenario that follow its workload.
+local function faults_of_services(d, row, workload)
+  local nemeses, time, checks = classics.for_services(d)
+  if not nemeses then return "  nemesis = anything {},\n" end
+  local own_check = row.name == "tests" and "" or workload .. ",\n    " -- harrow adds the check of test commands
+  return ("  time = %g, settle = %g, min_ops = 1,%s\n  nemesis = {\n%s  },\n%s"):format(time,
+    core.import("harness/script/draw/services.lua").settle_time(d, time),
+    nemeses.tags.undeclared_disk and " disk_faults = true," or "", concat(nemeses),
+    checks and "  checks = { " .. own_check .. checks .. " },\n" or "")
+end
+
+-- An application has its own nodes and timeouts, so only a light workload is drawn here. In most seeds, anything {}
+-- does the rest.
 local function for_services(d, own_settings, only_printed)
   local turn = workloads.choose(d, "small", only_printed)
   local run = { size = { small = true }, cluster = { timeout = 1 }, turn = turn, workload = turn.row, times = {},
     load = { clients = pick(4, 8), rate = pick(5, 10, 20), keys = pick(1, 2, 5) } }
-  return ("%sreturn {%s\n  workload = %s,\n  nemesis = anything {},\n}\n")
-    :format(turn.comment, start_and_stop(d, false, {}) .. own_settings, workloads.write(d, run, nil, {}))
+  local workload = workloads.write(d, run, nil, {})
+  return ("%sreturn {%s\n  workload = %s,\n%s}\n"):format(turn.comment, start_and_stop(d, false, {}) .. own_settings,
+    workload, faults_of_services(d, turn.row, workload))
 end
 
 --| @term node-program-hunts [commands/hunting]

@@ -339,6 +339,13 @@ local function add_long_fault(exposed, faults, row, lease, is_sparse, add)
   end
 end
 
+-- Services recover one after another, so the promise of one is no limit for all.
+local function settle_time(d, time)
+  local recovery = d.stated.recovery or 30
+  for _, service in ipairs(d.stated.services) do recovery = math.max(recovery, service.recovery or 0) end
+  return math.max(Draw.settle_time(1, time), Draw.settle_time(1, time, recovery))
+end
+
 -- Returns the nemeses, the length of the run, and the time to settle. `fixed_time` is the scenario's own, if any.
 local function choose_faults(d, fixed_time, is_sparse)
   local exposed = exposed_services(d)
@@ -352,10 +359,7 @@ local function choose_faults(d, fixed_time, is_sparse)
   local nemeses, add = new_nemeses(d, list_of(exposed), math.min(is_sparse and SUITE_CALM or CALM, time / 4))
   if long_fault then add_long_fault(exposed, faults, long_fault, lease, is_sparse, add) end
   if not long_fault and #faults > 0 then add_short_faults(d, faults, time, is_sparse, add) end
-
-  local recovery = d.stated.recovery or 30
-  for _, service in ipairs(d.stated.services) do recovery = math.max(recovery, service.recovery or 0) end
-  return nemeses, time, Draw.settle_time(1, time, recovery)
+  return nemeses, time, settle_time(d, time)
 end
 
-return { choose_faults = choose_faults }
+return { choose_faults = choose_faults, settle_time = settle_time }
