@@ -50,8 +50,9 @@ local function outage_by(fault) return code("cluster:during(%s, %s)", fault, out
 --| An application gets `power_loss` for all services at once. It gets the three experiments on leaders for each service
 --| that has three or more nodes, reports its leader, and declares `failover`.
 return {
-  { name = "kill_leader", needs = "takeover", uses = "kill", lasts = 0, outlasts = true, checks = { serves = true, elects = true },
-    of_service = "fails_over", forms = { outage_by(code("process.kill(%s)", leader)) } },
+  { name = "kill_leader", needs = "takeover", uses = "kill", lasts = 0, outlasts = true,
+    checks = { serves = true, elects = true }, of_service = "fails_over", forms = {
+    outage_by(code("process.kill(%s)", leader)) } },
   { name = "power_loss", needs = "durable", uses = "power", lasts = 15, of_service = "disks", forms = {
     code([[for _ = 1, 3 do
           cluster:during(%s(%s, { keep = %s, tear = %s }), %s)

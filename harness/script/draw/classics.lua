@@ -89,13 +89,14 @@ end
 -- A delete of an absent key changes nothing, so a minority may rightly acknowledge it.
 local function workload_of(classic, unit)
   local row = choose(classic.workloads)
-  local cas, deletes = supports "cas" and pick("", ", cas = 1") or "", classic.deletes and supports "delete"
+  local mix = ("read = %d, write = 3%s%s"):format((classic.checks or {}).refuses and 1 or 3,
+    supports "cas" and pick("", ", cas = 1") or "", classic.deletes and supports "delete" and ", delete = 2" or "")
   local ttl = T(math.max(8, 2 / unit))
-  local form = row.name == "register" and code("register { %s, keys = %s, mix = { read = %s, write = 3%s%s }%s }",
-      word "load", word "keys", (classic.checks or {}).refuses and 1 or 3, cas, deletes and ", delete = 2" or "", word "values")
+  local form = row.name == "register"
+      and code("register { %s, keys = %s, mix = { %s }%s }", word "load", word "keys", mix, word "values")
     or row.name == "leases" and code("leases { %s, ttl = %s, renewals = 1, pause = %s }", word "crowd", ttl, T(0.5))
     or row.name == "lock" and code("lock { %s, keys = 2, ttl = %s, hold = %s }", word "clients", ttl, T(0.5, 6))
-  return form and text.extend(row, { forms = { form }, parameter = row.parameter }) or row
+  return form and text.extend(row, { forms = { form } }) or row
 end
 
 -- Returns the time within which a quorum must serve, and the option `within` of the checks for it. By default, they

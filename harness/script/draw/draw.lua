@@ -2,7 +2,7 @@
 -- select rows from their tables. scenario.lua draws a whole scenario, and anything.lua only the faults for a written
 -- one. No step keeps its results in `d`. Only d.choices grows, and no step reads that.
 --
--- A row is a fault, a workload or a procedure:
+-- A row is a fault, a workload, a procedure or a classic experiment:
 --   name       for --set
 --   weight     how often it is drawn, relative to the others; by default 1
 --   weight_if  { CONDITION = weight }: its weight if that condition holds

@@ -129,8 +129,8 @@ local function rows(d, cluster, parts)
     { name = "resend", weight = 4, needs = "third_party links", uses = "cut delay", focus = true, forms = {
       code('staggered({ %s, %s }, partition.one_way(%s), %s)', T(0.2), T(1),
         either('"there", "others"', '"others", "there"'), reset_there),
-      code('staggered({ %s, %s }, network.delay { nodes = "there", by = { %s, %s } }, %s)', T(0.2), T(1), T(0.1), T(0.6),
-        reset_there) } },
+      code('staggered({ %s, %s }, network.delay { nodes = "there", by = { %s, %s } }, %s)', T(0.2), T(1), T(0.1),
+        T(0.6), reset_there) } },
     -- A node starts from what it has written after its previous start. If all restart, none can repair the others.
     { name = "reboot", weight = 5, needs = "third_party links", uses = "kill", crashes = true, forms = {
       code("process.restart(%s, { down = %s })", either(1, 2, 3), either(0.01, 0.01, T(1))),

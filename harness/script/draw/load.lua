@@ -18,7 +18,7 @@ end
 
 -- Whether a short run gets ten times the usual operations. That fills logs, and puts requests into the short windows
 -- that a fault opens. Simple operations add little to the cost of a start and of an idle cluster. Others cost more, and
--- are nearly free only if the file declares a costly run: a process for each client, disks to prepare, or long timeouts.
+-- are nearly free only if the file declares a costly run: client programs, disks to prepare, or long timeouts.
 local function is_busy(d, size, cluster, row, single_fault)
   if size.name ~= "short" or single_fault or row.timed then return false end
   local is_costly = supports "client" or d.stated.prepares or cluster.timeout >= 2

@@ -97,8 +97,8 @@ function operators.changes(d, run, pool, tags)
   if fewest < 3 and chance(0.5) then most = math.min(fewest + 1, largest) end
   local sizes = ("size = { %d, %d }"):format(fewest, most)
   local how = ("at_once = %d, keep_running = %s"):format(pick(1, 1, 2, 3), pick(0, 0.5, 1))
-  local changes = (d.bundled or supports "demote") and either("", "", "", 'changes = "replace", ', 'changes = { "add", "remove" }, ',
-    'changes = { "add", "remove", "replace", "learner", "demote" }, ') or ""
+  local changes = (d.bundled or supports "demote") and either("", "", "", 'changes = "replace", ',
+    'changes = { "add", "remove" }, ', 'changes = { "add", "remove", "replace", "learner", "demote" }, ') or ""
   local pause = pick({ 0, 0.5 }, { 0.2, 2 }, { 1, 6 })
 
   -- It begins before the other faults, which might otherwise hold back every change.

@@ -289,11 +289,14 @@ local TEMPLATE = [[
 --|
 --| By default, harrow generates each feature this often:
 --|
+--| - a [classic experiment](hunts.md#classic-experiments) in place of all that follows: for a third-party system, the
+--|   odd seeds up to 25, and then 1 run in 5; for a bundled protocol, seeds 31 to 43, and then 1 run in 23; for an
+--|   application, seeds 8, 11, 14 and 17, and then 1 run in 11.
 --| - two or three faults around one node, together or in sequence; some wait for a [moment](hunts.md#moments): a third
 --|   of the nemeses.
 --| - [membership changes](faults.md#membership-changes), down to one voter, in addition to the other faults: 1 run in
---|   7; for third-party systems, 1 `short` run in 5 of `register` and `append`, 1 in 50 of other workloads, and 1
---|   `small` run in 4.
+--|   7; for third-party systems, 1 `short` run in 3 of `register` and `append` whose start is undisturbed, 1 in 50
+--|   of other workloads, and 1 `small` run in 4.
 --| - an [operator procedure](faults.md#what-operators-do): 1 `small` run in 5; for a bundled protocol, 1 in 13, of
 --|   which a third restore a backup.
 --| - as many [twins](../guides/byzantine.md) as the target tolerates, in addition to the other faults: 1 run in 2. For
@@ -321,7 +324,10 @@ local TEMPLATE = [[
 --| Each run has one of these sizes:
 --|
 --| - size `short`: 8 election timeouts, with mostly 3 to 10 operations per timeout, and at most 30. Faults begin at
---|   once, and follow each other closely. These are 94 % of third-party runs.
+--|   once, and follow each other closely. These are 94 % of third-party runs. Some are *busy*, with 40 to 90 operations
+--|   per timeout: half of the runs of `register`, `append`, `counter`, `set` and `transactions`, and 1 in 20 of other
+--|   workloads without leases. Three in four are busy if a run costs much anyway, because the target has a client
+--|   program, `prepare`, or an election timeout of 2 s or more.
 --| - size `quiet`: a few faults, and then a long time without any. In it, every follower must catch up, and no election
 --|   may happen. A run without any fault has these checks, too. This size is used in 3 % of third-party runs, if the
 --|   target file has `failover` and `status`.
@@ -344,8 +350,8 @@ local function for_cluster(d, own_settings, varied, only_printed)
 
   -- The workload, and either a classic experiment or a theme, with the load and the times for it.
   local number, ordinal = classics.position(d)
-  local turn = workloads.choose(extend(d, { ordinal = ordinal }):with { honest_bundled = d.bundled and offer.liars == 0 },
-    size.name, only_printed)
+  local for_workloads = extend(d, { ordinal = ordinal }):with { honest_bundled = d.bundled and offer.liars == 0 }
+  local turn = workloads.choose(for_workloads, size.name, only_printed)
   local run = { varied = varied, size = size, cluster = cluster, parts = parts, offer = offer, turn = turn }
   local classic = classics.choose(d, number, cluster, parts, turn.offered)
   if classic then classics.plan(d, classic, run) else plan_run(d, run) end

@@ -219,7 +219,8 @@ end
 -- it could matter get it more often. Only real processes have a wall clock to misuse.
 function schedules.clock_faults(d, run)
   local out, leased = schedules.writer(run), run.cluster.leased
-  if not (d.bundled and d.any_fault and d:may_use "clock") or run.theme.procedure or run.theme.classic then return out end
+  if not (d.bundled and d.any_fault and d:may_use "clock") then return out end
+  if run.theme.procedure or run.theme.classic then return out end
   local fault = d.bundled_process and d.has_turn(run.workload.timed and 18 or leased and 9 or 3, 37)
       and code("clock.%s(%s)", either("skew", "jump", "strobe"), text.word "some")
     or leased and d.has_turn(5, 59) and code("clock.drift(%s)", text.word "some")

@@ -123,6 +123,17 @@ static void a_majority_that_nobody_asked_is_unknown(void **state) {
     assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_VALID);
 }
 
+static void dead_and_paused_nodes_are_no_part_of_a_quorum(void **state) {
+    fault(10 * S, 20 * S, 6)->crashes = true;
+    fault(12 * S, 15 * S, 8)->pauses = true;
+    fault(15 * S, 18 * S, 16)->crashes = true;
+    request(REQUEST_WRITE, 0, 11 * S, 11 * S + MS, true); /* n1, n4 and n5 run */
+    request(REQUEST_WRITE, 0, 14 * S, 16 * S, true);      /* first n5, and then n4 */
+    assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_VALID);
+    request(REQUEST_WRITE, 0, 16 * S, 17 * S, true);
+    assert_int_equal(verdict_of(SERVICE_MINORITY_REFUSES, 0), VERDICT_INVALID);
+}
+
 static void a_minority_may_acknowledge_only_what_could_reach_a_majority(void **state) {
     cut_off(10 * S, 20 * S, 3);
     cut_off(20 * S, 30 * S, 5);
@@ -485,6 +496,7 @@ int main(void) {
         TEST(time_in_which_nobody_wrote_proves_no_outage),
         TEST(answers_of_the_minority_do_not_speak_for_the_majority),
         TEST(a_majority_that_nobody_asked_is_unknown),
+        TEST(dead_and_paused_nodes_are_no_part_of_a_quorum),
         TEST(a_minority_may_acknowledge_only_what_could_reach_a_majority),
         TEST(a_write_that_never_arrived_is_no_refusal),
         TEST(clients_that_wait_for_a_dead_primary_neither_blame_nor_clear_the_majority),

@@ -104,6 +104,6 @@ expect_none "but no crash of them, which they could not survive" \
 expect "unless --set asks for it" grep -q 'process\.' \
     <(draw_seeds 1 --target vr:disk=none --set nodes=2 --set faults=kill)
 
-workloads=$(draw_seeds 20 --target etcd | sed -nE 's/^  workload = ([a-z_]+) .*/\1/p')
+workloads=$(draw_seeds 20 --target etcd --set classic=none | sed -nE 's/^  workload = ([a-z_]+) .*/\1/p')
 expect "the first 20 seeds of etcd take its 19 kinds of workload" [ "$(sort -u <<<"$workloads" | wc -l)" -eq 19 ]
 finish

@@ -1,0 +1,105 @@
+#!/usr/bin/env bash
+# A hunt makes the classic experiments early, gives a target only those that it promises to survive, and judges them.
+#
+# Tier: check draws
+# Tier: ci finds
+# Tier: nightly correct
+# shellcheck source=tests/program.bash
+. "$(dirname "${BASH_SOURCE[0]}")/../../../program.bash"
+
+toy=$tree/tests/trust/toy/toy.lua
+
+target() { # FIELDS
+    echo "local function serve() return ok() end
+      return { doc = 'a test', $1 node = function() return { argv = { 'sleep', '1000' } } end,
+        ready = function() return true end, leader = function() return 1 end, open = function() return {} end,
+        operations = { read = serve, write = serve, append = serve, add = serve, ['set-add'] = serve } }" >store.lua
+}
+# Prints the scenario of each seed on one line.
+draw_seeds() { # FIRST LAST ARGUMENT...
+    local seed
+    for seed in $(seq "$1" "$2"); do "$harrow" draw --seed "$seed" "${@:3}" | tr -d '\n' && echo; done >drawn.txt
+}
+count() { grep -Ec -- "$1" drawn.txt || true; }
+expect_drawn() { expect "$1" [ "$(count "$2")" -ge "${3:-1}" ]; }
+expect_never() { expect "$1" [ "$(count "$2")" -eq 0 ]; }
+
+draws() {
+    local fault rate seconds operations=0 classic='times = 1, min = 0, max'
+    target 'failover = 5, shape = { leaders = "one", serves = "any" },'
+    draw_seeds 1 26 --target ./store.lua
+    for fault in process.kill process.pause partition.isolate; do
+        expect_drawn "$fault holds the leader for longer than the limit of 6.5 s" \
+            "during\($fault\(\"leader\"\), 8\.125\).*majority_serves.*new_leader"
+    done
+    expect_drawn "a side that is cut off keeps its clients, and must refuse" 'pinned = "side".*minority_refuses'
+    expect_drawn "so must a leader without followers" 'kill\(cluster:without\(leader\)\).*minority_refuses'
+    expect_drawn "only a quorum is healed" 'cluster:stop\(absence\).*majority_serves \{ within = 16\.5'
+    for fault in power_loss full error; do expect_drawn "all nodes get disk.$fault" "disk\.$fault\(\"all\""; done
+    expect "the other seeds still take each workload in turn" \
+        [ "$(sed -n '2p;4p;6p;8p' drawn.txt | grep -Eo 'workload = [a-z]+' | sort -u | wc -l)" -eq 4 ]
+
+    draw_seeds 5001 5050 --target ./store.lua
+    expect "one in five later seeds has an experiment" [ "$(count "$classic")" -eq 10 ]
+    while read -r seconds rate; do
+        operations=$((operations + (seconds * rate >= 300)))
+    done < <(grep -v "$classic" drawn.txt | sed -E 's/.* time = ([0-9]+),.* rate = ([0-9]+).*/\1 \2/')
+    expect "a quarter of the others are busy" [ $operations -ge 10 ]
+
+    draw_seeds 1 26 --target ./store.lua --set faults=-kill,-power
+    expect_never "an excluded fault is in no experiment" 'process\.kill|power_loss'
+    expect_drawn "the other experiments remain" 'majority_serves'
+    for set in classic=none faults=cut time=5; do
+        draw_seeds 1 6 --target ./store.lua --set $set
+        expect_never "--set $set leaves them out" "$classic"
+    done
+    draw_seeds 1 4 --target ./store.lua --set classic=full_disks --set upkeep=false --set min_voters=3
+    expect_drawn "--set classic gives one to every seed" 'disk\.full' 4
+    expect_refused "it excludes another kind of run" 'classic and --set size exclude each other' \
+        draw --target ./store.lua --set classic=any --set size=small
+    expect_refused "and one that the target cannot have" 'classic=join: this target and cluster have kill_leader' \
+        draw --target ./store.lua --set classic=join
+
+    target 'shape = { leaders = "one", serves = "any" },'
+    draw_seeds 1 1 --target ./store.lua
+    expect_drawn "without \`failover\`, the fault outlasts the generous time" 'kill\("leader"\), 41\.25\)'
+    target 'shape = { leaders = "one", serves = "any", required = { 1 } },'
+    draw_seeds 1 26 --target ./store.lua
+    expect_never "a fixed primary gets no failover" 'majority_serves|new_leader'
+    expect_drawn "but it must not write alone" 'minority_refuses' 2
+    target 'shape = { leaders = "any", serves = "all", quorum = 1 }, lacks = { "syncs" },'
+    draw_seeds 1 26 --target ./store.lua
+    expect_never "nodes that work alone, and without syncs, get neither" 'minority_refuses|disk\.'
+
+    draw_seeds 31 43 --target raft
+    expect_drawn "a bundled protocol gets them, too" "$classic" 12
+    draw_seeds 8 17 --target "$tree/docs/examples/billing/billing.lua"
+    expect_drawn "and so does an application" 'new_leader \{ service = "etcd"' 3
+    expect_drawn "whose services all lose power" 'power_loss\(\{ "etcd", "db", "app" \}'
+}
+
+finds_bug() { # BUG, SEED, CHECK
+    run hunt --target "$toy:bug=$1" --seeds "$2..$2" --no-shrink --no-report --no-coverage
+    expect_said "seed $2 finds $1" 1 "^found +seed $2: ($3)"
+}
+
+finds() {
+    can "the experiments on a toy" programs || return 0
+    finds_bug never_elects_again 1 majority_serves
+    finds_bug commits_alone 5 linearizable
+    ! can "a power loss of the toy" fuse || finds_bug never_syncs 3 'linearizable|append'
+}
+
+correct() {
+    local name
+    for name in raft multipaxos paxos epaxos vr zab chain pbft; do
+        run hunt --target $name --set classic=any --seeds "$(seed_range 1000)" --no-shrink --no-report
+        expect_status "$name survives the experiments" 0
+    done
+    can "the experiments on a toy" 'programs|fuse' || return 0
+    run hunt --target "$toy" --set classic=any --seeds "$(seed_range 48)" --no-shrink --no-report --no-coverage
+    expect_status "a correct third-party system survives them" 0
+}
+
+"${1:-draws}"
+finish
