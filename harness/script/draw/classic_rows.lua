@@ -6,22 +6,29 @@
 --   checks     what judges it, beside the check of the workload: `serves`, `elects` and `refuses`
 --   pinned     the client setting of that name
 --   leases     it needs a workload with leases, and any other row one without
---   deletes    its workload has many keys, and deletes some
+--   load       a name in the table `loads` of classics.lua, if it needs more than the usual operations
 --   spares     the slots that it needs
 --   of_service it suits an application, and hits the services that have this: a leader that `fails_over`, or `disks`
 --
 -- The conditions `takeover` and `quorum` say that the target promises service without its leader, and no write without
--- a quorum.
+-- a quorum. classics.lua defines these and the words.
 local core = ...
 local text = core.import("harness/script/draw/code.lua")
 local code, either, T, word = text.code, text.either, text.timeouts, text.word
-local leader, outage, lost_beside_leader = word "leader", word "outage", word "lost_beside_leader"
+local leader, outage, absent = word "leader", word "outage", word "absent"
 
 local function disk(piece) return text.tagged("undeclared_disk", text.tagged("writes", piece)) end
-local power_loss = disk(text.tagged("power", "disk.power_loss"))
+local power_loss, stall = disk(text.tagged("power", "disk.power_loss")), disk "disk.stall"
 
--- A transfer may take a millisecond or an election timeout.
-local soon = code("uniform(0, choose { %s, %s, %s })", T(0.03), T(0.2), T(1))
+-- Each life of `node` is a little longer than the one before, so it gets one step further with its snapshot. Slow links
+-- and syncs make each step last for about that long.
+local crashes_while_catching_up = code([[local slow = cluster:start(all_of(network.delay { nodes = node, by = %s }%s))
+        for life = 0, 10 do
+          sleep((life + uniform(0, 0.5)) * %s)
+          cluster:during(%s(node), 0.01)
+        end
+        sleep(%s)
+        cluster:stop(slow)]], T(0.05), word "slow_syncs_of_node", T(0.15), word "crash", T(2))
 
 -- A form is the body of a function of the cluster.
 local function outage_by(fault) return code("cluster:during(%s, %s)", fault, outage) end
@@ -37,11 +44,14 @@ local function outage_by(fault) return code("cluster:during(%s, %s)", fault, out
 --| - `lagging_quorum`: a follower misses many writes, and returns just as the leader is lost. Only a quorum is left,
 --|   which must serve.
 --| - `slow_syncs`: syncs are slow when all nodes lose power, and the leader comes back last.
---| - `snapshot`: a follower misses many writes and deletes, and restarts while it catches up.
+--| - `snapshot`: a follower misses many writes and deletes, and restarts again and again while it catches up.
 --| - `kill_followers`: the followers die, and the leader must acknowledge no write. Then they return without it.
 --| - `full_disks`: the disks fill up, and the nodes restart.
 --| - `failing_disks`: writes or syncs fail, and the nodes lose power.
---| - `join`: a node restarts while it joins. Then the leader leaves the cluster.
+--| - `succession`: one leader after another is cut off, and returns just after the next has been elected.
+--| - `join`: a node restarts again and again while it joins. Then the leader leaves the cluster.
+--| - `missed_change`: a follower misses a membership change. Then a leader that is cut off is asked for another.
+--| - `failed_transfer`: the leader hands over to a node that has just been cut off. The others must serve.
 --| - `clock_back`: the leader is cut off, and its wall clock is set back. It must not answer reads with old values.
 --| - `leases`: the leader changes while leases or locks have most of their time left.
 --|
@@ -53,61 +63,67 @@ return {
   { name = "kill_leader", needs = "takeover", uses = "kill", lasts = 0, outlasts = true,
     checks = { serves = true, elects = true }, of_service = "fails_over", forms = {
     outage_by(code("process.kill(%s)", leader)) } },
+
   { name = "power_loss", needs = "durable", uses = "power", lasts = 15, of_service = "disks", forms = {
     code([[for _ = 1, 3 do
           cluster:during(%s(%s, { keep = %s, tear = %s }), %s)
           sleep(uniform(%s, %s))
         end]], power_loss, word "all", either(0, 0, 0.3), either(0, 0.5), T(0.1), T(3), T(4.5)) } },
+
   { name = "cut_leader", needs = "links takeover", uses = "cut", lasts = 0, outlasts = true, pinned = "side",
-    checks = { serves = true, elects = true, refuses = true }, of_service = "fails_over", forms = {
+    load = "writes", checks = { serves = true, elects = true, refuses = true }, of_service = "fails_over", forms = {
     outage_by(code("partition.isolate(%s)", leader)) } },
-  { name = "cut_leader", needs = "links quorum no_takeover", uses = "cut", lasts = 6, pinned = "side",
+  { name = "cut_leader", needs = "links quorum no_takeover", uses = "cut", lasts = 6, pinned = "side", load = "writes",
     checks = { refuses = true }, forms = { code("cluster:during(partition.isolate(%s), %s)", leader, T(6)) } },
-  { name = "lagging_quorum", needs = "links takeover", uses = "cut kill", lasts = 5, outlasts = true, recovers = true,
-    checks = { serves = true }, forms = { code([[local leader = cluster:pick(%s)[1]
+
+  -- The new leader has to bring the follower up to date before it can commit anything. Slow links prolong that time,
+  -- and after a restart it does not even know what was committed.
+  { name = "lagging_quorum", needs = "links takeover", uses = "cut kill delay", lasts = 11, outlasts = true,
+    recovers = true, checks = { serves = true }, forms = { code([[local leader = cluster:pick(%s)[1]
         local others = shuffle(cluster:without(leader))
         local absence = cluster:start(%s(table.remove(others)))
         sleep(%s)
-        local loss = cluster:start(process.kill { leader, table.unpack(others, 1, %s) })
+        local loss = cluster:start(process.kill { leader, table.unpack(others, 1, %s) })%s
         cluster:stop(absence)
+        cluster:during(network.delay { by = %s }, %s)
         sleep(%s)
-        cluster:stop(loss)]], leader, word "absent", T(3, 5), lost_beside_leader, outage) } },
-  -- A node that acknowledges before its sync has ended loses that write. The leader could hide the loss.
-  { name = "slow_syncs", needs = "known_bugs durable", uses = "power stall", lasts = 20, forms = {
-    code([[for _ = 1, 2 do
+        cluster:stop(loss)]], leader, absent, T(3, 5), word "lost_beside_leader", word "restart_others", T(0.1), T(6),
+      outage) } },
+
+  -- A node that acknowledges before its sync has ended loses that write, but the leader could hide the loss. The second
+  -- round tears the writes instead.
+  { name = "slow_syncs", needs = "known_bugs durable", uses = "power stall", lasts = 20, load = "sectors", forms = {
+    code([[for _, writes in ipairs { { keep = 0, tear = 0 }, { keep = 0.3, tear = 0.7 } } do
           local leader = cluster:pick(%s)[1]
           local stall = cluster:start(%s(%s, { by = %s }))
           sleep(uniform(%s, %s))
-          local late = cluster:start(%s(leader, { keep = 0, tear = 0 }))
-          if cluster.size > 1 then cluster:during(%s(cluster:without(leader), { keep = 0, tear = 0 }), 0.01) end
+          local late = cluster:start(%s(leader, writes))
+          if cluster.size > 1 then cluster:during(%s(cluster:without(leader), writes), 0.01) end
           cluster:stop(stall)
           sleep(%s)
           cluster:stop(late)
           sleep(%s)
-        end]], leader, disk "disk.stall", word "stalled", T(0.3, 1), T(0.2), T(0.8), power_loss, power_loss, T(5),
-      T(3)) } },
+        end]], leader, stall, word "stalled", T(0.3, 1), T(0.2), T(0.8), power_loss, power_loss, T(5), T(3)) } },
+
   -- A paused leader learns nothing until it answers the requests that have waited for it.
   { name = "pause_leader", needs = "known_bugs takeover", uses = "pause", lasts = 0, outlasts = true, pinned = true,
     checks = { serves = true, elects = true }, of_service = "fails_over", forms = {
     outage_by(code("process.pause(%s)", leader)) } },
-  { name = "snapshot", needs = "links durable", uses = "cut kill", lasts = 18, deletes = true, forms = {
-    code([[for _ = 1, 2 do
-          local behind = choose(cluster:without(cluster:pick(%s)))
-          cluster:during(%s(behind), uniform(%s, %s))
-          for _ = 1, 3 do
-            sleep(%s)
-            cluster:during(%s(behind), 0.01)
-          end
-          sleep(%s)
-        end]], leader, word "absent", T(2), T(4), soon, word "crash", T(2)) } },
-  { name = "kill_followers", needs = "links quorum durable", uses = "kill", lasts = 12, pinned = true,
+
+  { name = "snapshot", needs = "links durable", uses = "cut kill delay", lasts = 20, load = "snapshots", forms = {
+    code([[local node = choose(cluster:without(cluster:pick(%s)))
+        cluster:during(%s(node), %s)
+        %s]], leader, absent, T(6), crashes_while_catching_up) } },
+
+  { name = "kill_followers", needs = "links quorum durable", uses = "kill", lasts = 12, pinned = true, load = "writes",
     checks = { refuses = true }, forms = { code([[local leader = cluster:pick(%s)
         local deaths = cluster:start(process.kill(cluster:without(leader)))
         sleep(%s)
         local absence = cluster:start(%s(leader))
         cluster:stop(deaths)
         sleep(%s)
-        cluster:stop(absence)]], leader, T(6), word "absent", T(6)) } },
+        cluster:stop(absence)]], leader, T(6), absent, T(6)) } },
+
   -- Space that was reserved hides a full disk, but a node mostly needs new space when it starts.
   { name = "full_disks", needs = "known_bugs durable syncs fuse", uses = "disk kill", lasts = 7, forms = {
     code([[local full = cluster:start(%s("all", { bytes = %s }))
@@ -116,34 +132,81 @@ return {
         sleep(%s)
         cluster:stop(full)
         sleep(%s)]], disk "disk.full", either(1, 2000), T(3), T(2), T(2)) } },
-  -- One power loss follows the errors at once, for a node that ignores them. The other comes later, for a node that
-  -- exits, and then trusts what it can read.
-  { name = "failing_disks", needs = "known_bugs durable", uses = "disk power", lasts = 20, forms = {
-    code([[local pauses = shuffle { 0, %s }
-        for i, errors in ipairs(shuffle { { sync = %s }, { sync = 0, write = %s } }) do
-          cluster:during(%s("all", errors), %s)
-          sleep(pauses[i])
+
+  -- A power loss follows the errors at once for a node that ignores them, or that tries again. Another comes later, for
+  -- a node that exits, and then trusts what it can read.
+  { name = "failing_disks", needs = "known_bugs durable", uses = "disk power", lasts = 28, load = "sectors", forms = {
+    code([[local rounds = { { { sync = 0.1 }, 0 }, { { sync = 1 }, %s }, { { sync = 0, write = %s }, 0 } }
+        for _, round in ipairs(shuffle(rounds)) do
+          cluster:during(%s("all", round[1]), %s)
+          sleep(round[2])
           cluster:during(%s("all", { keep = 0, tear = 0 }), 0.01)
           sleep(%s)
-        end]], T(6), either(1, 1, 0.5), either(1, 0.3), disk "disk.error", T(1, 2), power_loss, T(5)) } },
-  { name = "join", needs = "links durable changes", uses = "members kill", lasts = 16, spares = 1, deletes = true,
-    forms = { code([[local new = cluster:members().vacant[1]
+        end]], T(6), either(1, 0.3), disk "disk.error", T(2), power_loss, T(5)) } },
+
+  -- Each leader is cut off with entries that only it has, and returns when its successor has hardly begun. This is the
+  -- pattern of figure 8 in Ongaro and Ousterhout's paper on Raft.
+  { name = "succession", needs = "links takeover known_leader", uses = "cut delay", lasts = 36, pinned = "side",
+    forms = { code([[local slow, cut = cluster:start(network.delay { by = %s })
+        for _ = 1, 6 do
+          local leader, earlier = cluster:pick("leader")[1], cut
+          cut = cluster:start(partition.isolate(leader))
+          if earlier then cluster:stop(earlier) end
+          for _ = 1, 100 do
+            if (cluster:leader() or leader) ~= leader then break end
+            sleep(%s)
+          end
+          sleep(uniform(0, %s))
+        end
+        cluster:stop(cut)
+        cluster:stop(slow)]], T(0.03, 0.06), T(0.06), T(0.5, 1)) } },
+
+  { name = "join", needs = "links durable changes", uses = "members kill delay", lasts = 24, spares = 1,
+    load = "snapshots", forms = { code([[local node = cluster:members().vacant[1]
+        sleep(%s)
         spawn(function(own)
-          if own:change { add = { new } } ~= "done" then return end
+          if own:change { add = { node } } ~= "done" then return end
           sleep(%s)
           own:remove(%s)
         end)
         for _ = 1, 400 do
-          if cluster:status(new).up then break end
+          if cluster:status(node).up then break end
           sleep(%s)
         end
-        for _ = 1, cluster:status(new).up and 2 or 0 do
+        if not cluster:status(node).up then return end
+        %s]], T(3), T(10), leader, T(0.02), crashes_while_catching_up) } },
+
+  -- The second change reaches no other node, so its leader must take it back. Then that node should lead again.
+  { name = "missed_change", needs = "links takeover changes", uses = "members cut", lasts = 36, spares = 1,
+    load = "snapshots", forms = { code([[local absence = cluster:start(partition.one("follower"))
+        cluster:add { timeout = %s }
+        sleep(%s)
+        cluster:stop(absence)
+        sleep(%s)
+        local leader = cluster:pick(%s)[1]
+        local cut = cluster:start(partition.isolate(leader))
+        cluster:remove(choose(cluster:without(leader)), { via = leader, force = true, timeout = %s })
+        sleep(%s)
+        cluster:stop(cut)
+        sleep(%s)
+        if not cluster:transfer(leader) then cluster:during(partition.isolate(%s), %s) end]],
+      T(10), T(5), T(4), leader, T(1), T(4), T(4), leader, T(4)) } },
+
+  { name = "failed_transfer", needs = "links takeover transfer", uses = "cut", lasts = 0, outlasts = true,
+    checks = { serves = true }, forms = { code([[local successor = cluster:pick("follower")[1]
+        local cut = cluster:start(partition.isolate(successor))
+        cluster:transfer(successor)
+        sleep(%s)
+        cluster:stop(cut)]], outage) } },
+
+  -- A read is stale only if the successor is elected before the leader steps down, which takes several attempts.
+  { name = "clock_back", needs = "links takeover wall_clocks", uses = "cut clock", lasts = 26, pinned = "side",
+    load = "reads", forms = { code([[for _ = 1, 5 do
+          local leader = cluster:pick(%s)
+          cluster:during(all_of(partition.isolate(leader), clock.skew(leader, { offset = -60 })), %s)
           sleep(%s)
-          cluster:during(%s(new), 0.01)
-        end]], T(3), leader, T(0.02), soon, word "crash") } },
-  { name = "clock_back", needs = "links takeover wall_clocks", uses = "cut clock", lasts = 8, pinned = "side", forms = {
-    code("cluster:during(all_of(partition.isolate(%s), clock.skew(%s, { offset = -60 })), %s)", leader, leader,
-      T(8)) } },
+        end]], leader, T(3), T(2)) } },
+
   { name = "leases", needs = "takeover", uses = "cut kill", lasts = 20, leases = true, forms = {
-    code("cluster:during(%s(%s), %s)", word "absent", leader, T(4, 6)) } },
+    code("cluster:during(%s(%s), %s)", absent, leader, T(4, 6)) } },
 }

@@ -9,8 +9,8 @@ local classics = {}
 -- After `skip` other seeds, each `step`th seed has an experiment, until the `count` that can apply have had their turn.
 -- From then on, one seed in `period` has one, since CI starts at any seed. The runs of a bundled protocol are so cheap
 -- that its first seeds can go to the workloads. Those of an application go to its links.
-local THIRD_PARTY = { skip = 0, step = 2, count = 13, period = 5 }
-local BUNDLED = { skip = 30, step = 1, count = 13, period = 23 }
+local THIRD_PARTY = { skip = 0, step = 2, count = 16, period = 5 }
+local BUNDLED = { skip = 30, step = 1, count = 16, period = 23 }
 local APPLICATION = { skip = 7, step = 3, count = 4, period = 11 }
 
 local function all_rows() return core.import("harness/script/draw/classic_rows.lua") end -- most seeds need none
@@ -50,21 +50,38 @@ function classics.position(d)
   return number, d.bundled and seed or seed - count + (number and 1 or 0)
 end
 
+local function has_leader(d, shape)
+  return (d.bundled or supports "leader" or supports "status") and not shape.has_no_leader
+end
+
 -- With shards or kinds of nodes, only a declared shape says which nodes can serve.
 local function conditions_of(d, cluster, parts, shape)
   local is_known = d.bundled or shape.is_declared or not supports "leaders" and #parts.kinds == 0
   local promises = d.bundled or supports "failover" and (d.stated.failover or shape.assumed_failover) ~= nil
   local takeover = is_known and promises and shape.replaces_any and cluster.nodes >= 3
   return { takeover = takeover, no_takeover = not takeover, wall_clocks = not d.bundled or d.bundled_process,
+    known_leader = has_leader(d, shape),
     quorum = (d.bundled or shape.is_declared) and shape.needs_others,
     changes = supports "membership" and not given "members" and cluster.nodes < select(2, d:size_limits()) }
 end
 
--- The checks of service need requests that a correct system serves at once, so the simplest workloads come first.
+-- The loads of the rows: `reads` for every three writes, the choices of `keys`, and the `operations` of a whole run.
+local loads = { usual = { reads = 3, keys = { 2, 5, 20 }, operations = 500 } }
+for name, load in pairs {
+  writes = { reads = 1 }, -- for a minority. It has no deletes, because that of an absent key needs no quorum
+  reads = { reads = 12, keys = { 1, 2 }, operations = 1200 }, -- few clients of a lost leader get stuck in a write
+  sectors = { value_bytes = 2000 }, -- a part of such a value can be lost
+  snapshots = { reads = 1, deletes = true, keys = { 10, 40 }, operations = 1000 },
+} do loads[name] = text.extend(loads.usual, load) end
+
+-- The checks of service need requests that a correct system serves at once, so the simplest workloads come first. Only
+-- `register` can have the mix and the values of a special load.
 local function workloads_for(row, offered)
   if row.leases then return Draw.where(offered, function(w) return w.name == "leases" or w.name == "lock" end) end
   local simple = Draw.where(offered, function(w) return w.simple end)
-  return simple[1] and simple or Draw.where(offered, function(w) return not w.timed and w.name ~= "tests" end)
+  local registers = Draw.where(simple, function(w) return row.load and w.name == "register" end)
+  return registers[1] and registers or simple[1] and simple
+    or Draw.where(offered, function(w) return not w.timed and w.name ~= "tests" end)
 end
 
 local function in_turn_of(d, rows, number)
@@ -86,14 +103,17 @@ function classics.choose(d, number, cluster, parts, offered_workloads)
   return in_turn_of(d:with(conditions), rows, number)
 end
 
--- A delete of an absent key changes nothing, so a minority may rightly acknowledge it.
-local function workload_of(classic, unit)
-  local row = choose(classic.workloads)
-  local mix = ("read = %d, write = 3%s%s"):format((classic.checks or {}).refuses and 1 or 3,
-    supports "cas" and pick("", ", cas = 1") or "", classic.deletes and supports "delete" and ", delete = 2" or "")
-  local ttl = T(math.max(8, 2 / unit))
-  local form = row.name == "register"
-      and code("register { %s, keys = %s, mix = { %s }%s }", word "load", word "keys", mix, word "values")
+local function register_with(load)
+  local mix = ("read = %d, write = 3%s%s"):format(load.reads, supports "cas" and pick("", ", cas = 1") or "",
+    load.deletes and supports "delete" and ", delete = 2" or "")
+  local is_large = load.value_bytes and supports "strings" and not given "value_bytes"
+  return code("register { %s, keys = %s, mix = { %s }%s }", word "load", word "keys", mix,
+    is_large and ", value_bytes = " .. load.value_bytes or word "values")
+end
+
+local function workload_of(classic, load, unit)
+  local row, ttl = choose(classic.workloads), T(math.max(8, 2 / unit))
+  local form = row.name == "register" and register_with(load)
     or row.name == "leases" and code("leases { %s, ttl = %s, renewals = 1, pause = %s }", word "crowd", ttl, T(0.5))
     or row.name == "lock" and code("lock { %s, keys = 2, ttl = %s, hold = %s }", word "clients", ttl, T(0.5, 6))
   return form and text.extend(row, { forms = { form } }) or row
@@ -111,21 +131,17 @@ end
 
 local function checks_of(d, classic, within)
   local wanted, checks = classic.checks or {}, {}
-  local has_leader = (d.bundled or supports "leader" or supports "status") and not classic.shape.has_no_leader
   checks[#checks + 1] = wanted.serves and ("majority_serves { %s }"):format(within) or nil
-  checks[#checks + 1] = wanted.elects and has_leader and ("new_leader { %s }"):format(within) or nil
+  checks[#checks + 1] = wanted.elects and has_leader(d, classic.shape) and ("new_leader { %s }"):format(within) or nil
   checks[#checks + 1] = wanted.refuses and classic.promises.quorum and "minority_refuses { optional = true }" or nil
   return checks[1] and table.concat(checks, ", ")
 end
 
 -- A client program is a process, and a few of them must do. Otherwise some clients must be left for the nodes that
 -- serve, while the others wait for the faulty one.
-local function load_of(d, classic, nodes, unit, time)
-  local per_node = not d.bundled and supports "client" and 2 or classic.pinned and 8 or 4
-  local rate = math.min(pick(400, 800) / time, 60 / unit)
-  return { clients = classic.leases and 6 or per_node * nodes, rate = math.ceil(classic.leases and rate / 4 or rate),
-    keys = classic.deletes and pick(10, 40) or pick(2, 5, 20), pinned = classic.pinned == true,
-    sided = classic.pinned == "side", timeout = not d.bundled and math.max(3 * unit, 1) or nil }
+local function clients_of(d, classic, nodes)
+  if classic.leases then return 6 end
+  return nodes * (not d.bundled and supports "client" and 2 or classic.pinned and 8 or 4)
 end
 
 -- Completes the `run` of scenario.lua, which has its cluster and its parts.
@@ -138,12 +154,14 @@ function classics.plan(d, classic, run)
   -- A proof that the limit was missed needs requests that fail after it. Afterwards, the faulty nodes get time to join.
   local outage, calm = classic.outlasts and 1.25 * limit or 0, 4 * unit + 0.5
   local time = math.ceil(calm + outage + (classic.lasts + 4) * unit)
-  local checks = checks_of(d, classic, within)
+  local checks, load = checks_of(d, classic, within), loads[classic.load or "usual"]
   run.size = { name = "classic", small = true, dense = not d.bundled }
   run.offer = text.extend(run.offer, { twins = 0, liars = 0, byzantine = false })
-  run.workload = workload_of(classic, unit)
+  run.workload = workload_of(classic, load, unit)
   run.theme = { classic = classic, workload = run.workload, unit = unit, outage = outage, checks = checks }
-  run.load = load_of(d, classic, run.cluster.nodes, unit, time)
+  run.load = { clients = clients_of(d, classic, run.cluster.nodes), keys = choose(load.keys),
+    rate = math.ceil(math.min(load.operations / time, 60 / unit)), pinned = classic.pinned == true,
+    sided = classic.pinned == "side", timeout = not d.bundled and client_timeout or nil }
   run.times = { calm = calm, time = time, faults_end = time, tests_quorum = checks ~= nil }
 end
 
@@ -160,10 +178,14 @@ end
 -- Returns the nemeses.
 function classics.nemeses(d, run)
   local classic, unit = run.theme.classic, run.theme.unit
+  local restart = "\n        cluster:during(process.kill(others), 0.01)"
   local words = text.extend(run.words.usual, { all = '"all"',
     outage = ("%.4g"):format(run.theme.outage), crash = crashes(d),
     absent = either("partition.one", not d.forgets and "process.kill"),
     stalled = run.cluster.nodes > 1 and either('"all"', "cluster:without(leader)") or '"all"',
+    slow_syncs_of_node = d:may_use "stall" and d:holds "known_bugs fuse"
+      and text.tagged("undeclared_disk", code(", disk.stall(node, { by = %s })", T(0.08))) or "",
+    restart_others = d.forgets and "" or either("", restart, restart),
     lost_beside_leader = math.max(classic.shape.spare - 1, 0) })
   local out = text.writer(words, unit)
   given "upkeep" -- an experiment has none, whatever --set says
