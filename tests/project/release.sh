@@ -116,9 +116,11 @@ check_baseline() { # sample, its median of latency_p50, pattern of its row in a 
     expect_says "$1: an old baseline passes equal figures" "$status ${out//$'\n'/ }" '^0 .*compared 1 of its 1 test'
     if [ "${4:-0}" -lt 5 ]; then
         expect_says "$1: it names what has been corrected since" "$out" 'not compared.*: latency_p99, availability'
-    else
+    elif [ "$4" -lt 7 ]; then
         expect_says "$1: only its availability has been corrected since" "$out" \
             'not compared.*: availability, served_in_time;'
+    else
+        expect_none "$1: all its metrics are compared" "$(grep 'not compared' out.txt || true)"
     fi
     run test speed --baseline speed/baseline.json --set latency_ms=10
     expect_says "$1: and finds a regression" "$status ${out//$'\n'/ }" "^1 .*latency_p50 went from $2 to"
@@ -150,6 +152,28 @@ check_twins_and_metrics() {
         grep -oz 'id="timeline-data"[^>]*>[^<]*' store/metrics-valid-*/report.html | tr -d '\0' | sed '1s/[^>]*>//' |
             jq -c '.metrics[].lines | map([.node, ([.points[][1] | numbers] | length, max)])'
     )"
+}
+
+check_lies() {
+    rm -rf store
+    unpack store-3291240f
+    run check store/lies-invalid-*/history.jsonl
+    expect_said "an old export gets the verdict of its run" 1 'as in the run' 'k0 is not linearizable'
+    run report "$(run_of lies-valid)"
+    expect "the report of an old run has its lie" grep -qF 'lie (plus_one digest in prepare)' store/lies-valid-*/*.html
+    expect "and the true message" grep -qF 'digest is 5891320741274880426, not 5891320741274880425' \
+        store/lies-valid-*/report.html
+    run replay "$(run_of lies-invalid)"
+    expect_said "an old run with a lie replays" 1 'linearizable +invalid'
+}
+
+check_regression_test() {
+    local then='This cause failed 63 of 3840 seeds when the test was written'
+    unpack regression-3291240f
+    run test regression
+    expect_said "an old regression test passes without its bug" 0 "$then, and 0 of 560 now"
+    run test regression --mutant raft/leader-reads-locally --no-invariants
+    expect_said "and recognizes its cause" 1 "$then, and [1-9][0-9]* of 560 now"
 }
 
 shard=shards/shard-1-of-2
@@ -255,6 +279,26 @@ check_members() { # protocol, the incarnation of n2
     done
 }
 
+# The write needs a quorum that agrees on the old log.
+check_cluster() { # protocol, nodes
+    local n peers clients nodes=()
+    peers=$(addresses "${ports[@]:0:$2}") clients=$(addresses "${ports[@]:$2:$2}")
+    kv() { "$harrow" kv "$@" --nodes "$clients" --timeout 60 2>&1 || true; }
+    for n in $(seq "$2"); do
+        "$harrow" node --id "$n" --peers "$peers" --clients "$clients" --protocol "$1" --data "clusters/$1/n$n" \
+            --snapshot-entries 20 2>"$1-$n.log" &
+        nodes+=($!)
+    done
+    kv add counter 7 >/dev/null
+    expect_says "$1: an old cluster has its data, and accepts a write" \
+        "$(for key in greeting old counter list; do kv get $key; done | tr -cs '[:alnum:]' ' ')" \
+        "^hello 2 42 $(seq -s ' ' 30) $"
+    kill "${nodes[@]}" || true
+    for n in $(seq "$2"); do
+        wait "${nodes[n - 1]}" || not_ok "$1: n$n runs until it is stopped" "$(tail "$1-$n.log")"
+    done
+}
+
 # The first major version of each action that runs on Node.js 24.
 check_actions() {
     expect_none "the GitHub files use no action for an older Node.js" "$(
@@ -287,7 +331,10 @@ check_baseline baseline-3 '4\.262' '- +- +4\.2'
 check_baseline baseline-model-4 '4\.268' '225 +0 +4\.27 +5\.30 +8\.38' 4
 check_baseline baseline-model-5 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 5
 check_baseline baseline-model-6 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 6
+check_baseline baseline-model-7 '4\.267' '228 +0 +4\.26 +5\.29 +5\.88' 7
 check_twins_and_metrics
+check_lies
+check_regression_test
 check_shard_of_format_1
 check_shard_of_format_2
 unpack members
@@ -297,5 +344,9 @@ unpack leases
 reserve_ports 2
 export HARROW_NODES=127.0.0.1:${ports[1]}
 for protocol in raft multipaxos paxos; do check_leases $protocol; done
+unpack clusters-3291240f
+reserve_ports 8
+for protocol in raft multipaxos paxos epaxos vr zab chain; do check_cluster $protocol 3; done
+check_cluster pbft 4
 check_actions
 finish

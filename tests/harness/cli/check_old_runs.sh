@@ -56,4 +56,9 @@ twins-valid   valid   invariants=valid linearizable=valid recovers=valid faults=
 twins-invalid invalid linearizable=invalid exits=valid recovers=valid
 metrics-valid valid   linearizable=valid recovers=valid
 END
+
+check_sample store-3291240f <<'END'
+lies-valid   valid   invariants=valid linearizable=valid recovers=valid faults=valid
+lies-invalid invalid linearizable=invalid recovers=valid faults=valid
+END
 finish

@@ -6,10 +6,11 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../../program.bash"
 
 tar -xzf "$tree/tests/samples/baseline-faults.tar.gz"
+tar -xzf "$tree/tests/samples/baseline-model-7.tar.gz" faults
 cp -r faults before
 suite() { run test --seeds 1..10 --baseline "faults/$release.json" "$@"; }
 left_out() { # prints the metrics that were not compared in the test with a failover
-    jq -r '.scenarios[] | select(.scenario == "faults/leader.lua").baseline |
+    jq -r '.scenarios[] | select(.scenario == "faults/leader.lua") | .baseline // "" |
         capture("since the baseline: (?<names>[^;]*)").names // "nothing"' out.txt
 }
 
@@ -21,6 +22,7 @@ check_release() { # how many tests can be compared, what is left out, a scenario
     expect_said "$release: a regression fails" 1 '^ *latency_p50 went[^:]*: a regression'
 }
 
+release=3291240f check_release 3 nothing leader
 release=9b8cdcd1 check_release 3 'availability, served_in_time' leader
 release=5de8f0e5 check_release 3 'availability, failover_median, served_in_time' leader
 everything='latency_p50, latency_p99, availability, failover_median, served_in_time'
