@@ -24,7 +24,9 @@
 
 #define IDLE_TURNS 200u /* short-lived programs are left alone */
 #define STEPS_PER_TURN 2
-#define WINDOW_STEPS_MAX 4096u
+/* A window must get from one site to the next, or it learns nothing. A small server in Go runs 10,000 instructions
+ * between the lock of its socket and its own lock, just to parse a line. */
+#define WINDOW_STEPS_MAX 16384u
 #define TURNS_PER_WINDOW 64u /* most windows begin at a hit instead */
 #define TURNS_PER_GUESS 16u
 #define GUESS_BYTES_MIN 256u /* on each side of a site */

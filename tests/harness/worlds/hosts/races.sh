@@ -101,7 +101,7 @@ if [ "${1:-}" != check-all ]; then
     finish
 elif command -v go >/dev/null; then
     GOCACHE=$PWD/cache CGO_ENABLED=0 go build -o cas-go "$servers/cas.go"
-    check_race_is_found cas-go 50
+    check_race_is_found cas-go 10
 else
     skip "a race in Go: it is not installed"
 fi
