@@ -8,7 +8,8 @@
  * robustness tests. */
 void check_watch(const struct history *h, const struct check_options *o, struct check_result *out);
 bool is_watched_store(const struct history *h); /* gets and deletes without a watch are for another check */
-extern const struct model_option watch_keys_option, watch_streams_option, watch_self_compacts_option;
+extern const struct model_option watch_keys_option, watch_streams_option, watch_self_compacts_option,
+    watch_current_lists_option;
 /* Checks the watch workload of Jepsen's etcd test. A watch returns {revision, log}: the values that the key had since
  * the last watch of the process. */
 void check_watchers(const struct history *h, const struct check_options *o, struct check_result *out);

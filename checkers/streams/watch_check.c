@@ -18,6 +18,11 @@ const struct model_option watch_self_compacts_option = {
     .doc = "whether the store also compacts revisions that no client has asked it to",
     .words = YES_OR_NO,
     .fallback = "no"};
+const struct model_option watch_current_lists_option = {
+    .name = "current_lists",
+    .doc = "whether a list must include the changes of its keys that were known before it began",
+    .words = YES_OR_NO,
+    .fallback = "no"};
 
 static const struct rule_text rules[] = {
     [RULE_FILTERABLE] = {"filterable", "a watch or a list returned a key that it did not ask for"},
@@ -174,7 +179,8 @@ bool is_watched_store(const struct history *h) {
  *| - `bookmarkable`: a response contains no change after its `upto`, and the next response contains none up to that
  *|   revision. In one stream, `upto` never decreases.
  *| - `real-time`: revisions agree with real time. A linearizable `list` returns a revision that was current while it
- *|   ran.
+ *|   ran. With `current_lists=yes`, a `list` without a value must not miss a change of its keys that was known before
+ *|   it began. A run sets that option, unless the target promises only stale reads or weak transactions.
  *| - `compacted`: the store answers "compacted" only for revisions that a client tried to compact. harrow skips this
  *|   rule if the history has no `compact`, if a maintenance task compacts, too, or with `self_compacts=yes`. A run in
  *|   the simulator sets that option if the bundled store has compacted by itself.
@@ -210,6 +216,7 @@ void check_watch(const struct history *h, const struct check_options *o, struct 
     w.recorded = o && o->unread_is_valid;
     w.streams = option_value(o, &watch_streams_option);
     w.self_compacts = option_value(o, &watch_self_compacts_option);
+    w.current_lists = option_value(o, &watch_current_lists_option);
     w.plain_keys = (enum plain_keys)option_value(o, &watch_keys_option);
     if (w.plain_keys == KEYS_GUESS && !w.recorded) w.plain_keys = KEYS_PREFIX;
     find_roles(h, w.roles);

@@ -135,6 +135,7 @@ struct watches {
     uint64_t number_bytes, key_bytes, mortal_bytes; /* claimed */
     bool compacts;                                  /* is there any compaction, of whatever outcome? */
     bool self_compacts;                             /* the store also compacts without being asked */
+    bool current_lists;                             /* a list must not miss a known change of its keys */
     uint32_t repeated_op;                           /* where `repeated` left something open; NONE */
     uint32_t watches_count, events_count;
     uint32_t expiries;   /* of registered keys, which were compared with their TTL */

@@ -125,6 +125,25 @@ static void judge_list(struct past *p, const struct list *l, struct mark floor) 
                         ceiling_of(p, l->op) + 1);
 }
 
+/* This asks less than judge_list, because a store may label a list with the last revision that changed its keys. For
+ * example, a list of "a" may say 5 after revision 6 has changed "b", but not after it has changed "a1". */
+static void judge_current_list(struct past *p, const struct list *l, struct mark floor) {
+    struct watches *w = p->w;
+    mark(p, l->op, l->current);
+    BISECT(uint32_t, rank, 0, w->revisions_count, w->revisions[p->ranks[rank]].number <= l->current);
+    for (; rank < w->revisions_count && w->revisions[p->ranks[rank]].number <= floor.revision; rank++) {
+        for (uint32_t c = w->revisions[p->ranks[rank]].first; c != NONE; c = w->changes[c].next) {
+            if (budget_spent(&w->budget)) return;
+            if (!scope_has(w->h, &l->scope, w->keys.values[w->changes[c].key])) continue;
+            buffer_printf(&w->why, "operation %u listed the keys at revision %" PRId64 ", which lacks %s", l->op,
+                          l->current, show_known_change(w, &w->changes[c]).text);
+            watches_violate(w, RULE_REAL_TIME, OPS(floor.op, l->op),
+                            ", but began after operation %u had seen revision %" PRId64, floor.op, floor.revision);
+            return;
+        }
+    }
+}
+
 static void judge_reads(struct past *p) {
     struct watches *w = p->w;
     const struct history *h = w->h;
@@ -145,7 +164,10 @@ static void judge_reads(struct past *p) {
                 floor = p->marks[position];
         if (w->roles[h->f[op]] == ROLE_GET && h->status[op] == OP_OK) judge_get(p, op, floor);
         if (list == end || list->op != op) continue;
-        if (list->linearizable) judge_list(p, list, floor);
+        if (list->linearizable)
+            judge_list(p, list, floor);
+        else if (w->current_lists && !list->detailed)
+            judge_current_list(p, list, floor);
         list++;
     }
 }
@@ -154,7 +176,7 @@ void watches_judge_past(struct watches *w, const uint32_t *ranks) {
     struct past p = {.w = w, .ranks = ranks};
     struct event e;
     bool reads = w->gets_count;
-    for (uint32_t i = 0; i < w->lists_count; i++) reads |= w->lists[i].linearizable;
+    for (uint32_t i = 0; i < w->lists_count; i++) reads |= w->lists[i].linearizable || w->current_lists;
     if (!reads && !w->details_count) return;
     p.changes = memory_take(&w->memory, w->changes_count, sizeof *p.changes);
     p.first = memory_zeros(&w->memory, w->keys.count, sizeof *p.first);

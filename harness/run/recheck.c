@@ -156,7 +156,7 @@ int run_models_load(const char *folder, struct history *h, struct run_models *ou
     int failed = facts_load(path, h, &f, e);
     free(path);
     if (failed) return -1;
-    *out = scenario_checks_models(f.setup.checks, f.setup.checks_count, h);
+    *out = scenario_checks_models(f.setup.checks, f.setup.checks_count, target_has_weak_reads(&f.setup.target), h);
     facts_free(&f);
     return 0;
 }

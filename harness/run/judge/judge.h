@@ -87,7 +87,12 @@ bool nodes_have_failed(const struct judge *j);
 void checks_insert(struct check_list *c, size_t at, struct check_result result, uint32_t traits);
 /* Returns the built-in model that the check applies to this history, or NULL. `k` may be NULL. */
 const char *scenario_check_model(const struct scenario_check *k, const struct history *h);
-struct run_models scenario_checks_models(const struct scenario_check *checks, size_t count, struct history *h);
+/* Whether a read, or a transaction that only reads, may return an earlier state. */
+static inline bool target_has_weak_reads(const struct target_facts *t) {
+    return t->stale_reads || t->transactions;
+}
+struct run_models scenario_checks_models(const struct scenario_check *checks, size_t count, bool has_weak_reads,
+                                         struct history *h);
 void add_scenario_check(const struct judge *j, const struct scenario_check *k, struct check_list *c);
 /* Like add_scenario_check, but a check that may search for long stays pending until run_searches. */
 void list_scenario_check(const struct judge *j, const struct scenario_check *k, struct check_list *c);

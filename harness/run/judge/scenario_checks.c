@@ -22,7 +22,14 @@ const char *scenario_check_model(const struct scenario_check *k, const struct hi
     return model_for(h) ? model_name(model_for(h)) : NULL;
 }
 
-struct run_models scenario_checks_models(const struct scenario_check *checks, size_t count, struct history *h) {
+/* Returns the option that follows from the target's promises, unless the scenario has set it; or "". */
+static const char *promised_option(const char *model, bool has_weak_reads) {
+    bool applies = checker_find(model) == checker_find("watch") && !strstr(model, ":current_lists=");
+    return applies && !has_weak_reads ? ":current_lists=yes" : "";
+}
+
+struct run_models scenario_checks_models(const struct scenario_check *checks, size_t count, bool has_weak_reads,
+                                         struct history *h) {
     struct run_models out = {0};
     for (size_t i = 0; i < count; i++) {
         const struct scenario_check *k = &checks[i];
@@ -30,8 +37,10 @@ struct run_models scenario_checks_models(const struct scenario_check *checks, si
         if (!model) continue;
         if (out.count == RUN_MODELS_MAX) return (struct run_models){0}; /* a part would give another verdict */
         bool is_set = k->kind == CHECK_LINEARIZABLE && strcmp(model, "set") == 0; /* --model set is Jepsen's */
-        out.all[out.count++] = (struct run_model){history_intern(h, is_set ? "linearizable-set" : model),
-                                                  k->consistency ? history_intern(h, k->consistency) : NO_STRING};
+        char *name = xformat("%s%s", is_set ? "linearizable-set" : model, promised_option(model, has_weak_reads));
+        out.all[out.count++] =
+            (struct run_model){history_intern(h, name), k->consistency ? history_intern(h, k->consistency) : NO_STRING};
+        free(name);
     }
     return out;
 }
@@ -93,8 +102,10 @@ static void run_named_check(const struct facts *f, const struct history *h, cons
     if (k->consistency) o.consistency = k->consistency;
 
     /* A model ignores an option that it lacks. If the scenario gives this one, too, the first counts. */
-    char *settings = f->setup.store.compacted ? xformat("%s:self_compacts=yes", o.settings ? o.settings : "") : NULL;
-    if (settings) o.settings = settings;
+    char *settings =
+        xformat("%s%s%s", o.settings ? o.settings : "", f->setup.store.compacted ? ":self_compacts=yes" : "",
+                promised_option(k->model, target_has_weak_reads(&f->setup.target)));
+    if (*settings) o.settings = settings;
     checker_check(c, h, &o, out);
     free(settings);
 }

@@ -185,6 +185,8 @@ static bool is_taken(struct rundb *s, const char *run) {
  *| - `n1/log-replay`: the node's output in the latest replay.
  *| - `n1/recording-1`: a recording of the node, with [`--record`](worlds.md#repeating-a-run) in the local world.
  *| - `switch.jsonl`: in the local world, when each network condition began and ended, and how many frames it affected.
+ *| - `target.log`: the whole text of each long error that `setup`, `started`, `ready` or another polled function of a
+ *|   target file gave. Messages quote only its beginning and its end.
  *| - `facts.json.gz`: what the checks read besides the history, for [`harrow check`](checks.md#checking-a-run-again).
  *| - `program.txt`: the hash and path of each real program that ran. A replay reports programs that have changed.
  *| - `versions.json`: the [program under test and its version](target-file.md#the-installed-program-and-its-version).
@@ -455,7 +457,8 @@ void stored_options_free(struct stored_options *s) {
 /* `script` is NULL if the scenario no longer loads. Naming its models only adds strings to the history. */
 static int export_history(const char *folder, const struct history *h, const struct script *script, struct error *e) {
     const struct scenario *s = script ? script_scenario(script) : &(struct scenario){0};
-    struct run_models models = scenario_checks_models(s->checks, s->checks_count, (struct history *)h);
+    bool has_weak_reads = !s->target || target_supports(s->target, "stale_reads");
+    struct run_models models = scenario_checks_models(s->checks, s->checks_count, has_weak_reads, (struct history *)h);
     char *path = xformat("%s/history.jsonl", folder);
     FILE *out = fopen(path, "w");
     int failed = out ? history_export_short(h, &models, out, e) : error_set(e, "%s: %s", path, strerror(errno));
