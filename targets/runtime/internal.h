@@ -90,11 +90,14 @@ struct state {
     bool broken;                   /* a connection failed in the current call; a late answer may still arrive on it */
     bool mistake;                  /* the last error is a bug in the file: it did not come from error() or assert() */
     bool trusts_any_server;        /* HTTPS does not verify certificates, as in the probes of a pod */
+    bool polls;                    /* it belongs to a poller, whose errors are quoted in longer messages */
     bool has_shared;               /* cluster.shared is set */
     const char *failure;           /* the last failure code of the current call, or NULL */
     const char *traceparent;       /* of the current call, or NULL */
     struct route *route;           /* of the current call if that is an operation, or NULL */
     char unreachable[64];          /* the address and port of the last connection that could not be opened */
+    uint64_t kept_hash;            /* of the last text that reason_on_top has written to its log */
+    size_t kept_bytes;             /* of all such texts */
     int cancel_fd;                 /* becomes readable to cancel the current call */
     _Atomic bool cancelled;
 };
@@ -347,6 +350,10 @@ static inline struct error message_on_top(lua_State *L) {
     const char *text = lua_tolstring(L, -1, &size);
     return message_text(bytes_of(text, size));
 }
+
+/* reasons.c. Returns the string on top of the stack, for a message to quote. Of a long one, it returns the beginning
+ * and the end, and writes all of it to a file of the run. */
+struct error reason_on_top(lua_State *L);
 
 /* Returns a time that is longer than a healthy node takes to answer. Logging in to a database and sending one query
  * takes about six round trips, which matters on a slow network. */

@@ -126,7 +126,7 @@ int state_protect(struct state *s, lua_CFunction body, void *arg, struct error *
             error_set(e, "%s: the target uses more than %zu bytes of memory", s->target->file_name, MEMORY_BYTES_MAX);
     } else if (status != LUA_OK) {
         if (lua_type(L, -1) == LUA_TSTRING)
-            result = error_set(e, "%s", message_on_top(L).text);
+            result = error_set(e, "%s", s->polls && !s->mistake ? reason_on_top(L).text : message_on_top(L).text);
         else
             result = error_set(e, "%s: error was called with a %s instead of a string", s->target->file_name,
                                luaL_typename(L, -1));

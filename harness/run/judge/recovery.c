@@ -457,7 +457,7 @@ static void judge_digests(struct judgement *j) {
         return;
     }
     if (p.kind == DIGESTS_INCOMPLETE)
-        detail_append(&out, "%s gave no digest of its state: %.300s", node_name(p.first).text, or_empty(a->text));
+        detail_append(&out, "%s gave no digest of its state: %.500s", node_name(p.first).text, or_empty(a->text));
     else
         detail_append(&out, "the digests cannot be compared: %s is at version %s, and %s at %s",
                       node_name(p.first).text, version, node_name(p.second).text, or_empty(b->version));

@@ -483,7 +483,7 @@ static struct error describe_wait(struct cluster *c, uint8_t node, uint64_t wait
     else if (c->node[node].ended[0])
         error_set(&why, "it %s", c->node[node].ended);
     for (size_t size = strlen(why.text); size && strchr(" \r\n", why.text[size - 1]);) why.text[--size] = 0;
-    error_set(&text, "after %.0f %s%s%.300s; see its log: %s", (double)waited_ns / 1e9,
+    error_set(&text, "after %.0f %s%s%.500s; see its log: %s", (double)waited_ns / 1e9,
               c->host->real_time ? "s" : "simulated seconds", *why.text ? ": " : "", why.text,
               c->host->node[node].log[0].path);
     crashes_name_failures(c, UINT64_MAX);
@@ -534,10 +534,11 @@ static int check_start_progress(struct cluster *c, uint8_t node, struct start_wa
     if (world_is_interrupted(&c->world) && (halted || real_ns >= START_INTERRUPTED_NS_MAX))
         interrupt_start(c, node, waited_ns);
     if (c->world.caveats.halted) return 0;
-    bool mistake = c->driver->report(c, node).mistake;
+    struct node_report report = c->driver->report(c, node);
+    bool mistake = report.mistake, may_answer = c->target->services.count || report.status.seen.answers;
     if (waited_ns >= w->limit_ns || (mistake && waited_ns >= START_MISTAKE_NS_MAX))
         return error_set(e, "%s %s %s%s", node_name(node).text,
-                         c->target->services.count ? "is still not ready" : "still does not answer requests",
+                         may_answer ? "is still not ready" : "still does not answer requests",
                          describe_wait(c, node, waited_ns).text,
                          c->target->start_limit_ns && !mistake ? ". If it is just slow, raise start_limit" : "");
     if (!c->world.caller.observers.shows_slow_start || real_ns < w->silent_ns) return 0;

@@ -45,6 +45,7 @@ int poll_init(struct third_party_pool *p) {
     for (uint32_t i = 0; i <= p->cluster.size; i++) {
         p->pollers[i] = (struct poller){.pool = p, .node = i, .transfer_to = NODE_NONE, .answer.leader = NODE_NONE};
         p->pollers[i].cluster = &p->cluster;
+        p->pollers[i].state.polls = true;
         p->pollers[i].vacant = i < p->cluster.size && i >= p->cluster.size - p->cluster.spares;
         if ((p->pollers[i].cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0) return -1;
         p->pollers_count++;
@@ -67,15 +68,23 @@ static void explain_not_ready(lua_State *L, const struct poller *po, const char 
     const char *address = at.text, *failure = po->state.failure;
     bool has_reason = lua_type(L, -1) == LUA_TSTRING && !(failure && strcmp(failure, lua_tostring(L, -1)) == 0);
     if (has_reason && po->pool->target->services.count) /* most services have no function of the user's */
-        error_set(e, "%s", message_on_top(L).text);
+        error_set(e, "%s", reason_on_top(L).text);
     else if (has_reason)
-        error_set(e, "%s does not return true: %s", function, message_on_top(L).text);
+        error_set(e, "%s does not return true: %s", function, reason_on_top(L).text);
     else if (failure && strcmp(failure, "connect") == 0)
         error_set(e, "%s does not return true; it cannot connect to %s, and the node must listen on %s", function,
                   po->state.unreachable, address);
     else if (failure)
         error_set(e, "%s does not return true; the node must listen on %s (the last call failed with \"%s\")", function,
                   address, failure);
+}
+
+/* The node listens, so the cause is in ready() itself. The result of status() is on top of the stack. */
+static void explain_unready_with_status(lua_State *L, struct error *e) {
+    lua_pushcfunction(L, json_encode);
+    lua_pushvalue(L, -2);
+    const char *answer = lua_pcall(L, 1, 1, 0) == LUA_OK ? lua_tostring(L, -1) : "a table";
+    error_set(e, "ready() does not return true, so check its conditions; status() returns %s", answer);
 }
 
 static int poll_state(lua_State *L) {
@@ -86,16 +95,19 @@ static int poll_state(lua_State *L) {
         leader_query(L, &a->answer);
         return 0;
     }
+    bool is_unexplained = false;
     if (!a->answer.ready && !a->answer.starting) {
         a->asked_ns = po->ready_asked_ns = state_now(&po->state);
         state_call(L, "ready", po->node, 2);
         a->answer.ready = lua_toboolean(L, -2);
         if (!a->answer.ready) explain_not_ready(L, po, "ready()", &a->answer.error);
+        is_unexplained = !a->answer.ready && !*a->answer.error.text;
         po->ready_ns = state_now(&po->state);
     }
     if (po->cluster->twin || !third_party_has(file_of_node(po->pool->target, po->node), "status")) return 0;
     a->asked_ns = state_now(&po->state);
     status_query(L, po->node, &a->answer, &a->report);
+    if (is_unexplained && a->answer.known) explain_unready_with_status(L, &a->answer.error);
     return 0;
 }
 
@@ -317,7 +329,8 @@ static void poll_once(struct poller *po) {
             error_set(&a.answer.error, "%s%s", po->state.mistake ? TARGET_FILE_ERROR : "", e.text);
         }
     } else if (!polls_leader && !a.answer.ready && !*a.answer.error.text) {
-        error_set(&a.answer.error, "ready() does not return true; the node must listen on %s",
+        error_set(&a.answer.error,
+                  "ready() does not return true; check its conditions, and that the node listens on %s",
                   third_party_address(&p->cluster, po->node).text);
     }
     report_target_file_bug(po, &a.answer);

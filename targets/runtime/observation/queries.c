@@ -222,7 +222,7 @@ static int call_digest(lua_State *L) {
     struct node_digest *d = q->out;
     state_call(L, "digest", q->node, 2);
     if (lua_isnil(L, -2)) {
-        error_set(&d->why, "%s", lua_isstring(L, -1) ? message_on_top(L).text : "digest returned nil");
+        error_set(&d->why, "%s", lua_isstring(L, -1) ? reason_on_top(L).text : "digest returned nil");
     } else if (!lua_toboolean(L, -2)) {
         d->state = DIGEST_NO_DATA;
     } else {

@@ -391,7 +391,8 @@ static void polling_finds_nodes_and_the_leader(void **state) {
     do {
         third_party_node_state(p, 0, &s);
     } while (!*s.error.text);
-    assert_string_equal(s.error.text, "ready() does not return true; the node must listen on 10.77.0.1");
+    assert_string_equal(s.error.text, "ready() does not return true, so check its conditions; status() returns "
+                                      "{\"applied\":8,\"last\":9,\"leader\":1,\"role\":\"primary\",\"term\":6}");
     third_party_pool_free(p);
     third_party_free(t);
 }
