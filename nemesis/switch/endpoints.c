@@ -31,6 +31,7 @@
 #define ENDPOINT_INTERFACE "eth0"
 #define BRIDGE_INTERFACE "bridge0"
 #define CREATE_OR_REPLACE (NLM_F_CREATE | NLM_F_REPLACE)
+#define MULTICAST_PREFIX 4 /* 224.0.0.0/4 */
 #define REQUEST_BYTES 1024
 #define ANSWER_BYTES 32768
 #define INTERFACE_STATE_UP 6 /* IF_OPER_UP; <linux/if.h> conflicts with <net/if.h> */
@@ -123,9 +124,33 @@ static int add_addresses(const struct network *n, uint32_t endpoint, uint32_t in
             begin_request(&(struct request){0}, RTM_NEWADDR, CREATE_OR_REPLACE, &fixed, sizeof fixed);
         mnl_attr_put_u32(header, IFA_LOCAL, address);
         mnl_attr_put_u32(header, IFA_ADDRESS, address);
+        if (n->has_multicast && is_in_own_network(address))
+            mnl_attr_put_u32(header, IFA_BROADCAST, own_network_address(OWN_ADDRESSES - 1));
         if (configure(header, "assigning the address", n->address[endpoint], e)) return -1;
     }
     return 0;
+}
+
+/* `source` may be 0, and Linux then chooses it. */
+static int add_link_route(uint32_t to, uint8_t prefix, uint32_t source, uint32_t interface, struct error *e) {
+    struct rtmsg fixed = {.rtm_family = AF_INET,
+                          .rtm_dst_len = prefix,
+                          .rtm_table = RT_TABLE_MAIN,
+                          .rtm_protocol = RTPROT_STATIC,
+                          .rtm_scope = RT_SCOPE_LINK,
+                          .rtm_type = RTN_UNICAST};
+    struct nlmsghdr *header =
+        begin_request(&(struct request){0}, RTM_NEWROUTE, CREATE_OR_REPLACE, &fixed, sizeof fixed);
+    mnl_attr_put_u32(header, RTA_DST, to);
+    if (source) mnl_attr_put_u32(header, RTA_PREFSRC, source);
+    mnl_attr_put_u32(header, RTA_OIF, interface);
+    return configure(header, "adding a route to", address_text_of(to).text, e);
+}
+
+/* In a container, the default route serves these. We have none, so that other addresses stay unreachable. */
+static int add_multicast_routes(uint32_t interface, struct error *e) {
+    if (add_link_route(htonl(INADDR_UNSPEC_GROUP), MULTICAST_PREFIX, 0, interface, e)) return -1;
+    return add_link_route(htonl(INADDR_BROADCAST), 32, 0, interface, e);
 }
 
 /* The source is the endpoint's address that is most similar to `to`, as if it had an interface in each subnet. */
@@ -135,19 +160,7 @@ static int add_route(const struct network *n, uint32_t endpoint, uint32_t to, ui
     for (uint32_t i = 1, address; (address = host_names_address(n->names, endpoint, i)); i++)
         if (!is_in_own_network(to) && !is_in_own_network(address) && ntohl(address ^ to) < ntohl(source ^ to))
             source = address;
-
-    struct rtmsg fixed = {.rtm_family = AF_INET,
-                          .rtm_dst_len = 32,
-                          .rtm_table = RT_TABLE_MAIN,
-                          .rtm_protocol = RTPROT_STATIC,
-                          .rtm_scope = RT_SCOPE_LINK,
-                          .rtm_type = RTN_UNICAST};
-    struct nlmsghdr *header =
-        begin_request(&(struct request){0}, RTM_NEWROUTE, CREATE_OR_REPLACE, &fixed, sizeof fixed);
-    mnl_attr_put_u32(header, RTA_DST, to);
-    mnl_attr_put_u32(header, RTA_PREFSRC, source);
-    mnl_attr_put_u32(header, RTA_OIF, interface);
-    return configure(header, "adding a route of", n->address[endpoint], e);
+    return add_link_route(to, 32, source, interface, e);
 }
 
 static int add_neighbour(const struct network *n, uint32_t endpoint, uint32_t address, const uint8_t mac[6],
@@ -165,7 +178,7 @@ static int add_addresses_and_neighbours(const struct network *n, uint32_t endpoi
     static const uint8_t nobodys_mac[] = {2, 'h', 'r', 0, 0, 0}; /* the switch replaces it by that of a node */
     uint32_t interface = if_nametoindex(ENDPOINT_INTERFACE);
     endpoint = n->identity[endpoint];
-    if (add_addresses(n, endpoint, interface, e)) return -1;
+    if (add_addresses(n, endpoint, interface, e) || (n->has_multicast && add_multicast_routes(interface, e))) return -1;
     for (uint32_t other = 0; other < n->endpoints; other++)
         for (uint32_t i = 0, address; other != endpoint && (address = host_names_address(n->names, other, i)); i++)
             if (add_neighbour(n, endpoint, address, n->mac[other], interface, e)) return -1;
@@ -311,6 +324,7 @@ int network_make(struct network *n, const struct network_options *o, struct erro
     copy_addresses(n);
     n->remote = o->remote;
     n->without_arp = o->without_arp;
+    n->has_multicast = o->has_multicast;
     int original = open_current_namespace();
     if (original < 0) return error_set(e, "network: /proc/thread-self/ns/net: %s", strerror(errno));
     int failed = connect_endpoints(n, o->bridge, e);

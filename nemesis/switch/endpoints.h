@@ -25,7 +25,7 @@ struct network {
     uint8_t identity[SWITCH_PORTS_MAX]; /* the endpoint whose addresses it has: itself, unless it is a twin */
     const struct host_names *names;
     uint8_t owner[OWN_ADDRESSES]; /* with dynamic names: the state of their table that Linux has */
-    bool without_arp;
+    bool without_arp, has_multicast;
 };
 
 struct network_options {
@@ -33,7 +33,8 @@ struct network_options {
     uint32_t remote; /* a mask of the endpoints on other machines: they get an address, but no namespace */
     bool bridge;     /* connect the endpoints with a kernel bridge, as a baseline for benchmarks */
     const struct host_names *names; /* borrowed; may be NULL */
-    bool without_arp; /* a packet to an address that nobody has just leaves, and causes no error seconds later */
+    bool without_arp;   /* a packet to an address that nobody has just leaves, and causes no error seconds later */
+    bool has_multicast; /* a socket can send to a group or broadcast, and join a group, without naming an interface */
 };
 /* Builds the network. Call it after namespaces_enter, or as root. The calling thread keeps its network namespace. */
 int network_make(struct network *n, const struct network_options *o, struct error *e);

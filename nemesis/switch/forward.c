@@ -5,6 +5,7 @@
 #include "nemesis/switch/internal.h"
 
 #include <netinet/in.h>
+#include <netinet/ip.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/timerfd.h>
@@ -13,6 +14,7 @@
 
 #define DUE_FRAMES_PER_CALL_MAX 256u /* limits each batch of due frames, so that the thread also reads the ports */
 #define DRAIN_FRAMES_MAX 8192
+#define GROUP_ADDRESS_BIT 1u               /* in the first byte of a MAC address */
 #define ARRIVAL_AGE_NS_MAX (10 * NS_PER_S) /* an older time stamp means that the wall clock jumped */
 
 struct port_reader { /* the context of on_frame */
@@ -20,14 +22,22 @@ struct port_reader { /* the context of on_frame */
     uint8_t from;
 };
 
-/* Returns the endpoint to which a frame from this port goes, or SWITCH_PORTS_MAX if there is none. */
-static uint8_t find_destination(const struct net_switch *s, uint8_t from, const uint8_t *frame, size_t size) {
+/* A multicast or broadcast goes to all nodes, whose kernels drop what they have not asked for. So nobody needs the
+ * reports of IGMP, and they must not count as evidence for a fault. A twin gets its copy through its original. */
+static uint32_t group_receivers(const struct net_switch *s, uint8_t from, const uint8_t *frame) {
+    if (frame[ETHERNET_HEADER_BYTES + offsetof(struct iphdr, protocol)] == IPPROTO_IGMP) return 0;
+    uint32_t nodes = s->twins.faulty ? s->twins.first : switch_nodes(s);
+    return first_nodes(nodes) & ~(1u << twins_identity(&s->twins, from));
+}
+
+/* Returns the mask of the other endpoints to which a frame from this port goes. */
+static uint32_t find_receivers(const struct net_switch *s, uint8_t from, const uint8_t *frame, size_t size) {
     const struct switch_port *ports = s->options.ports;
-    if (size < 34 || frame[12] != 0x08 || frame[13] != 0x00 || memcmp(frame + 6, ports[from].mac, 6) != 0)
-        return SWITCH_PORTS_MAX;
+    if (size < 34 || frame[12] != 0x08 || frame[13] != 0x00 || memcmp(frame + 6, ports[from].mac, 6) != 0) return 0;
+    if (frame[0] & GROUP_ADDRESS_BIT) return group_receivers(s, from, frame);
     for (uint8_t to = 0; to < s->options.endpoints; to++)
-        if (memcmp(frame, ports[to].mac, 6) == 0) return to == from ? SWITCH_PORTS_MAX : to;
-    return SWITCH_PORTS_MAX;
+        if (memcmp(frame, ports[to].mac, 6) == 0) return to == from ? 0 : 1u << to;
+    return 0;
 }
 
 static void enqueue_frame(struct net_switch *s, uint8_t from, uint8_t to, struct bytes frame, uint64_t due_ns,
@@ -160,8 +170,8 @@ static void on_frame(u_char *user, const struct pcap_pkthdr *header, const u_cha
     uint8_t translated[FRAME_BYTES_MAX];
     struct bytes frame = bytes_of(data, header->caplen);
     if (s->nat) frame = route_frame(s, in->from, frame, translated);
-    uint8_t to = find_destination(s, in->from, frame.data, frame.size);
-    if (to == SWITCH_PORTS_MAX) return;
+    uint32_t receivers = find_receivers(s, in->from, frame.data, frame.size);
+    if (!receivers) return;
     /* Drop a truncated frame. No interface would accept it; the sender has segmentation offload enabled. */
     if (header->caplen < header->len) {
         s->inject_failed++;
@@ -172,10 +182,12 @@ static void on_frame(u_char *user, const struct pcap_pkthdr *header, const u_cha
     if (arrival_ns > s->now_ns && arrival_ns > switch_read_clock(s)) arrival_ns = s->now_ns;
     if (s->now_ns - arrival_ns > ARRIVAL_AGE_NS_MAX) arrival_ns = s->now_ns;
     capture_frame(s, in->from, frame, wall_ns);
-    if (s->twins.faulty)
-        pass_to_copies(s, in->from, to, frame, arrival_ns);
-    else
-        pass_frame(s, in->from, to, frame, arrival_ns);
+    EACH_PLACE(to, receivers) {
+        if (s->twins.faulty)
+            pass_to_copies(s, in->from, (uint8_t)to, frame, arrival_ns);
+        else
+            pass_frame(s, in->from, (uint8_t)to, frame, arrival_ns);
+    }
     s->last_frame_ns = s->now_ns;
 }
 

@@ -143,6 +143,10 @@ static inline bool is_remote(const struct net_switch *s, uint32_t endpoint) {
     return s->options.remote >> endpoint & 1;
 }
 
+static inline uint32_t switch_nodes(const struct net_switch *s) {
+    return s->options.nodes ? s->options.nodes : s->options.endpoints - 1;
+}
+
 /* switch.c */
 uint64_t switch_read_clock(struct net_switch *s); /* reads CLOCK_MONOTONIC into now_ns */
 void switch_lock(struct net_switch *s);           /* takes the lock for the owner, ahead of the switch's thread */

@@ -15,8 +15,7 @@ int capture_open(struct net_switch *s, struct error *e) {
         struct port *p = &s->ports[i];
         if (is_remote(s, i)) continue;
         p->capture_buffer = xmalloc(CAPTURE_BUFFER_BYTES);
-        p->capture = capture_file_open(o->pcap_folder, o->nodes ? o->nodes : o->endpoints - 1, i, o->pcap_snap_bytes,
-                                       p->capture_buffer, e);
+        p->capture = capture_file_open(o->pcap_folder, switch_nodes(s), i, o->pcap_snap_bytes, p->capture_buffer, e);
         if (!p->capture) return -1;
     }
     return 0;

@@ -8,8 +8,8 @@
  * their order unless a rule reorders them. The switch measures how late it releases each frame. For the report, it
  * keeps the time windows in which it sent frames too late, or the kernel dropped frames before the switch saw them.
  *
- * Endpoints are numbered as in fault.h: the nodes, then the clients. Broadcasts, and frames from or to any other
- * address, are dropped.
+ * Endpoints are numbered as in fault.h: the nodes, then the clients. A multicast or broadcast goes to each other node,
+ * under the rules of that link. Frames from or to any other address are dropped.
  *
  * A network may span several machines, with a switch on each. A switch applies the rules to the frames of its own
  * endpoints and counts them, so give every rule to every switch, and add up their evidence and counters.

@@ -65,7 +65,7 @@ static int socket_at(struct stage *t, uint32_t endpoint, int type, uint16_t port
 static void stage_open(struct stage *t, const struct switch_options *more) {
     if (unavailable) skip_because(unavailable);
     *t = (struct stage){0};
-    const struct network_options no = {.endpoints = ENDPOINTS};
+    const struct network_options no = {.endpoints = ENDPOINTS, .has_multicast = true};
     if (network_make(&t->network, &no, &t->e)) fail_msg("%s", t->e.text);
     assert_int_equal(network_enter(t->network.fabric, &t->e), 0);
     struct switch_options o = *more;
@@ -245,20 +245,37 @@ static void a_cut_drops_what_is_in_flight(void **state) {
     stage_close(&t);
 }
 
-static void only_unicast_between_endpoints_passes(void **state) {
+/* No socket names an interface. Endpoint 2 is the clients'. */
+static void multicast_and_broadcast_reach_the_nodes_over_their_links(void **state) {
+    static const char *const groups[] = {"239.1.2.3", "255.255.255.255", "10.77.0.255"};
     struct stage t;
-    stage_open(&t, &(struct switch_options){0});
-    int yes = 1;
-    setsockopt(t.udp[0], SOL_SOCKET, SO_BROADCAST, &yes, sizeof yes);
-    struct sockaddr_in all = {.sin_family = AF_INET, .sin_port = htons(PORT)};
-    all.sin_addr.s_addr = INADDR_BROADCAST;
-    uint64_t got = kernel_frames(&t, 1, false), sent = kernel_frames(&t, 0, true);
-    for (uint32_t i = 0; i < 10; i++) (void)!sendto(t.udp[0], "x", 1, 0, (struct sockaddr *)&all, sizeof all);
-    send_to(&t, 0, 2, PORT, 1);
     struct message m;
-    assert_true(receive(t.udp[2], &m, WAIT_MS));
-    assert_true(kernel_frames(&t, 0, true) > sent);
-    assert_int_equal(kernel_frames(&t, 1, false), got);
+    stage_open(&t, &(struct switch_options){.nodes = 2});
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(PORT + 1)};
+    assert_int_equal(network_enter(t.network.endpoint[1], &t.e), 0);
+    int listener = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    assert_int_equal(bind(listener, (struct sockaddr *)&to, sizeof to), 0);
+    assert_int_equal(network_enter(t.network.fabric, &t.e), 0);
+    struct ip_mreq join = {.imr_multiaddr.s_addr = inet_addr(groups[0])};
+    assert_int_equal(setsockopt(listener, IPPROTO_IP, IP_ADD_MEMBERSHIP, &join, sizeof join), 0);
+    assert_int_equal(setsockopt(t.udp[0], SOL_SOCKET, SO_BROADCAST, &(int){1}, sizeof(int)), 0);
+
+    for (uint32_t i = 0; i < sizeof groups / sizeof *groups; i++) {
+        to.sin_addr.s_addr = inet_addr(groups[i]);
+        uint32_t cut = rule(&t, 0, 1, (struct link_condition){.cut = true}, NULL);
+        m = (struct message){.number = 99};
+        assert_int_equal(sendto(t.udp[0], &m, sizeof m, 0, (struct sockaddr *)&to, sizeof to), sizeof m);
+        await_offered(&t, 0, 1, 2 * i + 1);
+        assert_int_equal(switch_rule_remove(t.s, cut).affected, 1);
+
+        m.number = i;
+        assert_int_equal(sendto(t.udp[0], &m, sizeof m, 0, (struct sockaddr *)&to, sizeof to), sizeof m);
+        assert_true(receive(listener, &m, WAIT_MS));
+        assert_int_equal(m.number, i);
+    }
+    assert_int_equal(counters(&t, 0, 2).offered, 0);
+    assert_int_equal(counters(&t, 1, 0).offered, 0); /* the report of IGMP */
+    close(listener);
     stage_close(&t);
 }
 
@@ -723,7 +740,7 @@ int main(void) {
         cmocka_unit_test(nothing_crosses_a_cut_and_all_crosses_again_after_it),
         cmocka_unit_test(a_cut_drops_what_is_in_flight),
         cmocka_unit_test(a_hold_drops_frames_and_a_late_frame_is_overtaken),
-        cmocka_unit_test(only_unicast_between_endpoints_passes),
+        cmocka_unit_test(multicast_and_broadcast_reach_the_nodes_over_their_links),
         cmocka_unit_test(bursts_keep_their_order_and_their_count),
         cmocka_unit_test(losses_match_the_requested_rate_and_the_counters),
         cmocka_unit_test(doubled_frames_arrive_twice),

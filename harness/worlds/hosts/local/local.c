@@ -348,7 +348,8 @@ static int make_network(struct local *l, struct error *e) {
     uint32_t endpoints = regions_endpoints(&l->config->regions, l->nodes) + has_observer;
     struct network_options o = {.endpoints = endpoints,
                                 .remote = l->host.user.elsewhere & first_nodes(endpoints),
-                                .names = l->host.layout.names};
+                                .names = l->host.layout.names,
+                                .has_multicast = true};
     if (network_make(&l->network, &o, e) != 0) return -1;
     char *log = xformat("%s/switch.jsonl", l->config->output.folder);
     struct switch_options so = {.nodes = l->nodes,
