@@ -142,7 +142,8 @@ end
 --| @option size integer[] -- the smallest and largest number of voters, as in `{ 3, 7 }`. By default, these are 3 (or
 --|   `nodes`, if that is less) and `nodes` + 2. During a replacement, the number can be outside this range
 --| @option changes string|string[] = { "add", "remove", "replace", "learner" } -- the kinds of change to make.
---|   `"learner"` adds a learner. You can also list `"demote"`, which turns a voter into a learner
+--|   `"learner"` adds a learner. You can also list `"demote"`, which turns a voter into a learner, if the target
+--|   has that feature (`supports "demote"`)
 --| @option at_once integer = 1 -- the maximum number of nodes that one change adds or removes
 --| @option concurrent integer = 1 -- the maximum number of changes that are pending at the same time
 --| @option keep_running boolean|probability = false -- whether a removed node stays up, or the probability that it does

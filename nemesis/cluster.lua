@@ -450,6 +450,6 @@ return {
   new = selection.new, check_who = selection.check_who, everyone = selection.everyone, widen = selection.widen,
   founders = selection.founders, group_of = selection.group_of, numbered = selection.numbered,
   is_keyword = selection.is_keyword, terminate = terminate, stop_grace = services.stop_grace, report = report,
-  await_leader = selection.await_leader, report_role = selection.report_role,
+  await_leader = selection.await_leader, report_role = selection.report_role, shows_no_roles = selection.shows_no_roles,
   report_no_leader = selection.report_no_leader, clients = clients, suite_nodes = services.suite_nodes,
 }

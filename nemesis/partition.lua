@@ -146,7 +146,7 @@ end
 --| see the same majority.
 --|
 --| Three nodes are too few for that, so they form a line with the leader at one end: harrow cuts the link between
---| the leader and one follower.
+--| the leader and one follower. If the nodes report no roles, it does not wait for a leader, and takes any two nodes.
 --| @options PartitionOptions
 --| @example partition.ring()
 function partition.ring(options)
@@ -154,7 +154,7 @@ function partition.ring(options)
     local order, links = shuffle(cluster.nodes), {}
     local n = cluster.size
     if n == 3 then
-      local found, is_guess = lib.await_leader(cluster, 5)
+      local found, is_guess = lib.await_leader(cluster, lib.shows_no_roles(cluster) and 0 or 5)
       local leader = found or order[1]
       if is_guess or not found then lib.report_no_leader(cluster, "leader", { leader }) end -- it is a ring all the same
       lib.both_ways({ leader }, { choose(cluster:without(leader)) }, links)

@@ -183,7 +183,8 @@ local function swarm(options)
             state.active = state.active + 1
             -- Waits for a leader, since there is little to disturb without one. Retries a fault that had no effect.
             for _ = 1, 5 do
-              local chosen = (core.hides_roles() or lib.await_leader(cluster, 2)) and next_fault(fault, cluster)
+              local is_due = core.hides_roles() or lib.await_leader(cluster, 2) or lib.shows_no_roles(cluster)
+              local chosen = is_due and next_fault(fault, cluster)
               if chosen and cluster:during(chosen, args.draw("swarm: duration", options.duration)) ~= 0 then break end
             end
             state.active = state.active - 1

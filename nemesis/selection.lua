@@ -150,6 +150,15 @@ local function await_leader(cluster, timeout)
   return leader, is_guess
 end
 
+-- Whether nodes are up, but none of them tells its role. The system may then have no leader to wait for.
+local function shows_no_roles(cluster)
+  if core.reports_roles(cluster.nodes) then return false end
+  for _, node in ipairs(cluster.nodes) do
+    if core.status(node).up then return true end
+  end
+  return false
+end
+
 local function why_no_leader(group)
   if group.scope and not group.scope.has_leader then
     return "harrow knows no leader of " .. group.scope.name .. "; " .. services.leader_advice
@@ -593,7 +602,7 @@ return {
   Cluster = Cluster, new = new, objects = objects, orphans = orphans, all_places = all_places, voters = voters,
   everyone = everyone, widen = widen, group_of = group_of, check_who = check_who, numbered = numbered,
   follow_members = follow_members, add_spares = add_spares, await_leader = await_leader, report_role = report_role,
-  report_no_leader = report_no_leader,
+  report_no_leader = report_no_leader, shows_no_roles = shows_no_roles,
   members_can_change = function() return changing end,
   has_services = function() return has_services end,
   founders = function() return founders end,
