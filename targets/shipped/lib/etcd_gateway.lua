@@ -19,12 +19,16 @@ function gateway.call(connection, path, request)
   local reason = type(answer) == "table" and (answer.error or answer.message) ---@type any
   if type(reason) == "table" then reason = reason.message end -- a stream wraps its error in a table
   reason = type(reason) == "string" and reason or ("HTTP status " .. status)
-  return nil, reason, true
+  -- A member forwards a renewal to the leader again and again. It may lose its leader after one of them has arrived.
+  local may_be_forwarded = path == "/lease/keepalive" and reason == gateway.NO_LEADER
+  return nil, reason, may_be_forwarded or not gateway.busy[reason]
 end
+
+gateway.NO_LEADER = "etcdserver: no leader"
 
 -- Errors with which etcd refuses a request before proposing it: too many proposals, no leader, or no vote. A retry is
 -- safe.
-gateway.busy = { ["etcdserver: too many requests"] = true, ["etcdserver: no leader"] = true }
+gateway.busy = { ["etcdserver: too many requests"] = true, [gateway.NO_LEADER] = true }
 gateway.busy["etcdserver: rpc not supported for learner"] = true
 
 gateway.COMPACTED = "etcdserver: mvcc: required revision has been compacted"
@@ -44,7 +48,7 @@ local refused = {
 
 function gateway.unanswered(reason, sent)
   sometimes("a request waited while the leader changed", reason == "etcdserver: leader changed")
-  if gateway.busy[reason] then return retry(reason) end
+  if gateway.busy[reason] and not sent then return retry(reason) end
   return sent and not refused[reason] and info(reason) or fail(reason)
 end
 

@@ -395,6 +395,33 @@ static void a_temporary_error_is_retried(void **state) {
     }
 }
 
+/* The member may have forwarded the renewal before it lost its leader. */
+static void a_keepalive_without_a_leader_has_an_unknown_outcome(void **state) {
+    struct server s = {0};
+    server_start(&s, "\r\n\r\n", "HTTP/1.1 503 x\r\nContent-Length: 34\r\n\r\n{\"error\":\"etcdserver: no leader\"} ");
+    struct third_party_target *t = load_with_port("targets/etcd.lua", "2379", s.port);
+    struct error e = {""};
+    char **settings = third_party_settings(t, "", &e);
+    struct third_party_cluster c = {
+        .size = 1, .nodes[0].address = "127.0.0.1", .settings = (const char *const *)settings};
+    struct third_party_pool *p = third_party_pool_new(t, &c, 1, &e);
+    assert_non_null(p);
+
+    for (int renews = 0; renews < 2; renews++) {
+        struct third_party_value parts[] = {{THIRD_PARTY_STRING, .string = bytes_str(renews ? "keepalive" : "revoke")},
+                                            {THIRD_PARTY_STRING, .string = bytes_str("lease")}};
+        struct third_party_value step = {THIRD_PARTY_LIST, .list = parts, .list_size = 2};
+        struct third_party_value steps = {THIRD_PARTY_LIST, .list = &step, .list_size = 1};
+        struct answer a = pool_call(p, "txn", steps, PATIENCE_NS);
+        assert_string_equal(a.text, "etcdserver: no leader");
+        assert_int_equal(a.status, renews ? THIRD_PARTY_INFO : THIRD_PARTY_REFUSED);
+    }
+    third_party_pool_free(p);
+    third_party_settings_free(settings);
+    third_party_free(t);
+    server_end(&s);
+}
+
 /* A listening socket, and what one client sends to it. */
 static int await_request(int listener, const char *text) {
     char in[4096] = "";
@@ -483,6 +510,7 @@ int main(void) {
         cmocka_unit_test(a_stream_is_received_line_by_line),
         cmocka_unit_test(a_stream_ends_with_its_time_and_its_connection),
         cmocka_unit_test(a_temporary_error_is_retried),
+        cmocka_unit_test(a_keepalive_without_a_leader_has_an_unknown_outcome),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
