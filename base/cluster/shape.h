@@ -87,6 +87,9 @@ struct quorums {
  * that wants its kinds to survive separately must list them in `groups`. */
 struct quorums quorums_of_target(const struct shape *declared, const struct services *services, uint32_t nodes,
                                  uint32_t byzantine);
+static inline bool quorums_are_plain_majority(const struct quorums *q) {
+    return !q->count && !q->byzantine;
+}
 bool quorums_can_serve(const struct quorums *q, uint32_t voters, uint32_t set);
 /* Whether the system must go on, with all its data, after losing these nodes. The others must be able to serve. They
  * must also be a majority of the voters: a store that serves with any one node does not promise that each node has all

@@ -185,7 +185,7 @@ uint32_t run_certain_needs(const struct run_options *o, const struct scenario *s
 uint32_t run_unmet_needs(const struct run_options *o, const struct scenario *s); /* by its target or its backend */
 const char *run_unmet_operation(const struct scenario *s); /* one of its workload that its target lacks, or NULL */
 /* Returns a warning if this number of nodes is a poor choice for a test with faults, or else NULL. */
-const char *run_size_warning(const struct target *target, uint32_t nodes);
+const char *run_size_warning(const struct target *target, const struct world_config *w);
 void run_result_warn(struct run_result *r, const char *text); /* does nothing for NULL and "" */
 void run_result_free(struct run_result *r);
 double run_per_operation(const struct run_result *r, uint64_t count); /* 0 if there was no operation */

@@ -7,9 +7,10 @@
 #include "reports/reports.h"
 #include "targets/image/image.h"
 
-const char *run_size_warning(const struct target *target, uint32_t nodes) {
+static const char *size_warning(const struct target *target, const struct shape *declared, uint32_t nodes) {
     if (target->maelstrom_workloads || target->services.count) return NULL; /* most of them need no majority */
-    if (target_byzantine_max(target, nodes)) return NULL;                   /* its quorums are no majorities */
+    struct quorums quorums = quorums_of_target(declared, &target->services, nodes, target_byzantine_max(target, nodes));
+    if (nodes > 1 && !quorums_are_plain_majority(&quorums)) return NULL;
     switch (nodes) {
     case 1: return "a cluster of 1 node cannot serve while that node is down; test fault tolerance with 3 or 5 nodes";
     case 2: return "a majority of 2 nodes needs both, so it survives no crash and no partition; use 3 or 5 nodes";
@@ -17,6 +18,15 @@ const char *run_size_warning(const struct target *target, uint32_t nodes) {
         return "a majority of 4 nodes survives only one crash, as with 3, and no split into halves; use 3 or 5 nodes";
     default: return NULL;
     }
+}
+
+const char *run_size_warning(const struct target *target, const struct world_config *w) {
+    struct declared_shape declared = {0};
+    int failed = declared_shape_open(&declared, target->file, target->spec, w->nodes - w->twins, w->spares - w->twins,
+                                     &(struct error){""}); /* each run reports the error */
+    const char *warning = failed ? NULL : size_warning(target, &declared.shape, w->nodes - w->spares);
+    declared_shape_close(&declared);
+    return warning;
 }
 
 static void warn_of_leak(struct run_result *out) {
@@ -139,5 +149,5 @@ void run_add_own_warnings(const struct runner *r, struct run_result *out) {
     out->batch_warnings = json_array_size(out->warnings);
     warn_of_leak(out);
     warn_of_worthless_latencies(r, out);
-    if (r->history->faults_count) run_result_warn(out, run_size_warning(r->target, out->nodes));
+    if (r->history->faults_count) run_result_warn(out, size_warning(r->target, &r->declared.shape, out->nodes));
 }

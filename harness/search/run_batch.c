@@ -129,7 +129,7 @@ int scenario_check(const struct run_options *o, struct script **loaded, struct e
 
 const char *scenario_size_warning(const struct scenario *s, const char *target) {
     if (!s->nemeses || s->drawn) return NULL;
-    return run_size_warning(target_of(target), s->world.nodes - s->world.spares);
+    return run_size_warning(target_of(target), &s->world);
 }
 
 static int prepare_for_programs(const struct target *t, bool real_time, struct error *e) {

@@ -2,6 +2,7 @@
 # Faults and checks follow the quorum of the target, which need not be a majority.
 #
 # Tier: check bundled
+# Tier: ci declared
 # Tier: nightly shipped redis postgres postgres:standbys=synchronous
 # shellcheck source=tests/program.bash
 . "$(dirname "${BASH_SOURCE[0]}")/../program.bash"
@@ -32,6 +33,21 @@ check_bundled() {
     expect_status "majority-split leaves PBFT a quorum" 0
 }
 
+check_size_notes() { # SHAPE, the number of notes
+    local command
+    echo "return { doc = 'a test', shape = { leaders = 'none', $1 }, ready = function() return true end,
+      node = function() return { argv = { 'sleep', '1000' } } end, open = function() return {} end,
+      operations = { read = function() return ok(nil) end } }" >store.lua
+    echo 'return { nodes = 2, time = 1, min_ops = 1, workload = register { rate = 20, mix = { read = 1 } },
+      nemesis = function(c) c:during(process.pause(2), 0.1) end }' >s.lua
+    for command in 'run --no-report --seed' 'hunt --seeds' 'test --seeds'; do
+        # shellcheck disable=SC2086
+        run $command 1 s.lua --target ./store.lua
+        expect_same "${command%% *} with { $1 } has $2 notes on the majority of two nodes" "0 $2" \
+            "$status $(cat out.txt err.txt | grep -c 'majority of 2 nodes' || true)"
+    done
+}
+
 # These systems have no failover, so only their primary decides whether they can serve.
 check_shipped() { # TARGET
     local down='nodes = 3, time = 8, checks = { majority_serves { within = 3 } },
@@ -53,6 +69,11 @@ check_shipped() { # TARGET
 
 if [ "$1" = bundled ]; then
     check_bundled
+elif [ "$1" = declared ]; then
+    can "declared quorums" programs || finish
+    check_size_notes '' 1
+    check_size_notes 'quorum = 1' 0
+    check_size_notes 'voters = { 1 }' 0
 else
     for target in "${@:2}"; do check_shipped "$target"; done
 fi
