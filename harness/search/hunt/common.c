@@ -42,12 +42,17 @@ struct split { /* of seeds: how many have the cause and how many do not, and how
     uint32_t failed, others, failed_excluded, others_excluded;
 };
 
+/* A drawn scenario computes these from its other parameters, so setting them would avoid nothing. For example, only
+ * seeds with membership changes have `spares`, but with any value of it the same seeds still make those changes. */
+static bool is_derived(const struct scenario *k, const char *name) {
+    return (k->drawn || k->drawn_faults) && (strcmp(name, "time") == 0 || strcmp(name, "spares") == 0);
+}
+
 static json_t *read_parameters(const struct scenario *k, const json_t *choices) {
     json_t *all = json_loads(k->options_json, 0, NULL), *texts = json_object(), *value;
     const char *name;
     json_object_foreach(all, name, value) {
-        /* A drawn scenario computes its time from the other parameters, so setting it would avoid nothing. */
-        if (json_object_get(choices, name) || ((k->drawn || k->drawn_faults) && strcmp(name, "time") == 0)) continue;
+        if (json_object_get(choices, name) || is_derived(k, name)) continue;
         char *text = json_is_string(value) ? xstrdup(json_string_value(value))
                                            : json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(9));
         json_object_set_new(texts, name, json_text(text));
