@@ -589,6 +589,8 @@ bool target_supports(const struct target *t, const char *feature) {
     if (strcmp(feature, "stale_reads") == 0) return t->promises.stale_reads || *t->promises.transactions;
     if (t->driver == DRIVER_NODE_PROGRAM)
         return program_has_operation(feature) || third_party_is_assumed(feature) || strcmp(feature, "disorder") == 0;
+    if (strcmp(feature, "demote") == 0 && !target_has_operation(t, feature))
+        return t->changes_members && (!t->file || third_party_has(t->file, "demote_member"));
     if (t->file) return third_party_supports(t->file, feature);
     if (strcmp(feature, "tests") == 0) return false;
     if (strcmp(feature, "slow_minority") == 0) return !t->protocol || !t->protocol->waits_for_all;

@@ -4,6 +4,7 @@
 //	GET /key?name=K   the value, or an empty body
 //	PUT /key?name=K   stores the body. With &old=V, only if the value is V; else the status is 412
 //	POST /join?address=A   adds a voter, or promotes a learner. Optional: &id=I (default: A), &learner=true
+//	POST /demote?id=I      turns a voter into a learner
 //	POST /remove?id=I      removes a member
 //	POST /transfer?address=A   hands the leadership over
 //	GET /members      the committed members, and an index at which they were the members
@@ -88,6 +89,7 @@ func (i image) Persist(to raft.SnapshotSink) error {
 type service struct {
 	machine
 	raft *raft.Raft
+	id   raft.ServerID
 }
 
 func refuse(w http.ResponseWriter, err error, status int) {
@@ -138,6 +140,16 @@ func (s *service) add(w http.ResponseWriter, r *http.Request) {
 	succeeded(w, add(raft.ServerID(query.Get("id")), raft.ServerAddress(query.Get("address")+raftPort), 0, time.Second))
 }
 
+// demote hands over the leadership first, because the library shuts a leader down when it loses its vote.
+func (s *service) demote(w http.ResponseWriter, id raft.ServerID) {
+	if id != s.id {
+		succeeded(w, s.raft.DemoteVoter(id, 0, time.Second))
+		return
+	}
+	s.raft.LeadershipTransfer()
+	refuse(w, raft.ErrNotLeader, http.StatusServiceUnavailable)
+}
+
 // members waits until the present log is applied, because the library also returns a configuration that is not
 // committed.
 func (s *service) members(w http.ResponseWriter) {
@@ -177,6 +189,8 @@ func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.put(w, r)
 	case "POST /join":
 		s.add(w, r)
+	case "POST /demote":
+		s.demote(w, raft.ServerID(r.URL.Query().Get("id")))
 	case "POST /remove":
 		succeeded(w, s.raft.RemoveServer(raft.ServerID(r.URL.Query().Get("id")), 0, time.Second))
 	case "POST /transfer":
@@ -244,7 +258,7 @@ func main() {
 	restarted, err := raft.HasExistingState(store, store, images)
 	check(err)
 
-	s := &service{machine: machine{values: map[string]string{}}}
+	s := &service{machine: machine{values: map[string]string{}}, id: config.LocalID}
 	s.raft, err = raft.NewRaft(config, &s.machine, store, store, images, transport)
 	check(err)
 	if !restarted && *join != "" { // after a restart, the node may have been removed

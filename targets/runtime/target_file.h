@@ -318,7 +318,7 @@ struct third_party_call {
     bool is_upkeep;      /* `f` is a task of the file's `upkeep` */
     bool is_pod_action;  /* `f` is one of pod_action_names */
     struct third_party_change {
-        bool given; /* `f` is add_member, promote_member or remove_member, and `key` is the member's id */
+        bool given; /* `f` adds, promotes, demotes or removes a member, and `key` is the member's id */
         uint8_t member;
         bool as_learner;
     } change;

@@ -17,10 +17,25 @@
 #define LEADER_TIMEOUT_NS (3 * NS_PER_S)
 
 /* These fields are about a whole cluster, so a service cannot have them, and does not take them from its target. */
-static const char *const whole_file_fields[] = {
-    "services",         "kinds",        "upkeep",           "compute_limit", "takes_timeouts", "transfer",
-    "restore",          "list_members", "add_member",       "remove_member", "promote_member", "starts_before_add",
-    "may_exit_joining", "shape",        "allowed_failures", "sizes",         "routes",         "secrets"};
+static const char *const whole_file_fields[] = {"services",
+                                                "kinds",
+                                                "upkeep",
+                                                "compute_limit",
+                                                "takes_timeouts",
+                                                "transfer",
+                                                "restore",
+                                                "list_members",
+                                                "add_member",
+                                                "remove_member",
+                                                "promote_member",
+                                                "demote_member",
+                                                "starts_before_add",
+                                                "may_exit_joining",
+                                                "shape",
+                                                "allowed_failures",
+                                                "sizes",
+                                                "routes",
+                                                "secrets"};
 /* A file with services can have only these. */
 static const char *const application_fields[] = {
     "doc",         "services",      "settings",  "open",   "close",    "operations",       "client",     "tests",

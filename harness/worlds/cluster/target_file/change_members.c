@@ -105,24 +105,31 @@ static uint8_t first_of(uint32_t mask) {
     return (uint8_t)__builtin_ctz(mask);
 }
 
+/* The node that is asked and the leader come last, because the change needs them until then. */
+static uint8_t least_needed(struct cluster *c, uint8_t via, uint32_t nodes) {
+    uint32_t leader = c->driver->leader(c), others = nodes & ~(1u << via) & ~(leader < NODES_MAX ? 1u << leader : 0);
+    return first_of(others ? others : nodes);
+}
+
 /* Dead members go first, since they only make a quorum harder to reach. Then one node after another is added and
- * promoted, each when the one before is ready. Live members go last, and among them the node that is asked. */
+ * promoted, each when the one before is ready. Voters are demoted after that, and live members are removed last. */
 static struct step next_step(struct cluster *c, uint8_t via, const struct member_change *change, struct request *r) {
     const struct third_party_target *file = c->target->file;
     const struct members *now = &nodes_of(c)->members->members;
-    uint32_t wanted = change->voters | change->learners, present = 0, up = 0, leader = c->driver->leader(c);
+    uint32_t wanted = change->voters | change->learners, present = 0, up = 0;
     EACH_PLACE(place, wanted | change->remove) {
         present |= (uint32_t)has_member(c, place, change->id[place].incarnation) << place;
         up |= (uint32_t)c->world.ops->node_status(&c->world, (uint8_t)place).up << place;
     }
     uint32_t leaving = change->remove & present, missing = wanted & ~present;
     uint32_t unpromoted = change->voters & present & now->learners, unready = change->voters & present & ~up;
+    uint32_t undemoted = change->learners & present & now->voters;
     if (change->learners && !third_party_has(file, "promote_member"))
         return answer(r, ANSWER_REFUSED, "the target has no learners: its file lacks promote_member");
-    if (change->learners & present & now->voters)
-        return answer(r, ANSWER_REFUSED, "a target file cannot turn a voter into a learner");
+    if (undemoted && !third_party_has(file, "demote_member"))
+        return answer(r, ANSWER_REFUSED, "the target cannot turn a voter into a learner: its file lacks demote_member");
     if (missing & members_all(now)) return answer(r, ANSWER_REFUSED, members_refusal_text(CHANGE_REFUSED_PLACE_TAKEN));
-    r->begun = leaving != change->remove || missing != wanted;
+    r->begun = leaving != change->remove || (missing | undemoted) != wanted;
     if (leaving & ~up) return (struct step){"remove_member", first_of(leaving & ~up)};
     if (unready) return wait_for_node(c, r, first_of(unready));
     if (unpromoted && !third_party_has(file, "promote_member"))
@@ -133,8 +140,8 @@ static struct step next_step(struct cluster *c, uint8_t via, const struct member
         if (third_party_has(file, "starts_before_add") && !c->node[node].runs) return wait_for_node(c, r, node);
         return (struct step){"add_member", node};
     }
-    uint32_t others = leaving & ~(1u << via) & ~(leader < NODES_MAX ? 1u << leader : 0);
-    if (leaving) return (struct step){"remove_member", first_of(others ? others : leaving)};
+    if (undemoted) return (struct step){"demote_member", least_needed(c, via, undemoted)};
+    if (leaving) return (struct step){"remove_member", least_needed(c, via, leaving)};
     return answer(r, ANSWER_ACCEPTED, "");
 }
 
