@@ -41,6 +41,7 @@ end
 local function change_members(via, path)
   local status, body, sent = connect(via):post(path, "")
   if status == 200 then return ok(nil) end
+  if status == 404 then return fail("this raft-kv is from an earlier release; build it again") end
   return (status == 503 or not (status or sent)) and retry(body) or info(body)
 end
 
@@ -110,6 +111,7 @@ return {
   promote_member = function(_, via, node, id)
     return change_members(via, "/join?address=" .. node.address .. "&id=" .. id)
   end,
+  demote_member = function(_, via, _, id) return change_members(via, "/demote?id=" .. id) end,
   remove_member = function(_, via, _, id) return change_members(via, "/remove?id=" .. id) end,
   starts_before_add = true,
 
@@ -132,8 +134,8 @@ return {
 --|   state.
 --| - `snapshots` (default: 8192): the number of log entries between two snapshots.
 --|
---| The target supports learners. Its election timeout is 0.5 s, unless the scenario sets `election_timeout`. After the
---| last fault, the system has 30 s to recover.
+--| The target has learners, and can demote voters. Its election timeout is 0.5 s, unless the scenario sets
+--| `election_timeout`. After the last fault, the system has 30 s to recover.
 --|
 --| Besides the [known bugs](targets.md#known-bugs-of-real-systems), a hunt may report these failures of version 1.1.2:
 --|

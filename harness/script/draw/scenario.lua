@@ -103,7 +103,9 @@ local function offer_faults(d, cluster, parts)
   for _, row in ipairs(rows) do named[row.name] = row end
   local offered = d:with(conditions):offered(rows, "faults", true)
 
-  local members = param("members", not d.any_fault and core.contains(offered, named.members))
+  -- A run records the first default of a parameter, so `members` gets its default only once that has been drawn.
+  local members = not d.any_fault and core.contains(offered, named.members)
+  if given "members" then members = param("members", members) end
   refuse_if(given "faults" == "members" and not members, "faults=members and --set members=false leave no fault")
   refuse_if(members and not supports "membership", "members=true: this target's membership is fixed")
   local twins, liars = choose_byzantine(d, cluster.nodes, core.contains(offered, named.twin),

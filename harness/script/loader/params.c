@@ -132,6 +132,7 @@ static int given_text(lua_State *L) {
  *| - `"follower_reads"`: nodes other than the leader serve reads.
  *| - `"membership"`: it supports membership changes.
  *| - `"learners"`: it can have members that do not vote.
+ *| - `"demote"`: it can turn a voter into such a learner.
  *| - `"survives_damage"`, `"survives_truncation"`: it promises to survive a damaged or a truncated file on a node.
  *| - `"survives_wipe"`, `"survives_restore"`: it promises to survive a node whose disk is emptied, or replaced by an
  *|   older copy.

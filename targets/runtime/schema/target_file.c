@@ -520,14 +520,14 @@ const struct schema_field target_fields[] = {
      *| Asks the node `via` to add `node` to the cluster. The function may add the node as a learner even if
      *| `as_learner` is false. harrow then calls `promote_member`.
      *|
-     *| The functions that add, promote and remove a member have 5 s to return
+     *| The functions that add, promote, demote and remove a member have 5 s to return
      *| [an outcome](target-file.md#the-four-outcomes). If a function returns `fail`, harrow gives up. After any
      *| other outcome, harrow repeats the call until `list_members` shows the change. Your function should therefore
      *| return `ok` if the system answers with an error such as "already a member".
      *|
      *| When a fault changes several members, harrow handles them one at a time. It adds the new members before it
-     *| removes the old ones. However, if a member that is to be removed is down, harrow removes it first. If harrow
-     *| gives up halfway, it does not undo the completed steps. harrow cannot demote a voter to a learner.
+     *| demotes or removes the old ones. However, if a member that is to be removed is down, harrow removes it first.
+     *| If harrow gives up halfway, it does not undo the completed steps.
      *| @example add_member = function(cluster, via, node, as_learner)
      *|   local status, body = http.connect("http://" .. via.address):put("/members/" .. node.address, "")
      *|   return status == 200 and ok() or retry(body)
@@ -541,6 +541,14 @@ const struct schema_field target_fields[] = {
      *|   return status == 200 and ok() or retry(body)
      *| end */
     {"promote_member", SCHEMA_FUNCTION},
+    /*| @field Target.demote_member fun(cluster: TargetCluster, via: Node, node: Node, id: string|nil): Outcome
+     *| Asks `via` to turn the voter `node` into a learner, which must keep running. `node` may be the leader. The file
+     *| also needs `promote_member`.
+     *| @example demote_member = function(cluster, via, node, id)
+     *|   local status, body = http.connect("http://" .. via.address):delete("/voters/" .. node.address)
+     *|   return status == 200 and ok() or retry(body)
+     *| end */
+    {"demote_member", SCHEMA_FUNCTION},
     /*| @field Target.remove_member fun(cluster: TargetCluster, via: Node, node: Node, id: string|nil): Outcome
      *| Asks `via` to remove `node`, whose `id` comes from `list_members`. The removed node may then exit.
      *|
@@ -625,6 +633,8 @@ static void check_member_fields(const struct schema_reader *r, const struct thir
                 schema_fail(r, names[i], "a target with '%s' also needs the function '%s'", names[i], names[other]);
         if (t->kinds.smallest.count) schema_fail(r, names[i], "a target with 'kinds' cannot have '%s'", names[i]);
     }
+    if (third_party_has(t, "demote_member") && !third_party_has(t, "promote_member"))
+        schema_fail(r, "demote_member", "a target with 'demote_member' also needs the function 'promote_member'");
 }
 
 static void check_known_causes(const struct schema_reader *r, const struct known_causes *known) {

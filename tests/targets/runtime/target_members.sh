@@ -46,6 +46,10 @@ local t = {
     print("promote", node.name)
     return ok(sh(cluster, "sed -i 's/" .. id .. " learner/" .. id .. " voter/' members"))
   end,
+  demote_member = function(cluster, _, node, id)
+    print("demote", node.name)
+    return ok(sh(cluster, "sed -i 's/" .. id .. " voter/" .. id .. " learner/' members"))
+  end,
   remove_member = function(cluster, _, node, id)
     print("remove", node.name)
     return ok(sh(cluster, "sed -i '/ " .. id .. " /d' members"))
@@ -69,10 +73,23 @@ expect_refused "the functions come together" "fake.lua:.*also needs the function
     run change.lua --target fake.lua
 target 't.kinds = { { name = "all" } }'
 expect_refused "they do not go with kinds" "fake.lua:.*'kinds' cannot have" run change.lua --target fake.lua
+target 't.promote_member = nil'
+expect_refused "demotion needs promotion" "fake.lua:.*also needs the function 'promote_member'" \
+    run change.lua --target fake.lua
+
+echo 'error("demote is " .. tostring(supports "demote"))' >supports.lua
+for case in raft=true multipaxos=true epaxos=false fake.lua=true; do
+    target ''
+    expect_refused "supports \"demote\": $case" "demote is ${case#*=}" run supports.lua --target "${case%=*}"
+done
+target 't.demote_member = nil'
+expect_refused "but not without demote_member" "demote is false" run supports.lua --target fake.lua
 
 can "members of a target file" 'local|programs' || finish
 crash=disk.power_loss
 can "members: a new node in the place of one that lost power" fuse || crash=process.kill
+
+steps() { grep -E '^fake: (add|promote|demote|remove)' err.txt | cut -d ' ' -f 2- | uniq | xargs; }
 
 check_changes() { # WORLD TIME
     target ''
@@ -83,8 +100,7 @@ check_changes() { # WORLD TIME
     run run change.lua --target fake.lua --world "$1" --seed 1 --no-report --out "$1"
     expect_valid "$1: changes are done, and a removed node may exit"
     expect_says "$1: its panic is excused, and named" "$(grep '^ *logs ' out.txt)" 'valid .*its removal'
-    expect_says "$1: a large change is made in steps" \
-        "$(grep -E '^fake: (add|promote|remove)' err.txt | cut -d ' ' -f 2- | uniq | xargs)" \
+    expect_says "$1: a large change is made in steps" "$(steps)" \
         '^add n3 promote n3 add n4 promote n4 remove n1 remove n2 add n2 promote n2$'
     expect_says "$1: a founder sees no spare place" "$(cat "$1"/*/n2/log)" '^0 of n1n2 finds n1n2 and .: data$'
     expect_says "$1: a new node is prepared on an empty disk, and knows the members" "$(tail -n 1 "$1"/*/n2/log)" \
@@ -95,6 +111,24 @@ check_changes() { # WORLD TIME
 check_changes sim 6
 [ "${1:-}" != check-all ] || check_changes local 20
 
+target ''
+scenario 4 'sleep(0.1) expect("a swap", cluster:change { add = { 3 }, learners = { 2 } } == "done")
+  expect("n2 has no vote", cluster:members().learners[1] == 2)
+  expect("it gets it back", cluster:change { add = { 2 } } == "done")'
+run run change.lua --target fake.lua --seed 1 --no-report
+expect_same "a voter is demoted after the new one has its vote" "0 add n3 promote n3 demote n2 promote n2" \
+    "$status $(steps)"
+target ''
+scenario 2 'churn { changes = { "demote" }, size = { 1, 2 }, pause = 0.3, times = 1 }(cluster)'
+run run change.lua --target fake.lua --seed 1 --no-report
+expect_says "churn demotes a voter" "$status $(steps)" '^0 demote n[12]$'
+for case in 'nil=its file lacks demote_member' 'function() return fail("no") end=demote_member for n2: no'; do
+    target "t.demote_member = ${case%=*}"
+    scenario 1 'sleep(0.3) print(cluster:change { learners = { 2 } })'
+    run run change.lua --target fake.lua --seed 1 --no-report --set settle=1
+    expect_says "a demotion is refused: ${case#*=}" "$out$err" "refused.*${case#*=}"
+done
+
 # goes_wrong WHAT PATTERN CHANGE_OF_THE_FILE [ARGUMENT_OF_ADD]
 goes_wrong() {
     target "t.list_members = function() return { { node = 1 }, { node = 2 } } end $3"
@@ -102,7 +136,8 @@ goes_wrong() {
     run run change.lua --target fake.lua --seed 1 --no-report --set settle=1
     expect_says "$1" "$out$err" "$2"
 }
-goes_wrong "a system without learners says so" 'refused.*has no learners' 't.promote_member = nil' 'learner = true'
+goes_wrong "a system without learners says so" 'refused.*has no learners' \
+    't.promote_member, t.demote_member = nil' 'learner = true'
 goes_wrong "a refusal has its reason" 'refused.*add_member for n3: full' \
     't.add_member = function() return fail("full") end'
 goes_wrong "a wrong outcome is named" "fake.lua:[0-9]+: the function 'add_member' returned a boolean" \
