@@ -34,6 +34,7 @@ void collect_scenario(const struct scenario *s, const struct target *t, struct f
         .transactions = *p->transactions ? p->transactions : NULL,
         .reads_weakened = p->stale_reads && !usual->stale_reads,
         .transactions_weakened = strcmp(p->transactions, usual->transactions) != 0,
+        .owes_only_promises = json_object_get(s->generated, "scenario") != NULL,
     };
 }
 

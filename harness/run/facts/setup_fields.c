@@ -62,6 +62,7 @@ static const struct field target_fields[] = {
     {FIELD(target_facts, session_order, AS_FLAG)},
     {FIELD(target_facts, reads_weakened, AS_FLAG)},
     {FIELD(target_facts, transactions_weakened, AS_FLAG)},
+    {FIELD(target_facts, owes_only_promises, AS_FLAG)},
     {0},
 };
 static const struct field unapplied_fields[] = {

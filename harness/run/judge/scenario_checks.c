@@ -300,6 +300,17 @@ static void note_unpromised(const struct target_facts *t, const char *model, con
     out->reason = "a check asks for more than the target promises";
 }
 
+/* Makes the verdict on the promises that of the check. */
+static void settle_for_promises(const struct target_facts *t, const char *model, struct check_result *promised,
+                                struct check_result *out) {
+    struct check_result found = *out;
+    *out = *promised;
+    *promised = found;
+    out->weakened = true;
+    detail_append(out, " (checked against what %s promises: %s%s%s)", t->title, t->stale_reads ? "stale reads" : "",
+                  t->stale_reads && model ? " and " : "", model ? model : "");
+}
+
 /* Replaces a violation of real time with the verdict on sequential consistency. Returns false if no checker for that
  * knows the operations. */
 static bool check_sequential(const struct judge *j, const struct scenario_check *k, struct check_result *out) {
@@ -340,7 +351,9 @@ static void promises_review(const struct judge *j, const struct scenario_check *
         confirmed = check_with_stale_reads(j, &weaker, out, &promised);
     else
         scenario_check_run(j, j->facts->history, &weaker, &promised);
-    if (promised.verdict != VERDICT_INVALID) {
+    if (promised.verdict != VERDICT_INVALID && t->owes_only_promises && !t->reads_weakened && !t->session_order) {
+        settle_for_promises(t, model, &promised, out);
+    } else if (promised.verdict != VERDICT_INVALID) {
         if (!t->session_order || !check_sequential(j, k, out)) note_unpromised(t, model, &promised, out);
     } else if (!confirmed) {
         struct check_result found = *out;

@@ -18,6 +18,7 @@ struct target_facts {
     const char *transactions; /* a consistency model, or NULL for strict serializability */
     bool reads_weakened;      /* by a setting */
     bool transactions_weakened;
+    bool owes_only_promises; /* harrow has generated the checks, so no user has asked for more */
 };
 
 struct unapplied_setting { /* a setting of the scenario that this world or target does not apply */
